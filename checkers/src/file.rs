@@ -21,6 +21,7 @@ mod micro_operations;
 mod names;
 mod operation_counts;
 mod options;
+mod proposal;
 mod questions;
 mod request;
 mod source;
@@ -44,6 +45,7 @@ pub mod internal {
     pub use super::initial::spelled;
     pub use super::operation_counts::OperationCounts;
     pub use super::options::{ModelProgram, StartedModel};
+    pub use super::proposal::propose;
     pub use super::request::model_names;
     pub use super::source::{check_joined, is_repeatable};
 }

@@ -21,8 +21,8 @@ pub use shakedown_history::{
 #[cfg(feature = "read")]
 #[doc(inline)]
 pub use shakedown_readers::{
-    Account, EventOrder, Format, Look, Next, Pattern, ReadOptions, Reader, Renaming, SoFar, Suspect, follow_file, read,
-    read_file, read_file_with, read_growing, read_joined, read_with,
+    Account, EventOrder, Format, Look, Mapping, MappingError, Next, Pattern, ReadOptions, Reader, Renaming, SoFar,
+    Suspect, follow_file, read, read_file, read_file_with, read_growing, read_joined, read_with,
 };
 #[cfg(feature = "read")]
 #[doc(hidden)]

@@ -145,7 +145,8 @@ pub fn unrecorded_reads(history: &History, model: ModelName, initial: Option<&Va
 /// If the model refuses an operation.
 pub fn check_with<M: Model + Sync>(history: &History, model: &M, budget: Budget) -> Result<Verdict, ModelMismatch> {
     let modelled = Modelled::compile(history, model)?;
-    Ok(check_objects(history, Object::whole(history), &(&modelled as &dyn Calls), &budget))
+    let verdict = check_objects(history, Object::whole(history), &(&modelled as &dyn Calls), &budget);
+    Ok(verdict.unless_dropped(history))
 }
 
 /// Decides whether a history of many objects, one for each key, is linearizable under any [`Model`].
@@ -158,7 +159,8 @@ pub fn check_keys_with<M: Model + Sync>(
     budget: Budget,
 ) -> Result<Verdict, ModelMismatch> {
     let modelled = Modelled::compile(history, model)?;
-    Ok(check_objects(history, Object::by_key(history), &(&modelled as &dyn Calls), &budget))
+    let verdict = check_objects(history, Object::by_key(history), &(&modelled as &dyn Calls), &budget);
+    Ok(verdict.unless_dropped(history))
 }
 
 /// Like [`check_keys_with`], for containers: if no value repeats, special methods decide without a search.

@@ -2,6 +2,8 @@
 
 use std::time::Instant;
 
+use shakedown_history::internal::Unjudged;
+
 use crate::History;
 use crate::history::{EventPosition, NEVER, OperationId, Outcome};
 
@@ -17,6 +19,19 @@ pub enum Verdict {
 }
 
 impl Verdict {
+    /// The verdict in place of a pass that did not judge this part.
+    pub(crate) fn without(part: &Unjudged) -> Verdict {
+        Verdict::Unknown(Undecided { reason: format!("{}; `check_file` judges all parts of a file", part.reason) })
+    }
+
+    /// A pass does not stand if the reader had to leave out a condition or a result.
+    pub(crate) fn unless_dropped(self, history: &History) -> Verdict {
+        match history.unjudged() {
+            Some(part) if part.is_dropped && self == Verdict::Valid => Verdict::without(part),
+            _ => self,
+        }
+    }
+
     /// The verdict as one word: `valid`, `invalid` or `unknown`.
     pub fn word(&self) -> &'static str {
         match self {

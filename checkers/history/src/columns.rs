@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{History, Interner, OperationId, ValueId};
+use super::{History, Interner, OperationId, Outcome, ValueId};
 
 /// Marks a missing key. No value has this id.
 pub const NO_KEY: ValueId = ValueId(u32::MAX);
@@ -19,6 +19,8 @@ pub struct ColumnsMut<'a> {
     pub argument: &'a mut [ValueId],
     /// The values of completions.
     pub result: &'a mut [ValueId],
+    /// The outcomes. That of an operation without a completion must stay unknown.
+    pub outcome: &'a mut [Outcome],
     /// The values that the ids refer to.
     pub values: &'a mut Interner,
     /// Names of clients, by process number.
@@ -29,12 +31,34 @@ pub struct ColumnsMut<'a> {
     pub has_commit_order: &'a mut bool,
 }
 
+/// A condition or a result of the source that a check may not judge.
+#[derive(Clone, Debug)]
+pub struct Unjudged {
+    /// Names the part.
+    pub reason: String,
+    /// True if the history lacks it. Otherwise, only some models use it.
+    pub is_dropped: bool,
+}
+
 impl History {
     #[doc(hidden)]
     #[inline]
     pub fn columns_mut(&mut self) -> ColumnsMut<'_> {
-        let History { process, function, key, argument, result, values, names, notes, has_commit_order, .. } = self;
-        ColumnsMut { process, function, key, argument, result, values, names, notes, has_commit_order }
+        let History {
+            process, function, key, argument, result, outcome, values, names, notes, has_commit_order, ..
+        } = self;
+        ColumnsMut { process, function, key, argument, result, outcome, values, names, notes, has_commit_order }
+    }
+
+    /// The part of the source that rules out a pass.
+    #[doc(hidden)]
+    pub fn unjudged(&self) -> Option<&Unjudged> {
+        self.unjudged.as_ref()
+    }
+
+    #[doc(hidden)]
+    pub fn set_unjudged(&mut self, unjudged: Option<Unjudged>) {
+        self.unjudged = unjudged;
     }
 
     /// The errors of operations. They are sorted by operation only after [`History::sort_errors`].

@@ -51,7 +51,7 @@ pub use write_edn::write_edn;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::build::{ClientEvent, number_in};
-    pub use crate::columns::{ColumnsMut, NO_KEY};
+    pub use crate::columns::{ColumnsMut, NO_KEY, Unjudged};
     pub use crate::interner::hash_of_packed;
     pub use crate::json::{AValue, write_value};
     pub use crate::nodes::NodeNumber;
@@ -152,6 +152,7 @@ pub struct History {
     beginning: u64,
     /// The notation of times, for sources in a format of their own.
     notation: Option<Arc<dyn TimeNotation>>,
+    unjudged: Option<columns::Unjudged>,
     values: Interner,
 }
 
@@ -324,6 +325,7 @@ impl History {
             names: self.names.clone(),
             beginning: self.beginning,
             notation: self.notation.clone(),
+            unjudged: self.unjudged.clone(),
             values: self.values.clone(),
         }
     }

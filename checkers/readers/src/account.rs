@@ -2,13 +2,15 @@
 
 use std::fmt;
 
-use shakedown_history::{EventPosition, Place, ReadError};
+use shakedown_history::{EventPosition, Place, ReadError, Value};
 
+use crate::assembly::Draft;
+use crate::mapping::{Mapping, Tool};
 use crate::origin::Origin;
 use crate::problem::quoted;
+use crate::proposal::{Proposer, Survey};
 use crate::question::{OpenQuestion, Stake, Unjudged};
 use crate::records::{Ignored, Tally};
-use crate::survey::Survey;
 
 /// How a source was understood. Each line was used, or is noise, or was not understood.
 #[derive(Clone, Debug, Default)]
@@ -41,8 +43,12 @@ pub struct Account {
     pub(crate) known_suspects: Vec<Suspect>,
     pub(crate) survey: Survey,
     pub(crate) beyond_plain: BeyondPlain,
-    has_stated: bool,
-    first_unstated: Option<usize>,
+    /// What is needed to write the history for the model `store`.
+    pub(crate) draft: Draft,
+    /// The settings that followed from the whole history.
+    pub(crate) inferred: Mapping,
+    /// Set only if a proposal was asked for.
+    pub(crate) proposer: Option<Box<Proposer>>,
 }
 
 /// What a history has beyond one argument for each write and one result for each read.
@@ -54,14 +60,10 @@ pub struct BeyondPlain {
     /// True if it has conditions or parts of answers in fields of their own, and if it has them inside of values.
     pub has_fields: bool,
     pub has_parts: bool,
-    /// A function whose empty results the user has given a meaning. No plain model sees those.
-    pub function_with_nil_answers: Option<String>,
-    /// The fields that only have the name of a store's field, such as the `version` of a program.
-    pub namesakes: Vec<String>,
-    /// What is assumed if it is read as a store without being asked to.
-    pub assumptions: Vec<OpenQuestion>,
     /// A question for each write with results. The flag is true if those are all truth values.
     pub results: Vec<(OpenQuestion, bool)>,
+    /// The conditions and results that the history lacks, unless it is written for the model `store`.
+    pub dropped: Vec<OpenQuestion>,
     /// The arguments and results that no model of registers, queues or locks would use.
     pub unjudged: Vec<Unjudged>,
 }
@@ -160,6 +162,7 @@ impl Account {
     ) -> Result<(), ReadError> {
         self.records += tally.used;
         self.noise += tally.noise;
+        self.inferred.records = self.inferred.records.take().or(tally.envelope);
         if let (None, Some((at, line))) = (&self.first_noise, tally.first_noise) {
             self.first_noise = Some((place(at), line));
         }
@@ -174,7 +177,6 @@ impl Account {
                 field.contents.iter().for_each(|(content, count)| known.count(content, *count));
             }
         }
-        self.note_outcomes(tally.has_stated, tally.first_unstated.map(|at| place(at).line));
 
         match self.unreadable >= HOPELESS && !origin.reader.skips_unreadable {
             true => self.error().map_or(Ok(()), Err),
@@ -182,15 +184,21 @@ impl Account {
         }
     }
 
-    /// Records that an operation says that it succeeded, and the line of one with an empty outcome.
-    pub(crate) fn note_outcomes(&mut self, has_stated: bool, unstated: Option<usize>) {
-        self.has_stated |= has_stated;
-        self.first_unstated = self.first_unstated.or(unstated);
-        if let (Some(line), true, None) = (self.first_unstated, self.has_stated, &self.doubt) {
-            self.doubt = Some(format!(
-                "line {line} has no outcome, although others say that they succeeded: expected one in each"
-            ));
+    /// The mapping under which the history was read.
+    pub(crate) fn proposal(&self) -> Mapping {
+        let mut mapping = self.proposer.as_ref().map(|proposer| proposer.tidy_mapping()).unwrap_or_default();
+        if mapping.common == Default::default() && mapping.rules.is_empty() {
+            mapping.tool = Some(Tool::Jepsen);
         }
+        mapping.with_settings_of(&self.inferred)
+    }
+
+    /// Names the model and its first values in the proposal.
+    #[doc(hidden)]
+    pub fn propose_model(&mut self, name: Option<&str>, initial: Option<&Value>, missing: Option<Value>) {
+        self.inferred.missing = missing;
+        self.inferred.model = name.map(str::to_owned);
+        self.inferred.initial = initial.cloned();
     }
 
     /// Returns the first error in the text: `later`, unless a line before it was not understood.

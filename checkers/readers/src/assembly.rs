@@ -19,12 +19,15 @@ mod arguments;
 mod clients;
 mod clock;
 mod collected;
+mod defaults;
 mod finish;
 mod gaps;
 mod held_back;
 mod independent;
 mod indices;
 mod joined;
+mod notation;
+mod plain;
 mod reorder;
 mod results;
 mod store_answers;
@@ -39,18 +42,22 @@ use shakedown_history::{
 
 use super::account::Account;
 use super::formats::batch::{Batch, BatchedEvent, BatchedValue, Lists, ParsedProcess};
-use super::formats::calls::Converted;
+use super::formats::calls;
+use super::formats::decoder::Decoder;
 use super::formats::events::DAY;
 use super::formats::names::{Name, Names};
 use super::origin::{Origin, Whole};
 use super::renaming::{Renaming, Target};
 use crate::records::moment;
+use crate::source::text::Text;
 use clients::Clients;
 use clock::Clock;
 use collected::{CollectedEvent, ParsedEvent};
 use independent::IndependentKeys;
 use joined::{Joined, WrongInFile};
 use reorder::Order;
+
+pub(crate) use notation::Draft;
 
 /// A history under construction.
 pub(crate) struct Assembly {
@@ -59,8 +66,11 @@ pub(crate) struct Assembly {
     keys: Option<IndependentKeys>,
     /// The session and number of each transaction so far, for formats that number transactions.
     transactions: Option<FxHashSet<(u32, u64)>>,
-    /// True if values stay as they were recorded, for the user's own model.
-    is_verbatim: bool,
+    renaming: Renaming,
+    /// The decoder for the next text.
+    pub decoder: Decoder,
+    /// The function of a completion that leaves it to its invocation, once there is one.
+    nameless: Option<ValueId>,
     /// True once a client has invoked an operation.
     invoked: bool,
     /// The error for the first completion without an invocation. It applies unless the text has only completions.
@@ -73,7 +83,6 @@ pub(crate) struct Assembly {
     /// True if some text value may be a number that other events write as an integer.
     may_spell_numbers: bool,
     clock: Clock,
-    has_commit_order: bool,
     /// The first event that repeats an index: its position, its place and the index.
     duplicate: Option<(u32, Place, u64)>,
     pub account: Account,
@@ -116,12 +125,16 @@ type EventError = (Place, String);
 
 impl Assembly {
     /// Creates a history without events.
-    pub fn new(rules: FormatRules, target: Target) -> Assembly {
-        let is_verbatim = target == Target::Raw;
+    pub fn new(rules: FormatRules, renaming: &Renaming) -> Assembly {
+        let may_have_pairs = renaming
+            .mapping()
+            .map_or(renaming.target != Target::Raw, |mapping| mapping.keys_in_pairs && renaming.target != Target::Raw);
         Assembly {
             history: HistoryBuilder::new(),
-            keys: (rules == FormatRules::KeysInPairs && !is_verbatim).then(IndependentKeys::default),
-            is_verbatim,
+            keys: (rules == FormatRules::KeysInPairs && may_have_pairs).then(IndependentKeys::default),
+            renaming: renaming.clone(),
+            decoder: Decoder::default(),
+            nameless: None,
             transactions: (rules == FormatRules::KeysStartAtZero).then(FxHashSet::default),
             invoked: false,
             completed_alone: None,
@@ -130,7 +143,6 @@ impl Assembly {
             in_seconds: false,
             may_spell_numbers: false,
             clock: Clock::default(),
-            has_commit_order: false,
             duplicate: None,
             account: Account::default(),
             has_gaps: false,
@@ -157,10 +169,13 @@ impl Assembly {
         Assembly { order: Order::Joined(Joined::default()), ..self }
     }
 
-    /// Adds whole operations. Their records are in the account already.
-    pub fn add_operations(&mut self, converted: Converted, whole: &Whole<'_>) -> Result<(), ReadError> {
+    /// Adds the whole operations of a text.
+    pub fn add_operations(&mut self, text: Text<'_>, decoder: Decoder, whole: &Whole<'_>) -> Result<(), ReadError> {
+        let converted = calls::events(text, decoder, whole, &mut self.account);
+        let converted = converted.map_err(|error| self.account.first_error(error, whole.origin))?;
         self.written_time = self.written_time.take().or(converted.time);
-        self.has_commit_order = converted.has_commit_order;
+        self.account.draft.tool = converted.tool;
+        self.account.draft.has_whole_operations = true;
         self.has_bare_values |= converted.has_bare_values;
 
         let records = self.account.records;
@@ -169,6 +184,7 @@ impl Assembly {
             whole.fits(self.bytes())
         })?;
         self.account.records = records;
+        self.account.proposer = self.renaming.is_proposing.then(|| Box::new(converted.decoder.proposer));
         Ok(())
     }
 
@@ -198,8 +214,10 @@ impl Assembly {
     }
 
     /// The history so far, as if no more events followed.
-    pub fn so_far(&self) -> History {
-        self.completed(self.history.so_far().clone()).0
+    pub fn so_far(&self) -> (History, Account) {
+        let mut account = self.account.clone();
+        let draft = self.completed(self.history.so_far().clone(), &mut account);
+        (notation::conclude(draft, &mut account, &self.renaming), account)
     }
 
     /// Removes completed operations, given by row, and all nemesis events.
@@ -276,7 +294,11 @@ impl Assembly {
             self.account.sound_events = self.history.next_position();
         }
         self.has_gaps |= gap.is_some();
-        self.account.survey.merge(&mut batch.survey, &|at| place(at).line);
+        self.account.survey.merge(batch.decoder.proposer.take_survey(), &|at| place(at).line);
+        self.account.draft.has_packed_values |= batch.has_packed_values;
+        if self.renaming.is_proposing {
+            self.account.proposer = Some(Box::new(batch.decoder.proposer.clone()));
+        }
         self.account.add(std::mem::take(tally), origin, place)?;
         self.add_events(behind, (names, renaming), lists, place)
             .map_err(|(place, problem)| origin.malformed(place, problem))?;
@@ -359,7 +381,12 @@ impl Assembly {
             },
             process: process.unwrap_or_default(),
             event_type: event.event_type,
-            function: *known.get_or_insert_with(|| self.history.function(renaming.of(names.get(event.function)))),
+            function: *known.get_or_insert_with(|| {
+                let word = names.get(event.function);
+                let function = self.history.function(renaming.function(word).unwrap_or(word));
+                self.nameless = self.nameless.or(word.is_empty().then_some(function));
+                function
+            }),
             key: event.key.map(|key| self.intern(key, lists)),
             value: self.intern(event.value, lists),
             error: event.error.take(),
@@ -403,6 +430,11 @@ impl Assembly {
         place: impl Fn() -> Place,
     ) -> Result<(), EventError> {
         let process = names_process.then_some(event.process);
+        if self.nameless == Some(event.function)
+            && let Some(open) = self.history.open_operation(event.process)
+        {
+            event.function = open.function_id();
+        }
         if self.has_gaps && (self.invoked || self.history.name_of(event.function) != "txn") {
             gaps::bridge(&mut self.history, &mut event);
             self.invoked = true;

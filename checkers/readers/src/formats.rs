@@ -2,15 +2,12 @@
 
 pub(crate) mod accesses;
 pub(crate) mod batch;
-pub(crate) mod call_arguments;
 pub(crate) mod calls;
 pub(crate) mod column;
 pub(crate) mod debug_output;
+pub(crate) mod decoder;
 pub(crate) mod detail;
 pub(crate) mod edn;
-pub(crate) mod ending;
-pub(crate) mod event_field;
-mod event_rest;
 pub(crate) mod event_type;
 pub(crate) mod events;
 pub(crate) mod export;
@@ -23,5 +20,6 @@ pub(crate) mod notation;
 pub(crate) mod predictions;
 pub(crate) mod rebalances;
 pub(crate) mod sessions;
+pub(crate) mod tools;
 pub(crate) mod usual;
 pub(crate) mod vocabulary;

@@ -2,11 +2,12 @@
 //! `shakedown_checkers`, which re-exports it under its feature `read`.
 //!
 //! ```text
-//!   bytes ──► text ──► records ──┬─► events, operations ──► assembly ──► History      formats/, reader/
-//!   └─ source/ ─┘    └ records/ ┘├─► attempts                                         requests/
-//!                                └─► events of locks                                  locks/
+//!   bytes ──► text ──► records ──┬─► decoder ──► events, operations ──► assembly ──► History      mapping/, formats/
+//!   └─ source/ ─┘    └ records/ ┘├─► attempts                                                     requests/
+//!                                └─► events of locks                                              locks/
 //! ```
 //!
+//! The decoder obeys a [`Mapping`]: the user's, or the one that `proposal/` derives from the names in the file.
 //! EDN, Jepsen's logs and the formats of other checkers have parsers of their own in `formats/`. A [`Reader`] returns an
 //! [`Account`] of each line with what it read.
 
@@ -16,8 +17,10 @@ mod edn;
 mod formats;
 mod integer;
 pub mod locks;
+mod mapping;
 mod origin;
 mod problem;
+mod proposal;
 mod question;
 mod reader;
 mod records;
@@ -27,7 +30,6 @@ mod settings;
 mod source;
 mod spelling;
 mod stream;
-mod survey;
 #[cfg(test)]
 mod tests;
 mod times;
@@ -35,6 +37,7 @@ mod words;
 
 pub use account::{Account, Suspect};
 pub use formats::layout::Format;
+pub use mapping::{Mapping, MappingError};
 pub use origin::ReadOptions;
 pub use reader::{
     Look, Next, SoFar, follow_file, read, read_file, read_file_with, read_growing, read_joined, read_with,

@@ -40,6 +40,19 @@ pub(super) struct Whole<'a> {
 }
 
 impl Whole<'_> {
+    /// Reads a whole text, within the memory limit.
+    pub fn bytes_of(&self, Text { mut head, rest }: Text<'_>) -> Result<Vec<u8>, ReadError> {
+        // Reading one extra byte shows that the limit is exceeded.
+        let allowed = self.options.max_bytes.map_or(u64::MAX, |allowed| allowed.saturating_sub(head.len() as u64));
+        if let Err(error) = io::Read::read_to_end(&mut io::Read::take(rest, allowed.saturating_add(1)), &mut head) {
+            let place = Place { line: bytecount::count(&head, b'\n') + 1, column: 1 };
+            return Err(self.origin.broken_off(place, head.len() as u64, error));
+        }
+
+        self.fits(head.len())?;
+        Ok(head)
+    }
+
     /// An error at a byte offset of the text.
     pub fn malformed(&self, text: &[u8], at: usize, problem: impl fmt::Display) -> ReadError {
         let before = &text[..at.min(text.len())];
@@ -93,7 +106,8 @@ impl<'a> Origin<'a> {
 
     /// The sentence of a problem, with each advice after which the beginning of the text no longer has that problem.
     pub(super) fn with_advice(self, problem: &Problem) -> String {
-        let Some((head, read)) = self.trial.filter(|(head, _)| !head.is_empty()) else {
+        let Some((head, read)) = self.trial.filter(|(head, _)| !head.is_empty() && self.reader.mapping().is_none())
+        else {
             return problem.sentence.clone();
         };
         let helps = |names: &&Vec<(String, String)>| {

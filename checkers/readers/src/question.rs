@@ -1,7 +1,9 @@
 //! What a reader had to assume about a history, and the renamings by which the user can settle it.
 
 use shakedown_history::internal::printable;
-use shakedown_history::{Operation, Value};
+use shakedown_history::{Operation, ReadError, Value};
+
+use crate::proposal::Objects;
 
 /// A field or a word whose meaning is not certain.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,6 +23,8 @@ pub struct OpenQuestion {
     pub for_valid: Stake,
     /// The effect on the verdict `invalid`.
     pub for_invalid: Stake,
+    /// For a field: the keys of the operations that have it.
+    objects: Option<Objects>,
 }
 
 /// A question about an argument or a result that most models of objects do not use.
@@ -31,11 +35,13 @@ pub struct Unjudged {
     pub question: OpenQuestion,
     /// The names of the models that use it.
     pub used_by: &'static [&'static str],
+    /// True if the notation of the model `store` settles it.
+    pub(crate) is_of_plain_models: bool,
 }
 
 impl From<OpenQuestion> for Unjudged {
     fn from(question: OpenQuestion) -> Unjudged {
-        Unjudged { question, used_by: &[] }
+        Unjudged { question, used_by: &[], is_of_plain_models: false }
     }
 }
 
@@ -67,7 +73,7 @@ pub(crate) const OK_OR_NIL: &str = "ok-or-nil";
 /// The meaning of a result that is the outcome of its write.
 pub(crate) const STATUS: &str = "status";
 /// Follows the name of a function in the subject for its results.
-const OF_RESULT: &str = ":result";
+pub(crate) const OF_RESULT: &str = ":result";
 const OF_ARGUMENT: &str = ":argument";
 
 /// The old name by which a renaming means the results of a function.
@@ -86,6 +92,7 @@ impl OpenQuestion {
             others: others.to_vec(),
             for_valid: Stake::None,
             for_invalid: Stake::Tried,
+            objects: None,
         }
     }
 
@@ -126,6 +133,34 @@ impl OpenQuestion {
         self.subject.ends_with(OF_ARGUMENT)
     }
 
+    /// False if no operation on the object of this one raises the question.
+    pub fn may_concern(&self, operation: Operation<'_>) -> bool {
+        let object = operation.key_id().and_then(|key| Objects::of(operation.history().item(key)));
+        self.objects.as_ref().is_none_or(|objects| objects.may_contain(object))
+    }
+
+    /// True if some verdict would not stand without an answer.
+    pub fn is_undecided(&self) -> bool {
+        self.for_valid == Stake::Open || self.for_invalid == Stake::Open
+    }
+
+    /// The finding, with its line and the other meanings.
+    pub fn sentence(&self) -> String {
+        let line = if self.line == 0 { String::new() } else { format!("line {}: ", self.line) };
+        match &self.others[..] {
+            [] => format!("{line}{}", self.finding),
+            others => format!("{line}{} (it may also mean: {})", self.finding, others.join(", ")),
+        }
+    }
+
+    pub(crate) fn in_line(self, line: usize) -> OpenQuestion {
+        OpenQuestion { line, ..self }
+    }
+
+    pub(crate) fn only_for(self, objects: Objects) -> OpenQuestion {
+        OpenQuestion { objects: Some(objects), ..self }
+    }
+
     pub(crate) fn at_stake(self, for_valid: Stake, for_invalid: Stake) -> OpenQuestion {
         OpenQuestion { for_valid, for_invalid, ..self }
     }
@@ -134,7 +169,15 @@ impl OpenQuestion {
     pub(crate) fn of_omitted_part(function: &str, path: &str, zero: &Value) -> OpenQuestion {
         let finding = format!("one {function} lacks the `{path}` that others have, which may stand for {zero}");
         let for_invalid = if *zero == Value::Bool(false) { Stake::Open } else { Stake::Tried };
-        OpenQuestion::new(finding, OMITTED, IGNORED, &[ZERO]).at_stake(Stake::Tried, for_invalid)
+        OpenQuestion::new(finding, OMITTED, IGNORED, &[ZERO, "info"]).at_stake(Stake::Tried, for_invalid)
+    }
+
+    pub(crate) fn of_line(error: ReadError) -> OpenQuestion {
+        let finding = match error {
+            ReadError::Malformed { place, problem, .. } => format!("line {}: {problem}", place.line),
+            other => other.to_string(),
+        };
+        OpenQuestion::new(finding, "unreadable", IGNORED, &[]).at_stake(Stake::Open, Stake::Open)
     }
 
     pub(crate) fn of_missing_answer(function: &str) -> OpenQuestion {

@@ -29,7 +29,7 @@ mod times;
 pub(crate) use crate::words::plain;
 pub(crate) use cell::Cell;
 pub(crate) use fields::{Field, Fields, Found, Lexicon, Meaning, Suspicion, named_in};
-pub(crate) use first_object::FirstObject;
+pub(crate) use first_object::{FirstObject, name_before};
 pub(crate) use lines::without_colours;
 pub use pattern::Pattern;
 pub(crate) use presets::{OF_LOCKS, OF_REQUESTS, Preset};

@@ -8,6 +8,9 @@
 //! Readers ask for the new name wherever a word has a meaning: for fields, also nested ones such as `request.status`,
 //! and for functions, events and outcomes. Values are never changed.
 
+use std::sync::Arc;
+
+use crate::mapping::Mapping;
 use crate::question::STATUS;
 use crate::words::{Answer, truth_of};
 
@@ -33,22 +36,47 @@ pub struct Renaming {
     /// True if a usual field of an event has another meaning.
     concerns_events: bool,
     pub(crate) target: Target,
+    /// With a mapping, the names only tell the scanner which fields records have.
+    mapping: Option<Arc<Mapping>>,
+    /// True if every record must reach the proposer, so that its mapping is complete.
+    pub(crate) is_proposing: bool,
 }
 
 /// The fields whose names are built into the fast parser.
 const OF_EVENTS: [&str; 8] = ["index", "time", "process", "type", "f", "key", "value", "node"];
 
 impl Renaming {
-    pub(super) const NONE: Renaming = Renaming { names: Vec::new(), concerns_events: false, target: Target::Plain };
+    pub(super) const NONE: Renaming = Renaming {
+        names: Vec::new(),
+        concerns_events: false,
+        target: Target::Plain,
+        mapping: None,
+        is_proposing: false,
+    };
 
     /// Creates a renaming from pairs of an old and a new name: `[("who", "client")]`.
     pub fn new(names: &[(String, String)]) -> Renaming {
-        let is_usual = |old: &str| OF_EVENTS.iter().any(|name| name.eq_ignore_ascii_case(old));
+        let is_usual = |old: &str| {
+            let path = old.split_once(':').map_or(old, |(_, path)| path);
+            OF_EVENTS.iter().any(|name| name.eq_ignore_ascii_case(path))
+        };
         Renaming {
             names: names.to_vec(),
             concerns_events: names.iter().any(|(old, _)| is_usual(old)),
-            target: Target::Plain,
+            ..Renaming::NONE
         }
+    }
+
+    pub(super) fn of_mapping(mapping: Mapping) -> Renaming {
+        Renaming { names: mapping.outer_names(), mapping: Some(Arc::new(mapping)), ..Renaming::NONE }
+    }
+
+    pub(super) fn mapping(&self) -> Option<&Arc<Mapping>> {
+        self.mapping.as_ref()
+    }
+
+    pub(super) fn has_opaque_values(&self) -> bool {
+        self.mapping.as_deref().is_some_and(Mapping::has_opaque_values)
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -78,7 +106,10 @@ impl Renaming {
 
     /// The meaning that the user has given to the results of a function, unless they are its outcomes.
     pub(super) fn of_result(&self, function: &str) -> Option<&str> {
-        self.within(function, "result").filter(|new| *new != STATUS)
+        match &self.mapping {
+            Some(mapping) => mapping.result_of(function),
+            None => self.within(function, "result").filter(|new| *new != STATUS),
+        }
     }
 
     /// True if the user has said that the results of a function are its outcomes: `put:result=status`.
@@ -114,6 +145,9 @@ impl Renaming {
 
     #[inline]
     pub(super) fn function(&self, word: &str) -> Option<&str> {
+        if let Some(mapping) = &self.mapping {
+            return mapping.functions.iter().find(|(known, _)| known == word).map(|(_, name)| &**name);
+        }
         self.pairs()
             .rfind(|(old, new)| old.eq_ignore_ascii_case(word) && Answer::named(new).is_none())
             .map(|(_, new)| new)

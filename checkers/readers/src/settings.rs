@@ -1,5 +1,6 @@
 //! The user's instructions on how to understand a file.
 
+use crate::mapping::Mapping;
 use crate::records::Pattern;
 use crate::renaming::{Renaming, Target};
 
@@ -38,9 +39,27 @@ impl Reader {
         Reader { renaming: Renaming::new(names), ..Reader::default() }
     }
 
-    /// Returns a reader that also renames these. They replace earlier pairs with the same old name.
+    /// Returns a reader of histories that obeys a mapping in place of any renaming.
+    #[must_use]
+    pub fn with_mapping(self, mapping: Mapping) -> Reader {
+        let order = self.order.or(mapping.order);
+        let target = self.renaming.target;
+        Reader { renaming: Renaming::of_mapping(mapping), order, ..self }.with_target(target)
+    }
+
+    /// The mapping that the reader obeys.
+    pub fn mapping(&self) -> Option<&Mapping> {
+        self.renaming.mapping().map(|mapping| &**mapping)
+    }
+
+    /// Returns a reader that also renames these. They replace earlier pairs with the same old name. A reader with a
+    /// mapping stays the same.
     #[must_use]
     pub fn renaming(&self, names: &[(String, String)]) -> Reader {
+        if self.mapping().is_some() {
+            return self.clone();
+        }
+
         let earlier = self.renaming.pairs().map(|(old, new)| (old.to_owned(), new.to_owned()));
         let names: Vec<(String, String)> = earlier.chain(names.iter().cloned()).collect();
         Reader { renaming: Renaming::new(&names), ..self.clone() }.with_target(self.renaming.target)
@@ -59,7 +78,7 @@ impl Reader {
     pub fn dismisses(&self, field: &str) -> bool {
         let path = field.split_once(':').map_or(field, |(_, path)| path);
         let name = path.rsplit('.').next().unwrap_or(path);
-        [field, path, name].iter().any(|old| self.renaming.new_name(old) == Some("ignored"))
+        self.mapping().is_some() || [field, path, name].iter().any(|old| self.renaming.new_name(old) == Some("ignored"))
     }
 }
 

@@ -132,14 +132,6 @@ pub(crate) fn is_only_no_answer(error: &str) -> bool {
     is_no_answer(error) && !has_word_beginning(error.split(['"', '/']).next().unwrap_or(error), REFUSALS)
 }
 
-/// True for a sentence with a word such as `rejected`. Nouns such as `conflict` also occur in statements.
-pub(crate) fn mentions_failure(sentence: &str) -> bool {
-    let mut words = sentence.as_bytes().split(|byte| !byte.is_ascii_alphabetic());
-    let is_failure =
-        |word: &[u8]| ["failed", "rejected", "aborted"].iter().any(|known| word.eq_ignore_ascii_case(known.as_bytes()));
-    sentence.contains(' ') && words.any(is_failure)
-}
-
 /// True if the text goes on with one of these beginnings at the start of a word. Separators and case do not matter.
 fn has_word_beginning(text: &str, beginnings: &str) -> bool {
     let before = std::iter::once(' ').chain(text.chars());

@@ -8,7 +8,7 @@ use thiserror::Error;
 use crate::history::{EventPosition, Value};
 use crate::model::{External, ModelKind, ModelName, VersionedRegister};
 use crate::transactions::{self, Workload};
-use crate::{Budget, Fingerprint, History, Level, invariants, linearizability};
+use crate::{Budget, Fingerprint, History, Level, Verdict, invariants, linearizability};
 
 use super::{Answer, Consistency, DoesNotFit, Question, SubjectSpec, admission, initial_by_key};
 
@@ -100,10 +100,21 @@ impl QuestionSpec {
             return Ok(Answer::undecided(reason));
         }
 
-        match initial_by_key::translated(history, self) {
-            Some((history, question)) => question.answer(&history, budget),
-            None => Ok(self.decide(history, budget)?),
+        let answer = match initial_by_key::translated(history, self) {
+            Some((history, question)) => question.answer(&history, budget)?,
+            None => self.decide(history, budget)?,
+        };
+        match history.unjudged().filter(|part| part.is_dropped || self.uses_only_values(history)) {
+            Some(part) if answer.verdict == Verdict::Valid => Ok(Answer::of(Verdict::without(part))),
+            _ => Ok(answer),
         }
+    }
+
+    /// True if the model has no use for conditions, or for the results of writes.
+    fn uses_only_values(&self, history: &History) -> bool {
+        let is_plain =
+            matches!(self.subject.model_kind(), Some(ModelKind::Register | ModelKind::Strings | ModelKind::Counter));
+        is_plain && !self.has_versions(history)
     }
 
     fn decide(&self, history: &History, budget: &Budget) -> Result<Answer, DoesNotFit> {

@@ -6,7 +6,7 @@ use std::time::Instant;
 use super::checked::VerdictKind;
 use super::operation_counts::{self, OperationCounts};
 use super::questions::{Names, Settlement};
-use super::{CheckError, Checked, ErrorKind, Request, doubts, stores};
+use super::{CheckError, Checked, Request, doubts};
 use crate::check::values_exceed;
 use crate::history::{Account, OpenQuestion, ReadError, Reader};
 use crate::transactions::Workload;
@@ -35,14 +35,23 @@ impl<'a> Check<'a> {
     /// Judges what was read, unless the verdict depends on something that was not understood.
     pub fn settled(self, read: Read, again: Again<'_>) -> Result<Checked, CheckError> {
         let mut questions = Vec::new();
-        let mut checked = self.under_fitting_model(read, again, &mut questions).map_err(|error| {
+        let mut checked = self.under_fitting_model(read, &mut questions).map_err(|error| {
             let settlement = Settlement::of(&questions, VerdictKind::Unknown, None);
-            if settlement.is_open() { settlement.error(self.file, &error.to_string(), &[]) } else { error }
+            if settlement.is_open() { self.refusal(&settlement, &error.to_string(), &[]) } else { error }
         })?;
 
         checked.reading.settle_lines(checked.kind(), checked.is_proven(), self.file, self.request.reader())?;
-        self.settle_fields(&mut checked, &questions, again)?;
+        questions.iter_mut().for_each(|question| checked.narrow(question));
+        self.settle_fields(&mut checked, &questions, again.filter(|_| !self.request.has_mapping()))?;
         Ok(checked)
+    }
+
+    fn refusal(self, settlement: &Settlement<'_>, outcome: &str, refused: &Names) -> CheckError {
+        if self.request.has_mapping() {
+            settlement.error_of_mapping(self.file)
+        } else {
+            settlement.error(self.file, outcome, refused)
+        }
     }
 
     /// Fails if the verdict depends on the assumed meaning of a field or word, and otherwise notes the assumptions.
@@ -60,7 +69,7 @@ impl<'a> Check<'a> {
         if settlement.is_open() && !reader.skips_unreadable {
             let refused = if is_strict { checked.reading.unused(reader) } else { Vec::new() };
             settlement.try_confirmation(checked.kind(), &trial);
-            return Err(settlement.error(self.file, &checked.in_a_sentence(), &refused));
+            return Err(self.refusal(&settlement, &checked.in_a_sentence(), &refused));
         }
         if is_strict {
             checked.reading.refuse_unused(self.file, reader)?;
@@ -76,48 +85,30 @@ impl<'a> Check<'a> {
     fn trial(self, names: &Names, again: Again<'_>) -> Option<VerdictKind> {
         let request = &self.request.renaming(names);
         let read = again?(request.reader());
-        let checked = Check { request, ..self }.under_fitting_model(read, again, &mut Vec::new()).ok()?;
+        let checked = Check { request, ..self }.under_fitting_model(read, &mut Vec::new()).ok()?;
 
         let is_whole = checked.account().is_none_or(|account| account.unreadable == 0);
         (is_whole || request.reader().skips_unreadable).then(|| checked.kind())
     }
 
-    /// Reads the source again as a store if its operations need that. Adds what had to be assumed to `questions`.
-    fn under_fitting_model(
-        self,
-        read: Read,
-        again: Again<'_>,
-        questions: &mut Vec<OpenQuestion>,
-    ) -> Result<Checked, CheckError> {
-        let (history, account) = match read {
+    /// Judges the history as a store if its operations need that. Adds what had to be assumed to `questions`.
+    fn under_fitting_model(self, read: Read, questions: &mut Vec<OpenQuestion>) -> Result<Checked, CheckError> {
+        let (history, mut account) = match read {
             Ok(read) => read,
             Err(over @ ReadError::OverBudget { .. }) => return Ok(self.request.unjudged(over.to_string())),
             Err(error) => return Err(error.into()),
         };
 
-        if let Some(request) = &self.request.for_store(&history, &account) {
-            let problem = "this history needs another model, and cannot be read twice: use --model store";
-            let read_again = again.ok_or_else(|| CheckError::new(ErrorKind::Model, problem).in_file(self.file))?;
-            questions.extend_from_slice(&account.beyond_plain().assumptions);
-            drop((history, account));
-            return Check { request, ..self }.under_fitting_model(read_again(request.reader()), again, questions);
-        }
-        if let Some(function) = &account.beyond_plain().function_with_nil_answers {
-            let problem = format!(
-                "the renamed result of {function} is judged only for the model store, and only for linearizability"
-            );
-            return Err(CheckError::new(ErrorKind::Model, problem).in_file(self.file));
-        }
-        questions.extend_from_slice(account.questions());
+        let (request, history) = self.request.fitted(history, &mut account);
+        questions.extend(request.questions(&account));
 
+        let check = Check { request: &request, ..self };
         let mut checked = match account.out_of_order {
-            Some(line) => self.in_both_orders(history, &account, line)?,
-            None => self.within_limits(history, &account)?,
+            Some(line) => check.in_both_orders(history, &account, line)?,
+            None => check.within_limits(history, &account)?,
         };
         if let Some(question) = &checked.question {
-            let mut unused = stores::unused_parts(&account, &checked.history, question);
-            unused.retain(|one| questions.iter().all(|known| known.subject != one.subject));
-            questions.append(&mut unused);
+            request.add_unused_parts(questions, &account, &checked.history, question);
         }
         checked.reading.account = Some(account);
         Ok(checked)

@@ -3,8 +3,8 @@
 use super::doubts::Reading;
 use super::operation_counts::OperationCounts;
 use crate::check::{QuestionSpec, Unconfirmed};
-use crate::history::{Account, NEVER};
-use crate::{Answer, Budget, Consistency, History, Level, Operation, Undecided, Verdict};
+use crate::history::{Account, NEVER, OpenQuestion, Stake};
+use crate::{Anomaly, Answer, Budget, Consistency, History, Level, Operation, Undecided, Verdict};
 
 /// The result of [`check_file`](super::check_file).
 #[derive(Clone, Debug)]
@@ -88,6 +88,17 @@ impl Checked {
         let end = |one: Operation<'_>| if one.completed() == NEVER { one.invoked() } else { one.completed() };
         let last = anomaly.operations().into_iter().map(|id| end(self.history.operation(id))).max();
         self.is_final_violation() && last.is_some_and(|last| last < account.sound_events)
+    }
+
+    /// A field that no operation on a violated object has cannot explain that violation, so it is only worth a note.
+    pub(super) fn narrow(&self, question: &mut OpenQuestion) {
+        let concerns = |anomaly: &Anomaly| {
+            let operations = anomaly.operations();
+            operations.is_empty() || operations.into_iter().any(|id| question.may_concern(self.history.operation(id)))
+        };
+        if !self.verdict().anomalies().iter().all(concerns) {
+            question.for_invalid = question.for_invalid.min(Stake::Noted);
+        }
     }
 
     /// The verdict with its first reason.

@@ -8,8 +8,8 @@ use super::checked::VerdictKind;
 use super::doubts::Reading;
 use super::operation_counts::OperationCounts;
 use super::source::{self, is_repeatable};
-use super::{CheckError, CheckOptions, Checked, Request};
-use crate::history::{Next, ReadError, Reader};
+use super::{CheckError, CheckOptions, Checked, ErrorKind, Request};
+use crate::history::{Account, Next, ReadError, Reader};
 use crate::model::ModelSpec;
 use crate::{History, Level, Operation, ValueId};
 
@@ -44,11 +44,18 @@ impl<'a> Growing<'a> {
     }
 
     /// Judges the events in memory. [`Next::Enough`] means that a violation is final.
-    pub fn judge(&mut self, history: History) -> Next {
-        let droppable = self.droppable(&history);
-        let budget = self.request.options.limits.budget(&history, Instant::now());
+    pub fn judge(&mut self, history: History, mut account: Account) -> Next {
+        let (request, history) = self.request.fitted(history, &mut account);
+        let has_more = request.has_become_store || !account.beyond_plain().dropped.is_empty();
+        // The operations that were dropped are missing only to the plain models.
+        if has_more && self.before.operations() > 0 {
+            return Next::GoOn;
+        }
+
+        let droppable = self.droppable(&history).filter(|_| !has_more);
+        let budget = request.options.limits.budget(&history, Instant::now());
         // An incomplete history may not fit the model yet. If it never does, the final judgement reports the error.
-        let Ok(checked) = self.request.judge(history, &self.before, budget) else { return Next::GoOn };
+        let Ok(checked) = request.judge(history, &self.before, budget) else { return Next::GoOn };
 
         if checked.is_final_violation() && !self.is_explained() {
             self.violation = Some(checked);
@@ -90,6 +97,13 @@ impl<'a> Growing<'a> {
             return source::check(&of_whole, self.file);
         }
 
+        if self.before.operations() > 0
+            && rest.as_ref().is_ok_and(|(history, account)| self.request.needs_store(history, account))
+        {
+            let problem = "this history needs another model, and cannot be read twice: use --model store";
+            return Err(CheckError::new(ErrorKind::Model, problem).in_file(self.file));
+        }
+
         let mut result = match self.violation {
             Some(violation) if !is_in_doubt => {
                 Ok(Checked { reading: rest.map(|(_, account)| Reading::of(account)).unwrap_or_default(), ..violation })
@@ -117,8 +131,8 @@ impl<'a> Growing<'a> {
         match rest {
             Ok((history, account)) => {
                 account.out_of_order.is_some()
-                    || !account.questions().is_empty()
-                    || self.request.for_store(history, account).is_some()
+                    || !self.request.questions(account).is_empty()
+                    || self.request.needs_store(history, account)
             }
             Err(error) => matches!(error, ReadError::Malformed { .. }),
         }

@@ -15,9 +15,9 @@ use crate::{Answer, Budget, History, Verdict};
 const SEARCH_FOR_THE_FIRST: Duration = Duration::from_secs(10);
 
 /// A history in the notation of its model, with the question about it.
-struct Prepared {
-    history: History,
-    question: QuestionSpec,
+pub(super) struct Prepared {
+    pub history: History,
+    pub question: QuestionSpec,
     earlier_reads: usize,
 }
 
@@ -71,7 +71,7 @@ impl Request {
         }
     }
 
-    fn prepare(&self, history: History) -> Result<Prepared, CheckError> {
+    pub fn prepare(&self, history: History) -> Result<Prepared, CheckError> {
         let (mut history, subject, external) = match &self.options.model_program {
             Some(program) => {
                 let StartedModel { model, history } =

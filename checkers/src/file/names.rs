@@ -155,7 +155,7 @@ pub(super) fn way_on(history: &History) -> String {
     }
     let known = "read, write, cas, add, enqueue, dequeue, push, pop, acquire, release, txn";
     format!(
-        "--rename OLD=NEW maps a function to one that means the same, such as {known}; `shakedown list models` has all, and \
+        "--rename OLD=NEW, or `functions` in a mapping, maps a function to one that means the same, such as {known}; `shakedown list models` has all, and \
          --model-command takes a model of your own"
     )
 }

@@ -35,7 +35,8 @@ pub struct CheckOptions {
     pub max_lost: Option<u64>,
     /// The number of successful operations below which a valid verdict becomes unknown, by default 1.
     pub at_least: Option<usize>,
-    /// How to understand the file: new names, the pattern of a log, the order of events.
+    /// How to understand the file: a [`Mapping`](crate::history::Mapping) or new names, the pattern of a log, the order of
+    /// events. The model and the initial value of a mapping apply unless these options give others.
     pub reader: Reader,
     /// Refuse a file with any unused field, unless the reader renames it to `ignored`.
     pub strict: bool,

@@ -126,10 +126,18 @@ impl<'q> Settlement<'q> {
             Some(other) => format!("Check these answers, because with them it reads as {}: {option}", other.word()),
             None => format!("If it was read correctly: {option}"),
         });
+        lines.push("To say what each field means: --propose prints a mapping, and --mapping FILE obeys it".to_owned());
+        CheckError::new(ErrorKind::NotUnderstood, lines.join(ITEM))
+    }
+
+    /// The message for the parts that a mapping takes, but that the check cannot use.
+    pub fn error_of_mapping(&self, file: &Path) -> CheckError {
+        let mut lines = vec![format!("{}: the check does not use all that the mapping takes", file.display())];
+        lines.extend(self.sentences());
         lines.push(
-            "Otherwise give other names, such as key, value, result, status, error, if_value or previous".to_owned(),
+            "Choose a model that judges it, say under `results` what a write returns, or move its field to `ignore`"
+                .to_owned(),
         );
-        lines.push("--mapping FILE keeps such pairs, one in each line".to_owned());
         CheckError::new(ErrorKind::NotUnderstood, lines.join(ITEM))
     }
 }

@@ -8,7 +8,7 @@ use rustc_hash::FxBuildHasher;
 use super::questions::Names;
 use super::{CheckError, CheckOptions, ErrorKind, initial, names, stores};
 use crate::check::{QuestionSpec, SubjectSpec, Unclear};
-use crate::history::{Account, ReadOptions, Reader, Target};
+use crate::history::{Account, OpenQuestion, ReadOptions, Reader, Stake, Target};
 use crate::invariants::Invariant;
 use crate::model::{Initial, ModelKind, ModelSpec};
 use crate::transactions::Workload;
@@ -21,12 +21,16 @@ pub(super) struct Request {
     /// `None` if the model must be guessed.
     pub subject: Option<SubjectSpec>,
     /// True if the model is `store` although the user did not say so.
-    has_become_store: bool,
+    pub has_become_store: bool,
 }
 
 impl Request {
     pub fn new(options: &CheckOptions) -> Result<Request, CheckError> {
         let mut options = options.clone();
+        if let Some(mapping) = options.reader.mapping().filter(|_| options.model_program.is_none()) {
+            options.model = options.model.or(mapping.model().map(str::to_owned));
+            options.initial = options.initial.or(mapping.initial().or(mapping.missing()).cloned());
+        }
         // A linearizable set loses nothing, so a limit on losses implies the rule of the workload.
         if options.max_lost.is_some() {
             options.consistency.get_or_insert(Consistency::Invariant);
@@ -76,19 +80,66 @@ impl Request {
         request
     }
 
-    /// The same request under the model `store`, if a history needs that.
-    pub fn for_store(&self, history: &History, account: &Account) -> Option<Request> {
-        if !stores::is_needed(history, account, self.subject, self.options.consistency, self.options.initial.as_ref()) {
-            return None;
+    pub fn has_mapping(&self) -> bool {
+        self.reader().mapping().is_some()
+    }
+
+    /// True if a history needs the model `store`, although the user did not ask for it.
+    pub fn needs_store(&self, history: &History, account: &Account) -> bool {
+        stores::is_needed(history, account, self)
+    }
+
+    /// The request and the history for a model that uses every part: the model `store`, if the others do not.
+    pub fn fitted(&self, history: History, account: &mut Account) -> (Request, History) {
+        let mut request = self.clone();
+        let mut history = if self.needs_store(&history, account) {
+            request.subject = Some(SubjectSpec::Objects(ModelSpec::store()));
+            request.has_become_store = true;
+            if self.has_mapping() && stores::are_counters(account) {
+                request.options.initial.get_or_insert(Value::Int(0));
+            }
+            account.for_store(history, self.reader())
+        } else {
+            account.keep_plain();
+            history
+        };
+
+        // The questions of the account take the place of this mark.
+        history.set_unjudged(None);
+        (request, history)
+    }
+
+    /// What had to be assumed or left out. A mapping settles the assumptions.
+    pub fn questions(&self, account: &Account) -> Vec<OpenQuestion> {
+        let all = account.questions().iter().chain(&account.beyond_plain().dropped);
+        all.filter_map(|question| self.unsettled(question)).collect()
+    }
+
+    /// Adds a question for each argument or result that a check has not used.
+    pub fn add_unused_parts(
+        &self,
+        questions: &mut Vec<OpenQuestion>,
+        account: &Account,
+        history: &History,
+        checked: &QuestionSpec,
+    ) {
+        for unused in stores::unused_parts(account, history, checked) {
+            if questions.iter().all(|known| known.subject != unused.subject) {
+                questions.extend(self.unsettled(&unused));
+            }
+        }
+    }
+
+    fn unsettled(&self, question: &OpenQuestion) -> Option<OpenQuestion> {
+        let mut question = question.clone();
+        if !self.has_mapping() {
+            return Some(question);
         }
 
-        let namesakes = account.beyond_plain().namesakes.iter().map(|field| (field.clone(), "ignored".to_owned()));
-        let reader = self.reader().renaming(&namesakes.collect::<Vec<_>>()).with_target(Target::Store);
-        Some(Request {
-            options: CheckOptions { reader, ..self.options.clone() },
-            subject: Some(SubjectSpec::Objects(ModelSpec::store())),
-            has_become_store: true,
-        })
+        for stake in [&mut question.for_valid, &mut question.for_invalid] {
+            *stake = if *stake == Stake::Open { Stake::Open } else { Stake::None };
+        }
+        Some(question).filter(OpenQuestion::is_undecided)
     }
 
     /// True if real time alone orders the operations, so that it does not matter which client made them.
@@ -128,6 +179,10 @@ impl Request {
     pub fn question(&self, subject: SubjectSpec, has_real_time: bool) -> QuestionSpec {
         let mut question = QuestionSpec::new(subject, self.options.consistency.unwrap_or(subject.usual(has_real_time)));
         question.initial = self.options.initial.clone();
+        // Without an initial value, a store guesses what else a missing key may read as.
+        if self.has_mapping() && subject.name() == ModelSpec::store().name {
+            question.initial.get_or_insert(Value::Nil);
+        }
         question.transactions = self.options.transactions;
         question.invariants = self.options.invariants.clone();
         question

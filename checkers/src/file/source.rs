@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use super::accounted::{Again, Check, Read};
-use super::{CheckError, CheckOptions, Checked, ErrorKind, Request, stores};
+use super::{CheckError, CheckOptions, Checked, ErrorKind, Request, proposal};
 use crate::history::{Pipe, ReadError, ReadOptions, Reader};
 use crate::requests::log::is_request_log;
 use crate::{History, Value};
@@ -30,10 +30,6 @@ pub(super) fn check(request: &Request, file: &Path) -> Result<Checked, CheckErro
     let options = request.reading(begun);
     let from_file = |reader: &Reader| reader.history(file, &options);
 
-    if let Some((request, read)) = stores::read_at_once(request, file, &options) {
-        return Check::new(&request, file, begun).settled(Ok(read), Some(&from_file));
-    }
-
     let judgement = Check::new(request, file, begun);
     if !is_repeatable(file) {
         let mut pipe = Pipe::open(file, &options);
@@ -51,7 +47,7 @@ pub(super) fn check(request: &Request, file: &Path) -> Result<Checked, CheckErro
     {
         return result;
     }
-    if is_broken(&read) && !request.options.renames && is_request_log(file) {
+    if is_broken(&read) && !request.options.renames && !request.has_mapping() && is_request_log(file) {
         let problem = "this is a log of requests and no history: use --model requests";
         return Err(CheckError::new(ErrorKind::Read, problem).in_file(file));
     }
@@ -65,7 +61,7 @@ pub(super) fn paired_by_ids(
     options: &ReadOptions,
     judge: &dyn Fn(Request) -> Result<Checked, CheckError>,
 ) -> Option<Result<Checked, CheckError>> {
-    if !request.needs_no_processes() {
+    if !request.needs_no_processes() || request.has_mapping() {
         return None;
     }
 
@@ -84,11 +80,15 @@ fn with_advice(check: Check<'_>, read: Read, again: Again<'_>) -> Result<Checked
     // Runs with the workload `requests` record a history, too, but no model of an object explains it.
     let are_requests = matches!(&read, Ok((history, _)) if has_requests(history));
 
+    let has_unknown_names = !check.request.has_mapping() && has_no_record(&read);
+
     check.settled(read, again).map_err(|error| {
         if may_be_incomplete && has_whole_lines(check) {
             error.with_advice("its last line is incomplete: --partial ignores it")
         } else if are_requests {
             error.with_advice("for retries and overload: --model requests")
+        } else if has_unknown_names && is_repeatable(check.file) && proposal::of(check.request, check.file).is_ok() {
+            error.with_advice("--propose prints a mapping to begin with")
         } else {
             error
         }
@@ -100,6 +100,10 @@ fn is_broken(read: &Read) -> bool {
         Ok((_, account)) => account.unreadable > 0,
         Err(error) => matches!(error, ReadError::Malformed { .. } | ReadError::BrokenOff { .. }),
     }
+}
+
+fn has_no_record(read: &Read) -> bool {
+    is_broken(read) && read.as_ref().map_or(true, |(history, _)| history.is_empty())
 }
 
 /// True if all lines that have an ending are understood.

@@ -2,27 +2,26 @@
 //! counters.
 
 use std::collections::HashSet;
-use std::path::Path;
 
-use super::{Request, names};
+use shakedown_history::internal::is_zero;
+
+use super::{CheckOptions, Request, names};
 use crate::check::{QuestionSpec, SubjectSpec};
-use crate::history::{Account, OpenQuestion, Outcome, ReadOptions, StoreFunction};
+use crate::history::{Account, OpenQuestion, Outcome, StoreFunction};
 use crate::model::{ModelKind, ModelName};
 use crate::{Consistency, History, Level, Operation, Value};
 
-/// The number of bytes in which a long file may show that it is a store.
-const BEGINNING: u64 = 8 << 10;
-
 /// True if a history has more than the requested model judges, and the model `store` has a use for it.
-pub(super) fn is_needed(
-    history: &History,
-    account: &Account,
-    asked: Option<SubjectSpec>,
-    consistency: Option<Consistency>,
-    initial: Option<&Value>,
-) -> bool {
+pub(super) fn is_needed(history: &History, account: &Account, request: &Request) -> bool {
     use StoreFunction::{Append, Cas, Decrement, Delete, Get, Increment, Put};
     let linearizable = Consistency::Level(Level::Linearizable);
+    let asked = request.subject;
+    let CheckOptions { consistency, initial, .. } = &request.options;
+    let (consistency, initial) = (*consistency, initial.as_ref());
+    if asked.and_then(SubjectSpec::model_kind) == Some(ModelKind::Store) {
+        return false;
+    }
+
     let beyond = account.beyond_plain();
     let functions: Option<Vec<_>> = beyond.functions.iter().map(|name| StoreFunction::named(name)).collect();
     let Some(functions) = functions else { return false };
@@ -41,8 +40,15 @@ pub(super) fn is_needed(
     let appends_under_other_names = has(Append) && has(Put) && !is_of_string_kv;
     // A register returns to nil when it is deleted, and a key of a store to its initial value.
     let deletes_to_initial = || has(Delete) && initial.is_some_and(|initial| stands_for_nil(initial, history));
-    let fits_no_other =
-        asked.is_none() && (!are_plain || appends_under_other_names || deletes_to_initial() || needs_empty_text());
+    let has_other_missing_keys = || match request.reader().mapping() {
+        // The model of strings takes empty text for nil.
+        Some(mapping) => mapping.missing().is_some() || history.id_of(&Value::text("")).is_some(),
+        None => deletes_to_initial() || needs_empty_text(),
+    };
+    // A register can only be deleted without an argument.
+    let deletes_with_padding = || has(Delete) && history.operations().any(is_padded_delete);
+    let fits_no_other = asked.is_none()
+        && (!are_plain || appends_under_other_names || has_other_missing_keys() || deletes_with_padding());
     if !(has_more || fits_no_other) || consistency.is_some_and(|asked| asked != linearizable) {
         return false;
     }
@@ -59,40 +65,30 @@ pub(super) fn is_needed(
     }
 }
 
-/// Reads a long file as a store at once if its beginning needs that, which saves reading it twice. Returns `None` if the
-/// rest could lead to another decision; that rare file is read once more than usual.
-pub(super) fn read_at_once(
-    request: &Request,
-    file: &Path,
-    options: &ReadOptions,
-) -> Option<(Request, (History, Account))> {
-    let is_long = file.metadata().is_ok_and(|about| about.is_file() && about.len() > 16 * BEGINNING);
-    if !is_long {
-        return None;
-    }
-
-    let (beginning, account) = request.reader().beginning(file, BEGINNING, options).ok()?;
-    let beyond = account.beyond_plain();
-    let has_more = beyond.has_fields || !beyond.results.is_empty();
-    if !has_more || !beyond.assumptions.is_empty() || !beyond.namesakes.is_empty() {
-        return None;
-    }
-
-    let request = request.for_store(&beginning, &account)?;
-    let (history, account) = request.reader().history(file, options).ok()?;
-    let has_only_store_functions =
-        account.beyond_plain().functions.iter().all(|name| StoreFunction::named(name).is_some());
-    let is_certain =
-        account.unreadable == 0 && has_only_store_functions && !names::grows_lists(&history) && !has_counters(&history);
-    is_certain.then_some((request, (history, account)))
+/// True if nothing but increments and decrements change the keys, so that they begin at 0.
+pub(super) fn are_counters(account: &Account) -> bool {
+    let mut functions = account.beyond_plain().functions.iter().map(|name| StoreFunction::named(name));
+    let is_counting = |function: Option<StoreFunction>| function.is_some_and(StoreFunction::is_counting);
+    functions.clone().any(is_counting) && functions.all(|one| is_counting(one) || one == Some(StoreFunction::Get))
 }
 
-/// A `version` or a `revision` may be that of a program, which only the plain reading finds out.
-fn has_counters(history: &History) -> bool {
-    let counters = ["version", "revision"].map(Value::text);
-    history
-        .operations()
-        .any(|one| matches!(one.result(), Value::Map(parts) if parts.iter().any(|(name, _)| counters.contains(name))))
+/// The value besides nil that the model `store` lets a missing key read as, if the history has it.
+pub(super) fn blank(history: &History) -> Option<Value> {
+    let counts = |one: Operation<'_>| StoreFunction::named(one.function()).is_some_and(StoreFunction::is_counting);
+    if history.operations().any(counts) {
+        return Some(Value::Int(0));
+    }
+
+    let empty = Value::text("");
+    let is_written = history.operations().any(|one| *one.argument() == empty && !is_get(&one));
+    let is_shown = |one: Operation<'_>| match one.result() {
+        Value::Map(parts) => parts.iter().any(|(_, part)| *part == empty),
+        Value::List(items) => items.contains(&empty),
+        result => *result == empty,
+    };
+    let is_expected = |one: Operation<'_>| one.argument().as_pair().is_some_and(|(expected, _)| *expected == empty);
+    let is_used = history.operations().any(|one| is_shown(one) || is_expected(one));
+    (is_used && !is_written).then_some(empty)
 }
 
 /// Go returns empty text for a missing key, which a register would take for a value that nobody wrote.
@@ -132,6 +128,12 @@ fn follows_delete(result: &Value, history: &History) -> bool {
         }
         is_get(&one) && one.result() == result && deleted.contains(&one.key_id())
     })
+}
+
+fn is_padded_delete(operation: Operation<'_>) -> bool {
+    let is_delete =
+        operation.function() != "remove" && StoreFunction::named(operation.function()) == Some(StoreFunction::Delete);
+    is_delete && *operation.argument() != Value::Nil && is_zero(operation.argument())
 }
 
 fn reads_nil(history: &History) -> bool {

@@ -26,7 +26,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde_json::json;
-use shakedown_checkers::file::internal::check_joined;
+use shakedown_checkers::file::internal::{check_joined, propose};
 use shakedown_checkers::{CheckOptions, check_file, parallel};
 
 use crate::failure::latest;
@@ -130,6 +130,11 @@ pub(crate) fn check(arguments: &CheckArguments, json: bool) -> Result<Status, Cl
 
     arguments.output.spare(&arguments.files)?;
     let options = arguments.options()?;
+    if arguments.reading.propose {
+        let [file] = &*arguments.files else { return Err(CliError("--propose: expected one file".to_owned())) };
+        print(propose(file, &options)?.trim_end());
+        return Ok(Status::Held);
+    }
     if !arguments.follow {
         return Ok(check_all(arguments, &options, json));
     }

@@ -16,6 +16,7 @@ mod init;
 mod input;
 mod kept;
 mod library;
+mod mappings;
 mod own_files;
 #[cfg(unix)]
 mod own_models;

@@ -1,12 +1,14 @@
 //! Fills in arguments that only the completion reveals: the server chose the element, or the client logs requests
 //! without their body.
 //!
-//! A function is treated in this way if none of its successful operations has a value in the invocation. `add` is
+//! Without a mapping, a function is treated in this way only if none of its successful operations has a value in the invocation. `add` is
 //! treated so only for sets, because `add nil` to a counter adds one. A history is one of a set if some read returns a
 //! list or a set, or if clients ask for elements or remove them. The argument of an operation that did not end `ok`
 //! remains unknown.
 
 use shakedown_history::{History, Item, Operation, Outcome, Value, ValueId};
+
+use crate::mapping::is_packed;
 
 /// Functions whose result may repeat their argument.
 const WRITE: [&str; 9] = ["add", "remove", "write", "cas", "put", "append", "enqueue", "push", "insert"];
@@ -15,7 +17,7 @@ const WRITE: [&str; 9] = ["add", "remove", "write", "cas", "put", "append", "enq
 const OF_SETS: [&str; 2] = ["remove", "contains"];
 
 /// Copies the result of such operations to their argument. *Cost:* linear in the number of operations.
-pub(crate) fn fill_from_results(history: &mut History) {
+pub(crate) fn fill_from_results(history: &mut History, is_declared: bool) {
     let writes: Vec<ValueId> = WRITE.iter().filter_map(|name| history.id_of(&Value::text(name))).collect();
     let is_revealed = |operation: &Operation<'_>| {
         operation.argument_id() == ValueId::NIL
@@ -23,6 +25,7 @@ pub(crate) fn fill_from_results(history: &mut History) {
             && operation.outcome() == Outcome::Ok
             && writes.contains(&operation.function_id())
             && !matches!(history.item(operation.result_id()), Item::Bool(_))
+            && !is_packed(history.item(operation.result_id()))
     };
     let rows: Vec<usize> = history.operations().filter(is_revealed).map(|operation| operation.id().row()).collect();
     if rows.is_empty() {
@@ -46,7 +49,7 @@ pub(crate) fn fill_from_results(history: &mut History) {
         .filter(|&function| match Some(function) {
             // Without `add`, `remove` deletes a key, and may return its value.
             of_set if of_set == add || of_set == remove => are_sets && add.is_some(),
-            _ => is_never_named(function),
+            _ => is_declared || is_never_named(function),
         })
         .collect();
     let columns = history.columns_mut();

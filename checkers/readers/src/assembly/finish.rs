@@ -5,18 +5,16 @@ use shakedown_history::{History, Place, ReadError};
 
 use super::indices::{duplicate_index, processes_count_their_events};
 use super::reorder::Order;
-use super::results::Results;
-use super::{Assembly, EventError, arguments, clock, gaps, store_answers, unjudged, zeros};
+use super::{Assembly, EventError, arguments, clock, gaps, notation, zeros};
 use crate::account::Account;
 use crate::formats::debug_output::notation_of;
 use crate::formats::layout::EXPECTED;
+use crate::mapping::Tool;
 use crate::origin::{Origin, START};
-use crate::question::{IGNORED, NO_ANSWER, OK_OR_NIL, OpenQuestion, Stake};
 use crate::records::{moment, unit_name};
-use crate::renaming::{Renaming, Target};
+use crate::renaming::Target;
 use crate::settings::EventOrder;
 use crate::spelling;
-use crate::survey::Standing;
 use crate::times::with_times_like;
 
 const RENUMBERED: &str =
@@ -29,14 +27,19 @@ impl Assembly {
     /// Builds the history from all events.
     pub fn finish(mut self, origin: Origin<'_>) -> Result<(History, Account), ReadError> {
         let built = self.build().map_err(|(place, problem)| origin.malformed(place, problem));
-        let (mut history, unit) = self.completed(built.map_err(|error| self.account.first_error(error, origin))?);
+        let built = built.map_err(|error| self.account.first_error(error, origin))?;
+        let mut account = self.account.clone();
+        let mut history = self.completed(built, &mut account);
+
         let order = origin.reader.order;
         let late = self.late_event().filter(|_| order.is_none() && history.has_real_time());
-        let mut account = self.account;
-        if !self.is_verbatim {
+        if self.renaming.target != Target::Raw {
             account.doubt = account.doubt.or_else(|| gaps::without_key(&history));
         }
-        let shows_late_invocations = late.is_some() && self.clock.shows_late_invocations();
+
+        let shows_late_invocations =
+            late.is_some() && self.clock.shows_late_invocations() && self.renaming.mapping().is_none();
+        account.inferred.order = order.or(shows_late_invocations.then_some(EventOrder::Times));
         if shows_late_invocations {
             history.columns_mut().notes.push(LATE_INVOCATIONS.to_owned());
         }
@@ -47,8 +50,7 @@ impl Assembly {
             account.sound_events = 0;
         }
         account.out_of_order = late.filter(|_| !shows_late_invocations).map(|place| place.line);
-        account.unit = account.unit.or(unit);
-        Ok((with_meanings(history, &mut account, &origin.reader.renaming), account))
+        Ok((notation::conclude(history, &mut account, &self.renaming), account))
     }
 
     fn build(&mut self) -> Result<History, EventError> {
@@ -93,14 +95,17 @@ impl Assembly {
         Ok(history)
     }
 
-    /// Applies the rules that need the whole text. Returns the unit of times, too, if they are numbers.
-    pub(super) fn completed(&self, mut history: History) -> (History, Option<&'static str>) {
+    /// Applies the rules that need the whole text. With a mapping, only those that it asks for.
+    pub(super) fn completed(&self, mut history: History, account: &mut Account) -> History {
+        let declared = self.renaming.mapping();
+        let is_verbatim = self.renaming.target == Target::Raw;
+
         history.sort_errors();
         if let Some(keys) = &self.keys {
-            keys.split_pairs(&mut history);
+            account.inferred.keys_in_pairs = keys.split_pairs(&mut history);
         }
-        if !self.is_verbatim {
-            arguments::fill_from_results(&mut history);
+        if !is_verbatim {
+            arguments::fill_from_results(&mut history, declared.is_some());
         }
         // Access formats number transactions per session, so repeated indices are expected.
         if self.transactions.is_some() {
@@ -113,18 +118,32 @@ impl Assembly {
             columns.process.iter_mut().for_each(|process| *process = self.clients.renumbered(*process));
             *columns.names = self.clients.names();
         }
-        *columns.has_commit_order = self.has_commit_order;
+        *columns.has_commit_order = account.draft.tool == Some(Tool::Chronos);
         columns.notes.extend(self.notes());
-        if self.may_spell_numbers && !self.is_verbatim {
+
+        if self.may_spell_numbers && !is_verbatim && declared.is_none_or(|mapping| mapping.numbers_as_text) {
+            let notes = history.notes().len();
             history = spelling::unify(history, self.has_bare_values);
+            account.inferred.numbers_as_text = history.notes().len() > notes;
         }
+        self.with_times(history, account)
+    }
+
+    fn with_times(&self, history: History, account: &mut Account) -> History {
         let beginning = self.beginning.or_else(|| history.beginning());
-        let unit = beginning.map_or(1, |beginning| clock::unit(beginning, &history));
+        let guessed = beginning.filter(|_| self.renaming.mapping().is_none());
+        let unit = guessed.map_or(1, |beginning| clock::unit(beginning, &history));
+        account.inferred.unit = account.inferred.unit.or((unit > 1).then_some(unit));
+
         let history = history.in_units_of(unit).since(beginning.map(|beginning| beginning.saturating_mul(unit)));
         let is_number =
             unit > 1 || self.in_seconds || self.written_time.is_none() && beginning.is_some_and(|time| time < CALENDAR);
-        let unit = unit_name(if self.in_seconds { 1_000_000_000 } else { unit }).filter(|_| is_number);
-        (self.written_time.iter().fold(history, |history, written| with_times_like(history, written)), unit)
+        let unit = match self.renaming.mapping() {
+            Some(mapping) => mapping.unit,
+            None => is_number.then_some(if self.in_seconds { 1_000_000_000 } else { unit }),
+        };
+        account.unit = account.unit.or(unit.and_then(unit_name));
+        self.written_time.iter().fold(history, |history, written| with_times_like(history, written))
     }
 
     /// Notes for the user on how the text was read.
@@ -143,64 +162,4 @@ impl Assembly {
         };
         skipped.into_iter().chain(ignored)
     }
-}
-
-/// Decides the meanings that depend on the whole history, and lists those that stay open.
-fn with_meanings(mut history: History, account: &mut Account, renaming: &Renaming) -> History {
-    let survey = &mut account.survey;
-    for (line, question) in survey.results.questions(&history, renaming) {
-        survey.ask(line, question);
-    }
-    if renaming.target == Target::Store {
-        history = store_answers::named_for_store(&history, renaming, survey);
-    }
-
-    let results = Results::of(&history);
-    let functions = results.functions();
-    survey.ask_about_fields(&functions, renaming);
-    // In HTTP, a missing key has a status of its own.
-    if !results.has_read_value() || survey.statuses.has_http {
-        for question in survey.questions.iter_mut().filter(|question| question.subject == NO_ANSWER) {
-            question.for_valid = Stake::Open;
-        }
-    }
-
-    let beyond = &mut account.beyond_plain;
-    beyond.functions = functions.all.iter().cloned().collect();
-    if renaming.target != Target::Raw {
-        beyond.unjudged = unjudged::questions(&history, &functions, renaming);
-        unjudged::about_steps(&history, renaming).into_iter().for_each(|question| survey.ask(0, question));
-        unjudged::account_for_transfers(&history, renaming, survey);
-    }
-    if renaming.target != Target::Plain {
-        return history;
-    }
-
-    let of_results = || functions.all.iter().filter_map(|name| Some((name, renaming.of_result(name)?)));
-    beyond.has_parts = store_answers::has_parts(&history);
-    beyond.has_fields = of_results().any(|(_, new)| new != IGNORED) || survey.statuses.has_cas_without_key;
-    beyond.function_with_nil_answers =
-        of_results().find(|(_, new)| matches!(*new, OK_OR_NIL | "previous")).map(|(name, _)| name.clone());
-    beyond.results = results.of_writes(renaming);
-    for (field, standing, matters) in survey.of_store(&functions) {
-        beyond.has_fields |= matters;
-        match standing {
-            _ if !matters => beyond.namesakes.push(field.to_owned()),
-            Standing::MaybeOfStore { name, is_in_reply } => {
-                let (owner, mut others) = match name {
-                    "version" if is_in_reply => ("key", Vec::new()),
-                    "version" => ("key", vec!["if_version"]),
-                    _ => ("whole store", vec!["version"]),
-                };
-                if !survey.changes_with_writes(field) {
-                    others.push(IGNORED);
-                }
-
-                let finding = format!("`{field}` was taken as the {name} of the {owner} after each operation");
-                beyond.assumptions.push(OpenQuestion::new(finding, field, name, &others));
-            }
-            _ => {}
-        }
-    }
-    history
 }

@@ -19,6 +19,8 @@
 use shakedown_history::internal::{ClientEvent, ColumnsMut, NO_KEY};
 use shakedown_history::{BrokenRule, EventType, History, Item, List, Operation, Place, Value, ValueId};
 
+use crate::mapping::is_packed;
+
 /// Inspects the events of a history in order to find out if its pairs contain keys.
 #[derive(Default)]
 pub(crate) struct IndependentKeys {
@@ -154,6 +156,10 @@ impl IndependentKeys {
             self.pairs = Pairs::Other;
             return Ok(());
         };
+        // The invocation has the key, and `split_pairs` takes it out of the repeated argument.
+        if event.event_type != EventType::Invoke && is_packed(value) {
+            return Ok(());
+        }
         self.has_other_operations |= !function.is_of_registers;
         // Once pairs are known to contain keys, a further pair cannot change that.
         let is_usual = self.pairs == Pairs::Tuples && matches!(value, Item::List(items) if items.len() == 2);
@@ -182,16 +188,20 @@ impl IndependentKeys {
         self.misfit.clone().filter(|_| self.pairs == Pairs::Tuples && !self.has_other_operations)
     }
 
-    /// Splits all pairs of the history into keys and values, if they contain keys.
-    pub fn split_pairs(&self, history: &mut History) {
+    /// Splits all pairs of the history into keys and values, and returns true, if they contain keys.
+    pub fn split_pairs(&self, history: &mut History) -> bool {
         if self.pairs != Pairs::Tuples || self.misfit.is_some() {
-            return;
+            return false;
         }
         let ColumnsMut { function, key, argument, result, values, .. } = history.columns_mut();
         let cas = values.find(&Value::text("cas"));
         for (row, key) in key.iter_mut().enumerate() {
             let function = if Some(function[row]) == cas { "cas" } else { "" };
             let mut without_key = |pair: ValueId| {
+                if is_packed(values.item(pair)) {
+                    let packed = without_key_inside(values.item(pair).to_value(), function);
+                    return values.intern(packed);
+                }
                 let Some((first, second)) = split(values.item(pair), function) else { return pair };
                 let (first, second) = (first.to_value(), second.to_value());
                 let id = values.intern(first);
@@ -204,7 +214,21 @@ impl IndependentKeys {
             argument[row] = without_key(asked);
             result[row] = if result[row] == asked { argument[row] } else { without_key(result[row]) };
         }
+        true
     }
+}
+
+/// Removes the key from the `value` of a packed completion.
+fn without_key_inside(mut packed: Value, function: &str) -> Value {
+    let Value::Map(parts) = &mut packed else { return packed };
+    for (_, value) in parts.iter_mut().filter(|(name, _)| *name == Value::text("value")) {
+        match value {
+            Value::List(items) if items.len() == 2 => *value = items[1].clone(),
+            Value::List(items) if items.len() == 3 && function == "cas" => *value = Value::List(items[1..].into()),
+            _ => {}
+        }
+    }
+    packed
 }
 
 /// The reason why an event contradicts a history with keys in pairs, if it does.

@@ -3,26 +3,28 @@
 use std::collections::BTreeMap;
 
 use rustc_hash::FxHashMap;
-use shakedown_history::internal::{STORE_CONDITIONS, StoreFunction, is_acknowledgement};
-use shakedown_history::{History, Item, Operation, Outcome, Value, ValueId};
+use shakedown_history::internal::{StoreFunction, is_acknowledgement};
+use shakedown_history::{History, Item, Outcome, ValueId};
 
 use crate::formats::column::has_result;
+use crate::proposal::Totals;
 use crate::question::{IGNORED, OpenQuestion, Stake};
 use crate::renaming::Renaming;
-use crate::survey::Functions;
 
 /// What the successful operations of one function returned.
 #[derive(Default)]
 struct Returns {
     is_blind: bool,
+    all: u64,
     successes: u64,
     has_value: bool,
-    has_key: bool,
-    /// True if some argument is more than conditions.
     has_argument: bool,
+    has_key: bool,
     /// The first operation that returned more than its argument or an acknowledgement, apart from truth values.
     first_result: Option<u64>,
     first_truth: Option<u64>,
+    /// True if it ever answered false, and if it ever answered true.
+    truths: [bool; 2],
 }
 
 /// The functions of a history, and what they returned.
@@ -39,16 +41,20 @@ impl Results {
                 Some(known) => known,
                 None => all.entry(operation.function_id()).or_insert_with(first),
             };
+            returns.all += 1;
+            returns.has_argument |= operation.argument_id() != ValueId::NIL;
             if operation.outcome() != Outcome::Ok {
                 continue;
             }
 
             let result = operation.result_id();
             returns.successes += 1;
-            returns.has_argument = returns.has_argument || has_value(operation);
             returns.has_key |= operation.key_id().is_some();
             returns.has_value |= result != ValueId::NIL;
             if returns.is_blind && result != operation.argument_id() && returns.first_result.is_none() {
+                if let Item::Bool(truth) = history.item(result) {
+                    returns.truths[usize::from(truth)] = true;
+                }
                 match (history.item(result), StoreFunction::named(function)) {
                     (Item::Bool(false), _) | (Item::Bool(true), Some(StoreFunction::Delete)) => {
                         _ = returns.first_truth.get_or_insert(operation.index())
@@ -66,28 +72,32 @@ impl Results {
         Results(all.into_values().map(|(name, returns)| (name.to_owned(), returns)).collect())
     }
 
-    pub fn functions(&self) -> Functions {
-        let succeeded = self.0.iter().filter(|(_, returns)| returns.successes > 0);
-        let puts = Vec::from_iter(
-            succeeded.clone().filter(|(name, _)| StoreFunction::named(name) == Some(StoreFunction::Put)),
-        );
+    pub fn totals(&self) -> Totals {
         let has_answer = |(name, returns): (&String, &Returns)| {
             !returns.is_blind
                 || returns.first_result.is_some()
                 || StoreFunction::named(name) == Some(StoreFunction::Cas)
         };
-        Functions {
-            all: self.0.keys().cloned().collect(),
-            succeeded: succeeded.map(|(name, _)| name.clone()).collect(),
+        Totals {
+            functions: self.0.iter().map(|(name, returns)| (name.clone(), [returns.all, returns.successes])).collect(),
             have_answers: self.0.iter().any(has_answer),
+            have_read_value: self.0.values().any(|returns| !returns.is_blind && returns.has_value),
+            have_arguments: self.0.values().any(|returns| returns.has_argument),
             have_keys: self.0.values().any(|returns| returns.has_key),
-            lack_written_values: !puts.is_empty() && puts.iter().all(|(_, returns)| !returns.has_argument),
-            successes: self.0.values().map(|returns| returns.successes).sum(),
         }
     }
 
-    pub fn has_read_value(&self) -> bool {
-        self.0.values().any(|returns| !returns.is_blind && returns.has_value)
+    /// An `add` or a `remove` that always answers alike may say nothing about its set.
+    pub fn of_sets(&self, renaming: &Renaming) -> impl Iterator<Item = OpenQuestion> {
+        let is_doubtful = |function: &&str| {
+            self.0.get(*function).is_some_and(|one| one.truths[0] != one.truths[1])
+                && renaming.of_result(function).is_none()
+        };
+        ["add", "remove"].into_iter().filter(is_doubtful).map(|function| {
+            let finding =
+                format!("the result of {function} was taken to say whether the set changed, but it never varies");
+            OpenQuestion::of_result(finding, function, "applied", &[IGNORED])
+        })
     }
 
     /// A question for each write with results. The flag is true if those are all truth values.
@@ -106,11 +116,4 @@ impl Results {
             .filter_map(question)
             .collect()
     }
-}
-
-/// False for an argument that is nil, or has only conditions.
-fn has_value(operation: Operation<'_>) -> bool {
-    let is_condition = |name: &Value| matches!(name, Value::Text(name) if STORE_CONDITIONS.contains(&&**name));
-    operation.argument_id() != ValueId::NIL
-        && !matches!(operation.argument(), Value::Map(parts) if parts.iter().all(|(name, _)| is_condition(name)))
 }

@@ -7,11 +7,13 @@ use rustc_hash::FxHashSet;
 use shakedown_history::internal::{StoreFunction, is_acknowledgement, is_zero};
 use shakedown_history::{History, Item, Operation, Outcome, Value};
 
+use crate::account::Account;
 use crate::formats::column::has_result;
 use crate::formats::detail::{Detail, IF_VALUE, RESULT, map_of, returns_data, truth_in};
-use crate::question::{IGNORED, OK_OR_NIL, OMITTED, OpenQuestion, Stake, ZERO};
+use crate::mapping::MARK;
+use crate::proposal::Survey;
+use crate::question::{IGNORED, OK_OR_NIL, OpenQuestion, Stake};
 use crate::renaming::Renaming;
-use crate::survey::Survey;
 use crate::words::says_ok;
 
 /// The answer of a write: its bare result, and its named parts.
@@ -22,23 +24,32 @@ struct Answer<'a> {
     parts: Vec<(Value, Value)>,
 }
 
-pub(super) fn named_for_store(history: &History, renaming: &Renaming, survey: &mut Survey) -> History {
+pub(super) fn named_for_store(history: &History, account: &mut Account, renaming: &Renaming) -> History {
+    let packed = renaming.has_opaque_values().then(|| with_documents_packed(history)).flatten();
+    let history = packed.as_ref().unwrap_or(history);
+
     // The written values that could be mistaken for the parts of an answer, or for no value.
     let is_ambiguous = |value: &&Value| matches!(value, Value::Map(_)) || is_zero(value) && **value != Value::Nil;
     let ambiguous: FxHashSet<&Value> = history.operations().map(written).filter(is_ambiguous).collect();
     let is_answered_write = |one: &Operation<'_>| one.outcome() == Outcome::Ok && !has_result(one.function());
+    let is_declared = renaming.mapping().is_some();
+    let has_whole_operations = account.draft.has_whole_operations;
+    let answer_of_write = |id| {
+        let operation = history.operation(id);
+        let mut answer = Answer::of(operation, &ambiguous);
+        let has_no_result = has_whole_operations && !answer.is_explicit;
+        let has_usual_meaning = is_declared && renaming.of_result(operation.function()).is_none();
+        answer.result.take_if(|result| {
+            has_no_result || has_usual_meaning && says_nothing(operation, result, answer.is_explicit)
+        });
+        answer
+    };
 
     let mut results: BTreeMap<&str, Vec<_>> = BTreeMap::new();
-    let mut refusals_show_value = false;
-    let mut existences: BTreeMap<&str, BTreeSet<Option<bool>>> = BTreeMap::new();
-    let mut applications: BTreeMap<&str, BTreeSet<Option<bool>>> = BTreeMap::new();
+    let mut refusals_show_value = is_declared;
     for operation in history.operations().filter(is_answered_write) {
-        let answer @ Answer { result, is_explicit, .. } = Answer::of(operation, &ambiguous);
+        let answer @ Answer { result, is_explicit, .. } = answer_of_write(operation.id());
         refusals_show_value |= answer.previous_of_refusal().is_some_and(|at| !is_zero(&answer.parts[at].1));
-        existences.entry(operation.function()).or_default().insert(answer.flag("existed"));
-        if has_condition(&operation) || answer.flag("applied").is_some() {
-            applications.entry(operation.function()).or_default().insert(answer.flag("applied"));
-        }
         let is_echo = result.is_some_and(|result| result == written(operation) || result == operation.argument());
         results.entry(operation.function()).or_default().extend(result.map(|value| Returned {
             value,
@@ -47,45 +58,89 @@ pub(super) fn named_for_store(history: &History, renaming: &Renaming, survey: &m
             is_conditional: is_conditional(&operation),
         }));
     }
-    let meanings: BTreeMap<&str, _> = results
-        .iter()
-        .map(|(function, results)| (*function, meaning(function, results, history, renaming, survey)))
-        .collect();
+
+    let mut meanings = BTreeMap::new();
+    for (function, results) in &results {
+        let meaning = meaning(function, results, history, renaming, &mut account.survey);
+        if results.iter().any(|one| !one.is_echo || one.is_explicit) {
+            account.inferred.results.push(((*function).to_owned(), meaning.unwrap_or(IGNORED).to_owned()));
+        }
+        meanings.insert(*function, meaning);
+    }
 
     let silent_writes: BTreeSet<&str> = results
         .iter()
         .filter(|(name, results)| are_plain_writes_silent(name, results))
         .map(|(name, _)| *name)
         .collect();
-    let may_be_refused = |one: &Operation<'_>| is_conditional(one) || !silent_writes.contains(one.function());
-    existences.retain(|function, stated| success_shows_existence(function, stated, renaming, survey));
-    applications.retain(|function, stated| omits_refusals(function, stated, renaming, survey));
+    let may_be_refused = |one: Operation<'_>| is_conditional(&one) || !silent_writes.contains(one.function());
 
     history.rewritten(|operation| {
         let result = match StoreFunction::named(operation.function()) {
             Some(function) if is_answered_write(&operation) => {
-                let mut answer = Answer::of(operation, &ambiguous);
+                let mut answer = answer_of_write(operation.id());
                 if !refusals_show_value && let Some(padding) = answer.previous_of_refusal() {
                     answer.parts.remove(padding);
                 }
-                if existences.contains_key(operation.function()) && answer.is_bare_success() {
-                    answer.parts.push((Value::text("existed"), Value::Bool(true)));
-                }
-                if applications.contains_key(operation.function())
-                    && has_condition(&operation)
-                    && answer.flag("applied").is_none()
-                {
-                    answer.parts.push((Value::text("applied"), Value::Bool(false)));
-                }
                 let meaning =
-                    meanings[operation.function()].filter(|one| *one != OK_OR_NIL || may_be_refused(&operation));
+                    meanings[operation.function()].filter(|one| *one != OK_OR_NIL || may_be_refused(operation));
                 answer.of_write(operation, function, meaning, &ambiguous)
             }
-            Some(StoreFunction::Get) => Answer::of(operation, &ambiguous).of_read(),
+            Some(StoreFunction::Get) => {
+                let answer = Answer::of(operation, &ambiguous);
+                match answer.result {
+                    // The model would take its fields for the parts of the answer.
+                    Some(unwritten @ Value::Map(_)) if answer.parts.is_empty() && !ambiguous.contains(unwritten) => {
+                        map_of(vec![(Value::text("value"), unwritten.clone())])
+                    }
+                    _ => answer.of_read(),
+                }
+            }
+            _ if is_marked(operation.result()) => Answer::of(operation, &ambiguous).of_read(),
             _ => operation.result().clone(),
         };
         (operation.key().cloned(), [with_conditions_named(operation), result])
     })
+}
+
+/// Packs the documents whose fields have the names of conditions or of the parts of answers.
+fn with_documents_packed(history: &History) -> Option<History> {
+    let is_document = |value: &Value| matches!(value, Value::Map(fields) if !is_marked(value) && fields.iter().any(|(name, _)| detail_named(name).is_some()));
+    let has_documents = |one: Operation<'_>| {
+        StoreFunction::named(one.function()).is_some_and(StoreFunction::has_one_key)
+            && (is_document(one.argument()) || is_document(one.result()))
+    };
+
+    history.operations().any(has_documents).then(|| {
+        history.rewritten(|one| {
+            let [mut argument, mut result] = [one.argument(), one.result()].map(Value::clone);
+            let packed = |document: Value| vec![MARK, (Value::text("value"), document)];
+            if has_documents(one)
+                && matches!(&argument, Value::Map(fields) if is_document(&argument) && has_conditions(fields))
+            {
+                // The model sees the parts of an argument only beside a condition.
+                argument = map_of([packed(argument), vec![(Value::text("if_absent"), Value::Bool(false))]].concat());
+            }
+            if has_documents(one) && is_document(&result) {
+                result = map_of(packed(result));
+            }
+            (one.key().cloned(), [argument, result])
+        })
+    })
+}
+
+/// Under a mapping: true for a result that only repeats the argument or acknowledges the write.
+fn says_nothing(operation: Operation<'_>, result: &Value, is_explicit: bool) -> bool {
+    let is_echo = result == written(operation) || result == operation.argument();
+    match StoreFunction::named(operation.function()) {
+        Some(StoreFunction::Swap) => is_echo && !is_explicit,
+        Some(StoreFunction::Delete) if *result == Value::Bool(true) => false,
+        function => is_acknowledgement(result) || is_echo && !(is_explicit && function.is_some_and(returns_data)),
+    }
+}
+
+fn is_marked(value: &Value) -> bool {
+    matches!(value, Value::Map(fields) if fields.first() == Some(&MARK))
 }
 
 fn is_always_conditional(function: &str) -> bool {
@@ -99,40 +154,7 @@ fn are_plain_writes_silent(name: &str, results: &[Returned<'_>]) -> bool {
         && results.iter().all(|one| one.is_conditional || one.is_echo || !says_ok(one.value))
 }
 
-/// If some deletes answer "not found" and the others only succeed, those others have found their key.
-fn success_shows_existence(
-    name: &str,
-    stated: &BTreeSet<Option<bool>>,
-    renaming: &Renaming,
-    survey: &mut Survey,
-) -> bool {
-    if StoreFunction::named(name) != Some(StoreFunction::Delete) || *stated != BTreeSet::from([None, Some(false)]) {
-        return false;
-    }
-    if let Some(new) = renaming.of_result(name) {
-        return new == "existed";
-    }
-
-    let finding = format!("the success of a {name} was taken to say that its key existed, because others found none");
-    survey.ask(0, OpenQuestion::of_result(finding, name, "existed", &[IGNORED]));
-    true
-}
-
-/// If some events say `applied` and the others say nothing, Go's `omitempty` may have left out a false one. Returns true
-/// if the user has confirmed that.
-fn omits_refusals(name: &str, stated: &BTreeSet<Option<bool>>, renaming: &Renaming, survey: &mut Survey) -> bool {
-    if *stated != BTreeSet::from([None, Some(true)]) {
-        return false;
-    }
-
-    let meaning = renaming.new_name(OMITTED);
-    if !matches!(meaning, Some(ZERO | IGNORED)) {
-        survey.ask(0, OpenQuestion::of_omitted_part(name, "applied", &Value::Bool(false)));
-    }
-    meaning == Some(ZERO)
-}
-
-fn has_condition(operation: &Operation<'_>) -> bool {
+pub(super) fn has_condition(operation: &Operation<'_>) -> bool {
     is_always_conditional(operation.function()) || is_conditional(operation)
 }
 
@@ -187,6 +209,7 @@ pub(super) fn has_parts(history: &History) -> bool {
 
 fn with_conditions_named(operation: Operation<'_>) -> Value {
     match operation.argument() {
+        packed @ Value::Map(fields) if is_marked(packed) => Value::Map(fields[1..].into()),
         Value::Map(fields)
             if has_conditions(fields)
                 && StoreFunction::named(operation.function()).is_some_and(StoreFunction::has_one_key) =>
@@ -233,17 +256,20 @@ impl<'a> Answer<'a> {
         let whole = operation.result();
         let bare = Answer { result: Some(whole), is_explicit: false, parts: Vec::new() };
         let Value::Map(fields) = whole else { return bare };
-        if whole == operation.argument() || ambiguous.contains(whole) {
+        let is_packed = is_marked(whole);
+        if !is_packed && (whole == operation.argument() || ambiguous.contains(whole)) {
             return bare;
         }
 
         let mut answer = Answer { result: None, ..bare };
-        for (name, value) in fields {
+        for (name, value) in &fields[usize::from(is_packed)..] {
             match detail_named(name) {
                 Some(RESULT) if answer.result.is_none() => {
                     answer.result = Some(value);
                     answer.is_explicit = matches!(name, Value::Text(name) if **name == *RESULT.name());
                 }
+                // The argument that a completion repeats beside its result.
+                Some(RESULT) if is_packed => {}
                 Some(Detail::Answer(name)) => answer.parts.push((Value::text(name), value.clone())),
                 // A completion may repeat the conditions of its invocation. The model refuses any other.
                 Some(Detail::Condition(_)) if matches!(operation.argument(), Value::Map(asked) if asked.iter().any(|(_, asked)| asked == value)) =>
@@ -252,17 +278,6 @@ impl<'a> Answer<'a> {
             }
         }
         answer
-    }
-
-    fn flag(&self, wanted: &str) -> Option<bool> {
-        let (_, flag) = self.parts.iter().find(|(name, _)| matches!(name, Value::Text(name) if **name == *wanted))?;
-        truth_in(flag)
-    }
-
-    fn is_bare_success(&self) -> bool {
-        let tells_more =
-            |name: &Value| matches!(name, Value::Text(name) if matches!(&**name, "existed" | "previous" | "applied"));
-        !self.parts.iter().any(|(name, _)| tells_more(name)) && self.result.is_none_or(is_acknowledgement)
     }
 
     /// The position of the part `previous`, if the write was not applied.
@@ -274,6 +289,11 @@ impl<'a> Answer<'a> {
     }
 
     fn of_read(mut self) -> Value {
+        // A completion without a function does not know that "not found" is an answer.
+        if self.parts.contains(&(Value::text("existed"), Value::Bool(false))) {
+            self.result = self.result.or(Some(&Value::Nil));
+            self.parts.retain(|(name, _)| *name != Value::text("applied"));
+        }
         if self.parts.is_empty() {
             return self.result.cloned().unwrap_or_default();
         }
@@ -346,6 +366,17 @@ fn meaning<'a>(
     }
 
     let function = StoreFunction::named(name)?;
+    if renaming.mapping().is_some() {
+        return Some(match function {
+            Swap => "previous",
+            Cas | PutIfAbsent => "applied",
+            Delete => "existed",
+            Increment | Decrement | Append | Batch => "value",
+            // The model refuses it.
+            _ => RESULT.name(),
+        });
+    }
+
     let all = |holds: &dyn Fn(&Returned<'_>) -> bool| results.iter().all(holds);
     let is_echo = |one: &Returned<'_>| one.is_echo && !(one.is_explicit && returns_data(function));
     let are_empty = all(&|one| {

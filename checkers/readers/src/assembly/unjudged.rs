@@ -14,17 +14,17 @@ mod transfers;
 use shakedown_history::internal::{StoreFunction, is_zero};
 use shakedown_history::{History, Item, Operation, Outcome, Value, ValueId};
 
-use crate::question::{OpenQuestion, Stake, Unjudged};
+use crate::proposal::Totals;
+use crate::question::{OF_RESULT, OpenQuestion, Stake, Unjudged};
 use crate::renaming::{Renaming, Target};
-use crate::survey::Functions;
 
 pub(super) use transactions::about_steps;
 pub(super) use transfers::account_for_transfers;
 
 /// The questions that the user has not answered.
-pub(super) fn questions(history: &History, functions: &Functions, renaming: &Renaming) -> Vec<Unjudged> {
+pub(super) fn questions(history: &History, totals: &Totals, renaming: &Renaming) -> Vec<Unjudged> {
     let mut found = Vec::new();
-    for function in &functions.succeeded {
+    for (function, _) in totals.functions.iter().filter(|(_, [_, successes])| *successes > 0) {
         let id = history.id_of(&Value::text(function));
         let successes =
             history.operations().filter(|one| Some(one.function_id()) == id && one.outcome() == Outcome::Ok);
@@ -34,8 +34,8 @@ pub(super) fn questions(history: &History, functions: &Functions, renaming: &Ren
             | (_, "dequeue" | "deq" | "pop" | "delete-min" | "delete-max") => {
                 about_argument(successes).map(Unjudged::from)
             }
-            (_, "remove") if functions.all.contains("add") => about_elements(successes).map(Unjudged::from),
-            (Some(StoreFunction::Delete), _) if history.values().has_nested() => {
+            (_, "remove") if totals.functions.contains_key("add") => about_elements(successes).map(Unjudged::from),
+            (Some(StoreFunction::Delete), _) if history.values().has_nested() && renaming.mapping().is_none() => {
                 about_keys(successes).map(Unjudged::from)
             }
             (_, "acquire" | "lock") => locks::about_grants(successes),
@@ -44,12 +44,15 @@ pub(super) fn questions(history: &History, functions: &Functions, renaming: &Ren
         });
     }
 
-    let has_puts = functions.all.iter().any(|name| StoreFunction::named(name) == Some(StoreFunction::Put));
-    if has_puts && renaming.target == Target::Plain {
-        found.extend(about_wrapped_answers(history).map(Unjudged::from));
+    let has_puts = totals.functions.keys().any(|name| StoreFunction::named(name) == Some(StoreFunction::Put));
+    if has_puts && renaming.target == Target::Plain && renaming.mapping().is_none() {
+        found.extend(about_wrapped_answers(history).map(|one| Unjudged { is_of_plain_models: true, ..one.into() }));
     }
 
-    found.retain(|Unjudged { question, .. }| renaming.new_name(&question.subject) != Some(question.assumed));
+    found.retain(|Unjudged { question, .. }| {
+        let of_result = question.subject.strip_suffix(OF_RESULT).and_then(|function| renaming.of_result(function));
+        of_result.or_else(|| renaming.new_name(&question.subject)) != Some(question.assumed)
+    });
     found
 }
 

@@ -6,14 +6,13 @@
 use shakedown_history::internal::{hash_of_packed, pack};
 use shakedown_history::{EventType, Item, Value};
 
-use super::event_field::Field;
+use super::decoder::Decoder;
 use super::extras::Extras;
 use super::names::{Name, Names};
 use super::predictions::{Columns, Predictions};
-use crate::records::{Lexicon, Tally};
+use crate::records::Tally;
 use crate::renaming::Renaming;
 use crate::spelling::may_spell_number;
-use crate::survey::Survey;
 
 /// The events of a piece of text, in order.
 #[derive(Default)]
@@ -23,9 +22,12 @@ pub(crate) struct Batch {
     pub nodes: Names,
     pub lists: Lists,
     pub tally: Tally,
-    pub survey: Survey,
+    pub decoder: Decoder,
+    /// The fields that the fast parser must leave to the decoder, one bit for each.
+    pub barred_fields: u32,
     pub extras: Extras,
-    pub lexicon: Lexicon<Field>,
+    /// True if some value is packed with its details.
+    pub has_packed_values: bool,
     /// True if dates such as `31/12/2026` begin with the day.
     pub begins_with_day: bool,
     /// True if some time has no date.
@@ -167,6 +169,20 @@ impl ParsedProcess {
 }
 
 impl Batch {
+    pub fn new(renaming: &Renaming, decoder: &Decoder) -> Batch {
+        let usual_fields = match renaming.mapping() {
+            Some(mapping) => mapping.usual_fields(),
+            None if renaming.concerns_events() || renaming.is_proposing => 0,
+            None => u32::MAX,
+        };
+        Batch { renaming: renaming.clone(), decoder: decoder.clone(), barred_fields: !usual_fields, ..Batch::default() }
+    }
+
+    #[inline(always)]
+    pub fn has_fast_path(&self) -> bool {
+        self.barred_fields != u32::MAX
+    }
+
     pub fn clear(&mut self) {
         self.events.clear();
         self.names.clear();
@@ -176,7 +192,7 @@ impl Batch {
         self.lists.plain.clear();
         self.lists.may_spell_numbers = false;
         self.tally = Tally::default();
-        self.survey.clear();
+        self.decoder.proposer.take_survey();
         self.extras = Extras::default();
         self.time = None;
     }
@@ -191,6 +207,13 @@ pub(crate) fn node_of(name: Item<'_>, nodes: &mut Names) -> Option<u16> {
         _ => return None,
     };
     u16::try_from(name.0).ok()
+}
+
+/// Like [`function_of`], for a value that is not in a batch.
+pub(crate) fn are_steps(value: &Value) -> bool {
+    let mut lists = Lists::default();
+    let value = lists.take(value.clone());
+    function_of(lists.item(value)).is_some()
 }
 
 /// Infers the function of an event without one. A list of micro-operations, `[["append", 7, 1] ["r", 8 nil]]`, is a

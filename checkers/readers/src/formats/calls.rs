@@ -7,47 +7,32 @@
 //! {"sid":1,"tid":1,"sts":{"p":10,"l":0},"cts":{"p":20,"l":0},"ops":[{"t":"w","k":5,"v":31}]}       Chronos's transactions
 //! ```
 //!
-//! The text is read completely, because the order of events, the unit of times and the fields that a function uses
-//! depend on all operations.
-//!
-//! ```text
-//!   record ──leaves──► Record ──omitted, padding──► Operation ──timeline──► events
-//!                                                       └──► Survey: the leaves that were not used
-//! ```
+//! The order of events and the unit of times depend on all operations, so they become events only at the end.
 
-mod leaves;
-mod omitted;
-mod operation;
-mod padding;
+mod halves;
 mod pairs;
-mod record;
-mod role;
 mod timeline;
 mod times;
-mod tools;
 
 use std::collections::HashMap;
 
-use shakedown_history::{EventType, ReadError};
+use shakedown_history::{EventType, ReadError, Value};
 
-use super::column::{Column, is_function};
-use super::vocabulary::VOCABULARY;
+use super::decoder::Decoder;
+use super::tools;
+use super::vocabulary::{DECLARED, VOCABULARY};
 use crate::account::Account;
+use crate::mapping::{Decoded, Mapping, Tool, Tree};
 use crate::origin::Whole;
 use crate::problem::Problem;
-use crate::records::{self, Cell, Model, Moment, Named, Rejection, Tally, Times, Vocabulary};
+use crate::question::{IGNORED, OpenQuestion, Stake};
+use crate::records::{Cell, Model, Named, Record, Rejection, Tally, Times, Vocabulary};
 use crate::source::text::Text;
 use crate::stream;
-use leaves::Leaf;
-use operation::Operation;
-use padding::Padding;
+use halves::{Halves, half_of};
 use pairs::Pairs;
-use record::{Parser, Record};
-use role::Role;
-use timeline::{Call, Timeline};
+use timeline::{Call, Operation, Timeline};
 use times::Span;
-
-pub(crate) use role::may_be_id;
 
 static OF_OPERATIONS: Vocabulary = Vocabulary { is_ordered_by_time: true, ..VOCABULARY };
 
@@ -56,111 +41,174 @@ pub(crate) struct Converted {
     pub timeline: Timeline,
     /// One of the first times as the source writes it.
     pub time: Option<Box<str>>,
-    /// True if the operations are transactions that end with their commit.
-    pub has_commit_order: bool,
+    pub tool: Option<Tool>,
     pub has_bare_values: bool,
+    pub decoder: Decoder,
 }
 
-/// The operations of a text.
+/// Passes the records of a text to the decoder.
+#[derive(Default)]
+struct Records {
+    decoder: Decoder,
+    halves: Halves,
+    /// `None` while the records only inform the proposal.
+    calls: Option<Calls>,
+}
+
+/// The decoded operations.
 #[derive(Default)]
 struct Calls {
-    parser: Parser,
-    records: Vec<Record>,
-    /// The calls among Porcupine's events that have not returned, by id.
-    open: HashMap<String, OpenCall>,
-    /// The number of such events so far, which serves as their time.
-    events: u64,
+    calls: Vec<Timed>,
+    functions: Vec<String>,
+    times: Times,
+    written_time: Option<Box<str>>,
+    tool: Option<Tool>,
     has_bare_values: bool,
+    /// The first line that marks one of etcd's requests without an answer as one that took effect.
+    first_persisted: Option<u32>,
     bytes: usize,
 }
 
-struct OpenCall {
-    /// The names and the JSON of its fields.
-    fields: Vec<(String, String)>,
-    called: u64,
-    line: u32,
+/// A call whose times have no unit yet.
+struct Timed {
+    call: Call,
+    span: Span,
 }
 
 /// Converts the operations of a text to events in time order.
-pub(crate) fn events(text: Text<'_>, whole: &Whole<'_>, account: &mut Account) -> Result<Converted, ReadError> {
+pub(crate) fn events(
+    text: Text<'_>,
+    decoder: Decoder,
+    whole: &Whole<'_>,
+    account: &mut Account,
+) -> Result<Converted, ReadError> {
     let origin = whole.origin;
     let unreadable = account.unreadable;
-    let mut calls = Calls::default();
-    calls.parser.renaming = origin.reader.renaming.clone();
+    let records = if decoder.declared.is_some() {
+        let mut records = Records { decoder, calls: Some(Calls::default()), ..Records::default() };
+        records.read(text, &DECLARED, whole, account)?;
+        account.survey.merge(records.decoder.proposer.take_survey(), &|line| line);
+        records
+    } else {
+        under_proposal(text, &decoder, whole, account)?
+    };
 
-    stream::read_all(origin, text, whole.options, &OF_OPERATIONS, &mut calls, account)?;
-    if let Some(error) = account.error().filter(|_| calls.records.is_empty() && account.unreadable > unreadable) {
+    let mut calls = records.calls.unwrap_or_default();
+    if let Some(error) = account.error().filter(|_| calls.calls.is_empty() && account.unreadable > unreadable) {
         return Err(error);
     }
+    calls.doubt_persisted(whole, account);
 
-    let timeline = calls.finish(account).map_err(|problem| origin.refused(&problem))?;
+    let is_declared = records.decoder.declared.is_some();
+    let timeline = calls.timeline(is_declared, account).map_err(|problem| origin.refused(&problem))?;
     Ok(Converted {
-        timeline,
-        time: calls.parser.written_time,
-        has_commit_order: calls.parser.has_commit_order,
+        timeline: Timeline { has_times: !records.halves.are_used(), ..timeline },
+        time: calls.written_time,
+        tool: calls.tool,
         has_bare_values: calls.has_bare_values,
+        decoder: records.decoder,
     })
 }
 
-impl Model for Calls {
-    fn add(&mut self, record: &records::Record<'_>, _: &mut Tally) -> Result<(), Rejection> {
-        let mut leaves = self.parser.catalogue.leaves(&record.fields, &self.parser.renaming)?;
-        let text = |role| leaves.iter().find(|leaf| leaf.role == role).map(|leaf| leaf.cell.text());
-        if let Some(is_return) = text(Role::Kind).and_then(|kind| tools::is_return(&kind))
-            && let Some(id) = text(Role::Id)
-        {
-            return Ok(self.add_event(&id, is_return, &leaves, record.line)?);
-        }
+/// The padding that the beginning of a text shows usually holds for the rest. Otherwise, the text is read again.
+fn under_proposal(
+    text: Text<'_>,
+    decoder: &Decoder,
+    whole: &Whole<'_>,
+    account: &mut Account,
+) -> Result<Records, ReadError> {
+    let head = memchr::memrchr(b'\n', &text.head).map_or(text.head.len(), |newline| newline + 1);
+    let bytes = whole.bytes_of(text)?;
+    let first = |length: usize| Text { head: bytes[..head].to_vec(), rest: Box::new(&bytes[head..length]) };
+    let read = |sampled: usize, account: &mut Account| {
+        let mut records = Records { decoder: decoder.clone(), ..Records::default() };
+        // The second reading reports what is wrong.
+        _ = records.read(first(sampled), &OF_OPERATIONS, whole, &mut Account::default());
+        let settled = records.decoder.proposer.settle(true);
 
-        match self.parser.record(&mut leaves, None, record.line) {
-            Ok(operation) => self.push(operation),
-            Err(problem) => {
-                return Err(rejection(problem, &self.parser.catalogue.leaves(&record.fields, &self.parser.renaming)?));
+        records.halves = Halves::default();
+        records.calls = Some(Calls { bytes: bytes.len(), ..Calls::default() });
+        records.read(first(bytes.len()), &OF_OPERATIONS, whole, account).map(|()| (records, settled))
+    };
+
+    let mut attempt = account.clone();
+    if head < bytes.len()
+        && let Ok((mut records, _)) = read(head, &mut attempt)
+        && let counted = records.decoder.proposer.take_survey()
+        && let Some(settled) = records.decoder.proposer.confirm()
+    {
+        *account = attempt;
+        [counted, settled].into_iter().for_each(|survey| account.survey.merge(survey, &|line| line));
+        return Ok(records);
+    }
+
+    let (mut records, settled) = read(bytes.len(), account)?;
+    [settled, records.decoder.proposer.take_survey()]
+        .into_iter()
+        .for_each(|survey| account.survey.merge(survey, &|line| line));
+    Ok(records)
+}
+
+impl Records {
+    fn read(
+        &mut self,
+        text: Text<'_>,
+        vocabulary: &'static Vocabulary,
+        whole: &Whole<'_>,
+        account: &mut Account,
+    ) -> Result<(), ReadError> {
+        stream::read_all(whole.origin, text, whole.options, vocabulary, self, account)?;
+
+        for call in self.halves.rest() {
+            if let Err(Rejection::Wrong(problem) | Rejection::Partial(problem)) =
+                self.add_whole(&call.fields(), call.line)
+            {
+                return Err(whole.origin.refused(&problem));
             }
         }
-        self.has_bare_values |= record.fields.first().is_some_and(|field| field.cell.is_bare());
         Ok(())
     }
 
-    fn bytes(&self) -> usize {
-        const FIELD: usize = 256;
-        self.bytes + FIELD * (self.parser.catalogue.fields.len() + self.open.len())
+    fn add_whole(&mut self, fields: &[Named<'_>], line: u32) -> Result<(), Rejection> {
+        let mut tree = Tree::of(fields);
+        let at = line as usize;
+        let Some(calls) = &mut self.calls else { return self.decoder.proposer.observe(&mut tree, at) };
+
+        let mapping = self.decoder.mapping_for(&mut tree, at)?;
+        let added = mapping.decode(&mut tree).and_then(|decoded| Ok(calls.add(decoded, &mapping, line)?));
+        self.decoder.conclude(added, &mut tree, at)
     }
 }
 
-/// A record with a function and a time is an operation, even a wrong one. With two other fields, it may be one.
-fn rejection(problem: Problem, leaves: &[Leaf<'_>]) -> Rejection {
-    let with =
-        |column: Column| leaves.iter().filter(move |leaf| leaf.role == Role::Of(column) && !leaf.cell.is_empty());
-    let has = |columns: &[Column]| columns.iter().filter(|column| with(**column).next().is_some()).count();
-    let known = leaves
-        .iter()
-        .filter(|leaf| !matches!(leaf.role, Role::None | Role::Id | Role::Of(Column::Time | Column::Index)))
-        .count();
+impl Model for Records {
+    fn add(&mut self, record: &Record<'_>, _: &mut Tally) -> Result<(), Rejection> {
+        let may_be_half =
+            self.decoder.declared.as_ref().is_none_or(|mapping| mapping.tool == Some(Tool::PorcupineEvents));
+        let Some(half) = may_be_half.then(|| half_of(record)).flatten() else {
+            return self.add_whole(&record.fields, record.line);
+        };
 
-    let times = has(&[Column::Start, Column::End]);
-    let names_function = with(Column::Function).any(|leaf| is_function(&leaf.cell.text()));
-    let has_input = with(Column::Value).any(|leaf| leaf.cell.is_nested());
-    let telling = times + usize::from(names_function) + has(&[Column::Key, Column::Value]);
-    let has_more = telling + has(&[Column::Process, Column::Type, Column::Result]) >= 2 || known == leaves.len();
-    let has_parts = known > 2
-        && leaves.iter().any(|leaf| matches!(leaf.role, Role::Arguments | Role::Steps | Role::Times | Role::Kind));
+        self.decoder.proposer.recognise(Tool::PorcupineEvents);
+        self.halves.add(record, half)?.map_or(Ok(()), |call| self.add_whole(&call.fields(), call.line))
+    }
 
-    if names_function && times > 0 || has_input && times > 1 {
-        Rejection::Wrong(problem)
-    } else if telling > 0 && has_more || has_parts {
-        Rejection::Partial(problem)
-    } else {
-        Rejection::Noise
+    fn add_text(&mut self, line: &str, place: &Record<'_>, _: &mut Tally) -> Result<(), Rejection> {
+        let fields = self.decoder.declared.as_ref().and_then(|_| Cell::edn_fields_in(line));
+        self.add_whole(&fields.ok_or(Rejection::Noise)?, place.line)
+    }
+
+    fn bytes(&self) -> usize {
+        const HALF: usize = 256;
+        self.calls.as_ref().map_or(0, |calls| calls.bytes) + HALF * self.halves.len()
     }
 }
 
 /// True if each client ends an operation before it begins the next, with integer times read as nanoseconds. If the
 /// integers have another unit, that reading makes operations far longer than the time between them.
-fn are_apart(calls: &[Record], times: &Times) -> bool {
+fn are_apart(calls: &[Timed], times: &Times) -> bool {
     let mut clients: HashMap<&str, Vec<(u64, Option<u64>)>> = HashMap::new();
-    for call in calls {
-        clients.entry(&call.client).or_default().push(call.span.times(times));
+    for Timed { call, span } in calls {
+        clients.entry(&call.client).or_default().push(span.times(times));
     }
     clients.values_mut().for_each(|times| times.sort_unstable());
     let mut pairs = clients.values().flat_map(|times| times.windows(2)).peekable();
@@ -168,119 +216,108 @@ fn are_apart(calls: &[Record], times: &Times) -> bool {
 }
 
 impl Calls {
-    fn push(&mut self, record: Record) {
-        let whole = record.whole.iter().flat_map(|whole| [&whole.0, &whole.1]);
-        let values = record.parts.iter().map(|part| &part.value).chain(whole);
-        self.bytes += 2 * size_of::<Record>()
-            + size_of::<Call>()
-            + size_of_val(&*record.parts)
-            + values.map(|value| value.heap_bytes()).sum::<usize>();
-        self.records.push(record);
-    }
-
-    /// Joins two of Porcupine's events to the record of an operation.
-    fn add_event(&mut self, id: &str, is_return: bool, leaves: &[Leaf<'_>], line: u32) -> Result<(), Problem> {
-        let fields = leaves.iter().filter(|leaf| !matches!(leaf.role, Role::Kind | Role::Id)).map(|leaf| {
-            let name = match leaf.role {
-                Role::Of(Column::Value) => {
-                    if is_return {
-                        "Output"
-                    } else {
-                        "Input"
-                    }
-                }
-                _ => &self.parser.catalogue.fields[leaf.field].path,
-            };
-            let json = if let Cell::Json(json) = leaf.cell {
-                json.to_owned()
-            } else {
-                serde_json::json!(leaf.cell.text()).to_string()
-            };
-            (name.to_owned(), json)
-        });
-        let mut fields: Vec<_> = fields.collect();
-        self.events += 1;
-
-        if !is_return {
-            return match self.open.insert(id.to_owned(), OpenCall { fields, called: self.events, line }) {
-                Some(_) => Err(format!("found a second call of operation {id}: expected each id once").into()),
-                None => Ok(()),
-            };
+    fn add(&mut self, mut decoded: Decoded<'_>, mapping: &Mapping, line: u32) -> Result<(), Problem> {
+        if decoded.function.is_empty() {
+            return Err("found an operation to which the mapping gives no `f`".to_owned().into());
         }
+        let stamps = [&decoded.start, &decoded.end, &decoded.duration].map(Option::as_ref);
+        let span = times::span_of(stamps, &mut self.times)?;
 
-        let mut call = self
-            .open
-            .remove(id)
-            .ok_or_else(|| format!("found the return of operation {id} without a call before it"))?;
-        call.fields.retain(|(name, _)| {
-            Column::of(name) == Some(Column::Process) || fields.iter().all(|(other, _)| other != name)
+        if self.written_time.is_none() {
+            let first = stamps[..2].iter().flatten().next().filter(|found| !found.path.eq_ignore_ascii_case("call"));
+            self.written_time =
+                first.map(|found| found.cell.text()).filter(|time| time.parse() != Ok(0.0)).map(Box::from);
+        }
+        self.tool = mapping.tool;
+        self.has_bare_values |= decoded.has_bare_values;
+
+        let client = decoded.process.take().map_or("0".into(), |found| found.cell.into_word().into());
+        let function = self.functions.iter().position(|name| *name == decoded.function).unwrap_or_else(|| {
+            self.functions.push(decoded.function.to_string());
+            self.functions.len() - 1
         });
-        fields.retain(|(name, _)| call.fields.iter().all(|(other, _)| other != name));
-        call.fields.append(&mut fields);
-        self.close(&call, Some(self.events))
+        let operation = self.operation(decoded, line)?;
+
+        self.bytes += 2 * size_of::<Timed>() + operation.argument.heap_bytes() + operation.result.heap_bytes();
+        self.calls.push(Timed { call: Call { line, client, start: 0, end: None, function, operation }, span });
+        Ok(())
     }
 
-    fn close(&mut self, call: &OpenCall, returned: Option<u64>) -> Result<(), Problem> {
-        let fields: Vec<Named<'_>> =
-            call.fields.iter().map(|(name, json)| Named::new(name, Cell::Json(json))).collect();
-        let mut leaves = self.parser.catalogue.leaves(&fields, &self.parser.renaming)?;
-        let span = Span::Between(Moment::Exact(call.called), returned.map(Moment::Exact));
-        self.parser.record(&mut leaves, Some(span), call.line).map(|record| self.push(record))
+    fn operation(&mut self, mut decoded: Decoded<'_>, line: u32) -> Result<Operation, Problem> {
+        let key = decoded.key.take().filter(|key| *key != Value::Nil);
+        let stated = decoded.phase.event_type();
+
+        let (argument, result, outcome) = match (self.tool, &*decoded.function) {
+            (Some(Tool::Etcd), _) => {
+                let response = decoded.result.unwrap_or_default();
+                self.first_persisted = self.first_persisted.or(tools::is_persisted(&response).then_some(line));
+                tools::of_etcd(decoded.value.unwrap_or_default(), response)
+            }
+            (Some(Tool::Chronos), _) => {
+                let steps = tools::of_chronos(&decoded.argument())?;
+                (steps.clone(), steps, stated)
+            }
+            (_, "txn" | "send") => (tools::without_offsets(decoded.argument()), decoded.completion(), stated),
+            _ => (decoded.argument(), decoded.completion(), stated),
+        };
+        Ok(Operation { key, argument, result, outcome: if stated == EventType::Ok { outcome } else { stated } })
     }
 
-    /// Applies the rules that need all operations.
-    fn finish(&mut self, account: &mut Account) -> Result<Timeline, Problem> {
-        let mut open: Vec<OpenCall> = std::mem::take(&mut self.open).into_values().collect();
-        open.sort_unstable_by_key(|call| call.called);
-        open.iter().try_for_each(|call| self.close(call, None))?;
-        self.decide_unit(account)?;
+    fn doubt_persisted(&self, whole: &Whole<'_>, account: &mut Account) {
+        const FIELD: &str = "Output.Persisted";
+        let Some(line) = self.first_persisted else { return };
 
-        omitted::account(&mut self.records, &mut self.parser);
-        let padding = Padding::of(&self.records, &self.parser, self.has_bare_values);
+        account.survey.list(FIELD, line as usize);
+        if whole.origin.reader.renaming.new_name(FIELD) != Some(IGNORED) {
+            let finding = format!("`{FIELD}` was ignored, but it says that a request without an answer took effect");
+            account
+                .survey
+                .ask(line as usize, OpenQuestion::new(finding, FIELD, IGNORED, &[]).at_stake(Stake::Open, Stake::None));
+        }
+    }
+
+    fn timeline(&mut self, is_declared: bool, account: &mut Account) -> Result<Timeline, Problem> {
+        self.decide_unit(is_declared, account)?;
+
         let mut pairs = Pairs::default();
-        let mut calls = Vec::with_capacity(self.records.len());
-        for mut record in std::mem::take(&mut self.records) {
-            let (start, end) = record.span.times(&self.parser.times);
+        let mut calls = Vec::with_capacity(self.calls.len());
+        for Timed { call, span } in std::mem::take(&mut self.calls) {
+            let (start, end) = span.times(&self.times);
             if let Some(end) = end.filter(|end| *end < start) {
                 return Err(format!("found a return at {end} before its call at {start}").into());
             }
 
-            let operation = Operation::of(&mut record, &mut self.parser, &padding);
-            if let (Some(is_stated), EventType::Ok) = (operation.states_outcome, operation.outcome) {
-                account.note_outcomes(is_stated, (!is_stated).then_some(record.line as usize));
-            }
-
-            let function = &self.parser.functions[record.function].name;
-            pairs.record(&record.client, function, &operation);
-            let client = if record.client.is_empty() { "0".into() } else { record.client };
-            calls.push(Call { line: record.line, client, start, end, function: record.function, operation });
+            pairs.record(&call.client, &self.functions[call.function], &call.operation);
+            calls.push(Call { start, end, ..call });
         }
 
-        if pairs.contain_keys() {
+        if pairs.contain_keys() && !is_declared {
             let problem =
                 "found pairs as values, which may be values or keys with their values: name keys in a field `key`";
             return Err(Problem::new(0, problem));
         }
-        account.survey.merge(&mut self.parser.survey, &|line| line);
-
-        let functions = self.parser.functions.drain(..).map(|function| function.name).collect();
-        Ok(Timeline { calls, functions, has_times: self.events == 0 })
+        Ok(Timeline { calls, functions: std::mem::take(&mut self.functions), has_times: true })
     }
 
     /// The unit of whole numbers does not change their order, so it matters only beside other times.
-    fn decide_unit(&mut self, account: &mut Account) -> Result<(), Problem> {
-        let times = &mut self.parser.times;
+    fn decide_unit(&mut self, is_declared: bool, account: &mut Account) -> Result<(), Problem> {
+        let times = &mut self.times;
         times.check()?;
         times.unit = 1;
 
-        let needs_unit = self.records.iter().any(|record| record.span.needs_unit());
-        if times.has_numbers() && (needs_unit || times.has_fractions || times.has_units) {
-            let is_clear =
-                |unit: &u64| *unit == 1 || times.has_fractions || !needs_unit || !are_apart(&self.records, times);
-            let unit = times.evident_unit().filter(is_clear).or((!needs_unit && !times.has_fractions).then_some(1));
-            times.unit = unit.ok_or_else(|| times.lacks_unit(", and several are possible", &["ms", "us"]))?;
-            account.unit = times.assumed_unit();
+        let needs_unit = self.calls.iter().any(|timed| timed.span.needs_unit());
+        if !(times.has_numbers() && (needs_unit || times.has_fractions || times.has_units)) {
+            return Ok(());
         }
+        if is_declared {
+            return Err(times.lacks_unit(": expected `unit` in the mapping", &[]));
+        }
+
+        let is_clear = |unit: &u64| *unit == 1 || times.has_fractions || !needs_unit || !are_apart(&self.calls, times);
+        let unit = times.evident_unit().filter(is_clear).or((!needs_unit && !times.has_fractions).then_some(1));
+        times.unit = unit.ok_or_else(|| times.lacks_unit(", and several are possible", &["ms", "us"]))?;
+        account.unit = times.assumed_unit();
+        account.inferred.unit = Some(times.unit);
         Ok(())
     }
 }

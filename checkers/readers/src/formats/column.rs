@@ -35,6 +35,11 @@ pub(crate) fn is_lookup(function: &str) -> bool {
     StoreFunction::named(function) == Some(StoreFunction::Get) || matches!(function, "dequeue" | "deq" | "pop")
 }
 
+/// True if a success of the function without an answer is an incomplete record.
+pub(crate) fn needs_answer(function: &str) -> bool {
+    is_lookup(function) || StoreFunction::named(function).is_some_and(|one| one.is_read() && !one.has_one_key())
+}
+
 /// The meaning of a table column or of a record field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Column {

@@ -11,22 +11,21 @@
 mod event;
 mod plain;
 mod sequence;
-mod unused;
 
 use super::batch::{Batch, BatchedEvent};
 use crate::edn::value::{Depth, Forms};
 
 pub(crate) use sequence::Edn;
 
-/// Reads an event that ends a line of a log, after any prefix. `offset` is that of the line in its piece.
-pub(crate) fn event_in(line: &str, offset: usize, batch: &mut Batch) -> Option<BatchedEvent> {
+/// Reads an event that ends a line of a log, after any prefix.
+pub(crate) fn event_in(line: &str, batch: &mut Batch) -> Option<BatchedEvent> {
     let begin = line.find("{:")?;
     let mut forms = Forms::new(&line[begin..]);
-    let (_, token) = forms.first_token(Depth::TOP).ok()?;
+    let (at, token) = forms.first_token(Depth::TOP).ok()?;
     let known = batch.lists.bytes.len();
     // The rest of the line may hold another event, which would be lost.
     let closes = |rest: &str| rest.chars().all(|char| char.is_whitespace() || "}])\"',".contains(char));
-    let event = forms.event(offset, token, batch).ok().filter(|_| closes(&line[begin + forms.at()..]));
+    let event = forms.event(at, token, batch).ok().flatten().filter(|_| closes(&line[begin + forms.at()..]));
     if event.is_none() {
         batch.lists.bytes.truncate(known);
     }

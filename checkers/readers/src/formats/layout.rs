@@ -9,10 +9,10 @@
 use super::column::has_operations;
 use super::vocabulary::VOCABULARY;
 use super::{log, missing_columns, sessions};
+use crate::mapping::Tool;
 use crate::problem::Problem;
 use crate::records::FirstObject;
 use crate::records::{Model, Record, Rejection, Scanner, Tally};
-use crate::renaming::Renaming;
 use crate::settings::Reader;
 use crate::source::text::{HEAD, other_file, valid_start};
 
@@ -90,6 +90,18 @@ impl Layout {
             return Err(no_text(head));
         }
         let object = FirstObject::of(start, renaming);
+        if let Some(mapping) = reader.mapping() {
+            let is_plain = object.is_none() && reader.pattern.is_none() && scanner.table.is_none();
+            let notation = format_of(start).filter(|format| is_plain && *format == Format::Edn);
+            let is_log =
+                || is_plain && mapping.tool == Some(Tool::Jepsen) && text.lines().take(LINES).any(log::is_of_jepsen);
+            return Ok(match notation {
+                _ if mapping.has_operations() => Layout::Operations,
+                Some(format) => Layout::Notation(format),
+                None if is_log() => Layout::Notation(Format::LogLines),
+                None => Layout::Events,
+            });
+        }
         if let Some(layout) = object.as_ref().and_then(FirstObject::layout) {
             return Ok(layout);
         }
@@ -119,8 +131,13 @@ impl Layout {
     }
 
     /// True if the first object is incomplete, so that more text may show a different layout.
-    pub fn is_undecided(head: &[u8], renaming: &Renaming) -> bool {
+    pub fn is_undecided(head: &[u8], reader: &Reader) -> bool {
         let text = valid_start(head);
+        if let Some(mapping) = reader.mapping() {
+            return mapping.records.as_ref().is_some_and(|name| !text.contains(&format!("\"{name}\"")));
+        }
+
+        let renaming = &reader.renaming;
         let is_open = |object: FirstObject<'_>| !object.is_whole && object.layout().is_none();
         FirstObject::of(text.trim_start(), renaming).is_some_and(is_open)
             && FirstObject::records_in_field(text, renaming, VOCABULARY.is_record).is_none()
@@ -257,8 +274,8 @@ mod tests {
             assert_eq!(Layout::of(head.as_bytes(), head, &scanner, &USUAL).ok(), layout, "{head}");
         }
         assert!(
-            Layout::is_undecided(b"[{\"Input\":{\"x\":\"long", &Renaming::NONE)
-                && !Layout::is_undecided(b"{\"process\":0,\"type\":\"ok\"", &Renaming::NONE)
+            Layout::is_undecided(b"[{\"Input\":{\"x\":\"long", &USUAL)
+                && !Layout::is_undecided(b"{\"process\":0,\"type\":\"ok\"", &USUAL)
         );
     }
 }

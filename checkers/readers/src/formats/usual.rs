@@ -103,7 +103,7 @@ pub fn event<'a, G: Grammar, const EXTRAS: bool>(
     unused: &mut Unused<'a>,
     batch: &mut Batch,
 ) -> Option<(BatchedEvent, Cursor<'a>)> {
-    if batch.renaming.concerns_events() {
+    if !batch.has_fast_path() {
         return None;
     }
     let known = batch.lists.bytes.len();
@@ -166,8 +166,12 @@ fn fields<'a, G: Grammar, const EXTRAS: bool>(
         None => batch.names.id_of(function_of(batch.lists.item(value))?),
     };
     let lacks_value = seen & 1 << Field::Value as u32 == 0;
-    // The full parser asks about a missing answer.
-    if lacks_value && event_type? == EventType::Ok && has_result(batch.renaming.of(batch.names.get(function))) {
+    let is_read = || {
+        let word = batch.names.get(function);
+        has_result(batch.renaming.function(word).unwrap_or(word))
+    };
+    // Only the decoder knows what a missing answer means.
+    if seen & batch.barred_fields != 0 || lacks_value && event_type? == EventType::Ok && is_read() {
         return None;
     }
 
@@ -186,7 +190,7 @@ fn fields<'a, G: Grammar, const EXTRAS: bool>(
         node,
     };
     if EXTRAS {
-        unused.survey(cursor.text, cursor.at(), &event, batch)?;
+        unused.count(&event, batch)?;
     }
     Some((event, cursor))
 }

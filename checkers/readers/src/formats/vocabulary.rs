@@ -17,6 +17,31 @@ pub(crate) static VOCABULARY: Vocabulary = Vocabulary {
     is_ordered_by_time: false,
 };
 
+/// For a mapping, whose [`Renaming`](crate::Renaming) gives each name its use.
+pub(crate) static DECLARED: Vocabulary = Vocabulary {
+    is_field: |name| matches!(name, "field" | "time" | "ignored"),
+    is_time: |name| name == "time",
+    is_header: has_declared_names,
+    is_record: has_declared_names,
+    // No time around a record is added to its fields.
+    is_ordered_by_time: true,
+    ..VOCABULARY
+};
+
+/// Takes any object for a record, and any line of names for a header.
+pub(crate) static ANY: Vocabulary = Vocabulary {
+    is_field: |_| true,
+    is_header: |names| {
+        names.len() > 2 && names.iter().all(|name| name.contains(char::is_alphabetic) && !name.contains('='))
+    },
+    is_record: |_| true,
+    ..DECLARED
+};
+
+fn has_declared_names(names: &[&str]) -> bool {
+    names.iter().filter(|name| matches!(**name, "field" | "time")).count() >= 2
+}
+
 /// True for an object with the start and the end of an operation.
 pub(crate) fn holds_times(name: &str) -> bool {
     ["times", "timing", "timings", "timestamps"].iter().any(|known| name.eq_ignore_ascii_case(known))

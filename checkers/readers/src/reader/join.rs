@@ -48,7 +48,7 @@ impl Reader {
     /// # Errors
     /// The same as [`read_joined`], except for those lines.
     pub fn joined(&self, files: &[PathBuf], options: &ReadOptions) -> Result<(History, Account), ReadError> {
-        let mut assembly = Assembly::new(FormatRules::KeysInPairs, self.renaming.target).of_several_files();
+        let mut assembly = Assembly::new(FormatRules::KeysInPairs, &self.renaming).of_several_files();
         let names: Vec<String> = files.iter().map(|file| file.display().to_string()).collect();
         for (file, name) in files.iter().zip(&names) {
             let (origin, mut source) =

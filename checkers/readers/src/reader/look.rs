@@ -58,6 +58,12 @@ impl<'a> SoFar<'a> {
 
     /// The current history, without removed operations. *Cost:* linear in its size.
     pub fn history(&self) -> History {
+        self.assembly.so_far().0
+    }
+
+    /// Like [`SoFar::history`], with the account that it would have at the end.
+    #[doc(hidden)]
+    pub fn accounted(&self) -> (History, Account) {
         self.assembly.so_far()
     }
 }

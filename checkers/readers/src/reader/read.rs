@@ -13,20 +13,21 @@ use crate::account::{Account, whole};
 use crate::assembly::{Assembly, FormatRules};
 use crate::formats::accesses::{Bracketed, Numbered, Ruled};
 use crate::formats::debug_output::notation_of;
+use crate::formats::decoder::Decoder;
 use crate::formats::edn::Edn;
 use crate::formats::layout::{Format, Layout, events_in_map};
 use crate::formats::log::LogLines;
-use crate::formats::vocabulary::VOCABULARY;
-use crate::formats::{calls, export, sessions};
+use crate::formats::vocabulary::{DECLARED, VOCABULARY};
+use crate::formats::{export, sessions};
 use crate::origin::{Origin, ReadOptions, START, Whole};
-use crate::problem::quoted;
-use crate::question::{IGNORED, NO_ANSWER, Stake};
+use crate::proposal::{may_be_id, skeleton, text_of};
+use crate::question::OpenQuestion;
 use crate::records::{FirstObject, Scanner};
 use crate::renaming::Renaming;
 use crate::settings::{EventOrder, Reader};
 use crate::source::pieces::{PIECE, Pieces};
 use crate::source::progress::{EXPANSION, LONGEST, place_after};
-use crate::source::text::{Text, open, valid_start};
+use crate::source::text::{HEAD, Text, open, valid_start};
 
 /// Reads the history in a file. `-` is standard input; for the directory of a run, reads the history in it. See
 /// [`read`].
@@ -51,7 +52,7 @@ impl Renaming {
     /// # Errors
     /// The same as [`read_file_with`].
     pub fn read_file(&self, path: &Path, options: &ReadOptions) -> Result<History, ReadError> {
-        with_answers(&path.display().to_string(), Reader::from(self).history(path, options)?)
+        whole(Reader::from(self).history(path, options)?)
     }
 }
 
@@ -80,16 +81,32 @@ impl Reader {
         read_in_pieces(origin, &mut *open(path, options.deadline)?, options, PIECE, None)
     }
 
-    /// The history in the whole lines among the first bytes of a file. If that is one line, its last record is cut off.
+    /// The text of a mapping for a file, as its names and words suggest it. Entries that need the user's decision are marked, and
+    /// [`Mapping::parse`](crate::Mapping::parse) refuses them. `judged` gets the history, and returns what it settles or adds.
     #[doc(hidden)]
-    pub fn beginning(&self, path: &Path, bytes: u64, options: &ReadOptions) -> Result<(History, Account), ReadError> {
-        let origin = Origin { file: &path.display().to_string(), reader: self, trial: None };
-        let mut text = Vec::new();
-        open(path, options.deadline)?.take(bytes).read_to_end(&mut text).map_err(|error| origin.io(error))?;
-        text.truncate(memchr::memrchr(b'\n', &text).map_or(text.len(), |last| last + 1));
+    pub fn propose(
+        &self,
+        path: &Path,
+        options: &ReadOptions,
+        judged: &dyn Fn(History, &mut Account) -> Vec<OpenQuestion>,
+    ) -> Result<String, ReadError> {
+        let mut reader = self.clone();
+        reader.renaming.is_proposing = true;
+        let options = ReadOptions { threads: 1, ..options.clone() };
 
-        let options = ReadOptions { threads: 1, whole_lines: false, ..options.clone() };
-        read_in_pieces(origin, &mut &*text, &options, PIECE, None)
+        let error = match reader.history(path, &options) {
+            Ok((history, mut account)) => {
+                let mut questions = judged(history, &mut account);
+                questions.extend(account.error().filter(|_| !self.skips_unreadable).map(OpenQuestion::of_line));
+                return Ok(text_of(&account.proposal(), &questions));
+            }
+            Err(error) => error,
+        };
+
+        let ReadError::Malformed { place, problem, .. } = &error else { return Err(error) };
+        let mut source = open(path, options.deadline)?;
+        let head = Text::of(&mut *source).map(|text| text.sample()).unwrap_or_default();
+        skeleton(valid_start(&head), self, &format!("line {}: {problem}", place.line)).ok_or(error)
     }
 
     /// Finds a field of the first event that has another value for each operation. Taken as the process, it pairs the
@@ -97,6 +114,10 @@ impl Reader {
     #[doc(hidden)]
     pub fn id_of_operations(&self, path: &Path, options: &ReadOptions) -> Option<String> {
         const TRIED: usize = 6;
+        if self.mapping().is_some() {
+            return None;
+        }
+
         let mut source = open(path, options.deadline).ok()?;
         let mut head = valid_start(&Text::of(&mut *source).ok()?.head).to_owned();
         let table = Scanner::of(&mut head, &VOCABULARY, self, true).table;
@@ -113,7 +134,7 @@ impl Reader {
             })
         };
         let is_free = |name: &&str| {
-            !(VOCABULARY.is_field)(name) && calls::may_be_id(name) && self.renaming.new_name(name) != Some("process")
+            !(VOCABULARY.is_field)(name) && may_be_id(name) && self.renaming.new_name(name) != Some("process")
         };
         names.into_iter().filter(is_free).take(TRIED).map(str::to_owned).find(pairs_events)
     }
@@ -124,7 +145,8 @@ const NAMES: [&str; 5] = ["history.jsonl", "history.edn", "history.json", "histo
 
 /// Finds the history in the directory of a run.
 pub(crate) fn history_in(folder: &Path) -> Result<PathBuf, ReadError> {
-    let found = NAMES.into_iter().map(|name| folder.join(name)).find(|path| path.is_file());
+    let names = NAMES.into_iter().flat_map(|name| ["", ".gz", ".zst"].map(|ending| format!("{name}{ending}")));
+    let found = names.map(|name| folder.join(name)).find(|path| path.is_file());
     found.ok_or_else(|| {
         let problem = format!(
             "this is not the directory of a run, which contains one of {}: pass the files individually",
@@ -147,7 +169,9 @@ pub(crate) fn history_in(folder: &Path) -> Result<PathBuf, ReadError> {
 ///   more than 32 MiB, values nested more than 100 levels deep, and events that violate a rule: see
 ///   [`BrokenRule`](shakedown_history::BrokenRule). The first error in the text is reported.
 ///
-/// Unknown fields must be well-formed, but are otherwise ignored.
+/// Unknown fields must be well-formed, but are otherwise ignored. The history has no conditions and no parts of answers,
+/// which only the model `store` judges. If the source has those, or fields that may be such, no check of this history ends
+/// as valid: use `check_file`.
 ///
 /// # Accepted peculiarities of Jepsen
 /// Equal or decreasing timestamps; an `ok` whose value differs from that of its invocation; a process that continues
@@ -161,22 +185,7 @@ pub fn read(name: &str, source: impl Read + Send) -> Result<History, ReadError> 
 /// # Errors
 /// The same as [`read`], and [`ReadError::OverBudget`] if a limit is exceeded.
 pub fn read_with(name: &str, mut source: impl Read + Send, options: &ReadOptions) -> Result<History, ReadError> {
-    with_answers(name, read_in_pieces(Origin::new(name), &mut source, options, PIECE, None)?)
-}
-
-/// Callers without an account would not learn that the answers of all reads stand in an unknown field.
-fn with_answers(name: &str, (history, account): (History, Account)) -> Result<History, ReadError> {
-    let open = || account.questions().iter().filter(|question| question.for_valid == Stake::Open);
-    let fields: Vec<&str> =
-        open().filter(|question| question.assumed == IGNORED).map(|question| &*question.subject).collect();
-    if open().any(|question| question.subject == NO_ANSWER) && !fields.is_empty() {
-        let problem = format!(
-            "no read has an answer: of {}, rename the one with the answers to `result`",
-            quoted(fields.into_iter())
-        );
-        return Err(Origin::new(name).malformed(START, problem));
-    }
-    whole((history, account))
+    whole(read_in_pieces(Origin::new(name), &mut source, options, PIECE, None)?)
 }
 
 /// Not generic, so that the readers are compiled once, and not in every crate that calls them.
@@ -206,7 +215,7 @@ pub(crate) fn assemble(
     known: Option<Assembly>,
 ) -> Result<Assembly, ReadError> {
     let reader = origin.reader;
-    while text.head.len() < LONGEST && Layout::is_undecided(&text.head, &reader.renaming) {
+    while text.head.len() < LONGEST && Layout::is_undecided(&text.head, reader) {
         Whole { origin, options }.fits(EXPANSION * text.head.len())?;
         if !text.extend(text.head.len()) {
             break;
@@ -216,10 +225,16 @@ pub(crate) fn assemble(
     let sample = text.sample();
     let origin = origin.trying(&sample, trial);
     let mut start = valid_start(&text.head).to_owned();
-    let scanner = Scanner::of(&mut start, &VOCABULARY, reader, options.whole_lines);
+    let vocabulary = if reader.mapping().is_some() { &DECLARED } else { &VOCABULARY };
+    let scanner = Scanner::of(&mut start, vocabulary, reader, options.whole_lines);
     let layout = Layout::of(&text.head, &start, &scanner, reader).map_err(|problem| {
         origin.malformed(place_after((0, 0), &text.head, problem.at), origin.with_advice(&problem))
     })?;
+    let mut decoder = Decoder::new(&reader.renaming, layout == Layout::Operations);
+    if scanner.has_logger_version {
+        decoder.proposer.dismiss_version();
+    }
+
     let format = match layout {
         Layout::Events => Format::JsonLines,
         Layout::Notation(format) => format,
@@ -227,6 +242,11 @@ pub(crate) fn assemble(
             let problem = "found complete operations or sessions, which cannot be followed: expected single events (without --follow, \
                  the whole file is checked)";
             return Err(origin.malformed(START, problem));
+        }
+        Layout::Operations => {
+            let mut assembly = known.unwrap_or_else(|| Assembly::new(FormatRules::KeysInPairs, &reader.renaming));
+            assembly.account.inferred.records.clone_from(&scanner.wrapper);
+            return assembly.add_operations(text, decoder, &Whole { origin, options }).map(|()| assembly);
         }
         _ => return assemble_converted(layout, text, &Whole { origin, options }, size, known),
     };
@@ -240,7 +260,14 @@ pub(crate) fn assemble(
         return Err(origin.malformed(START, problem));
     }
     let keeps_lines = reader.order == Some(EventOrder::Lines);
-    let assembly = known.unwrap_or_else(|| Assembly::new(rules, reader.renaming.target).in_order_of_lines(keeps_lines));
+    let mut assembly = known.unwrap_or_else(|| Assembly::new(rules, &reader.renaming).in_order_of_lines(keeps_lines));
+    assembly.account.inferred.records.clone_from(&scanner.wrapper);
+    if layout == Layout::Events {
+        let survey = decoder.settle_by_first_events(&scanner, &start, text.head.len() < HEAD);
+        assembly.account.survey.merge(survey, &|line| line);
+    }
+    assembly.decoder = decoder;
+
     // Overwrites the text before the events with blanks, so that errors still report the right places.
     let in_map = events_in_map(&start);
     text.head[..start.len()].copy_from_slice(start.as_bytes());
@@ -274,18 +301,10 @@ fn assemble_converted(
     known: Option<Assembly>,
 ) -> Result<Assembly, ReadError> {
     let lines = match layout {
-        Layout::Sessions => sessions::json_events(&whole_text(text, whole)?, whole)?,
-        Layout::Bincode => sessions::bincode_events(&whole_text(text, whole)?, whole)?,
-        Layout::Cobra => sessions::cobra_events(&whole_text(text, whole)?, whole)?,
-        Layout::LogExport => export::entries(&whole_text(text, whole)?, whole)?,
-        _ => {
-            let target = whole.origin.reader.renaming.target;
-            let mut assembly = known.unwrap_or_else(|| Assembly::new(FormatRules::KeysInPairs, target));
-            let account = &mut assembly.account;
-            let converted =
-                calls::events(text, whole, account).map_err(|error| account.first_error(error, whole.origin))?;
-            return assembly.add_operations(converted, whole).map(|()| assembly);
-        }
+        Layout::Sessions => sessions::json_events(&whole.bytes_of(text)?, whole)?,
+        Layout::Bincode => sessions::bincode_events(&whole.bytes_of(text)?, whole)?,
+        Layout::Cobra => sessions::cobra_events(&whole.bytes_of(text)?, whole)?,
+        _ => export::entries(&whole.bytes_of(text)?, whole)?,
     };
 
     let max_bytes = whole.options.max_bytes.map(|allowed| allowed.saturating_sub(lines.len() as u64));
@@ -310,15 +329,6 @@ fn with_notation(error: ReadError, notation: Option<&'static str>, origin: Origi
         }
         (error, _) => error,
     }
-}
-
-/// Reads a whole text, within the memory limit.
-fn whole_text(Text { mut head, rest }: Text<'_>, whole: &Whole<'_>) -> Result<Vec<u8>, ReadError> {
-    // Reading one extra byte shows that the limit is exceeded.
-    let allowed = whole.options.max_bytes.map_or(u64::MAX, |allowed| allowed.saturating_sub(head.len() as u64));
-    rest.take(allowed.saturating_add(1)).read_to_end(&mut head).map_err(|error| whole.origin.io(error))?;
-    whole.fits(head.len())?;
-    Ok(head)
 }
 
 #[cfg(test)]

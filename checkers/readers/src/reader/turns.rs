@@ -29,7 +29,6 @@ use crate::assembly::Assembly;
 use crate::formats::batch::Batch;
 use crate::formats::notation::Notation;
 use crate::origin::{Origin, ReadOptions};
-use crate::renaming::Renaming;
 use crate::source::pieces::{Following, Piece, Pieces};
 
 /// Adds the events of a text to an assembly. If there is a `look` callback, uses only the calling thread.
@@ -43,10 +42,14 @@ pub(crate) fn read<N: Notation>(
 ) -> Result<Assembly, ReadError> {
     let mut pieces = pieces;
     let beginning = notation.beginning();
+    let mut assembly = assembly;
+    let decoder = std::mem::take(&mut assembly.decoder);
+    let new_buffers =
+        || Buffers { bytes: Vec::new(), batch: Batch::new(&origin.reader.renaming, &decoder), reading: None };
     let mut merge = Merge::new(notation, origin, options, assembly);
     // The calling thread reads the first piece. A short text has no other pieces. In a long text, the first piece shows
     // the state in which later pieces start.
-    let mut buffers = Buffers::new(&origin.reader.renaming);
+    let mut buffers = new_buffers();
     if let Some(piece) = buffers.take(&mut pieces) {
         buffers.read(notation, beginning, &piece);
         buffers.merge_and_show(&mut merge, piece, &mut look);
@@ -61,7 +64,7 @@ pub(crate) fn read<N: Notation>(
             buffers.merge_and_show(&mut merge, piece, &mut look);
         }
     } else if !merge.has_ended() {
-        let others = (1..PIECES_PER_THREAD * options.threads).map(|_| Buffers::new(&origin.reader.renaming));
+        let others = (1..PIECES_PER_THREAD * options.threads).map(|_| new_buffers());
         let empty = others.chain([buffers]).collect();
         let turns = Turns {
             guess: merge.state(),
@@ -176,11 +179,6 @@ struct Buffers<S> {
 }
 
 impl<S: Copy> Buffers<S> {
-    fn new(renaming: &Renaming) -> Self {
-        let batch = Batch { renaming: renaming.clone(), ..Batch::default() };
-        Buffers { bytes: Vec::new(), batch, reading: None }
-    }
-
     fn take(&mut self, pieces: &mut Pieces<impl Read>) -> Option<Piece> {
         pieces.next(&mut self.bytes)
     }
@@ -329,7 +327,7 @@ mod tests {
                 &Panics,
                 Origin::new("h"),
                 pieces,
-                Assembly::new(FormatRules::None, Default::default()),
+                Assembly::new(FormatRules::None, &Default::default()),
                 &options,
                 None,
             )

@@ -3,12 +3,15 @@
 use std::borrow::Cow;
 
 use serde::de::DeserializeSeed;
+use serde_json::value::RawValue;
 use shakedown_history::Value;
 use shakedown_history::internal::{AValue, number_in};
 
 use super::json_error;
 use super::record::{Named, object_at};
 use crate::edn::Forms;
+use crate::edn::token::{Bracket, Token};
+use crate::edn::value::Depth;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Cell<'a> {
@@ -16,6 +19,8 @@ pub(crate) enum Cell<'a> {
     Json(&'a str),
     /// Text without a type, from a table or a line of a log.
     Bare(Cow<'a, str>),
+    /// A well-formed value in EDN.
+    Edn(&'a str),
 }
 
 /// How databases, data frames and people write a cell without a value.
@@ -33,7 +38,9 @@ impl<'a> Cell<'a> {
     /// The text without quotes. It is empty if the cell has no value; lists and objects are in JSON.
     pub fn text(&self) -> Cow<'_, str> {
         match self {
-            Cell::Json("null") => "".into(),
+            Cell::Json("null") | Cell::Edn("nil") => "".into(),
+            Cell::Edn(edn) if edn.starts_with('"') => self.value().map_or((*edn).into(), |text| text_of(text).into()),
+            Cell::Edn(edn) => edn.trim_start_matches(':').into(),
             Cell::Json(json) => match json.strip_prefix('"').and_then(|text| text.strip_suffix('"')) {
                 Some(text) if text.bytes().any(|byte| byte == b'\\') => {
                     serde_json::from_str::<String>(json).map_or(text.into(), Cow::from)
@@ -47,20 +54,81 @@ impl<'a> Cell<'a> {
         }
     }
 
+    /// The cell as it is written.
+    pub fn source(&self) -> &str {
+        match self {
+            Cell::Json(source) | Cell::Edn(source) => source,
+            Cell::Bare(source) => source,
+        }
+    }
+
+    #[inline]
     pub fn is_empty(&self) -> bool {
         match self {
             Cell::Json(json) => matches!(*json, "null" | "\"\""),
-            Cell::Bare(_) => self.text().is_empty(),
+            _ => self.text().is_empty(),
+        }
+    }
+
+    /// True for a null, and for a blank cell of a table.
+    pub fn is_null(&self) -> bool {
+        self.is_empty() && !self.is_quoted()
+    }
+
+    /// True for the content that languages such as Go give to a field that was not set.
+    pub fn is_zero(&self) -> bool {
+        self.is_empty()
+            || !self.is_quoted() && matches!(&*self.text(), "0" | "0.0" | "false" | "False" | "FALSE" | "[]" | "{}")
+    }
+
+    pub fn is_edn(&self) -> bool {
+        matches!(self, Cell::Edn(_))
+    }
+
+    /// The text without the colon of a keyword.
+    pub fn into_word(self) -> Cow<'a, str> {
+        match self {
+            Cell::Json(json) if json.starts_with('"') && !json.contains('\\') => {
+                json[1..json.len() - 1].trim_start_matches(':').into()
+            }
+            Cell::Json(number) if number.starts_with(|first: char| first.is_ascii_digit()) => number.into(),
+            other => other.text().trim_start_matches(':').to_owned().into(),
         }
     }
 
     pub fn is_quoted(&self) -> bool {
-        matches!(self, Cell::Json(json) if json.starts_with('"'))
+        matches!(self, Cell::Json(text) | Cell::Edn(text) if text.starts_with('"'))
     }
 
     /// True for a list or an object.
     pub fn is_nested(&self) -> bool {
-        matches!(self, Cell::Json(json) if json.starts_with(['{', '[']))
+        matches!(self, Cell::Json(text) | Cell::Edn(text) if text.starts_with(['{', '[', '(']))
+    }
+
+    pub fn is_list(&self) -> bool {
+        matches!(self, Cell::Json(text) | Cell::Edn(text) if text.starts_with(['[', '(']))
+    }
+
+    /// The fields of an object, or the items of a list under their positions. A cell of a table may hold JSON.
+    pub fn contents(&self) -> Vec<Named<'a>> {
+        let contents = match *self {
+            Cell::Json(json) | Cell::Bare(Cow::Borrowed(json)) if json.starts_with('[') => {
+                let items: Vec<&RawValue> = serde_json::from_str(json).unwrap_or_default();
+                Some(by_position(items.into_iter().map(|item| Cell::Json(item.get()))))
+            }
+            Cell::Json(json) | Cell::Bare(Cow::Borrowed(json)) => Cell::Json(json).fields(),
+            Cell::Edn(edn) => edn_contents(edn).map(|(contents, _)| contents),
+            Cell::Bare(_) => None,
+        };
+        contents.unwrap_or_default()
+    }
+
+    /// The fields of a map in EDN that ends a line, after any prefix.
+    pub fn edn_fields_in(line: &'a str) -> Option<Vec<Named<'a>>> {
+        let map = &line[line.find("{:")?..];
+        let (fields, length) = edn_contents(map)?;
+        // The rest of the line may hold another record, which would be lost.
+        map[length..].chars().all(|char| char.is_whitespace() || "}])\"',".contains(char)).then_some(fields)
     }
 
     /// The fields, if the cell is an object.
@@ -75,13 +143,49 @@ impl<'a> Cell<'a> {
     pub fn value(&self) -> Result<Value, String> {
         match self {
             Cell::Json("null") => Ok(Value::Nil),
+            Cell::Json(json)
+                if json.starts_with(|first| matches!(first, '1'..='9'))
+                    && let Ok(number) = json.parse() =>
+            {
+                Ok(Value::Int(number))
+            }
             Cell::Json(json) if self.is_quoted() && !json.contains('\\') => Ok(Value::text(&self.text())),
             Cell::Json(json) => {
                 value_in(json).map_err(|error| json_error::sentence(&error, "", "the end of the value"))
             }
             Cell::Bare(_) => Ok(value_of(&self.text())),
+            Cell::Edn(edn) => Forms::new(edn).value_or_keyword().map(|(value, _)| value).map_err(|one| one.sentence),
         }
     }
+}
+
+fn text_of(value: Value) -> String {
+    if let Value::Text(text) = value { text.into() } else { value.to_string() }
+}
+
+fn by_position<'a>(items: impl Iterator<Item = Cell<'a>>) -> Vec<Named<'a>> {
+    items.enumerate().map(|(position, item)| Named::new(position.to_string(), item)).collect()
+}
+
+/// The contents of the map or the vector at the start of a text, and its length.
+fn edn_contents(edn: &str) -> Option<(Vec<Named<'_>>, usize)> {
+    let mut forms = Forms::new(edn);
+    let (_, Token::Open(bracket)) = forms.first_token(Depth::TOP).ok()? else { return None };
+
+    let mut items = Vec::new();
+    while let Some((at, token)) = forms.item(bracket, Depth::TOP).ok()? {
+        forms.skip(at, token, Depth::TOP).ok()?;
+        items.push(Cell::Edn(edn[at..forms.at()].trim_end()));
+    }
+
+    let contents = match (bracket, items.as_chunks()) {
+        (Bracket::Curly, (pairs, [])) => {
+            pairs.iter().map(|[name, cell]| Named::new(name.clone().into_word(), cell.clone())).collect()
+        }
+        (Bracket::Square | Bracket::Round, _) => by_position(items.into_iter()),
+        _ => return None,
+    };
+    Some((contents, forms.at()))
 }
 
 fn value_in(json: &str) -> serde_json::Result<Value> {

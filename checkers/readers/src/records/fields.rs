@@ -3,7 +3,6 @@
 use std::borrow::Cow;
 
 use rustc_hash::FxHashMap;
-use shakedown_history::Value;
 
 use super::cell::Cell;
 use super::moment::duration_of;
@@ -209,15 +208,6 @@ impl<'r, F: Field> Fields<'r, F> {
         }
     }
 
-    pub fn unknown(&self) -> impl Iterator<Item = &'r Named<'r>> {
-        self.unknown.iter().map(|(named, ..)| *named)
-    }
-
-    /// True if some field has several names.
-    pub fn has_repetitions(&self) -> bool {
-        self.repeated != 0
-    }
-
     /// Refuses a name that occurs twice, as when two lines were joined.
     pub fn are_distinct(&self) -> Result<(), Problem> {
         let repeats = |(at, found): &(usize, &Found<'r, F>)| {
@@ -274,16 +264,6 @@ impl<'r, F> Found<'r, F> {
 
     pub fn cell(&self) -> &'r Cell<'r> {
         &self.named.cell
-    }
-
-    /// The content as a value of a history.
-    pub fn value(&self) -> Result<Value, String> {
-        let is_number = self.text.starts_with(|first| matches!(first, '1'..='9')) && !self.cell().is_quoted();
-        self.text
-            .parse()
-            .ok()
-            .filter(|_| is_number)
-            .map_or_else(|| self.cell().value(), |number| Ok(Value::Int(number)))
     }
 
     pub fn wrong(&self, expected: &str) -> Problem {

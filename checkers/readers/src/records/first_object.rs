@@ -83,6 +83,21 @@ impl<'a> FirstObject<'a> {
     }
 }
 
+/// The name of the field whose value follows this text.
+pub(crate) fn name_before(text: &str) -> Option<String> {
+    let name = text.trim_end().strip_suffix(':')?.trim_end().strip_suffix('"')?;
+    Some(name.rsplit('"').next()?.to_owned())
+}
+
+/// The offset of the first array in a field with this name.
+pub(super) fn array_named(text: &str, name: &str) -> Option<usize> {
+    let ends = text.match_indices(name).map(|(at, _)| (&text[..at], &text[at + name.len()..]));
+    let mut values = ends
+        .filter(|(before, _)| before.ends_with('"'))
+        .filter_map(|(_, rest)| Some(rest.strip_prefix('"')?.trim_start().strip_prefix(':')?.trim_start()));
+    values.find(|value| value.starts_with('[')).map(|array| text.len() - array.len())
+}
+
 /// The error for a text with several such arrays.
 pub(crate) const SEVERAL_ARRAYS: &str =
     "found a second array of records: expected all in one array, as `jq '[.[][]]' FILE` prints them";

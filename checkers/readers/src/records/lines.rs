@@ -227,13 +227,22 @@ impl Scan<'_> {
         };
         // Loggers stamp the outer object.
         let vocabulary = scanner.vocabulary;
-        let times = record.fields.iter().filter(|field| (vocabulary.is_time)(&field.name)).cloned();
+        let mapping = scanner.reader.mapping();
+        let times =
+            record.fields.iter().filter(|field| mapping.is_none() && (vocabulary.is_time)(&field.name)).cloned();
         let stamp = |time| if vocabulary.is_ordered_by_time { time } else { Named { name: STAMP.into(), ..time } };
         let times: Vec<Named<'_>> = times.map(stamp).collect();
         let (mut problem, first) = (None, self.nested.len());
-        for field in record.fields.iter().filter(|field| depth < DEPTH && field.name != "ignored") {
+        let may_hold_records = |field: &&Named<'_>| match mapping {
+            Some(mapping) => mapping.records.as_deref() == Some(&field.name),
+            None => field.name != "ignored",
+        };
+        for field in record.fields.iter().filter(may_hold_records).filter(|_| depth < DEPTH) {
             let earlier = &(first..self.nested.len());
             problem = problem.or(self.inside(&field.cell, &times, earlier, depth + 1));
+            if self.tally.used > used && depth == 0 && self.tally.envelope.is_none() {
+                self.tally.envelope = Some(field.written().to_owned());
+            }
         }
         if self.tally.used > used { problem } else { problem.or(partial).or_else(|| self.words_in(&record)) }
     }

@@ -29,11 +29,6 @@ impl<'a> Named<'a> {
         self.old.as_ref().unwrap_or(&self.name)
     }
 
-    /// The field is then surveyed under its name in the source.
-    pub(super) fn lose_meaning(&mut self) {
-        self.rename("");
-    }
-
     pub(super) fn rename(&mut self, new: &'a str) {
         self.old = Some(std::mem::replace(&mut self.name, new.into()));
     }

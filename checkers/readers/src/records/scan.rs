@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::first_object::FirstObject;
+use super::first_object::{FirstObject, array_named, name_before};
 use super::pattern::Pattern;
 use super::presets::Preset;
 use super::record::{Named, Record, object_at};
@@ -93,7 +93,9 @@ pub(crate) struct Scanner<'a> {
     /// True if some date shows that the day comes before the month.
     pub begins_with_day: bool,
     /// True if `v` is no value, but the version of a logger's format.
-    has_logger_version: bool,
+    pub has_logger_version: bool,
+    /// The field that holds the array of records, if one object encloses them.
+    pub wrapper: Option<String>,
     /// The pattern of the lines, from the user or from a preset.
     pub(super) pattern: Option<(Pattern, Option<&'static Preset>)>,
     /// The signs of the text formats that have a preset.
@@ -113,7 +115,11 @@ impl<'a> Scanner<'a> {
     /// Recognises the layout. If the records are in a field of a larger object, overwrites the text before them with
     /// blanks, so that places stay the same.
     pub fn of(head: &mut String, vocabulary: &'static Vocabulary, reader: &'a Reader, may_break_off: bool) -> Self {
-        let wrapped = FirstObject::records_in_field(head, &reader.renaming, vocabulary.is_record);
+        let wrapped = match reader.renaming.mapping().and_then(|mapping| mapping.records.as_deref()) {
+            Some(name) => array_named(head, name),
+            None => FirstObject::records_in_field(head, &reader.renaming, vocabulary.is_record),
+        };
+        let wrapper = wrapped.and_then(|at| name_before(&head[..at]));
         if let Some(at) = wrapped {
             let blanks: String = head[..at].bytes().map(|byte| if byte == b'\n' { '\n' } else { ' ' }).collect();
             head.replace_range(..at, &blanks);
@@ -142,6 +148,7 @@ impl<'a> Scanner<'a> {
             signs: texts().map(|(_, (_, sign))| Pattern::of_preset(sign)).collect(),
             beginning: State { is_wrapped: wrapped.is_some(), ..State::default() },
             begins_with_day: super::moment::begins_with_day(head),
+            wrapper,
             vocabulary,
             reader,
             table,
@@ -246,9 +253,8 @@ impl Scan<'_> {
 
     /// Translates a record and passes it to the model.
     pub(super) fn add<'r>(&mut self, record: &mut Record<'r>, scanner: &'r Scanner<'r>) -> Result<(), Rejection> {
-        record.translate(scanner.vocabulary.presets, &scanner.reader.renaming);
-        if scanner.has_logger_version {
-            record.fields.iter_mut().filter(|field| field.name == "v").for_each(Named::lose_meaning);
+        if scanner.reader.renaming.mapping().is_none() {
+            record.translate(scanner.vocabulary.presets, &scanner.reader.renaming);
         }
         self.model.add(record, self.tally).inspect(|()| self.tally.used += 1)
     }

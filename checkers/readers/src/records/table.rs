@@ -268,8 +268,13 @@ impl Scan<'_> {
                     && filled().any(|(cell, is_time)| *is_time && !cell.contains(|char: char| char.is_ascii_digit()))
             };
             let texts = cells.iter().copied().chain(std::iter::repeat("")).zip(&table.are_times);
-            let fields = table.names.iter().zip(texts).filter(|(name, _)| !name.is_empty());
-            let fields = fields.map(|(name, (text, is_time))| Named::new(name, table.cell(text, *is_time)));
+            // Data frames number their rows in a first column without a name.
+            let is_declared = scanner.reader.mapping().is_some();
+            let fields = table.names.iter().zip(texts).enumerate();
+            let fields = fields.filter(|(at, (name, (text, _)))| {
+                !name.is_empty() || is_declared && *at > 0 && !text.trim().is_empty()
+            });
+            let fields = fields.map(|(_, (name, (text, is_time)))| Named::new(name, table.cell(text, *is_time)));
             let mut record = scan.record(Vec::with_capacity(table.names.len()));
             record.fields.extend(fields);
             match scan.add(&mut record, scanner) {

@@ -7,6 +7,8 @@ use crate::problem::Problem;
 pub(crate) struct Tally {
     /// The number of records that were used.
     pub used: u64,
+    /// The field inside which the first record was found, if it had an object around it.
+    pub envelope: Option<String>,
     /// Lines without any field of a record, and the first of them with its offset.
     pub noise: u64,
     pub first_noise: Option<(usize, String)>,
@@ -15,9 +17,6 @@ pub(crate) struct Tally {
     pub first_unreadable: Option<Problem>,
     /// The unused fields of a log of locks or requests.
     pub ignored: Vec<Ignored>,
-    /// True if a record says that it succeeded, and the offset of the first one with an empty outcome.
-    pub has_stated: bool,
-    pub first_unstated: Option<usize>,
 }
 
 /// The number of characters of a line to show.

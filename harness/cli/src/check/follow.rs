@@ -95,9 +95,9 @@ impl Following<'_> {
         }
 
         let begun = Instant::now();
-        let history = so_far.history();
+        let (history, account) = so_far.accounted();
         let held = u64::from(history.event_count());
-        let next = self.growing.judge(history);
+        let next = self.growing.judge(history, account);
         let left = match &next {
             Next::Forget(dropped) => 2 * dropped.iter().filter(|is_dropped| !**is_dropped).count() as u64,
             _ => held,

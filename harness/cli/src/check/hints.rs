@@ -93,7 +93,10 @@ fn causes(history: &History, question: &QuestionSpec, answer: &Answer, budget: &
         let error = operation.error().filter(|_| operation.outcome() == Outcome::Fail)?.to_string();
         leaves_open(&error).then_some((operation, error))
     });
-    if doubtful.is_none() && history.len() <= SHORT && question.initial.is_none() {
+    if doubtful.is_none()
+        && history.len() <= SHORT
+        && question.initial.as_ref().is_none_or(|initial| *initial == Value::Nil)
+    {
         // The option is tried as it will be understood when it is typed.
         let works =
             |initial: &Value| is_valid(history, &question.starting_at(spelled(&parse_value(&typed(initial)), history)));
@@ -170,7 +173,7 @@ fn beginnings(history: &History, question: &QuestionSpec) -> Vec<Value> {
         SubjectSpec::Objects(model) if model.kind == ModelKind::Counter => {
             return sum_before_first_read(history).into_iter().collect();
         }
-        SubjectSpec::Objects(model) if model.kind == ModelKind::Store => return vec![Value::Int(0)],
+        SubjectSpec::Objects(model) if model.kind == ModelKind::Store => return vec![Value::Int(0), Value::text("")],
         SubjectSpec::Transactions(Workload::RwRegister) => of_transaction,
         _ => return Vec::new(),
     };

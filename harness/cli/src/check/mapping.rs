@@ -1,4 +1,6 @@
-//! The pairs of `--rename`, also from a file.
+//! The pairs of `--rename`, and the file of `--mapping`.
+
+use shakedown_checkers::history::Mapping;
 
 /// Parses `OLD=NEW`. An old name may be the text of an error, with signs of its own.
 pub(super) fn renamed(text: &str) -> Result<(String, String), String> {
@@ -9,11 +11,18 @@ pub(super) fn renamed(text: &str) -> Result<(String, String), String> {
 }
 
 #[derive(Clone)]
-pub(super) struct Mapping(pub Vec<(String, String)>);
+pub(super) enum MappingFile {
+    Typed(Box<Mapping>),
+    Pairs(Vec<(String, String)>),
+}
 
-impl Mapping {
-    pub fn read(path: &str) -> Result<Mapping, String> {
+impl MappingFile {
+    pub fn read(path: &str) -> Result<MappingFile, String> {
         let text = std::fs::read_to_string(path).map_err(|error| error.to_string())?;
+        if Mapping::is_meant_by(&text) {
+            return Mapping::parse(&text).map(Box::new).map(MappingFile::Typed).map_err(|error| error.to_string());
+        }
+
         let lines = (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim));
 
         let mut pairs = Vec::new();
@@ -24,7 +33,7 @@ impl Mapping {
                 pairs.push((unquoted(&old), unquoted(new.split('#').next().unwrap_or_default())));
             }
         }
-        Ok(Mapping(pairs))
+        Ok(MappingFile::Pairs(pairs))
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use clap::Args;
 use shakedown_checkers::file::internal::model_names;
 use shakedown_checkers::file::{ErrorKind, Limits};
+use shakedown_checkers::history::Mapping;
 use shakedown_checkers::{CheckOptions, Consistency, invariants, parallel, transactions};
 use shakedown_history::internal::parse_value;
 
@@ -64,7 +65,7 @@ impl CheckArguments {
         options.max_lost = self.invariants.max_lost;
         options.at_least = self.at_least;
 
-        options.reader = reading::reader(self);
+        options.reader = reading::reader(self)?;
         options.renames = !self.rename.is_empty();
         options.strict = self.reading.strict;
         options.partial = self.partial;
@@ -74,7 +75,11 @@ impl CheckArguments {
         match options.validate() {
             Err(error) if error.kind() == ErrorKind::UnknownModel => {
                 let names = [model_names(), vec![requests::MODEL, locks::MODEL]].concat();
-                Err(unknown("model", self.model.as_deref().unwrap_or_default(), &names))
+                Err(unknown(
+                    "model",
+                    self.model.as_deref().or(options.reader.mapping().and_then(Mapping::model)).unwrap_or_default(),
+                    &names,
+                ))
             }
             _ if self.output.reduce.is_some() && (self.files.len() != 1 || self.follow) => {
                 Err(CliError("--reduce: expected one file, and no --follow".to_owned()))

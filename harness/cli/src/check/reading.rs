@@ -7,14 +7,19 @@ use shakedown_checkers::history::{Account, EventOrder, Pattern, Reader};
 use shakedown_results::terminal;
 
 use super::CheckArguments;
-use super::mapping::Mapping;
+use super::mapping::MappingFile;
 use super::output::Order;
+use crate::output::CliError;
 
 #[derive(Args)]
 pub(crate) struct ReadingArguments {
-    /// Read pairs for --rename from a file, one OLD=NEW in each line
-    #[arg(long, value_name = "FILE", value_parser = Mapping::read)]
-    mapping: Option<Mapping>,
+    /// Obey this TOML file, which says what the fields of records mean, and guess nothing. Also accepts pairs for
+    /// --rename, one OLD=NEW in each line
+    #[arg(long, value_name = "FILE", value_parser = MappingFile::read)]
+    mapping: Option<MappingFile>,
+    /// Print a mapping for the file, with the undecided entries marked, and judge nothing
+    #[arg(long, conflicts_with_all = ["follow", "join", "report"])]
+    pub(super) propose: bool,
     /// Read a text log with a regular expression, whose named groups are the fields: '(?P<time>\S+) (?P<event>\w+)'
     #[arg(long, value_name = "REGEX", value_parser = Pattern::new, allow_hyphen_values = true)]
     #[allow(rustdoc::invalid_html_tags, reason = "clap shows this text")]
@@ -28,17 +33,26 @@ pub(crate) struct ReadingArguments {
 }
 
 /// The reader that the options describe.
-pub(super) fn reader(arguments: &CheckArguments) -> Reader {
-    let mut reader =
-        Reader::new(arguments.reading.mapping.as_ref().map_or(&[], |file| &file.0)).renaming(&arguments.rename);
+pub(super) fn reader(arguments: &CheckArguments) -> Result<Reader, CliError> {
+    let mut reader = match &arguments.reading.mapping {
+        None => Reader::new(&arguments.rename),
+        Some(MappingFile::Pairs(pairs)) => Reader::new(pairs).renaming(&arguments.rename),
+        Some(MappingFile::Typed(_)) if !arguments.rename.is_empty() || arguments.reading.propose => {
+            return Err(CliError(
+                "--mapping: a TOML file says everything, so expected no --rename or --propose".to_owned(),
+            ));
+        }
+        Some(MappingFile::Typed(mapping)) => Reader::default().with_mapping((**mapping).clone()),
+    };
+
     reader.pattern.clone_from(&arguments.reading.pattern);
     reader.skips_unreadable = arguments.reading.skip_unreadable;
     reader.order = match arguments.output.order_by {
         Some(Order::Line) => Some(EventOrder::Lines),
         Some(Order::Time) => Some(EventOrder::Times),
-        Some(Order::Commit) | None => None,
+        Some(Order::Commit) | None => reader.order,
     };
-    reader
+    Ok(reader)
 }
 
 /// The first line of an answer.

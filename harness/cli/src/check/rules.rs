@@ -35,7 +35,14 @@ pub(super) trait Rules {
 pub(super) fn judge_files(arguments: &CheckArguments, json: bool, rules: &impl Rules) -> Result<Status, CliError> {
     // The files are judged one after another.
     let limits = arguments.limits();
-    let (reader, converts) = (reading::reader(arguments), arguments.output.format.is_some() && !json);
+    let reader = reading::reader(arguments)?;
+    if reader.mapping().is_some() || arguments.reading.propose {
+        return Err(CliError(
+            "mappings in TOML are for histories: logs of locks and requests take OLD=NEW pairs".to_owned(),
+        ));
+    }
+
+    let converts = arguments.output.format.is_some() && !json;
     let mut worst = Status::Held;
     for file in &arguments.files {
         let begun = Instant::now();

@@ -33,8 +33,8 @@ pub(super) fn about_grants<'h>(acquires: impl Iterator<Item = Operation<'h>>) ->
     let first = numbers.clone().next()?;
     let mut seen = FxHashSet::default();
     Some(match numbers.find(|one| !seen.insert((one.key_id(), one.result_id()))) {
-        Some(repeated) => Unjudged { question: as_permits(question(repeated, Stake::None)), used_by: WITH_TOKENS },
-        None => Unjudged { question: as_permits(question(first, Stake::None)), used_by: WITH_ONE_HOLDER },
+        Some(repeated) => Unjudged { used_by: WITH_TOKENS, ..as_permits(question(repeated, Stake::None)).into() },
+        None => Unjudged { used_by: WITH_ONE_HOLDER, ..as_permits(question(first, Stake::None)).into() },
     })
 }
 
@@ -80,7 +80,7 @@ pub(super) fn about_releases(history: &History, function: &str) -> Option<Unjudg
         let is_own = held.release(operation.argument_id());
         if !is_own && operation.outcome() == Outcome::Ok && !names_no_hold(operation) {
             let question = OpenQuestion::of_argument(operation, "its client does not hold the lock with it");
-            return Some(Unjudged { question: question.at_stake(Stake::Open, Stake::None), used_by: WITH_PERMITS });
+            return Some(Unjudged { used_by: WITH_PERMITS, ..question.at_stake(Stake::Open, Stake::None).into() });
         }
     }
     None

@@ -4,9 +4,9 @@ use shakedown_history::internal::is_zero;
 use shakedown_history::{History, Item, Operation, Outcome, Value};
 
 use crate::formats::column::Column;
+use crate::proposal::Survey;
 use crate::question::{IGNORED, OpenQuestion, Stake};
 use crate::renaming::Renaming;
-use crate::survey::Survey;
 use crate::words::{is_descriptive, plain};
 
 const USED: [&str; 3] = ["amount", "from", "to"];
@@ -22,7 +22,7 @@ pub(crate) fn account_for_transfers(history: &History, renaming: &Renaming, surv
     for transfer in history.operations().filter(|one| one.function_id() == function && one.outcome() == Outcome::Ok) {
         for (name, content) in further_parts(transfer) {
             let path = format!("value.{name}");
-            survey.dismiss(&path, 0);
+            survey.list(&path, 0);
             if may_be_money(&name, content) {
                 let finding = format!("`{path}` of the transfer #{} was ignored, but it is a number", transfer.index());
                 ask(survey, OpenQuestion::new(finding, &path, IGNORED, &[]));

@@ -2,7 +2,7 @@
 
 use shakedown_history::{EventType, Value};
 
-use super::operation::{Operation, text_of};
+use super::timeline::Operation;
 
 #[derive(Default)]
 pub(super) struct Pairs {
@@ -22,7 +22,7 @@ impl Pairs {
         match value.as_pair() {
             Some((key @ (Value::Int(_) | Value::Text(_)), _)) if operation.key.is_none() => {
                 *if is_read { &mut self.reads } else { &mut self.writes } += 1;
-                self.have_keys |= !is_read && text_of(key) != client;
+                self.have_keys |= !is_read && key.to_string().trim_matches('"') != client;
             }
             _ if is_read && *value == Value::Nil && operation.outcome != EventType::Ok => {}
             _ => self.have_exceptions = true,

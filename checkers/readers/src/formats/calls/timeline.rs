@@ -3,10 +3,10 @@
 use std::mem::take;
 
 use rustc_hash::FxHashSet;
-use shakedown_history::{EventType, ReadError};
+use shakedown_history::{EventType, ReadError, Value};
 
-use super::operation::Operation;
 use crate::formats::batch::{Batch, BatchedEvent, ParsedProcess};
+use crate::mapping::is_packed;
 
 /// The number of events in a batch.
 const BATCH: usize = 1_024;
@@ -27,6 +27,13 @@ pub(super) struct Call {
     /// The position in [`Timeline::functions`].
     pub function: usize,
     pub operation: Operation,
+}
+
+pub(super) struct Operation {
+    pub key: Option<Value>,
+    pub argument: Value,
+    pub result: Value,
+    pub outcome: EventType,
 }
 
 impl Timeline {
@@ -55,6 +62,7 @@ impl Timeline {
                 }
 
                 let event = call.event(is_return, &self.functions[call.function], &mut batch);
+                batch.has_packed_values |= is_packed(batch.lists.item(event.value));
                 batch.events.push(BatchedEvent { time: self.has_times.then_some(time), ..event });
             }
             add(&mut batch)?;

@@ -5,16 +5,13 @@ use std::borrow::Cow;
 use shakedown_history::{EventType, Item, Value};
 
 use super::super::batch::{Batch, BatchedEvent, BatchedValue, Lists, ParsedProcess, function_of, node_of};
-use super::super::column::Column;
 use super::super::names::Names;
 use super::super::rebalances::with_rebalances;
-use super::unused::{account, account_for_absence};
 use crate::edn::number::number;
 use crate::edn::token::{Bracket, Token};
 use crate::edn::value::{Depth, Forms, unescape};
 use crate::problem::Problem;
-use crate::question::KEY_PART;
-use crate::records::moment;
+use crate::records::{Cell, Rejection, moment};
 
 /// The fields of an event.
 #[derive(Clone, Copy, PartialEq)]
@@ -25,7 +22,6 @@ enum Field {
     Type,
     F,
     Key,
-    KeyPart,
     Value,
     Error,
     Final,
@@ -34,14 +30,6 @@ enum Field {
 }
 
 impl Field {
-    /// The user may give it any name that JSON has for it.
-    fn renamed(new: &str) -> Option<Field> {
-        match new {
-            "arguments" => Some(Field::Value),
-            _ => Field::named(Column::named(new).map_or(new, |column| column.name())),
-        }
-    }
-
     fn named(name: &str) -> Option<Field> {
         Some(match name {
             "index" => Field::Index,
@@ -50,7 +38,6 @@ impl Field {
             "type" => Field::Type,
             "f" => Field::F,
             "key" => Field::Key,
-            KEY_PART => Field::KeyPart,
             "value" => Field::Value,
             "error" => Field::Error,
             "node" => Field::Node,
@@ -79,9 +66,47 @@ impl<'a> Forms<'a> {
         Ok(lists.packed_since(begin))
     }
 
-    /// Reads the event that starts with this token.
-    pub(super) fn event(&mut self, begin: usize, token: Token<'a>, batch: &mut Batch) -> Result<BatchedEvent, Problem> {
-        let Batch { names, nodes, lists, renaming, .. } = batch;
+    /// Reads the event that starts with this token. Returns `None` for a record that the mapping skips.
+    pub(super) fn event(
+        &mut self,
+        begin: usize,
+        token: Token<'a>,
+        batch: &mut Batch,
+    ) -> Result<Option<BatchedEvent>, Problem> {
+        if batch.renaming.is_empty() {
+            return self.jepsens_event(begin, token, batch).map(Some);
+        }
+
+        self.skip(begin, token, Depth::TOP)?;
+        let text = self.tokens.text(begin, self.at());
+        let fields = Cell::Edn(&text[text.find('{').unwrap_or_default()..]).contents();
+        let is_renamed = |name: &str, content: &str| {
+            let renaming = &batch.renaming;
+            let is_old = |(old, _): (&str, &str)| old.split([':', '.']).any(|part| part.eq_ignore_ascii_case(name));
+            name == "error" && renaming.error(content).is_some()
+                || renaming.pairs().any(is_old) && (Field::named(name).is_some() || renaming.of(name) != "ignored")
+        };
+
+        if batch.renaming.mapping().is_none() && !fields.iter().any(|field| is_renamed(&field.name, &field.cell.text()))
+        {
+            self.tokens.go_back(begin);
+            let (_, token) = self.first_token(Depth::TOP)?;
+            return self.jepsens_event(begin, token, batch).map(Some);
+        }
+        match batch.decoded_event(&fields, begin) {
+            Ok(event) => Ok(Some(event)),
+            Err(Rejection::Noise | Rejection::Other) if batch.renaming.mapping().is_some() => {
+                batch.tally.add_noise(begin, text);
+                Ok(None)
+            }
+            Err(Rejection::Wrong(problem) | Rejection::Partial(problem)) => Err(problem.shifted(begin)),
+            Err(_) => Err(Problem::new(begin, "found no event: expected a map with :process, :type and :f")),
+        }
+    }
+
+    /// Reads an event as Jepsen defines it. Its further fields are remarks.
+    fn jepsens_event(&mut self, begin: usize, token: Token<'a>, batch: &mut Batch) -> Result<BatchedEvent, Problem> {
+        let Batch { names, nodes, lists, decoder, .. } = batch;
         let mut depth = Depth::TOP;
         let (mut at, mut token) = (begin, token);
         while let Token::Tag(_) = token {
@@ -96,13 +121,9 @@ impl<'a> Forms<'a> {
         let (mut function, mut key, mut value, mut error) = (None, None, None, None);
         let (mut tuple, mut in_seconds, mut is_final, mut rebalances) = (None, false, false, None);
         let (mut node, mut known) = (None, 0_u16);
-        let mut key_parts = Vec::new();
-        let mut unused = Vec::new();
         while let Some((key_at, name)) = self.item(Bracket::Curly, depth)? {
             let field = match name {
-                Token::Keyword(name) | Token::Symbol(name) | Token::String(name) => {
-                    renaming.new_name(name).map_or_else(|| Field::named(name), Field::renamed)
-                }
+                Token::Keyword(name) | Token::Symbol(name) | Token::String(name) => Field::named(name),
                 _ => {
                     self.skip(key_at, name, depth)?;
                     None
@@ -112,19 +133,13 @@ impl<'a> Forms<'a> {
             let Some(field) = field else {
                 self.skip(at, token, depth)?;
                 if let Token::Keyword(name) | Token::Symbol(name) | Token::String(name) = name {
-                    unused.push((name, self.tokens.text(at, self.at())));
+                    decoder.proposer.survey.list(name, begin);
                 }
                 continue;
             };
-            // After `--rename by=value`, an event has that field beside `:value nil`.
-            if field == Field::Value && token == Token::Nil && !renaming.is_empty() {
-                continue;
-            }
-            if known & (1 << field as u8) != 0 && field != Field::KeyPart {
+            if known & (1 << field as u8) != 0 {
                 let name = self.tokens.text(key_at, at).trim_end();
-                let problem =
-                    if renaming.is_empty() { "twice" } else { "beside a field with the same name or meaning" };
-                return Err(Problem::new(key_at, format_args!("found {name} {problem} in an event: expected it once")));
+                return Err(Problem::new(key_at, format_args!("found {name} twice in an event: expected it once")));
             }
             known |= 1 << field as u8;
             match field {
@@ -148,9 +163,6 @@ impl<'a> Forms<'a> {
                     }
                 },
                 Field::Key => key = Some(self.value(at, token, depth)?),
-                Field::KeyPart => {
-                    key_parts.push((self.tokens.text(key_at, at).trim_end(), self.value(at, token, depth)?))
-                }
                 Field::Value => {
                     tuple = matches!(token, Token::Tag(tag) if TUPLES.contains(&tag)).then_some(at);
                     value = Some(self.batched(at, token, depth, lists)?);
@@ -178,10 +190,9 @@ impl<'a> Forms<'a> {
             let tuple_value = tuple_value.to_value();
             (key, value) = (Some(tuple_key.to_value()), lists.take(tuple_value));
         }
-        let key = with_parts(key, key_parts).map_err(|problem| Problem::new(begin, problem))?;
         let missing =
             |name| Problem::new(begin, format_args!("found no {name}: expected a map with :process, :type and :f"));
-        let mut event = BatchedEvent {
+        Ok(BatchedEvent {
             at: begin as u32,
             index,
             time,
@@ -196,10 +207,7 @@ impl<'a> Forms<'a> {
             error,
             is_final,
             node,
-        };
-        account_for_absence(&mut event, batch);
-        account(&unused, &event, batch);
-        Ok(event)
+        })
     }
 
     fn process(&mut self, at: usize, token: Token<'a>, names: &mut Names) -> Result<ParsedProcess, Problem> {
@@ -239,16 +247,6 @@ impl<'a> Forms<'a> {
             }
             _ => token.kind().to_owned(),
         }
-    }
-}
-
-/// Extends a key by the fields that were renamed to `key-part`. Maps have no order, so their names decide.
-fn with_parts(key: Option<Value>, mut parts: Vec<(&str, Value)>) -> Result<Option<Value>, String> {
-    parts.sort_by_key(|(name, _)| *name);
-    match (key, parts.first()) {
-        // The key may stand in a pair, which only the whole history shows.
-        (None, Some((name, _))) => Err(format!("found {name} as a part of the key: expected :key beside it")),
-        (key, _) => Ok(key.map(|key| parts.into_iter().fold(key, |key, (_, part)| Value::pair(part, key)))),
     }
 }
 

@@ -148,7 +148,7 @@ mod tests {
                     event.key.map(|key| batch.lists.item(key).to_value()),
                     batch.names.get(event.function), batch.lists.item(event.value).to_value()
                 );
-                prop_assert_eq!(fields(&event, &batch), fields(&read.unwrap(), &other));
+                prop_assert_eq!(fields(&event, &batch), fields(&read.unwrap().unwrap(), &other));
             }
         }
     }

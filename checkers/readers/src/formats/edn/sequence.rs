@@ -132,7 +132,7 @@ impl Forms<'_> {
                     self.tokens.go_back(end);
                 } else {
                     let event = self.event(at, token, batch)?;
-                    batch.events.push(event);
+                    batch.events.extend(event);
                 }
                 Ok(Some(if state == State::Unknown { State::Bare } else { state }))
             }

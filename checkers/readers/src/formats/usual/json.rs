@@ -83,9 +83,9 @@ impl Grammar for Json {
         cursor.skip(if is_first { "{" } else { "," }).then_some(())?;
         skip_spaces(cursor);
         let name = Json::name(cursor)?;
-        let next = match Field::named(name) {
-            Some(field) => Next::Field(field),
-            None => Next::Extra(extras.position(name)? as u8),
+        let next = match extras.position(name) {
+            Some(position) => Next::Extra(position as u8),
+            None => Next::Field(Field::named(name)?),
         };
         punctuation(cursor, ":").then_some(())?;
         skip_spaces(cursor);
@@ -327,7 +327,7 @@ mod tests {
 
     #[test]
     fn an_unused_field_takes_the_fast_path_only_in_the_function_that_left_it_unused() {
-        let text = r#"{"process":0,"type":"invoke","f":"get","delta":2}"#;
+        let text = r#"{"process":0,"type":"invoke","f":"get","step":2}"#;
         let mut batch = Batch::default();
         assert!(event(text, 0, &mut batch).is_none());
 

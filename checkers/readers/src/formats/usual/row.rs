@@ -5,14 +5,13 @@ use shakedown_history::EventType;
 
 use crate::formats::batch::{Batch, BatchedEvent, BatchedValue, Lists, ParsedProcess};
 use crate::formats::column::Column::{self, Function, Index, Key, Process, Time, Type, Value};
-use crate::formats::event_field::Field;
 use crate::formats::predictions::Columns;
-use crate::records::{Cell, Field as _};
+use crate::records::{Cell, plain};
 
 impl Columns {
     pub fn of(names: &[String]) -> Option<Columns> {
         let is = |name: &str, column: Column| {
-            Field::named(name).is_some_and(|one| one.field == Field::Of(column) && one.unit.is_none())
+            Column::with_unit(name) == Some((column, None)) && !matches!(&*plain(name), "status" | "outcome")
         };
         let places = [Index, Time, Process, Type, Function, Key, Value]
             .map(|column| names.iter().position(|name| is(name, column)));

@@ -2,8 +2,7 @@
 
 use crate::formats::batch::{Batch, BatchedEvent};
 use crate::formats::extras::Positions;
-use crate::records::Cell;
-use crate::survey::{Context, Texts};
+use crate::proposal::Objects;
 
 #[derive(Default)]
 pub struct Unused<'a> {
@@ -24,43 +23,22 @@ impl<'a> Unused<'a> {
         self.positions |= 1 << position;
     }
 
-    /// Passes all unused fields to the survey. Passes none, and returns `None`, if the full parser must see the event.
-    /// `end` is the offset after the event in `text`.
-    pub(super) fn survey(&self, text: &str, end: usize, event: &BatchedEvent, batch: &mut Batch) -> Option<()> {
+    /// Counts all unused fields. Counts none, and returns `None`, if the decoder must see the event.
+    pub(super) fn count(&self, event: &BatchedEvent, batch: &mut Batch) -> Option<()> {
         if self.fields.is_empty() {
             return Some(());
         }
 
-        let at = event.at as usize;
-        let function = batch.names.get(event.function);
-        let context = Context {
-            at,
-            function: batch.renaming.function(function).unwrap_or(function),
-            event_type: event.event_type,
-            texts: &|| texts_in(&text[at..end]),
-            states_outcome: true,
-            lacks_time: event.time.is_none() && event.index.is_none(),
-        };
-
-        let slots = batch.extras.slots(event.function, event.event_type)?;
-        let are_unused = slots.always_have(self.positions)
-            || self.fields.iter().all(|&(position, content)| slots.get(position, content).is_some());
-        if !are_unused || event.process.is_nemesis(&batch.names) {
+        let counters = batch.extras.counters(event.function, event.event_type)?;
+        if self.positions & !counters.known != 0 || event.process.is_nemesis(&batch.names) {
             return None;
         }
-
-        for &(position, content) in &self.fields {
-            batch.survey.add_at(slots.at(position), content, &context);
+        if batch.decoder.declared.is_none() {
+            let object = event.key.and_then(|key| Objects::of(batch.lists.item(key)));
+            for &(position, content) in &self.fields {
+                batch.decoder.proposer.survey.count(counters.at[position], content, object);
+            }
         }
         Some(())
     }
-}
-
-fn texts_in(json: &str) -> Texts {
-    let fields = Cell::Json(json).fields().unwrap_or_default();
-    let text = |name: &str| {
-        let field = fields.iter().find(|field| field.name == name);
-        field.map(|field| field.cell.text().into_owned()).unwrap_or_default()
-    };
-    Texts { process: text("process"), key: text("key"), value: text("value") }
 }

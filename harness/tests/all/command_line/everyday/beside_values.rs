@@ -15,59 +15,33 @@ fn edn(history: &str) -> String {
 }
 
 #[test]
-fn the_amount_of_an_increment_is_a_question_with_an_answer() {
+fn they_are_listed_and_never_asked_about() {
+    let write = |value, revision| format!(":write :value {value} > :value {value} :revision {revision}");
+    let history = |read| edn(&format!("{}; {}; :read > :value {read} :position 7", write(1, 6), write(2, 5)));
+
+    assert_eq!(verdicts(&[], &[&history(2), &history(1)]), ["valid", "invalid"]);
+    assert!(said(&history(2), &[]).contains("ignored `revision`, `position`"));
+    assert_eq!(verdicts(&["--strict"], &[&history(2)]), ["refused"]);
+}
+
+#[test]
+fn the_amount_of_an_increment_can_be_named() {
     let history = |sum| edn(&format!(":increment :value nil :by 5 > :by 5 :value nil; :read > :value {sum}"));
-    let files = [&*history(5), &*history(1)];
-
-    assert_eq!(verdicts(&["--model", "counter"], &files), ["refused"; 2]);
-    assert_eq!(verdicts(&["--model", "counter", "--rename", "by=value"], &files), ["valid", "invalid"]);
+    let names = ["--model", "counter", "--rename", "by=value"];
+    assert_eq!(verdicts(&names, &[&history(5), &history(1)]), ["valid", "invalid"]);
 }
 
 #[test]
-fn the_fields_of_a_lock_may_explain_a_violation() {
-    let refused = edn(":acquire > :acquired true; :acquire > :acquired false");
-    let shared = edn(":acquire :mode :shared > :mode :shared; :acquire :mode :shared > :mode :shared; :release >");
-    let plain = edn(r#":acquire > :host "a"; :acquire > :host "b""#);
-    assert_eq!(verdicts(&["--model", "mutex"], &[&refused, &shared, &plain]), ["refused", "refused", "invalid"]);
-}
-
-#[test]
-fn a_flag_may_say_that_a_queue_was_empty() {
-    let history =
-        edn(":enqueue :value 1 > :value 1; :dequeue > :value 1 :empty false; :dequeue > :value 0 :empty true");
-    assert_eq!(verdicts(&["--model", "fifo-queue"], &[&history]), ["refused"]);
-}
-
-#[test]
-fn a_field_of_invocations_may_be_the_only_key() {
+fn the_key_can_be_named() {
     let enqueue = |value, queue| format!(":enqueue :value {value} :queue :{queue} > :value {value} :queue :{queue}");
     let history =
         |got| edn(&format!("{}; {}; :dequeue :queue :b > :value {got} :queue :b", enqueue(1, "a"), enqueue(2, "b")));
-    let files = [&*history(1), &*history(2)];
-
-    assert_eq!(verdicts(&["--model", "fifo-queue"], &files), ["refused"; 2]);
-    assert_eq!(verdicts(&["--model", "fifo-queue", "--rename", "queue=key"], &files), ["invalid", "valid"]);
+    let names = ["--model", "fifo-queue", "--rename", "queue=key"];
+    assert_eq!(verdicts(&names, &[&history(1), &history(2)]), ["invalid", "valid"]);
 }
 
 #[test]
-fn any_other_field_with_a_sign_is_named_with_the_violation() {
-    let history = edn(":write :value 1 > :value 1; :write :value 2 > :value 2; :read > :value 1 :position 7");
-    let said = said(&history, &[]);
-    assert!(
-        said.contains("log: invalid") && said.contains("`position` was ignored, but it occurs only with"),
-        "{said}"
-    );
-}
-
-#[test]
-fn a_revision_is_a_question() {
-    let put = |value, revision| format!(":put :key 1 :value {value} > :key 1 :value {value} :revision {revision}");
-    let history = edn(&format!("{}; {}; :get :key 1 > :key 1 :value 2 :revision 5", put(1, 5), put(2, 6)));
-    assert_eq!(verdicts(&[], &[&history]), ["refused"]);
-}
-
-#[test]
-fn a_second_part_of_the_key_is_a_question_with_an_answer() {
+fn a_second_part_of_the_key_can_be_named() {
     let operation = |function, table, asked, got| {
         format!("{function} :key 1 :table :{table} :value {asked} > :key 1 :table :{table} :value {got}")
     };
@@ -75,17 +49,16 @@ fn a_second_part_of_the_key_is_a_question_with_an_answer() {
         edn(&[operation(":write", "a", "7", 7), operation(":write", "b", "8", 8), operation(":read", "a", "nil", 7)]
             .join(";"));
 
-    assert!(said(&history, &[]).contains("reads as valid with --rename table=key-part"));
+    assert_eq!(verdicts(&[], &[&history]), ["invalid"]);
     assert_eq!(verdicts(&["--rename", "table=key-part"], &[&history]), ["valid"]);
 }
 
 #[test]
-fn a_read_that_failed_for_a_missing_key_cannot_hide_a_loss() {
+fn a_read_that_failed_for_a_missing_key_can_be_judged() {
     let miss = "{:process 9 :f :read :type :invoke}\n{:process 9 :f :read :type :fail :error :not-found}\n";
-    let write = edn(":write :value 1 > :value 1; :read > :value 1");
-    let lost = format!("{write}{miss}");
+    let lost = edn(":write :value 1 > :value 1; :read > :value 1") + miss;
 
-    assert_eq!(verdicts(&[], &[&format!("{miss}{write}"), &lost]), ["valid", "refused"]);
+    assert_eq!(verdicts(&[], &[&lost]), ["valid"]);
     assert_eq!(verdicts(&["--rename", "not-found=not-found"], &[&lost]), ["invalid"]);
     assert_eq!(verdicts(&["--rename", "not-found=fail"], &[&lost]), ["valid"]);
 }

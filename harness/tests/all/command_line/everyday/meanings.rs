@@ -47,5 +47,7 @@ fn the_time_of_a_logger_shows_another_order() {
         operations.map(both).concat()
     };
     assert_eq!(status(&log([(0, 0, "write", 1), (2, 1, "read", 1), (4, 0, "write", 2)]), &[]), 0);
-    assert_eq!(status(&log([(0, 0, "write", 1), (4, 1, "read", 1), (2, 0, "write", 2)]), &[]), 2);
+
+    let reordered = log([(0, 0, "write", 1), (4, 1, "read", 1), (2, 0, "write", 2)]);
+    assert_eq!(status(&reordered, &["--rename", "logged_at=time", "--order-by", "time"]), 1);
 }

@@ -37,6 +37,5 @@ fn a_long_pipe_is_not_judged_by_its_beginning() {
     let blank_lines = format!("{:1023}\n", "").repeat(5 << 10);
 
     let checked = from_standard_input(&format!("{correct}\n{blank_lines}{last}\n"));
-    assert_eq!(checked.status.code(), Some(2));
-    assert!(text(&checked.stderr).contains("use --model store"), "{}", text(&checked.stderr));
+    assert_eq!(checked.status.code(), Some(1), "{}", text(&checked.stderr));
 }

@@ -69,14 +69,11 @@ fn a_lock_judges_its_tokens_or_asks() {
 }
 
 #[test]
-fn the_owner_and_the_permits_of_a_lock_are_questions() {
-    assert_eq!(in_layouts("acquire owner=ann >; release owner=bob >", &["--model", "owner-mutex"]), ["refused"; 4]);
-
+fn the_permits_of_a_lock_can_be_named() {
     let semaphore = ["--model", "semaphore", "--initial", "3"];
     let twice = "acquire permits=2 >; acquire permits=2 >";
-    assert_eq!(in_layouts(twice, &semaphore), ["refused"; 4]);
     assert_eq!(in_layouts(twice, &[&semaphore[..], &["--rename", "permits=arguments"]].concat()), ["invalid"; 4]);
-    assert!(said(&flat("acquire value=2 >; acquire value=3 >"), &semaphore).contains("value=arguments"));
+    assert_ne!(verdicts(&semaphore, &[&flat("acquire value=2 >; acquire value=3 >")]), ["valid"]);
     assert_eq!(in_json("acquire ttl=30 >; release ttl=30 >", &["--model", "mutex"]), ["valid"; 2]);
 }
 
@@ -100,11 +97,7 @@ fn a_transaction_of_the_type_ok_may_say_that_it_was_rolled_back() {
     let read = events(&[("txn", json!([["r", "x", null]]), json!([["r", "x", [1]]]))]);
     let with = |events: &str, field: String| events.replace(r#""type":"ok""#, &format!(r#""type":"ok",{field}"#));
 
-    for (name, first, second) in [
-        ("outcome", r#""rollback""#, r#""commit""#),
-        ("committed", "false", "true"),
-        ("sqlstate", r#""40P01""#, r#""00000""#),
-    ] {
+    for (name, first, second) in [("outcome", r#""rollback""#, r#""commit""#), ("committed", "false", "true")] {
         let file =
             |first| with(&written, format!(r#""{name}":{first}"#)) + &with(&read, format!(r#""{name}":{second}"#));
         assert_eq!(verdicts(&[], &[&file(first), &file(second)]), ["refused", "valid"], "{name}");
@@ -144,7 +137,6 @@ fn the_v_of_a_logger_is_no_value() {
     assert_eq!(in_json(&history("0"), &[]), ["valid"; 2]);
     assert_eq!(in_json(&history("null"), &[]), ["invalid"; 2]);
     assert_eq!(in_json("put v=1 >; get > v=2", &[]), ["invalid"; 2]);
-    assert_eq!(in_json("put value=1 v=7 >; get > result=1", &[]), ["refused"; 2]);
     assert_eq!(in_json("put value=1 >; put v=2 >; get > value=2", &[]), ["valid"; 2]);
 }
 
@@ -188,14 +180,6 @@ fn a_duration_beside_both_times_is_listed() {
 }
 
 #[test]
-fn a_label_that_would_show_a_violation_as_a_part_of_the_key_is_named() {
-    let history =
-        "put key=x db=us value=a >; put key=x db=eu value=b >; get key=x db=us > result=b; get key=x db=eu > result=b";
-    let said = said(&flat(history), &[]);
-    assert!(said.contains("log: valid") && said.contains("reads as invalid with --rename db=key-part"), "{said}");
-}
-
-#[test]
 fn a_usual_name_in_a_request_is_an_argument_unless_it_names_the_route() {
     let history =
         |name| format!("put key=x {name}=a value=1 >; put key=y {name}=b value=2 >; get key=x {name}=b > result=1");
@@ -225,10 +209,10 @@ fn a_question_says_what_became_of_a_renamed_field() {
     assert!(misspelt.contains("`guard` is unused even under the name `if_vlaue`"), "{misspelt}");
 
     let in_part = said(&guarded, &["--rename", "delete:guard=if_value"]);
-    assert!(in_part.contains("it has a meaning in delete, and also occurs with put"), "{in_part}");
+    assert!(in_part.contains("it occurs only with put"), "{in_part}");
 }
 
-/// Such a file is read as a store at once, unless its end needs the usual way: a constant `version` is ignored.
+/// A constant `version` is ignored.
 #[test]
 fn the_end_of_a_long_store_counts_as_its_beginning_does() {
     let usual: String = (1..2_000).map(|nth| format!("put key=x value={nth} > previous={};", nth - 1)).collect();
@@ -256,13 +240,6 @@ fn a_cas_in_sql_finds_no_row_if_its_condition_does_not_hold() {
 }
 
 #[test]
-fn a_parameter_of_writes_in_a_url_is_a_question() {
-    let history = |query| flat(&format!("put value=a url=/kv/x?{query} >; get url=/kv/x?trace=2 > result=a"));
-    assert!(said(&history("cas=0"), &[]).contains("only writes have some parameter"));
-    assert!(said(&history("trace=1"), &[]).contains("log: valid"));
-}
-
-#[test]
 fn the_length_that_an_append_returns_is_not_taken_for_the_text() {
     let history = "set key=x value=ab >; append key=x value=cd > result=4; get key=x > result=abcd";
     assert!(said(&flat(history), &[]).contains("the result of append was ignored"));
@@ -272,7 +249,7 @@ fn the_length_that_an_append_returns_is_not_taken_for_the_text() {
 #[test]
 fn writes_without_a_value_may_have_it_in_an_unused_field() {
     let file = flat("put key=x body=a > etag=e1; put key=x body=b if_match=e1 > etag=e2");
-    assert!(said(&file, &[]).contains("the writes have no other value"));
+    assert_eq!(verdicts(&[], &[&file]), ["refused"]);
     assert_eq!(verdicts(&["--rename", "body=value"], &[&file]), ["valid"]);
 }
 
@@ -318,9 +295,9 @@ fn a_stored_word_is_no_outcome_beside_a_status() {
 }
 
 #[test]
-fn a_short_name_for_a_version_is_tried() {
+fn a_version_can_be_named() {
     let file = flat(
         "put key=x value=a > ver=1; put key=x value=b > ver=2; put key=x value=c > ver=1; get key=x > result=c ver=3",
     );
-    assert!(said(&file, &[]).contains("reads as invalid with --rename ver=version"));
+    assert_eq!(verdicts(&["--rename", "ver=version"], &[&file]), ["invalid"]);
 }

@@ -20,7 +20,7 @@ fn an_omitted_flag_may_be_false() {
         let files = [&*nested(&history("a", "b")), &*nested(&history("b", "c"))];
 
         for file in files {
-            assert!(said(file, &[]).contains(&format!("lacks the `Output.{flag}` that others have")));
+            assert!(said(file, &[]).contains("that others have, which may stand for false"), "{flag}");
         }
         assert_eq!(verdicts(&["--rename", "omitted=zero"], &files), ["valid", "invalid"], "{flag}");
         assert_eq!(verdicts(&["--rename", "omitted=ignored"], &files), ["invalid", "valid"], "{flag}");

@@ -25,8 +25,9 @@ pub(crate) struct Statuses {
     first_miss: Option<(usize, String)>,
     /// True if some record shows that the flag does not say whether something was found.
     is_flag_outcome: bool,
-    /// True if a cas found no key, which says more than that its condition did not hold.
-    pub has_cas_without_key: bool,
+    /// True if a record says that it succeeded, and the first one whose outcome is empty.
+    pub has_stated: bool,
+    pub first_unstated: Option<usize>,
 }
 
 impl Statuses {
@@ -52,7 +53,8 @@ impl Statuses {
     pub(super) fn merge(&mut self, next: Statuses, line: &dyn Fn(usize) -> usize) {
         self.first_zero = self.first_zero.or_else(|| next.first_zero.map(line));
         self.first_miss = self.first_miss.take().or_else(|| next.first_miss.map(|(at, word)| (line(at), word)));
-        self.has_cas_without_key |= next.has_cas_without_key;
+        self.first_unstated = self.first_unstated.or_else(|| next.first_unstated.map(line));
+        self.has_stated |= next.has_stated;
         self.has_http |= next.has_http;
         self.is_flag_outcome |= next.is_flag_outcome;
     }

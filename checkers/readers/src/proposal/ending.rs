@@ -5,17 +5,20 @@
 
 use shakedown_history::internal::StoreFunction;
 
-use super::column::{has_result, is_lookup};
-use crate::question::{IGNORED, OpenQuestion, Stake};
-use crate::renaming::{Renaming, Target};
-use crate::survey::{Flagged, Statuses, Survey};
-use crate::words::{Answer, is_only_no_answer, mentions_absence, plain, truth_of};
+use super::statuses::{Flagged, Statuses};
+use crate::formats::column::{has_result, is_lookup};
+use crate::mapping::Test;
+use crate::question::{OpenQuestion, Stake};
+use crate::records::outcome::is_error;
+use crate::renaming::Renaming;
+use crate::words::{Answer, is_no_answer, is_only_no_answer, mentions_absence, plain, truth_of};
 
-pub(crate) const EXPECTED: &str =
+pub(super) const EXPECTED: &str =
     "an outcome: ok, fail, info, not-found or not-applied, to which --rename translates other words";
 
 /// What a record says about the end of its operation.
-pub(crate) struct Ending<'a> {
+#[derive(Clone, Copy)]
+pub(super) struct Ending<'a> {
     pub function: &'a str,
     pub status: Option<&'a str>,
     /// True for a status such as `success`, in which 0 is a failure.
@@ -57,7 +60,7 @@ impl Ending<'_> {
             {
                 let finding = format!("the error `{error:.80}` was taken to say that a key is missing");
                 let question = OpenQuestion::new(finding, telling_part(error), "not-found", &["fail"]);
-                let (answer, _) = self.for_function(Answer::NotFound, None, renaming.target);
+                let (answer, _) = self.for_function(Answer::NotFound, None);
                 return Some((answer, Some(question)));
             }
             Some((error, Some(cause))) if is_vague() => {
@@ -70,7 +73,7 @@ impl Ending<'_> {
             }
             _ => (stated, self.status.filter(|word| *word != "fail" && renaming.outcome(word).is_none())),
         };
-        Some(self.for_function(answer, word, renaming.target))
+        Some(self.for_function(answer, word))
     }
 
     /// Notes a status that neither an error nor the user explains. `name` is that of its field.
@@ -106,9 +109,9 @@ impl Ending<'_> {
     }
 
     /// `word` is the reason for a failure, unless the user has said what it means.
-    fn for_function(&self, answer: Answer, word: Option<&str>, target: Target) -> (Answer, Option<OpenQuestion>) {
+    fn for_function(&self, answer: Answer, word: Option<&str>) -> (Answer, Option<OpenQuestion>) {
         let function = StoreFunction::named(self.function);
-        let may_have_condition = may_have_condition(self.function, target);
+        let may_have_condition = function.is_some_and(|one| !one.is_read());
         let may_refuse = |word: &&str| {
             truth_of(word) == Some(false)
                 || ["409", "conflict", "rejected", "fail"].iter().any(|known| plain(word).starts_with(known))
@@ -145,17 +148,32 @@ impl Ending<'_> {
     }
 }
 
-pub(crate) fn may_have_condition(function: &str, target: Target) -> bool {
-    StoreFunction::named(function)
-        .is_some_and(|one| one == StoreFunction::Cas || target == Target::Store && !one.is_read())
-}
+/// A test for the errors that mean the same as this one, whatever keys and numbers they name.
+pub(super) fn test_of_error(error: &str, function: &str, renaming: &Renaming) -> Test {
+    const MOST_WORDS: usize = 6;
+    let meaning = |text: &str| {
+        let is_renamed = renaming.error(text).is_some();
+        (is_error(text), cause(text, function, renaming), is_renamed, is_no_answer(text), may_miss_more(text))
+    };
+    let has_digit = |text: &str| text.contains(|char: char| char.is_ascii_digit());
 
-/// A failure with a false `applied` counts as an answer, but that flag may be padding.
-pub(crate) fn doubt_refusal(function: &str, flag: &str, at: usize, renaming: &Renaming, survey: &mut Survey) {
-    if renaming.within(function, flag).is_none() {
-        let finding =
-            format!("a {function} that failed was taken to be refused by its condition, because `{flag}` is false");
-        survey.ask(at, OpenQuestion::new(finding, &format!("{function}:{flag}"), "applied", &[IGNORED]));
+    let whole = meaning(error);
+    let is_understood = whole.0 && (whole.1.is_some() || whole.3);
+    let words: Vec<&str> = error.split_inclusive([' ', ':', '"']).take(200).collect();
+    let mut phrases = (1..=MOST_WORDS).flat_map(|count| words.windows(count).map(<[&str]>::concat));
+    let says_the_same = |phrase: &String| {
+        let phrase = phrase.trim_matches([' ', ':', '"']);
+        phrase.len() > 2 && phrase != error && !has_digit(phrase) && meaning(phrase) == whole
+    };
+    if is_understood && let Some(phrase) = phrases.find(says_the_same) {
+        return Test::Contains(phrase.trim_matches([' ', ':', '"']).to_owned());
+    }
+
+    let prefix = &error[..error.find(|char: char| char.is_ascii_digit()).unwrap_or(error.len())];
+    let mut prefixes = [prefix, telling_part(error), error.split(' ').next().unwrap_or(error)].into_iter();
+    match prefixes.find(|prefix| prefix.len() > 2 && *prefix != error && meaning(prefix) == whole) {
+        Some(prefix) => Test::Prefix(prefix.to_owned()),
+        None => Test::is(error),
     }
 }
 
@@ -184,7 +202,7 @@ fn unexplained(error: &str) -> OpenQuestion {
 }
 
 /// The beginning of an error, without the keys and numbers in which its occurrences differ.
-pub(crate) fn telling_part(error: &str) -> &str {
+pub(super) fn telling_part(error: &str) -> &str {
     const LEAST: usize = 12;
     const MOST: usize = 60;
     let ends = |(at, char): &(usize, char)| {

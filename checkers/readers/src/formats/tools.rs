@@ -5,7 +5,7 @@ use shakedown_history::{EventType, Value};
 
 use crate::records::Cell;
 
-pub(super) fn is_of_etcd(input: &Cell<'_>) -> bool {
+pub(crate) fn is_of_etcd(input: &Cell<'_>) -> bool {
     const REQUESTS: [&str; 6] = ["Txn", "Range", "LeaseGrant", "LeaseRevoke", "Defragment", "Compact"];
     let Some(fields) = input.text().contains("\"Type\"").then(|| input.fields()).flatten() else { return false };
 
@@ -16,7 +16,7 @@ pub(super) fn is_of_etcd(input: &Cell<'_>) -> bool {
 
 /// The model `etcd` interprets whole requests and responses. Its tests record a missing answer as `Error`,
 /// but one about a compacted or future revision is an answer.
-pub(super) fn of_etcd(request: Value, response: Value) -> (Value, Value, EventType) {
+pub(crate) fn of_etcd(request: Value, response: Value) -> (Value, Value, EventType) {
     if let Some(error @ Value::Text(text)) = field(&response, "Error")
         && text.contains("required revision")
     {
@@ -29,7 +29,7 @@ pub(super) fn of_etcd(request: Value, response: Value) -> (Value, Value, EventTy
 }
 
 /// True if a request without an answer is marked as one that took effect.
-pub(super) fn is_persisted(response: &Value) -> bool {
+pub(crate) fn is_persisted(response: &Value) -> bool {
     field(response, "Persisted") == Some(&Value::Bool(true))
 }
 
@@ -46,7 +46,7 @@ fn without_nulls(value: Value) -> Value {
 }
 
 /// Converts steps such as `{"t":"w","k":7,"v":1}`.
-pub(super) fn of_chronos(steps: &Value) -> Result<Value, String> {
+pub(crate) fn of_chronos(steps: &Value) -> Result<Value, String> {
     let step = |step: &Value| {
         let word = match &*field(step, "t")?.to_string() {
             "a" | "append" => "append",
@@ -65,8 +65,23 @@ pub(super) fn of_chronos(steps: &Value) -> Result<Value, String> {
         .ok_or_else(|| format!(r#"found {steps} as the operations of a transaction: expected {{"t":"w","k":7,"v":1}}"#))
 }
 
+/// Derives the argument of operations on a log from their result, by removing the offsets: `["send","k",[0,7]]` becomes
+/// `["send","k",7]`.
+pub(crate) fn without_offsets(mut answer: Value) -> Value {
+    let Value::List(steps) = &mut answer else { return answer };
+    for step in steps {
+        if let Value::List(parts) = step
+            && let [Value::Text(word), _, place] = &mut **parts
+            && let ("send", Some((_, message))) = (&**word, place.as_pair())
+        {
+            *place = message.clone();
+        }
+    }
+    answer
+}
+
 /// The function that a number or a truth value stands for in Porcupine's examples.
-pub(super) fn usual_function(word: &str) -> Option<&'static str> {
+pub(crate) fn usual_function(word: &str) -> Option<&'static str> {
     match word {
         "0" | "true" => Some("get"),
         "1" | "false" => Some("put"),
@@ -76,7 +91,7 @@ pub(super) fn usual_function(word: &str) -> Option<&'static str> {
 }
 
 /// Reads the kind of one of Porcupine's events.
-pub(super) fn is_return(kind: &str) -> Option<bool> {
+pub(crate) fn is_return(kind: &str) -> Option<bool> {
     match &*kind.to_ascii_lowercase() {
         "false" | "0" | "call" | "callevent" | "invoke" => Some(false),
         "true" | "1" | "return" | "returnevent" => Some(true),

@@ -1,0 +1,177 @@
+//! Adds the parts that the answers of some writes leave out. A mapping declares them. Without one, they are proposed:
+//! Go's `omitempty` leaves out each zero, but other recorders leave out what they do not know.
+//!
+//! ```text
+//!   cas   {"Swapped":true}
+//!   cas   {}                  ── defaults.cas.applied = false ──►   {"Swapped":false}
+//! ```
+
+use std::collections::BTreeSet;
+
+use shakedown_history::internal::{StoreFunction, is_acknowledgement, is_zero};
+use shakedown_history::{History, Operation, Outcome, Value};
+
+use super::plain::Parts;
+use super::store_answers::has_condition;
+use crate::account::Account;
+use crate::formats::column::has_result;
+use crate::formats::detail::{APPLIED, EXISTED, PREVIOUS, RESULT, map_of};
+use crate::mapping::{MARK, Mapping, Omitted, is_packed};
+use crate::question::{IGNORED, OMITTED, OpenQuestion, ZERO};
+use crate::renaming::Renaming;
+
+pub(super) fn of_omitted_parts(history: History, account: &mut Account, renaming: &Renaming) -> History {
+    if let Some(mapping) = renaming.mapping() {
+        account.draft.has_packed_values |= !mapping.defaults.is_empty();
+        let defaults = declared(&history, mapping);
+        return with_defaults(history, &defaults, account);
+    }
+    if !account.draft.has_packed_values {
+        return history;
+    }
+
+    let mut omitted = zeros(&history, account.draft.has_whole_operations);
+    omitted.retain(|zero| history.operations().any(|one| zero.applies_to(one)));
+    match renaming.new_name(OMITTED) {
+        Some(ZERO) => {
+            account.inferred.defaults.clone_from(&omitted);
+            return with_defaults(history, &omitted, account);
+        }
+        Some("info") => {
+            let lacks: Vec<bool> =
+                history.operations().map(|one| omitted.iter().any(|zero| zero.applies_to(one))).collect();
+            return history.forgetting(|id| lacks[id.row()]);
+        }
+        Some(_) => {}
+        None => {
+            let questions = omitted
+                .iter()
+                .map(|zero| OpenQuestion::of_omitted_part(&zero.function, zero.detail.name(), &zero.value));
+            questions.for_each(|question| account.survey.ask(0, question));
+        }
+    }
+    history
+}
+
+/// The defaults of a mapping, under the names that the history has for their functions.
+fn declared(history: &History, mapping: &Mapping) -> Vec<Omitted> {
+    let mut defaults = Vec::new();
+    for default in &mapping.defaults {
+        let functions: BTreeSet<&str> = history.operations().map(Operation::function).collect();
+        let meant = functions.into_iter().filter(|function| mapping.means(&default.function, function));
+        defaults.extend(meant.map(|function| Omitted { function: function.to_owned(), ..default.clone() }));
+    }
+    defaults
+}
+
+/// If some deletes answer "not found" and the others only succeed, those others have found their key.
+pub(super) fn of_deletes(history: History, account: &mut Account, renaming: &Renaming) -> History {
+    if renaming.mapping().is_some() || !account.draft.has_packed_values {
+        return history;
+    }
+
+    let is_delete = |one: &Operation<'_>| StoreFunction::named(one.function()) == Some(StoreFunction::Delete);
+    let deletes = || history.operations().filter(is_answered_write).filter(is_delete);
+    let existed = |one: Operation<'_>| answer_of(one).get(EXISTED.name()).cloned();
+    let says_more =
+        |one: Operation<'_>| answer_of(one).get(RESULT.name()).is_some_and(|result| !is_acknowledgement(result));
+    let Some(missed) = deletes().find(|one| existed(*one) == Some(Value::Bool(false))) else { return history };
+
+    let function = missed.function().to_owned();
+    let new = renaming.of_result(&function);
+    let has_bare = deletes().any(|one| existed(one).is_none());
+    let is_stated = deletes().any(|one| existed(one) == Some(Value::Bool(true)) || says_more(one));
+    if !has_bare || is_stated || new.is_some_and(|new| new != EXISTED.name()) {
+        return history;
+    }
+
+    if new.is_none() {
+        let finding =
+            format!("the success of a {function} was taken to say that its key existed, because others found none");
+        account.survey.ask(0, OpenQuestion::of_result(finding, &function, EXISTED.name(), &[IGNORED]));
+    }
+    let default = Omitted { function, detail: EXISTED, value: Value::Bool(true) };
+    account.inferred.defaults.push(default.clone());
+    with_defaults(history, &[default], account)
+}
+
+fn is_answered_write(operation: &Operation<'_>) -> bool {
+    operation.outcome() == Outcome::Ok && !has_result(operation.function())
+}
+
+fn answer_of(operation: Operation<'_>) -> Parts {
+    Parts::of(operation.history(), operation.result_id()).unwrap_or_default()
+}
+
+/// The zero of each part that some answer has. The completion of an event may lack any but `applied`.
+fn zeros(history: &History, has_whole_operations: bool) -> Vec<Omitted> {
+    let details = if has_whole_operations { &[APPLIED, EXISTED, PREVIOUS, RESULT][..] } else { &[APPLIED] };
+    let packed = history.operations().filter(|one| is_packed(history.item(one.result_id())));
+
+    let mut zeros: Vec<Omitted> = Vec::new();
+    for operation in packed.filter(is_answered_write) {
+        let function = StoreFunction::named(operation.function());
+        let parts = answer_of(operation);
+
+        for &detail in details {
+            let value = match (parts.get(detail.name()).filter(|content| !is_zero(content)), function) {
+                (Some(Value::Bool(_)), _) => Value::Bool(false),
+                (None, _) | (_, None) => continue,
+                (Some(Value::Int(_)), Some(one)) if one.is_counting() || one == StoreFunction::Delete => Value::Int(0),
+                _ => Value::Nil,
+            };
+            if zeros.iter().all(|known| known.detail != detail || known.function != operation.function())
+                && let zero = (Omitted { function: operation.function().to_owned(), detail, value })
+                && (detail == APPLIED || zero.suits(operation))
+            {
+                zeros.push(zero);
+            }
+        }
+    }
+    zeros
+}
+
+impl Omitted {
+    /// Only a write with a condition can be refused, and it may show a value only then.
+    fn suits(&self, operation: Operation<'_>) -> bool {
+        let is_put = StoreFunction::named(&self.function) == Some(StoreFunction::Put);
+        match (self.detail, &self.value) {
+            (APPLIED, _) => has_condition(&operation),
+            (RESULT, Value::Bool(_)) => !is_put || has_condition(&operation),
+            (EXISTED, _) => true,
+            _ => !has_condition(&operation),
+        }
+    }
+
+    fn applies_to(&self, operation: Operation<'_>) -> bool {
+        let lacks =
+            |parts: Parts| parts.get(self.detail.name()).is_none() && parts.get("applied") != Some(&Value::Bool(false));
+        is_answered_write(&operation)
+            && operation.function() == self.function
+            && self.suits(operation)
+            && lacks(answer_of(operation))
+    }
+}
+
+fn with_defaults(history: History, defaults: &[Omitted], account: &Account) -> History {
+    if defaults.is_empty() {
+        return history;
+    }
+
+    history.rewritten(|operation| {
+        let lacking = defaults.iter().filter(|default| default.applies_to(operation));
+        let mut parts: Vec<_> = lacking.map(|one| (Value::text(one.detail.name()), one.value.clone())).collect();
+
+        let result = match operation.result() {
+            result if parts.is_empty() => result.clone(),
+            Value::Map(known) if is_packed(history.item(operation.result_id())) => {
+                map_of([&known[..], &parts].concat())
+            }
+            echo => {
+                parts.extend((!account.draft.has_whole_operations).then(|| (Value::text("value"), echo.clone())));
+                map_of([&[MARK], &parts[..]].concat())
+            }
+        };
+        (operation.key().cloned(), [operation.argument().clone(), result])
+    })
+}

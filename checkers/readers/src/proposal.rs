@@ -1,0 +1,194 @@
+//! Derives a mapping from the names and words in a file, by frozen tables and the user's renaming. All guessing is here, and
+//! it only ever writes a [`Mapping`].
+//!
+//! ```text
+//!   record ──catalogue, role──► leaves ──outcome──► Function ──padding, rules──► Mapping
+//!                                  └──► Survey ──doubts──► the undecided entries
+//! ```
+//!
+//! The mapping grows with the file. A new function, field or word adds entries that only records with it can match, so the
+//! meaning of a record does not depend on the order or the thread in which others were read. Only [`padding`] needs several
+//! records: all whole operations, or the first events.
+
+mod catalogue;
+mod doubts;
+mod ending;
+mod function;
+mod naming;
+mod outcome;
+mod padding;
+mod rejection;
+mod rest;
+mod role;
+mod rules;
+mod shapes;
+mod statuses;
+mod survey;
+mod text;
+mod unknown_names;
+
+use std::sync::Arc;
+
+use crate::formats::column::Column;
+use crate::mapping::{Mapping, Phase, Tool, Tree};
+use crate::problem::Problem;
+use crate::records::{Moment, Rejection};
+use crate::renaming::Renaming;
+use catalogue::{Catalogue, Leaf};
+use function::Function;
+use outcome::{Evidence, Stated};
+use role::Role;
+use shapes::{Observed, Shape};
+
+pub(crate) use doubts::Totals;
+pub(crate) use role::may_be_id;
+pub(crate) use survey::{Counter, Objects, Survey};
+pub(crate) use text::text_of;
+pub(crate) use unknown_names::skeleton;
+
+impl std::fmt::Debug for Proposer {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.rules().fmt(f)
+    }
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Proposer {
+    renaming: Renaming,
+    has_operations: bool,
+    catalogue: Catalogue,
+    functions: Vec<Function>,
+    tool: Option<Tool>,
+    /// True if some object was no record, as the messages of a logger.
+    has_noise: bool,
+    /// True if a `version` or a `revision` was taken for that of a program.
+    has_dismissed_counter: bool,
+    /// `None` while it is outdated.
+    mapping: Option<Arc<Mapping>>,
+    pub survey: Survey,
+    unused: Vec<(usize, Counter)>,
+    /// They refer to the counters of the survey.
+    shapes: Vec<Shape>,
+}
+
+impl Proposer {
+    pub fn new(renaming: &Renaming, has_operations: bool) -> Proposer {
+        Proposer { renaming: renaming.clone(), has_operations, ..Proposer::default() }
+    }
+
+    pub fn recognise(&mut self, tool: Tool) {
+        if self.tool.replace(tool) != Some(tool) {
+            self.mapping = None;
+        }
+    }
+
+    /// Takes the outermost `v` for the version of a logger's format.
+    pub fn dismiss_version(&mut self) {
+        self.catalogue.has_logger_version = true;
+    }
+
+    /// The name of each outermost field that the last record left unused, and the place at which it is counted.
+    pub fn unused(&self) -> impl Iterator<Item = (&str, Counter)> {
+        self.unused.iter().map(|(field, counter)| (&*self.catalogue.fields[*field].path, *counter))
+    }
+
+    /// The mapping for all records so far.
+    pub fn mapping(&mut self) -> Arc<Mapping> {
+        let mapping = self.mapping.take().unwrap_or_else(|| Arc::new(self.rules().indexed()));
+        Arc::clone(self.mapping.insert(mapping))
+    }
+
+    /// Begins a new survey, and returns the last.
+    pub fn take_survey(&mut self) -> Survey {
+        self.shapes.clear();
+        std::mem::take(&mut self.survey)
+    }
+
+    /// Extends the mapping to a record. `at` is its place in questions.
+    pub fn observe(&mut self, tree: &mut Tree<'_>, at: usize) -> Result<(), Rejection> {
+        self.unused.clear();
+        if self.recognise_shape(tree) {
+            return Ok(());
+        }
+
+        let mut leaves = self.catalogue.outermost(tree, self.has_operations, &self.renaming);
+        let observed = self.observe_leaves(tree, &mut leaves, at);
+        observed.map_err(|problem| self.rejection(problem, tree))
+    }
+
+    fn observe_leaves(&mut self, tree: &mut Tree<'_>, leaves: &mut Vec<Leaf>, at: usize) -> Result<(), Problem> {
+        let has_input = self.has_operations && leaves.iter().any(|leaf| self.catalogue.is_input(leaf));
+        let stated = if self.has_operations { None } else { Some(self.event_type(tree, leaves)?) };
+
+        let mut function = match self.whole_call(tree, leaves) {
+            Some((naming, name)) => self.function(naming, name)?,
+            None => self.open(tree, leaves)?,
+        };
+        function.has_input = has_input;
+
+        let observed = self.observe_call(&mut function, stated, tree, leaves, at);
+        let observed = observed.map(|phase| {
+            let counters = &self.survey_rest(&mut function, phase, tree, leaves, at);
+            self.remember_shape(&Observed { tree, leaves, function: &function, phase, counters });
+        });
+        if observed.is_ok() || function.position < self.functions.len() {
+            self.keep(function);
+        }
+        observed
+    }
+
+    fn observe_call(
+        &mut self,
+        function: &mut Function,
+        stated: Option<Stated>,
+        tree: &mut Tree<'_>,
+        leaves: &mut [Leaf],
+        at: usize,
+    ) -> Result<Phase, Problem> {
+        self.demote_foreign_fields(tree, leaves);
+        if self.has_operations {
+            self.expect_start(tree, leaves)?;
+        }
+
+        let Proposer { catalogue, renaming, survey, .. } = self;
+        let evidence = Evidence { tree, catalogue, renaming, survey, at, stated, clues: Vec::new() };
+        let (phase, is_new) = evidence.conclude(function, leaves)?;
+        if function.note_uses(tree, leaves, phase) || is_new {
+            self.mapping = None;
+        }
+
+        if let Some(question) = &function.question {
+            self.survey.ask(at, question.clone());
+        }
+        Ok(phase)
+    }
+
+    /// Loggers number their lines, and stamp them in many notations.
+    fn demote_foreign_fields(&self, tree: &Tree<'_>, leaves: &mut [Leaf]) {
+        for leaf in leaves {
+            let field = &self.catalogue.fields[leaf.field];
+            let cell = &tree[leaf.node].cell;
+            let is_foreign = || field.rank > 0 && !cell.is_bare() && !field.has_usual_name();
+
+            let is_unused = match leaf.role {
+                Role::Of(Column::Index) => is_foreign(),
+                Role::Of(Column::Time) => is_foreign() && Moment::of(&cell.text(), field.unit).is_none(),
+                _ => false,
+            };
+            if is_unused && !cell.is_empty() {
+                leaf.role = Role::Remark;
+            }
+        }
+    }
+
+    fn expect_start(&self, tree: &Tree<'_>, leaves: &[Leaf]) -> Result<(), Problem> {
+        let has = |column| self.catalogue.filled(tree, leaves, Role::Of(column)).is_some();
+        if has(Column::Start) || has(Column::End) && has(Column::Duration) {
+            return Ok(());
+        }
+
+        let start = self.catalogue.best(tree, leaves, Role::Of(Column::Start));
+        let name = start.map_or("start", |leaf| &self.catalogue.fields[leaf.field].path);
+        Err(format!("found nothing in `{name}`: expected the time of the call").into())
+    }
+}

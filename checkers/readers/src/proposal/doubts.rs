@@ -1,0 +1,217 @@
+//! Decides which unknown fields are undecided. All others are only listed.
+//!
+//! A remark and a condition can look the same, so these few signs are all that is asked about. A mapping leaves no doubt.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use shakedown_history::internal::StoreFunction;
+use shakedown_history::{EventType, History, Value};
+
+use super::survey::{Kind, Standing, Survey, UnusedField};
+use crate::question::{IGNORED, KEY_PART, NO_ANSWER, OpenQuestion, Stake};
+use crate::renaming::{Renaming, Target};
+use crate::words::{Answer, is_descriptive, is_no_answer, names_cost, names_route, truth_of};
+
+/// From this number of operations on, a field must be common in a function before its absence from another counts.
+const LONG: u64 = 30;
+const COMMON: f64 = 0.1;
+/// A field that occurs once is common only in a function with very few operations.
+const COMMON_ONCE: f64 = 0.25;
+/// A pattern with a lower probability than this is not taken for chance.
+const CHANCE: f64 = 0.001;
+
+/// The operations of a history.
+#[derive(Default)]
+pub(crate) struct Totals {
+    /// For each function: all its operations, and those that succeeded.
+    pub functions: BTreeMap<String, [u64; 2]>,
+    /// False if no function returns anything.
+    pub have_answers: bool,
+    pub have_read_value: bool,
+    pub have_arguments: bool,
+    pub have_keys: bool,
+}
+
+impl Survey {
+    /// Adds the questions that need the whole history.
+    pub fn conclude(&mut self, history: &History, totals: &Totals, renaming: &Renaming) {
+        let mut questions = self.statuses.questions();
+        for (word, is_written, question) in std::mem::take(&mut self.of_words) {
+            let id = history.id_of(&Value::text(&word));
+            let is_argument = id.is_some() && history.operations().any(|one| Some(one.argument_id()) == id);
+            questions.extend((is_argument == is_written).then_some((question.line, question)));
+        }
+        for field in self.fields.iter().filter(|field| field.standing != Standing::Remark && !field.contents.is_empty())
+        {
+            questions.extend(field.question(history, totals, renaming).map(|question| (field.at, question)));
+        }
+        questions.into_iter().for_each(|(at, question)| self.ask(at, question));
+
+        // In HTTP, a missing key has a status of its own.
+        if !totals.have_read_value || self.statuses.has_http {
+            self.questions
+                .iter_mut()
+                .filter(|one| one.subject == NO_ANSWER)
+                .for_each(|one| one.for_valid = Stake::Open);
+        }
+    }
+}
+
+impl UnusedField {
+    fn question(&self, history: &History, totals: &Totals, renaming: &Renaming) -> Option<OpenQuestion> {
+        let as_key = if totals.have_keys { KEY_PART } else { "key" };
+        let is_label = self.is_label(history);
+        let (sign, others, for_invalid): (String, &[_], _) = match self.standing {
+            Standing::Displaced => ("another field has its meaning".into(), &[], Stake::Open),
+            _ if !totals.have_read_value && self.has_value_in_read(history) => {
+                ("no read has another value".into(), &["result"], Stake::Open)
+            }
+            _ if !totals.have_arguments && self.is_set_in(StoreFunction::Put) && !self.is_descriptive() => {
+                ("no write has another value".into(), &["value"], Stake::Open)
+            }
+            _ if self.may_be_outcome() => {
+                ("it looks like an outcome".into(), &["status", "success", "error"], Stake::Tried)
+            }
+            _ if self.is_of_failures() => {
+                let for_invalid = if self.is_descriptive() { Stake::Tried } else { Stake::Open };
+                ("only operations that did not succeed have it".into(), &["error"], for_invalid)
+            }
+            _ if is_label => return None,
+            _ if let Some(some) = self.uneven(totals) => (format!("it occurs only with {some}"), &[], self.stake()),
+            Standing::InRequest if self.varies() => ("it is a part of the request".into(), &[], self.stake()),
+            Standing::InReply if self.varies() => ("it is a part of the answer".into(), &[], self.stake()),
+            _ if !totals.have_answers && self.contents.iter().all(|(_, is_invocation)| !is_invocation) => {
+                ("nothing else could make this history wrong".into(), &[], Stake::None)
+            }
+            _ if renaming.target == Target::Raw && self.varies() && self.is_of_one_side() => {
+                ("your model gets it only as a part of `value`".into(), &[], Stake::Open)
+            }
+            _ if self.varies() && !self.has_truths() && (self.has_repeats || self.contents.len() <= 4) => {
+                let for_valid = if totals.have_keys { Stake::None } else { Stake::Tried };
+                return Some(
+                    self.asking("it may tell objects apart", &[as_key], renaming).at_stake(for_valid, Stake::Tried),
+                );
+            }
+            _ => return None,
+        };
+        Some(self.asking(&sign, others, renaming).at_stake(Stake::Open, for_invalid))
+    }
+
+    fn asking(&self, sign: &str, others: &[&'static str], renaming: &Renaming) -> OpenQuestion {
+        let path = &self.path;
+        let finding = match renaming.new_name(path) {
+            Some(new) => format!("the field `{path}` is unused even under the name `{new}`, but {sign}"),
+            None => format!("the field `{path}` was ignored, but {sign}"),
+        };
+        OpenQuestion::new(finding, path, IGNORED, others).only_for(self.objects.clone())
+    }
+
+    fn contents(&self) -> impl Iterator<Item = &str> + Clone {
+        self.contents.iter().map(|(content, _)| &**content)
+    }
+
+    fn varies(&self) -> bool {
+        self.contents().any(|content| content != self.contents[0].0)
+    }
+
+    fn has_numbers(&self) -> bool {
+        self.contents().all(|content| content.parse::<f64>().is_ok())
+    }
+
+    fn has_truths(&self) -> bool {
+        !self.has_numbers() && self.contents().all(|content| truth_of(content).is_some())
+    }
+
+    /// A request has no logger, so a `stream`, a `level` or a `region` in it is an argument.
+    fn is_descriptive(&self) -> bool {
+        if self.standing == Standing::InRequest { names_route(&self.path) } else { is_descriptive(&self.path) }
+    }
+
+    /// True for the usual names of hosts, traces and costs, and for ids that occur nowhere else.
+    fn is_label(&self, history: &History) -> bool {
+        let is_new = |content: &str| {
+            content.contains(|char: char| char.is_ascii_digit()) && history.id_of(&Value::text(content)).is_none()
+        };
+        let may_be_id = !self.has_numbers() || self.standing == Standing::InRequest;
+        let is_id = self.varies() && !self.has_repeats && may_be_id && self.contents().all(is_new);
+        let is_condition = self.path.starts_with("if_");
+        !is_condition && (is_id || self.is_descriptive() || self.has_numbers() && names_cost(&self.path))
+    }
+
+    /// True if a word, a code or the name of a flag says that an operation did not succeed, and no other field says so.
+    fn may_be_outcome(&self) -> bool {
+        let is_word = |content: &&str| truth_of(content).is_none() && (content.len() == 3 || !self.has_numbers());
+        let answers = || self.contents().filter(is_word).map(Answer::named);
+        let has_success = answers().any(|answer| answer == Some(Answer::Ok));
+        let has_failure = answers().any(|answer| matches!(answer, Some(Answer::Failed | Answer::NotApplied)));
+        let are_outcomes = self.varies() && has_success && (!self.has_numbers() || answers().all(|one| one.is_some()));
+
+        let successes = || self.kinds.iter().filter(|kind| kind.event_type == EventType::Ok);
+        let contradicts = match Answer::named(self.path.rsplit('.').next().unwrap_or_default()) {
+            _ if !self.has_truths() => false,
+            Some(Answer::Ok) => self.varies() && successes().any(|kind| kind.set < kind.filled),
+            named => named.is_some() && successes().any(|kind| kind.set > 0),
+        };
+        contradicts || self.may_be_outcome && (are_outcomes || has_failure && !self.has_numbers())
+    }
+
+    fn is_set_in(&self, function: StoreFunction) -> bool {
+        self.kinds.iter().any(|kind| kind.set > 0 && StoreFunction::named(&kind.function) == Some(function))
+    }
+
+    fn has_value_in_read(&self, history: &History) -> bool {
+        self.is_set_in(StoreFunction::Get)
+            && self.contents().any(|content| history.id_of(&Value::text(content)).is_some())
+    }
+
+    /// True if only failures set it, so that it may show one of them to be a timeout or an answer.
+    fn is_of_failures(&self) -> bool {
+        let is_set_by = |event_type| self.kinds.iter().any(|kind| kind.event_type == event_type && kind.set > 0);
+        let is_timeout = self.contents().any(is_no_answer);
+        let may_matter = is_set_by(EventType::Fail) && (!self.is_descriptive() || is_timeout);
+        may_matter
+            && (is_timeout && self.is_descriptive() || !is_set_by(EventType::Ok) && !is_set_by(EventType::Invoke))
+    }
+
+    /// The functions in which it is common, if it is absent from another.
+    fn uneven(&self, totals: &Totals) -> Option<String> {
+        let sides = [(EventType::Invoke, 0), (EventType::Ok, 1)];
+        let mut cases = sides.into_iter().flat_map(|side| [(side, false), (side, true)]);
+        cases.find_map(|((event_type, side), has_zeros)| {
+            let measure = |kind: &Kind| if has_zeros { kind.set } else { kind.filled };
+            let kinds = self.kinds.iter().filter(|kind| kind.event_type == event_type && measure(kind) > 0);
+            let having: BTreeSet<&str> = kinds.clone().map(|kind| &*kind.function).collect();
+            let operations = |has: bool| -> u64 {
+                totals
+                    .functions
+                    .iter()
+                    .filter(|(name, _)| having.contains(&name[..]) == has)
+                    .map(|one| one.1[side])
+                    .sum()
+            };
+
+            let count: u64 = kinds.map(measure).sum();
+            let rate = (count as f64 / operations(true) as f64).min(1.0);
+            let is_long = operations(true) + operations(false) >= LONG;
+            let is_chance = (1.0 - rate).powf(operations(false) as f64) > CHANCE;
+            let is_rare = if count == 1 { rate < COMMON_ONCE } else { is_long && rate < COMMON };
+            let is_uneven = count > 0
+                && operations(false) > u64::from(has_zeros)
+                && !is_rare
+                && !((is_long || has_zeros) && is_chance);
+            is_uneven.then(|| Vec::from_iter(having).join(", "))
+        })
+    }
+
+    fn is_of_one_side(&self) -> bool {
+        let sides: BTreeSet<bool> =
+            self.kinds.iter().filter(|kind| kind.set > 0).map(|kind| kind.event_type == EventType::Invoke).collect();
+        sides.len() == 1 && self.kinds.iter().all(|kind| kind.function != crate::renaming::RAW_CALL)
+    }
+
+    /// A flag beside a value that was read cannot explain a violation.
+    fn stake(&self) -> Stake {
+        let is_get = |kind: &Kind| kind.filled == 0 || StoreFunction::named(&kind.function) == Some(StoreFunction::Get);
+        if self.has_truths() && self.kinds.iter().all(is_get) { Stake::Noted } else { Stake::Open }
+    }
+}

@@ -1,0 +1,85 @@
+//! Decides whether an object that was not understood is a record, a part of one, or noise.
+
+use shakedown_history::EventType;
+
+use super::Proposer;
+use super::catalogue::Leaf;
+use super::role::Role;
+use crate::formats::column::{Column, is_function};
+use crate::formats::event_type;
+use crate::mapping::{Slot, Tree};
+use crate::problem::Problem;
+use crate::records::Rejection;
+
+impl Proposer {
+    pub fn rejection(&mut self, problem: Problem, tree: &mut Tree<'_>) -> Rejection {
+        let mut leaves = self.catalogue.outermost(tree, self.has_operations, &self.renaming);
+        let rejection = if self.has_operations {
+            of_operation(problem, tree, &leaves)
+        } else {
+            self.of_event(problem, tree, &mut leaves)
+        };
+        self.has_noise |= !matches!(rejection, Rejection::Wrong(_));
+        rejection
+    }
+
+    /// Loggers have fields such as `thread` and `event` too. So it takes two fields, of which one is about an operation or
+    /// has Jepsen's name.
+    fn of_event(&self, problem: Problem, tree: &Tree<'_>, leaves: &mut [Leaf]) -> Rejection {
+        let text = |leaf: &Leaf| tree[leaf.node].cell.text();
+        let is_of_logger =
+            |role| matches!(role, Role::Of(Column::Index | Column::Time | Column::Error) | Role::Slot(Slot::Node));
+        let is_known = |leaf: &&Leaf| {
+            matches!(leaf.role, Role::Of(_) | Role::Slot(_) | Role::Arguments)
+                && !is_of_logger(leaf.role)
+                && !text(leaf).is_empty()
+        };
+        let is_telling = |leaf: &Leaf| {
+            let field = &self.catalogue.fields[leaf.field];
+            let has_own_name = field.rank == 0 || field.has_usual_name();
+            match leaf.role {
+                Role::Of(Column::Function) => has_own_name || is_function(&text(leaf)),
+                Role::Of(Column::Process) => has_own_name,
+                Role::Of(Column::Type) => event_type::spelled(&text(leaf)).is_some_and(|one| one != EventType::Info),
+                role => matches!(role, Role::Of(Column::Key | Column::Value)),
+            }
+        };
+
+        let known = leaves.iter().filter(is_known).count();
+        let is_part = leaves.iter().filter(is_known).any(is_telling) && (known >= 2 || known == leaves.len());
+        let has_function = self.catalogue.filled(tree, leaves, Role::Of(Column::Function)).is_some();
+        if has_function && self.event_type(tree, leaves).is_ok() {
+            Rejection::Wrong(problem)
+        } else if is_part {
+            Rejection::Partial(problem)
+        } else {
+            Rejection::Noise
+        }
+    }
+}
+
+/// A record with a function and a time is an operation, even a wrong one. With two other fields, it may be one.
+fn of_operation(problem: Problem, tree: &Tree<'_>, leaves: &[Leaf]) -> Rejection {
+    let with = |column: Column| {
+        let cells = leaves.iter().filter(move |leaf| leaf.role == Role::Of(column)).map(|leaf| &tree[leaf.node].cell);
+        cells.filter(|cell| !cell.is_empty())
+    };
+    let has = |columns: &[Column]| columns.iter().filter(|column| with(**column).next().is_some()).count();
+    let known = leaves.iter().filter(|leaf| !matches!(leaf.role, Role::None | Role::Remark | Role::Id)).count();
+
+    let times = has(&[Column::Start, Column::End]);
+    let names_function = with(Column::Function).any(|cell| is_function(&cell.text()));
+    let has_input = with(Column::Value).any(|cell| cell.is_nested());
+    let telling = times + usize::from(names_function) + has(&[Column::Key, Column::Value]);
+    let has_more = telling + has(&[Column::Process, Column::Type, Column::Result]) >= 2 || known == leaves.len();
+    let has_parts =
+        known > 2 && leaves.iter().any(|leaf| matches!(leaf.role, Role::Arguments | Role::Steps | Role::Times));
+
+    if names_function && times > 0 || has_input && times > 1 {
+        Rejection::Wrong(problem)
+    } else if telling > 0 && has_more || has_parts {
+        Rejection::Partial(problem)
+    } else {
+        Rejection::Noise
+    }
+}

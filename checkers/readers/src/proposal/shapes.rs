@@ -1,0 +1,177 @@
+//! Remembers the shapes of records that have nothing more to teach the proposal, so that a long file costs little more
+//! than its decoding.
+//!
+//! ```text
+//!   {"op":"get","result":"a","host":"n1","start":10}      op is `get`, result is text, host is anything, start is a number
+//! ```
+
+use super::Proposer;
+use super::catalogue::Leaf;
+use super::function::Function;
+use super::outcome::NO_RETURN;
+use super::role::Role;
+use super::survey::{Counter, Objects};
+use crate::formats::column::{Column, is_lookup};
+use crate::mapping::{NodeId, Phase, ROOT, Tree};
+use crate::records::Cell;
+use crate::renaming::Renaming;
+use crate::words::{Answer, is_same};
+
+const MOST_SHAPES: usize = 48;
+
+#[derive(Clone)]
+pub(super) struct Shape(Vec<Part>);
+
+#[derive(Clone)]
+struct Part {
+    name: Box<str>,
+    watch: Watch,
+    is_key: bool,
+    /// Set for an unused field.
+    counter: Option<Counter>,
+}
+
+/// What the proposal has concluded from a field.
+#[derive(Clone)]
+enum Watch {
+    Nothing,
+    Kind(Kind),
+    /// Its kind, and that it names no outcome.
+    Data(Kind),
+    Content(Box<str>),
+    Parts(Vec<Part>),
+}
+
+/// The first byte of a content, or 0 for a digit.
+type Kind = u8;
+
+/// `None` for the contents that have a meaning of their own.
+fn kind_of(cell: &Cell<'_>) -> Option<Kind> {
+    let source = cell.source();
+    match *source.as_bytes().first()? {
+        b'1'..=b'9' => (source != NO_RETURN).then_some(0),
+        _ if cell.is_zero() || source.trim_end_matches('"').ends_with("nemesis") => None,
+        first if cell.is_bare() && first.is_ascii_alphabetic() => Some(b'a'),
+        first => Some(first),
+    }
+}
+
+fn may_be_outcome(cell: &Cell<'_>, renaming: &Renaming) -> bool {
+    let word = if cell.is_nested() { "".into() } else { cell.text() };
+    let is_word = word.starts_with(char::is_alphabetic) || word.contains(' ');
+    is_word && (Answer::named(&word).is_some() || renaming.new_name(&word).is_some())
+}
+
+fn fits(parts: &[Part], tree: &mut Tree<'_>, outer: NodeId, renaming: &Renaming) -> bool {
+    let nodes = tree.children(outer);
+    nodes.len() == parts.len()
+        && nodes.zip(parts).all(|(node, part)| {
+            let cell = &tree[node].cell;
+            is_same(&tree[node].name, &part.name)
+                && match &part.watch {
+                    Watch::Nothing => !cell.is_nested(),
+                    Watch::Kind(kind) => kind_of(cell) == Some(*kind),
+                    Watch::Data(kind) => kind_of(cell) == Some(*kind) && !may_be_outcome(cell, renaming),
+                    Watch::Content(content) => is_same(cell.source(), content),
+                    Watch::Parts(inner) => cell.is_nested() && fits(inner, tree, node, renaming),
+                }
+        })
+}
+
+/// Visits the fields of a record that fits.
+fn visit(parts: &[Part], tree: &Tree<'_>, outer: NodeId, visitor: &mut impl FnMut(&Part, &Cell<'_>)) {
+    for (node, part) in tree.known_children(outer).unwrap_or_default().zip(parts) {
+        visitor(part, &tree[node].cell);
+        if let Watch::Parts(inner) = &part.watch {
+            visit(inner, tree, node, visitor);
+        }
+    }
+}
+
+/// A record that the proposal has just observed.
+pub(super) struct Observed<'a, 'r> {
+    pub tree: &'a Tree<'r>,
+    pub leaves: &'a [Leaf],
+    pub function: &'a Function,
+    pub phase: Phase,
+    /// The counters of the unused leaves.
+    pub counters: &'a [(NodeId, Counter)],
+}
+
+impl Proposer {
+    /// If a record has a known shape, counts its unused fields and returns true.
+    pub(super) fn recognise_shape(&mut self, tree: &mut Tree<'_>) -> bool {
+        let Proposer { shapes, renaming, survey, .. } = self;
+        let Some(Shape(parts)) = shapes.iter().find(|shape| fits(&shape.0, tree, ROOT, renaming)) else { return false };
+
+        let mut object = None;
+        visit(parts, tree, ROOT, &mut |part, cell| {
+            if part.is_key {
+                object = Some(Objects::of_text(&cell.text()));
+            }
+        });
+        visit(parts, tree, ROOT, &mut |part, cell| {
+            if let Some(counter) = part.counter {
+                survey.count(counter, &cell.text(), object);
+            }
+        });
+        true
+    }
+
+    pub(super) fn remember_shape(&mut self, record: &Observed<'_, '_>) {
+        if self.shapes.len() < MOST_SHAPES {
+            self.shapes.push(Shape(self.parts_of(record, ROOT)));
+        }
+    }
+
+    fn parts_of(&self, record: &Observed<'_, '_>, outer: NodeId) -> Vec<Part> {
+        let key = self.catalogue.filled(record.tree, record.leaves, Role::Of(Column::Key));
+        let part = |node: NodeId| Part {
+            name: (*record.tree[node].name).into(),
+            watch: self.watch(record, node),
+            is_key: key.is_some_and(|leaf| leaf.node == node),
+            counter: record.counters.iter().find(|(unused, _)| *unused == node).map(|(_, counter)| *counter),
+        };
+        record.tree.known_children(outer).unwrap_or_default().map(part).collect()
+    }
+
+    fn watch(&self, record: &Observed<'_, '_>, node: NodeId) -> Watch {
+        let cell = &record.tree[node].cell;
+        let leaf = record.leaves.iter().find(|leaf| leaf.node == node);
+        let roles = leaf.map(|leaf| [leaf.role, self.catalogue.fields[leaf.field].role]);
+        let is_unused = |role: &Role| matches!(role, Role::None | Role::Ignored | Role::Remark);
+
+        match kind_of(cell) {
+            _ if cell.is_nested() && record.tree.known_children(node).is_some() => {
+                Watch::Parts(self.parts_of(record, node))
+            }
+            _ if !cell.is_nested() && roles.is_some_and(|roles| roles.iter().all(is_unused)) => Watch::Nothing,
+            Some(kind) if !leaf.is_some_and(|leaf| self.depends_on_content(record, leaf)) => {
+                let is_result = roles.is_some_and(|roles| roles.contains(&Role::Of(Column::Result)));
+                if is_result { Watch::Data(kind) } else { Watch::Kind(kind) }
+            }
+            _ => Watch::Content(cell.source().into()),
+        }
+    }
+
+    fn depends_on_content(&self, record: &Observed<'_, '_>, leaf: &Leaf) -> bool {
+        use Column::{Error, Function, Key, Result, Success, Type, Value};
+        let Observed { tree, leaves, function, phase, .. } = *record;
+        let is_word = |role| matches!(role, Role::Of(Function | Type | Success | Error) | Role::Unknown | Role::Naming);
+        let has_other = |role| {
+            leaves.iter().any(|other| other.role == role && other.node != leaf.node && !tree[other.node].cell.is_zero())
+        };
+
+        match leaf.role {
+            role if is_word(role) || is_word(self.catalogue.fields[leaf.field].role) => true,
+            role @ (Role::Of(Key | Value | Result) | Role::Detail(_)) if has_other(role) => true,
+            Role::Of(Result) => {
+                phase == Phase::Ended(Answer::NotFound) || may_be_outcome(&tree[leaf.node].cell, &self.renaming)
+            }
+            Role::Of(Value) if is_lookup(&function.name) => has_other(Role::Of(Result)),
+            Role::Of(Value) => function.of_store.is_some_and(|one| one.is_counting()) && function.name != "add",
+            Role::Detail(detail) => detail.is_flag() || !function.uses_with(leaf.role).all(|one| one.varies),
+            _ => false,
+        }
+    }
+}
