@@ -79,6 +79,9 @@ impl Tags {
         for tag in tags.used.clone() {
             let known = tags.collect_shown(tag, requests);
             tags.collect_loose(tag, requests, known)?;
+            if tag == Tag::Version {
+                tags.collect_repeatable(requests);
+            }
             tags.find_ambiguous(tag, requests);
         }
         Ok(tags)
@@ -159,6 +162,24 @@ impl Tags {
             }
         }
         Ok(())
+    }
+
+    /// A delete restarts the versions of its key, so a condition may name another write than the one that showed its version.
+    fn collect_repeatable(&mut self, requests: &[Request]) {
+        let deletes = requests.iter().flat_map(Request::accesses).filter(|one| one.change == Change::Delete);
+        let deleted: FxHashSet<&Word> = deletes.map(|one| &one.key).collect();
+
+        let held = requests.iter().filter(|request| request.applied != Some(false));
+        for (key, seen) in held.flat_map(|request| &request.conditions).filter(|(key, _)| deleted.contains(key)) {
+            if let Some(version) = seen.tag(Tag::Version)
+                && (version.number() != Some(0) || self.begin_at_zero)
+            {
+                let loose = self.loose.entry((Tag::Version, key.clone())).or_default();
+                if !loose.contains(version) {
+                    loose.push(version.clone());
+                }
+            }
+        }
     }
 
     fn find_ambiguous(&mut self, tag: Tag, requests: &[Request]) {

@@ -161,3 +161,15 @@ fn a_confirmed_null_condition_asks_for_a_missing_key() {
         "put value=a if_value=null >; put value=b if_value=null >; delete if_value=b >".replace('>', "key=x >");
     assert_eq!(in_json(&history, &["--rename", "put:if_value=if_value"]), ["invalid"; 2]);
 }
+
+#[test]
+fn a_version_may_come_again_after_a_delete() {
+    let history = |between| {
+        format!(
+            "put key=x value=a > version=1; put key=x value=b > version=2; {between} put key=x value=c >; \
+             put key=x value=d if_version=1 > version=2"
+        )
+    };
+    assert_eq!(in_json(&history("delete key=x >;"), &["--model", "store"]), ["valid"; 2]);
+    assert_eq!(in_json(&history(""), &["--model", "store"]), ["invalid"; 2]);
+}
