@@ -17,11 +17,12 @@ use crate::records::Cell;
 use crate::renaming::RAW_CALL;
 use crate::words::{Answer, truth_of};
 
-/// The entry that tells a packed map from a document.
-pub(crate) const MARK: (Value, Value) = (Value::Nil, Value::Nil);
+/// The entry that tells a packed map from a document. Its key sorts first, and its number is arbitrary.
+pub(crate) const MARK: (Value, Value) = (Value::Nil, Value::Int(PACKED));
+const PACKED: i64 = -0x7061_636b_6564_2121;
 
 pub(crate) fn is_packed(value: Item<'_>) -> bool {
-    matches!(value, Item::Map(items) if items.iter().take(2).eq([Item::Nil, Item::Nil]))
+    matches!(value, Item::Map(items) if items.iter().take(2).eq([Item::Nil, Item::Int(PACKED)]))
 }
 
 /// A field whose content is parsed later.
@@ -78,6 +79,7 @@ impl<'a> Decoded<'a> {
             None => "".into(),
         };
 
+        let is_blank = |slot| chosen.field(slot).is_some_and(|found| found.cell.is_bare() && found.cell.is_empty());
         let of_store = StoreFunction::named(&function);
         let mut decoded = Decoded {
             of_store,
@@ -90,7 +92,7 @@ impl<'a> Decoded<'a> {
             value: chosen.value(asked)?,
             result: chosen.value(answered)?,
             details: Vec::new(),
-            error: chosen.value(Slot::Error)?.filter(|error| *error != Value::Nil),
+            error: chosen.value(Slot::Error)?.filter(|_| !is_blank(Slot::Error)),
             start: chosen.filled(Slot::Start),
             end: chosen.filled(Slot::End),
             duration: chosen.filled(Slot::Duration),
@@ -138,7 +140,9 @@ impl<'a> Decoded<'a> {
             || self.result.as_ref().is_some_and(|result| !is_zero(result) && mapping.missing() != Some(result));
         let is_conditional = matches!(self.of_store, Some(StoreFunction::Cas | StoreFunction::PutIfAbsent));
         let says = |truth| {
-            is_conditional && mapping.result_of(&self.function).is_none() && self.result == Some(Value::Bool(truth))
+            is_conditional
+                && matches!(mapping.result_of(&self.function), None | Some("applied"))
+                && self.result == Some(Value::Bool(truth))
         };
 
         let found = match self.phase {

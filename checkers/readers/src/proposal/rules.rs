@@ -189,7 +189,9 @@ impl Proposer {
         };
         let is_tested = |one: &Use| statement.tests.iter().any(|(field, _)| *field == one.field);
         let is_around = |one: &Use| self.catalogue.fields[one.field].is_opened;
-        let lacking = function.uses.iter().filter(|one| roles.contains(&one.role) && !is_tested(one));
+        let is_padded_value = |one: &Use| one.role == VALUE && one.treatment == Treatment::Padding;
+        let lacking =
+            function.uses.iter().filter(|one| roles.contains(&one.role) && !is_tested(one) && !is_padded_value(one));
         rule.when.extend(
             lacking.map(|one| (self.path(one.field), if is_around(one) { Test::Null(false) } else { test.clone() })),
         );

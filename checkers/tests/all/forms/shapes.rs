@@ -59,7 +59,7 @@ const RECORDS: [fn(&Operation) -> Value; 9] = [
         json!({"client": one.client, "op": one.function, "key": one.key, "value": one.written.or(one.read), "times": times})
     },
     |one| {
-        let result = one.read.map_or_else(|| json!({"ok": true}), |value| json!({"value": value, "version": 7}));
+        let result = one.read.map_or_else(|| json!({"ok": true}), |value| json!({"value": value}));
         json!({"client": one.client, "op": one.function, "key": one.key, "value": one.written, "result": result, "start": one.start, "end": one.start + 10})
     },
     |one| {

@@ -9,7 +9,7 @@ use crate::formats::detail::EXISTED;
 use crate::mapping::Slot;
 use crate::problem::Problem;
 use crate::proposal::catalogue::Leaf;
-use crate::proposal::function::Function;
+use crate::proposal::function::{Function, Treatment};
 use crate::proposal::role::{Place, Role};
 use crate::question::{NO_ANSWER, NO_END, OMITTED, OpenQuestion, Stake, ZERO};
 use crate::records::Moment;
@@ -71,7 +71,8 @@ impl Evidence<'_, '_> {
     pub(super) fn without_result(&mut self, function: &Function, leaves: &[Leaf]) -> (Answer, Option<Lack>) {
         let has = |role| leaves.iter().any(|leaf| leaf.role == role);
         let has_missed = self.filled(leaves, Role::Detail(EXISTED)).is_some_and(|leaf| self.cell(&leaf).is_zero());
-        let has_answer = has(RESULT) || has(VALUE) && !function.has_input || has_missed;
+        let is_padded = function.uses_with(VALUE).any(|one| one.treatment == Treatment::Padding);
+        let has_answer = has(RESULT) || has(VALUE) && !function.has_input && !is_padded || has_missed;
         if has_answer || !has_result(&function.name) || function.name == "txn" || function.name == RAW_CALL {
             return (Answer::Ok, None);
         }

@@ -173,3 +173,16 @@ fn a_version_may_come_again_after_a_delete() {
     assert_eq!(in_json(&history("delete key=x >;"), &["--model", "store"]), ["valid"; 2]);
     assert_eq!(in_json(&history(""), &["--model", "store"]), ["invalid"; 2]);
 }
+
+#[test]
+fn a_result_with_only_an_ignored_tag_is_nil() {
+    let miss = r#"get value=null > result={"type":"nil"}"#;
+    let found = r#"put value=a > result={"type":"ok"}; get value=null > result={"type":"value","value":"a"}"#;
+    let judged = |history: String| {
+        let [_, flat, ..] = layouts(&operations(&history, &mut str::to_owned));
+        verdicts(&["--rename", "result.type=ignored"], &[&flat])
+    };
+
+    assert_eq!(judged(format!("{miss}; {found}")), ["valid"]);
+    assert_ne!(judged(format!("{found}; {miss}")), ["valid"]);
+}
