@@ -294,7 +294,8 @@ impl Proposer {
         let may_answer = one.role == VALUE && self.has_operations && is_flat && function.name != "txn";
         let has_no_results = || {
             let takes_keys = function.of_store.is_some_and(|its| !its.has_one_key());
-            has_result(&function.name) && !takes_keys && !function.uses_with(RESULT).any(|one| one.is_ever_set)
+            let answers = |one: &Use| one.is_ever_set || one.first.as_deref().and_then(truth_of) == Some(false);
+            has_result(&function.name) && !takes_keys && !function.uses_with(RESULT).any(answers)
         };
         if may_answer && (is_lookup(&function.name) || has_no_results()) { Slot::Result } else { slot }
     }
