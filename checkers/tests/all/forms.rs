@@ -116,8 +116,9 @@ fn every_form_has_the_same_verdict() {
                         seen += 1;
                         let verdict = verdict(&text, case.model);
                         let expected = if case.is_valid { "valid" } else { "invalid" };
-                        // The model of strings does not judge a result of an append.
-                        let has_unjudged_result = case.is_valid && says == Says::Both && text.contains("append");
+                        // The result of an append or an add may be the new text or the sum, which plain models do not judge.
+                        let may_return_data = text.contains("append") || text.contains("add");
+                        let has_unjudged_result = case.is_valid && says == Says::Both && may_return_data;
                         if verdict != expected && !(has_unjudged_result && verdict == "unknown") {
                             let form = format!("{verdict}, expected {expected}: {keys:?}, {says:?}");
                             wrong.entry(form).or_insert_with(|| format!("{format}\n{text}"));
