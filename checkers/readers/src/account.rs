@@ -43,7 +43,7 @@ pub struct Account {
     pub(crate) known_suspects: Vec<Suspect>,
     pub(crate) survey: Survey,
     pub(crate) beyond_plain: BeyondPlain,
-    /// What is needed to write the history for the model `store`.
+    /// The history before its conversion for a model.
     pub(crate) draft: Draft,
     /// The settings that followed from the whole history.
     pub(crate) inferred: Mapping,

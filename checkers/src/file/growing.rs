@@ -13,7 +13,7 @@ use crate::history::{Account, Next, ReadError, Reader};
 use crate::model::ModelSpec;
 use crate::{History, Level, Operation, ValueId};
 
-/// What is known about a growing file.
+/// The state of the check of a growing file.
 pub struct Growing<'a> {
     request: Request,
     file: &'a Path,

@@ -1,4 +1,4 @@
-//! What to check in a file, how to read it, and within which limits.
+//! The options and limits of `check_file`.
 
 use std::error::Error;
 use std::fmt::Debug;

@@ -187,7 +187,7 @@ fn check_all(arguments: &CheckArguments, options: &CheckOptions, json: bool) -> 
     worst
 }
 
-/// What remains of a result once its history is freed.
+/// The status and text of a result, without its history.
 struct Printout {
     status: Status,
     text: String,

@@ -22,7 +22,7 @@ use crate::question::{IGNORED, OpenQuestion, Stake};
 use crate::renaming::{Renaming, Target};
 use crate::settings::Reader;
 
-/// What the decoder has left for the notations.
+/// A decoded history whose conditions and results are still packed.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Draft {
     pub has_packed_values: bool,

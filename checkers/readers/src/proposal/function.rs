@@ -1,4 +1,4 @@
-//! What the records of one function have shown so far.
+//! The fields and outcomes seen so far in the records of one function.
 
 use shakedown_history::internal::StoreFunction;
 

@@ -31,7 +31,7 @@ struct Part {
     counter: Option<Counter>,
 }
 
-/// What the proposal has concluded from a field.
+/// The property of a field that another record must share to have the same shape.
 #[derive(Clone)]
 enum Watch {
     Nothing,
