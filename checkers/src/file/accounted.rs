@@ -42,7 +42,8 @@ impl<'a> Check<'a> {
 
         checked.reading.settle_lines(checked.kind(), checked.is_proven(), self.file, self.request.reader())?;
         questions.iter_mut().for_each(|question| checked.narrow(question));
-        self.settle_fields(&mut checked, &questions, again.filter(|_| !self.request.has_mapping()))?;
+        let again = if self.request.has_mapping() { None } else { again };
+        self.settle_fields(&mut checked, &questions, again)?;
         Ok(checked)
     }
 

@@ -52,7 +52,7 @@ impl<'a> Growing<'a> {
             return Next::GoOn;
         }
 
-        let droppable = self.droppable(&history).filter(|_| !has_more);
+        let droppable = if has_more { None } else { self.droppable(&history) };
         let budget = request.options.limits.budget(&history, Instant::now());
         // An incomplete history may not fit the model yet. If it never does, the final judgement reports the error.
         let Ok(checked) = request.judge(history, &self.before, budget) else { return Next::GoOn };

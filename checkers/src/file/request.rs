@@ -27,7 +27,9 @@ pub(super) struct Request {
 impl Request {
     pub fn new(options: &CheckOptions) -> Result<Request, CheckError> {
         let mut options = options.clone();
-        if let Some(mapping) = options.reader.mapping().filter(|_| options.model_program.is_none()) {
+        if let Some(mapping) = options.reader.mapping()
+            && options.model_program.is_none()
+        {
             options.model = options.model.or(mapping.model().map(str::to_owned));
             options.initial = options.initial.or(mapping.initial().or(mapping.missing()).cloned());
         }

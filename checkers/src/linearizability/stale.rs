@@ -265,7 +265,7 @@ impl<'a> Registers<'a> {
         scan.found.iter().try_for_each(|(key, seen)| self.see(span, key, seen))?;
 
         let is_full = scan.limit.is_some_and(|limit| scan.found.len() >= limit);
-        let cut = scan.found.last().filter(|_| is_full).map(|(key, _)| key);
+        let cut = if is_full { scan.found.last().map(|(key, _)| key) } else { None };
         let present = self.present.as_ref().expect("the history has scans");
         let first = scan.first.as_ref().map_or(Bound::Unbounded, Bound::Included);
         let inside = present.range::<Word, _>((first, Bound::Unbounded)).copied();
@@ -298,7 +298,7 @@ impl<'a> Registers<'a> {
         if is_missing || !may_be_missing {
             let exists = &self.truths[usize::from(!is_missing)];
             let is_news = key.existence.shown.last().is_none_or(|(_, last)| last != exists);
-            if let Some(present) = self.present.as_mut().filter(|_| is_news) {
+            if is_news && let Some(present) = &mut self.present {
                 _ = if is_missing { present.remove(name) } else { present.insert(name) };
             }
             key.existence.show(Place::Existence(name), span, exists)?;

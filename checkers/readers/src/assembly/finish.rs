@@ -131,8 +131,10 @@ impl Assembly {
 
     fn with_times(&self, history: History, account: &mut Account) -> History {
         let beginning = self.beginning.or_else(|| history.beginning());
-        let guessed = beginning.filter(|_| self.renaming.mapping().is_none());
-        let unit = guessed.map_or(1, |beginning| clock::unit(beginning, &history));
+        let unit = match beginning {
+            Some(beginning) if self.renaming.mapping().is_none() => clock::unit(beginning, &history),
+            _ => 1,
+        };
         account.inferred.unit = account.inferred.unit.or((unit > 1).then_some(unit));
 
         let history = history.in_units_of(unit).since(beginning.map(|beginning| beginning.saturating_mul(unit)));

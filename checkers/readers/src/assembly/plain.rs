@@ -159,7 +159,10 @@ impl Lowering<'_> {
         let name = operation.function();
         let function = StoreFunction::named(name);
         let echo = parts.take("value");
-        let result = parts.take("result").filter(|_| self.renaming.of_result(name) != Some(IGNORED));
+        let mut result = parts.take("result");
+        if self.renaming.of_result(name) == Some(IGNORED) {
+            result = None;
+        }
         if self.renaming.target == Target::Raw {
             return result.or(echo).or(Some(Value::Nil));
         }

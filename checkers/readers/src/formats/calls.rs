@@ -94,7 +94,10 @@ pub(crate) fn events(
     };
 
     let mut calls = records.calls.unwrap_or_default();
-    if let Some(error) = account.error().filter(|_| calls.calls.is_empty() && account.unreadable > unreadable) {
+    if calls.calls.is_empty()
+        && account.unreadable > unreadable
+        && let Some(error) = account.error()
+    {
         return Err(error);
     }
     calls.doubt_persisted(whole, account);

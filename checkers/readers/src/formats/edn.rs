@@ -25,11 +25,14 @@ pub(crate) fn event_in(line: &str, batch: &mut Batch) -> Option<BatchedEvent> {
     let known = batch.lists.bytes.len();
     // The rest of the line may hold another event, which would be lost.
     let closes = |rest: &str| rest.chars().all(|char| char.is_whitespace() || "}])\"',".contains(char));
-    let event = forms.event(at, token, batch).ok().flatten().filter(|_| closes(&line[begin + forms.at()..]));
-    if event.is_none() {
-        batch.lists.bytes.truncate(known);
+    if let Ok(Some(event)) = forms.event(at, token, batch)
+        && closes(&line[begin + forms.at()..])
+    {
+        return Some(event);
     }
-    event
+
+    batch.lists.bytes.truncate(known);
+    None
 }
 
 #[cfg(test)]

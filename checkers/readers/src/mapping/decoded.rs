@@ -92,7 +92,7 @@ impl<'a> Decoded<'a> {
             value: chosen.value(asked)?,
             result: chosen.value(answered)?,
             details: Vec::new(),
-            error: chosen.value(Slot::Error)?.filter(|_| !is_blank(Slot::Error)),
+            error: if is_blank(Slot::Error) { None } else { chosen.value(Slot::Error)? },
             start: chosen.filled(Slot::Start),
             end: chosen.filled(Slot::End),
             duration: chosen.filled(Slot::Duration),
@@ -329,9 +329,13 @@ impl<'a> Decoded<'a> {
         let value = if is_read {
             self.result.take()
         } else {
-            let result = self.result.take().filter(|_| self.is_answered());
-            self.details.extend(result.map(|result| (RESULT, result)));
-            self.value.take().filter(|_| self.details.is_empty() || self.is_mere_completion())
+            if let Some(result) = self.result.take()
+                && self.is_answered()
+            {
+                self.details.push((RESULT, result));
+            }
+            let value = self.value.take();
+            if self.details.is_empty() || self.is_mere_completion() { value } else { None }
         };
         if self.details.is_empty() { value.unwrap_or_default() } else { packed(self.details.iter(), value) }
     }

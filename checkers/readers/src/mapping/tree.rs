@@ -184,8 +184,9 @@ impl<'r> Tree<'r> {
     /// The content of a node without its ignored parts. The whole record also lacks the fields that have other slots.
     pub fn value(&self, node: NodeId) -> Result<Value, String> {
         let Node { cell, children, entered_by, .. } = &self.nodes[node];
-        let Some(children) = children.clone().filter(|_| node == ROOT || *entered_by != NO_RULE) else {
-            return cell.value();
+        let children = match children {
+            Some(children) if node == ROOT || *entered_by != NO_RULE => children.clone(),
+            _ => return cell.value(),
         };
 
         let is_kept = |child: &NodeId| {

@@ -157,7 +157,8 @@ impl Catalogue {
         let items = tree.children(list.node);
 
         let [key, value] = [Column::Key, Column::Value].map(Role::Of);
-        let with_key: &[Role] = match StoreFunction::named(function).filter(|_| function != "remove") {
+        let with_key: &[Role] = match StoreFunction::named(function) {
+            _ if function == "remove" => &[],
             Some(Get | Exists | Delete) => &[key],
             Some(Put | Swap | PutIfAbsent | Append) => &[key, value],
             Some(Cas) => &[key, Role::Detail(IF_VALUE), value],

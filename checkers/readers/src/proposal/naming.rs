@@ -113,12 +113,12 @@ impl Proposer {
             false => leaves.iter().find(|leaf| leaf.role == Role::Of(Column::Type) && is_function(&cell(leaf).text())),
         };
 
-        let Leaf { field, node, .. } = match (named, steps.filter(|_| self.has_operations)) {
+        let Leaf { field, node, .. } = match (named, steps) {
             (Some(leaf), _) => *leaf,
-            (None, Some(steps)) => return self.function(Naming::Field(steps.field), "txn"),
-            (None, None) if let Some(leaf) = elsewhere() => *leaf,
-            (None, None) if self.has_operations => return Err(self.without_function(tree, leaves)),
-            (None, None) => {
+            (None, Some(steps)) if self.has_operations => return self.function(Naming::Field(steps.field), "txn"),
+            (None, _) if let Some(leaf) = elsewhere() => *leaf,
+            (None, _) if self.has_operations => return Err(self.without_function(tree, leaves)),
+            (None, _) => {
                 let value = self.catalogue.filled(tree, leaves, Role::Of(Column::Value));
                 let steps = value.filter(|leaf| cell(leaf).value().is_ok_and(|value| are_steps(&value)));
                 let missing = || "found no f: expected an event with process, type and f".to_owned();

@@ -107,7 +107,7 @@ impl Proposer {
 
         let is_failure = |one: &Stated| matches!(one, Stated::Type(EventType::Fail | EventType::Info));
         let may_fail = first == Stated::End || is_bare && first == Stated::Type(EventType::Ok);
-        Ok(named().map(|(_, other)| other).find(is_failure).filter(|_| may_fail).unwrap_or(first))
+        Ok(if may_fail { named().map(|(_, other)| other).find(is_failure).unwrap_or(first) } else { first })
     }
 }
 
@@ -261,7 +261,7 @@ impl<'a, 'r> Evidence<'a, 'r> {
         let is_renamed = self.renaming.outcome_of_result(&word).is_some();
         let is_known = || truth_of(&word).is_none() && Answer::named(&word).is_some();
         let has_type = matches!(self.stated, Some(Stated::Type(_)));
-        let value = self.catalogue.best(self.tree, leaves, VALUE).copied().filter(|_| !function.has_input);
+        let value = if function.has_input { None } else { self.catalogue.best(self.tree, leaves, VALUE).copied() };
         let has_status = leaves.iter().any(|leaf| leaf.role.is_status() && !self.names_only_end(leaf));
         let value = value.filter(|leaf| !self.cell(leaf).is_null() || !has_status);
 
@@ -286,7 +286,9 @@ impl<'a, 'r> Evidence<'a, 'r> {
             let question = OpenQuestion::of_result(finding, &function.name, STATUS, &["value", "previous"]);
             self.survey.ask_if_written(&word, true, self.at, question.at_stake(Stake::Open, Stake::Open));
         }
-        if let Some(value) = value.filter(|_| has_result(&function.name)) {
+        if let Some(value) = value
+            && has_result(&function.name)
+        {
             self.consult(value, Some(Test::Exists(true)));
         }
         leaves.iter_mut().filter(|leaf| leaf.node == result.node).for_each(|leaf| leaf.role = TYPE);
@@ -410,7 +412,10 @@ impl<'a, 'r> Evidence<'a, 'r> {
     /// A lookup that says "not found" beside a value in its reply has returned that value.
     fn unless_it_has_value(&mut self, function: &Function, leaves: &[Leaf]) -> Answer {
         let is_reliable = function.has_input || self.stated == Some(Stated::Type(EventType::Ok));
-        let result = self.filled(leaves, RESULT).or_else(|| self.filled(leaves, VALUE).filter(|_| !function.has_input));
+        let result = match self.filled(leaves, RESULT) {
+            None if !function.has_input => self.filled(leaves, VALUE),
+            result => result,
+        };
         match result.filter(|leaf| is_reliable && !self.cell(leaf).is_zero()) {
             Some(leaf) if !crate::words::mentions_absence(&self.cell(&leaf).text()) => {
                 self.consult(leaf, Some(Test::Zero(false)));
@@ -422,7 +427,11 @@ impl<'a, 'r> Evidence<'a, 'r> {
 
     /// Go's `omitempty` leaves out a false flag, but other recorders leave out what they do not know.
     fn without_flag(&mut self, function: &Function, plain: Ending<'_>) -> Option<(Answer, Option<OpenQuestion>)> {
-        let flag = &self.catalogue.fields[function.omissible_flag.filter(|_| plain.error.is_none())?];
+        if plain.error.is_some() {
+            return None;
+        }
+
+        let flag = &self.catalogue.fields[function.omissible_flag?];
         match self.renaming.new_name(OMITTED) {
             Some(ZERO) => Ending { status: Some("false"), is_truth: true, ..plain }.answer(self.renaming),
             Some("info") => Some((Answer::Unknown, None)),
@@ -439,8 +448,11 @@ impl<'a, 'r> Evidence<'a, 'r> {
 
     /// A failure with a false `applied` counts as an answer, but that flag may be padding.
     fn is_refused(&mut self, function: &Function, leaves: &[Leaf]) -> bool {
-        let is_padded = function.uses_with(Role::Detail(APPLIED)).any(|one| one.treatment == Treatment::Padding);
-        let flag = self.filled(leaves, Role::Detail(APPLIED)).filter(|_| !is_padded);
+        if function.uses_with(Role::Detail(APPLIED)).any(|one| one.treatment == Treatment::Padding) {
+            return false;
+        }
+
+        let flag = self.filled(leaves, Role::Detail(APPLIED));
         let Some(flag) = flag.filter(|leaf| truth_of(&self.cell(leaf).text()) == Some(false)) else { return false };
         self.consult(flag, None);
 

@@ -96,10 +96,10 @@ impl Proposer {
         let uses = self.uses_of(field).filter(|(_, one)| one.role == known.role);
         let is_renamed =
             known.rank == 0 || uses.clone().any(|(its, _)| self.renaming.within(&its.name, &known.path).is_some());
-        let Some((_, first)) = uses.clone().next().filter(|_| !is_renamed && self.renaming.target == Target::Plain)
-        else {
+        if is_renamed || self.renaming.target != Target::Plain {
             return;
-        };
+        }
+        let Some((_, first)) = uses.clone().next() else { return };
 
         let varies = uses.clone().any(|(_, one)| one.varies || one.first != first.first);
         let is_of_answer =
@@ -193,10 +193,14 @@ impl Proposer {
         let has_outcomes = |role| function.uses_with(role).next().is_some();
         // If all writes with a condition were refused, only other writes show the flag.
         let shows_nothing = function.is_conditional() && !has_outcomes(RESULT) && !has_outcomes(Role::Detail(APPLIED));
-        let flag = flag_of(function).or_else(|| self.functions.iter().find_map(flag_of).filter(|_| shows_nothing));
+        let flag = match flag_of(function) {
+            _ if function.of_store.is_some_and(StoreFunction::is_read) => None,
+            None if shows_nothing => self.functions.iter().find_map(flag_of),
+            flag => flag,
+        };
 
         let function = &mut self.functions[position];
-        function.omissible_flag = flag.filter(|_| !function.of_store.is_some_and(StoreFunction::is_read));
+        function.omissible_flag = flag;
 
         let has_results = function.uses_with(RESULT).any(|one| one.is_ever_set);
         if self.has_operations && has_results && is_lookup(&function.name) {
@@ -248,7 +252,8 @@ impl Shared {
         }
 
         let is_blank = one.is_bare && one.first.is_none();
-        match (one.role, self.stake_if_judged(one.role, &function.name).filter(|_| !is_blank)) {
+        let stake = if is_blank { None } else { self.stake_if_judged(one.role, &function.name) };
+        match (one.role, stake) {
             (Role::Detail(IF_VALUE), Some(_)) if !is_stated => (Zero::ListedPadding, None),
             (Role::Detail(detail), Some(for_invalid)) if detail == PREVIOUS || is_stated && !detail.is_switch() => {
                 // Taking a write as refused could hide its loss.

@@ -253,8 +253,9 @@ impl Proposer {
                     rule.padding.extend((one.treatment == Treatment::Padding).then(|| field.path.clone()));
                     add_take(rule, self.slot_in(function, one, slot), self.part_of_key(one), &field.path);
                 }
+                None if one.role == Role::Data && field.rank > 0 => {}
                 None if one.role == Role::Data => {
-                    for slot in [Slot::Input, Slot::Output].into_iter().filter(|_| field.rank == 0) {
+                    for slot in [Slot::Input, Slot::Output] {
                         add_take(rule, slot, Some(field.name.clone()), &field.path);
                     }
                 }

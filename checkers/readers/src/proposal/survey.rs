@@ -158,8 +158,9 @@ impl Survey {
     }
 
     pub(super) fn add(&mut self, path: &str, standing: Standing, content: &str, record: &Context<'_>) -> Counter {
-        let Some(position) = self.field(path, standing, record.at).filter(|_| standing != Standing::Remark) else {
-            return Counter::None;
+        let position = match self.field(path, standing, record.at) {
+            Some(position) if standing != Standing::Remark => position,
+            _ => return Counter::None,
         };
 
         let field = &mut self.fields[position];

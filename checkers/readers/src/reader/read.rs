@@ -97,7 +97,9 @@ impl Reader {
         let error = match reader.history(path, &options) {
             Ok((history, mut account)) => {
                 let mut questions = judged(history, &mut account);
-                questions.extend(account.error().filter(|_| !self.skips_unreadable).map(OpenQuestion::of_line));
+                if !self.skips_unreadable {
+                    questions.extend(account.error().map(OpenQuestion::of_line));
+                }
                 return Ok(text_of(&account.proposal(), &questions));
             }
             Err(error) => error,

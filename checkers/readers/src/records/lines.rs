@@ -237,7 +237,8 @@ impl Scan<'_> {
             Some(mapping) => mapping.records.as_deref() == Some(&field.name),
             None => field.name != "ignored",
         };
-        for field in record.fields.iter().filter(may_hold_records).filter(|_| depth < DEPTH) {
+        let fields = if depth < DEPTH { &record.fields[..] } else { &[] };
+        for field in fields.iter().filter(may_hold_records) {
             let earlier = &(first..self.nested.len());
             problem = problem.or(self.inside(&field.cell, &times, earlier, depth + 1));
             if self.tally.used > used && depth == 0 && self.tally.envelope.is_none() {

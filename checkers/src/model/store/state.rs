@@ -233,7 +233,9 @@ impl Step<'_> {
     fn delete(&mut self, key: &Word) {
         let Some(old) = self.state.keys.get(key) else { return };
         // Consecutive revisions follow from that of the store.
-        if let Some(last) = old.least(Tag::Revision).filter(|_| !self.rules.revisions.are_consecutive()) {
+        if !self.rules.revisions.are_consecutive()
+            && let Some(last) = old.least(Tag::Revision)
+        {
             self.state.deleted.insert(key, last.clone());
         }
         self.state.keys.remove(key);

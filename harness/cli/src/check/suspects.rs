@@ -31,7 +31,8 @@ pub(super) fn settled(
     };
 
     for (rank, suspect) in suspects.into_iter().enumerate().filter(|(rank, one)| *rank < TESTED || one.is_likely) {
-        let Some((doubt, is_decisive)) = doubt(&suspect, verdict, reader, again.filter(|_| rank < TESTED)) else {
+        let again = if rank < TESTED { again } else { None };
+        let Some((doubt, is_decisive)) = doubt(&suspect, verdict, reader, again) else {
             continue;
         };
         if is_decisive && !reader.skips_unreadable {

@@ -35,7 +35,7 @@ impl Span {
 /// The span of an operation with two of its start, its end and its duration, or with only a start. A duration counts only
 /// if the start or the end is missing.
 pub(super) fn span_of([start, end, length]: [Option<&Found<'_>>; 3], times: &mut Times) -> Result<Span, Problem> {
-    let length = length.filter(|_| start.is_none() || end.is_none());
+    let length = if start.is_some() && end.is_some() { None } else { length };
     // Plain numbers beside a duration in nanoseconds are times in nanoseconds, too.
     let are_nanoseconds = length.is_some_and(|length| length.unit == Some(1) || length.cell.text().ends_with("ns"));
     let called = start.map(|start| moment(start, "start", are_nanoseconds, times)).transpose()?;

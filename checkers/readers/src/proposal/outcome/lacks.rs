@@ -24,12 +24,12 @@ impl Evidence<'_, '_> {
             is_whole && !self.cell(leaf).is_null()
         };
 
-        match end.filter(|_| !leaves.iter().any(is_whole_answer)) {
-            Some(leaf) => {
+        match end {
+            Some(leaf) if !leaves.iter().any(is_whole_answer) => {
                 self.clues.push(Clue { leaf, test: None, is_ignored: true });
                 true
             }
-            None => self.is_open(leaves),
+            _ => self.is_open(leaves),
         }
     }
 
@@ -87,7 +87,7 @@ impl Evidence<'_, '_> {
             return (answer, if new == Some(ZERO) { Some(Lack::Answer("false")) } else { nil });
         }
 
-        let new = self.renaming.new_name(NO_ANSWER).filter(|_| needs_answer(&function.name));
+        let new = if needs_answer(&function.name) { self.renaming.new_name(NO_ANSWER) } else { None };
         if new.is_none() && needs_answer(&function.name) && (self.stated.is_none() || function.of_store.is_some()) {
             self.ask(OpenQuestion::of_missing_answer(&function.name));
         }
