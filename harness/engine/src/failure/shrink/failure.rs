@@ -73,6 +73,12 @@ fn adds_exit(smaller: &JudgedRun, larger: &JudgedRun) -> bool {
     has_exit(smaller) && !has_exit(larger)
 }
 
+/// True if the larger run stays overloaded, but the smaller one only recovers late. Less load does that to any overload.
+fn ends_overload(smaller: &JudgedRun, larger: &JudgedRun) -> bool {
+    let stays_overloaded = |run: &JudgedRun| claimed(run).any(|anomaly| anomaly.name == "metastable-failure");
+    stays_overloaded(larger) && !stays_overloaded(smaller)
+}
+
 impl Failure {
     /// The most significant anomaly of a run.
     pub fn of(run: &JudgedRun) -> Option<Failure> {
@@ -106,7 +112,7 @@ impl Failure {
 
     /// True if the smaller run can stand for the larger one.
     pub(super) fn is_kept_by(&self, smaller: &JudgedRun, larger: &JudgedRun) -> bool {
-        self.is_in(smaller) && !adds_exit(smaller, larger)
+        self.is_in(smaller) && !adds_exit(smaller, larger) && !ends_overload(smaller, larger)
     }
 
     pub fn shown_by<'r>(&self, run: &'r JudgedRun) -> Option<&'r AnomalyRecord> {
