@@ -240,17 +240,13 @@ pub(crate) fn assemble(
     let format = match layout {
         Layout::Events => Format::JsonLines,
         Layout::Notation(format) => format,
-        _ if look.is_some() => {
-            let problem = "found complete operations or sessions, which cannot be followed: expected single events (without --follow, \
-                 the whole file is checked)";
-            return Err(origin.malformed(START, problem));
-        }
+        // Any later record may be the earliest, so these layouts are judged only when their source has ended.
         Layout::Operations => {
             let mut assembly = known.unwrap_or_else(|| Assembly::new(FormatRules::KeysInPairs, &reader.renaming));
             assembly.account.inferred.records.clone_from(&scanner.wrapper);
-            return assembly.add_operations(text, decoder, &Whole { origin, options }).map(|()| assembly);
+            return assembly.add_operations(text.blocking(), decoder, &Whole { origin, options }).map(|()| assembly);
         }
-        _ => return assemble_converted(layout, text, &Whole { origin, options }, size, known),
+        _ => return assemble_converted(layout, text.blocking(), &Whole { origin, options }, size, known),
     };
     let rules = match format {
         Format::NumberedAccesses | Format::BracketedAccesses => FormatRules::KeysStartAtZero,

@@ -71,6 +71,13 @@ impl<'s> Text<'s> {
         self.head.len() > known
     }
 
+    /// The same text, whose reads wait while its source has no data for now.
+    pub fn blocking(self) -> Text<'s> {
+        let mut text = Text { head: self.head, rest: Box::new(Blocking(self.rest)) };
+        text.extend(HEAD.saturating_sub(text.head.len()));
+        text
+    }
+
     /// Reads enough to recognise the encoding: three bytes that are not blank, after a possible byte order mark.
     fn read_beginning(&mut self) -> io::Result<()> {
         let mut significant = 0;
@@ -109,6 +116,20 @@ pub(crate) fn decode(bytes: &mut Vec<u8>, more: bool, text: &mut String) {
         rest = &rest[1..];
     }
     bytes.drain(..bytes.len() - rest.len());
+}
+
+/// Retries the reads of a growing source, which itself pauses between them.
+struct Blocking<R>(R);
+
+impl<R: Read> Read for Blocking<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        loop {
+            match self.0.read(buffer) {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                read => return read,
+            }
+        }
+    }
 }
 
 /// A source that failed while its head was read.

@@ -384,6 +384,17 @@ fn following_continues_after_a_call_that_never_returns() {
 }
 
 #[test]
+fn a_followed_file_of_whole_operations_is_judged_at_its_end() {
+    let folder = tempfile::tempdir().unwrap();
+    let beginning = "client,op,value,start,end\n0,write,1,1,2\n";
+
+    for (rest, expected) in [("0,read,1,3,4\n", 0), ("0,read,9,3,4\n", 1)] {
+        let (status, result) = follow_growing(&folder.path().join("log"), beginning, rest);
+        assert_eq!((status, result["operations"].as_u64()), (expected, Some(2)), "{result}");
+    }
+}
+
+#[test]
 fn a_growing_history_is_checked_with_follow() {
     let folder = folder();
     let file = folder.path().join("history.jsonl");
