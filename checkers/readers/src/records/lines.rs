@@ -313,12 +313,27 @@ fn pairs_in(line: &str) -> Vec<Named<'_>> {
             depth += i32::from("[({".contains(char)) - i32::from("])}".contains(char));
             depth <= 0 && char.is_whitespace()
         };
-        let end = quoted.map_or_else(|| behind.find(is_end).unwrap_or(behind.len()), |text| text.get().len());
+        let end = match quoted {
+            Some(text) => text.get().len(),
+            None => in_single_quotes(behind).or_else(|| behind.find(is_end)).unwrap_or(behind.len()),
+        };
         let cell = quoted.map_or_else(|| Cell::bare(&behind[..end]), |text| Cell::Json(text.get()));
         fields.push(Named::new(before.rsplit(char::is_whitespace).next().unwrap_or_default(), cell));
         rest = &behind[end..];
     }
     fields
+}
+
+/// The length of a text at the start, as Python prints it: `'a b'`.
+fn in_single_quotes(text: &str) -> Option<usize> {
+    let mut is_escaped = false;
+    let is_end = |char: char| {
+        let is_end = char == '\'' && !is_escaped;
+        is_escaped = char == '\\' && !is_escaped;
+        is_end
+    };
+    let length = text.strip_prefix('\'')?.find(is_end)? + 2;
+    text[length..].chars().next().is_none_or(char::is_whitespace).then_some(length)
 }
 
 /// Removes the escape sequences for terminal colours.

@@ -36,6 +36,15 @@ fn events_are_found_after_log_prefixes() {
 }
 
 #[test]
+fn a_value_in_single_quotes_keeps_its_blanks() {
+    for value in ["'a b'", r"'it\'s f=x'", "'a", "'a'b"] {
+        let read = history(&format!("process=0 value={value} type=invoke f=write\n"));
+        let argument = read.operations().next().map(|one| one.argument().clone());
+        assert_eq!(argument, Some(shakedown_history::Value::text(value)));
+    }
+}
+
+#[test]
 fn other_lines_are_skipped_and_counted() {
     for others in ["starting\n", "", "{\"level\":\"warn\",\"msg\":\"slow\"}\n", "# who: {me}\n"] {
         let read = history(&format!("{others}{INVOKE}\nconnection reset, retrying\n\tat main()\n{OK}\n"));
