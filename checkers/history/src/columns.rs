@@ -61,6 +61,17 @@ impl History {
         self.unjudged = unjudged;
     }
 
+    /// The value that a missing key reads as, if the user has declared it.
+    #[doc(hidden)]
+    pub fn missing(&self) -> Option<&crate::Value> {
+        self.missing.as_ref()
+    }
+
+    #[doc(hidden)]
+    pub fn set_missing(&mut self, missing: Option<crate::Value>) {
+        self.missing = missing;
+    }
+
     /// The errors of operations. They are sorted by operation only after [`History::sort_errors`].
     #[doc(hidden)]
     pub fn errors(&self) -> &[(OperationId, ValueId)] {

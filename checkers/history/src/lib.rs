@@ -153,6 +153,7 @@ pub struct History {
     /// The notation of times, for sources in a format of their own.
     notation: Option<Arc<dyn TimeNotation>>,
     unjudged: Option<columns::Unjudged>,
+    missing: Option<Value>,
     values: Interner,
 }
 
@@ -326,6 +327,7 @@ impl History {
             beginning: self.beginning,
             notation: self.notation.clone(),
             unjudged: self.unjudged.clone(),
+            missing: self.missing.clone(),
             values: self.values.clone(),
         }
     }

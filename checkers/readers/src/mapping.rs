@@ -70,6 +70,8 @@ pub struct Mapping {
     pub(crate) rules: Vec<Rule>,
     /// Applies to all records, after the rules.
     pub(crate) common: Rule,
+    /// True if it changes the meaning of the fields that its format defines, or takes others.
+    pub(crate) extends_format: bool,
     /// False for a proposal that no user has seen.
     pub(crate) is_declared: bool,
     /// The paths in all rules, and the objects around them.
@@ -213,7 +215,8 @@ impl Mapping {
     }
 
     /// True if all values are data. In Jepsen's format, a map may also hold conditions or the parts of an answer.
-    pub(crate) fn has_opaque_values(&self) -> bool {
+    #[doc(hidden)]
+    pub fn has_opaque_values(&self) -> bool {
         self.tool != Some(Tool::Jepsen)
     }
 

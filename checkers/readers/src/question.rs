@@ -172,6 +172,14 @@ impl OpenQuestion {
         OpenQuestion::new(finding, OMITTED, IGNORED, &[ZERO, "info"]).at_stake(Stake::Tried, for_invalid)
     }
 
+    /// About a read whose nil the model does not judge.
+    pub fn of_empty_read(read: Operation<'_>) -> OpenQuestion {
+        let (function, index) = (read.function(), read.index());
+        let finding =
+            format!("the {function} #{index} found nothing, but this model needs a list or a number as its result");
+        OpenQuestion::of_result(finding, function, IGNORED, &[]).at_stake(Stake::Open, Stake::None)
+    }
+
     pub(crate) fn of_line(error: ReadError) -> OpenQuestion {
         let finding = match error {
             ReadError::Malformed { place, problem, .. } => format!("line {}: {problem}", place.line),

@@ -161,7 +161,8 @@ impl QuestionSpec {
         };
 
         let verdict = transactions::check_by_commits(history, workload, level, self.initial.as_ref())
-            .map_err(DoesNotFit::from)?;
+            .map_err(DoesNotFit::from)?
+            .unless_dropped(history);
         let mut fingerprint = Fingerprint::default();
         fingerprint.add(level, verdict.clone());
         Ok(Answer { fingerprint, ..Answer::of(verdict) })

@@ -96,6 +96,9 @@ impl Request {
             history = with_last_reads_only(&history);
         }
 
+        // Otherwise a store guesses what else a missing key may read as.
+        history.set_missing(self.reader().mapping().map(|mapping| mapping.missing().cloned().unwrap_or_default()));
+
         let mut question = self.question(subject, history.has_real_time());
         question.external = external;
         question.initial = question.initial.map(|value| initial::spelled(&value, &history));

@@ -31,7 +31,7 @@ impl Request {
             && options.model_program.is_none()
         {
             options.model = options.model.or(mapping.model().map(str::to_owned));
-            options.initial = options.initial.or(mapping.initial().or(mapping.missing()).cloned());
+            options.initial = options.initial.or(mapping.initial().cloned());
         }
         // A linearizable set loses nothing, so a limit on losses implies the rule of the workload.
         if options.max_lost.is_some() {
@@ -97,7 +97,9 @@ impl Request {
         let mut history = if self.needs_store(&history, account) {
             request.subject = Some(SubjectSpec::Objects(ModelSpec::store()));
             request.has_become_store = true;
-            if self.has_mapping() && stores::are_counters(account) {
+            if self.reader().mapping().is_some_and(|mapping| mapping.missing().is_none())
+                && stores::are_counters(account)
+            {
                 request.options.initial.get_or_insert(Value::Int(0));
             }
             account.for_store(history, self.reader())
@@ -125,7 +127,8 @@ impl Request {
         history: &History,
         checked: &QuestionSpec,
     ) {
-        for unused in stores::unused_parts(account, history, checked) {
+        let empty_read = self.reader().mapping().and_then(|mapping| stores::empty_read(mapping, history, checked));
+        for unused in stores::unused_parts(account, history, checked).into_iter().chain(empty_read) {
             if questions.iter().all(|known| known.subject != unused.subject) {
                 questions.extend(self.unsettled(&unused));
             }
@@ -181,9 +184,12 @@ impl Request {
     pub fn question(&self, subject: SubjectSpec, has_real_time: bool) -> QuestionSpec {
         let mut question = QuestionSpec::new(subject, self.options.consistency.unwrap_or(subject.usual(has_real_time)));
         question.initial = self.options.initial.clone();
-        // Without an initial value, a store guesses what else a missing key may read as.
-        if self.has_mapping() && subject.name() == ModelSpec::store().name {
-            question.initial.get_or_insert(Value::Nil);
+        // Only a store tells a missing key from one that has its initial value.
+        if subject.model_kind() != Some(ModelKind::Store)
+            && initial::accepted(subject) != Initial::Fixed
+            && self.options.model_program.is_none()
+        {
+            question.initial = question.initial.or_else(|| self.reader().mapping()?.missing().cloned());
         }
         question.transactions = self.options.transactions;
         question.invariants = self.options.invariants.clone();

@@ -7,7 +7,7 @@ use shakedown_history::internal::is_zero;
 
 use super::{CheckOptions, Request, names};
 use crate::check::{QuestionSpec, SubjectSpec};
-use crate::history::{Account, OpenQuestion, Outcome, StoreFunction};
+use crate::history::{Account, Mapping, OpenQuestion, Outcome, StoreFunction};
 use crate::model::{ModelKind, ModelName};
 use crate::{Consistency, History, Level, Operation, Value};
 
@@ -40,16 +40,21 @@ pub(super) fn is_needed(history: &History, account: &Account, request: &Request)
     let appends_under_other_names = has(Append) && has(Put) && !is_of_string_kv;
     // A register returns to nil when it is deleted, and a key of a store to its initial value.
     let deletes_to_initial = || has(Delete) && initial.is_some_and(|initial| stands_for_nil(initial, history));
+    // The other models take a read of nil for one that was not recorded, unless they begin with nil.
+    let begins_with_value = has(Increment) || has(Decrement) || initial.is_some_and(|initial| *initial != Value::Nil);
+    let declares_missing_keys = request.reader().mapping().is_some_and(|mapping| {
+        mapping.missing().is_some() || mapping.has_opaque_values() && begins_with_value && reads_nil(history)
+    });
     let has_other_missing_keys = || match request.reader().mapping() {
         // The model of strings takes empty text for nil.
-        Some(mapping) => mapping.missing().is_some() || history.id_of(&Value::text("")).is_some(),
+        Some(_) => history.id_of(&Value::text("")).is_some(),
         None => deletes_to_initial() || needs_empty_text(),
     };
     // A register can only be deleted without an argument.
     let deletes_with_padding = || has(Delete) && history.operations().any(is_padded_delete);
     let fits_no_other = asked.is_none()
         && (!are_plain || appends_under_other_names || has_other_missing_keys() || deletes_with_padding());
-    if !(has_more || fits_no_other) || consistency.is_some_and(|asked| asked != linearizable) {
+    if !(has_more || declares_missing_keys || fits_no_other) || consistency.is_some_and(|asked| asked != linearizable) {
         return false;
     }
 
@@ -137,11 +142,23 @@ fn is_padded_delete(operation: Operation<'_>) -> bool {
 }
 
 fn reads_nil(history: &History) -> bool {
-    history.operations().any(|one| is_get(&one) && one.outcome() == Outcome::Ok && *one.result() == Value::Nil)
+    history.operations().any(|one| is_read_of_nil(&one))
+}
+
+fn is_read_of_nil(operation: &Operation<'_>) -> bool {
+    is_get(operation) && operation.outcome() == Outcome::Ok && *operation.result() == Value::Nil
 }
 
 fn is_get(operation: &Operation<'_>) -> bool {
     StoreFunction::named(operation.function()) == Some(StoreFunction::Get)
+}
+
+/// The first read that found nothing, if the model takes that for an answer that was not recorded, as Jepsen does.
+pub(super) fn empty_read(mapping: &Mapping, history: &History, checked: &QuestionSpec) -> Option<OpenQuestion> {
+    if !mapping.has_opaque_values() || !matches!(checked.subject.model_kind()?, ModelKind::Set | ModelKind::Counter) {
+        return None;
+    }
+    history.operations().find(is_read_of_nil).map(OpenQuestion::of_empty_read)
 }
 
 /// The arguments and results that a check of objects has not used.

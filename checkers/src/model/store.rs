@@ -48,7 +48,7 @@ impl Store {
         let notation = notation::Notation::of(history);
         let mut requests = requests_of(history, "store", |operation| notation.request(operation))?;
 
-        let (content, blank) = match initial {
+        let (content, initial) = match initial {
             Some(Value::Map(entries)) => (&**entries, None),
             _ => (&[][..], initial),
         };
@@ -59,21 +59,22 @@ impl Store {
             mismatch(history.operations().nth(row).expect("the filling shows no tag"), "store", problem)
         })?;
         let fill = requests.pop().unwrap_or_default();
-        let mut rules = Rules { blanks: blanks(&requests, blank), tags, ..Rules::default() };
+        let blanks = blanks(&requests, initial.or(history.missing()));
+        let mut rules = Rules { blanks, initial: initial.map(Word::from), tags, ..Rules::default() };
         let first = rules.step(&State::default(), &fill).expect("blind writes are legal");
 
         rules.revisions = Revisions::with_gaps(history, &mut requests);
 
         let mut store = Store { requests, rules, first };
-        if blank.is_none() && store.comparing_blanks().next().is_some() {
+        if initial.is_none() && store.comparing_blanks().next().is_some() {
             let is_ever_applied = store.comparing_blanks().any(|request| request.applied == Some(true));
             store.rules.compares_strictly = !is_ever_applied;
         }
         Ok(store)
     }
 
-    /// The stores that a history may come from, the more likely one first. Unless the user says what a missing key reads
-    /// as, it may either meet or fail all conditions on such a value.
+    /// The stores that a history may come from, the more likely one first. Unless all keys have an initial value, a
+    /// missing key may either meet or fail all conditions on the value that it reads as.
     pub fn alternatives(
         history: &History,
         initial: Option<&Value>,
@@ -160,9 +161,9 @@ fn mismatch(operation: Operation<'_>, model: &str, problem: String) -> ModelMism
 }
 
 /// The values besides nil that a missing key reads as.
-fn blanks(requests: &[Request], initial: Option<&Value>) -> Vec<Word> {
-    if let Some(initial) = initial {
-        return vec![initial.into()];
+fn blanks(requests: &[Request], declared: Option<&Value>) -> Vec<Word> {
+    if let Some(declared) = declared {
+        return vec![declared.into()];
     }
 
     let changes = || requests.iter().flat_map(Request::accesses).map(|access| &access.change);

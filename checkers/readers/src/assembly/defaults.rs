@@ -12,7 +12,7 @@ use shakedown_history::internal::{StoreFunction, is_acknowledgement, is_zero};
 use shakedown_history::{History, Operation, Outcome, Value};
 
 use super::plain::Parts;
-use super::store_answers::has_condition;
+use super::store_answers::{has_condition, is_always_conditional};
 use crate::account::Account;
 use crate::formats::column::has_result;
 use crate::formats::detail::{APPLIED, EXISTED, PREVIOUS, RESULT, map_of};
@@ -144,11 +144,14 @@ impl Omitted {
     }
 
     fn applies_to(&self, operation: Operation<'_>) -> bool {
-        let lacks =
-            |parts: Parts| parts.get(self.detail.name()).is_none() && parts.get("applied") != Some(&Value::Bool(false));
+        let lacks = |parts: Parts| {
+            let is_refused = parts.get("applied") == Some(&Value::Bool(false));
+            let says_applied = self.detail == APPLIED && parts.get("result") == Some(&Value::Bool(true));
+            parts.get(self.detail.name()).is_none() && !is_refused && !says_applied
+        };
         is_answered_write(&operation)
             && operation.function() == self.function
-            && self.suits(operation)
+            && (is_always_conditional(&self.function) || self.suits(operation))
             && lacks(answer_of(operation))
     }
 }

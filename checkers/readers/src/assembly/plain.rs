@@ -206,7 +206,10 @@ impl Lowering<'_> {
 
         let may_be_data = function.is_some_and(returns_data);
         let has_truth = function == Some(StoreFunction::Delete) || matches!(name, "add" | "release" | "unlock");
-        let has_meaning = matches!(self.renaming.of_result(name), Some("previous" | "ok-or-nil"));
+        let has_meaning = match self.renaming.of_result(name) {
+            Some("value") => self.is_declared() && function == Some(StoreFunction::Append),
+            meaning => matches!(meaning, Some("previous" | "ok-or-nil")),
+        };
         match result {
             _ if has_meaning => parts.0.push(("result".into(), result)),
             Value::Bool(_) if has_truth => return Some(result),
@@ -219,13 +222,17 @@ impl Lowering<'_> {
         Some(echo)
     }
 
-    /// The 1 of an `add` may be a sum, so it counts as true only if the user says so.
+    /// For a set, true says that a write has changed it. The 1 of an `add` may be a sum, so it counts as true only if the
+    /// user says so.
     fn with_truth(&self, function: &str, result: Value) -> Value {
-        let says_applied = self.renaming.of_result(function) == Some("applied");
-        match &result {
-            Value::Int(count @ (0 | 1)) if says_applied && matches!(function, "add" | "remove") => {
-                Value::Bool(*count == 1)
-            }
+        let truth = match result {
+            Value::Bool(truth) => truth,
+            Value::Int(count @ (0 | 1)) => count == 1,
+            _ => return result,
+        };
+        match (function, self.renaming.of_result(function)) {
+            ("add" | "remove", Some("applied")) | ("remove", Some("existed")) => Value::Bool(truth),
+            ("add", Some("existed")) => Value::Bool(!truth),
             _ => result,
         }
     }

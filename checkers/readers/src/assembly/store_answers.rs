@@ -47,8 +47,10 @@ pub(super) fn named_for_store(history: &History, account: &mut Account, renaming
 
     let mut results: BTreeMap<&str, Vec<_>> = BTreeMap::new();
     let mut refusals_show_value = is_declared;
+    let mut first_refusal = None;
     for operation in history.operations().filter(is_answered_write) {
         let answer @ Answer { result, is_explicit, .. } = answer_of_write(operation.id());
+        first_refusal = first_refusal.or(answer.previous_of_refusal().map(|_| operation.index()));
         refusals_show_value |= answer.previous_of_refusal().is_some_and(|at| !is_zero(&answer.parts[at].1));
         let is_echo = result.is_some_and(|result| result == written(operation) || result == operation.argument());
         results.entry(operation.function()).or_default().extend(result.map(|value| Returned {
@@ -57,6 +59,12 @@ pub(super) fn named_for_store(history: &History, account: &mut Account, renaming
             is_explicit,
             is_conditional: is_conditional(&operation),
         }));
+    }
+
+    if !refusals_show_value && let Some(index) = first_refusal {
+        let finding =
+            format!("`previous` of the refused write #{index} was taken as padding, because no refusal shows a value");
+        account.survey.ask(0, OpenQuestion::new(finding, "previous", IGNORED, &[]).at_stake(Stake::Noted, Stake::None));
     }
 
     let mut meanings = BTreeMap::new();
@@ -84,7 +92,13 @@ pub(super) fn named_for_store(history: &History, account: &mut Account, renaming
                 }
                 let meaning =
                     meanings[operation.function()].filter(|one| *one != OK_OR_NIL || may_be_refused(operation));
-                answer.of_write(operation, function, meaning, &ambiguous)
+                let is_value = matches!(meaning, Some("previous" | "value"));
+                match (meaning, renaming.mapping()) {
+                    (Some(name), Some(mapping)) if is_value && renaming.of_result(operation.function()).is_some() => {
+                        answer.with_declared_value(operation, function, name, mapping.missing())
+                    }
+                    _ => answer.of_write(operation, function, meaning, &ambiguous),
+                }
             }
             Some(StoreFunction::Get) => {
                 let answer = Answer::of(operation, &ambiguous);
@@ -143,7 +157,7 @@ fn is_marked(value: &Value) -> bool {
     matches!(value, Value::Map(fields) if fields.first() == Some(&MARK))
 }
 
-fn is_always_conditional(function: &str) -> bool {
+pub(super) fn is_always_conditional(function: &str) -> bool {
     matches!(StoreFunction::named(function), Some(StoreFunction::Cas | StoreFunction::PutIfAbsent))
 }
 
@@ -299,6 +313,31 @@ impl<'a> Answer<'a> {
         }
         self.parts.extend(self.result.map(|value| (Value::text("value"), value.clone())));
         map_of(self.parts)
+    }
+
+    /// The answer of a write whose result a mapping declares as its `previous` or its new `value`, whatever it holds.
+    fn with_declared_value(
+        mut self,
+        operation: Operation<'_>,
+        function: StoreFunction,
+        name: &str,
+        missing: Option<&Value>,
+    ) -> Value {
+        if let Some(result) = self.result
+            && (name == "previous" || *result != Value::Nil)
+        {
+            let applied = match (name, function) {
+                _ if self.parts.iter().any(|(part, _)| *part == Value::text("applied")) => None,
+                ("previous", StoreFunction::PutIfAbsent) => Some(*result == Value::Nil || Some(result) == missing),
+                ("previous", StoreFunction::Cas) => expected_value(operation.argument()).map(|value| value == result),
+                (_, StoreFunction::PutIfAbsent) if result != written(operation) => Some(false),
+                (_, StoreFunction::Cas) if result != new_value(operation) => Some(false),
+                _ => None,
+            };
+            self.parts.extend(applied.map(|applied| (Value::text("applied"), Value::Bool(applied))));
+            self.parts.push((Value::text(name), result.clone()));
+        }
+        if self.parts.is_empty() { Value::Nil } else { map_of(self.parts) }
     }
 
     fn of_write(

@@ -131,6 +131,13 @@ pub(crate) fn is_damaged_event(line: &str) -> bool {
 }
 
 fn event(columns: &Columns<'_>, line: &str, line_at: usize, batch: &mut Batch) -> Result<BatchedEvent, Problem> {
+    if batch.renaming.mapping().is_some_and(|mapping| mapping.extends_format) {
+        return Err(Problem::new(
+            0,
+            "found a line of Jepsen's log, which has no fields for the mapping: pass history.edn",
+        ));
+    }
+
     let Columns { process, event_type, ref function, value: text } = *columns;
     let process = match process.strip_prefix(':') {
         Some(name) => ParsedProcess::named(name, &mut batch.names),

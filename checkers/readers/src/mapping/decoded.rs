@@ -239,8 +239,10 @@ impl<'a> Decoded<'a> {
         match answer {
             Answer::Ok if self.result.is_none() && needs_answer(&self.function) && !self.has_missed() => {
                 let function = &self.function;
-                let problem =
-                    format!("found a {function} without an answer: expected a `result`, or the outcome not-found");
+                let advice = if mapping.is_declared { "" } else { "; --propose prints a mapping to correct" };
+                let problem = format!(
+                    "found a {function} without an answer: expected a `result`, or the outcome not-found{advice}"
+                );
                 return Err(problem.into());
             }
             Answer::NotFound if self.function == "txn" => {
@@ -259,7 +261,7 @@ impl<'a> Decoded<'a> {
 
         self.read_truth(mapping);
         if is_read {
-            self.settle_existence();
+            self.settle_existence(mapping);
         }
         Ok(())
     }
@@ -300,8 +302,8 @@ impl<'a> Decoded<'a> {
     }
 
     /// Drops an `existed` that only repeats what the result says.
-    fn settle_existence(&mut self) {
-        let is_empty = self.result.as_ref().is_none_or(is_zero);
+    fn settle_existence(&mut self, mapping: &Mapping) {
+        let is_empty = self.result.as_ref().is_none_or(|result| is_zero(result) || mapping.missing() == Some(result));
         let is_truth = matches!(&*self.function, "acquire" | "lock" | "contains" | "exists");
         if self.has_missed() && is_empty {
             self.result = Some(if is_truth { Value::Bool(false) } else { Value::Nil });

@@ -146,8 +146,8 @@ impl Mapping {
         };
 
         let (idle, expected) = match &*setting.key {
-            "missing" if self.initial.is_some() => {
-                return Err(setting.error("expected `missing` or `initial`, not both"));
+            "missing" if !matches!(self.initial, None | Some(Value::Map(_))) => {
+                return Err(setting.error("expected `missing` or one `initial` for all keys, not both"));
             }
             "units" => (setting.leaves()?.into_iter().find(|one| !is_time(&one.key)), "a path that is taken as a time"),
             "defaults" => (setting.entries()?.into_iter().find(|one| !is_write(&one.key)), WRITES),
@@ -169,6 +169,13 @@ impl Mapping {
         use Slot::{
             End, Error, Final, Function, Index, Key, Node, Outcome, Process, Rebalances, Result, Start, Time, Value,
         };
+        let Rule { take, set, padding, .. } = &self.common;
+        self.extends_format = !(self.rules.is_empty()
+            && self.outcomes.is_empty()
+            && take.is_empty()
+            && set.is_empty()
+            && padding.is_empty());
+
         let fields = match self.tool {
             Some(Tool::Jepsen) => {
                 self.keys_in_pairs = true;

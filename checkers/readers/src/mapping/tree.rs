@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 use shakedown_history::Value;
+use shakedown_history::internal::NESTING;
 
 use super::WHOLE;
 use crate::formats::detail::map_of;
@@ -216,7 +217,8 @@ impl<'r> Tree<'r> {
                 continue;
             }
 
-            let is_leaf = !self.is_opened(node) && !self.nodes[node].cell.is_nested() || self.children(node).is_empty();
+            let is_flat = !self.is_opened(node) && !self.nodes[node].cell.is_nested();
+            let is_leaf = is_flat || self.outer_nodes(node).count() > NESTING || self.children(node).is_empty();
             let found = if is_leaf {
                 (!self.is_excused(node, may_be_empty)).then_some(node)
             } else {

@@ -98,10 +98,14 @@ pub(super) struct Notation<'h> {
 
 impl<'h> Notation<'h> {
     pub fn of(history: &'h History) -> Notation<'h> {
-        let written = history.operations().filter_map(|one| argument_parts(one.argument()).take("value"));
+        let mut documents = FxHashSet::default();
+        for operation in history.operations().filter(|one| matches!(one.argument(), Value::List(_) | Value::Map(_))) {
+            documents.extend(written_by(operation).into_iter().filter(|value| matches!(value, Value::Map(_))));
+        }
+
         Notation {
             has_numbered_keys: history.operations().any(|one| matches!(one.key(), Some(Value::Int(_)))),
-            documents: written.filter(|value| matches!(value, Value::Map(_))).collect(),
+            documents,
         }
     }
 
@@ -244,6 +248,9 @@ impl<'h> Notation<'h> {
         let [from, to, through] = ["from", "to", "through"].map(|name| parts.filled(name).map(|key| self.key(key)));
         // No key is less than "\0", so etcd uses it for a range without an end.
         let to = to.filter(|to| **to != Value::text("\0"));
+        if to.is_some() && through.is_some() {
+            return Err("expected `to` or `through`, not both".to_owned());
+        }
         let prefix = match parts.filled("prefix") {
             None => "".into(),
             Some(Value::Text(prefix)) => prefix.clone(),
@@ -295,6 +302,17 @@ impl<'h> Notation<'h> {
             }
             other => Err(format!("expected a list or a map of keys as its result, found {other}")),
         }
+    }
+}
+
+fn written_by(operation: Operation<'_>) -> Vec<&Value> {
+    match (Function::named(operation.function()), operation.argument()) {
+        (Some(Function::Cas), pair) if let Some((_, new)) = pair.as_pair() => vec![new],
+        (Some(Function::PutMany), Value::Map(entries)) => entries.iter().map(|(_, value)| value).collect(),
+        (Some(Function::Batch), Value::List(steps)) => {
+            steps.iter().filter_map(|step| Parts::of_map(step)?.take("value")).collect()
+        }
+        (_, argument) => Vec::from_iter(argument_parts(argument).take("value")),
     }
 }
 
@@ -373,6 +391,9 @@ fn access(
         (Function::Exists, Some(mut answer)) => {
             let exists = answer.truth("value")?;
             access.before = read(answer)?;
+            if exists.zip(access.before.exists).is_some_and(|(result, existed)| result != existed) {
+                return Err("found `existed` beside the opposite result".to_owned());
+            }
             access.before.exists = Some(access.before.exists.or(exists).ok_or("expected true or false as its result")?);
         }
         (_, Some(mut answer)) => {

@@ -37,6 +37,8 @@ pub(crate) struct Entry {
 pub(crate) struct Rules {
     /// The values besides nil that a missing key reads as.
     pub blanks: Vec<Word>,
+    /// The value to which an increment or an append of a missing key adds, in place of 0 or empty text.
+    pub initial: Option<Word>,
     /// True if a missing key fails a condition on a blank value, as in etcd, although it reads as that value.
     pub compares_strictly: bool,
     pub tags: Tags,
@@ -200,14 +202,14 @@ impl Step<'_> {
         }
 
         let old = self.state.keys.get(&access.key);
-        let olds = old.map_or(&*self.rules.blanks, |old| std::slice::from_ref(&old.value));
+        let before = old.map(|old| &old.value).or(self.rules.initial.as_ref());
         let value: Word = match &access.change {
             Change::Put(value) => value.clone(),
             Change::Add(amount) => {
-                let number = olds.iter().find_map(Word::number).or(old.is_none().then_some(0))?;
+                let number = before.and_then(Word::number).or(old.is_none().then_some(0))?;
                 number.wrapping_add(*amount).into()
             }
-            Change::Append(tail) => match olds.last().map(|old| &**old) {
+            Change::Append(tail) => match before.map(|before| &**before) {
                 Some(Value::Text(text)) => Value::text(&format!("{text}{tail}")).into(),
                 _ => require(old.is_none()).map(|()| Value::text(tail).into())?,
             },

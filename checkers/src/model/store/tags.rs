@@ -117,8 +117,13 @@ impl Tags {
                 known.insert((key, word));
             }
 
-            for (key, seen) in request.shown() {
-                let (Some(value), Some(word)) = (&seen.value, seen.tag(tag)) else { continue };
+            // An etag may be a hash, which another write of the same value gets again.
+            let hashed = request.accesses().filter_map(|one| match &one.change {
+                Change::Put(value) if tag == Tag::Etag => Some((&one.key, value, one.after.tag(tag)?)),
+                _ => None,
+            });
+            let shown = request.shown().filter_map(|(key, seen)| Some((key, seen.value.as_ref()?, seen.tag(tag)?)));
+            for (key, value, word) in shown.chain(hashed) {
                 self.begin_at_zero |= word.number() == Some(0) && !super::notation::is_zero(value);
                 known.insert((key, word));
                 if listed.insert((key, value, word)) {

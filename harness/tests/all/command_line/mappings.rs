@@ -145,7 +145,7 @@ fn what_a_mapping_does_not_declare_is_an_error_with_its_line() {
 fn status_of(settings: &str, operations: &[&str]) -> i32 {
     let mapping = format!(
         "schema = \"shakedown/mapping/1\"\n{settings}\n[take]\nf = \"f\"\nkey = \"k\"\nvalue = \"v\"\nresult = \"r\"\n\
-         applied = \"applied\"\noutcome = \"how\"\nstart = \"s\"\nend = \"e\"\n[set]\noutcome = \"ok\"\n"
+         applied = \"applied\"\nexisted = \"existed\"\netag = \"etag\"\nif_etag = \"if_etag\"\noutcome = \"how\"\nstart = \"s\"\nend = \"e\"\n[set]\noutcome = \"ok\"\n"
     );
     let record =
         |(nth, fields): (usize, &&str)| format!("{{\"s\":{nth}1,\"e\":{nth}2,{}}}\n", fields.replace('\'', "\""));
@@ -166,7 +166,84 @@ fn only_the_mapping_says_what_a_missing_key_reads_as() {
 }
 
 #[test]
+fn a_missing_key_is_no_initial_value() {
+    let (put, not_found) = ("'f':'write','k':'x','v':1", "'f':'read','k':'x','how':'not-found'");
+    for settings in ["model = \"kv\"\nmissing = 0", "model = \"kv\"\ninitial = 0"] {
+        assert_eq!(status_of(settings, &[put, not_found]), 1, "{settings}");
+    }
+    assert_eq!(status_of("model = \"kv\"\nmissing = 0", &[put, "'f':'delete','k':'x'", "'f':'read','k':'x','r':0"]), 0);
+    assert_eq!(status_of("", &["'f':'increment','k':'x','v':1", not_found]), 1);
+    assert_eq!(status_of("", &[not_found, "'f':'increment','k':'x','v':1"]), 0);
+    assert_eq!(
+        status_of("model = \"set\"", &["'f':'add','v':1", "'f':'read','how':'not-found'", "'f':'read','r':[1]"]),
+        2
+    );
+
+    assert_eq!(status_of("missing = -1", &["'f':'increment','k':'x','r':1", "'f':'get','k':'y','r':-1"]), 0);
+    assert_eq!(status_of("missing = -1", &["'f':'get','k':'x','r':-1,'existed':true"]), 1);
+    let refused = ["'f':'cas','k':'x','v':[0,1],'applied':false", "'f':'get','k':'x','r':0"];
+    assert_eq!(status_of("model = \"store\"\nmissing = 0", &refused), 0);
+    assert_eq!(status_of("model = \"store\"\ninitial = 0", &refused), 1);
+
+    let beside_first_keys = ["'f':'get','k':'y','r':0", "'f':'increment','k':'x','r':11"];
+    assert_eq!(status_of("model = \"store\"\ninitial.x = 10", &beside_first_keys), 1);
+    assert_eq!(status_of("model = \"store\"\ninitial.x = 10\nmissing = 0", &beside_first_keys), 0);
+}
+
+#[test]
+fn a_declared_result_is_judged_whatever_it_holds() {
+    let previous = "results = { cas = \"previous\", put-if-absent = \"previous\" }";
+    let (put, cas) = ("'f':'put','v':true", "'f':'cas','v':[false,true],'r':false");
+    assert_eq!(status_of(previous, &[put, "'f':'cas','v':[true,false],'r':true", cas, "'f':'get','r':true"]), 0);
+    assert_eq!(status_of(previous, &[put, cas]), 1);
+    assert_eq!(status_of(previous, &[put, "'f':'put-if-absent','v':6,'r':null,'applied':false"]), 1);
+
+    let winner = "'f':'put-if-absent','v':1,'r':1";
+    for (result, status) in [(1, 0), (3, 1)] {
+        let loser = format!("'f':'put-if-absent','v':2,'r':{result}");
+        assert_eq!(status_of("results.put-if-absent = \"value\"", &[winner, &loser]), status);
+    }
+    assert_eq!(status_of("results.append = \"value\"", &["'f':'append','k':'x','v':'a','r':''"]), 1);
+
+    let existed = "model = \"set\"\nresults.add = \"existed\"";
+    let (new, known) = ("'f':'add','v':1,'r':false", "'f':'add','v':1,'r':true");
+    assert_eq!(status_of(existed, &[new, known]), 0);
+    assert_eq!(status_of(existed, &[known, new]), 1);
+}
+
+#[test]
+fn a_default_stands_only_for_what_is_left_out() {
+    let put = "'f':'put','v':1";
+    assert_eq!(status_of("defaults.cas.applied = false", &[put, "'f':'cas','v':[1,2],'r':true", "'f':'get','r':2"]), 0);
+    assert_eq!(status_of("defaults.cas.previous = 0", &[put, "'f':'cas','v':[1,2]"]), 1);
+}
+
+#[test]
+fn a_write_that_timed_out_may_get_the_etag_of_its_value_again() {
+    for (value, status) in [("a", 0), ("c", 1)] {
+        let timed_out = format!("'f':'put','v':'{value}','how':'info'");
+        let [first, second] = ["'f':'put','v':'a','etag':'ea'", "'f':'put','v':'b','etag':'eb'"];
+        assert_eq!(status_of("", &[first, second, &timed_out, "'f':'put','v':'b','if_etag':'ea','etag':'eb'"]), status);
+    }
+}
+
+#[test]
+fn rules_are_not_dropped_for_the_log_of_jepsen() {
+    let (format, log) =
+        ("schema = \"shakedown/mapping/1\"\nformat = \"jepsen\"\n", "0\t:invoke\t:write\t1\n0\t:ok\t:write\t1\n");
+    assert_eq!(command(format, log, &[]).0, 0);
+
+    let (status, printed) = command(&format!("{format}take.result = \"total\""), log, &[]);
+    assert!(status == 2 && printed.contains("history.edn"), "{printed}");
+}
+
+#[test]
 fn a_document_is_no_envelope() {
+    let swapped = ["'f':'put','k':'a','v':1", "'f':'cas','k':'a','v':[1,{'value':2}],'applied':true"];
+    let read = "'f':'get-many','v':['a'],'r':[{'value':2}]";
+    assert_eq!(status_of("", &[swapped[0], swapped[1], read]), 0);
+    assert_eq!(status_of("", &[swapped[0], swapped[1], "'f':'put','k':'a','v':2", read]), 1);
+
     for model in ["", "model = \"store\""] {
         assert_eq!(status_of(model, &["'f':'put','v':1", "'f':'get','r':{'value':1}"]), 1, "{model}");
         for (read, status) in [("1", 1), ("{'value':1,'if_absent':true}", 0)] {
