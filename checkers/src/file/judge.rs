@@ -9,7 +9,7 @@ use super::{CheckError, Checked, ErrorKind, Request, initial, micro_operations, 
 use crate::check::{Misfit, QuestionSpec, SubjectSpec, Unclear, Unconfirmed, with_last_reads_only};
 use crate::invariants::Invariant;
 use crate::model::ModelKind;
-use crate::{Answer, Budget, History, Verdict};
+use crate::{Answer, Budget, History, Value, Verdict};
 
 /// After some violation was found, the time limit for finding the earliest one.
 const SEARCH_FOR_THE_FIRST: Duration = Duration::from_secs(10);
@@ -97,7 +97,10 @@ impl Request {
         }
 
         // Otherwise a store guesses what else a missing key may read as.
-        history.set_missing(self.reader().mapping().map(|mapping| mapping.missing().cloned().unwrap_or_default()));
+        if let Some(mapping) = self.reader().mapping() {
+            let missing = initial::spelled(mapping.missing().unwrap_or(&Value::Nil), &history);
+            history.set_missing(Some(missing));
+        }
 
         let mut question = self.question(subject, history.has_real_time());
         question.external = external;

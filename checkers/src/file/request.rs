@@ -37,8 +37,8 @@ impl Request {
         if options.max_lost.is_some() {
             options.consistency.get_or_insert(Consistency::Invariant);
         }
-        if let Some(Value::Int(number)) = options.initial {
-            options.invariants.initial.get_or_insert(number);
+        if let Some(Value::Int(number)) = options.initial.as_ref().or_else(|| options.reader.mapping()?.missing()) {
+            options.invariants.initial.get_or_insert(*number);
         }
 
         let subject = match &options.model {
@@ -206,6 +206,15 @@ impl Request {
         let accepted = initial::accepted(subject);
         if matches!(initial, Some(Value::Map(_))) && accepted == Initial::Number {
             let problem = format!("--initial: expected a number for {}, found an object", subject.name());
+            return Err(CheckError::new(ErrorKind::Options, problem));
+        }
+
+        let has_first_keys = matches!(initial, Some(Value::Map(_))) && subject.model_kind() == Some(ModelKind::Store);
+        if initial.is_some()
+            && !has_first_keys
+            && self.reader().mapping().is_some_and(|mapping| mapping.missing().is_some())
+        {
+            let problem = "`missing` excludes an initial value, except for the first keys of the model `store`";
             return Err(CheckError::new(ErrorKind::Options, problem));
         }
 

@@ -24,7 +24,7 @@ pub(super) fn of_omitted_parts(history: History, account: &mut Account, renaming
     if let Some(mapping) = renaming.mapping() {
         account.draft.has_packed_values |= !mapping.defaults.is_empty();
         let defaults = declared(&history, mapping);
-        return with_defaults(history, &defaults, account);
+        return with_defaults(history, &defaults, account, renaming);
     }
     if !account.draft.has_packed_values {
         return history;
@@ -35,7 +35,7 @@ pub(super) fn of_omitted_parts(history: History, account: &mut Account, renaming
     match renaming.new_name(OMITTED) {
         Some(ZERO) => {
             account.inferred.defaults.clone_from(&omitted);
-            return with_defaults(history, &omitted, account);
+            return with_defaults(history, &omitted, account, renaming);
         }
         Some("info") => {
             let lacks: Vec<bool> =
@@ -92,7 +92,7 @@ pub(super) fn of_deletes(history: History, account: &mut Account, renaming: &Ren
     }
     let default = Omitted { function, detail: EXISTED, value: Value::Bool(true) };
     account.inferred.defaults.push(default.clone());
-    with_defaults(history, &[default], account)
+    with_defaults(history, &[default], account, renaming)
 }
 
 fn is_answered_write(operation: &Operation<'_>) -> bool {
@@ -144,11 +144,8 @@ impl Omitted {
     }
 
     fn applies_to(&self, operation: Operation<'_>) -> bool {
-        let lacks = |parts: Parts| {
-            let is_refused = parts.get("applied") == Some(&Value::Bool(false));
-            let says_applied = self.detail == APPLIED && parts.get("result") == Some(&Value::Bool(true));
-            parts.get(self.detail.name()).is_none() && !is_refused && !says_applied
-        };
+        let lacks =
+            |parts: Parts| parts.get(self.detail.name()).is_none() && parts.get("applied") != Some(&Value::Bool(false));
         is_answered_write(&operation)
             && operation.function() == self.function
             && (is_always_conditional(&self.function) || self.suits(operation))
@@ -156,13 +153,20 @@ impl Omitted {
     }
 }
 
-fn with_defaults(history: History, defaults: &[Omitted], account: &Account) -> History {
+/// True if, under a mapping, the result of a write says that it was applied.
+fn says_applied(operation: Operation<'_>, renaming: &Renaming) -> bool {
+    renaming.mapping().is_some_and(|mapping| matches!(mapping.result_of(operation.function()), None | Some("applied")))
+        && answer_of(operation).get("result") == Some(&Value::Bool(true))
+}
+
+fn with_defaults(history: History, defaults: &[Omitted], account: &Account, renaming: &Renaming) -> History {
     if defaults.is_empty() {
         return history;
     }
 
     history.rewritten(|operation| {
         let lacking = defaults.iter().filter(|default| default.applies_to(operation));
+        let lacking = lacking.filter(|default| default.detail != APPLIED || !says_applied(operation, renaming));
         let mut parts: Vec<_> = lacking.map(|one| (Value::text(one.detail.name()), one.value.clone())).collect();
 
         let result = match operation.result() {

@@ -146,9 +146,6 @@ impl Mapping {
         };
 
         let (idle, expected) = match &*setting.key {
-            "missing" if !matches!(self.initial, None | Some(Value::Map(_))) => {
-                return Err(setting.error("expected `missing` or one `initial` for all keys, not both"));
-            }
             "units" => (setting.leaves()?.into_iter().find(|one| !is_time(&one.key)), "a path that is taken as a time"),
             "defaults" => (setting.entries()?.into_iter().find(|one| !is_write(&one.key)), WRITES),
             "results" => {
