@@ -65,7 +65,9 @@ fn a_replay_passes_after_the_bug_is_fixed() {
 fn nodes_that_pass_on_only_their_own_news_stay_different() {
     let out = tempfile::tempdir().expect("files can be written");
     let gossip = |passes_on| test(Gossip { passes_on }).workload(Set).claim(Eventual).faults(&["partition", "delay"]);
-    let failure = gossip(false).nodes(60).out(out.path()).check().expect_err("not all nodes hear everything");
+    // Few nodes and elements keep the reduction short.
+    let failure =
+        gossip(false).nodes(12).operations(4).out(out.path()).check().expect_err("not all nodes hear everything");
     assert!(failure.to_string().contains("eventual is broken"), "{failure}");
     let summary = gossip(true).nodes(60).seeds(0..2).verify_determinism().check().expect("it holds");
     assert!(summary.runs.iter().map(|run| run.operations.ok).sum::<usize>() > 1_000, "{summary}");
