@@ -174,7 +174,8 @@ impl OpenQuestion {
 
     /// About a read whose nil the model does not judge.
     pub fn of_empty_read(read: Operation<'_>) -> OpenQuestion {
-        let (function, index) = (read.function(), read.index());
+        let function = read.function();
+        let index = read.index();
         let finding =
             format!("the {function} #{index} found nothing, but this model needs a list or a number as its result");
         OpenQuestion::of_result(finding, function, IGNORED, &[]).at_stake(Stake::Open, Stake::None)

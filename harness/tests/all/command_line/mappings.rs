@@ -167,7 +167,8 @@ fn only_the_mapping_says_what_a_missing_key_reads_as() {
 
 #[test]
 fn a_missing_key_is_no_initial_value() {
-    let (put, not_found) = ("'f':'write','k':'x','v':1", "'f':'read','k':'x','how':'not-found'");
+    let put = "'f':'write','k':'x','v':1";
+    let not_found = "'f':'read','k':'x','how':'not-found'";
     for settings in ["model = \"kv\"\nmissing = 0", "model = \"kv\"\ninitial = 0"] {
         assert_eq!(status_of(settings, &[put, not_found]), 1, "{settings}");
     }
@@ -193,7 +194,8 @@ fn a_missing_key_is_no_initial_value() {
 #[test]
 fn a_declared_result_is_judged_whatever_it_holds() {
     let previous = "results = { cas = \"previous\", put-if-absent = \"previous\" }";
-    let (put, cas) = ("'f':'put','v':true", "'f':'cas','v':[false,true],'r':false");
+    let put = "'f':'put','v':true";
+    let cas = "'f':'cas','v':[false,true],'r':false";
     assert_eq!(status_of(previous, &[put, "'f':'cas','v':[true,false],'r':true", cas, "'f':'get','r':true"]), 0);
     assert_eq!(status_of(previous, &[put, cas]), 1);
     assert_eq!(status_of(previous, &[put, "'f':'put-if-absent','v':6,'r':null,'applied':false"]), 1);
@@ -206,7 +208,8 @@ fn a_declared_result_is_judged_whatever_it_holds() {
     assert_eq!(status_of("results.append = \"value\"", &["'f':'append','k':'x','v':'a','r':''"]), 1);
 
     let existed = "model = \"set\"\nresults.add = \"existed\"";
-    let (new, known) = ("'f':'add','v':1,'r':false", "'f':'add','v':1,'r':true");
+    let new = "'f':'add','v':1,'r':false";
+    let known = "'f':'add','v':1,'r':true";
     assert_eq!(status_of(existed, &[new, known]), 0);
     assert_eq!(status_of(existed, &[known, new]), 1);
 }
