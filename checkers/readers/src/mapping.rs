@@ -21,7 +21,6 @@ use shakedown_history::Value;
 use shakedown_history::internal::StoreFunction;
 
 use crate::formats::detail::Detail;
-use crate::formats::predictions::Field;
 use crate::records::Cell;
 use crate::settings::EventOrder;
 
@@ -29,7 +28,7 @@ pub(crate) use decoded::{Decoded, Found, MARK, is_packed};
 pub use parse::MappingError;
 pub(crate) use print::quoted;
 pub(crate) use slot::{Phase, Slot};
-pub(crate) use tree::{NodeId, ROOT, Tree};
+pub(crate) use tree::{Node, NodeId, ROOT, Tree};
 
 /// The meaning of the records in a file, as its author declares it. With a mapping, a reader guesses nothing: a field that
 /// the mapping does not name is an error.
@@ -141,6 +140,10 @@ impl Test {
         Test::OneOf(vec![word.to_owned()])
     }
 
+    pub fn compares_text(&self) -> bool {
+        matches!(self, Test::OneOf(_) | Test::Prefix(_) | Test::Contains(_))
+    }
+
     pub fn holds(&self, cell: Option<&Cell<'_>>) -> bool {
         let text = || cell.map_or(Cow::Borrowed(""), Cell::text);
         match self {
@@ -170,22 +173,6 @@ impl Rule {
 
     fn fills(&self, slot: Slot) -> bool {
         self.take.iter().any(|take| take.slot == slot) || self.set.iter().any(|(other, _)| *other == slot)
-    }
-
-    /// True if the rule cannot change the meaning of an event that has only Jepsen's fields.
-    fn spares_usual_events(&self) -> bool {
-        let is_usual = |path: &String| Field::named(outermost(path)).is_some();
-        let needs_other_field = self.when.iter().any(|(path, test)| !is_usual(path) && !test.holds(None));
-        let keeps_meaning = |take: &Take| {
-            let is_same = take.part.is_none() && take.paths == [take.slot.name_in_jepsen()];
-            is_same || !take.paths.iter().any(is_usual)
-        };
-
-        needs_other_field
-            || !self.skip
-                && self.set.is_empty()
-                && self.take.iter().all(keeps_meaning)
-                && !self.ignore.iter().chain(&self.padding).any(is_usual)
     }
 }
 
@@ -301,22 +288,10 @@ impl Mapping {
         names
     }
 
-    /// The fields of Jepsen's events that the fast parser may read in place of the decoder, one bit for each.
-    pub(crate) fn usual_fields(&self) -> u32 {
-        let ignores_whole_fields = !self.common.ignore.iter().any(|path| is_inner(path));
-        let common = Rule { ignore: Vec::new(), set: Vec::new(), ..self.common.clone() };
-        let sets_only_results = self.common.set.iter().all(|(slot, _)| *slot == Slot::Result);
-        let changes_contents = self.unit.is_some_and(|unit| unit != 1)
-            || self.units.iter().any(|(path, unit)| path == "time" && *unit != 1)
-            || self.outcomes.iter().any(|(word, phase)| Phase::named(word).is_some_and(|usual| usual != *phase));
-
-        let are_spared = self.rules.iter().chain([&common]).all(Rule::spares_usual_events);
-        let has_type = self.common.take.contains(&Take::of(Slot::Outcome, "type"));
-        if !(has_type && are_spared && ignores_whole_fields && sets_only_results) || changes_contents {
-            return 0;
-        }
-        let taken = self.common.take.iter().flat_map(|take| &take.paths);
-        taken.filter_map(|path| Field::named(path)).fold(0, |fields, field| fields | 1 << field as u32)
+    /// The tests that rules apply to an outermost field, or to something inside it.
+    pub(crate) fn tests_on(&self, name: &str) -> impl Iterator<Item = &Test> {
+        let tests = self.all_rules().flat_map(|rule| &rule.when);
+        tests.filter(move |(path, _)| path == name || outermost(path) == name).map(|(_, test)| test)
     }
 
     /// True if an outermost field means nothing in any record.
@@ -324,9 +299,4 @@ impl Mapping {
         let is_used = self.all_rules().flat_map(Rule::used_paths).any(|path| path == name || outermost(path) == name);
         !is_used && self.common.ignore.iter().any(|path| path == name || path == "*")
     }
-}
-
-/// True for a path inside one of Jepsen's fields.
-fn is_inner(path: &str) -> bool {
-    path.contains('.') && Field::named(outermost(path)).is_some()
 }

@@ -42,6 +42,7 @@ use shapes::{Observed, Shape};
 
 pub(crate) use doubts::Totals;
 pub(crate) use role::may_be_id;
+pub(crate) use shapes::may_be_outcome;
 pub(crate) use survey::{Counter, Objects, Survey};
 pub(crate) use text::text_of;
 pub(crate) use unknown_names::skeleton;

@@ -10,6 +10,7 @@ use super::decoder::Decoder;
 use super::extras::Extras;
 use super::names::{Name, Names};
 use super::predictions::{Columns, Predictions};
+use super::usual::Dialect;
 use crate::records::Tally;
 use crate::renaming::Renaming;
 use crate::spelling::may_spell_number;
@@ -23,8 +24,8 @@ pub(crate) struct Batch {
     pub lists: Lists,
     pub tally: Tally,
     pub decoder: Decoder,
-    /// The fields that the fast parser must leave to the decoder, one bit for each.
-    pub barred_fields: u32,
+    /// `None` while the fast parser reads Jepsen's names.
+    pub dialect: Option<Dialect>,
     pub extras: Extras,
     /// True if some value is packed with its details.
     pub has_packed_values: bool,
@@ -170,17 +171,13 @@ impl ParsedProcess {
 
 impl Batch {
     pub fn new(renaming: &Renaming, decoder: &Decoder) -> Batch {
-        let usual_fields = match renaming.mapping() {
-            Some(mapping) => mapping.usual_fields(),
-            None if renaming.concerns_events() || renaming.is_proposing => 0,
-            None => u32::MAX,
-        };
-        Batch { renaming: renaming.clone(), decoder: decoder.clone(), barred_fields: !usual_fields, ..Batch::default() }
+        let dialect = Dialect::at_first(renaming);
+        Batch { renaming: renaming.clone(), decoder: decoder.clone(), dialect, ..Batch::default() }
     }
 
-    #[inline(always)]
-    pub fn has_fast_path(&self) -> bool {
-        self.barred_fields != u32::MAX
+    /// True if the fast parser needs what it has learned from the decoder.
+    pub fn has_learned(&self) -> bool {
+        self.dialect.is_some() || !self.extras.is_empty()
     }
 
     pub fn clear(&mut self) {
@@ -194,6 +191,7 @@ impl Batch {
         self.tally = Tally::default();
         self.decoder.proposer.take_survey();
         self.extras = Extras::default();
+        self.dialect = Dialect::at_first(&self.renaming);
         self.time = None;
     }
 }

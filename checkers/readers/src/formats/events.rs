@@ -5,10 +5,9 @@
 //!   {"client":0,"phase":"request","op":"put","args":["x",7],"ts":1764583200123}
 //! ```
 
-use shakedown_history::{EventType, Item};
+use shakedown_history::Item;
 
 use super::batch::{Batch, BatchedEvent, ParsedProcess, are_steps, node_of};
-use super::names::Name;
 use super::notation::Notation;
 use super::predictions::Columns;
 use super::rebalances::with_rebalances;
@@ -40,7 +39,6 @@ impl Notation for Scanner<'_> {
 impl Model for Batch {
     fn add(&mut self, record: &Record<'_>, _: &mut Tally) -> Result<(), Rejection> {
         let event = self.decoded_event(&record.fields, record.at)?;
-        self.learn_extras(&record.fields, event.function, event.event_type);
         self.events.push(event);
         Ok(())
     }
@@ -69,7 +67,7 @@ impl Model for Batch {
         let is_ready = self.has_bare_values && (self.time.is_some() || columns.time.is_none());
         is_ready
             && self.renaming.is_empty()
-            && self.has_fast_path()
+            && self.dialect.is_none()
             && columns.event(row, at, self).map(|event| self.events.push(event)).is_some()
     }
 }
@@ -87,29 +85,13 @@ impl Batch {
     pub(super) fn decoded_event(&mut self, fields: &[Named<'_>], at: usize) -> Result<BatchedEvent, Rejection> {
         let mut tree = Tree::of(fields);
         let mapping = self.decoder.mapping_for(&mut tree, at)?;
-        let event = mapping.decode(&mut tree).and_then(|decoded| Ok(self.event(decoded, at)?));
+        let event = mapping.decode(&mut tree).and_then(|decoded| {
+            let is_plain = decoded.is_plain();
+            let event = self.event(decoded, at)?;
+            self.learn(&event, is_plain, &tree, &mapping);
+            Ok(event)
+        });
         self.decoder.conclude(event, &mut tree, at)
-    }
-
-    /// Tells the fast parser which fields of such events mean nothing.
-    fn learn_extras(&mut self, fields: &[Named<'_>], function: Name, event_type: EventType) {
-        if !self.has_fast_path() {
-            return;
-        }
-
-        let known = self.extras.len();
-        match &self.decoder.declared {
-            Some(mapping) => {
-                let ignored = fields.iter().filter(|field| mapping.always_ignores(&field.name));
-                ignored.for_each(|field| self.extras.learn(function, event_type, &field.name, Default::default()));
-            }
-            None => {
-                self.decoder.proposer.unused().for_each(|(name, at)| self.extras.learn(function, event_type, name, at))
-            }
-        }
-        if self.extras.len() > known {
-            self.json_predictions = Default::default();
-        }
     }
 
     fn event(&mut self, mut decoded: Decoded<'_>, at: usize) -> Result<BatchedEvent, Problem> {
@@ -161,7 +143,7 @@ impl Batch {
     }
 
     /// The time in nanoseconds. The flag is true for fractional seconds.
-    fn time_in(&mut self, found: &Found<'_>) -> Result<(u64, bool), Problem> {
+    pub(super) fn time_in(&mut self, found: &Found<'_>) -> Result<(u64, bool), Problem> {
         let text = found.cell.text();
         let day_first = (self.begins_with_day && text.contains('/')).then(|| text.replace('/', "."));
         let time =

@@ -11,7 +11,7 @@
 use super::names::Name;
 
 /// The fields of an event of the usual shape, each at most once.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Field {
     Index,
     Time,
@@ -58,6 +58,8 @@ impl Field {
 #[derive(Clone, Copy)]
 pub enum Next {
     Field(Field),
+    /// A field under another name, by the position of that in the [`Dialect`](super::usual::Dialect).
+    Learned(Field, u8),
     /// A field without a meaning, by its position in [`Extras`](super::extras::Extras).
     Extra(u8),
     End,

@@ -1,10 +1,12 @@
-//! The fast parser for the usual shape of an event: the standard fields and known [extras](super::extras), with
-//! integers, simple text and short lists. JSON and EDN each provide a [`Grammar`].
+//! The fast parser for the usual shape of an event: Jepsen's fields or those of a [`Dialect`], and known
+//! [extras](super::extras), with integers, simple text and short lists. JSON and EDN each provide a [`Grammar`].
 //!
 //! It rejects everything else without an error. The full parser of the notation then decides if the event is valid.
 //! Property tests check that both parsers agree.
 
+mod dialect;
 pub mod json;
+mod learning;
 pub mod row;
 mod unused;
 
@@ -12,10 +14,14 @@ use shakedown_history::{EventType, Item};
 
 use super::batch::{Batch, BatchedEvent, BatchedValue, Lists, ParsedProcess, function_of, node_of};
 use super::column::has_result;
-use super::extras::Extras;
 use super::names::{Name, Names};
 use super::predictions::{Field, GAPS, Next, Predictions};
+use crate::mapping::{Found, Slot};
+use crate::proposal::may_be_outcome;
+use crate::records::Cell;
+use dialect::Wording;
 
+pub use dialect::Dialect;
 pub use unused::Unused;
 
 /// The maximum nesting of lists in a value.
@@ -75,7 +81,7 @@ pub trait Grammar {
     fn predictions(batch: &mut Batch) -> &mut Predictions;
 
     /// Parses everything up to the next value, or to the end of the event. The first gap has the opening brace.
-    fn gap(cursor: &mut Cursor<'_>, is_first: bool, extras: &Extras) -> Option<Next>;
+    fn gap(cursor: &mut Cursor<'_>, is_first: bool, batch: &Batch) -> Option<Next>;
 
     /// Parses an integer that is not negative.
     fn unsigned(cursor: &mut Cursor<'_>) -> Option<u64>;
@@ -96,18 +102,15 @@ pub trait Grammar {
 }
 
 /// Parses the event at the cursor. Returns it with the cursor after it, or `None` if it does not have the usual shape.
-/// Without `EXTRAS`, it accepts only the standard fields, and the compiler drops all work for the survey.
+/// Without `LEARNED`, it accepts only Jepsen's fields, and the compiler drops all work for others.
 #[inline(always)]
-pub fn event<'a, G: Grammar, const EXTRAS: bool>(
+pub fn event<'a, G: Grammar, const LEARNED: bool>(
     cursor: Cursor<'a>,
     unused: &mut Unused<'a>,
     batch: &mut Batch,
 ) -> Option<(BatchedEvent, Cursor<'a>)> {
-    if !batch.has_fast_path() {
-        return None;
-    }
     let known = batch.lists.bytes.len();
-    let event = fields::<G, EXTRAS>(cursor, unused, batch);
+    let event = fields::<G, LEARNED>(cursor, unused, batch);
     if event.is_none() {
         batch.lists.bytes.truncate(known);
     }
@@ -115,7 +118,7 @@ pub fn event<'a, G: Grammar, const EXTRAS: bool>(
 }
 
 #[inline(always)]
-fn fields<'a, G: Grammar, const EXTRAS: bool>(
+fn fields<'a, G: Grammar, const LEARNED: bool>(
     mut cursor: Cursor<'a>,
     unused: &mut Unused<'a>,
     batch: &mut Batch,
@@ -123,14 +126,20 @@ fn fields<'a, G: Grammar, const EXTRAS: bool>(
     let at = cursor.at() as u32;
     let (mut index, mut time, mut process, mut event_type) = (None, None, ParsedProcess::Missing, None);
     let (mut function, mut key, mut value, mut node) = (None, None, BatchedValue::Nil, None);
+    let mut in_seconds = false;
     let mut seen = 0_u32;
+    let mut wording = Wording::default();
     unused.clear();
     for position in 0..GAPS {
-        let field = match gap::<G>(&mut cursor, position, batch)? {
+        let (field, learned) = match gap::<G>(&mut cursor, position, batch)? {
             Next::End => break,
             _ if position + 1 == GAPS => return None,
-            Next::Field(field) => field,
-            Next::Extra(_) if !EXTRAS => return None,
+            Next::Field(field) => (field, None),
+            Next::Learned(..) | Next::Extra(_) if !LEARNED => return None,
+            Next::Learned(field, position) => {
+                wording.names |= 1 << position;
+                (field, Some(position))
+            }
             Next::Extra(extra) => {
                 let begin = cursor.at();
                 let content = match G::scalar(&mut cursor, &mut false)? {
@@ -147,6 +156,17 @@ fn fields<'a, G: Grammar, const EXTRAS: bool>(
         }
         seen |= 1 << field as u32;
         match field {
+            Field::Time if let Some(position) = learned => {
+                let (moment, is_fractional) = learned_time::<G>(&mut cursor, position, batch)?;
+                time = Some(moment);
+                in_seconds = is_fractional;
+            }
+            Field::Type if learned.is_some() => {
+                let (position, its_type) = batch.dialect.as_ref()?.event_type(G::name(&mut cursor)?)?;
+                wording.event_type = position;
+                event_type = Some(its_type);
+            }
+            Field::Value if let Some(position) = learned => value = learned_value::<G>(&mut cursor, position, batch)?,
             Field::Index => index = Some(G::unsigned(&mut cursor)?),
             Field::Time => time = Some(G::unsigned(&mut cursor)?),
             Field::Process => process = G::process(&mut cursor, &mut batch.names)?,
@@ -171,7 +191,7 @@ fn fields<'a, G: Grammar, const EXTRAS: bool>(
         has_result(batch.renaming.function(word).unwrap_or(word))
     };
     // Only the decoder knows what a missing answer means.
-    if seen & batch.barred_fields != 0 || lacks_value && event_type? == EventType::Ok && is_read() {
+    if lacks_value && event_type? == EventType::Ok && is_read() {
         return None;
     }
 
@@ -182,17 +202,59 @@ fn fields<'a, G: Grammar, const EXTRAS: bool>(
         function,
         index,
         time,
-        in_seconds: false,
+        in_seconds,
         key,
         value,
         error: None,
         is_final: false,
         node,
     };
-    if EXTRAS {
+    if LEARNED {
+        if batch.dialect.as_ref().is_some_and(|dialect| !dialect.knows(&event, wording, &batch.lists)) {
+            return None;
+        }
         unused.count(&event, batch)?;
     }
     Some((event, cursor))
+}
+
+/// Parses a number, also with a fraction, or a date.
+fn learned_time<G: Grammar>(cursor: &mut Cursor<'_>, position: u8, batch: &mut Batch) -> Option<(u64, bool)> {
+    let begin = cursor.at();
+    if cursor.rest.first() == Some(&b'"') {
+        G::name(cursor)?;
+    } else {
+        G::unsigned(cursor)?;
+        if let [b'.', b'0'..=b'9', ..] = cursor.rest {
+            cursor.advance(1);
+            cursor.skip_all(|byte| byte.is_ascii_digit());
+        }
+    }
+
+    let unit = batch.dialect.as_ref()?.meaning(position).unit;
+    batch.time_in(&Found { path: "", cell: Cell::Json(&cursor.text[begin..cursor.at()]), unit }).ok()
+}
+
+/// Leaves a result to the decoder if it may be a word for an outcome or a truth.
+fn learned_value<G: Grammar>(cursor: &mut Cursor<'_>, position: u8, batch: &mut Batch) -> Option<BatchedValue> {
+    let value = value_at::<G>(cursor, &mut batch.lists)?;
+    let is_result = batch.dialect.as_ref()?.meaning(position).slot == Slot::Result;
+    match batch.lists.item(value) {
+        Item::Text("True" | "TRUE" | "False" | "FALSE") => None,
+        Item::Text(word) if is_result && may_be_outcome(word, &batch.renaming) => None,
+        _ => Some(value),
+    }
+}
+
+impl Batch {
+    /// The meaning of a name for the fast parser.
+    pub(super) fn field_named(&self, name: &str) -> Option<Next> {
+        let extra = || self.extras.position(name).map(|position| Next::Extra(position as u8));
+        match &self.dialect {
+            Some(dialect) => dialect.field(name).map(|(position, field)| Next::Learned(field, position)).or_else(extra),
+            None => extra().or_else(|| Field::named(name).map(Next::Field)),
+        }
+    }
 }
 
 #[inline(always)]
@@ -208,7 +270,7 @@ fn gap<G: Grammar>(cursor: &mut Cursor<'_>, position: usize, batch: &mut Batch) 
 #[cold]
 fn learn_gap<'a, G: Grammar>(begin: Cursor<'a>, position: usize, batch: &mut Batch) -> Option<(&'a [u8], Next)> {
     let mut end = begin;
-    let next = G::gap(&mut end, position == 0, &batch.extras)?;
+    let next = G::gap(&mut end, position == 0, batch)?;
     G::predictions(batch).learn_gap(position, &begin.rest[..end.at() - begin.at()], next);
     Some((end.rest, next))
 }

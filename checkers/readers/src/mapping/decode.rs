@@ -80,7 +80,7 @@ impl Mapping {
         }))
     }
 
-    fn unit_of(&self, path: &str) -> Option<u64> {
+    pub(crate) fn unit_of(&self, path: &str) -> Option<u64> {
         self.units.iter().find(|(known, _)| known == path).map(|(_, unit)| *unit).or(self.unit)
     }
 }
@@ -117,7 +117,7 @@ impl<'a, 'r: 'a> Chosen<'a, '_, 'r> {
             let Some(node) = self.tree.find(path).filter(|node| self.tree.is_free_for(*node, position)) else {
                 continue;
             };
-            self.tree.take(node, position);
+            self.tree.take(node, take.slot, position);
 
             let unit = if take.slot.is_time() { mapping.unit_of(path) } else { None };
             let found = Found { path, cell: self.tree[node].cell.clone(), unit };
@@ -175,6 +175,15 @@ impl<'a> Chosen<'a, '_, '_> {
     pub fn is_tested(&self, slot: Slot) -> bool {
         let node_of = |slot| self.entries.iter().find(|entry| entry.slot == slot).and_then(|entry| entry.node);
         node_of(slot).is_some_and(|node| self.tree[node].is_tested || node_of(Slot::Outcome) == Some(node))
+    }
+
+    /// True if each slot has an outermost field of its own. Only the outcome may be a constant.
+    pub fn is_one_to_one(&self) -> bool {
+        let is_whole_field = |entry: &Entry<'_>| {
+            let is_own = |node| self.tree.is_outermost(node) && self.tree[node].slot == Some(entry.slot);
+            entry.part.is_none() && entry.node.map_or(entry.slot == Slot::Outcome, is_own)
+        };
+        self.entries.iter().all(is_whole_field)
     }
 
     pub fn has_bare_values(&self) -> bool {

@@ -7,7 +7,7 @@ use std::ops::Range;
 use shakedown_history::Value;
 use shakedown_history::internal::NESTING;
 
-use super::WHOLE;
+use super::{Slot, WHOLE};
 use crate::formats::detail::map_of;
 use crate::records::{Cell, Named};
 use crate::words::is_same;
@@ -36,6 +36,8 @@ pub(crate) struct Node<'r> {
     entered_by: usize,
     is_ignored: bool,
     pub is_tested: bool,
+    /// The last slot for which a rule took it.
+    pub slot: Option<Slot>,
 }
 
 impl<'r> Node<'r> {
@@ -49,6 +51,7 @@ impl<'r> Node<'r> {
             entered_by: NO_RULE,
             is_ignored: false,
             is_tested: false,
+            slot: None,
         }
     }
 }
@@ -141,12 +144,16 @@ impl<'r> Tree<'r> {
     }
 
     /// Takes a node for a slot. The whole record stays free for other rules.
-    pub fn take(&mut self, node: NodeId, rule: usize) {
+    pub fn take(&mut self, node: NodeId, slot: Slot, rule: usize) {
         if node == ROOT {
             self.nodes[ROOT].is_tested = true;
-            return;
+        } else {
+            self.nodes[node].slot = Some(slot);
+            self.claim(node, rule);
         }
+    }
 
+    fn claim(&mut self, node: NodeId, rule: usize) {
         self.nodes[node].claimed_by = self.nodes[node].claimed_by.min(rule);
         let mut outer = node;
         while outer != ROOT {
@@ -158,7 +165,7 @@ impl<'r> Tree<'r> {
     pub fn ignore(&mut self, node: NodeId, rule: usize) {
         if node != ROOT && self.nodes[node].claimed_by == NO_RULE {
             self.nodes[node].is_ignored = true;
-            self.take(node, rule);
+            self.claim(node, rule);
         }
     }
 
@@ -229,6 +236,10 @@ impl<'r> Tree<'r> {
             }
         }
         None
+    }
+
+    pub fn is_outermost(&self, node: NodeId) -> bool {
+        node != ROOT && self.nodes[node].parent == ROOT
     }
 
     fn is_opened(&self, node: NodeId) -> bool {

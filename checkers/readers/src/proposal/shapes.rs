@@ -56,10 +56,13 @@ fn kind_of(cell: &Cell<'_>) -> Option<Kind> {
     }
 }
 
-fn may_be_outcome(cell: &Cell<'_>, renaming: &Renaming) -> bool {
-    let word = if cell.is_nested() { "".into() } else { cell.text() };
+pub(crate) fn may_be_outcome(word: &str, renaming: &Renaming) -> bool {
     let is_word = word.starts_with(char::is_alphabetic) || word.contains(' ');
-    is_word && (Answer::named(&word).is_some() || renaming.new_name(&word).is_some())
+    is_word && (Answer::named(word).is_some() || renaming.new_name(word).is_some())
+}
+
+fn may_hold_outcome(cell: &Cell<'_>, renaming: &Renaming) -> bool {
+    !cell.is_nested() && may_be_outcome(&cell.text(), renaming)
 }
 
 fn fits(parts: &[Part], tree: &mut Tree<'_>, outer: NodeId, renaming: &Renaming) -> bool {
@@ -71,7 +74,7 @@ fn fits(parts: &[Part], tree: &mut Tree<'_>, outer: NodeId, renaming: &Renaming)
                 && match &part.watch {
                     Watch::Nothing => !cell.is_nested(),
                     Watch::Kind(kind) => kind_of(cell) == Some(*kind),
-                    Watch::Data(kind) => kind_of(cell) == Some(*kind) && !may_be_outcome(cell, renaming),
+                    Watch::Data(kind) => kind_of(cell) == Some(*kind) && !may_hold_outcome(cell, renaming),
                     Watch::Content(content) => is_same(cell.source(), content),
                     Watch::Parts(inner) => cell.is_nested() && fits(inner, tree, node, renaming),
                 }
@@ -166,7 +169,7 @@ impl Proposer {
             role if is_word(role) || is_word(self.catalogue.fields[leaf.field].role) => true,
             role @ (Role::Of(Key | Value | Result) | Role::Detail(_)) if has_other(role) => true,
             Role::Of(Result) => {
-                phase == Phase::Ended(Answer::NotFound) || may_be_outcome(&tree[leaf.node].cell, &self.renaming)
+                phase == Phase::Ended(Answer::NotFound) || may_hold_outcome(&tree[leaf.node].cell, &self.renaming)
             }
             Role::Of(Value) if is_lookup(&function.name) => has_other(Role::Of(Result)),
             Role::Of(Value) => function.of_store.is_some_and(|one| one.is_counting()) && function.name != "add",

@@ -6,18 +6,22 @@ use shakedown_history::internal::{OpenList, pack_item};
 use shakedown_history::{EventType, Item};
 
 use super::super::batch::{Batch, Lists, ParsedProcess};
-use super::super::extras::Extras;
 use super::super::names::Names;
-use super::super::predictions::{Field, Next, Predictions};
+use super::super::predictions::{Next, Predictions};
 use super::super::usual::{self, Cursor, Grammar, Unused};
 use crate::edn::token::digits;
 
 /// Adds consecutive events to a batch, from the one at this offset, as long as they have the usual shape. Returns the
 /// offset of the end of the last one, or `None` if the first has another shape.
 pub(super) fn events(text: &str, at: usize, batch: &mut Batch) -> Option<usize> {
+    if batch.has_learned() { events_with::<true>(text, at, batch) } else { events_with::<false>(text, at, batch) }
+}
+
+#[inline(never)]
+fn events_with<const LEARNED: bool>(text: &str, at: usize, batch: &mut Batch) -> Option<usize> {
     let (mut cursor, mut last) = (Cursor::new(text, at), None);
     let mut unused = Unused::default();
-    while let Some((event, end)) = usual::event::<Edn, false>(cursor, &mut unused, batch) {
+    while let Some((event, end)) = usual::event::<Edn, LEARNED>(cursor, &mut unused, batch) {
         batch.events.push(event);
         (cursor, last) = (end, Some(end.at()));
         cursor.skip_all(|byte| matches!(byte, b'\n' | b'\r' | b' ' | b','));
@@ -43,13 +47,13 @@ impl Grammar for Edn {
         &mut batch.edn_predictions
     }
 
-    fn gap(cursor: &mut Cursor<'_>, is_first: bool, _: &Extras) -> Option<Next> {
+    fn gap(cursor: &mut Cursor<'_>, is_first: bool, batch: &Batch) -> Option<Next> {
         (!is_first || cursor.skip("{")).then_some(())?;
         skip_blanks(cursor);
         if cursor.skip("}") {
             return Some(Next::End);
         }
-        let next = Next::Field(Field::named(Edn::name(cursor)?)?);
+        let next = batch.field_named(Edn::name(cursor)?)?;
         // A blank must end the gap, or it would also match the beginning of a longer name.
         cursor.skip(" ").then_some(())?;
         skip_blanks(cursor);

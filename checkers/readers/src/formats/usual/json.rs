@@ -5,22 +5,21 @@ use shakedown_history::internal::{OpenList, pack_int, pack_item, pack_text};
 use shakedown_history::{EventType, Item};
 
 use super::super::batch::{Batch, Lists, ParsedProcess};
-use super::super::extras::Extras;
 use super::super::names::Names;
-use super::super::predictions::{Field, Next, Predictions};
+use super::super::predictions::{Next, Predictions};
 use super::super::usual::{self, Cursor, Grammar, Unused};
 use crate::integer::integer;
 
 /// Adds the events from this offset on to a batch, while they have the usual shape. Returns the offset after them.
 pub fn events(text: &str, at: usize, batch: &mut Batch) -> usize {
-    if batch.extras.is_empty() { events_with::<false>(text, at, batch) } else { events_with::<true>(text, at, batch) }
+    if batch.has_learned() { events_with::<true>(text, at, batch) } else { events_with::<false>(text, at, batch) }
 }
 
 #[inline(never)]
-fn events_with<const EXTRAS: bool>(text: &str, at: usize, batch: &mut Batch) -> usize {
+fn events_with<const LEARNED: bool>(text: &str, at: usize, batch: &mut Batch) -> usize {
     let mut next = Cursor::new(text, at);
     let mut unused = Unused::default();
-    while let Some((event, end)) = usual::event::<Json, EXTRAS>(next, &mut unused, batch) {
+    while let Some((event, end)) = usual::event::<Json, LEARNED>(next, &mut unused, batch) {
         batch.events.push(event);
         next = end;
         next.skip_all(|byte| matches!(byte, b'\n' | b'\r' | b' '));
@@ -76,17 +75,13 @@ impl Grammar for Json {
         &mut batch.json_predictions
     }
 
-    fn gap(cursor: &mut Cursor<'_>, is_first: bool, extras: &Extras) -> Option<Next> {
+    fn gap(cursor: &mut Cursor<'_>, is_first: bool, batch: &Batch) -> Option<Next> {
         if !is_first && punctuation(cursor, "}") {
             return Some(Next::End);
         }
         cursor.skip(if is_first { "{" } else { "," }).then_some(())?;
         skip_spaces(cursor);
-        let name = Json::name(cursor)?;
-        let next = match extras.position(name) {
-            Some(position) => Next::Extra(position as u8),
-            None => Next::Field(Field::named(name)?),
-        };
+        let next = batch.field_named(Json::name(cursor)?)?;
         punctuation(cursor, ":").then_some(())?;
         skip_spaces(cursor);
         Some(next)
