@@ -192,6 +192,47 @@ fn a_missing_key_is_no_initial_value() {
 }
 
 #[test]
+fn missing_excludes_an_initial_value() {
+    let operations = ["'f':'put','k':'x','v':1", "'f':'get','k':'x','r':1"];
+    assert_eq!(status_of("missing = 0", &operations), 0);
+    assert_eq!(status_of("missing = 0\ninitial = 5", &operations), 2);
+}
+
+#[test]
+fn a_store_refuses_parts_that_contradict_each_other() {
+    let mapping = r#"
+        schema = "shakedown/mapping/1"
+        model = "store"
+        take = { f = "f", key = "k", result = "r", existed = "existed", to = "to", through = "through", start = "s", end = "e" }
+    "#;
+    for (fields, expected) in [
+        (r#""f":"scan","to":"b","through":"c","r":[]"#, "`to` or `through`"),
+        (r#""f":"exists","k":"x","r":false,"existed":true"#, "`existed` beside the opposite result"),
+    ] {
+        let (status, printed) = command(mapping, &format!("{{\"s\":1,\"e\":2,{fields}}}\n"), &[]);
+        assert!(status == 2 && printed.contains(expected), "{printed}");
+    }
+}
+
+#[test]
+fn an_undeclared_field_is_found_at_any_depth() {
+    let deep = format!("{}1{}", r#"{"a":"#.repeat(120), "}".repeat(120));
+    let record = format!(r#"{{"client":0,"op":"write","value":2,"status":"ok","start":3,"end":4,"more":{deep}}}"#);
+    let (status, printed) = command(PLAIN, &format!("{WRITE}{record}\n"), &[]);
+    assert!(status == 2 && printed.contains("`more.a.a"), "{printed}");
+}
+
+#[test]
+fn only_a_mapping_judges_an_empty_previous_value_of_a_refusal() {
+    let history = r#"{"client":0,"op":"put","key":"x","value":"a","start":1,"end":2}
+{"client":0,"op":"put","key":"x","value":"b","if_value":"c","applied":false,"previous":null,"start":3,"end":4}
+"#;
+    let proposed = proposal(history);
+    assert!(proposed.contains("`previous` of the refused write"), "{proposed}");
+    assert_eq!(command(&proposed, history, &[]).0, 1);
+}
+
+#[test]
 fn a_declared_result_is_judged_whatever_it_holds() {
     let previous = "results = { cas = \"previous\", put-if-absent = \"previous\" }";
     let put = "'f':'put','v':true";
