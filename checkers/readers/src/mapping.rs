@@ -288,10 +288,16 @@ impl Mapping {
         names
     }
 
-    /// The tests that rules apply to an outermost field, or to something inside it.
-    pub(crate) fn tests_on(&self, name: &str) -> impl Iterator<Item = &Test> {
-        let tests = self.all_rules().flat_map(|rule| &rule.when);
-        tests.filter(move |(path, _)| path == name || outermost(path) == name).map(|(_, test)| test)
+    /// The tests that rules apply to a field. Padding is a test for zero.
+    pub(crate) fn tests_on(&self, path: &str) -> impl Iterator<Item = &Test> {
+        let tests = self.all_rules().flat_map(|rule| rule.when.iter().map(|(tested, test)| (tested, test)));
+        let padding = self.all_rules().flat_map(|rule| &rule.padding).map(|padded| (padded, &Test::Zero(true)));
+        tests.chain(padding).filter(move |(tested, _)| *tested == path).map(|(_, test)| test)
+    }
+
+    /// True if some path leads into a field.
+    pub(crate) fn reaches_into(&self, outer: &str) -> bool {
+        self.paths.iter().any(|path| path.strip_prefix(outer).is_some_and(|rest| rest.starts_with('.')))
     }
 
     /// True if an outermost field means nothing in any record.

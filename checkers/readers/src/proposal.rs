@@ -30,6 +30,7 @@ mod unknown_names;
 use std::sync::Arc;
 
 use crate::formats::column::Column;
+use crate::formats::events::NOT_RECORDED;
 use crate::mapping::{Mapping, Phase, Tool, Tree};
 use crate::problem::Problem;
 use crate::records::{Moment, Rejection};
@@ -176,7 +177,7 @@ impl Proposer {
                 Role::Of(Column::Time) => is_foreign() && Moment::of(&cell.text(), field.unit).is_none(),
                 _ => false,
             };
-            if is_unused && !cell.is_empty() {
+            if is_unused && !cell.is_empty() && cell.text() != NOT_RECORDED {
                 leaf.role = Role::Remark;
             }
         }

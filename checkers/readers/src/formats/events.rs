@@ -21,6 +21,9 @@ use crate::source::progress::Progress;
 /// A day in nanoseconds.
 pub(crate) const DAY: u64 = 24 * 3_600 * records::SECOND;
 
+/// Jepsen writes this for a missing index or time.
+pub(crate) const NOT_RECORDED: &str = "-1";
+
 /// Records, each of them an event.
 impl Notation for Scanner<'_> {
     type State = State;
@@ -159,9 +162,8 @@ impl Batch {
     }
 }
 
-/// Jepsen writes -1 for a missing index or time.
 fn stated<'f, 'a>(found: &'f Option<Found<'a>>) -> Option<&'f Found<'a>> {
-    found.as_ref().filter(|found| found.cell.text() != "-1")
+    found.as_ref().filter(|found| found.cell.text() != NOT_RECORDED)
 }
 
 /// A whole number from 0. Data frames write `7.0` in columns that also have empty cells.

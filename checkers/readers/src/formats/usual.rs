@@ -166,6 +166,7 @@ fn fields<'a, G: Grammar, const LEARNED: bool>(
                 wording.event_type = position;
                 event_type = Some(its_type);
             }
+            Field::F if learned.is_some() && cursor.rest.starts_with(b"\":") => return None,
             Field::Value if let Some(position) = learned => value = learned_value::<G>(&mut cursor, position, batch)?,
             Field::Index => index = Some(G::unsigned(&mut cursor)?),
             Field::Time => time = Some(G::unsigned(&mut cursor)?),

@@ -17,6 +17,8 @@ use crate::words::is_same;
 
 /// The number of names, and of words for types, to remember.
 const MOST: usize = u32::BITS as usize;
+/// No function has this many arguments.
+const LONG_LIST: usize = 4;
 
 #[derive(Default)]
 pub struct Dialect {
@@ -56,8 +58,8 @@ enum Kind {
     Empty,
     Zero,
     Text,
-    EmptyList,
-    List,
+    /// With its length, up to [`LONG_LIST`]: the items of a short one may be arguments.
+    List(usize),
     Other,
 }
 
@@ -68,8 +70,7 @@ impl Kind {
             Item::Text("") => Kind::Empty,
             Item::Int(0) | Item::Bool(false) => Kind::Zero,
             Item::Text(_) => Kind::Text,
-            Item::List(items) if items.is_empty() => Kind::EmptyList,
-            Item::List(_) => Kind::List,
+            Item::List(items) => Kind::List(items.len().min(LONG_LIST)),
             _ => Kind::Other,
         }
     }

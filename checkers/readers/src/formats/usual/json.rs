@@ -117,7 +117,11 @@ impl Grammar for Json {
     #[inline(always)]
     fn process(cursor: &mut Cursor<'_>, names: &mut Names) -> Option<ParsedProcess> {
         match cursor.rest.first()? {
-            b'"' => ParsedProcess::named(Json::name(cursor)?.trim_start_matches(':'), names),
+            b'"' => match Json::name(cursor)? {
+                // The decoder takes these for no process, and for a number.
+                name if name.is_empty() || name.ends_with(".0") => None,
+                name => ParsedProcess::named(name.trim_start_matches(':'), names),
+            },
             _ => Some(ParsedProcess::numbered(Json::unsigned(cursor)?, names)),
         }
     }

@@ -2,7 +2,8 @@
 
 use super::dialect::Meaning;
 use crate::formats::batch::{Batch, BatchedEvent};
-use crate::mapping::{Mapping, Node, ROOT, Slot, Tree};
+use crate::mapping::{Mapping, Node, ROOT, Slot, Test, Tree};
+use crate::records::Cell;
 
 impl Batch {
     /// `is_plain` is true if the decoder has only copied outermost fields.
@@ -66,10 +67,16 @@ fn slot_of(node: &Node<'_>) -> Option<Slot> {
 fn form_decides_tests(node: &Node<'_>, mapping: &Mapping) -> bool {
     let mut tests = mapping.tests_on(&node.name);
     match slot_of(node) {
-        Some(Slot::Function | Slot::Outcome) => true,
+        Some(Slot::Function | Slot::Outcome) => is_plain_word(&node.cell),
         Some(Slot::Key | Slot::Value | Slot::Result) => {
-            tests.all(|test| !test.compares_text() && !node.cell.is_nested())
+            !tests.any(Test::compares_text) && !(node.cell.is_nested() && mapping.reaches_into(&node.name))
         }
         _ => tests.next().is_none(),
     }
+}
+
+/// A test could tell any other content from the word that the fast parser takes it for.
+fn is_plain_word(cell: &Cell<'_>) -> bool {
+    let start = if cell.is_edn() { ':' } else { '"' };
+    cell.source().strip_prefix(start).is_some_and(|word| word.starts_with(char::is_alphabetic))
 }

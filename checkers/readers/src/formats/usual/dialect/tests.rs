@@ -21,20 +21,27 @@ const MAPPING: &str = r#"
     when = { key = "health" }
     set = { key = "probe" }
     ignore = ["key"]
+
+    [[rule]]
+    padding = ["client", "value.1"]
 "#;
 
 /// The two lines of one call. Each `%` stands for the blank after an opening brace, and each `@` for a time.
 fn a_call() -> impl Strategy<Value = String> {
-    let content = || select(&["0", "7", "null", r#""""#, r#""a""#, r#""timeout""#, r#""True""#, "[]", "[1,2]"][..]);
+    let content =
+        || select(&["0", "7", "null", r#""""#, r#""a""#, r#""timeout""#, r#""True""#, "[]", "[1,2]", "[1,0]"][..]);
     let field = move |name| proptest::option::weighted(0.8, content().prop_map(move |it| format!(r#","{name}":{it}"#)));
     let function = select(&["read", "read", "write", "exists"][..]);
     let key = select(&["1", "1", r#""x""#, r#""health""#][..]);
     let ending = select(&["return", "return", "return", "timeout", "miss"][..]);
 
-    (function, key, ending, field("value"), field("result")).prop_map(|(function, key, ending, value, result)| {
+    let call = (0..2, function, key, ending, field("value"), field("result"));
+    call.prop_map(|(client, function, key, ending, value, result)| {
         let event = |phase, rest: Option<String>| {
             let rest = rest.unwrap_or_default();
-            format!(r#"{{%"client":0,"phase":"{phase}","op":"{function}","key":{key},"ts":@,"host":"n1"{rest}}}"#)
+            format!(
+                r#"{{%"client":{client},"phase":"{phase}","op":"{function}","key":{key},"ts":@,"host":"n1"{rest}}}"#
+            )
         };
         let answer = if function == "write" { value.clone() } else { result.or(Some(r#","value":1"#.to_owned())) };
         format!("{}\n{}\n", event("call", value), event(ending, answer))
@@ -65,9 +72,9 @@ proptest! {
         calls in proptest::collection::vec(a_call(), 1..40),
         fraction in select(&["", ".25"][..]),
     ) {
-        let with_one_rule = Mapping::parse(MAPPING).unwrap();
-        let without_rules = Mapping::parse(MAPPING.split("[[rule]]").next().unwrap()).unwrap();
-        let declared = [with_one_rule, without_rules].map(|mapping| Reader::default().with_mapping(mapping));
+        let [common, first, second] = Vec::from_iter(MAPPING.split("[[rule]]"))[..] else { unreachable!() };
+        let mappings = [common.to_owned(), format!("{common}[[rule]]{first}"), format!("{common}[[rule]]{second}")];
+        let declared = mappings.map(|text| Reader::default().with_mapping(Mapping::parse(&text).unwrap()));
 
         for reader in declared.iter().chain([&Reader::default()]) {
             // The fast parser does not skip a tab.
