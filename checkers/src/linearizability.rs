@@ -45,6 +45,7 @@ mod one_register;
 mod orders;
 mod pruning;
 mod registers;
+mod running;
 mod search;
 mod sentence;
 mod slots;

@@ -253,7 +253,11 @@ fn operation(letter: &str, operation: Operation<'_>, answered: Option<&TraceLine
         format!("  by {}{role}{}", line.node, epoch.unwrap_or_default())
     });
     let by = by.or_else(|| operation.node().map(|node| format!("  by {}", clipped(node, 40))));
-    let note = if source { "  (wrote the value)" } else { "" };
+    let note = match operation.function() {
+        _ if !source => "",
+        "write" | "put" | "cas" | "append" | "txn" => "  (wrote the value)",
+        _ => "  (context)",
+    };
     let (index, process) = (format!("#{}", operation.index()), client(operation));
     let line = format!("    {letter} {index:<6} {process:<10} {what:<18} {when:<18} {outcome:<4}");
     beside(line, &visible(&format!("{}{note}", by.unwrap_or_default())), columns()) + &below

@@ -18,13 +18,11 @@ use crate::verdict::{Anomaly, Budget};
 
 use super::Finding;
 use super::automaton::{Automaton, Call, Class, State};
-use super::explain::calls_until;
+use super::running;
 use super::search::{Found, Spent, search};
 
 /// The number of earlier states in which the wrong operation is tried.
 const LOOK_BACK: usize = 200;
-/// The number of running operations to show. One of them may have the wrong answer instead.
-const MOST_RUNNING: usize = 3;
 
 /// An automaton whose operations may concern only a part of its state.
 pub(super) trait Focused: Automaton {
@@ -69,9 +67,7 @@ fn explain(
         ..Anomaly::default()
     };
 
-    let mut others = calls_until(calls, end);
-    others.retain(|call| call.operation != wrong.operation);
-    let Some(changes) = changes_in_order(&others, automaton, budget) else { return anomaly };
+    let Some(changes) = running::changes_before(wrong, calls, automaton, budget) else { return anomaly };
 
     // Each place is the number of changes that have happened.
     let initial = automaton.initial();
@@ -91,22 +87,9 @@ fn explain(
     }
 
     anomaly.sources = shown.into_iter().map(|at| changes[at].0.operation).collect();
-    if legal.is_none() {
-        let is_running = |call: &&Call| call.must && (call.invoked..call.closed).contains(&end);
-        let running = calls
-            .iter()
-            .filter(is_running)
-            .filter(|call| changes.iter().all(|(change, _)| change.operation != call.operation));
-        let misfits = running.filter(|call| {
-            let may_matter = !automaton.observes(call.class) && automaton.affects(call.class, wrong.class);
-            may_matter && automaton.step(state_at(changes.len()), call.class).is_none()
-        });
-        for call in misfits.take(MOST_RUNNING) {
-            let index = history.operation(call.operation).index();
-            anomaly.why.push(format!("#{index} is still running, and its answer does not fit that state either"));
-            anomaly.sources.push(call.operation);
-        }
-    }
+    let mut running = running::during(wrong, calls, history, automaton);
+    running.retain(|call| automaton.affects(call.class, wrong.class));
+    running::add_misfits(&mut anomaly, running, &changes, history, automaton);
 
     if automaton.spent().is_some() {
         return Anomaly { why: Vec::new(), sources: Vec::new(), ..anomaly };
@@ -115,23 +98,6 @@ fn explain(
     anomaly.sources.sort_unstable();
     anomaly.sources.dedup();
     anomaly
-}
-
-/// The calls that change the state in one legal order, each with the state after it.
-fn changes_in_order(calls: &[Call], automaton: &mut dyn Automaton, budget: &Budget) -> Option<Vec<(Call, State)>> {
-    let mut state = automaton.initial();
-    let searched = search(calls, &[state], automaton, budget);
-    if searched.found != Found::Order {
-        return None;
-    }
-
-    let mut changes = Vec::new();
-    for call in searched.decided.iter().map(|at| calls[*at as usize]) {
-        let next = automaton.step(state, call.class)?;
-        changes.extend((next != state).then_some((call, next)));
-        state = next;
-    }
-    Some(changes)
 }
 
 /// `process 2 did increment 1 on key hits and got 2 at 0.060 s`.

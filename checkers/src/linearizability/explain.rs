@@ -19,7 +19,7 @@ use crate::verdict::{Anomaly, Budget};
 use super::automaton::{Automaton, Call, Effect, State};
 use super::case::Case;
 use super::search::{Found, Searched, search};
-use super::{orders, sentence};
+use super::{orders, running, sentence};
 
 /// Configurations that one trial may cost. If a trial exceeds them, its operations stay bound.
 pub(super) const TRIAL: u64 = 50_000;
@@ -69,7 +69,26 @@ impl Case<'_> {
         let sources = self.sources(&proof);
         let anomaly = sentence::describe(&self, proof, sources);
         let orders = orders::longest(&anomaly, all, self.automaton, self.budget);
-        Anomaly { orders, impossible_by, unreduced: !reduced, ..anomaly }
+        let mut anomaly = Anomaly { orders, impossible_by, unreduced: !reduced, ..anomaly };
+        self.add_running(&mut anomaly, all);
+        anomaly
+    }
+
+    /// A free call keeps its answer, so a proof may depend on one that ends later. In a register, no answer decides
+    /// what is written.
+    fn add_running(&mut self, anomaly: &mut Anomaly, all: &[Call]) {
+        let of_proof = all.iter().filter(|call| anomaly.proof.contains(&call.operation));
+        let Some(&last) = of_proof.max_by_key(|call| call.closed) else { return };
+        let running = running::during(last, all, self.history, self.automaton);
+        if running.is_empty() || anomaly.orders.is_empty() || self.automaton.effect(last.class).is_some() {
+            return;
+        }
+
+        self.automaton.forget();
+        let budget = Budget { configurations: TRIAL.min(self.budget.configurations), ..*self.budget };
+        if let Some(changes) = running::changes_before(last, all, self.automaton, &budget) {
+            running::add_misfits(anomaly, running, &changes, self.history, self.automaton);
+        }
     }
 
     /// Returns the operations, and true if none of them can be removed.

@@ -259,6 +259,7 @@ impl Words<'_, '_> {
             ("txn", _) => format!("process {process} did {}", operation.result()),
             ("acquire", _) => format!("process {process} acquired {place}"),
             ("release", _) => format!("process {process} released {place}"),
+            ("dequeue", _) => format!("process {process} dequeued {} from {place}", operation.result()),
             (function, _) if *operation.argument() == Value::Nil => {
                 format!("process {process} did {function} on {place}")
             }

@@ -192,6 +192,26 @@ fn a_missing_key_is_no_initial_value() {
 }
 
 #[test]
+fn a_proof_names_a_running_operation_that_may_have_the_wrong_answer() {
+    let mapping = |model: &str| {
+        let take = r#"{ process = "p", f = "f", value = "v", result = "r", start = "s", end = "e" }"#;
+        format!("schema = \"shakedown/mapping/1\"\nmodel = \"{model}\"\ntake = {take}")
+    };
+    let history = |write: &str, slow: &str, quick: &str| {
+        let writes = [1, 2].map(|value| format!(r#"{{"p":0,"f":"{write}","v":{value},"s":{value}0,"e":{value}5}}"#));
+        format!("{}\n{{\"p\":1,{slow},\"s\":30,\"e\":60}}\n{{\"p\":0,{quick},\"s\":40,\"e\":50}}\n", writes.join("\n"))
+    };
+
+    for (model, history) in [
+        ("store", history("put", r#""f":"swap","v":1,"r":9"#, r#""f":"get","r":1"#)),
+        ("fifo-queue", history("enqueue", r#""f":"dequeue","r":null"#, r#""f":"dequeue","r":2"#)),
+    ] {
+        let (status, printed) = command(&mapping(model), &history, &[]);
+        assert!(status == 1 && printed.contains("unless the later answer of #"), "{printed}");
+    }
+}
+
+#[test]
 fn missing_excludes_an_initial_value() {
     let operations = ["'f':'put','k':'x','v':1", "'f':'get','k':'x','r':1"];
     assert_eq!(status_of("missing = 0", &operations), 0);
