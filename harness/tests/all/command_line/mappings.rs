@@ -198,8 +198,9 @@ fn a_proof_names_a_running_operation_that_may_have_the_wrong_answer() {
         format!("schema = \"shakedown/mapping/1\"\nmodel = \"{model}\"\ntake = {take}")
     };
     let history = |write: &str, slow: &str, quick: &str| {
-        let writes = [1, 2].map(|value| format!(r#"{{"p":0,"f":"{write}","v":{value},"s":{value}0,"e":{value}5}}"#));
-        format!("{}\n{{\"p\":1,{slow},\"s\":30,\"e\":60}}\n{{\"p\":0,{quick},\"s\":40,\"e\":50}}\n", writes.join("\n"))
+        let record = |(start, value)| format!(r#"{{"p":0,"f":"{write}","v":{value},"s":{start}0,"e":{start}5}}"#);
+        let writes = [(1, 1), (2, 2), (3, 2)].map(record);
+        format!("{}\n{{\"p\":1,{slow},\"s\":38,\"e\":60}}\n{{\"p\":0,{quick},\"s\":40,\"e\":50}}\n", writes.join("\n"))
     };
 
     for (model, history) in [

@@ -69,7 +69,8 @@ fn form_decides_tests(node: &Node<'_>, mapping: &Mapping) -> bool {
     match slot_of(node) {
         Some(Slot::Function | Slot::Outcome) => is_plain_word(&node.cell),
         Some(Slot::Key | Slot::Value | Slot::Result) => {
-            !tests.any(Test::compares_text) && !(node.cell.is_nested() && mapping.reaches_into(&node.name))
+            let is_taken_apart = node.cell.is_nested() && mapping.reaches_into(&node.name);
+            !tests.any(Test::compares_text) && !is_taken_apart
         }
         _ => tests.next().is_none(),
     }
