@@ -22,7 +22,7 @@
 //!
 //! *Cost:* near-linear if few operations overlap. A transfer of unknown outcome may take effect at any later time. With
 //! more than 36 pending transfers, only subsets of one or two transfers are considered, and the result may be
-//! undecided.
+//! undecided. A second, narrow search then looks only for an order in which such transfers take effect soon, or never.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -30,7 +30,7 @@ use crate::history::{EventPosition, NEVER, Operation, Outcome, Value};
 use crate::sorting::SharedSort;
 use crate::verdict::Anomaly;
 
-use super::selection::{all, small};
+use super::selection::{MOST_AMOUNTS, all, small};
 use super::{Account, balances};
 use crate::invariants::objects::{Object, anomaly};
 
@@ -49,9 +49,14 @@ pub(super) fn judge(object: &Object<'_>) -> Result<Option<Anomaly>, String> {
     match search(&ledger.steps, ledger.opening) {
         SearchResult::Order => Ok(None),
         SearchResult::NoOrder(read) => Ok(Some(ledger.explain(read, &object.name()))),
-        SearchResult::GaveUp => {
-            Err(format!("too many transfers{} of unknown outcome may explain the reads", object.name()))
-        }
+        SearchResult::GaveUp => match Search::new(&ledger.steps, true).run(ledger.opening) {
+            SearchResult::Order => Ok(None),
+            _ => Err(format!(
+                "too many transfers{} of unknown outcome may explain the reads. Let the client report those that it never \
+                 sent, as after a refused connection, as certain failures",
+                object.name()
+            )),
+        },
     }
 }
 
@@ -272,18 +277,24 @@ struct Search<'a> {
     events: Vec<(EventPosition, u32, bool)>,
     listed: u64,
     is_complete: bool,
+    /// True if it leaves out most transfers of unknown outcome, so that only an order that it finds means something.
+    is_narrow: bool,
 }
 
 /// Searches for an order of the steps that starts with the given balances.
 fn search(steps: &[Step<'_>], opening: Option<u128>) -> SearchResult {
-    let begins = steps.iter().zip(0..).map(|(step, at)| (step.invoked, at, true));
-    let ends = steps.iter().zip(0..).filter(|(step, _)| step.completed != NEVER);
-    let mut events: Vec<_> = begins.chain(ends.map(|(step, at)| (step.completed, at, false))).collect();
-    events.sort_unstable();
-    Search { steps, events, listed: 0, is_complete: true }.run(opening)
+    Search::new(steps, false).run(opening)
 }
 
-impl Search<'_> {
+impl<'a> Search<'a> {
+    fn new(steps: &'a [Step<'a>], is_narrow: bool) -> Search<'a> {
+        let begins = steps.iter().zip(0..).map(|(step, at)| (step.invoked, at, true));
+        let ends = steps.iter().zip(0..).filter(|(step, _)| step.completed != NEVER);
+        let mut events: Vec<_> = begins.chain(ends.map(|(step, at)| (step.completed, at, false))).collect();
+        events.sort_unstable();
+        Search { steps, events, listed: 0, is_complete: true, is_narrow }
+    }
+
     fn run(mut self, opening: Option<u128>) -> SearchResult {
         let mut state = State { event: 0, held: opening, transfers: Vec::new(), reads: Vec::new() };
         let mut visited: FxHashSet<State> = FxHashSet::default();
@@ -367,10 +378,14 @@ impl Search<'_> {
                 continue;
             };
             // A subset with the completing transfer is not needed: the read can also come after that transfer.
-            let open: Vec<usize> = (0..state.transfers.len()).filter(|at| state.transfers[*at].0 != closes).collect();
+            let mut open: Vec<usize> =
+                (0..state.transfers.len()).filter(|at| state.transfers[*at].0 != closes).collect();
+            if self.is_narrow {
+                self.narrow(&mut open, state, with_all);
+            }
             let amounts: Vec<u128> = open.iter().map(|at| self.steps[state.transfers[*at].0 as usize].sum).collect();
             let wanted = sum.wrapping_sub(held);
-            let found = if with_all {
+            let found = if with_all || self.is_narrow {
                 let selections = all(&amounts, wanted);
                 self.is_complete &= selections.is_complete;
                 self.listed += 1 << (amounts.len().min(36) / 2);
@@ -383,6 +398,15 @@ impl Search<'_> {
         shows.shared_sort_by_key(|(chosen, read)| std::cmp::Reverse((chosen.len(), *read != closes)));
         choices.extend(shows.into_iter().map(|(chosen, read)| Choice::Shows(chosen, self.steps[read as usize].sum)));
         choices
+    }
+
+    /// Keeps the pending transfers that will succeed. With `has_unknown`, the newest others fill the remaining room.
+    fn narrow(&self, open: &mut Vec<usize>, state: &State, has_unknown: bool) {
+        let is_unknown = |at: &usize| self.steps[state.transfers[*at].0 as usize].completed == NEVER;
+        open.retain(|at| has_unknown || !is_unknown(at));
+        open.shared_sort_by_key(|at| (is_unknown(at), std::cmp::Reverse(*at)));
+        open.truncate(MOST_AMOUNTS);
+        open.sort_unstable();
     }
 
     fn after(&self, state: &State, choice: Choice) -> State {

@@ -7,7 +7,7 @@
 use rustc_hash::FxHashMap;
 
 /// With more amounts, there are too many subsets to list.
-const MOST_AMOUNTS: usize = 36;
+pub(super) const MOST_AMOUNTS: usize = 36;
 
 /// Maximum number of subsets returned.
 const MOST_SELECTIONS: usize = 256;

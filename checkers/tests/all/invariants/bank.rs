@@ -221,3 +221,20 @@ fn linearizable_bank_matches_its_definition() {
     }
     assert_eq!(seen.len(), 5, "{seen:?}");
 }
+
+#[test]
+fn many_transfers_that_were_never_sent_leave_a_history_decided() {
+    let op = |process, (invoked, completed), outcome, function, value: Value| {
+        let argument = if function == "read" { Value::Nil } else { value.clone() };
+        Op { key: None, process, invoked, completed, outcome, function, argument, result: value }
+    };
+    let mut ops = vec![op(0, (0, 1), Outcome::Ok, "open", list([9, 9, 9].map(Value::Int)))];
+    ops.extend((1..=40).map(|nth| op(nth, (2 * nth, 2 * nth + 1), Outcome::Info, "transfer", transfer(2, 0, 1))));
+
+    // The read shows three transfers that are still running.
+    ops.extend((41..=43).map(|nth| op(nth, (41 + nth, 46 + nth), Outcome::Ok, "transfer", transfer(0, 1, 1))));
+    ops.push(op(44, (85, 86), Outcome::Ok, "read", list([6, 12, 9].map(Value::Int))));
+
+    let options = Options { linearizable: true, ..Options::default() };
+    assert_eq!(invariants::check(&history(&ops), Invariant::Bank, &options).expect("it is a bank").word(), "valid");
+}
