@@ -7,9 +7,10 @@ mod template;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Command, FromArgMatches, ValueEnum};
+use shakedown_processes::INCLUDED;
 
 use crate::campaign::run::{Keep, RunArguments};
-use crate::output::{CliError, Status, print};
+use crate::output::{CliError, Status, print, warn};
 use template::{fill, words};
 
 #[derive(Args)]
@@ -109,6 +110,7 @@ pub(crate) fn ci(arguments: &CiArguments, parser: Command) -> Result<Status, Cli
         return Err(CliError("--seed-offset differs between nights, and the job sets it".to_owned()));
     }
     let suite = if arguments.tests { None } else { check_campaign(&run, parser)? };
+    warn_of_missing_server(arguments, &run);
     warn_of_missing_files(arguments, suite.as_deref());
     let list: Vec<String> = (1..=arguments.shards).map(|part| part.to_string()).collect();
     print(fill(
@@ -139,6 +141,17 @@ fn install_script(arguments: &CiArguments) -> String {
     let mut source = vec!["--git", git];
     source.extend(arguments.rev.iter().flat_map(|rev| ["--rev", rev]));
     fill(include_str!("ci/install-git.sh"), &[("@SOURCE@", &words(&source))])
+}
+
+fn warn_of_missing_server(arguments: &CiArguments, run: &[String]) {
+    let names_server = |word: &String| {
+        word.starts_with("--system") || INCLUDED.iter().any(|(name, _)| word.split('/').next() == Some(name))
+    };
+    if !arguments.tests && run.iter().any(names_server) {
+        warn(
+            "warning: the job does not install the programs of this system: add a step for them before `shakedown run`",
+        );
+    }
 }
 
 fn warn_of_missing_files(arguments: &CiArguments, suite: Option<&Path>) {

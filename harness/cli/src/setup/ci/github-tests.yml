@@ -7,6 +7,8 @@ on:
   workflow_dispatch:
   schedule:
     - cron: "17 2 * * *"
+permissions:
+  contents: read
 jobs:
   test:
     runs-on: ubuntu-latest
@@ -18,13 +20,13 @@ jobs:
       SHAKEDOWN_SEEDS: @SEEDS@
       SHAKEDOWN_SHARD: ${{ matrix.part }}/@PARTS@
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: |
           if [ "$GITHUB_EVENT_NAME" = schedule ]; then
             export SHAKEDOWN_SEEDS=$((GITHUB_RUN_NUMBER * @SEEDS@))..$(((GITHUB_RUN_NUMBER + 1) * @SEEDS@))
           fi
           cargo test --release @RUN@
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: failure()
         with:
           name: failing-runs-${{ matrix.part }}

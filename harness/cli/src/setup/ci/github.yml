@@ -7,14 +7,16 @@ on:
   workflow_dispatch:
   schedule:
     - cron: "17 2 * * *"
+permissions:
+  contents: read
 jobs:
   build:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - name: Install Shakedown
         @INSTALL_STEP@
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: shakedown
           path: shakedown-ci/bin
@@ -26,8 +28,8 @@ jobs:
       matrix:
         part: [@LIST@]
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v6
+      - uses: actions/download-artifact@v7
         with:
           name: shakedown
           path: shakedown-ci/bin
@@ -41,7 +43,7 @@ jobs:
           offset=0
           if [ "$GITHUB_EVENT_NAME" = schedule ]; then offset=$((GITHUB_RUN_NUMBER * 1000000)); fi
           shakedown-ci/bin/shakedown run --seed-offset "$offset" --shard ${{ matrix.part }}/@PARTS@ --out shakedown-ci/runs/${{ matrix.part }} @RUN@
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: always()
         with:
           name: runs-${{ matrix.part }}
@@ -52,18 +54,18 @@ jobs:
     needs: [build, run]
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with:
           name: shakedown
           path: shakedown-ci/bin
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with:
           pattern: runs-*
           path: runs
           merge-multiple: true
       - run: chmod +x shakedown-ci/bin/shakedown*
       - run: shakedown-ci/bin/shakedown merge runs/* --out report
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: always()
         with:
           name: report
