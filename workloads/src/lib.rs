@@ -21,6 +21,8 @@ mod final_state;
 mod interned;
 pub mod kv;
 pub mod long_fork;
+#[doc(hidden)]
+pub mod lost_commits;
 pub mod operations;
 mod parameters;
 mod reader;

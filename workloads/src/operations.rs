@@ -143,7 +143,7 @@ impl<O: Debug + Serialize + Send + Sync + 'static, R: Debug + Send + Sync + 'sta
     /// before and after the operations that show the recovery. The reads must not change the state.
     ///
     /// The rule is called for each client and node: with the reads, in this order and all with a result, and with the
-    /// earlier calls that are no final reads. While it fails, the reads are repeated for up to five seconds.
+    /// earlier calls that are no final reads. While it fails, the reads are repeated until the time to recover is over.
     #[must_use]
     pub fn finally(
         mut self,
@@ -266,6 +266,11 @@ where
 
     fn may_converge_to(&self, rule: Rule) -> bool {
         self.final_rules.contains(&rule)
+    }
+
+    /// A probe of its own says that other operations need not succeed after the faults.
+    fn may_repeat_operations(&self) -> bool {
+        Arc::ptr_eq(&self.probe, &self.draw)
     }
 
     fn resolve(planned: &O, (): &()) -> O {

@@ -10,6 +10,8 @@ use rand::Rng;
 use shakedown_checkers::transactions::Workload as Transactions;
 use shakedown_checkers::{Consistency, Level, Question, Rule, Subject, Value};
 
+use crate::lost_commits::Commits;
+use crate::set::WRITES_KEPT;
 use crate::txn::{self, Contention, Found, Step, Transaction};
 use crate::workload::nodes_read_last;
 use crate::{Check, FinalRead, Invocation, Reader, Workload};
@@ -44,6 +46,10 @@ pub trait Objects: Copy + Debug + Default + Eq + 'static {
 
     /// Returns the step that writes a value to a key.
     fn write(key: u32, value: i64) -> Step;
+
+    /// Changes the transactions that were drawn for a client.
+    #[doc(hidden)]
+    fn adapt(_transactions: &mut [Transaction], _contention: &Contention) {}
 }
 
 /// Append-only lists.
@@ -73,6 +79,36 @@ impl Objects for Registers {
 
     fn write(key: u32, value: i64) -> Step {
         Step::Write(key, value)
+    }
+}
+
+/// Registers, of which the last is written only at the beginning. Later writes would hide the loss of all data.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RegistersWithWitness;
+
+impl Objects for RegistersWithWitness {
+    const NAME: &'static str = Registers::NAME;
+    const SUMMARY: &'static str = Registers::SUMMARY;
+    const JUDGED_AS: Transactions = Registers::JUDGED_AS;
+
+    fn write(key: u32, value: i64) -> Step {
+        Registers::write(key, value)
+    }
+
+    fn adapt(transactions: &mut [Transaction], contention: &Contention) {
+        const BEGINNING: usize = 10;
+
+        // With few keys, all are needed for conflicts.
+        if contention.keys < Contention::default().keys {
+            return;
+        }
+        let witness = contention.keys - 1;
+        for step in transactions.iter_mut().skip(BEGINNING).flat_map(|transaction| &mut transaction.steps) {
+            if step.key() == witness {
+                *step = Step::Read(witness);
+            }
+        }
     }
 }
 
@@ -107,7 +143,9 @@ impl<O: Objects> Workload for Transactional<O> {
     }
 
     fn plan(&self, client: u32, clients: u32, operations: usize, chance: &mut impl Rng) -> Vec<Transaction> {
-        self.contention.draw((client, clients, operations), O::write, chance)
+        let mut transactions = self.contention.draw((client, clients, operations), O::write, chance);
+        O::adapt(&mut transactions, &self.contention);
+        transactions
     }
 
     fn probe(&self, client: u32, attempt: u32) -> Vec<Transaction> {
@@ -146,6 +184,10 @@ impl<O: Objects> Workload for Transactional<O> {
         let subject = Subject::Transactions(O::JUDGED_AS);
         let committed = Question::new(subject, Consistency::Level(Level::ReadCommitted));
         vec![Check::Levels(subject), Check::on_each_key(KEYS_COMMITTED, committed)]
+    }
+
+    fn checks_on_request(&self) -> Vec<Check> {
+        vec![Check::claim(WRITES_KEPT, |history, _| Commits::of(history).verdict())]
     }
 }
 

@@ -197,6 +197,18 @@ pub trait Workload: Clone + Send + Sync + 'static {
         true
     }
 
+    /// The checks that a simulated run makes only if they are claimed, and no invariant of the system makes them.
+    #[doc(hidden)]
+    fn checks_on_request(&self) -> Vec<Check> {
+        Vec::new()
+    }
+
+    /// True if the ending may repeat an operation that got no answer, provided that the workload itself sends equal ones.
+    #[doc(hidden)]
+    fn may_repeat_operations(&self) -> bool {
+        false
+    }
+
     /// Turns a planned operation into a concrete one.
     fn resolve(planned: &Self::Planned, memory: &Self::Memory) -> Self::Operation;
 

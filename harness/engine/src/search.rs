@@ -26,6 +26,7 @@ use crate::plan::{FaultKind, Plan};
 use crate::simulation::chance::Seed;
 use generator::Generator;
 
+pub(crate) use generator::LONGEST_GRACE;
 pub use generator::Profile;
 #[doc(hidden)]
 pub use kinds::is_damaging;

@@ -30,7 +30,7 @@ use shakedown_workloads::{Invoke, Workload};
 
 use crate::failure::kept::Accepting;
 use crate::plan::{Regions, invalid_at};
-use crate::run::catalogue::{Conditions, Deployed, Pairing, pair_with};
+use crate::run::catalogue::{Conditions, Deployed, MISSING_FLAG, Pairing, pair_with};
 use crate::search::{Rollout, Scenario};
 use crate::simulation::host::machine::Schedules;
 use crate::stand_ins::{Servers, StandIn, Surrounded};
@@ -393,6 +393,15 @@ where
             .map_err(TestFailure::setup)?;
         let Test { system, workload, claims, seeds, clients, operations, mut service, .. } = self;
         service.has_invariants = !system.invariants().is_empty();
+        service.kinds.clone_from(&faults);
+        service.may_repeat = workload.may_repeat_operations();
+        if service.requires_flags && !cfg!(tokio_unstable) {
+            return Err(TestFailure::setup(MISSING_FLAG));
+        }
+        for sentence in service.cut_settings() {
+            _ = writeln!(io::stderr(), "{}: {sentence}", name_of_the_test());
+        }
+
         let time = self.time.max(self.least_time);
         let claims: Vec<Claim> = claims.into_iter().chain(service.rules().into_iter().map(Claim::Rule)).collect();
         let (goals, has_final_rule) =

@@ -43,7 +43,6 @@ const WATCHED: &[Watched] = &[
         flags: Some((5, libc::RWF_DSYNC | libc::RWF_SYNC)),
         bypass: Some("RWF_DSYNC"),
     },
-    Watched { number: libc::SYS_io_uring_setup, flags: None, bypass: Some("io_uring") },
     Watched { number: libc::SYS_io_setup, flags: None, bypass: Some("Linux AIO") },
 ];
 
@@ -115,8 +114,11 @@ fn program() -> Vec<sock_filter> {
     let allow = finish(SECCOMP_RET_ALLOW);
 
     let mut native = vec![load(offset_of!(seccomp_data, nr))];
-    // A filter can't read the flags of this call. Programs fall back to `openat`, as on older kernels.
-    native.extend(when(BPF_JEQ, libc::SYS_openat2 as u32, &[finish(libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32)]));
+    // A filter can read neither the flags of the first call nor the requests in a ring. Most programs fall back to other
+    // calls, as on older kernels.
+    for number in [libc::SYS_openat2, libc::SYS_io_uring_setup] {
+        native.extend(when(BPF_JEQ, number as u32, &[finish(libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32)]));
+    }
     for Watched { number, flags, .. } in WATCHED {
         let decision = match flags {
             Some((position, bits)) => {

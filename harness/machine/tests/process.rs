@@ -140,6 +140,17 @@ fn other_programs_are_refused_by_name() {
 
 /// valgrind reports a byte that is returned without being written.
 #[test]
+fn a_shared_mapping_of_a_simulated_file_is_refused_by_name() {
+    const SIMULATED_FILE: i32 = 0x4000_0000;
+
+    let _simulating = two_machines();
+    // SAFETY: the call asks for new memory, and fails.
+    let mapped = unsafe { libc::mmap64(std::ptr::null_mut(), 1, libc::PROT_READ, libc::MAP_SHARED, SIMULATED_FILE, 0) };
+    assert_eq!(mapped, libc::MAP_FAILED);
+    assert!(REPORTS.take()[0].starts_with("mmap: "));
+}
+
+#[test]
 fn reads_fill_only_what_they_report() {
     let _simulating = two_machines();
     let (one, other) = UnixStream::pair().expect("Unix sockets are simulated");

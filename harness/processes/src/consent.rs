@@ -3,14 +3,16 @@
 //! Whatever the user names on the command line is noted in the user's cache. Nothing in or beside a plan can prove
 //! that, because whoever sends the plan can send those files too.
 
+use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
-use std::{env, fs, io};
+use std::{env, fs};
 
 use clap::Args;
 use shakedown_engine::plan::spec::{Origin, RunSpec};
 use shakedown_engine::plan::{Plan, PlanError};
 use shakedown_engine::run::catalogue::Pairing;
 use shakedown_history::internal::quoted;
+use shakedown_results::visible;
 use thiserror::Error;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -134,7 +136,11 @@ fn is_included(system: &str) -> bool {
 
 /// Looks in the current directory, and then from the plan upwards. There, only a file counts that the user has named.
 fn locate(system: &str, plan: &Path) -> Result<String, ProgramError> {
-    if is_included(system) || is_own_below_here(Path::new(system), plan) {
+    if is_included(system) {
+        return Ok(system.to_owned());
+    }
+    if is_own_below_here(Path::new(system), plan) {
+        confirm(system)?;
         return Ok(system.to_owned());
     }
 
@@ -148,6 +154,29 @@ fn locate(system: &str, plan: &Path) -> Result<String, ProgramError> {
         (None, Some(other)) => Err(refusal(other.display().to_string())),
         (None, None) => Err(ProgramError::MissingFile(system.to_owned())),
     }
+}
+
+/// On a terminal, shows a file that the user has never named, and asks. Scripts get no question.
+fn confirm(system: &str) -> Result<(), ProgramError> {
+    let Some(file) = identity(Path::new(system)) else { return Ok(()) };
+    if is_noted(&file) || !io::stdin().is_terminal() || !io::stderr().is_terminal() {
+        return Ok(());
+    }
+
+    let mut terminal = io::stderr().lock();
+    writeln!(terminal, "The plan runs the commands of {}, which you have not named:\n", visible(system))?;
+    for line in fs::read_to_string(system)?.lines() {
+        writeln!(terminal, "    {}", visible(line))?;
+    }
+    write!(terminal, "\nRun them? [y/N] ")?;
+
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer)?;
+    if !["y", "yes"].contains(&&*answer.trim().to_lowercase()) {
+        return Err(refusal(system.to_owned()));
+    }
+    note(&file);
+    Ok(())
 }
 
 fn refusal(system: String) -> ProgramError {

@@ -2,6 +2,7 @@
 //! Maelstrom's nodes differ only in how they implement [`Nodes`].
 
 pub mod doubts;
+mod downtimes;
 mod ending;
 mod monitor;
 mod recorder;

@@ -21,8 +21,10 @@ use shakedown_engine::search::{Profile, Scenario};
 use shakedown_history::internal::quoted;
 use shakedown_results::{RunRecord, VerdictWord};
 use shakedown_system::{Constant, Design, ModeInfo, Properties, SystemInfo};
+use shakedown_workloads::lost_commits::{Commits, LOST_COMMIT};
 use shakedown_workloads::set::WRITES_KEPT;
-use shakedown_workloads::{Bank, Check, Counter, Kv, ListAppend, Registers, RwRegister, Set, Workload, interned};
+use shakedown_workloads::transactional::{RegistersWithWitness, Transactional};
+use shakedown_workloads::{Bank, Check, Counter, Kv, ListAppend, Registers, Set, Workload, interned};
 
 use crate::cluster;
 use crate::definition::terms::{RECOVERS, Recovery, Terms};
@@ -31,7 +33,6 @@ use crate::protocol::session::{Clients, Served};
 use crate::reduce::repeat::Sampling;
 use crate::verdict::{Ran, conclude};
 use crate::workloads::further_load::FurtherLoad;
-use crate::workloads::served::lost_commits::{Commits, LOST_COMMIT};
 use crate::workloads::served::{Lock, Own, Queue, Rules, SystemFile};
 use crate::workloads::{MaelstromWorkload, WorkloadKind};
 
@@ -50,7 +51,7 @@ impl Definition {
             pair(system, Set),
             pair(system, Counter::default()),
             pair(system, ListAppend::default()),
-            pair(system, RwRegister::default()),
+            pair(system, Transactional::<RegistersWithWitness>::default()),
             pair(system, Bank::default()),
             pair(system, Queue::default()),
             pair(system, Lock),
@@ -154,13 +155,14 @@ fn pair<W: Served>(definition: &Arc<Definition>, workload: W) -> Box<dyn Pairing
     Box::new(RealPair { definition: Arc::clone(definition), info, workload })
 }
 
-fn appends(workload: &impl Workload) -> bool {
-    workload.name().ends_with("list-append")
+/// The names of Maelstrom's workloads end in those of our own.
+fn has_transactions(workload: &impl Workload) -> bool {
+    ["list-append", "rw-register"].iter().any(|name| workload.name().ends_with(name))
 }
 
 fn checks(workload: &impl Workload) -> Vec<Check> {
     let mut checks = workload.checks();
-    if appends(workload) {
+    if has_transactions(workload) {
         checks.push(Check::claim(WRITES_KEPT, |history, _| Commits::of(history).verdict()));
     }
     checks
@@ -319,7 +321,7 @@ fn judge(spec: &RunSpec, plan_hash: String, mode: &ModeInfo, workload: &impl Ser
     if !ran.facts.is_aborted {
         execution.reach.extend(workload.reached(&execution.history).into_iter().map(|goal| (goal, 1)));
     }
-    if appends(workload) {
+    if has_transactions(workload) {
         let Commits { acknowledged, lost, .. } = Commits::of(&execution.history);
         execution.figures.extend([("acknowledged", acknowledged), ("lost", lost)]);
     }

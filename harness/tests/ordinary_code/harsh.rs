@@ -1,8 +1,10 @@
 //! The harsh simulation finds bugs that the mild one misses, and passes the same services once they are fixed.
 
 mod connections;
+mod endings;
 mod processes;
 mod races;
+mod results;
 
 use std::io;
 use std::pin::Pin;

@@ -93,7 +93,8 @@ fn no_real_file_changes() {
             fs::rename(root.join("b"), root.join("moved"))?;
             fs::remove_dir_all(root.join("inner"))?;
             tempfile::NamedTempFile::new_in(&root)?.persist(root.join("new"))?;
-            let names: Vec<_> = fs::read_dir(&root)?.map(|entry| entry.unwrap().file_name()).collect();
+            let mut names: Vec<_> = fs::read_dir(&root)?.map(|entry| entry.unwrap().file_name()).collect();
+            names.sort();
             assert_eq!(names, ["a", "c", "moved", "new"]);
             assert_eq!((fs::read_to_string(root.join("a"))?, root.join("b").exists()), ("real!".to_owned(), false));
             Ok(fs::write("/etc/shakedown-simulated-only", "x")?)
@@ -101,6 +102,24 @@ fn no_real_file_changes() {
     };
     completing(change).run();
     assert!(state(&root) == before && !Path::new("/etc/shakedown-simulated-only").exists());
+}
+
+#[test]
+fn a_thread_that_waits_for_sockets_is_refused_by_name() {
+    let serve_in_thread = |_| async {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
+        let socket = tokio::net::TcpSocket::new_v4()?;
+        socket.bind(([0, 0, 0, 0], 81).into())?;
+        let listener = {
+            let _entered = runtime.enter();
+            socket.listen(1)?
+        };
+        std::thread::spawn(move || runtime.block_on(std::future::pending::<()>()));
+        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+        drop(listener);
+        Ok(())
+    };
+    assert!(report(completing(serve_in_thread).check()).contains("epoll_wait: a thread of its own waits for sockets"));
 }
 
 #[test]

@@ -3,11 +3,11 @@
 
 use std::io::{ErrorKind, IoSlice, Read};
 use std::mem::MaybeUninit;
-use std::net::Shutdown;
+use std::net::{Ipv4Addr, Ipv6Addr, Shutdown, SocketAddr};
 use std::time::Duration;
 
 use fastrand::Rng;
-use socket2::{MaybeUninitSlice, SockRef, TcpKeepalive};
+use socket2::{Domain, MaybeUninitSlice, SockRef, Socket, TcpKeepalive, Type};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, Interest};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::time::timeout;
@@ -45,6 +45,29 @@ fn call_with_stream(rng: &mut Rng, stream: &TcpStream) -> String {
         9 => line("error".to_owned(), socket.take_error().map(|error| error.map(|error| error.kind()))),
         _ => line("peer".to_owned(), socket.peer_addr().map(drop)),
     }
+}
+
+#[test]
+fn the_two_versions_of_ip_share_a_port_as_real_ones() {
+    fn listen(address: SocketAddr, is_only_v6: bool) -> std::io::Result<Socket> {
+        let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
+        if address.is_ipv6() {
+            socket.set_only_v6(is_only_v6)?;
+        }
+        socket.bind(&address.into())?;
+        socket.listen(1).map(|()| socket)
+    }
+    if std::net::TcpListener::bind("[::1]:0").is_err() {
+        return eprintln!("skipped: this machine has no IPv6");
+    }
+
+    compare(1, |_, _| async {
+        let first = listen((Ipv4Addr::LOCALHOST, 0).into(), false).unwrap();
+        let port = first.local_addr().unwrap().as_socket().unwrap().port();
+        let second = listen((Ipv6Addr::LOCALHOST, port).into(), true);
+        let third = listen((Ipv6Addr::LOCALHOST, port).into(), true);
+        vec![line("second".to_owned(), second.map(drop)), line("third".to_owned(), third.map(drop))]
+    });
 }
 
 #[test]

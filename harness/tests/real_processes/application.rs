@@ -7,8 +7,6 @@ const RUN: &str = "run --system shop/shop.toml --seed 0 --time 3s --operations 6
 fn shop() -> Project {
     let project = Project::empty();
     project.expect("new --service shop", 0, "shop/shop.toml");
-    // A tenth of the operations must succeed. With slow failures they do, however long a restart takes.
-    let project = project.edit("shop/client.py", "# Code 13", "__import__('time').sleep(0.5)  # Code 13");
 
     // Debian's Python has Debian's psycopg2.
     project.edit("shop/shop.toml", "\"python3\"", "\"/usr/bin/python3\"").edit(

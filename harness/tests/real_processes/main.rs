@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
 mod application;
+mod background;
 mod broken_stores;
 mod disks;
 mod faults;

@@ -6,7 +6,10 @@ use serde_json::Value as Json;
 
 use crate::explain::transactions::{Transaction, transactions};
 use crate::record::trace::TraceLine;
-use crate::record::traffic::{SHORT_WRITE, TASK_YIELDED, THREAD_PREEMPTED, WRITE_SPLIT};
+use crate::record::traffic::{
+    ACCEPT_FAILED, ADDRESS_CHANGED, CLIENT_VANISHED, LISTING_SHUFFLED, SHORT_WRITE, TASK_YIELDED, THREAD_PREEMPTED,
+    WRITE_CUT, WRITE_SPLIT,
+};
 use crate::text;
 
 /// An event of a node.
@@ -57,6 +60,12 @@ const DESCRIPTIONS: &[(&str, &str)] = &[
     (TASK_YIELDED, "ran other tasks before {task}[, which waited for {wait_ms} ms]"),
     (THREAD_PREEMPTED, "ended the turn of a thread {when} its {call}[ of {file}][, for {wait_ms} ms]"),
     (WRITE_SPLIT, "wrote {bytes|byte}, which TCP split after {after|byte}"),
+    (LISTING_SHUFFLED, "listed its directories in the order of a hash of the names, as ext4 does"),
+    (WRITE_CUT, "tried to write {bytes|byte} to {file}, but the full disk took only {after|byte}"),
+    (ACCEPT_FAILED, "had no descriptor left for `accept`"),
+    (CLIENT_VANISHED, "left a connection open for good after {after|byte} of a write of {bytes|byte}"),
+    (CLIENT_VANISHED, "left a connection open for good before a write of {bytes|byte}"),
+    (ADDRESS_CHANGED, "came back under a new address"),
     (SHORT_WRITE, "tried to write {bytes|byte}, but the socket's buffer took only {written|byte}"),
     ("wiped", "lost its disk"),
     ("installed", "got version {version}, for its next start"),

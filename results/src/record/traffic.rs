@@ -16,6 +16,27 @@ pub const TASK_YIELDED: &str = "task-yielded";
 pub const THREAD_PREEMPTED: &str = "thread-preempted";
 /// The event of a write that the plan splits. Its fields are `bytes`, `after` and `wait_ms`.
 pub const WRITE_SPLIT: &str = "write-split";
+/// The event of a node whose directories the plan lists in another order than that of their names.
+pub const LISTING_SHUFFLED: &str = "listing-shuffled";
+/// The event of a write that the plan lets a full disk take in part. Its fields are `file`, `bytes` and `after`.
+pub const WRITE_CUT: &str = "write-cut";
+/// The event of a call of `accept` that the plan makes fail.
+pub const ACCEPT_FAILED: &str = "accept-failed";
+/// The event of a connection whose client the plan lets vanish. Its fields are `bytes` and `after`.
+pub const CLIENT_VANISHED: &str = "client-vanished";
+/// The event of a node that the plan starts under a new address.
+pub const ADDRESS_CHANGED: &str = "address-changed";
+/// The events of all choices that a plan can list.
+pub const CHOICES: [&str; 8] = [
+    TASK_YIELDED,
+    THREAD_PREEMPTED,
+    WRITE_SPLIT,
+    LISTING_SHUFFLED,
+    WRITE_CUT,
+    ACCEPT_FAILED,
+    CLIENT_VANISHED,
+    ADDRESS_CHANGED,
+];
 /// The event of a connection's first write that did not fit into its buffer. Its fields are `written` and `bytes`.
 pub const SHORT_WRITE: &str = "short-write";
 /// The effect of a power loss on connections whose peers get neither FIN nor RST.

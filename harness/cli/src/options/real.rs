@@ -15,7 +15,7 @@ use shakedown_processes::{Definition, INCLUDED, Origin, Programs, REFUSALS, REST
 use shakedown_results::record::worth::Worth;
 use shakedown_results::store::directory;
 use shakedown_results::terminal::wrapped;
-use shakedown_results::{Outcomes, RunRecord, Tally, VerdictWord, plural};
+use shakedown_results::{Outcomes, RunRecord, Tally, VerdictWord, plural, visible};
 
 use super::selection::{Selected, split_name};
 use crate::output::{CliError, Status, print, print_line, program, warn};
@@ -171,6 +171,7 @@ pub(crate) fn notes(runs: &Tally) -> Vec<String> {
             lines.extend(wrapped(&anomaly).lines().map(|line| format!("    {line}")));
             pages.extend(run.directory.as_ref().filter(|folder| !pages.contains(folder)));
         }
+        lines.extend(reasons_for_undecided(runs));
         lines.extend(final_state(runs));
         lines.extend(exits(runs));
         let worst = runs.iter().rev().map(|(run, _)| *run).max_by_key(|run| run.verdict);
@@ -203,6 +204,23 @@ fn exits(runs: &[(&RunRecord, usize)]) -> impl Iterator<Item = String> {
     let restarts = most(RESTARTS, "exit").map(|exits| format!("`restart` started a server again after {exits}"));
     let refusals = most(REFUSALS, "node").map(|nodes| format!("{nodes} stayed down with damaged files"));
     restarts.into_iter().chain(refusals).map(|text| format!("Exits   {text}, in the worst run"))
+}
+
+/// Real runs are few, and each may have another reason.
+fn reasons_for_undecided(runs: &[(&RunRecord, usize)]) -> Vec<String> {
+    const MOST: usize = 10;
+
+    let undecided = runs.iter().filter(|(run, _)| run.verdict == VerdictWord::Unknown && run.abort_reason().is_none());
+    let mut lines = Vec::new();
+    for (run, _) in undecided.clone().take(MOST) {
+        lines.push(format!("UNDECIDED  {}", visible(&run.run)));
+        let reason = wrapped(&visible(run.undecided.as_deref().unwrap_or_default()));
+        lines.extend(reason.lines().map(|line| format!("    {line}")));
+    }
+    let more = undecided.count().saturating_sub(MOST);
+    lines
+        .extend((more > 0).then(|| format!("The report has the reasons of {}", plural(more, "further undecided run"))));
+    lines
 }
 
 /// Lines on the losses and differences that final reads have shown.

@@ -200,6 +200,7 @@ impl<'a> Search<'a> {
 
     /// Applies all steps until none changes the plan. `quiet_ms` is that of the original plan.
     fn reduce(&mut self, quiet_ms: u64) {
+        self.cut_ending();
         self.cut_all_if_never_served();
         self.cut_all_probes();
         self.cut_all_faults();
@@ -219,6 +220,12 @@ impl<'a> Search<'a> {
         self.cut_early_events();
         self.restore_final_reads(quiet_ms);
         self.cut_until_stable();
+    }
+
+    /// Tries to do without the late look, and without repeating operations.
+    fn cut_ending(&mut self) {
+        self.try_edit(|plan| plan.ending.late_ms = 0);
+        self.try_edit(|plan| plan.ending.repeats.clear());
     }
 
     /// Some parts of the plan may affect only the final reads. These also delay the probes, which a failure may need.

@@ -9,7 +9,7 @@ use crate::plan::spec::{FaultSpec, Harsh, RunSpec};
 use crate::plan::{LASTING_MS, Moment};
 use crate::search::pick;
 use crate::simulation::chance::Seed;
-use crate::simulation::scheduling::choices::{Chance, Choice};
+use crate::simulation::scheduling::choices::{Chance, Choice, ChoiceKind};
 
 /// The largest shifts of a variant. Some failures need a certain millisecond, and others a later timeout.
 const REACH_MS: [i64; 8] = [1, 2, 2, 4, 4, 10, 25, 60];
@@ -71,7 +71,9 @@ pub fn nearby(plan: &RunSpec, nth: u64) -> RunSpec {
 /// A listed choice counts tasks and polls, so one more await in the service moves it to another place.
 fn draw_choices_again(harsh: &mut Harsh, chance: &mut Xoshiro256PlusPlus) {
     for Choice { kind, after, wait_ms, .. } in std::mem::take(&mut harsh.choices) {
-        let percent = pick(&[30, 50, 100], chance);
+        // If these struck every time, not even a fixed service could answer.
+        let fails_requests = matches!(kind, ChoiceKind::AcceptError | ChoiceKind::Vanish);
+        let percent = pick(if fails_requests { &[2, 10, 20] } else { &[30, 50, 100] }, chance);
         let after = pick(&[Some(after), None, None], chance);
 
         harsh.chances.retain(|known| known.kind != kind);

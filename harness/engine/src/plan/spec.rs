@@ -71,13 +71,26 @@ pub struct EndingSpec {
     /// The clients that probe the recovery; all if absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub probes: Option<Vec<u32>>,
+    /// True if the healing waits for processes in their grace period, and the final reads repeat while they change.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub patient: bool,
+    /// The functions whose unanswered operations are repeated after the probes, if the load had them twice.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub repeats: Vec<String>,
+    /// The idle time after which the final reads are done once more. With 0, they are not.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub late_ms: u64,
+}
+
+fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 impl RunSpec {
     /// A plan of this release, without operations or faults.
     pub fn new(seed: u64, nodes: Vec<String>) -> RunSpec {
         let version = env!("CARGO_PKG_VERSION").to_owned();
-        let ending = EndingSpec { reads_first: true, probes: None };
+        let ending = EndingSpec { reads_first: true, ..EndingSpec::default() };
         RunSpec { version, seed, healed: nodes.clone(), nodes, ending, ..RunSpec::default() }
     }
 

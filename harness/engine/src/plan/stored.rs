@@ -135,7 +135,7 @@ fn decode_engine(plan: &Plan, network: Network) -> Result<EngineSpec, PlanError>
 
 /// Sealing records the ending, so a plan with a hash and without one was stored by a release that began with the probes.
 fn implied_ending(hash: &str) -> EndingSpec {
-    EndingSpec { reads_first: hash.is_empty(), probes: None }
+    EndingSpec { reads_first: hash.is_empty(), ..EndingSpec::default() }
 }
 
 impl Plan {

@@ -84,9 +84,12 @@ impl RunSpec {
                 return Err(invalid_at(place, format!("found {least} to {most}, expected an interval up to 10000")));
             }
         }
-        for (place, value) in
-            [("stop_ms", self.stop_ms), ("recovery_ms", self.recovery_ms), ("quiet_ms", self.quiet_ms)]
-        {
+        for (place, value) in [
+            ("stop_ms", self.stop_ms),
+            ("recovery_ms", self.recovery_ms),
+            ("quiet_ms", self.quiet_ms),
+            ("parameters.shakedown:ending.late_ms", self.ending.late_ms),
+        ] {
             if value > 3_600_000 {
                 return Err(invalid_at(place, format!("found {value}, expected at most 3600000 (an hour)")));
             }

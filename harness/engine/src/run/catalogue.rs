@@ -1,5 +1,6 @@
 //! Pairs a system with a workload that its clients serve: draws plans for the pair, runs them and judges them.
 
+use std::io::{self, Write};
 use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -50,6 +51,11 @@ pub trait Pairing: Send + Sync {
     /// True if operations arrive at planned times, so that the system can be overloaded.
     fn has_open_load(&self) -> bool {
         false
+    }
+    /// False for a kind of fault that the user has ruled out, so that a reduction must not bring it in.
+    #[doc(hidden)]
+    fn allows(&self, _kind: crate::faults::Kind) -> bool {
+        true
     }
     /// The options that `shakedown run` needs to select a real system, if any, such as ` --system store.toml`.
     #[doc(hidden)]
@@ -479,17 +485,18 @@ impl<O: Source, W: Workload + Sync> Pair<O, W> {
     }
 }
 
+pub(crate) const MISSING_FLAG: &str = "this build lacks --cfg tokio_unstable, so tasks do not race, and tokio's random \
+    choices may not repeat. Add the flag to RUSTFLAGS if that is set, and otherwise to .cargo/config.toml: \
+    [build] rustflags = [\"--cfg\", \"tokio_unstable\"]";
+
 /// Without `tokio_unstable`, a `select!` that is not `biased` uses the randomness of the operating system, and panics in
 /// tasks of `tokio::spawn` are swallowed. The built-in systems use neither, so only a user's own system gets the warning.
 fn warn_if_tokio_is_not_seeded() {
     static ONCE: Once = Once::new();
     if !cfg!(tokio_unstable) {
         ONCE.call_once(|| {
-            eprintln!(
-                "warning: this build lacks --cfg tokio_unstable; runs of systems that rely on tokio's random choices \
-                 may not be deterministic, and tasks do not race. Add this to .cargo/config.toml: \
-                 [build] rustflags = [\"--cfg\", \"tokio_unstable\"]"
-            );
+            // `cargo test` hides what a passing test prints with the macros.
+            _ = writeln!(io::stderr(), "warning: {MISSING_FLAG}");
         });
     }
 }

@@ -4,6 +4,7 @@ mod commands;
 mod holds;
 mod inspector;
 mod pace;
+mod repeats;
 mod rounds;
 mod run;
 mod schedule;
@@ -30,6 +31,8 @@ pub(crate) use commands::FaultCommand;
 pub(crate) use holds::{HeldRead, Holds};
 pub use inspector::{Attempt, Inspector};
 pub use pace::{InvokedStep, Pace};
+pub(crate) use repeats::repeatable_functions;
+pub use repeats::{Repeatable, Repeats};
 pub use rounds::Unread;
 pub use run::ClientRun;
 
@@ -83,6 +86,7 @@ pub struct Shared {
     pub(crate) holds: Holds,
     /// The clients that probe the recovery.
     probes: Vec<u32>,
+    pub repeats: Repeats,
     /// True if the run may last for minutes. Clients then neither poll, nor retry at a constant rate.
     pub(crate) skips_idle_time: bool,
     /// The newest process number of each client.
@@ -119,6 +123,7 @@ impl Shared {
             not_before_ms: Vec::new(),
             holds: Holds::default(),
             probes: (0..clients).collect(),
+            repeats: Repeats::default(),
             skips_idle_time: false,
             processes: (0..clients).map(Cell::new).collect(),
             invoked: None,
@@ -129,7 +134,11 @@ impl Shared {
 
     pub(crate) fn of_simulation(spec: &RunSpec, holds: Holds) -> Shared {
         let shared = Shared::new(spec.clients.len() as u32, spec.stop_ms).with_open_load(spec.deployment.open_load);
-        let shared = Shared { holds, probes: spec.probes(), ..shared };
+        let repeatable = match &spec.ending.repeats[..] {
+            [] => Repeatable::None,
+            functions => Repeatable::Duplicates(functions.to_vec()),
+        };
+        let shared = Shared { holds, probes: spec.probes(), ..shared }.with_repeats(repeatable);
         match spec.harsh() {
             Some(harsh) => Shared { not_before_ms: harsh.not_before_ms.clone(), skips_idle_time: true, ..shared },
             None => shared,
@@ -138,6 +147,10 @@ impl Shared {
 
     pub fn with_open_load(self, has_open_load: bool) -> Shared {
         if has_open_load { self.with_pace(Pace::OpenLoad) } else { self }
+    }
+
+    pub fn with_repeats(self, repeatable: Repeatable) -> Shared {
+        Shared { repeats: Repeats::new(repeatable), ..self }
     }
 
     pub fn with_pace(self, pace: Pace) -> Shared {

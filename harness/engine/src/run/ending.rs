@@ -2,22 +2,26 @@
 //! clients read first.
 //!
 //! ```text
-//!   settle ──► read ──────► probes ──► settle ──► read
-//!              ▲  │                               ▲  │
-//!              └──┘ until the state converges     └──┘
+//!   settle ──► read ──────► probes ──► settle ──► read ──► idle minutes ──► read
+//!              ▲  │                               ▲  │                      ▲  │
+//!              └──┘ until the state converges     └──┘                      └──┘
 //! ```
 //!
 //! A *round* reads every object at every node. The first one shows what survived the faults, the probes show that the
-//! system accepts writes again, and the second round shows that these reach every node.
+//! system accepts writes again, and the second round shows that these reach every node. Where idle time is cheap, a
+//! third one shows what timers do later, as when a lease expires and a job runs twice.
 
 mod final_state;
+mod progress;
 
 use shakedown_checkers::{Claim, Verdict};
 
 use crate::run::clients::{Shared, Unread};
 use final_state::Assessment;
+use progress::Progress;
 
 pub use final_state::FinalState;
+pub use progress::Deadline;
 
 /// The name of the finding that a system does not serve after the faults.
 pub const NO_RECOVERY: &str = "no-recovery";
@@ -46,6 +50,16 @@ pub trait Steps {
         false
     }
 
+    /// True if the workload says that the last round has met background work that is not finished.
+    fn has_open_work(&self) -> bool {
+        false
+    }
+
+    /// Lets the time before the late round pass. Returns false if the run can't continue.
+    async fn idle(&mut self, milliseconds: u64) -> bool {
+        self.pause(milliseconds).await
+    }
+
     /// Lets each client retry its probe. Returns true if a second round is to follow.
     async fn probe(&mut self) -> bool;
 }
@@ -55,6 +69,14 @@ pub struct Ending {
     pub quiet_ms: u64,
     /// The time for which a round is repeated.
     pub convergence_ms: u64,
+    /// The name under which the user sets that time.
+    pub setting: &'static str,
+    /// True if that time begins again when the reads change.
+    pub is_patient: bool,
+    /// For a service that may have background work: the time for which a round is repeated while some is open.
+    pub open_work_ms: Option<u64>,
+    /// The idle time before the late round. With 0, there is none.
+    pub late_ms: u64,
 }
 
 #[derive(Default)]
@@ -67,44 +89,101 @@ pub struct Ended {
     pub has_converged: bool,
     /// A read that a round lacks.
     pub unread: Option<Unread>,
+    pub overdue: Option<Overdue>,
+}
+
+/// The claims that were still broken when the wait for them ended.
+#[derive(Clone, Debug)]
+pub struct Overdue {
+    pub claims: Vec<Claim>,
+    /// Names the deadline and its setting.
+    pub words: String,
+}
+
+/// The state after the last of some repeated rounds.
+struct Reading {
+    assessment: Assessment,
+    /// `None` unless it has ended the wait.
+    deadline: Option<Deadline>,
 }
 
 impl Ending {
     pub async fn perform(&self, steps: &mut impl Steps) -> Ended {
-        let first = self.read_until_converged(steps).await;
+        let mut reading = self.read_until_converged(steps, false).await;
         let mut unread = steps.shared().unread();
-        if first.breaks_claim {
-            return Ended { skipped_probes: true, unread, ..Ended::default() };
+        if !reading.assessment.broken.is_empty() {
+            return Ended { skipped_probes: true, unread, overdue: self.overdue(reading, false), ..Ended::default() };
         }
 
-        let mut has_converged = !first.waits;
+        let allowed = std::mem::take(&mut reading.assessment.allowed);
+        let mut is_late = false;
         if steps.probe().await {
-            has_converged = !self.read_until_converged(steps).await.waits;
+            reading = self.read_until_converged(steps, self.open_work_ms.is_some()).await;
             unread = unread.or_else(|| steps.shared().unread());
+
+            let is_right = !reading.assessment.waits && unread.is_none();
+            is_late = is_right && self.late_ms > 0 && steps.idle(self.late_ms).await;
+            if is_late {
+                reading = self.read_until_converged(steps, false).await;
+                unread = steps.shared().unread();
+            }
         }
-        Ended { skipped_probes: false, allowed: first.allowed, has_converged, unread }
+
+        let has_converged = !reading.assessment.waits;
+        Ended { skipped_probes: false, allowed, has_converged, unread, overdue: self.overdue(reading, is_late) }
     }
 
-    async fn read_until_converged(&self, steps: &mut impl Steps) -> Assessment {
+    fn overdue(&self, reading: Reading, is_late: bool) -> Option<Overdue> {
+        let deadline = if self.is_patient { reading.deadline? } else { return None };
+        let words = if is_late {
+            format!(
+                "the final reads were right, but not {:.0} s later; if the state expires by design, limit that time with \
+                 .reread_after(…)",
+                self.late_ms as f64 / 1e3
+            )
+        } else {
+            deadline.words(self.setting)
+        };
+        Some(Overdue { words, claims: reading.assessment.broken })
+    }
+
+    /// With `confirms`, a right round ends the wait only if an earlier one had the same answers.
+    async fn read_until_converged(&self, steps: &mut impl Steps, confirms: bool) -> Reading {
         steps.settle().await;
         steps.read_round().await;
 
-        let deadline_ms = steps.now_ms() + self.convergence_ms;
+        let mut progress = Progress::new(steps.now_ms());
         let mut pause_ms = LEAST_PAUSE_MS.max(2 * self.quiet_ms);
         loop {
             let assessment = self.state.assess(steps.shared().history.borrow_mut().for_checking());
+            let is_open = steps.has_open_work();
+            let waits = assessment.waits || is_open || steps.has_lagging_node();
+            if !waits && !confirms {
+                return Reading { assessment, deadline: None };
+            }
+            if self.is_patient {
+                progress.observe(steps.shared().history.borrow().so_far(), steps.now_ms());
+            }
+
+            let patience_ms = match self.open_work_ms {
+                Some(open_work_ms) if is_open => self.convergence_ms.max(open_work_ms),
+                _ => self.convergence_ms,
+            };
+            let deadline_ms = if waits { progress.deadline_ms(patience_ms) } else { progress.first_deadline_ms(self) };
             let left_ms = deadline_ms.saturating_sub(steps.now_ms());
-            let waits = assessment.waits || steps.has_lagging_node();
-            if !waits || left_ms == 0 {
-                return assessment;
+            if !waits && (progress.is_steady || left_ms == 0) {
+                return Reading { assessment, deadline: None };
+            }
+            if left_ms == 0 {
+                return Reading { assessment, deadline: Some(progress.deadline_at(steps.now_ms(), patience_ms)) };
             }
 
             // The last pause takes all the remaining time, so that no two rounds follow each other closely.
             if !steps.pause(if 2 * pause_ms > left_ms { left_ms } else { pause_ms }).await {
-                return assessment;
+                return Reading { assessment, deadline: None };
             }
             steps.read_round().await;
-            pause_ms *= 2;
+            pause_ms = (2 * pause_ms).min(patience_ms.max(pause_ms));
         }
     }
 }

@@ -21,6 +21,7 @@ use shakedown_workloads::{Check, Workload};
 
 use crate::plan::Plan;
 use crate::plan::spec::RunSpec;
+use crate::run::ending::Overdue;
 use crate::run::runner::{Execution, Finding, WARNINGS};
 
 pub use proof::proved;
@@ -67,7 +68,13 @@ pub fn judge_hashed<W: Workload>(
     execution: &Execution,
 ) -> RunRecord {
     let figures = workload.figures(&execution.history);
-    let judged = Judgement::of_claims(spec, mode, &checks_of(mode, workload), execution);
+    let is_requested = |check: &Check| {
+        mode.claims.iter().any(|claim| decides(check, *claim) && !execution.judged_inside.contains(claim))
+    };
+    let mut checks = checks_of(mode, workload);
+    checks.extend(workload.checks_on_request().into_iter().filter(is_requested));
+
+    let judged = Judgement::of_claims(spec, mode, &checks, execution);
     record(spec, plan_hash, mode, judged, &figures, execution)
 }
 
@@ -147,6 +154,11 @@ fn anomalies(judged: &Judgement, mode: &ModeInfo, execution: &Execution) -> Vec<
     for (broken, verdict) in &judged.claims {
         let claimed = mode.claims.iter().any(|claim| claim.covers(*broken));
         anomalies.extend(verdict.anomalies().iter().map(|anomaly| proved(anomaly, broken.name(), claimed, history)));
+    }
+
+    if let Some(Overdue { claims, words }) = &execution.overdue {
+        let is_overdue = |anomaly: &&mut AnomalyRecord| claims.iter().any(|claim| claim.name() == anomaly.breaks);
+        anomalies.iter_mut().filter(is_overdue).for_each(|anomaly| anomaly.sentence += &format!(" ({words})"));
     }
 
     // The earliest anomaly is closest to the cause.

@@ -65,7 +65,7 @@ use triggers::Triggers;
 
 pub use execution::{Execution, Finding};
 pub use hosts::names as host_names;
-pub(crate) use warnings::{HUNG_REQUEST, THREAD_PANIC, WARNINGS, is_warning};
+pub(crate) use warnings::{HUNG_REQUEST, SHORTEST_HANG, THREAD_PANIC, WARNINGS, is_warning};
 
 /// The name of the finding that the setup of the workload did not complete.
 pub(crate) const NO_SETUP: &str = "no-setup";
@@ -482,6 +482,7 @@ impl Run {
             faults: self.nemesis.records(),
             phases,
             quiet: self.shared.last_round(),
+            overdue: ended.overdue,
             before_probes: ended.allowed,
             unread: ended.unread,
             messages: self.fabric.counts,

@@ -23,6 +23,9 @@ use crate::simulation::trace::usage::Usage;
 /// failures need no more than three nodes (Yuan et al., OSDI 2014).
 const NODES: [u32; 10] = [3, 3, 3, 3, 3, 3, 5, 5, 5, 4];
 
+/// With the pauses that are added to it, a grace period must not count as a fault that never ends.
+pub(crate) const LONGEST_GRACE: Duration = Duration::from_millis(LASTING_MS / 2);
+
 /// The deployment and the resources of a service, to which the generator adapts its plans.
 #[derive(Clone, Default)]
 pub struct Profile {
@@ -32,9 +35,15 @@ pub struct Profile {
     /// The time before the final reads.
     pub(crate) idle: Option<Duration>,
     pub(crate) recovery: Option<Duration>,
+    /// The longest time before the late round of final reads.
+    pub(crate) reread_after: Option<Duration>,
     /// The time between SIGTERM and SIGKILL, if every plan has a graceful stop.
     pub(crate) grace: Option<Duration>,
     pub(crate) has_invariants: bool,
+    pub(crate) has_fixed_addresses: bool,
+    pub(crate) fails_accepts: bool,
+    /// See [`EndingSpec::repeats`](crate::plan::spec::EndingSpec::repeats).
+    pub(crate) repeatable: Vec<String>,
     /// The switches of a built-in system.
     pub(crate) switches: &'static [Switch],
     pub(crate) schedules: Schedules,
@@ -133,6 +142,7 @@ impl Generator<'_> {
         match self.disturbance() {
             Disturbance::Usual => self.add_usual_faults(&mut plan),
             Disturbance::DiskCrashes(kinds) => self.add_disk_crashes(&mut plan, &kinds),
+            Disturbance::Sparse(kinds) => self.add_sparse_faults(&mut plan, &kinds),
             Disturbance::None => {}
         }
         self.fill_holds(&mut plan, load.final_reads);
@@ -140,6 +150,7 @@ impl Generator<'_> {
         if let Some(style) = self.style() {
             self.add_harshness(&mut plan, style);
         }
+        add_pauses_to_grace(&mut plan.faults);
         plan.details = self.details(&plan.faults);
         plan
     }
@@ -164,8 +175,9 @@ impl Generator<'_> {
 
         // The clients are busy then, and an open load admits faults.
         let at_ms = seed.stream("when").random_range(plan.stop_ms / 4..=plan.stop_ms / 3);
-        let lasts_ms = (grace.as_millis() as u64).clamp(1, plan.stop_ms.max(1));
+        let lasts_ms = grace.as_millis().clamp(1, LONGEST_GRACE.as_millis()) as u64;
         plan.add_faults([FaultSpec::new(0, seed.0, Moment::At { at_ms }, lasts_ms, fault)]);
+        plan.ending.patient = true;
     }
 
     /// Each detail is on in half of the plans whose faults it affects, because it replaces a behaviour that exposes
@@ -181,6 +193,19 @@ impl Generator<'_> {
             twins_lie: kinds.contains(&Kind::Twin) && Kind::Twin.is_in(&self.mode.endures) && is_on("simulation/lies"),
         }
     }
+}
+
+/// A process can't react to SIGTERM while it is paused. Killing it then would test only the kill.
+fn add_pauses_to_grace(faults: &mut [FaultSpec]) {
+    let Some(stop) = faults.iter().position(|fault| fault.kind() == Kind::GracefulStop) else { return };
+    let FaultSpec { begins: Moment::At { at_ms: signal_ms }, lasts_ms: grace_ms, .. } = faults[stop] else { return };
+
+    let may_overlap = |pause: &&FaultSpec| match pause.begins {
+        Moment::At { at_ms } => at_ms < signal_ms + grace_ms && signal_ms < at_ms + pause.lasts_ms,
+        Moment::On { .. } => true,
+    };
+    let pauses = faults.iter().filter(|fault| fault.kind() == Kind::Pause).filter(may_overlap);
+    faults[stop].lasts_ms = (grace_ms + pauses.map(|pause| pause.lasts_ms).sum::<u64>()).min(LASTING_MS - 1);
 }
 
 #[cfg(test)]

@@ -4,11 +4,13 @@
 //! | --- | --- |
 //! | 0, 2 | the operations come in waves, which last as long as the faults |
 //! | 1 | all clients send each operation in the same millisecond, in every other such seed to the same node |
-//! | 3 | outages of up to two minutes |
+//! | 3 | outages of up to ten minutes |
 
 mod crashes;
+mod ending;
 mod outages;
 mod relevant;
+mod sparse;
 
 use std::time::Duration;
 
@@ -42,6 +44,8 @@ pub(super) enum Style {
 pub(super) enum Disturbance {
     Usual,
     DiskCrashes(Vec<Kind>),
+    /// One or two kinds.
+    Sparse(Vec<Kind>),
     /// Only without faults, a request that hangs has no excuse.
     None,
 }
@@ -69,6 +73,9 @@ impl Generator<'_> {
         match self.number % 16 {
             9 => Disturbance::None,
             0 | 4 | 8 | 12 if self.usage().disk && !crashes.is_empty() => Disturbance::DiskCrashes(crashes),
+            8 => Disturbance::Sparse(self.few_of(&sparse::CRASHES)),
+            14 => Disturbance::Sparse(self.few_of(&Generator::kinds_without_restart())),
+            7 | 15 => Disturbance::Sparse(self.few_of(&sparse::SURVIVED_OUTAGES)),
             _ => Disturbance::Usual,
         }
     }
@@ -77,6 +84,7 @@ impl Generator<'_> {
     pub fn add_harshness(&self, plan: &mut RunSpec, style: Style) {
         let seed = Seed(plan.seed).below("harsh");
         let mut harsh = Harsh { chances: self.chances(style, &mut seed.stream("chances")), ..Harsh::default() };
+        harsh.chances.extend(self.chances_of_results(plan, &mut seed.stream("results")));
         if !self.has_open_load {
             harsh.not_before_ms = waves(plan, &self.scenario, style, &mut seed.stream("waves"));
         }
@@ -96,6 +104,7 @@ impl Generator<'_> {
 
         plan.recovery_ms = self.recovery_ms(plan);
         plan.engine = EngineSpec::Harsh(harsh);
+        self.complete_ending(plan);
     }
 
     /// Some plans lack each kind, because choices can also hide a bug.
@@ -105,13 +114,37 @@ impl Generator<'_> {
         let may_wait = !self.felt(&[Kind::Pause]).is_empty() && !self.has_open_load;
 
         let mut chances = Vec::new();
-        for kind in ChoiceKind::ALL {
+        for kind in ChoiceKind::OF_TIMING {
             let percent = [3, 10, 30][random.random_range(0..3)];
             let longest_ms = if may_wait { [0, 4, 4, 16][random.random_range(0..4)] } else { 0 };
             let wait_ms = if kind == ChoiceKind::Split { [1, 1 + longest_ms] } else { [0, longest_ms] };
 
             if random.random_ratio(3, 4) || always_races && kind != ChoiceKind::Split {
                 chances.push(Chance { kind, percent, after: None, wait_ms });
+            }
+        }
+        chances
+    }
+
+    /// The choices among the results of calls, each in a share of the plans in which it can occur.
+    fn chances_of_results(&self, plan: &RunSpec, random: &mut Xoshiro256PlusPlus) -> Vec<Chance> {
+        let has_faults = !plan.faults.is_empty() && !self.has_open_load;
+        let fills_disk = plan.faults.iter().any(|fault| fault.kind() == Kind::DiskFull);
+        let may_cut_clients = has_faults && !self.felt(&[Kind::Partition]).is_empty();
+        // Peers know each other by the addresses of their datagrams.
+        let may_move = has_faults && !self.usage().datagrams && !self.profile.has_fixed_addresses;
+
+        let mut chances = Vec::new();
+        for (kind, is_possible, share, percent) in [
+            (ChoiceKind::Listing, true, 0.75, 100),
+            (ChoiceKind::PartialWrite, fills_disk, 0.75, 75),
+            (ChoiceKind::AcceptError, self.profile.fails_accepts, 0.5, 10),
+            (ChoiceKind::Vanish, may_cut_clients, 0.25, 1),
+            // A deployment keeps all addresses, or none.
+            (ChoiceKind::NewAddress, may_move, 0.5, 100),
+        ] {
+            if random.random_bool(share) && is_possible {
+                chances.push(Chance { kind, percent, after: None, wait_ms: [0, 0] });
             }
         }
         chances
@@ -125,7 +158,13 @@ impl Generator<'_> {
             None if self.mode.recovery == Recovery::Never && plan.stop_ms == self.scenario.stop_ms => {
                 return plan.recovery_ms;
             }
-            None => self.mode.timeouts.iter().map(|timeout| timeout.saturating_mul(4)).fold(RECOVERY, Duration::max),
+            None => {
+                let timeouts = self.mode.timeouts.iter().map(|timeout| timeout.saturating_mul(4));
+                // The service's own backoff may have grown as long as an outage.
+                let has_longest_outage = plan.faults.iter().any(|fault| fault.lasts_ms == outages::VERY_LONG_MS);
+                let least = if has_longest_outage { Duration::from_millis(outages::VERY_LONG_MS) } else { RECOVERY };
+                timeouts.fold(least, Duration::max)
+            }
         };
 
         let backoff_ms = if self.usage().streams { plan.stop_ms.min(LONGEST_TIMEOUT_MS) } else { 0 };

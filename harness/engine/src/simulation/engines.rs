@@ -64,6 +64,11 @@ pub trait Engine {
 
     fn start(&mut self, host: Host);
 
+    /// May give a stopped host a new address, and returns that.
+    fn move_host(&mut self, _host: Host) -> Option<IpAddr> {
+        None
+    }
+
     /// Resets all connections from and to these hosts. Returns their number.
     fn reset(&mut self, hosts: &[Host]) -> u64;
 

@@ -16,7 +16,7 @@ use super::{FailureKind, Summary, TestFailure, program};
 use crate::campaign::determinism::Recorded;
 use crate::campaign::{Campaign, Job};
 use crate::failure::shrink::shrink;
-use crate::run::catalogue::{JudgedRun, Pairing};
+use crate::run::catalogue::{JudgedRun, MISSING_FLAG, Pairing};
 use crate::run::reproduce::Effort;
 use crate::search::Scenario;
 use crate::simulation::host::real_resources;
@@ -307,10 +307,7 @@ fn is_served(run: &JudgedRun) -> bool {
 pub fn does_not_repeat(seed: u64, differs: &str) -> TestFailure {
     let opened = real_resources::all();
     let cause = match (cfg!(tokio_unstable), shakedown_machine::IS_SUPPORTED) {
-        (false, _) => {
-            "this build lacks --cfg tokio_unstable, so tokio makes random choices. Add to .cargo/config.toml: \
-             [build] rustflags = [\"--cfg\", \"tokio_unstable\"]"
-        }
+        (false, _) => MISSING_FLAG,
         (_, false) => "on this platform, the clocks and the randomness of the standard library are real",
         _ if !opened.is_empty() => &format!(
             "a run of this test program opens {}, or something else outlives a run, such as a `static`. Random names \
@@ -318,7 +315,8 @@ pub fn does_not_repeat(seed: u64, differs: &str) -> TestFailure {
             opened.join("; one opens ")
         ),
         _ => {
-            "a `static` keeps its value from one run to the next, and all nodes share it: create that state in the node"
+            "a `static` keeps its value from one run to the next, and all nodes share it, as they do a `thread_local!`: \
+             create that state in the node. Or a library asks the processor for the time, as quanta does"
         }
     };
 

@@ -1,12 +1,14 @@
 //! Draws the plans of a test: those of its pairing for the profile of the service.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use super::service::Service;
+use crate::faults::Kind;
 use crate::plan::spec::{EngineSpec, Harsh, RunSpec};
 use crate::plan::{PlanError, invalid_at};
 use crate::run::catalogue::{Adapter, Pairing};
-use crate::run::runner::WARNINGS;
+use crate::run::clients::repeatable_functions;
+use crate::run::runner::{Execution, WARNINGS};
 use crate::search::{Profile, Scenario};
 use crate::simulation::scheduling::schedules::Schedules;
 use crate::simulation::trace::usage::Usage;
@@ -19,11 +21,13 @@ pub struct Plans<'a> {
     pub servers: Servers,
     /// `None` while the plans are those of the mild simulation.
     usage: Mutex<Option<Usage>>,
+    /// The functions whose operations may be repeated.
+    repeatable: OnceLock<Vec<String>>,
 }
 
 impl<'a> Plans<'a> {
     pub fn new(base: &'a dyn Pairing, service: &'a Service, schedules: Schedules, servers: Servers) -> Plans<'a> {
-        Plans { base, service, schedules, servers, usage: Mutex::new(None) }
+        Plans { base, service, schedules, servers, usage: Mutex::new(None), repeatable: OnceLock::new() }
     }
 
     /// Switches to the harsh simulation. A run without faults shows what the service uses. Its seed is always the same,
@@ -34,7 +38,10 @@ impl<'a> Plans<'a> {
         calm.remove_holds();
         calm.engine = EngineSpec::Harsh(Harsh::default());
 
-        let usage = self.run(calm.encode())?.execution.usage;
+        let Execution { usage, history, .. } = self.run(calm.encode())?.execution;
+        if self.service.may_repeat {
+            _ = self.repeatable.set(repeatable_functions(&history, scenario.clients));
+        }
         *self.usage() = Some(usage);
         Ok(usage)
     }
@@ -65,14 +72,22 @@ impl Adapter for Plans<'_> {
         self.base
     }
 
+    fn allows_kind(&self, kind: Kind) -> bool {
+        self.service.kinds.as_ref().is_none_or(|kinds| kind.is_in(kinds))
+    }
+
     fn plan(&self, scenario: &Scenario, seed: u64, _: &Profile) -> Result<RunSpec, PlanError> {
         let profile = Profile {
             regions: None,
             servers: self.servers.builds(),
             idle: self.service.idle,
             recovery: self.service.recovery,
+            reread_after: self.service.reread_after,
             grace: self.service.grace,
             has_invariants: self.service.has_invariants,
+            has_fixed_addresses: self.service.has_fixed_addresses,
+            fails_accepts: self.service.fails_accepts,
+            repeatable: self.repeatable.get().cloned().unwrap_or_default(),
             schedules: self.schedules,
             usage: *self.usage(),
             ..Profile::default()

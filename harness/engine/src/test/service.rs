@@ -8,7 +8,9 @@ use shakedown_system::{Invariant, Observation, Violation};
 use shakedown_workloads::operations::rule_of;
 
 use super::{Summary, Test};
+use crate::plan::LASTING_MS;
 use crate::run::runner::{HUNG_REQUEST, Supervisor, THREAD_PANIC};
+use crate::search::LONGEST_GRACE;
 use crate::stand_ins::{NewInvariant, UNSUPPORTED};
 
 #[derive(Clone, Default)]
@@ -19,7 +21,15 @@ pub struct Service {
     pub grace: Option<Duration>,
     pub idle: Option<Duration>,
     pub recovery: Option<Duration>,
+    pub reread_after: Option<Duration>,
     pub is_mild: bool,
+    pub has_fixed_addresses: bool,
+    pub fails_accepts: bool,
+    pub requires_flags: bool,
+    /// The kinds of faults, if the test restricts them.
+    pub kinds: Option<Vec<&'static str>>,
+    /// True if the workload lets the ending repeat its operations.
+    pub may_repeat: bool,
     /// True if the system has invariants of its own.
     pub has_invariants: bool,
     /// Each rule over events, with the name of its event.
@@ -55,7 +65,8 @@ impl<S, W> Test<S, W> {
     }
 
     /// Adds a graceful stop to the faults of each seed. All nodes get SIGTERM, and may then end without an error. Each starts
-    /// again 100 ms later. The others are killed and started again after the `grace` period, or when all faults end.
+    /// again 100 ms later. The others are killed and started again after the `grace` period. The pauses that may fall into it
+    /// are added to it.
     ///
     /// All nodes share the handlers of signals. So the signal can't spare a node, and the seeds run one at a time.
     pub fn graceful_stop(mut self, grace: Duration) -> Test<S, W> {
@@ -71,10 +82,38 @@ impl<S, W> Test<S, W> {
     }
 
     /// Sets the time that the service has for its own timeouts and backoff, once all faults have ended. It must then
-    /// answer again, and meet its final rules. The default is two minutes, or four times the longest of its
-    /// [`timeouts`](shakedown_system::Properties::timeouts). The time for which TCP may back off is added.
+    /// answer again, and meet its final rules. The default is two minutes, the longest outage, or four times the
+    /// longest of its [`timeouts`](shakedown_system::Properties::timeouts). The time for which TCP may back off is added.
     pub fn recovery(mut self, time: Duration) -> Test<S, W> {
         self.service.recovery = Some(time);
+        self
+    }
+
+    /// Limits the idle time after which the final reads are done once more, to show what timers do later. The default is
+    /// five minutes. Set it below the lifetime of data that expires by design; with zero, there are no such reads.
+    pub fn reread_after(mut self, longest: Duration) -> Test<S, W> {
+        self.service.reread_after = Some(longest);
+        self
+    }
+
+    /// Lets each node and stand-in keep its address. By default, some come back from a restart under a new one, as pods do,
+    /// so that a service must look up a name for each connection.
+    pub fn fixed_addresses(mut self) -> Test<S, W> {
+        self.service.has_fixed_addresses = true;
+        self
+    }
+
+    /// Lets some calls of `accept` fail in half of the seeds, as when descriptors run out for a moment. This is not the
+    /// default, because it ends every server that has `listener.accept().await?`.
+    pub fn failing_accepts(mut self) -> Test<S, W> {
+        self.service.fails_accepts = true;
+        self
+    }
+
+    /// Fails the test if the build lacks `--cfg tokio_unstable`, without which tasks do not race. By default, that is only
+    /// a warning. The variable `RUSTFLAGS`, which CI often sets, replaces the flags of the project.
+    pub fn require_flags(mut self) -> Test<S, W> {
+        self.service.requires_flags = true;
         self
     }
 
@@ -108,6 +147,17 @@ impl<S, W> Test<S, W> {
 impl Service {
     pub fn rules(&self) -> Vec<Rule> {
         self.event_rules.iter().map(|(rule, ..)| *rule).collect()
+    }
+
+    /// A sentence for each time that is longer than a plan allows.
+    pub fn cut_settings(&self) -> Vec<String> {
+        let limits = [
+            ("recovery", self.recovery, Duration::from_millis(LASTING_MS)),
+            ("reread_after", self.reread_after, Duration::from_millis(LASTING_MS)),
+            ("graceful_stop", self.grace, LONGEST_GRACE),
+        ];
+        let cut = limits.into_iter().filter(|(_, time, longest)| *time > Some(*longest));
+        cut.map(|(name, _, longest)| format!("the time of .{name}(…) is cut to its limit of {longest:?}")).collect()
     }
 
     pub fn invariants(&self) -> Vec<NewInvariant> {

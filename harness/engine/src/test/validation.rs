@@ -35,7 +35,8 @@ impl<S: System, W: Workload> Test<S, W> {
     /// Checks that the workload can judge the claims, and that a simulation can carry its load.
     pub(super) fn validate_workload(&self) -> Result<(), PlanError> {
         let inside: Vec<Claim> = self.system.invariants().iter().filter_map(|invariant| invariant.claim()).collect();
-        let checks = self.workload.checks();
+        let mut checks = self.workload.checks();
+        checks.extend(self.workload.checks_on_request());
         let judged = judged_claims(&self.claims, &checks, &inside);
         if let Some(unjudged) = self.claims.iter().find(|claim| !judged.contains(claim)) {
             return Err(invalid_at("claim", cannot_judge(self.workload.name(), *unjudged, &checks)));

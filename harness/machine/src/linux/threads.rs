@@ -25,6 +25,7 @@ mod turns;
 use std::backtrace::Backtrace;
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::c_int;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -66,6 +67,7 @@ struct State {
     shared: Option<Arc<Shared>>,
     /// The process of each machine, and the number of those that have started.
     processes: (BTreeMap<usize, Arc<Running>>, i32),
+    reactors: BTreeMap<c_int, Arc<Mutex<Reactor>>>,
     files: Option<&'static dyn Files>,
     address: fn(&str) -> Option<IpAddr>,
     /// See [`on_thread_ready`](crate::kernel::on_thread_ready).
@@ -263,6 +265,7 @@ pub fn begin(answers: &Answers) {
         opened: Vec::new(),
         shared: None,
         processes: Default::default(),
+        reactors: BTreeMap::new(),
         files: (answers.files)(),
         address: answers.address,
         on_ready: |_| {},
@@ -373,16 +376,36 @@ pub fn wake_reactors() {
     }
 }
 
+/// What all threads know of a reactor, since it may move to another one.
+#[derive(Default)]
+pub struct Reactor {
+    pub waker_token: Option<u64>,
+    pub has_sockets: bool,
+}
+
+pub fn add_reactor(descriptor: c_int, reactor: Arc<Mutex<Reactor>>) {
+    if let Some(here) = here() {
+        here.threads.lock().reactors.insert(descriptor, reactor);
+    }
+}
+
+pub fn reactor(descriptor: c_int) -> Option<Arc<Mutex<Reactor>>> {
+    here()?.threads.lock().reactors.get(&descriptor).cloned()
+}
+
 /// Waits until a reactor is woken, or this time is over. `seen` is the number of wake-ups that this reactor knows. It
-/// waits because a blocking task runs, which needs its turns.
-pub fn wait_in_reactor(seen: &AtomicU32, time: Option<Duration>) {
-    let (Some(here), Some(answers)) = (here(), ANSWERS.get()) else { return };
+/// waits because a blocking task runs, which needs its turns. Returns true if a wake-up has come since its last call.
+pub fn wait_in_reactor(seen: &AtomicU32, time: Option<Duration>) -> bool {
+    let (Some(here), Some(answers)) = (here(), ANSWERS.get()) else { return false };
     let wakes = here.threads.wakes.load(Ordering::SeqCst);
     let is_alone = here.threads.lock().known.len() == 1;
-    if seen.swap(wakes, Ordering::SeqCst) == wakes && !(is_alone && time.is_none()) {
+    let is_woken = seen.swap(wakes, Ordering::SeqCst) != wakes;
+    let would_hang = is_alone && time.is_none();
+    if !is_woken && !would_hang {
         let event = Event::Changed(here.threads.wakes.as_ptr() as usize, wakes);
         here.wait(Wait { event, deadline: time.map(|time| (answers.uptime)().saturating_add(time)) });
     }
+    is_woken
 }
 
 /// The value of a futex at which a thread waits.

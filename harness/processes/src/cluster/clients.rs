@@ -216,6 +216,9 @@ impl ClientPool {
             self.recorder.nemesis.borrow_mut().observe_write(sent / MILLISECOND);
         }
         if !bodies::is_outage(&reply) {
+            if reply["type"] == "error" {
+                self.recorder.clients.repeats.note_refusal();
+            }
             self.record(node, sent, request, &reply);
             return Ok(reply);
         }

@@ -3,10 +3,12 @@
 mod steps;
 
 use std::cell::{Cell, RefCell};
+use std::convert::Infallible;
 use std::rc::Rc;
 use std::time::{Duration, SystemTime};
 
 use rustix::process::Signal;
+use shakedown_engine::run::clients::Phase;
 use shakedown_engine::run::runner::Finding;
 use shakedown_engine::stand_ins::migrations::Script;
 use tokio::task::{JoinHandle, JoinSet, spawn_local};
@@ -107,16 +109,36 @@ impl Node {
         self.mark("the node starts");
         let node = Rc::clone(self);
         let incarnation = spawn_local(async move {
-            let exit = node.live().await.unwrap_or_else(|description| Exit { description, is_failure: true });
-            node.exited(&exit);
+            let exit = tokio::select! {
+                exit = node.live() => exit,
+                never = node.watch_restart() => match never {},
+            };
+            node.exited(&exit.unwrap_or_else(|description| Exit { description, is_failure: true }));
         });
         self.state.borrow_mut().incarnation = Some(incarnation);
+    }
+
+    /// Reports when a node is ready that has started during the faults.
+    async fn watch_restart(&self) -> Infallible {
+        let recorder = &self.recorder;
+        if recorder.began.get().is_some() && recorder.clients.phase.get() == Phase::Faults {
+            recorder.nemesis.borrow_mut().observe_start(self.position, true);
+            let began = Instant::now();
+            while recorder.clients.phase.get() == Phase::Faults && self.probe(&self.recipe.ready).await.is_err() {
+                sleep(probe_interval(began)).await;
+            }
+
+            recorder.nemesis.borrow_mut().observe_start(self.position, false);
+            recorder.downtimes.borrow_mut().end(self.position, recorder.now());
+        }
+        std::future::pending().await
     }
 
     /// With `wipes`, the next start finds an empty directory.
     pub fn kill(&self, wipes: bool) {
         self.host.tell(&Order::Kill);
         self.mark("the node is down");
+        self.recorder.nemesis.borrow_mut().observe_start(self.position, false);
         self.is_damaged.update(|is_damaged| is_damaged && !wipes);
 
         let mut state = self.state.borrow_mut();
@@ -266,6 +288,7 @@ impl Node {
         }
         recorder.emit_text(self.position, "stopped", "message", end);
         if self.excuses_exit(exit, has_failed_syncs) {
+            recorder.downtimes.borrow_mut().begin(self.position, recorder.now());
             return;
         }
 
@@ -329,7 +352,7 @@ impl Node {
         }
     }
 
-    /// Probes until the node is ready, less often as time passes.
+    /// Probes until the node is ready.
     pub async fn ready(&self, deadline: Instant) -> Reply {
         // Each step has a limit of its own.
         until(|| self.steps.are_done()).await;
@@ -344,7 +367,7 @@ impl Node {
                     self.state.borrow().tail
                 ));
             }
-            sleep((began.elapsed() / 10).clamp(Duration::from_millis(10), LEADER_INTERVAL)).await;
+            sleep(probe_interval(began)).await;
         }
         Ok(())
     }
@@ -385,4 +408,9 @@ impl Node {
             sleep(LEADER_INTERVAL).await;
         }
     }
+}
+
+/// Probes become rarer as time passes.
+fn probe_interval(began: Instant) -> Duration {
+    (began.elapsed() / 10).clamp(Duration::from_millis(10), LEADER_INTERVAL)
 }

@@ -225,7 +225,7 @@ fn find(values: Placeholders<'_>, names: &str) -> Result<String, String> {
 /// The reason why this machine can't inject a kind of fault.
 pub fn impossible(kind: Kind) -> Option<String> {
     if kind.needs(Need::SyncFilter) {
-        return missing_sync_filter().map(|error| format!("{kind} needs the seccomp listeners of Linux 5.19: {error}"));
+        return missing_sync_filter().map(|error| format!("{kind} needs a seccomp listener, but {error}"));
     }
     if !kind.needs(Need::Namespaces) {
         return None;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use shakedown_engine::faults::AnyFault;
 use shakedown_engine::plan::spec::RunSpec;
-use shakedown_engine::run::clients::Shared;
+use shakedown_engine::run::clients::{Repeatable, Shared};
 use shakedown_engine::stand_ins::installed::Scratch;
 use shakedown_results::FaultRecord;
 
@@ -20,6 +20,7 @@ use crate::driver::{Driver, Error, Recorder, doubts, on_own_thread};
 use crate::protocol::session::Clients;
 use crate::verdict::{REFUSALS, RESTARTS, Ran};
 use crate::workloads::further_load::FurtherLoad;
+use crate::workloads::served::OWN;
 
 /// Runs a valid plan. If that is not possible, the run counts as aborted.
 pub fn execute(
@@ -29,8 +30,12 @@ pub fn execute(
     further: Option<FurtherLoad>,
     terms: &Terms,
 ) -> Ran {
-    let (mut ran, misled) = on_own_thread(|| {
+    let (mut ran, misled, downtimes) = on_own_thread(|| {
         let mut shared = Shared::new(spec.clients.len() as u32, spec.stop_ms).with_open_load(spec.deployment.open_load);
+        if spec.workload == OWN {
+            // The protocol demands that this type changes nothing.
+            shared = shared.with_repeats(Repeatable::Reads("read"));
+        }
         if spec.waits.is_some() {
             shared = shared.with_further_steps(Box::new(move |client, done| {
                 further.as_ref().map(|load| load.after(client, done)).unwrap_or_default()
@@ -48,7 +53,7 @@ pub fn execute(
         let counts = [(RESTARTS, recorder.restarts.get()), (REFUSALS, recorder.refusals.get())];
         ran.execution.figures.extend(counts.into_iter().filter(|(_, count)| *count > 0));
         ran.doubt = ran.doubt.or(discount(spec, &mut ran.execution.faults, recorder.spoiled.take()));
-        (ran, misled.unwrap_or_default())
+        (ran, misled.unwrap_or_default(), recorder.downtimes.take())
     });
 
     for fault in ran.execution.faults.iter_mut().filter(|fault| doubts::moves_clock(&fault.kind)) {
@@ -58,7 +63,7 @@ pub fn execute(
         }
     }
 
-    ran.doubt = ran.doubt.or_else(|| doubts::first(&ran.execution, &spec.workload));
+    ran.doubt = ran.doubt.or_else(|| doubts::first(&ran.execution, &spec.workload, &downtimes));
     ran
 }
 

@@ -7,24 +7,30 @@ use shakedown_engine::faults::{Group, Kind};
 use shakedown_engine::run::runner::Execution;
 use shakedown_results::{FaultRecord, visible};
 
+use super::downtimes::Downtimes;
+
 /// This many successes are enough even if they are less than a tenth, as when most transactions conflict.
 const ENOUGH: usize = 50;
+/// No downtime excuses fewer successes than these.
+const LEAST: usize = 5;
+const FOR_FEW: &str =
+    "Try --faults none: if that passes, give the run more --time, or the client a longer `timeout_ms`";
 
 /// The effect of a power loss on a node with files.
 pub const SET_BACK: &str = "disks set back";
 
 /// The first reason why a run of servers shows too little.
-pub fn first(execution: &Execution, workload: &str) -> Option<String> {
+pub fn first(execution: &Execution, workload: &str, downtimes: &Downtimes) -> Option<String> {
     let of_operations = match workload {
-        crate::workloads::served::OWN => few_of_a_type(execution),
-        _ => few_succeeded(execution).or_else(|| ineffective(execution)),
+        crate::workloads::served::OWN => few_of_a_type(execution, downtimes),
+        _ => few_succeeded(execution, downtimes).or_else(|| ineffective(execution)),
     };
     of_operations.or_else(|| undisturbed(execution)).or_else(|| nothing_to_lose(execution))
 }
 
 /// Nothing says which of the user's own operations write, so each type must work. A refusal is an answer, but one
 /// operation must have done more.
-fn few_of_a_type(execution: &Execution) -> Option<String> {
+fn few_of_a_type(execution: &Execution, downtimes: &Downtimes) -> Option<String> {
     let mut by_type: BTreeMap<&str, Vec<Operation<'_>>> = BTreeMap::new();
     for operation in execution.history.operations().filter(|one| one.invoked_at() < Some(execution.phases.healed)) {
         by_type.entry(operation.function()).or_default().push(operation);
@@ -33,25 +39,34 @@ fn few_of_a_type(execution: &Execution) -> Option<String> {
     by_type.into_iter().filter(|(_, all)| all.len() >= 10).find_map(|(kind, all)| {
         let ok = all.iter().filter(|operation| operation.outcome() == Outcome::Ok).count();
         let answered = ok + all.iter().filter(|operation| crate::workloads::served::was_refused(operation)).count();
-        (ok == 0 || 10 * answered < all.len() && answered < ENOUGH)
-            .then(|| format!("only {ok} of {} `{}` succeeded{}", all.len(), visible(kind), last_error(&all)))
+        (ok == 0 || are_few(answered, &all, downtimes))
+            .then(|| format!("only {ok} of {} `{}` succeeded{}. {FOR_FEW}", all.len(), visible(kind), last_error(&all)))
     })
 }
 
-fn few_succeeded(execution: &Execution) -> Option<String> {
+fn few_succeeded(execution: &Execution, downtimes: &Downtimes) -> Option<String> {
     // A `cas` also fails on a healthy system, and writes nothing then. An `assign` never writes.
     let counts = |operation: &Operation<'_>| {
         operation.invoked_at() < Some(execution.phases.healed) && !matches!(operation.function(), "cas" | "assign")
     };
     let (reads, writes): (Vec<_>, Vec<_>) = execution.history.operations().filter(counts).partition(only_reads);
     if reads.is_empty() && writes.is_empty() {
-        return Some("no read or write was invoked before the faults ended".to_owned());
+        return Some("no read or write was invoked before the faults ended: give the run more --time".to_owned());
     }
     [("reads", reads), ("writes", writes)].into_iter().find_map(|(kind, all)| {
         let ok = all.iter().filter(|operation| operation.outcome() == Outcome::Ok).count();
-        (10 * ok < all.len() && ok < ENOUGH)
-            .then(|| format!("only {ok} of {} {kind} succeeded{}", all.len(), last_error(&all)))
+        (ok == 0 && !all.is_empty() || are_few(ok, &all, downtimes))
+            .then(|| format!("only {ok} of {} {kind} succeeded{}. {FOR_FEW}", all.len(), last_error(&all)))
     })
+}
+
+/// Operations that did not succeed count only if all nodes were ready for them.
+fn are_few(answered: usize, all: &[Operation<'_>], downtimes: &Downtimes) -> bool {
+    let counts = |one: &&Operation<'_>| {
+        one.outcome() == Outcome::Ok || !one.invoked_at().is_some_and(|at| downtimes.contain(at))
+    };
+    let expected = all.iter().filter(counts).count().max(all.len().min(10 * LEAST));
+    answered < ENOUGH && 10 * answered < expected
 }
 
 /// Weak claims also hold for a store that keeps nothing, and all claims for one that refuses every `cas`.
@@ -69,7 +84,7 @@ fn ineffective(execution: &Execution) -> Option<String> {
     if is_stateless || reads.any(|read| is_ok(&read) && has_found(&read)) {
         return None;
     }
-    Some("no read returned anything that was written".to_owned())
+    Some("no read returned anything that was written: check the client's reads with --faults none".to_owned())
 }
 
 fn has_found(read: &Operation<'_>) -> bool {
@@ -106,9 +121,11 @@ fn last_error(operations: &[Operation<'_>]) -> String {
 fn undisturbed(execution: &Execution) -> Option<String> {
     let first = execution.faults.first().filter(|_| execution.faults.iter().all(|fault| fault.effects.is_empty()))?;
     let reason = match first.began {
-        None => "never began, for example because no node was found to lead",
-        Some(_) if moves_clock(&first.kind) => "was not seen: the server does not read the date through libfaketime",
-        Some(_) => "changed nothing",
+        None => "never began, for example because no node was found to lead: check the command `leader`",
+        Some(_) if moves_clock(&first.kind) => {
+            "was not seen: the server does not read the date through libfaketime, so choose other --faults"
+        }
+        Some(_) => "changed nothing: choose other --faults, or more --time",
     };
     Some(format!("no fault took effect: {} {} {reason}", first.kind, first.description))
 }

@@ -1,5 +1,6 @@
 //! The steps of the [ending](shakedown_engine::run::ending) on real nodes, and the verdict on their recovery.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,6 +17,9 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{Driver, Error, until};
 use crate::definition::terms::{RECOVERS, Recovery, Terms};
+use crate::workloads::served::OWN;
+
+const FOR_OUTAGE: &str = "Allow more `ready_ms`, or make this a failure with --claim recovers";
 
 /// The default time to converge, once messages flow again.
 const CONVERGENCE_MS: u64 = 10_000;
@@ -53,7 +57,17 @@ impl Driver<'_> {
         let Terms { ref state, convergence_ms, .. } = *self.terms;
         let convergence_ms = convergence_ms.unwrap_or_else(|| CONVERGENCE_MS + self.retransmission_ms());
         let mut steps = HealedNodes { driver: self, nodes, clients, problem: None };
-        let mut ended = Ending { state: state.clone(), quiet_ms, convergence_ms }.perform(&mut steps).await;
+        let open_work_ms = (self.spec.workload == OWN && !state.is_immediate()).then_some(recovery_ms);
+        let ending = Ending {
+            state: state.clone(),
+            quiet_ms,
+            convergence_ms,
+            setting: "`converge_ms`",
+            is_patient: true,
+            open_work_ms,
+            late_ms: 0,
+        };
+        let mut ended = ending.perform(&mut steps).await;
 
         let unread = ended.unread.take();
         self.recorder.ended.set(ended);
@@ -64,7 +78,12 @@ impl Driver<'_> {
         {
             return Err(self.outage(problem));
         }
-        self.recorder.phases.borrow_mut().recovered.get_or_insert(self.recorder.now());
+        if self.clients.has_open_work() {
+            let waited = limit.max(Duration::from_millis(convergence_ms));
+            let problem =
+                format!("the client still says that work is open, {waited:?} after the final reads last changed");
+            return Err(format!("{problem}. If it is not stuck, set `converge_ms` or `ready_ms` above that").into());
+        }
         Ok(())
     }
 
@@ -85,10 +104,13 @@ impl Driver<'_> {
             Recovery::Claimed => (Some(Claim::Rule(RECOVERS)), problem.clone()),
             _ if let Some(excuse) = self.nodes.excuse_for_outage() => return format!("{excuse}; {problem}").into(),
             Recovery::Expected if self.nodes.has_lost_node() => (None, problem.clone()),
+            Recovery::Expected if self.recorder.clients.repeats.unanswered().is_some() => {
+                (None, format!("other requests succeed, but {problem}"))
+            }
             Recovery::Expected if self.has_stopped_serving() => {
                 (None, format!("all nodes are ready, but no request succeeds any more: {problem}"))
             }
-            Recovery::Expected | Recovery::NotExpected => return problem.into(),
+            Recovery::Expected | Recovery::NotExpected => return format!("{problem}. {FOR_OUTAGE}").into(),
         };
         self.recorder.findings.borrow_mut().push(Finding {
             name: NO_RECOVERY,
@@ -148,10 +170,19 @@ impl Steps for HealedNodes<'_> {
             workload.read(client, reads, node).await
         };
         join_all(self.clients.iter_mut().map(|client| client.read_round(&attempt))).await;
+
+        // The probes correct this time. A wrong state is read until its deadline, and gets none.
+        if self.shared().unread().is_none() {
+            self.driver.recorder.phases.borrow_mut().recovered.get_or_insert(self.driver.recorder.now());
+        }
     }
 
     fn has_lagging_node(&self) -> bool {
         self.driver.nodes.has_lagging_node()
+    }
+
+    fn has_open_work(&self) -> bool {
+        self.driver.clients.has_open_work()
     }
 
     async fn probe(&mut self) -> bool {
@@ -162,9 +193,21 @@ impl Steps for HealedNodes<'_> {
         let recorder = self.driver.recorder;
         let limit = Duration::from_millis(self.driver.spec.recovery_ms);
         recorder.clients.begin_probes();
-        if timeout(limit, join_all(self.clients.iter_mut().map(Inspector::probe_in_turn))).await.is_err() {
+        let mut probes = pin!(join_all(self.clients.iter_mut().map(Inspector::probe_in_turn)));
+        let has_served = loop {
+            let answered = recorder.clients.repeats.answered();
+            let has_served = timeout(limit, &mut probes).await.is_ok();
+            if has_served || recorder.clients.repeats.answered() == answered {
+                break has_served;
+            }
+        };
+
+        if !has_served {
             let error = visible(&recorder.clients.last_error.take().unwrap_or_default());
-            let problem = format!("for {limit:?} after the faults, a client could write at no node");
+            let problem = match recorder.clients.repeats.unanswered() {
+                Some(read) => format!("for {limit:?} after the faults, {read} got only errors or timeouts"),
+                None => format!("for {limit:?} after the faults, a client could write at no node"),
+            };
             self.problem = Some(format!("{problem}; the last error was: {error}"));
             return false;
         }

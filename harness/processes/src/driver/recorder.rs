@@ -23,6 +23,7 @@ use shakedown_results::{Messages, Phases};
 use tokio::task::LocalSet;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
+use super::downtimes::Downtimes;
 use super::monitor::Monitor;
 use crate::verdict::Ran;
 use crate::verdict::overload::{AssumedLoad, Load};
@@ -54,6 +55,7 @@ pub struct Recorder {
     pub restarts: Cell<u64>,
     /// The nodes that have refused their damaged files.
     pub refusals: Cell<u64>,
+    pub downtimes: RefCell<Downtimes>,
     pub(super) assumed_load: Cell<Option<AssumedLoad>>,
     client_count: u32,
     launched: Instant,
@@ -82,6 +84,7 @@ impl Recorder {
             spoiled: RefCell::default(),
             restarts: Cell::new(0),
             refusals: Cell::new(0),
+            downtimes: RefCell::default(),
             assumed_load: Cell::new(None),
             client_count: spec.clients.len() as u32,
             launched,

@@ -92,6 +92,11 @@ pub trait Served: Workload {
         Attempt::single(client, reads, node).await
     }
 
+    /// True if the last round of final reads has met background work that is not finished.
+    fn has_open_work(&self) -> bool {
+        false
+    }
+
     /// The workload for one plan or one run of a mode.
     fn in_mode(&self, _mode: &str) -> Self {
         self.clone()
@@ -136,6 +141,9 @@ pub trait Clients: Send + Sync {
     /// See [`Served::begin_round`].
     fn begin_round(&self, nodes: &[String]);
 
+    /// See [`Served::has_open_work`].
+    fn has_open_work(&self) -> bool;
+
     /// See [`Served::read`].
     fn read<'a>(&'a self, client: &'a mut ClientRun, reads: &'a [Planned], node: Option<&'a str>)
     -> Local<'a, Attempt>;
@@ -170,6 +178,10 @@ impl<W: Served> Clients for W {
 
     fn begin_round(&self, nodes: &[String]) {
         Served::begin_round(self, nodes);
+    }
+
+    fn has_open_work(&self) -> bool {
+        Served::has_open_work(self)
     }
 
     fn read<'a>(

@@ -9,6 +9,7 @@ mod tests;
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::runner::Execution;
 use shakedown_results::{AnomalyRecord, Phases, RunRecord, VerdictWord};
+use shakedown_workloads::lost_commits::LOST_COMMIT;
 
 use crate::verdict::Ran;
 use load::Overload;
@@ -99,7 +100,7 @@ impl Deadline {
         match (claim, anomaly) {
             (_, "missing-echo" | "unavailable") => Some(Deadline::Request),
             (_, "garbage-read" | "aborted-read" | "future-read" | "unexpected-element" | "duplicated-element") => None,
-            (_, crate::workloads::served::lost_commits::LOST_COMMIT) => None,
+            (_, LOST_COMMIT) => None,
             ("eventual" | "writes-kept" | "delivery" | "counting" | "recovers", _) => Some(Deadline::Ending),
             (_, "no-recovery" | "divergence" | "lost-message" | crate::workloads::served::WRONG_FINAL_STATE) => {
                 Some(Deadline::Ending)

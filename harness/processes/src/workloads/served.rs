@@ -1,7 +1,6 @@
 //! The workloads and checks that only the servers of a system file have.
 
 mod lock;
-pub mod lost_commits;
 mod own;
 mod program;
 mod queue;

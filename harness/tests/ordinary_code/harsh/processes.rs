@@ -2,6 +2,7 @@
 
 use std::time::Instant;
 
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
@@ -89,11 +90,36 @@ fn a_state_that_is_right_only_late_is_mentioned_or_fails() {
         Some((_, 30..)) => Ok(()),
         other => Err(format!("{other:?}")),
     });
-    let age = |began: Arc<Instant>, _| async move { Ok(began.elapsed().as_secs() as i64) };
+    let age = |began: Arc<Instant>, _| async move { Ok(began.elapsed().as_secs() as i64 / 30 * 30) };
     let test = test_of(workload, move |_| serve(80, Arc::new(Instant::now()), age)).seeds(0..1);
 
     assert!(test.clone().check().unwrap().to_string().contains("warning: slow-convergence"));
     assert!(report(test.recovery(Duration::from_secs(5)).check()).contains("the-entry-has-expired is broken"));
+}
+
+/// Ends this long after SIGTERM, and loses its file if it is killed before.
+async fn flushing(takes: Duration) -> io::Result<()> {
+    let mut terminated = signal(SignalKind::terminate())?;
+    assert!(!std::fs::exists("unflushed")?, "the last process was killed");
+    std::fs::write("unflushed", "")?;
+
+    tokio::select! {
+        ended = echo(80) => ended,
+        _ = terminated.recv() => {
+            sleep(takes).await;
+            std::fs::remove_file("unflushed")
+        }
+    }
+}
+
+#[test]
+fn a_grace_period_outlasts_the_load_and_is_not_reduced_to_a_kill() {
+    let test = |takes| test_of(echoes(), move |_| flushing(Duration::from_secs(takes))).seeds(0..2);
+    test(20).graceful_stop(Duration::from_secs(30)).run();
+
+    let failure = test(40).graceful_stop(Duration::from_secs(30)).check().expect_err("the process is killed");
+    let plan = std::fs::read_to_string(failure.directory().unwrap().join("plan.json")).unwrap();
+    assert!(plan.contains("graceful-stop"), "{failure}");
 }
 
 #[test]

@@ -13,7 +13,7 @@ use super::scene::{Actor, CLIENTS, Scene};
 use super::{Delivery, Kind};
 use crate::explain::witness::Proof;
 use crate::record::trace::TraceLine;
-use crate::record::traffic::{DiskSync, LOCK_WAIT, Message, TASK_YIELDED, THREAD_PREEMPTED, WRITE_SPLIT};
+use crate::record::traffic::{CHOICES, DiskSync, LOCK_WAIT, Message};
 
 /// The points of the failure itself, which no other item reaches.
 const FAILURE: i64 = 1_000;
@@ -271,7 +271,7 @@ impl<'a> Scorer<'a> {
     fn event(&self, line: &TraceLine) -> i64 {
         let own = match line.event.as_str() {
             _ if is_takeover(self.scene, line) => 65,
-            TASK_YIELDED | THREAD_PREEMPTED | WRITE_SPLIT => 65,
+            choice if CHOICES.contains(&choice) => 65,
             LOCK_WAIT => 50,
             "started" => 35,
             // The row of the fault and the lane show these already.

@@ -3,17 +3,14 @@
 use std::collections::BTreeMap;
 
 use shakedown_checkers::sorting::SharedSort;
-use shakedown_results::record::traffic::{Message, TASK_YIELDED, THREAD_PREEMPTED, Traffic, WRITE_SPLIT};
+use shakedown_results::record::traffic::{CHOICES, Message, Traffic};
 use shakedown_results::{TraceLine, event_words};
 
 use crate::run::catalogue::JudgedRun;
 
 /// Events that the plan or a client causes, and the mark of a planted defect, which no real service has.
-const NOT_ACTIONS: [&str; 15] = [
+const NOT_ACTIONS: [&str; 12] = [
     "answered",
-    TASK_YIELDED,
-    THREAD_PREEMPTED,
-    WRITE_SPLIT,
     "stopped",
     "terminated",
     "started",
@@ -41,7 +38,8 @@ pub struct Act {
 /// The actions of each node, in order.
 pub fn of(run: &JudgedRun, traffic: &Traffic) -> BTreeMap<String, Vec<Act>> {
     let trace = run.described_trace();
-    let lines = trace.iter().filter(|line| !NOT_ACTIONS.contains(&line.event.as_str())).chain(&traffic.logs);
+    let is_action = |event: &str| !NOT_ACTIONS.contains(&event) && !CHOICES.contains(&event);
+    let lines = trace.iter().filter(|line| is_action(&line.event)).chain(&traffic.logs);
     let events = lines.map(|line| (&line.node, event(line)));
     let messages = traffic.messages.iter().filter(|one| !one.is_duplicate && !one.is_overhead);
 

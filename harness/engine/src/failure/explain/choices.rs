@@ -44,6 +44,11 @@ fn condition(kind: ChoiceKind) -> &'static str {
         ChoiceKind::Yield => "if no task is made to yield",
         ChoiceKind::Preemption => "if every thread keeps its turn",
         ChoiceKind::Split => "if no write is split",
+        ChoiceKind::Listing => "if directories are listed in the order of the names",
+        ChoiceKind::PartialWrite => "if a full disk refuses each write as a whole",
+        ChoiceKind::AcceptError => "if `accept` never fails",
+        ChoiceKind::Vanish => "if no client vanishes without closing its connection",
+        ChoiceKind::NewAddress => "if each node keeps its address, as with .fixed_addresses()",
     }
 }
 

@@ -50,6 +50,7 @@ impl Search<'_> {
                     .collect(),
                 ChoiceKind::Preemption => Vec::new(),
                 ChoiceKind::Split => vec![Chance { percent: 100, ..chance }],
+                _ => continue,
             };
             // A test without pauses gets no waits.
             if chance.wait_ms[1] == 0 {

@@ -70,10 +70,13 @@ impl Search<'_> {
         }
     }
 
-    /// Gives each fault the mildest kind with which the failure remains, so that a report blames no needless detail.
+    /// Gives each fault the mildest kind with which the failure remains, so that a report blames no needless detail. A
+    /// failure under a kind that the test does not allow would outlive its fix.
     pub fn weaken_faults(&mut self) {
         for at in 0..self.plan.faults.len() {
-            while let Some(milder) = milder(self.pairing, &self.plan, &self.plan.faults[at]) {
+            while let Some(milder) = milder(self.pairing, &self.plan, &self.plan.faults[at])
+                && self.pairing.allows(milder.kind())
+            {
                 if self.take_smaller(vec![self.plan.edited(|plan| plan.faults[at] = milder)]).is_none() {
                     break;
                 }

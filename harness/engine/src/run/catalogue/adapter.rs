@@ -5,6 +5,7 @@ use std::path::Path;
 use shakedown_system::{Design, SystemInfo};
 
 use super::{JudgedRun, Pairing, checked};
+use crate::faults::Kind;
 use crate::plan::spec::RunSpec;
 use crate::plan::{Plan, PlanError};
 use crate::run::reproduce::Reproducer;
@@ -21,6 +22,10 @@ pub trait Adapter: Send + Sync {
 
     fn plan(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<RunSpec, PlanError> {
         self.base().draw_for(scenario, seed, profile)
+    }
+
+    fn allows_kind(&self, kind: Kind) -> bool {
+        self.base().allows(kind)
     }
 
     fn review(&self, run: JudgedRun) -> JudgedRun {
@@ -56,6 +61,10 @@ impl<A: Adapter> Pairing for A {
 
     fn has_open_load(&self) -> bool {
         self.base().has_open_load()
+    }
+
+    fn allows(&self, kind: Kind) -> bool {
+        self.allows_kind(kind)
     }
 
     fn sampler(&self) -> Option<&dyn Reproducer> {

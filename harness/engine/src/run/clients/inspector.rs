@@ -219,15 +219,22 @@ impl Inspector {
     }
 
     /// Repeats the workload's probe until it succeeds. Followers may refuse writes, so each attempt asks the next node.
+    /// The unanswered operations are reads, so every node must then answer them.
     pub async fn probe_in_turn(&mut self) {
         let number = self.client.seat.number;
         let nodes = Arc::clone(&self.nodes);
+        let in_turn = nodes.iter().map(String::as_str).cycle().skip(number as usize % nodes.len());
 
-        for attempt in 0.. {
+        for (attempt, node) in (0..).zip(in_turn) {
             let probe = self.client.system_client.probe(number, attempt);
-            let node = Some(nodes[(number + attempt) as usize % nodes.len()].as_str());
-            if self.session_at(node).perform_with_pause(&probe, node).await {
-                return;
+            if self.session_at(Some(node)).perform_with_pause(&probe, Some(node)).await {
+                break;
+            }
+        }
+
+        for repeat in self.client.take_repeats() {
+            for node in nodes.iter() {
+                while !self.session_at(Some(node)).repeat(&repeat, Some(node)).await {}
             }
         }
     }

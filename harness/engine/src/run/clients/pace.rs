@@ -64,6 +64,9 @@ pub(super) async fn after_answers(client: &mut ClientRun, steps: Vec<Step>) {
 
         let has_succeeded = invoke(client, &step, client.seat.number, position, None).await;
         failures = if has_succeeded { 0 } else { failures + 1 };
+        if !client.was_answered && shared.repeats.are_possible() {
+            client.unanswered.push(step.operation);
+        }
     }
 }
 

@@ -24,6 +24,12 @@ pub struct ClientRun {
     /// The value of `Shared::churns` when this client last opened a new session for it.
     churns: u32,
     pub(super) system_client: Box<dyn AnyClient>,
+    /// True if the last operation succeeded, or was refused.
+    pub(super) was_answered: bool,
+    /// The planned operations that were not.
+    pub(super) unanswered: Vec<Planned>,
+    /// The nanoseconds that the last successful operation took.
+    success_took: u64,
 }
 
 /// One client of the plan. Under an open load, several [`ClientRun`]s share its operations.
@@ -48,7 +54,9 @@ impl ClientRun {
     }
 
     pub(super) fn on(seat: Rc<Seat>, system_client: Box<dyn AnyClient>) -> ClientRun {
-        ClientRun { process: seat.new_process(), churns: seat.shared.churns.get(), seat, system_client }
+        let process = seat.new_process();
+        let churns = seat.shared.churns.get();
+        ClientRun { seat, process, churns, system_client, was_answered: true, unanswered: Vec::new(), success_took: 0 }
     }
 
     pub(super) async fn set_up(&mut self) {
@@ -95,6 +103,8 @@ impl ClientRun {
             }
             pace::back_off(&self.seat.shared, since_ms).await;
         }
+
+        self.repeat_unanswered().await;
         self.finish(Phase::Recovery);
     }
 
@@ -136,10 +146,21 @@ impl ClientRun {
         let process = Process::Client(self.process);
         let index = shared.push(process.clone(), EventType::Invoke, function, key.clone(), value.clone(), None);
 
+        let began = host_context::now();
         let outcome = host_context::for_operation(*host, index, self.system_client.invoke(at)).await;
         if let Outcome::Fail(why) | Outcome::Info(why) = &outcome {
             shared.last_error.replace(Some(why.clone()));
         }
+
+        let took = host_context::now() - began;
+        self.was_answered = match outcome {
+            Outcome::Ok(_) => {
+                self.success_took = took;
+                true
+            }
+            Outcome::Fail(_) => shared.repeats.is_refusal(index, took, self.success_took),
+            Outcome::Info(_) => false,
+        };
 
         let (event_type, value, error) = match outcome {
             Outcome::Ok(value) => (EventType::Ok, value, None),

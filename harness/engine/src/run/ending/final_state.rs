@@ -34,7 +34,8 @@ struct Condition {
 #[derive(Default)]
 pub(super) struct Assessment {
     pub waits: bool,
-    pub breaks_claim: bool,
+    /// The claims that the round breaks.
+    pub broken: Vec<Claim>,
     /// The unclaimed rules that are broken.
     pub allowed: Vec<(Claim, Verdict)>,
 }
@@ -110,7 +111,7 @@ impl FinalState {
 
             assessment.waits |= condition.is_awaited;
             if condition.is_claimed {
-                assessment.breaks_claim = true;
+                assessment.broken.push(condition.claim);
             } else if is_reported {
                 assessment.allowed.push((condition.claim, verdict));
             }

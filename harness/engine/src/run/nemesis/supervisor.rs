@@ -27,6 +27,12 @@ impl Nemesis {
         true
     }
 
+    /// The time by which all processes that got SIGTERM, and still run, are killed.
+    pub(crate) fn end_of_grace(&self) -> Option<u64> {
+        let senders = self.faults.iter().filter(|fault| self.in_grace.values().any(|id| *id == fault.spec.id));
+        senders.filter_map(|fault| Some(fault.began? + fault.spec.lasts_ms)).max()
+    }
+
     /// Starts a process that has [died](Nemesis::died) after this time, unless a fault keeps it down.
     pub fn restart_after(&mut self, node: Host, milliseconds: u64) {
         self.restarting.push((self.now + milliseconds * self.timeout_factor, node));

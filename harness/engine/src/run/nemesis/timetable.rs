@@ -8,6 +8,8 @@
 //!                            leads and serves   succeeds
 //! ```
 
+use std::collections::BTreeSet;
+
 use shakedown_results::record::real::Waited;
 
 use super::{ActiveFault, Nemesis};
@@ -16,10 +18,13 @@ use crate::plan::spec::Waits;
 use crate::simulation::host::Host;
 
 const LEADER: &str = "leader";
+/// One of this many faults does not wait for nodes that are starting, since a start can be interrupted too.
+const IMPATIENT: u64 = 4;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Condition {
     Leader,
+    /// A write has succeeded, and the restarted nodes are ready.
     Service,
 }
 
@@ -38,6 +43,9 @@ pub(super) struct Timetable {
     changed_ms: u64,
     /// The time at which a write that was sent since then first succeeded.
     serves_since: Option<u64>,
+    /// The nodes that have started again, and are not ready yet.
+    starting: BTreeSet<Host>,
+    has_missed_readiness: bool,
 }
 
 impl Timetable {
@@ -53,6 +61,8 @@ impl Timetable {
             has_successor: false,
             changed_ms: 0,
             serves_since: None,
+            starting: BTreeSet::new(),
+            has_missed_readiness: false,
         }
     }
 
@@ -80,6 +90,11 @@ impl Timetable {
         serve_ms > 0 && !self.waited.missed_service && self.serves_since.is_none_or(|since| now - since < serve_ms)
     }
 
+    fn needs_readiness(&self, next: &ActiveFault) -> bool {
+        let may_wait = self.waits.serve_ms > 0 && !self.has_missed_readiness;
+        may_wait && !self.starting.is_empty() && !next.spec.seed.is_multiple_of(IMPATIENT)
+    }
+
     fn waits_for_leaders(&self) -> bool {
         self.waits.failover_ms > 0 && !self.waited.missed_leader
     }
@@ -98,6 +113,7 @@ impl Timetable {
             }
             Some(Condition::Service) if self.held_ms >= self.recovery_ms => {
                 self.waited.missed_service = self.serves_since.is_none();
+                self.has_missed_readiness |= !self.starting.is_empty();
                 false
             }
             Some(_) => {
@@ -143,6 +159,16 @@ impl Nemesis {
         }
     }
 
+    /// Observes that a node has started again, or that it is ready or down.
+    pub fn observe_start(&mut self, node: Host, is_starting: bool) {
+        let Some(Timetable { starting, .. }) = &mut self.timetable else { return };
+        if is_starting {
+            starting.insert(node);
+        } else {
+            starting.remove(&node);
+        }
+    }
+
     pub fn waited(&self) -> Waited {
         self.timetable.as_ref().map(|timetable| timetable.waited).unwrap_or_default()
     }
@@ -181,7 +207,7 @@ impl Nemesis {
 
     fn awaited_before_fault(&self, timetable: &Timetable) -> Option<Condition> {
         let next = self.faults.iter().find(|fault| fault.due == Some(self.now))?;
-        if timetable.needs_service(self.now) {
+        if timetable.needs_service(self.now) || timetable.needs_readiness(next) {
             return Some(Condition::Service);
         }
 
@@ -231,17 +257,18 @@ mod tests {
         stop_ms: u64,
         n2_leads_at: u64,
         outage: std::ops::Range<u64>,
+        n2_starts: std::ops::Range<u64>,
     }
 
     impl Story {
         fn of(fault: Json) -> Story {
-            Story { fault, stop_ms: 500, n2_leads_at: NEVER, outage: 0..0 }
+            Story { fault, stop_ms: 500, n2_leads_at: NEVER, outage: 0..0, n2_starts: 0..0 }
         }
 
         fn run(self) -> Nemesis {
             let faults = [0, 1].map(|id| Fault {
                 id,
-                seed: 0,
+                seed: 1,
                 begins: Moment::At { at_ms: 100 + 200 * u64::from(id) },
                 lasts_ms: 100,
                 fault: serde_json::from_value(self.fault.clone()).unwrap(),
@@ -255,6 +282,7 @@ mod tests {
                 if now == self.n2_leads_at {
                     nemesis.observe(1, "role", Some(LEADER), None, now);
                 }
+                nemesis.observe_start(1, self.n2_starts.contains(&now));
                 nemesis.advance(now);
                 if !self.outage.contains(&now) {
                     nemesis.observe_write(now);
@@ -301,6 +329,15 @@ mod tests {
         for fault in [kill(&["n2"]), kill(&["n1", "n2"]), without_clients] {
             assert_eq!(times(&Story::of(fault).run()), [100, 200, 300, 400, 500]);
         }
+    }
+
+    #[test]
+    fn the_next_fault_waits_for_a_node_that_starts_up_to_the_limit() {
+        let slow = Story { n2_starts: 200..700, ..Story::of(kill(&["n2"])) }.run();
+        assert_eq!(times(&slow), [100, 200, 700, 800, 900]);
+
+        let stuck = Story { n2_starts: 200..NEVER, ..Story::of(kill(&["n2"])) }.run();
+        assert_eq!(stuck.waited().total_ms, 2_000);
     }
 
     #[test]

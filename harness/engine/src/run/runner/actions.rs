@@ -33,6 +33,9 @@ impl Run {
                 }
                 Action::Stop { node, loss, fault } => self.interrupt(node, loss, fault, sudden),
                 Action::Start { node } => {
+                    if let Some(address) = self.engine.move_host(node) {
+                        self.facts.moved().insert(node, address);
+                    }
                     self.engine.start(node);
                     boundaries::cross(node, Boundary::Start, || Detail::Named("start"));
                     self.emit(node, "started", Vec::new());

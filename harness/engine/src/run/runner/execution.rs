@@ -17,7 +17,7 @@ use super::trace_line::Line;
 use super::{Passage, TraceEvent};
 use crate::plan::spec::RunSpec;
 use crate::run::clients::{HeldRead, InvokedStep, Unread};
-use crate::run::ending::Ended;
+use crate::run::ending::{Ended, Overdue};
 use crate::simulation::host::Host;
 use crate::simulation::scheduling::choices::Choice;
 use crate::simulation::trace::spans::Span;
@@ -49,6 +49,7 @@ pub struct Execution {
     pub quiet: Option<EventPosition>,
     /// The unclaimed rules that were broken before the probes wrote.
     pub(crate) before_probes: Vec<(Claim, Verdict)>,
+    pub(crate) overdue: Option<Overdue>,
     /// A final read whose absence rules out a pass.
     pub(crate) unread: Option<Unread>,
     /// The steps of the plan that were invoked, in order. Only real runs record them.
@@ -111,6 +112,7 @@ impl Execution {
             figures: Vec::new(),
             quiet: None,
             before_probes: Vec::new(),
+            overdue: None,
             unread: None,
             invoked_steps: Vec::new(),
             #[cfg(unix)]
@@ -142,6 +144,7 @@ impl Execution {
     pub fn record_ending(&mut self, ended: Ended) {
         self.before_probes = ended.allowed;
         self.unread = ended.unread;
+        self.overdue = ended.overdue;
     }
 
     /// The whole trace.

@@ -4,9 +4,6 @@ use super::Run;
 use crate::run::clients::Phase;
 use crate::simulation::trace::usage;
 
-/// The runner checks its own deadlines at least this often.
-const LONGEST_SKIP_MS: u64 = 250;
-
 impl Run {
     /// Moves on to the next step in which something may happen, or else to the last one before `end`.
     pub(super) fn skip_idle_steps(&mut self, end: u64) {
@@ -18,11 +15,19 @@ impl Run {
         if self.shared.phase.get() != Phase::Setup {
             next = next.min(self.nemesis.next_action());
         }
-        let idle_ms = next.min(self.mailboxes.next_step()).min(end - 1).saturating_sub(self.step).min(LONGEST_SKIP_MS);
+        let idle_ms = next.min(self.mailboxes.next_step()).min(end - 1).saturating_sub(self.step);
 
         self.nemesis.skip(idle_ms);
         self.step += idle_ms;
         self.skipped += idle_ms;
+    }
+
+    /// Lets time pass while the runner has no deadline of its own.
+    pub(super) async fn sleep_until(&mut self, end: u64) {
+        while !self.broken && self.step < end {
+            self.skip_idle_steps(end);
+            self.advance().await;
+        }
     }
 
     /// Lets time pass without requests, and measures the work that the processes do on their own.

@@ -12,6 +12,9 @@ impl Run {
         let waiting = self.shared.unfinished(phase);
         let missing = match self.shared.commands.first_pending() {
             Some(command) if waiting == 0 => format!("the operator request `{command}` did not complete"),
+            _ if let Some(operation) = self.shared.repeats.unanswered() => {
+                format!("other requests succeed, but {operation} got no answer, or only slow failures,")
+            }
             _ if self.shared.has_read_all() => {
                 format!("{waiting} of {} could read, but completed no write", plural(self.clients, "client"))
             }

@@ -3,7 +3,7 @@
 use shakedown_results::{Phases, plural};
 
 use super::{NO_SETUP, Run};
-use crate::plan::spec::RunSpec;
+use crate::plan::spec::{EndingSpec, RunSpec};
 use crate::run::clients::{Phase, Shared};
 use crate::run::ending::{Ended, Ending, FinalState, NO_RECOVERY, Steps};
 
@@ -13,6 +13,8 @@ const FINAL_READS_MS: u64 = 10_000;
 const QUICK_CONVERGENCE_MS: u64 = 5_000;
 /// In the harsh simulation, the setup may take as long as the load, and at least this time.
 const SETUP_MS: u64 = 5_000;
+/// The runner checks its own deadlines at least this often.
+const LONGEST_SKIP_MS: u64 = 250;
 
 /// The part of a plan that decides when each phase ends.
 pub(super) struct Limits {
@@ -29,13 +31,22 @@ pub(super) struct Limits {
 impl Limits {
     pub fn of(spec: &RunSpec, has_setup: bool, state: FinalState) -> Limits {
         let RunSpec { stop_ms, recovery_ms, quiet_ms, .. } = *spec;
-        let reads_first = spec.ending.reads_first;
+        let EndingSpec { reads_first, patient, late_ms, .. } = spec.ending;
+        let ending = Ending {
+            state,
+            quiet_ms,
+            convergence_ms: recovery_ms,
+            setting: ".recovery(…)",
+            is_patient: patient,
+            open_work_ms: None,
+            late_ms,
+        };
         Limits {
             setup_ms: has_setup.then_some(if spec.harsh().is_some() { SETUP_MS.max(stop_ms) } else { recovery_ms }),
             stop_ms,
             recovery_ms,
             healed: spec.healed.clone(),
-            ending: Ending { state, quiet_ms, convergence_ms: recovery_ms },
+            ending,
             reads_first,
             final_reads_ms: FINAL_READS_MS * u64::from(spec.deployment.timeout_factor),
         }
@@ -50,10 +61,18 @@ impl Run {
 
         let begun = self.time();
         self.shared.enter(Phase::Faults);
+        self.set_chosen_faults(true);
         // Faults end when the clients stop, because a fault has no visible effect on an idle cluster.
         self.advance_until(limits.stop_ms, Run::all_done).await;
+        if limits.ending.is_patient
+            && let Some(end) = self.nemesis.end_of_grace()
+        {
+            self.advance_until(end, |run| run.nemesis.end_of_grace().is_none()).await;
+        }
+
         let actions = self.nemesis.heal(&limits.healed, self.step);
         self.perform(actions);
+        self.set_chosen_faults(false);
         let healed = self.time();
 
         let heals_all = limits.healed.len() == self.nodes.len();
@@ -70,8 +89,14 @@ impl Run {
     /// Advances to a step, unless the simulation fails or `is_over` becomes true.
     pub(super) async fn advance_until(&mut self, end: u64, is_over: impl Fn(&Self) -> bool) {
         while !self.broken && self.step < end && !is_over(self) {
-            self.skip_idle_steps(end);
+            self.skip_idle_steps(end.min(self.step + LONGEST_SKIP_MS + 1));
             self.advance().await;
+        }
+    }
+
+    fn set_chosen_faults(&self, are_on: bool) {
+        if let Some(chooser) = &self.facts.chooser {
+            chooser.set_faults(are_on);
         }
     }
 
@@ -159,11 +184,14 @@ impl HealedRun<'_> {
         let is_done =
             |run: &Run| run.shared.all_finished(phase) && !(heals_all && run.shared.commands.first_pending().is_some());
 
-        // The operator works through a queue, so the time begins again as long as that gets shorter.
+        // The operator and the clients work through queues, so the time begins again as long as these get shorter.
         loop {
             let pending = run.shared.commands.pending();
+            let answered = run.shared.repeats.answered();
             run.advance_until(run.step + self.limits.recovery_ms, is_done).await;
-            if is_done(run) || !run.shared.all_finished(phase) || run.shared.commands.pending() >= pending {
+
+            let has_operated = run.shared.all_finished(phase) && run.shared.commands.pending() < pending;
+            if is_done(run) || !(has_operated || run.shared.repeats.answered() > answered) {
                 break;
             }
         }
@@ -234,6 +262,11 @@ impl Steps for HealedRun<'_> {
         }
         self.waited_ms += milliseconds;
         self.run.advance_until(self.run.step + milliseconds, |_| false).await;
+        !self.run.broken
+    }
+
+    async fn idle(&mut self, milliseconds: u64) -> bool {
+        self.run.sleep_until(self.run.step + milliseconds).await;
         !self.run.broken
     }
 

@@ -16,7 +16,7 @@ pub const HUNG_REQUEST: Rule =
 pub const WARNINGS: [Rule; 4] = [THREAD_PANIC, REPEATED_EXITS, SLOW_CONVERGENCE, HUNG_REQUEST];
 
 /// A request that fails sooner was refused, and did not hang.
-const SHORTEST_HANG: u64 = 100 * MILLISECOND;
+pub(crate) const SHORTEST_HANG: u64 = 100 * MILLISECOND;
 
 pub fn is_warning(anomaly: &AnomalyRecord) -> bool {
     !anomaly.claimed && WARNINGS.iter().any(|rule| rule.name == anomaly.breaks)
@@ -51,7 +51,11 @@ impl Run {
 
     pub(super) fn may_judge_hangs(&self) -> bool {
         let has_failed = self.findings.iter().any(|finding| finding.claim.is_none());
-        self.is_harsh() && !has_failed && self.nemesis.records().iter().all(|fault| fault.began.is_none())
+        let has_chosen_fault = self.facts.chooser.as_ref().is_some_and(|chooser| chooser.has_made_fault());
+        self.is_harsh()
+            && !has_failed
+            && !has_chosen_fault
+            && self.nemesis.records().iter().all(|fault| fault.began.is_none())
     }
 
     fn is_harsh(&self) -> bool {

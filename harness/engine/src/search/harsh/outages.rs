@@ -6,13 +6,14 @@
 //! ```
 //!
 //! An outage begins amid a burst of operations, so that it meets requests in progress. Few operations follow until its
-//! end, and the run skips the time between them.
+//! end, and the run skips the time between them. Some seeds have a single outage instead, which lasts ten minutes or
+//! gets half of all operations.
 
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
-use super::Generator;
+use super::{Disturbance, Generator};
 use crate::faults::{Kind, Need, Runner, one_of};
 use crate::plan::spec::FaultSpec;
 use crate::plan::spec::RunSpec;
@@ -41,6 +42,8 @@ const OPERATIONS: usize = BURST + SPARSE;
 const SHORTEST_MS: f64 = 6_000.0;
 const LONGEST_MS: f64 = 120_000.0;
 const MOST_OUTAGES: usize = 12;
+/// Longer than the usual lifetimes of tokens, leases and entries of caches.
+pub const VERY_LONG_MS: u64 = 600_000;
 /// No further outage is added once the timers of the idle processes would fire this often. That costs about as much as
 /// two ordinary runs.
 const IDLE_TURNS: u64 = 8_000;
@@ -48,17 +51,27 @@ const IDLE_TURNS: u64 = 8_000;
 pub fn insert(generator: &Generator, plan: &mut RunSpec, not_before_ms: &mut [u64]) {
     let seed = Seed(plan.seed).below("outages");
     let chance = &mut seed.stream("when");
-    let kinds = generator.felt(&KINDS);
+    let kinds = match generator.disturbance() {
+        Disturbance::Sparse(kinds) => kinds,
+        _ => generator.felt(&KINDS),
+    };
 
     // Some operations come before the first outage, and some after the last.
     let most = MOST_OUTAGES.min((not_before_ms.len() / OPERATIONS).saturating_sub(2));
     if most == 0 || kinds.is_empty() || plan.stop_ms > LASTING_MS / 2 {
         return;
     }
-    let lengths = lengths(most, generator.usage().idle_turns, chance);
+
+    // The turns are rounded, so that a small change of the service changes no plan.
+    let affordable_ms = 1_000 * IDLE_TURNS / generator.usage().idle_turns.next_power_of_two();
+    let (lengths, each) = match generator.number % 16 {
+        7 if affordable_ms >= VERY_LONG_MS / 2 => (vec![VERY_LONG_MS], OPERATIONS),
+        15 => (lengths(1, affordable_ms, chance), OPERATIONS.max(not_before_ms.len() / 2)),
+        _ => (lengths(most, affordable_ms, chance), OPERATIONS),
+    };
 
     let (earlier, afterwards) = not_before_ms.split_at_mut(not_before_ms.len() - OPERATIONS);
-    let first = earlier.len() - lengths.len() * OPERATIONS;
+    let first = earlier.len() - lengths.len() * each;
     let mut now_ms = earlier[first];
 
     // The clients have to catch up first. Otherwise their backlog would replace the burst and fill the idle time.
@@ -69,11 +82,11 @@ pub fn insert(generator: &Generator, plan: &mut RunSpec, not_before_ms: &mut [u6
     }
     plan.heal_all();
 
-    for (operations, lasts_ms) in earlier[first..].chunks_mut(OPERATIONS).zip(lengths.iter().copied()) {
+    for (operations, lasts_ms) in earlier[first..].chunks_mut(each).zip(lengths.iter().copied()) {
         let at_ms = now_ms + chance.random_range(10..=100);
         operations[..BURST].fill(now_ms);
         for (nth, time) in (1..).zip(&mut operations[BURST..]) {
-            *time = now_ms + nth * lasts_ms / SPARSE as u64;
+            *time = now_ms + nth * lasts_ms / (each - BURST) as u64;
         }
 
         let kind = *kinds.choose(chance).expect("there is a kind");
@@ -97,10 +110,8 @@ pub fn insert(generator: &Generator, plan: &mut RunSpec, not_before_ms: &mut [u6
     plan.stop_ms += later_by;
 }
 
-/// Draws at least one length. `idle_turns` is rounded, so that a small change of the service changes no plan.
-fn lengths(most: usize, idle_turns: u64, chance: &mut Xoshiro256PlusPlus) -> Vec<u64> {
-    let affordable_ms = 1_000 * IDLE_TURNS / idle_turns.next_power_of_two();
-
+/// Draws at least one length.
+fn lengths(most: usize, affordable_ms: u64, chance: &mut Xoshiro256PlusPlus) -> Vec<u64> {
     let mut lengths = Vec::new();
     while lengths.len() < most && lengths.iter().sum::<u64>() <= affordable_ms {
         lengths.push(chance.random_range(SHORTEST_MS.ln()..LONGEST_MS.ln()).exp() as u64);

@@ -12,7 +12,7 @@ use crate::simulation::chance::Seed;
 use crate::simulation::trace::usage::Usage;
 
 /// Common faults of services. Any number of them may overlap.
-const EVERYDAY: [Kind; 10] = [
+pub(super) const EVERYDAY: [Kind; 10] = [
     Kind::Reset,
     Kind::Stall,
     Kind::PowerLoss,
@@ -88,7 +88,7 @@ impl Generator<'_> {
     }
 
     /// Draws a fault of one of these nodes.
-    fn everyday_fault(&self, nodes: &[String], kind: Kind, seed: Seed) -> FaultSpec {
+    pub(super) fn everyday_fault(&self, nodes: &[String], kind: Kind, seed: Seed) -> FaultSpec {
         let chance = &mut seed.stream("everyday");
         let node = nodes.choose(chance).expect("a plan has a node");
         let at_ms = chance.random_range(self.scenario.stop_ms / 20..=self.scenario.stop_ms * 7 / 8);

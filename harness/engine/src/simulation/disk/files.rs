@@ -2,6 +2,7 @@
 //! system calls of `std::fs`.
 
 pub mod calls;
+mod choices;
 pub mod handle;
 pub mod mount;
 mod real;

@@ -16,7 +16,7 @@ use crate::simulation::host::current::{self, step};
 use crate::simulation::host::{Host, LinkRules, host_context, machine};
 use crate::simulation::network::fabric::Fabric;
 use crate::simulation::network::kernel::{self, Kernel, Network};
-use crate::simulation::scheduling::choices::Chooser;
+use crate::simulation::scheduling::choices::{ChoiceKind, Chooser};
 use crate::simulation::scheduling::preemption;
 use process::Running;
 use yields::Yields;
@@ -155,6 +155,12 @@ impl Engine for Runtimes {
         slot.starts += 1;
         let seed = self.seed.below(&format!("runtime/{}/{}", slot.name, slot.starts)).0;
         slot.running = Some(current::stepping(host, || Running::start(&slot.program, seed, slot.yields.as_ref())));
+    }
+
+    fn move_host(&mut self, host: Host) -> Option<IpAddr> {
+        let decision = self.chooser.decide_next(ChoiceKind::NewAddress, host, 1)?;
+        self.chooser.record(decision, Vec::new);
+        kernel::with(|kernel| kernel.move_machine(host))
     }
 
     fn reset(&mut self, hosts: &[Host]) -> u64 {

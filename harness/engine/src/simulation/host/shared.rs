@@ -1,7 +1,8 @@
 //! Facts about a run that the threads of its nodes need too, such as those of `spawn_blocking`.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::process::Reports;
 use crate::simulation::disk::SimulatedDisk;
@@ -11,11 +12,19 @@ use crate::simulation::scheduling::choices::Chooser;
 pub struct Shared {
     /// The disks of the hosts.
     pub disks: Vec<Arc<SimulatedDisk>>,
-    /// The name and the address of each host.
+    /// The name and the first address of each host.
     pub hosts: Vec<(Arc<str>, IpAddr)>,
+    moved: Mutex<BTreeMap<Host, IpAddr>>,
     pub reports: Reports,
     /// `None` in the mild simulation.
     pub(crate) chooser: Option<Arc<Chooser>>,
+}
+
+impl Shared {
+    /// The hosts that have a new address.
+    pub(crate) fn moved(&self) -> MutexGuard<'_, BTreeMap<Host, IpAddr>> {
+        self.moved.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 /// Gives these facts to the threads that this run will start.
@@ -24,7 +33,7 @@ pub(crate) fn share(
     hosts: Vec<(Arc<str>, IpAddr)>,
     chooser: Option<Arc<Chooser>>,
 ) -> Arc<Shared> {
-    let shared = Arc::new(Shared { disks, hosts, reports: Reports::at_start(), chooser });
+    let shared = Arc::new(Shared { disks, hosts, moved: Mutex::default(), reports: Reports::at_start(), chooser });
     shakedown_machine::share(Arc::clone(&shared) as _);
     shared
 }
@@ -38,5 +47,6 @@ pub fn shared() -> Option<(Arc<Shared>, Host)> {
 /// The address of the host with this name.
 pub fn address_of(name: &str) -> Option<IpAddr> {
     let (shared, _) = shared()?;
-    shared.hosts.iter().find(|(known, _)| **known == *name).map(|(_, address)| *address)
+    let host = shared.hosts.iter().position(|(known, _)| **known == *name)?;
+    Some(shared.moved().get(&host).copied().unwrap_or(shared.hosts[host].1))
 }

@@ -18,8 +18,8 @@ mod wire;
 
 use std::cell::RefCell;
 use std::cmp::Reverse;
-use std::collections::BinaryHeap;
-use std::net::IpAddr;
+use std::collections::{BTreeSet, BinaryHeap};
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
 use shakedown_machine::kernel::{Keepalive, Options};
@@ -55,6 +55,9 @@ pub fn with<R>(act: impl FnOnce(&mut Kernel) -> R) -> Option<R> {
 
 pub struct Kernel {
     machines: Vec<Machine>,
+    own_nodes: usize,
+    /// The ends of connections that never answer again, not even with a reset.
+    vanished: BTreeSet<SocketId>,
     /// Indexed by [`SocketId`].
     sockets: Vec<Option<Box<Socket>>>,
     chooser: Arc<Chooser>,
@@ -69,6 +72,8 @@ pub struct Kernel {
 
 struct Machine {
     address: IpAddr,
+    /// Only clients and stand-ins still reach it there, as through a load balancer. They are not under test.
+    former_addresses: Vec<IpAddr>,
     has_power: bool,
     /// The keepalive of all sockets that do not ask for an earlier one.
     keepalive: Option<Keepalive>,
@@ -81,6 +86,7 @@ impl Kernel {
     pub fn new(addresses: &[IpAddr], own_nodes: usize, chooser: Arc<Chooser>) -> Kernel {
         let machines = addresses.iter().enumerate().map(|(host, &address)| Machine {
             address,
+            former_addresses: Vec::new(),
             has_power: true,
             keepalive: (host >= own_nodes).then_some(KEEPALIVE_OF_OTHERS),
             ports: Ports::default(),
@@ -89,6 +95,8 @@ impl Kernel {
 
         Kernel {
             machines: machines.collect(),
+            own_nodes,
+            vanished: BTreeSet::new(),
             sockets: Vec::new(),
             chooser,
             active: Vec::new(),
@@ -178,6 +186,17 @@ impl Kernel {
         self.machines[host].has_power = true;
     }
 
+    /// Gives a machine an address that none has had.
+    pub fn move_machine(&mut self, host: Host) -> IpAddr {
+        const FIRST: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
+
+        let moves: usize = self.machines.iter().map(|machine| machine.former_addresses.len()).sum();
+        let address = Ipv4Addr::from_bits(FIRST.to_bits() + moves as u32).into();
+        let machine = &mut self.machines[host];
+        machine.former_addresses.push(std::mem::replace(&mut machine.address, address));
+        address
+    }
+
     /// Resets both ends of all connections between these hosts and others. Returns their number.
     pub fn reset(&mut self, hosts: &[Host]) -> u64 {
         let mut connections = Vec::new();
@@ -257,6 +276,9 @@ impl Kernel {
         let Role::Stream(stream) = &mut socket.role else { return };
         let connection = &mut stream.connection;
         connection.transmit(now, link);
+        if stream.vanishes && self.vanished.insert(id) {
+            connection.reset();
+        }
 
         let is_reachable = match socket.owner {
             Owner::Process => true,
@@ -285,6 +307,7 @@ impl Kernel {
         let id = packet.route.sender.peer();
         match packet.kind {
             Kind::Datagram => self.receive_datagram(packet, link),
+            _ if self.vanished.contains(&id) => {}
             Kind::Syn if id.is_accepted() && self.socket(id).is_none() => self.receive_syn(packet, now, link),
             _ => self.receive_segment(packet, now, link),
         }

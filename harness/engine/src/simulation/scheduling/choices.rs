@@ -1,15 +1,16 @@
-//! The choices that a scheduler or a network may make without any fault: where a task yields, where a thread loses its
-//! turn, and where a write is split.
+//! The choices that a scheduler, a kernel or a network may make between ordinary results: where a task yields, where a
+//! write is split, in which order a directory is listed, and so on.
 //!
 //! A drawn plan has a [`Chance`] for each kind. A run records the resulting [`Choice`]s, so that a reduction can list
 //! them in the plan and remove them one by one. A choice names its place by counting, not by time, so it stays in place
 //! when others are removed.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
-use shakedown_results::record::traffic::{TASK_YIELDED, THREAD_PREEMPTED, WRITE_SPLIT};
+use shakedown_results::record::traffic::CHOICES;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::simulation::chance::mix;
@@ -19,6 +20,8 @@ use crate::simulation::trace::spans::Fields;
 
 /// The payload of a TCP segment on Ethernet.
 const SEGMENT_BYTES: u64 = 1_448;
+/// Clients reuse their connections, so the first write of one is rare.
+const VANISHES_AT_FIRST_PERCENT: u8 = 25;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -29,17 +32,44 @@ pub enum ChoiceKind {
     Preemption,
     /// A write arrives in two pieces.
     Split,
+    /// A node lists its directories in the order of a hash of the names.
+    Listing,
+    /// A full disk takes a part of a write.
+    PartialWrite,
+    /// `accept` finds no free descriptor.
+    AcceptError,
+    /// A client is gone for good in the middle of a write, and its connection stays open at the server.
+    Vanish,
+    /// A node has a new address after a restart.
+    NewAddress,
 }
 
 impl ChoiceKind {
-    pub const ALL: [ChoiceKind; 3] = [ChoiceKind::Yield, ChoiceKind::Preemption, ChoiceKind::Split];
+    /// In the order of their events in [`CHOICES`].
+    pub const ALL: [ChoiceKind; CHOICES.len()] = [
+        ChoiceKind::Yield,
+        ChoiceKind::Preemption,
+        ChoiceKind::Split,
+        ChoiceKind::Listing,
+        ChoiceKind::PartialWrite,
+        ChoiceKind::AcceptError,
+        ChoiceKind::Vanish,
+        ChoiceKind::NewAddress,
+    ];
+    /// These change only the timing.
+    pub const OF_TIMING: [ChoiceKind; 3] = [ChoiceKind::Yield, ChoiceKind::Preemption, ChoiceKind::Split];
 
     pub fn event(self) -> &'static str {
-        match self {
-            ChoiceKind::Yield => TASK_YIELDED,
-            ChoiceKind::Preemption => THREAD_PREEMPTED,
-            ChoiceKind::Split => WRITE_SPLIT,
-        }
+        CHOICES[self as usize]
+    }
+
+    /// True if it can fail a request of a correct service. Such choices end with the faults.
+    pub fn is_fault(self) -> bool {
+        matches!(self, ChoiceKind::AcceptError | ChoiceKind::Vanish | ChoiceKind::NewAddress)
+    }
+
+    fn is_of_own_nodes(self) -> bool {
+        !matches!(self, ChoiceKind::Split | ChoiceKind::Vanish | ChoiceKind::NewAddress)
     }
 }
 
@@ -61,11 +91,11 @@ pub struct Chance {
 pub struct Choice {
     pub kind: ChoiceKind,
     pub host: String,
-    /// The number of the task or the socket on its host. 0 for threads.
+    /// The number of the task or the socket on its host. Otherwise 0.
     pub of: u32,
-    /// The number of the task's poll, of the socket's write, or of the point around a call.
+    /// The number of the task's poll, of the socket's write, or of the host's occasion for this kind.
     pub nth: u32,
-    /// The ready awaits before a yield, or the bytes before a split.
+    /// The ready awaits before a yield, the bytes before the cut in a write, or the seed of a listing.
     pub after: u32,
     /// The time for which the task, the thread or the second piece waits.
     pub wait_ms: u16,
@@ -96,15 +126,17 @@ pub struct Chooser {
     own_nodes: usize,
     chances: [Option<Chance>; ChoiceKind::ALL.len()],
     listed: BTreeMap<Point, Decision>,
+    are_faults_on: AtomicBool,
     log: Mutex<Log>,
 }
 
 #[derive(Default)]
 struct Log {
     made: Vec<Choice>,
+    has_fault: bool,
     events: Vec<TraceEvent>,
-    /// For each host, the points that its threads have passed.
-    thread_points: BTreeMap<Host, u32>,
+    /// The points of each kind that each host has passed, unless a task or a socket counts them.
+    points: BTreeMap<(ChoiceKind, Host), u32>,
 }
 
 impl Chooser {
@@ -129,6 +161,7 @@ impl Chooser {
             own_nodes,
             chances: ChoiceKind::ALL.map(|kind| chances.iter().find(|chance| chance.kind == kind).copied()),
             listed,
+            are_faults_on: AtomicBool::new(false),
             log: Mutex::default(),
         }
     }
@@ -136,11 +169,25 @@ impl Chooser {
     /// False if no choice of this kind is ever made on the host.
     pub fn may_choose(&self, kind: ChoiceKind, host: Host) -> bool {
         let is_planned = self.chances[kind as usize].is_some() || !self.listed.is_empty();
-        is_planned && (kind == ChoiceKind::Split || host < self.own_nodes)
+        is_planned && (host < self.own_nodes || !kind.is_of_own_nodes())
+    }
+
+    /// Marks the beginning or the end of the faults.
+    pub fn set_faults(&self, are_on: bool) {
+        self.are_faults_on.store(are_on, Ordering::Relaxed);
+    }
+
+    /// Decides on the next occasion that a host has for a kind.
+    pub fn decide_next(&self, kind: ChoiceKind, host: Host, length: usize) -> Option<Decision> {
+        if self.may_choose(kind, host) { self.decide(self.next_point(kind, host), length) } else { None }
     }
 
     /// Decides on a choice whose `after` is less than `length`.
     pub fn decide(&self, point: Point, length: usize) -> Option<Decision> {
+        if point.kind.is_fault() && !self.are_faults_on.load(Ordering::Relaxed) {
+            return None;
+        }
+
         let decision = self.listed.get(&point).copied().or_else(|| self.draw(point, length as u64))?;
         ((decision.after as usize) < length).then_some(decision)
     }
@@ -150,7 +197,11 @@ impl Chooser {
         let bits = mix(&[self.seeds[point.host], point.kind as u64, point.of.into(), point.nth.into()]);
 
         let needs_segments = point.kind == ChoiceKind::Split && length > SEGMENT_BYTES;
-        let percent = if needs_segments { chance.percent.max(50) } else { chance.percent };
+        let percent = match point.kind {
+            ChoiceKind::Split if needs_segments => chance.percent.max(50),
+            ChoiceKind::Vanish if point.nth == 1 => chance.percent.max(VANISHES_AT_FIRST_PERCENT),
+            _ => chance.percent,
+        };
         if bits % 100 >= percent.into() {
             return None;
         }
@@ -159,7 +210,10 @@ impl Chooser {
         let after = match point.kind {
             // Most polls pass only a few awaits.
             ChoiceKind::Yield => below(1, [4, 4, 4, 4, 8, 8, 24, length][below(2, 8) as usize]),
-            ChoiceKind::Preemption => 0,
+            ChoiceKind::Preemption | ChoiceKind::AcceptError | ChoiceKind::NewAddress => 0,
+            ChoiceKind::Listing => below(1, length),
+            ChoiceKind::PartialWrite => 1 + below(1, length.saturating_sub(1)),
+            ChoiceKind::Vanish => below(1, 2) * below(2, length),
             ChoiceKind::Split if needs_segments && below(2, 4) > 0 => {
                 SEGMENT_BYTES * (1 + below(1, (length - 1) / SEGMENT_BYTES))
             }
@@ -177,15 +231,16 @@ impl Chooser {
         Some(Decision { point, after: chance.after.unwrap_or(after as u32), wait_ms: least + longer_by as u16 })
     }
 
-    pub fn next_thread_point(&self, host: Host) -> Point {
-        let nth = *self.log().thread_points.entry(host).and_modify(|points| *points += 1).or_insert(1);
-        Point { kind: ChoiceKind::Preemption, host, of: 0, nth }
+    pub fn next_point(&self, kind: ChoiceKind, host: Host) -> Point {
+        let nth = *self.log().points.entry((kind, host)).and_modify(|points| *points += 1).or_insert(1);
+        Point { kind, host, of: 0, nth }
     }
 
     /// Records that a decision has taken effect. Only listed ones become events, because thousands may be drawn.
     pub fn record(&self, decision: Decision, describe: impl FnOnce() -> Fields) {
         let Decision { point: Point { kind, host, of, nth }, after, wait_ms } = decision;
         let mut log = self.log();
+        log.has_fault |= kind.is_fault();
         log.made.push(Choice { kind, host: self.names[host].to_string(), of, nth, after, wait_ms });
 
         if self.listed.contains_key(&decision.point) {
@@ -202,6 +257,10 @@ impl Chooser {
     /// The events since the last call, without their time.
     pub fn take_events(&self) -> Vec<TraceEvent> {
         if self.listed.is_empty() { Vec::new() } else { std::mem::take(&mut self.log().events) }
+    }
+
+    pub fn has_made_fault(&self) -> bool {
+        self.log().has_fault
     }
 
     pub fn take_choices(&self) -> Vec<Choice> {

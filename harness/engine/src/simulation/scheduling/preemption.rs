@@ -40,7 +40,7 @@ fn decide_wait(place: &[(&'static str, &str)]) -> Option<Duration> {
         return None;
     }
 
-    let decision = chooser.decide(chooser.next_thread_point(host), 1)?;
+    let decision = chooser.decide(chooser.next_point(ChoiceKind::Preemption, host), 1)?;
     chooser.record(decision, || place.iter().map(|&(name, text)| (name, FieldValue::Text(text.into()))).collect());
     Some(Duration::from_millis(decision.wait_ms.into()))
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use libc::{iovec, off64_t, size_t, ssize_t};
 
-use super::super::errno::{answer, done, error, number};
+use super::super::errno::{answer, done, error, number, set};
 use super::super::real::real;
 use super::super::{buffers, process, sockets, threads};
 use super::{FIRST, add, description, file, locks, remove};
@@ -219,6 +219,31 @@ fn allocate(descriptor: c_int, mode: c_int, offset: off64_t, length: off64_t) ->
 fn allocate_or_error(descriptor: c_int, offset: off64_t, length: off64_t) -> Option<c_int> {
     let extended = file(descriptor)?.and_then(|file| extend(&*file, offset, length));
     Some(extended.map_or_else(|error| number(&error), |()| 0))
+}
+
+/// Refuses to share the memory of a simulated file. Allocators call `mmap`, which stays the C library's, while SQLite
+/// and Rust's crates use this name.
+///
+/// # Safety
+/// As for `mmap(2)`.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn mmap64(
+    address: *mut c_void,
+    length: size_t,
+    protection: c_int,
+    flags: c_int,
+    descriptor: c_int,
+    offset: off64_t,
+) -> *mut c_void {
+    if descriptor >= FIRST
+        && flags & libc::MAP_SHARED != 0
+        && let Some(process) = process::current()
+    {
+        set(&process.refuse("mmap: a simulated file can't be mapped into memory, which SQLite does in WAL mode"));
+        return libc::MAP_FAILED;
+    }
+    // SAFETY: with 64 bits, both names stand for the same function.
+    unsafe { libc::mmap(address, length, protection, flags, descriptor, offset) }
 }
 
 /// Duplicates descriptors, and locks ranges of files.

@@ -57,6 +57,16 @@ pub unsafe fn read(address: *const sockaddr, length: socklen_t) -> io::Result<Ad
     }
 }
 
+/// True for an address of version 6.
+///
+/// # Safety
+/// The address must be null or have this length.
+pub unsafe fn is_v6(address: *const sockaddr, length: socklen_t) -> bool {
+    // SAFETY: the address is long enough for its first field.
+    let family = || unsafe { address.cast::<sa_family_t>().read_unaligned() };
+    !address.is_null() && length as usize >= FAMILY && c_int::from(family()) == libc::AF_INET6
+}
+
 /// Writes an address, cut to the length that the caller provides.
 ///
 /// # Safety

@@ -109,7 +109,8 @@ forwarded! {
 /// As for `bind(2)`.
 unsafe fn bind_to(open: &Open, address: *const sockaddr, length: socklen_t) -> io::Result<i64> {
     // SAFETY: the address of `bind` has this length.
-    open.bind(unsafe { addresses::read(address, length) }?).map(|()| 0)
+    let (address, is_v6) = unsafe { (addresses::read(address, length)?, addresses::is_v6(address, length)) };
+    open.bind(address, is_v6).map(|()| 0)
 }
 
 /// # Safety

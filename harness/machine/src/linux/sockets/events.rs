@@ -15,6 +15,9 @@ use super::super::{lock, process, threads};
 use super::{Descriptor, FIRST, OPEN, REACTOR_OF_THREAD, WAKER, add, find, network};
 use crate::kernel::Status;
 
+const SOCKETS_IN_THREAD: &str = "epoll_wait: a thread of its own waits for sockets, as in actix-web, but only the tasks of \
+    a node can use the network. Test such a server as a real process, with `shakedown run --system`";
+
 thread_local! {
     /// True once a socket of this thread has changed. Saves the rest of the work in simulations without sockets.
     static HAS_CHANGES: Cell<bool> = const { Cell::new(false) };
@@ -31,6 +34,7 @@ pub struct Queue {
     wakes: AtomicU32,
     /// The tokens of its real descriptors, such as the pipe that announces signals, and those that it has to report.
     real: Mutex<[Vec<u64>; 2]>,
+    shared: Arc<Mutex<threads::Reactor>>,
 }
 
 /// The changes of a socket since its reactor last looked at it.
@@ -121,7 +125,10 @@ pub fn forget() {
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn epoll_create1(flags: c_int) -> c_int {
     if network().is_some() {
-        return add(Descriptor::Reactor(Arc::default()));
+        let queue = Arc::<Queue>::default();
+        let descriptor = add(Descriptor::Reactor(Arc::clone(&queue)));
+        threads::add_reactor(descriptor, Arc::clone(&queue.shared));
+        return descriptor;
     }
     if process::current().is_some() {
         return REACTOR_OF_THREAD;
@@ -160,6 +167,9 @@ pub unsafe extern "C" fn epoll_ctl(
     };
     // SAFETY: the caller provides an event for all operations but the removal.
     let wanted = (operation != libc::EPOLL_CTL_DEL).then(|| unsafe { ((*event).events, (*event).u64) });
+    if let (WAKER, Some((_, token))) = (descriptor, wanted) {
+        lock(&queue.shared).waker_token = Some(token);
+    }
     let Some(Descriptor::Socket(open)) = socket else {
         lock(&queue.real)[0].extend(wanted.filter(|_| descriptor < FIRST).map(|(_, token)| token));
         return 0;
@@ -168,11 +178,28 @@ pub unsafe extern "C" fn epoll_ctl(
         lock(&open.changes.0).reactor = None;
         return 0;
     };
+    if open.socket.kernel().is_some() {
+        lock(&queue.shared).has_sockets = true;
+    }
+
     // A reactor tries again after a report without a reason.
     let is_pending = open.is_connecting.load(Ordering::Relaxed) && open.socket.kernel().is_none();
     let events = if is_pending { 0 } else { libc::EPOLLIN | libc::EPOLLOUT };
     open.changes.register(Registered { queue, descriptor, interests, token }, events);
     0
+}
+
+/// Only the thread of the simulation knows sockets. On others, a reactor waits for its timers and its waker, whose token
+/// this returns.
+fn wait_on_other_thread(descriptor: c_int, time: Option<Duration>) -> Option<u64> {
+    let reactor = threads::reactor(descriptor).unwrap_or_default();
+    let has_sockets = std::mem::take(&mut lock(&reactor).has_sockets);
+    if has_sockets && let Some(process) = process::current() {
+        process.refuse(SOCKETS_IN_THREAD);
+    }
+
+    let is_woken = WAKES.with(|seen| threads::wait_in_reactor(seen, time));
+    if is_woken { lock(&reactor).waker_token } else { None }
 }
 
 /// # Safety
@@ -192,9 +219,10 @@ pub unsafe extern "C" fn epoll_wait(reactor: c_int, events: *mut epoll_event, sp
     }
 
     let Some(Descriptor::Reactor(queue)) = find(reactor) else {
-        // Only the thread of the simulation knows reactors. On others, they wait for timers and tasks.
-        WAKES.with(|seen| threads::wait_in_reactor(seen, time));
-        return 0;
+        let (Some(token), 1..) = (wait_on_other_thread(reactor, time), space) else { return 0 };
+        // SAFETY: the caller provides room for at least one event.
+        unsafe { events.write(epoll_event { events: libc::EPOLLIN as u32, u64: token }) };
+        return 1;
     };
     if timeout != 0 && !is_stepped && lock(&queue.changed).is_empty() {
         threads::wait_in_reactor(&queue.wakes, time);

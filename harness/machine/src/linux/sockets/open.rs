@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::ffi::c_int;
 use std::io::{self, SeekFrom};
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -82,12 +82,25 @@ impl Open {
         }
     }
 
-    pub fn bind(&self, address: Address) -> io::Result<()> {
+    /// `is_v6` is true if the address stands for one of version 6.
+    pub fn bind(&self, address: Address, is_v6: bool) -> io::Result<()> {
         match (address, &self.unix, process::current()) {
+            (Address::Internet(address), ..) if is_v6 && let Some(ip) = self.only_v6(address.ip()) => {
+                self.socket.bind((ip, address.port()).into())
+            }
             (Address::Internet(address), ..) => self.socket.bind(address),
             (Address::Unix(path), Some(unix), Some(process)) => unix.bind_at(&path, &process),
             _ => Err(error(libc::EINVAL)),
         }
+    }
+
+    /// The address under which a kernel binds a socket that leaves the addresses of version 4 to others.
+    fn only_v6(&self, ip: IpAddr) -> Option<Ipv6Addr> {
+        self.socket.kernel()?;
+        if ip.is_loopback() {
+            return Some(Ipv6Addr::LOCALHOST);
+        }
+        (ip.is_unspecified() && lock(&self.options).is_only_v6()).then_some(Ipv6Addr::UNSPECIFIED)
     }
 
     pub fn listen(&self, length: c_int) -> io::Result<()> {

@@ -36,6 +36,7 @@ impl Values {
     fn of(level: c_int, name: c_int) -> io::Result<Values> {
         Ok(match (level, name) {
             (SOL_SOCKET, SO_KEEPALIVE | SO_REUSEADDR | SO_REUSEPORT) => Values::Flag { default: false },
+            (IPPROTO_IPV6, IPV6_V6ONLY) => Values::Flag { default: false },
             (SOL_SOCKET, SO_SNDBUF) => Values::Buffer { default: Options::FIRST_SEND_BUFFER, least: 4_608 },
             (SOL_SOCKET, SO_RCVBUF) => Values::Buffer { default: Options::FIRST_RECEIVE_BUFFER, least: 2_304 },
             (SOL_SOCKET, SO_LINGER) => Values::Structure(size_of::<linger>()),
@@ -46,9 +47,7 @@ impl Values {
             (IPPROTO_TCP, TCP_USER_TIMEOUT) => Values::Number { default: 0, least: 0, most: c_int::MAX },
 
             // These are only stored.
-            (SOL_SOCKET, SO_BROADCAST) | (IPPROTO_TCP, TCP_NODELAY) | (IPPROTO_IPV6, IPV6_V6ONLY) => {
-                Values::Flag { default: false }
-            }
+            (SOL_SOCKET, SO_BROADCAST) | (IPPROTO_TCP, TCP_NODELAY) => Values::Flag { default: false },
             (IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT) => Values::Flag { default: false },
             (IPPROTO_TCP, TCP_FASTOPEN) => Values::Number { default: 0, least: 0, most: c_int::MAX },
             (IPPROTO_TCP, TCP_QUICKACK) => Values::Flag { default: true },
@@ -138,6 +137,10 @@ impl StoredOptions {
             reuses_port: self.number(SOL_SOCKET, SO_REUSEPORT) != 0,
             reuses_address: self.number(SOL_SOCKET, SO_REUSEADDR) != 0,
         }
+    }
+
+    pub fn is_only_v6(&self) -> bool {
+        self.number(IPPROTO_IPV6, IPV6_V6ONLY) != 0
     }
 
     fn number(&self, level: c_int, name: c_int) -> u32 {

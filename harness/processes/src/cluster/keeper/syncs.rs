@@ -29,7 +29,7 @@ struct State {
 impl Syncs {
     /// Covers all processes that this thread starts from now on.
     pub fn supervise() -> io::Result<Syncs> {
-        let syncs = Syncs { filter: Arc::new(SyncFilter::install()?), state: Arc::default() };
+        let syncs = Syncs { filter: Arc::new(SyncFilter::install().map_err(explained)?), state: Arc::default() };
         let supervisor = syncs.clone();
         thread::spawn(move || {
             loop {
@@ -99,4 +99,14 @@ impl Syncs {
             filter.allow(id);
         });
     }
+}
+
+/// `seccomp(2)` lists the errors.
+fn explained(error: io::Error) -> io::Error {
+    let cause = match error.kind() {
+        io::ErrorKind::ResourceBusy => "another one exists already, as under the mirrored networking of WSL2",
+        io::ErrorKind::InvalidInput => "the kernel is older than Linux 5.19",
+        _ => return error,
+    };
+    io::Error::other(format!("{cause}: {error}"))
 }

@@ -72,6 +72,10 @@ impl Node {
     }
 
     async fn act(self: &Rc<Node>, action: &Action) {
+        if matches!(action, Action::Stop { .. } | Action::Terminate { .. }) {
+            self.recorder.downtimes.borrow_mut().begin(self.position, self.recorder.now());
+        }
+
         match *action {
             Action::Stop { loss: DiskLoss::Unsynced, fault, .. } => self.lose_power(fault).await,
             Action::Stop { loss, .. } => self.kill(loss == DiskLoss::Everything),

@@ -50,9 +50,11 @@ impl Throughput {
         let count = format!("only {ran} of {planned} planned operations ran");
 
         match overload {
-            Some(overload) if 4 * ran < expected || 10 * ran < planned => Some(format!("{overload}, and {count}")),
+            Some(overload) if 4 * ran < expected || 10 * ran < planned => {
+                Some(format!("{overload}, and {count}. Use fewer --jobs, or a quieter machine"))
+            }
             None if 10 * ran < expected && !self.has_regions => Some(format!(
-                "{count}, and no fault explains that: the median one took {median_latency_ms} ms. RunSpec fewer for each client"
+                "{count}, and no fault explains that: the median one took {median_latency_ms} ms. Use fewer --operations"
             )),
             _ => None,
         }

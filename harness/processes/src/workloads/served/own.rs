@@ -37,6 +37,8 @@ pub struct Own {
 #[derive(Default)]
 pub(super) struct Round {
     pub reads: Vec<Request>,
+    /// True if a judgement of it has said that the service is still at work.
+    pub has_open_work: bool,
     /// Each client with the types of operations that were answered since.
     answered: BTreeSet<(u32, String)>,
 }
@@ -135,7 +137,7 @@ impl Workload for Own {
         let request = json!({"type": "final_reads", "calls": rules::calls_before(reader.history, NEVER)});
         let answers = self.program.ask(&[request]).unwrap_or_default();
         let reads: Vec<Request> = answers.into_iter().flat_map(|FinalReads { operations }| operations).collect();
-        *self.round() = Round { reads: reads.clone(), answered: BTreeSet::new() };
+        *self.round() = Round { reads: reads.clone(), ..Round::default() };
 
         let mut all = Vec::new();
         for node in reader.nodes {
@@ -184,6 +186,10 @@ impl Served for Own {
             })
         };
         session.call(node, &body, &read).await
+    }
+
+    fn has_open_work(&self) -> bool {
+        self.round().has_open_work
     }
 
     fn in_mode(&self, mode: &str) -> Own {

@@ -65,6 +65,8 @@ impl Rules {
 #[derive(Deserialize)]
 struct Judgement {
     holds: bool,
+    /// For a final rule: false while the service has background work that may change the answer.
+    settled: Option<bool>,
     text: Option<String>,
     /// The `index` of each call that shows the violation.
     proof: Option<Vec<u64>>,
@@ -158,6 +160,7 @@ fn finally(own: &Own, rule: &str, history: &History) -> Option<Verdict> {
         question["reads"] = of_node.iter().map(|read| call(*read, NEVER)).collect();
 
         let judgement = judge(&own.program, question)?;
+        own.round().has_open_work |= judgement.settled == Some(false);
         if !judgement.holds {
             let reads = of_node.iter().map(|read| read.id()).collect();
             return Some(judgement.into_violation(WRONG_FINAL_STATE, rule, history, reads));

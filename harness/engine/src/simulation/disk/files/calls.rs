@@ -21,7 +21,7 @@ use shakedown_machine as machine;
 use shakedown_machine::{Change, Files};
 
 use super::handle::{Handle, Metadata};
-use super::{mount, real};
+use super::{choices, mount, real};
 use crate::simulation::disk::SimulatedDisk;
 use crate::simulation::disk::file_system::{Access, Entry, absolute};
 use crate::simulation::host::process;
@@ -90,7 +90,10 @@ impl Overlay {
                 machine::Metadata { is_directory: found.is_dir(), length: found.len(), created, modified },
             );
         }
-        Ok(entries.into_iter().collect())
+
+        let mut entries = Vec::from_iter(entries);
+        choices::shuffle(&mut entries);
+        Ok(entries)
     }
 
     fn change(&self, change: Change<'_>) -> io::Result<()> {

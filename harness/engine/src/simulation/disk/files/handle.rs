@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
-use super::mount;
+use super::{choices, mount};
 use crate::simulation::disk::SimulatedDisk;
 use crate::simulation::disk::file_system::log::Action;
 use crate::simulation::disk::file_system::{Access, Entry, Inode, absolute};
@@ -80,7 +80,10 @@ impl Handle {
         let mut content = inode.content();
         let at = if self.access.append { content.bytes.len() } else { offset(at)? };
         let end = at.checked_add(bytes.len()).ok_or(ErrorKind::FileTooLarge)?;
-        self.disk.check_room(end.saturating_sub(content.bytes.len()))?;
+        let bytes = match self.disk.check_room(end.saturating_sub(content.bytes.len())) {
+            Ok(()) => bytes,
+            Err(full) => &bytes[..choices::room_for(bytes.len(), &self.path).ok_or(full)?],
+        };
         if !bytes.is_empty() {
             content.write(at, bytes, now());
             self.disk.with_files(|files| files.log_content(Action::Write, inode, &self.path, bytes));

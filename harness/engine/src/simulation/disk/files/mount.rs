@@ -5,8 +5,10 @@ use std::io;
 use std::sync::Arc;
 
 use crate::simulation::disk::SimulatedDisk;
+use crate::simulation::host::Host;
 use crate::simulation::host::host_context;
 use crate::simulation::host::shared::shared;
+use crate::simulation::scheduling::choices::Chooser;
 
 thread_local! {
     /// The disks of the hosts in this thread's run.
@@ -34,6 +36,13 @@ pub fn disk_of_host() -> Option<Arc<SimulatedDisk>> {
         Some(on_thread_of_run) => on_thread_of_run,
         None => shared().and_then(|(shared, host)| shared.disks.get(host).cloned()),
     }
+}
+
+/// The host whose code runs, or that started this thread, and the source of its choices.
+pub fn chooser_of_host() -> Option<(Arc<Chooser>, Host)> {
+    let (shared, owner) = shared()?;
+    let is_thread_of_run = DISKS.with_borrow(|disks| !disks.is_empty());
+    Some((shared.chooser.clone()?, if is_thread_of_run { host_context::current() } else { owner }))
 }
 
 /// The disk of the current node.

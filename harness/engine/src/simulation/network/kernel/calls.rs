@@ -18,6 +18,9 @@ use crate::simulation::scheduling::choices::{ChoiceKind, Point};
 use crate::simulation::trace::event::FieldValue;
 use crate::simulation::trace::spans;
 
+/// The number of `EMFILE` on Linux.
+const NO_DESCRIPTOR_LEFT: i32 = 24;
+
 /// A process's handle of a socket. Dropping it closes the socket.
 pub struct Descriptor(SocketId);
 
@@ -77,6 +80,11 @@ impl Kernel {
         if to.ip().is_unspecified() {
             to.set_ip(Ipv4Addr::LOCALHOST.into());
         }
+        if socket.host >= self.own_nodes
+            && let Some(moved) = self.machines.iter().find(|machine| machine.former_addresses.contains(&to.ip()))
+        {
+            to.set_ip(moved.address);
+        }
 
         let (host, own_ip) = if to.ip().is_loopback() {
             (socket.host, Ipv4Addr::LOCALHOST.into())
@@ -101,8 +109,8 @@ impl Kernel {
     fn write(&self, socket: &mut Socket, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let Role::Stream(stream) = &mut socket.role else { return Poll::Ready(Err(ErrorKind::BrokenPipe.into())) };
         let length = ready!(stream.connection.admit(bytes.len())).inspect_err(|_| reactor::count_futile_call())?;
-        if length == 0 {
-            return Poll::Ready(Ok(0));
+        if length == 0 || stream.vanishes {
+            return Poll::Ready(Ok(length));
         }
 
         let size = |bytes: usize| FieldValue::Number(bytes as u64);
@@ -116,13 +124,23 @@ impl Kernel {
 
         stream.writes += 1;
         let point = Point { kind: ChoiceKind::Split, host: socket.host, of: socket.number, nth: stream.writes };
-        if let Some(split) = self.chooser.decide(point, length) {
+        let is_of_client = socket.host >= self.own_nodes && !segment.route.sender.is_accepted();
+        if is_of_client
+            && segment.route.to.host < self.own_nodes
+            && let Some(cut) = self.chooser.decide(Point { kind: ChoiceKind::Vanish, ..point }, length)
+        {
+            self.chooser.record(cut, || vec![("bytes", size(length))]);
+            stream.vanishes = true;
+            segment.bytes.truncate(cut.after as usize);
+        } else if let Some(split) = self.chooser.decide(point, length) {
             self.chooser.record(split, || vec![("bytes", size(length))]);
             let rest = Packet { gap_ms: split.wait_ms.into(), ..segment.split_off(split.after as usize) };
             stream.connection.outgoing.queue(std::mem::replace(&mut segment, rest));
         }
 
-        stream.connection.outgoing.queue(segment);
+        if !segment.bytes.is_empty() {
+            stream.connection.outgoing.queue(segment);
+        }
         Poll::Ready(Ok(length))
     }
 }
@@ -181,7 +199,12 @@ impl shakedown_machine::Socket for Descriptor {
             let Role::Listener(listener) = &mut socket.role else {
                 return Poll::Ready(Err(ErrorKind::InvalidInput.into()));
             };
-            let Some(id) = listener.established.pop_front() else { return Poll::Pending };
+            let Some(&id) = listener.established.front() else { return Poll::Pending };
+            if let Some(failure) = kernel.chooser.decide_next(ChoiceKind::AcceptError, socket.host, 1) {
+                kernel.chooser.record(failure, Vec::new);
+                return Poll::Ready(Err(io::Error::from_raw_os_error(NO_DESCRIPTOR_LEFT)));
+            }
+            listener.established.pop_front();
 
             let accepted = kernel.socket(id).expect("an established connection waits for its listener");
             boundaries::connection("accept");

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::RangeInclusive;
 
 use super::packet::SocketId;
@@ -20,6 +20,8 @@ pub struct Ports {
 struct Binding {
     socket: SocketId,
     ip: IpAddr,
+    /// True for a socket of IPv6 that leaves the addresses of IPv4 to others.
+    is_only_v6: bool,
     is_stream: bool,
     is_shared: bool,
 }
@@ -30,18 +32,25 @@ impl Binding {
     }
 
     fn conflicts_with(&self, other: &Binding) -> bool {
-        self.is_stream == other.is_stream && self.covers(other.ip) && !(self.is_shared && other.is_shared)
+        let is_alike = self.is_stream == other.is_stream && self.is_only_v6 == other.is_only_v6;
+        is_alike && self.covers(other.ip) && !(self.is_shared && other.is_shared)
     }
 }
 
 impl Ports {
-    /// Port 0 stands for any free one.
+    /// Port 0 stands for any free one. An address of IPv6 stands for that of IPv4, but does not occupy it.
     pub fn bind(&mut self, id: SocketId, socket: &mut Socket, mut address: SocketAddr) -> io::Result<()> {
         if address.port() == 0 {
             address.set_port(self.assign()?);
         }
 
+        let is_only_v6 = address.is_ipv6();
+        if is_only_v6 {
+            address.set_ip(if address.ip().is_loopback() { Ipv4Addr::LOCALHOST } else { Ipv4Addr::UNSPECIFIED }.into());
+        }
+
         let new = Binding {
+            is_only_v6,
             socket: id,
             ip: address.ip(),
             is_stream: socket.is_stream(),
@@ -71,8 +80,14 @@ impl Ports {
         }
     }
 
+    /// All traffic is IPv4, so a socket of IPv6 gets it only if no other does.
     pub fn bound_to(&self, address: SocketAddr) -> impl Iterator<Item = SocketId> {
         let bindings = self.bound.get(&address.port()).into_iter().flatten();
-        bindings.filter(move |binding| binding.covers(address.ip())).map(|binding| binding.socket)
+        let covering = bindings.filter(move |binding| binding.covers(address.ip()));
+        let rivals = covering.clone().filter(|binding| !binding.is_only_v6);
+
+        let is_hidden =
+            move |binding: &Binding| binding.is_only_v6 && rivals.clone().any(|one| one.is_stream == binding.is_stream);
+        covering.filter(move |binding| !is_hidden(binding)).map(|binding| binding.socket)
     }
 }

@@ -55,6 +55,8 @@ pub struct Stream {
     pub connection: Connection,
     pub writes: u32,
     pub had_short_write: bool,
+    /// True if its client vanishes once the earlier writes are sent.
+    pub vanishes: bool,
     /// The request that the next write answers. On the connecting side, this is the span that opened the connection,
     /// until the first response arrives.
     pub question: Option<SpanContext>,
@@ -62,7 +64,7 @@ pub struct Stream {
 
 impl Role {
     pub fn stream(connection: Connection, question: Option<SpanContext>) -> Role {
-        Role::Stream(Box::new(Stream { connection, writes: 0, had_short_write: false, question }))
+        Role::Stream(Box::new(Stream { connection, writes: 0, had_short_write: false, vanishes: false, question }))
     }
 }
 

@@ -1,0 +1,89 @@
+//! Decides how long the final reads are repeated. A service with a backlog needs more than a fixed time, but its reads
+//! show its progress.
+
+use shakedown_checkers::history::ValueId;
+use shakedown_checkers::{History, Outcome, read_rounds};
+
+use super::Ending;
+
+/// Changes extend the wait by at most this multiple of the time to converge, and by at most this time. A read may also
+/// change because it contains the time.
+const MOST_EXTENSIONS: u64 = 60;
+const LONGEST_EXTENSION_MS: u64 = 600_000;
+
+/// The key, the argument and the result of each successful read of a round, sorted.
+type Answers = Vec<(Option<ValueId>, ValueId, ValueId)>;
+
+pub(super) struct Progress {
+    began_ms: u64,
+    /// The end of the last round whose answers were new.
+    changed_ms: u64,
+    seen: Vec<Answers>,
+    /// True if an earlier round had the answers of the last one.
+    pub is_steady: bool,
+}
+
+/// The limit that has ended a wait.
+#[derive(Clone, Copy, Debug)]
+pub struct Deadline {
+    pub waited_ms: u64,
+    /// The time for which the answers could stay the same.
+    pub patience_ms: u64,
+    /// True if the reads were still changing.
+    pub were_changing: bool,
+}
+
+impl Progress {
+    pub fn new(now_ms: u64) -> Progress {
+        Progress { began_ms: now_ms, changed_ms: now_ms, seen: Vec::new(), is_steady: false }
+    }
+
+    /// Compares the last round with the earlier ones.
+    pub fn observe(&mut self, history: &History, now_ms: u64) {
+        let round = read_rounds::last(history).unwrap_or_default();
+        let reads =
+            history.operations().filter(|read| round.contains(&read.invoked()) && read.outcome() == Outcome::Ok);
+        let mut answers = Vec::from_iter(reads.map(|read| (read.key_id(), read.argument_id(), read.result_id())));
+        answers.sort_unstable();
+
+        self.is_steady = self.seen.contains(&answers);
+        if !self.is_steady {
+            self.changed_ms = now_ms;
+            self.seen.push(answers);
+        }
+    }
+
+    /// The end of the wait for a state that is right, but may still change.
+    pub fn first_deadline_ms(&self, ending: &Ending) -> u64 {
+        self.began_ms + ending.convergence_ms
+    }
+
+    /// The end of the wait, if the answers may stay the same for `patience_ms`.
+    pub fn deadline_ms(&self, patience_ms: u64) -> u64 {
+        let extension_ms = LONGEST_EXTENSION_MS.min(MOST_EXTENSIONS * patience_ms);
+        self.changed_ms.min(self.began_ms + extension_ms) + patience_ms
+    }
+
+    pub fn deadline_at(&self, now_ms: u64, patience_ms: u64) -> Deadline {
+        Deadline {
+            waited_ms: now_ms - self.began_ms,
+            patience_ms,
+            were_changing: now_ms < self.changed_ms + patience_ms,
+        }
+    }
+}
+
+impl Deadline {
+    /// `setting` is the name under which the user sets the time to converge.
+    pub fn words(self, setting: &str) -> String {
+        let seconds = self.waited_ms as f64 / 1e3;
+        if self.were_changing {
+            format!("the final reads still changed after {seconds:.0} s; use fewer operations, or a longer {setting}")
+        } else {
+            let patience = self.patience_ms as f64 / 1e3;
+            format!(
+                "the final reads stayed so for {patience:.0} s; if the service needs longer, set {setting} above that"
+            )
+        }
+    }
+}
