@@ -1,11 +1,11 @@
 //! `shakedown init`: sets a Rust project up for `shakedown::test`. It only adds what is missing.
 
+mod cargo;
 mod change;
 mod flags;
 mod settings;
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use clap::Args;
 use shakedown_history::internal::quoted;
@@ -34,13 +34,15 @@ pub(crate) struct InitArguments {
 }
 
 pub(crate) fn init(arguments: &InitArguments) -> Result<Status, CliError> {
-    let changes = prepare(arguments)?;
+    let package = locate_manifest(&arguments.directory, &[])?;
+    let changes = prepare(arguments, &package)?;
+    warn_of_obstacles(&package)?;
     changes.iter().flat_map(Change::lines).for_each(print_line);
     if arguments.dry_run {
-        print("Nothing was written, because of --dry-run.");
+        print("Nothing was written, because of --dry-run. So cargo was not asked if these changes fit the project.");
         return Ok(Status::Held);
     }
-    changes.iter().try_for_each(Change::write)?;
+    write_or_undo(&changes, &package.with_file_name(""))?;
 
     let directory = arguments.directory.display().to_string();
     let enter = if directory == "." { String::new() } else { format!("cd {} && ", quoted(&directory)) };
@@ -49,11 +51,10 @@ pub(crate) fn init(arguments: &InitArguments) -> Result<Status, CliError> {
 }
 
 /// Writes nothing, so that a mistake in one file leaves all of them as they were.
-fn prepare(arguments: &InitArguments) -> Result<Vec<Change>, CliError> {
-    let package = locate_manifest(&arguments.directory, &[])?;
+fn prepare(arguments: &InitArguments, package: &Path) -> Result<Vec<Change>, CliError> {
     let workspace = locate_manifest(&arguments.directory, &["--workspace"])?;
 
-    let mut changes = vec![Change::edit(&package, &|manifest| {
+    let mut changes = vec![Change::edit(package, &|manifest| {
         settings::add_dependencies(manifest, &|| dependency(arguments, &workspace))?;
         settings::declare_test(manifest)?;
         if package == workspace { settings::add_profile(manifest) } else { Ok(()) }
@@ -63,8 +64,46 @@ fn prepare(arguments: &InitArguments) -> Result<Vec<Change>, CliError> {
     }
 
     changes.push(flags::change(&workspace.with_file_name(""))?);
-    changes.push(Change::create(place_of_test(&package), include_str!("init/first_test.rs")));
+    changes.push(Change::create(place_of_test(package), include_str!("init/first_test.rs")));
     Ok(changes)
+}
+
+fn warn_of_obstacles(package: &Path) -> Result<(), CliError> {
+    const RUST: &str = env!("CARGO_PKG_RUST_VERSION");
+
+    if let Some(version) = cargo::older_toolchain(&package.with_file_name(""), RUST)? {
+        warn(format_args!("warning: this project builds with Rust {version}, but the library needs {RUST}"));
+    }
+    if !cargo::has_library(package)? {
+        warn("note: a test can't call the code of a binary. Move your service to src/lib.rs, and call it from main");
+    }
+    Ok(())
+}
+
+/// Only cargo can say if the changed files fit the rest of the project.
+fn write_or_undo(changes: &[Change], directory: &Path) -> Result<(), CliError> {
+    let mut written = Vec::new();
+    let writing = changes.iter().try_for_each(|change| change.write().map(|()| written.push(change)));
+    let Err(CliError(error)) = writing.and_then(|()| review(directory)) else { return Ok(()) };
+
+    error.lines().for_each(warn);
+    written.into_iter().try_for_each(Change::undo)?;
+    Err("these changes do not fit the project, so they were undone".into())
+}
+
+fn review(directory: &Path) -> Result<(), CliError> {
+    flags::warn_if_unused(directory)?;
+
+    match cargo::moving_crates(directory) {
+        Ok(moves) if moves.is_empty() => {}
+        Ok(moves) => warn(format_args!("note: the first build will move these locked crates: {}", moves.join(", "))),
+        Err(error) if error.0.contains("failed to select a version") => return Err(error),
+        Err(CliError(error)) => {
+            warn("warning: the changes stay, although cargo can't resolve the dependencies at present:");
+            error.lines().for_each(warn);
+        }
+    }
+    Ok(())
 }
 
 fn locate_manifest(directory: &Path, options: &[&str]) -> Result<PathBuf, CliError> {
@@ -76,17 +115,13 @@ fn locate_manifest(directory: &Path, options: &[&str]) -> Result<PathBuf, CliErr
         )));
     }
 
-    let output = Command::new("cargo")
-        .args(["locate-project", "--message-format=plain", "--color=never"])
-        .args(options)
-        .current_dir(directory)
-        .output()
-        .map_err(|error| format!("cargo: {error}. Install Rust from https://rustup.rs"))?;
-    if !output.status.success() {
-        String::from_utf8_lossy(&output.stderr).lines().for_each(warn);
-        return Err("cargo can't read this project, so nothing was changed".into());
+    match cargo::run(&directory, &[&["locate-project", "--message-format=plain"], options].concat()) {
+        Ok(printed) => Ok(printed.answer.trim_end().into()),
+        Err(CliError(error)) => {
+            error.lines().for_each(warn);
+            Err("cargo can't read this project, so nothing was changed".into())
+        }
     }
-    Ok(String::from_utf8(output.stdout)?.trim_end().into())
 }
 
 /// The user may have moved the test since an earlier `init`.

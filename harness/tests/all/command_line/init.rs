@@ -73,6 +73,39 @@ fn a_mistake_in_one_file_changes_none() {
     assert_eq!(read(&project, "Cargo.toml"), PACKAGE);
 }
 
+/// A workspace whose member `shop` has its own configuration.
+fn member_with(config: &str) -> tempfile::TempDir {
+    let workspace = ("Cargo.toml", "[workspace]\nmembers = [\"shop\"]\n");
+    project(&[workspace, ("shop/Cargo.toml", PACKAGE), ("shop/src/main.rs", ""), ("shop/.cargo/config.toml", config)])
+}
+
+#[test]
+fn changes_that_cargo_refuses_are_undone() {
+    let project = member_with("build.rustflags = '-Dwarnings'");
+    let output = shakedown(&project.path().join("shop"), &INIT);
+    assert!(output.status.code() == Some(2) && text(&output.stderr).contains("they were undone"));
+    assert_eq!(read(&project, "shop/Cargo.toml"), PACKAGE);
+    assert!(!project.path().join(".cargo/config.toml").exists());
+}
+
+#[test]
+fn flags_without_an_effect_and_a_missing_library_are_named() {
+    for (config, warns) in [("target.'cfg(all())'.rustflags = ['-g']", true), ("build.rustflags = ['-g']", false)] {
+        let output = shakedown(&member_with(config).path().join("shop"), &INIT);
+        let said = text(&output.stderr);
+        assert_eq!(said.contains("add `--cfg tokio_unstable --cfg rustix_use_libc` there"), warns, "{said}");
+        assert!(said.contains("src/lib.rs"), "{said}");
+    }
+}
+
+#[test]
+fn a_dependency_of_another_platform_is_not_enough() {
+    let manifest = format!("{PACKAGE}[target.'cfg(windows)'.dependencies]\ntokio = \"1.2\"\n");
+    let project = project(&[("Cargo.toml", &manifest), ("src/lib.rs", "")]);
+    init(project.path(), &[]);
+    assert_eq!(read(&project, "Cargo.toml").matches("tokio = \"1.2\"").count(), 2);
+}
+
 #[test]
 fn cargo_still_reads_a_project_with_unusual_settings() {
     let dependencies =

@@ -76,6 +76,16 @@ impl Change {
         };
         written.map_err(|error| at(&self.path, error))
     }
+
+    /// Reverts [`Change::write`].
+    pub fn undo(&self) -> Result<(), CliError> {
+        let undone = match &self.action {
+            Action::Keep => Ok(()),
+            Action::Create(_) => fs::remove_file(&self.path),
+            Action::Replace { old, .. } => replace(&self.path, old),
+        };
+        undone.map_err(|error| at(&self.path, error))
+    }
 }
 
 /// Restores what an editor on Windows writes, and the parser drops.

@@ -82,5 +82,5 @@ fn ids_are_unique() {
             }
         });
 
-    shakedown::test(Ids).nodes(1).workload(workload).run();
+    shakedown::test(Ids).nodes(1).workload(workload).require_flags().run();
 }

@@ -6,33 +6,34 @@ use std::path::{Path, PathBuf};
 use indexmap::IndexSet;
 use toml_edit::{Array, DocumentMut, Item, Value, value};
 
+use super::cargo;
 use super::change::Change;
-use super::settings::{read, table, targets};
+use super::settings::{read, table};
 use crate::output::{CliError, warn};
 
 /// These let the seed choose for tokio, and make rustix call the C library, which is what the simulation intercepts.
 const CONDITIONS: [&str; 2] = ["tokio_unstable", "rustix_use_libc"];
 
-/// Adds the flags to the configuration of the workspace in `root`, and warns of what would replace them.
+/// Adds the flags to the configuration of the workspace in `root`.
 pub(super) fn change(root: &Path) -> Result<Change, CliError> {
-    for variable in ["RUSTFLAGS", "CARGO_ENCODED_RUSTFLAGS"] {
-        if let Ok(flags) = env::var(variable) {
-            warn_if_incomplete(&flags, variable);
-        }
-    }
-
     // Cargo can't merge a list with a string from further out, and replaces that string with one of the project.
-    let mut inherited = None;
-    for file in outer_configs(root) {
-        let Some(config) = read(&file) else { continue };
-        for flags in targets(&config).filter_map(|target| target.get("rustflags")) {
-            warn_if_incomplete(&flags.to_string(), &format!("a target's `rustflags` in {}", file.display()));
-        }
-        inherited = inherited.or_else(|| config.get("build")?.get("rustflags")?.as_str().map(value));
-    }
-
-    let initial = inherited.unwrap_or(value(Array::new()));
+    let string_in = |file: &PathBuf| read(file)?.get("build")?.get("rustflags")?.as_str().map(value);
+    let initial = outer_configs(root).iter().find_map(string_in).unwrap_or(value(Array::new()));
     Change::edit(&config_in(&root.join(".cargo")), &|config| add_flags(config, initial.clone()))
+}
+
+/// # Errors
+/// If cargo can't load its configuration.
+pub(super) fn warn_if_unused(directory: &Path) -> Result<(), CliError> {
+    let missing = cargo::missing_conditions(directory, &CONDITIONS)?;
+    if !missing.is_empty() {
+        warn(format_args!(
+            "warning: RUSTFLAGS, or `rustflags` in another .cargo/config.toml, replaces the project's flags: add \
+             `--cfg {}` there",
+            missing.join(" --cfg ")
+        ));
+    }
+    Ok(())
 }
 
 pub(super) fn cargo_home() -> Option<PathBuf> {
@@ -48,15 +49,6 @@ fn outer_configs(root: &Path) -> IndexSet<PathBuf> {
 fn config_in(folder: &Path) -> PathBuf {
     let old = folder.join("config");
     if old.is_file() { old } else { old.with_extension("toml") }
-}
-
-fn warn_if_incomplete(flags: &str, place: &str) {
-    if !CONDITIONS.iter().all(|condition| flags.contains(condition)) {
-        warn(format_args!(
-            "warning: {place} replaces the project's flags: add `--cfg {}` there",
-            CONDITIONS.join(" --cfg ")
-        ));
-    }
 }
 
 fn add_flags(config: &mut DocumentMut, initial: Item) -> Result<(), CliError> {

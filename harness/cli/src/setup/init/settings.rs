@@ -50,7 +50,7 @@ fn add_dependency(
     new: &dyn Fn() -> Result<Value, CliError>,
 ) -> Result<(), CliError> {
     let mut pattern = None;
-    for (kind, dependencies) in dependency_tables(manifest) {
+    for DependencyTable { is_seen_by_tests, dependencies } in dependency_tables(manifest) {
         for (name, entry) in dependencies.iter() {
             if entry.get("package").and_then(Item::as_str).unwrap_or(name) != library {
                 continue;
@@ -59,7 +59,7 @@ fn add_dependency(
                 warn(format_args!("warning: your package calls {library} `{name}`: rename it in the first test too"));
                 return Ok(());
             }
-            if !kind.starts_with("build") && entry.get("optional").and_then(Item::as_bool) != Some(true) {
+            if is_seen_by_tests && entry.get("optional").and_then(Item::as_bool) != Some(true) {
                 return Ok(());
             }
             pattern = entry.clone().into_value().ok();
@@ -78,14 +78,29 @@ fn add_dependency(
     Ok(())
 }
 
-fn dependency_tables(manifest: &DocumentMut) -> impl Iterator<Item = (&str, &dyn TableLike)> {
-    let scopes = targets(manifest).chain([manifest.as_item()]).filter_map(Item::as_table_like);
-    let entries = scopes.flat_map(TableLike::iter).filter(|(kind, _)| kind.ends_with("dependencies"));
-    entries.filter_map(|(kind, table)| Some((kind, table.as_table_like()?)))
+struct DependencyTable<'a> {
+    /// False for those of a build script, or of some platforms.
+    is_seen_by_tests: bool,
+    dependencies: &'a dyn TableLike,
 }
 
-/// The tables `[target.NAME]` of a manifest or a configuration.
-pub(super) fn targets(document: &DocumentMut) -> impl Iterator<Item = &Item> {
+fn dependency_tables(manifest: &DocumentMut) -> Vec<DependencyTable<'_>> {
+    let mut tables = Vec::new();
+    for (scope, is_general) in targets(manifest).map(|target| (target, false)).chain([(manifest.as_item(), true)]) {
+        for (kind, table) in scope.as_table_like().into_iter().flat_map(TableLike::iter) {
+            if kind.ends_with("dependencies")
+                && let Some(dependencies) = table.as_table_like()
+            {
+                tables
+                    .push(DependencyTable { is_seen_by_tests: is_general && !kind.starts_with("build"), dependencies });
+            }
+        }
+    }
+    tables
+}
+
+/// The tables `[target.NAME]` of a manifest.
+fn targets(document: &DocumentMut) -> impl Iterator<Item = &Item> {
     document.get("target").and_then(Item::as_table_like).into_iter().flat_map(TableLike::iter).map(|(_, target)| target)
 }
 
