@@ -13,7 +13,7 @@ jobs:
       matrix:
         include:
           - { rust: 1.95.0, stages: trials clone }
-          - { rust: 1.95.0, stages: platforms packages release }
+          - { rust: 1.95.0, stages: platforms packages versions release }
           - { rust: stable, stages: clone servers long }
           - { rust: beta, stages: clone servers long }
     runs-on: ubuntu-latest
