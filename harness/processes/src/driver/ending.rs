@@ -23,6 +23,8 @@ const FOR_OUTAGE: &str = "Allow more `ready_ms`, or make this a failure with --c
 
 /// The default time to converge, once messages flow again.
 const CONVERGENCE_MS: u64 = 10_000;
+/// The default time for which the job of a killed worker may rest. Queues usually free it within a minute.
+const RESTING_JOB_MS: u64 = 120_000;
 /// The longest pause of Linux between two retransmissions (`TCP_RTO_MAX`).
 const LONGEST_RETRANSMISSION_MS: u64 = 120_000;
 
@@ -55,9 +57,10 @@ impl Driver<'_> {
 
         let RunSpec { quiet_ms, recovery_ms, .. } = *self.spec;
         let Terms { ref state, convergence_ms, .. } = *self.terms;
+        let longest_rest_ms = if convergence_ms.is_some() { recovery_ms } else { recovery_ms.max(RESTING_JOB_MS) };
         let convergence_ms = convergence_ms.unwrap_or_else(|| CONVERGENCE_MS + self.retransmission_ms());
         let mut steps = HealedNodes { driver: self, nodes, clients, problem: None };
-        let open_work_ms = (self.spec.workload == OWN && !state.is_immediate()).then_some(recovery_ms);
+        let open_work_ms = (self.spec.workload == OWN && !state.is_immediate()).then_some(longest_rest_ms);
         let ending = Ending {
             state: state.clone(),
             quiet_ms,
@@ -79,7 +82,7 @@ impl Driver<'_> {
             return Err(self.outage(problem));
         }
         if self.clients.has_open_work() {
-            let waited = limit.max(Duration::from_millis(convergence_ms));
+            let waited = Duration::from_millis(longest_rest_ms.max(convergence_ms));
             let problem =
                 format!("the client still says that work is open, {waited:?} after the final reads last changed");
             return Err(format!("{problem}. If it is not stuck, set `converge_ms` or `ready_ms` above that").into());
@@ -181,8 +184,10 @@ impl Steps for HealedNodes<'_> {
         self.driver.nodes.has_lagging_node()
     }
 
+    /// Unless the user has set a deadline, a broken rule may also be due to a job that rests.
     fn has_open_work(&self) -> bool {
-        self.driver.clients.has_open_work()
+        let Driver { clients, terms, .. } = self.driver;
+        clients.has_open_work() || terms.convergence_ms.is_none() && clients.breaks_final_rule()
     }
 
     async fn probe(&mut self) -> bool {

@@ -97,6 +97,11 @@ pub trait Served: Workload {
         false
     }
 
+    /// True if that round breaks a rule of the user's.
+    fn breaks_final_rule(&self) -> bool {
+        false
+    }
+
     /// The workload for one plan or one run of a mode.
     fn in_mode(&self, _mode: &str) -> Self {
         self.clone()
@@ -144,6 +149,9 @@ pub trait Clients: Send + Sync {
     /// See [`Served::has_open_work`].
     fn has_open_work(&self) -> bool;
 
+    /// See [`Served::breaks_final_rule`].
+    fn breaks_final_rule(&self) -> bool;
+
     /// See [`Served::read`].
     fn read<'a>(&'a self, client: &'a mut ClientRun, reads: &'a [Planned], node: Option<&'a str>)
     -> Local<'a, Attempt>;
@@ -182,6 +190,10 @@ impl<W: Served> Clients for W {
 
     fn has_open_work(&self) -> bool {
         Served::has_open_work(self)
+    }
+
+    fn breaks_final_rule(&self) -> bool {
+        Served::breaks_final_rule(self)
     }
 
     fn read<'a>(

@@ -39,6 +39,7 @@ pub(super) struct Round {
     pub reads: Vec<Request>,
     /// True if a judgement of it has said that the service is still at work.
     pub has_open_work: bool,
+    pub breaks_rule: bool,
     /// Each client with the types of operations that were answered since.
     answered: BTreeSet<(u32, String)>,
 }
@@ -190,6 +191,10 @@ impl Served for Own {
 
     fn has_open_work(&self) -> bool {
         self.round().has_open_work
+    }
+
+    fn breaks_final_rule(&self) -> bool {
+        self.round().breaks_rule
     }
 
     fn in_mode(&self, mode: &str) -> Own {

@@ -162,6 +162,7 @@ fn finally(own: &Own, rule: &str, history: &History) -> Option<Verdict> {
         let judgement = judge(&own.program, question)?;
         own.round().has_open_work |= judgement.settled == Some(false);
         if !judgement.holds {
+            own.round().breaks_rule = true;
             let reads = of_node.iter().map(|read| read.id()).collect();
             return Some(judgement.into_violation(WRONG_FINAL_STATE, rule, history, reads));
         }
