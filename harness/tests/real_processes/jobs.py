@@ -1,4 +1,7 @@
-"""A server that runs jobs in the background, and its client. usage: jobs.py server|client HOST PORT MODE"""
+"""A server that runs jobs in the background, and its client.
+
+usage: jobs.py server|client HOST PORT MODE
+"""
 
 import json
 import os
@@ -9,9 +12,11 @@ import time
 role, address, mode = sys.argv[1], (sys.argv[2], int(sys.argv[3])), sys.argv[4]
 
 
-def delays(position):
-    """The seconds after which a job runs."""
-    return {"backlog": [0.25 * position if position < 20 else 0], "doubles-late": [0, 5], "never-runs": []}.get(mode, [0])
+def delays(busy):
+    """The seconds after which a job runs, if the earlier ones take `busy` more."""
+    return {"backlog": [busy + 0.25], "doubles-late": [0, 5], "never-runs": []}.get(
+        mode, [0]
+    )
 
 
 def serve():
@@ -25,11 +30,17 @@ def serve():
                 runs.seek(0)
                 times = [float(line) for line in runs]
                 if request == "job\n":
-                    runs.writelines(f"{time.time() + delay}\n" for delay in delays(len(times)))
+                    now = time.time()
+                    runs.writelines(
+                        f"{now + delay}\n" for delay in delays(max([now, *times]) - now)
+                    )
                     runs.flush()
                 done = sum(at <= time.time() for at in times)
                 if request:
-                    link.sendall(json.dumps({"done": done, "open": len(times) - done}).encode() + b"\n")
+                    link.sendall(
+                        json.dumps({"done": done, "open": len(times) - done}).encode()
+                        + b"\n"
+                    )
 
 
 def answer(request):
@@ -41,9 +52,17 @@ def answer(request):
     if kind == "final_reads":
         return {"operations": [{"type": "read"}]}
     if kind == "judge":
-        outcomes = [call["outcome"] for call in request["calls"] if call["request"]["type"] == "job"]
+        outcomes = [
+            call["outcome"]
+            for call in request["calls"]
+            if call["request"]["type"] == "job"
+        ]
         reply = request["reads"][0]["reply"]
-        holds = outcomes.count("ok") <= reply["done"] <= len(outcomes) - outcomes.count("fail")
+        holds = (
+            outcomes.count("ok")
+            <= reply["done"]
+            <= len(outcomes) - outcomes.count("fail")
+        )
         return {"holds": holds, "settled": mode != "doubles-late" or reply["open"] == 0}
 
     try:
@@ -51,7 +70,11 @@ def answer(request):
             link.sendall(f"{kind}\n".encode())
             return json.loads(link.makefile().readline())
     except (OSError, ValueError) as error:
-        return {"type": "error", "code": 11 if isinstance(error, ConnectionRefusedError) else 13, "text": str(error)}
+        return {
+            "type": "error",
+            "code": 11 if isinstance(error, ConnectionRefusedError) else 13,
+            "text": str(error),
+        }
 
 
 if role == "server":
