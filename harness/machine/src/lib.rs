@@ -11,7 +11,7 @@
 //! so that the standard library and every crate call these. Each passes the call on to the C library unless its thread
 //! [simulates](simulate). This works on Linux with glibc; elsewhere, [`IS_SUPPORTED`] is false and nothing is intercepted.
 //!
-//! All unsafe code of the workspace is here, because defining such functions requires it.
+//! Defining such functions requires unsafe code. No other package that a user's test compiles has any.
 
 use std::any::Any;
 use std::cell::Cell;
@@ -65,6 +65,9 @@ mod platform;
 pub use allocator::Unsimulated;
 pub use apart::apart;
 pub use files::{Access, Change, File, Files, Metadata};
+#[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(shakedown_no_interception)))]
+#[doc(hidden)]
+pub use linux::{StoredOptions, error_number};
 #[cfg(unix)]
 #[doc(hidden)]
 pub use namespaces::Namespaces;

@@ -59,6 +59,11 @@ impl Namespaces {
         mount(Path::new(kind), target, libc::MS_NOSUID | libc::MS_NODEV, "")
     }
 
+    /// Mounts with the flags and options of `mount(2)`. The source of a new file system is its kind.
+    pub fn mount_with(&self, source: &Path, target: &Path, flags: c_ulong, options: &str) -> io::Result<()> {
+        mount(source, target, flags, options)
+    }
+
     /// Sets the capacity of a tmpfs.
     pub fn resize(&self, target: &Path, bytes: u64) -> io::Result<()> {
         mount(Path::new("tmpfs"), target, libc::MS_REMOUNT | libc::MS_NOSUID | libc::MS_NODEV, &format!("size={bytes}"))

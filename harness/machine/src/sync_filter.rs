@@ -9,7 +9,7 @@ use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use libc::{BPF_JEQ, BPF_JSET, SECCOMP_RET_ALLOW, SECCOMP_RET_USER_NOTIF, seccomp_data, sock_filter};
 
 /// `AUDIT_ARCH_X86_64` or `AUDIT_ARCH_AARCH64`.
-const ARCHITECTURE: u32 = if cfg!(target_arch = "x86_64") { 0xC000_003E } else { 0xC000_00B7 };
+pub const ARCHITECTURE: u32 = if cfg!(target_arch = "x86_64") { 0xC000_003E } else { 0xC000_00B7 };
 
 /// The requests `SECCOMP_IOCTL_NOTIF_…`.
 const RECEIVE: c_ulong = 0xC050_2100;
@@ -134,15 +134,16 @@ fn program() -> Vec<sock_filter> {
     [vec![load(offset_of!(seccomp_data, arch))], when(BPF_JEQ, ARCHITECTURE, &native), vec![notify]].concat()
 }
 
-fn load(offset: usize) -> sock_filter {
+/// Loads a word of the `seccomp_data`.
+pub fn load(offset: usize) -> sock_filter {
     sock_filter { code: (libc::BPF_LD | libc::BPF_W | libc::BPF_ABS) as u16, jt: 0, jf: 0, k: offset as u32 }
 }
 
 /// Runs `body` only if the loaded word passes a test.
-fn when(test: u32, operand: u32, body: &[sock_filter]) -> Vec<sock_filter> {
+pub fn when(test: u32, operand: u32, body: &[sock_filter]) -> Vec<sock_filter> {
     [&[sock_filter { code: (libc::BPF_JMP | test) as u16, jt: 0, jf: body.len() as u8, k: operand }], body].concat()
 }
 
-fn finish(action: u32) -> sock_filter {
+pub fn finish(action: u32) -> sock_filter {
     sock_filter { code: libc::BPF_RET as u16, jt: 0, jf: 0, k: action }
 }

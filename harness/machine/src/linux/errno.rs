@@ -34,6 +34,7 @@ pub fn done(result: io::Result<()>) -> c_int {
     answer(result.map(|()| 0)) as c_int
 }
 
+/// The value of `errno` that stands for an error.
 pub fn number(error: &io::Error) -> c_int {
     error.raw_os_error().unwrap_or(match error.kind() {
         ErrorKind::NotFound => libc::ENOENT,

@@ -34,7 +34,12 @@ enum Values {
 
 impl Values {
     fn of(level: c_int, name: c_int) -> io::Result<Values> {
-        Ok(match (level, name) {
+        Values::find(level, name)
+            .ok_or_else(|| unsupported(&format!("the socket option {}", refused_name(level, name))))
+    }
+
+    fn find(level: c_int, name: c_int) -> Option<Values> {
+        Some(match (level, name) {
             (SOL_SOCKET, SO_KEEPALIVE | SO_REUSEADDR | SO_REUSEPORT) => Values::Flag { default: false },
             (IPPROTO_IPV6, IPV6_V6ONLY) => Values::Flag { default: false },
             (SOL_SOCKET, SO_SNDBUF) => Values::Buffer { default: Options::FIRST_SEND_BUFFER, least: 4_608 },
@@ -59,7 +64,7 @@ impl Values {
                 Values::Number { default: 64, least: 1, most: 255 }
             }
 
-            _ => return Err(unsupported(&format!("the socket option {}", refused_name(level, name)))),
+            _ => return None,
         })
     }
 }
@@ -88,9 +93,15 @@ fn refused_name(level: c_int, name: c_int) -> String {
 
 /// The options that were set on a socket, by level and name.
 #[derive(Clone, Default)]
+#[doc(hidden)]
 pub struct StoredOptions(BTreeMap<(c_int, c_int), Vec<u8>>);
 
+#[doc(hidden)]
 impl StoredOptions {
+    pub fn supports(level: c_int, name: c_int) -> bool {
+        Values::find(level, name).is_some()
+    }
+
     pub fn set(&mut self, level: c_int, name: c_int, value: &[u8]) -> io::Result<()> {
         let stored = match (Values::of(level, name)?, number_in(value)) {
             (Values::Flag { .. }, Some(number)) => bytes_of((number != 0).into()),

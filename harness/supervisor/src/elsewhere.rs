@@ -1,0 +1,65 @@
+//! The interface on platforms without a supervisor, where it never starts.
+#![allow(missing_docs, reason = "the implementation for Linux documents the interface")]
+
+use std::convert::Infallible;
+use std::path::Path;
+use std::task::Waker;
+
+use crate::{Clocks, Command, Error, Journal, ProgramId, Setup, Turn, World};
+
+const OBSTACLE: &str = "that needs Linux with glibc on x86-64";
+
+pub fn serve_if_supervisor() {}
+
+pub fn obstacle() -> Option<&'static str> {
+    Some(OBSTACLE)
+}
+
+#[derive(Debug)]
+pub struct Supervisor(Infallible);
+
+impl Supervisor {
+    pub fn start(_: &Setup) -> Result<Supervisor, Error> {
+        Err(Error::Failed(OBSTACLE.to_owned()))
+    }
+
+    pub fn spawn(&mut self, _: usize, _: &Command) -> ProgramId {
+        match self.0 {}
+    }
+
+    pub fn write_input(&mut self, _: ProgramId, _: &[u8]) {
+        match self.0 {}
+    }
+
+    pub fn close_input(&mut self, _: ProgramId) {
+        match self.0 {}
+    }
+
+    pub fn kill(&mut self, _: ProgramId) {
+        match self.0 {}
+    }
+
+    pub fn kill_host(&mut self, _: usize) {
+        match self.0 {}
+    }
+
+    pub fn terminate_host(&mut self, _: usize) {
+        match self.0 {}
+    }
+
+    pub fn write_file(&mut self, _: &Path, _: &[u8]) -> Result<(), Error> {
+        match self.0 {}
+    }
+
+    pub fn empty_directory(&mut self, _: &Path) -> Result<(), Error> {
+        match self.0 {}
+    }
+
+    pub fn run(&mut self, _: usize, _: Clocks, _: &dyn World, _: &Waker) -> Result<Turn, Error> {
+        match self.0 {}
+    }
+
+    pub fn journal(&mut self) -> Journal {
+        match self.0 {}
+    }
+}

@@ -1,0 +1,100 @@
+//! The values that pass between a simulation and its supervisor.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use shakedown_machine::Socket;
+
+/// A directory in memory that all hosts share. It begins with one directory for each host, under the host's name.
+pub const DIRECTORY: &str = "/run/shakedown";
+
+/// The settings of one run.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Setup {
+    /// The seed of all random bytes.
+    pub seed: u64,
+    /// The name and address of each host.
+    pub hosts: Vec<(String, Ipv4Addr)>,
+    /// Real directories whose changes vanish with the run, where the kernel permits that. They may nest or be missing.
+    pub overlays: Vec<PathBuf>,
+}
+
+/// A program to start.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Command {
+    /// The path of the program, and its arguments.
+    pub words: Vec<String>,
+    /// The whole environment.
+    pub env: BTreeMap<String, String>,
+    /// The working directory.
+    pub directory: PathBuf,
+}
+
+/// Identifies a started command within its run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct ProgramId(pub(crate) u32);
+
+/// The clocks of a host at the start of a millisecond.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Clocks {
+    /// The monotonic clock. It may run fast or slow, or stand still.
+    pub uptime: Duration,
+    /// The time since the Unix epoch. It may jump either way.
+    pub date: Duration,
+}
+
+/// The simulation, as the host whose turn it is sees it.
+pub trait World {
+    /// Creates a TCP or UDP socket that has a kernel.
+    fn socket(&self, is_stream: bool) -> Box<dyn Socket>;
+
+    /// How long the thread at the host's `nth` preemption point waits, if it is preempted. Points count from 0. The
+    /// function must be pure, because it is called ahead of time.
+    fn preemption(&self, nth: u32) -> Option<Duration>;
+}
+
+/// An output of a program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Stream {
+    /// Standard output.
+    Output,
+    /// Standard error.
+    Errors,
+}
+
+/// Something that happened in a turn.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "the names describe the fields")]
+pub enum Event {
+    /// A program, or one of its children, wrote to an output.
+    Wrote { program: ProgramId, stream: Stream, bytes: Vec<u8> },
+    /// The last writer closed an output.
+    Closed { program: ProgramId, stream: Stream },
+    /// A program ended, after all that it wrote. An error is "exit status 3", "signal 9", or why it did not start.
+    Ended { program: ProgramId, result: Result<(), String> },
+    /// A thread was preempted before a system call.
+    Preempted { nth: u32, program: String, call: &'static str },
+}
+
+/// The result of running one host.
+#[derive(Clone, Debug, Default)]
+pub struct Turn {
+    /// The events in their order.
+    pub events: Vec<Event>,
+    /// The uptime at which the host next has work.
+    pub next: Option<Duration>,
+}
+
+/// The reason why a run can't continue.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
+pub enum Error {
+    /// A program did something that is not simulated. The text is a noun phrase.
+    #[error("the simulation does not support {0}")]
+    Unsupported(String),
+    /// The supervisor itself failed.
+    #[error("the supervisor failed: {0}")]
+    Failed(String),
+}

@@ -1,0 +1,17 @@
+//! Runs unmodified Linux programs one thread at a time, in simulated time.
+//! Use it to make real servers the nodes of a simulation; `docs/internals/supervisor.md` has the design.
+//!
+//! ```text
+//!   simulation ──► Supervisor ── orders ──► supervisor process ── ptrace ──► programs
+//!   its sockets ◄──────┘◄─── socket calls ─────────┘
+//! ```
+
+mod interface;
+mod journal;
+
+#[path = "elsewhere.rs"]
+mod platform;
+
+pub use interface::{Clocks, Command, DIRECTORY, Error, Event, ProgramId, Setup, Stream, Turn, World};
+pub use journal::Journal;
+pub use platform::{Supervisor, obstacle, serve_if_supervisor};
