@@ -47,6 +47,10 @@ impl Supervisor {
         match self.0 {}
     }
 
+    pub fn begin_preemptions(&mut self) {
+        match self.0 {}
+    }
+
     pub fn write_file(&mut self, _: &Path, _: &[u8]) -> Result<(), Error> {
         match self.0 {}
     }

@@ -37,6 +37,13 @@ pub struct Command {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ProgramId(pub(crate) u32);
 
+impl ProgramId {
+    /// The number of commands that were started before this one.
+    pub fn number(self) -> u32 {
+        self.0
+    }
+}
+
 /// The clocks of a host at the start of a millisecond.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Clocks {
@@ -48,10 +55,10 @@ pub struct Clocks {
 
 /// The simulation, as the host whose turn it is sees it.
 pub trait World {
-    /// Creates a TCP or UDP socket that has a kernel.
-    fn socket(&self, is_stream: bool) -> Box<dyn Socket>;
+    /// Creates a TCP or UDP socket that has a kernel, for a program or one of its descendants.
+    fn socket(&self, program: ProgramId, is_stream: bool) -> Box<dyn Socket>;
 
-    /// How long the thread at the host's `nth` preemption point waits, if it is preempted. Points count from 0. The
+    /// How long the thread at the host's `nth` preemption point waits, if it is preempted. Points count from 1. The
     /// function must be pure, because it is called ahead of time.
     fn preemption(&self, nth: u32) -> Option<Duration>;
 }

@@ -9,6 +9,11 @@
 mod interface;
 mod journal;
 
+#[cfg(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64", not(shakedown_no_interception)))]
+mod linux;
+#[cfg(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64", not(shakedown_no_interception)))]
+use linux as platform;
+#[cfg(not(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64", not(shakedown_no_interception))))]
 #[path = "elsewhere.rs"]
 mod platform;
 

@@ -1,0 +1,26 @@
+//! The supervisor for Linux on x86-64. `handle` runs in the simulation's process, and `tracer` in a process of its own.
+
+mod calls;
+mod handle;
+mod protocol;
+mod sandbox;
+#[allow(unsafe_code)]
+mod sys;
+mod table;
+mod tracer;
+
+pub use handle::{Supervisor, obstacle};
+pub use tracer::serve_if_supervisor;
+
+use crate::Error;
+
+/// Turns the error of a step of the supervisor into one that ends the run.
+trait Context<T> {
+    fn context(self, step: &str) -> Result<T, Error>;
+}
+
+impl<T, E: std::fmt::Display> Context<T> for Result<T, E> {
+    fn context(self, step: &str) -> Result<T, Error> {
+        self.map_err(|error| Error::Failed(format!("{step}: {error}")))
+    }
+}

@@ -1,0 +1,71 @@
+//! Reads the simulated clocks, and sleeps on them.
+
+use libc::*;
+
+use super::{Call, Handled, Outcome, Restart};
+use crate::linux::tracer::Tracer;
+use crate::linux::tracer::clock::{ClockKind, MICROSECOND, NANOSECOND, Nanos, SECOND};
+use crate::linux::tracer::thread::Wait;
+
+/// The default timer slack of Linux.
+const SLACK: Nanos = 50 * MICROSECOND;
+
+/// A thread that yields is usually waiting in a loop, which this pause makes cheaper.
+const YIELD_PAUSE: Nanos = 20 * MICROSECOND;
+
+pub fn clock_gettime(tracer: &mut Tracer, call: &mut Call) -> Handled {
+    let time = match ClockKind::of(call.int(0))? {
+        ClockKind::Uptime => call.clock.now(),
+        ClockKind::Date => call.clock.date(),
+        ClockKind::CpuTime => tracer.process(call.process).cpu_time,
+    };
+
+    call.thread.write_time(call.arguments[1], time, NANOSECOND)?;
+    Ok(Outcome::Return(0))
+}
+
+pub fn gettimeofday(_: &mut Tracer, call: &mut Call) -> Handled {
+    let [time, zone, ..] = call.arguments;
+
+    call.thread.write_time(time, call.clock.date(), MICROSECOND)?;
+    call.thread.write_words(zone, [0])?;
+    Ok(Outcome::Return(0))
+}
+
+pub fn time(_: &mut Tracer, call: &mut Call) -> Handled {
+    let seconds = call.clock.date() / SECOND;
+
+    call.thread.write_words(call.arguments[0], [seconds])?;
+    Ok(Outcome::Return(seconds))
+}
+
+pub fn sleep(tracer: &mut Tracer, call: &mut Call) -> Handled {
+    let [clock, flags, request, remainder, ..] = match call.number {
+        SYS_nanosleep => [CLOCK_MONOTONIC as u64, 0, call.arguments[0], call.arguments[1], 0, 0],
+        _ => call.arguments,
+    };
+    let is_absolute = flags as i32 & TIMER_ABSTIME != 0;
+
+    let deadline = match call.progress.deadline {
+        Some(deadline) => deadline,
+        None => {
+            let time = call.thread.read_time(request, NANOSECOND)? + SLACK;
+            call.clock.deadline(ClockKind::of(clock as i32)?, time, is_absolute)
+        }
+    };
+    call.progress.deadline = Some(deadline);
+
+    let remaining = call.clock.remaining(deadline);
+    if remaining == 0 {
+        return Ok(Outcome::Return(0));
+    }
+
+    if !is_absolute && tracer.thread(call.thread).is_signalled {
+        call.thread.write_time(remainder, remaining, NANOSECOND)?;
+    }
+    Ok(Outcome::Block(Wait::until(Some(deadline)), Restart::Never))
+}
+
+pub fn yield_now(_: &mut Tracer, call: &mut Call) -> Handled {
+    Ok(Outcome::ReturnLater(0, Wait::until(Some(call.clock.after(YIELD_PAUSE)))))
+}

@@ -1,0 +1,155 @@
+//! The calls that open and change files. The kernel performs them, and the supervisor notes their simulated time.
+
+use std::path::Path;
+
+use libc::*;
+use rustix::fs::{Mode, OFlags};
+use rustix::io::Errno;
+
+use super::status::Inode;
+use super::{Call, Handled, Outcome, Restart};
+use crate::linux::tracer::Tracer;
+use crate::linux::tracer::clock::{MICROSECOND, NANOSECOND, Nanos, SECOND};
+use crate::linux::tracer::thread::{Reason, Wait};
+
+pub fn open(tracer: &mut Tracer, call: &mut Call) -> Handled {
+    let flags = match call.number {
+        SYS_open => call.int(1),
+        SYS_openat => call.int(2),
+        _ => O_CREAT | O_TRUNC,
+    };
+    if flags & (O_CREAT | O_TRUNC) == 0 && !tracer.inodes.has_fifos {
+        return Ok(Outcome::Pass);
+    }
+
+    let path = if call.number == SYS_openat { call.path_at(0)? } else { call.path(0)? };
+    let is_new = match rustix::fs::stat(&path) {
+        Ok(status) if status.st_mode & S_IFMT == S_IFIFO => return open_fifo(tracer, call, &path, Inode::of(&status)),
+        Ok(_) => false,
+        Err(_) => flags & O_CREAT != 0,
+    };
+
+    let descriptor = tracer.perform(call)?;
+    if is_new || flags & O_TRUNC != 0 {
+        modify(tracer, call, &call.thread.descriptor_path(descriptor as i32));
+    }
+    if is_new {
+        modify_parent(tracer, call, &path);
+    }
+    Ok(Outcome::Return(descriptor))
+}
+
+/// Two ends that only try would never meet. So the first one opens against a temporary end of the supervisor, and
+/// returns when the second one has opened.
+fn open_fifo(tracer: &mut Tracer, call: &mut Call, path: &Path, fifo: Inode) -> Handled {
+    let reason = Reason::Fifo(fifo);
+
+    if call.is_first_attempt() {
+        let Some(descriptor) = tracer.attempt(call)? else { return Ok(Outcome::Retry(Restart::IfRequested)) };
+
+        for host in 0..tracer.hosts.len() {
+            tracer.wake_where(host, |wait| wait.reason == reason);
+        }
+        return Ok(Outcome::Return(descriptor));
+    }
+
+    let _other_end = rustix::fs::open(path, OFlags::RDWR, Mode::empty())?;
+    Ok(Outcome::ReturnLater(tracer.perform(call)?, Wait::because(reason)))
+}
+
+pub fn create(tracer: &mut Tracer, call: &mut Call) -> Handled {
+    tracer.perform(call)?;
+
+    let path = match call.number {
+        SYS_mkdir | SYS_mknod => call.path(0)?,
+        SYS_mkdirat | SYS_mknodat => call.path_at(0)?,
+        SYS_symlink => call.path(1)?,
+        _ => call.path_at(1)?,
+    };
+    if let Ok(status) = rustix::fs::lstat(&path) {
+        tracer.inodes.modify(Inode::of(&status), call.clock.date());
+    }
+    modify_parent(tracer, call, &path);
+
+    if matches!(call.number, SYS_mknod | SYS_mknodat) {
+        tracer.inodes.has_fifos = true;
+        tracer.hosts_interact = true;
+    }
+    Ok(Outcome::Return(0))
+}
+
+pub fn change_names(tracer: &mut Tracer, call: &mut Call) -> Handled {
+    tracer.perform(call)?;
+
+    let paths = match call.number {
+        SYS_unlink | SYS_rmdir => vec![call.path(0)?],
+        SYS_unlinkat => vec![call.path_at(0)?],
+        SYS_link => vec![call.path(1)?],
+        SYS_linkat => vec![call.path_at(2)?],
+        SYS_rename => vec![call.path(0)?, call.path(1)?],
+        _ => vec![call.path_at(0)?, call.path_at(2)?],
+    };
+    for path in paths {
+        modify_parent(tracer, call, &path);
+    }
+    Ok(Outcome::Return(0))
+}
+
+pub fn resize(tracer: &mut Tracer, call: &mut Call) -> Handled {
+    tracer.perform(call)?;
+
+    let path = if call.number == SYS_truncate { call.path(0)? } else { call.thread.descriptor_path(call.int(0)) };
+    modify(tracer, call, &path);
+    Ok(Outcome::Return(0))
+}
+
+fn modify(tracer: &mut Tracer, call: &Call, path: &Path) {
+    if let Some(inode) = Inode::at(path) {
+        tracer.inodes.modify(inode, call.clock.date());
+    }
+}
+
+fn modify_parent(tracer: &mut Tracer, call: &Call, path: &Path) {
+    modify(tracer, call, path.parent().unwrap_or(path));
+}
+
+pub fn sync(_: &mut Tracer, _: &mut Call) -> Handled {
+    Ok(Outcome::Return(0))
+}
+
+pub fn watch(tracer: &mut Tracer, _: &mut Call) -> Handled {
+    tracer.hosts_interact = true;
+    Ok(Outcome::Pass)
+}
+
+pub fn set_times(tracer: &mut Tracer, call: &mut Call) -> Handled {
+    tracer.perform(call)?;
+
+    let (path, address) = match call.number {
+        SYS_utime | SYS_utimes => (call.path(0)?, call.arguments[1]),
+        _ => (call.path_at(0)?, call.arguments[2]),
+    };
+    let is_of_link = call.number == SYS_utimensat && call.int(3) & AT_SYMLINK_NOFOLLOW != 0;
+    let status = if is_of_link { rustix::fs::lstat(&path)? } else { rustix::fs::stat(&path)? };
+
+    let times = tracer.inodes.change(Inode::of(&status), call.clock.date());
+    times.accessed = requested_time(call, address, 0)?.unwrap_or(times.accessed);
+    times.modified = requested_time(call, address, 1)?.unwrap_or(times.modified);
+    Ok(Outcome::Return(0))
+}
+
+/// Reads one of the two times of the call. Returns `None` if that time stays as it is.
+fn requested_time(call: &Call, address: u64, index: u64) -> Result<Option<Nanos>, Errno> {
+    let [seconds, fraction] = match call.number {
+        _ if address == 0 => [0, UTIME_NOW],
+        SYS_utime => [call.thread.read_words::<2>(address)?[index as usize].cast_signed(), 0],
+        _ => call.thread.read_words(address + index * size_of::<timespec>() as u64)?.map(u64::cast_signed),
+    };
+    let unit = if call.number == SYS_utimensat { NANOSECOND } else { MICROSECOND };
+
+    Ok(match fraction {
+        UTIME_OMIT => None,
+        UTIME_NOW => Some(call.clock.date()),
+        _ => Some(seconds.saturating_mul(SECOND).saturating_add(fraction * unit)),
+    })
+}

@@ -1,0 +1,164 @@
+//! All forms of reading and writing. The kind of the descriptor decides who answers.
+
+pub mod message;
+
+use libc::*;
+use rustix::fs::{FileType, SeekFrom};
+use rustix::io::Errno;
+
+use super::machine::{MOST_RANDOM_BYTES, proc_files};
+use super::network::{traffic, unix};
+use super::status::Inode;
+use super::{Call, Descriptor, Failure, Handled, Outcome, Restart, blocking, timers};
+use crate::linux::sys::descriptors::{is_ready, timer_interval_seconds};
+use crate::linux::tracer::Tracer;
+use message::Message;
+
+/// `/dev/random` and `/dev/urandom`.
+const RANDOM_DEVICES: [u64; 2] = [makedev(1, 8), makedev(1, 9)];
+
+/// The journal covers this much of each write to a file or a pipe.
+const HASHED_BYTES: usize = 1 << 20;
+
+pub fn receive(tracer: &mut Tracer, call: &mut Call) -> Handled {
+    let descriptor = tracer.descriptor(call, call.int(0))?;
+    let message = Message::of(call)?;
+
+    let outcome = match tracer.network.socket_of(&descriptor) {
+        Some(socket) => traffic::receive(tracer, call, socket, descriptor, &message),
+        None => receive_real(tracer, call, descriptor, &message),
+    };
+    keep_partial_result(call, outcome)
+}
+
+pub fn send(tracer: &mut Tracer, call: &mut Call) -> Handled {
+    let descriptor = tracer.descriptor(call, call.int(0))?;
+    let message = Message::of(call)?;
+
+    let outcome = match tracer.network.socket_of(&descriptor) {
+        Some(socket) => traffic::send(tracer, call, socket, descriptor, &message),
+        None => send_real(tracer, call, descriptor, &message),
+    };
+    keep_partial_result(call, outcome)
+}
+
+/// A call that has transferred bytes returns their number instead of an error.
+fn keep_partial_result(call: &Call, outcome: Handled) -> Handled {
+    match outcome {
+        Err(Failure::Errno(_)) if call.progress.transferred > 0 => {
+            Ok(Outcome::Return(call.progress.transferred as i64))
+        }
+        other => other,
+    }
+}
+
+fn receive_real(tracer: &mut Tracer, call: &mut Call, descriptor: Descriptor, message: &Message) -> Handled {
+    if descriptor.status.st_dev == tracer.inodes.proc_device
+        && let Some(text) = proc_files::contents(tracer, call)
+    {
+        return read_text(call, &descriptor, message, text.as_bytes());
+    }
+
+    match descriptor.kind() {
+        FileType::CharacterDevice if RANDOM_DEVICES.contains(&descriptor.status.st_rdev) => {
+            let bytes = tracer.hosts[call.host].random_bytes(message.length().min(MOST_RANDOM_BYTES));
+            Ok(Outcome::Return(message.scatter(0, &bytes)? as i64))
+        }
+        FileType::RegularFile | FileType::Directory => Ok(Outcome::Pass),
+        FileType::Unknown
+            if call.number == SYS_read
+                && let Ok(tag) = timer_interval_seconds(&descriptor.file) =>
+        {
+            timers::read(tracer, call, descriptor, tag)
+        }
+        _ if !message.may_wait(&descriptor) => Ok(Outcome::Pass),
+        FileType::Socket if message.waits_for_all() && unix::is_stream(&descriptor) => {
+            transfer_all(tracer, call, descriptor, message, POLLIN)
+        }
+        _ if call.number != SYS_recvmmsg && is_ready(&descriptor.file, POLLIN) => Ok(Outcome::Pass),
+        _ => blocking::attempt_on(tracer, call, descriptor, POLLIN),
+    }
+}
+
+/// Answers a read as if the file had this text.
+fn read_text(call: &Call, descriptor: &Descriptor, message: &Message, text: &[u8]) -> Handled {
+    let has_offset = matches!(call.number, SYS_pread64 | SYS_preadv);
+    let offset = if has_offset { call.arguments[3] } else { rustix::fs::tell(&descriptor.file)? };
+
+    let length = message.scatter(0, text.get(offset as usize..).unwrap_or_default())?;
+    if !has_offset {
+        rustix::fs::seek(&descriptor.file, SeekFrom::Start(offset + length as u64))?;
+    }
+    Ok(Outcome::Return(length as i64))
+}
+
+fn send_real(tracer: &mut Tracer, call: &mut Call, descriptor: Descriptor, message: &Message) -> Handled {
+    if call.is_first_attempt() {
+        call.note_written(&message.gather(0, HASHED_BYTES)?);
+    }
+    if let Some(receiver) = message.receiver()? {
+        unix::check_peer(tracer, call, &receiver)?;
+    }
+
+    match descriptor.kind() {
+        FileType::RegularFile => {
+            tracer.inodes.modify(Inode::of(&descriptor.status), call.clock.date());
+            Ok(Outcome::Pass)
+        }
+        _ if call.is_first_attempt() && !message.may_wait(&descriptor) => Ok(Outcome::Pass),
+        FileType::Fifo if message.length() <= PIPE_BUF && is_ready(&descriptor.file, POLLOUT) => Ok(Outcome::Pass),
+        FileType::Fifo | FileType::Socket if call.number != SYS_sendmmsg => {
+            transfer_all(tracer, call, descriptor, message, POLLOUT)
+        }
+        _ => blocking::attempt_on(tracer, call, descriptor, POLLOUT),
+    }
+}
+
+/// An attempt ends early where a blocking call would wait. The rest follows one buffer at a time.
+fn transfer_all(
+    tracer: &mut Tracer,
+    call: &mut Call,
+    descriptor: Descriptor,
+    message: &Message,
+    events: i16,
+) -> Handled {
+    if call.progress.transferred > 0
+        && let Some(rest) = message.buffers_after(call.progress.transferred).next()
+    {
+        let number = match descriptor.kind() {
+            FileType::Fifo => SYS_write,
+            _ if events == POLLOUT => SYS_sendto,
+            _ => SYS_recvfrom,
+        };
+        call.replace(number, &[call.arguments[0], rest.address, rest.length as u64, message.flags as u64]);
+    }
+
+    let Some(length) = tracer.attempt(call)? else { return blocking::wait_for(call, descriptor, events) };
+    call.progress.transferred += length as usize;
+
+    if length > 0 && call.progress.transferred < message.length() {
+        return Ok(Outcome::Retry(Restart::IfRequested));
+    }
+    Ok(Outcome::Return(call.progress.transferred as i64))
+}
+
+pub fn send_file(tracer: &mut Tracer, call: &mut Call) -> Handled {
+    let target = tracer.descriptor(call, call.int(0))?;
+    let source = tracer.descriptor(call, call.int(1))?;
+    if source.kind() != FileType::RegularFile || source.status.st_dev == tracer.inodes.proc_device {
+        return Err(Errno::INVAL.into());
+    }
+
+    match tracer.network.socket_of(&target) {
+        Some(_) => {
+            let outcome = traffic::send_file(tracer, call, target, &source);
+            keep_partial_result(call, outcome)
+        }
+        None if target.kind() == FileType::RegularFile => {
+            tracer.inodes.modify(Inode::of(&target.status), call.clock.date());
+            Ok(Outcome::Pass)
+        }
+        // An attempt would give up before its first byte. Programs fall back to `write`.
+        None => Err(Errno::INVAL.into()),
+    }
+}

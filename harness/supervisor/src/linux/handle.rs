@@ -1,0 +1,163 @@
+//! The simulation's side of a supervisor. It sends orders, and answers the socket calls of the programs.
+
+mod connection;
+mod sockets;
+
+use std::fmt;
+use std::net::Ipv4Addr;
+use std::path::Path;
+use std::sync::OnceLock;
+use std::task::Waker;
+
+use super::protocol::{Notice, Order, PREEMPTION_WINDOW, Report};
+use super::{Context, table};
+use crate::{Clocks, Command, Error, Event, Journal, ProgramId, Setup, Turn, World};
+use connection::Connection;
+use sockets::Sockets;
+
+/// Why programs can't be simulated on this machine, and what to allow. The first call starts a supervisor as a trial.
+pub fn obstacle() -> Option<&'static str> {
+    static OBSTACLE: OnceLock<Option<String>> = OnceLock::new();
+
+    OBSTACLE.get_or_init(find_obstacle).as_deref()
+}
+
+fn find_obstacle() -> Option<String> {
+    let setup = Setup { seed: 0, hosts: vec![("trial".to_owned(), Ipv4Addr::new(10, 0, 0, 1))], overlays: Vec::new() };
+    let command = Command { words: vec!["/".to_owned()], env: [].into(), directory: "/".into() };
+
+    // Without a turn, the child is traced and filtered, but never executes its command.
+    let trial = Supervisor::start(&setup).and_then(|mut supervisor| {
+        supervisor.spawn(0, &command);
+        supervisor.ask(Order::TakeJournal)
+    });
+    trial.err().map(|(Error::Failed(reason) | Error::Unsupported(reason))| reason)
+}
+
+/// The programs of one run. Dropping it kills them, and removes their files.
+pub struct Supervisor {
+    connection: Connection,
+    /// Orders without an answer, which leave with the next one that has one.
+    orders: Vec<Order>,
+    sockets: Sockets,
+    programs: u32,
+}
+
+impl Supervisor {
+    /// Starts the supervisor process, and pins this thread to its CPU.
+    pub fn start(setup: &Setup) -> Result<Supervisor, Error> {
+        let mut connection = Connection::open().context("the supervisor process can't start")?;
+        connection.exchange(setup)?;
+
+        Ok(Supervisor { connection, orders: Vec::new(), sockets: Sockets::new(setup.hosts.len()), programs: 0 })
+    }
+
+    /// Starts a program in a process group of its own. It first runs in the host's next turn.
+    pub fn spawn(&mut self, host: usize, command: &Command) -> ProgramId {
+        let program = ProgramId(self.programs);
+        self.programs += 1;
+
+        self.orders.push(Order::Spawn { program, host, command: command.clone() });
+        program
+    }
+
+    /// Queues bytes for the standard input of a program.
+    pub fn write_input(&mut self, program: ProgramId, bytes: &[u8]) {
+        self.orders.push(Order::WriteInput(program, bytes.to_vec()));
+    }
+
+    /// Closes the standard input of a program after the queued bytes.
+    pub fn close_input(&mut self, program: ProgramId) {
+        self.orders.push(Order::CloseInput(program));
+    }
+
+    /// Kills the process group of a program, if it still exists.
+    pub fn kill(&mut self, program: ProgramId) {
+        self.orders.push(Order::Kill(program));
+    }
+
+    /// Kills all processes of a host at once, and drops its sockets and pending events. Its files stay.
+    pub fn kill_host(&mut self, host: usize) {
+        self.sockets.close_all(host);
+        self.orders.push(Order::KillHost(host));
+    }
+
+    /// Sends SIGTERM to all processes of a host.
+    pub fn terminate_host(&mut self, host: usize) {
+        self.orders.push(Order::TerminateHost(host));
+    }
+
+    /// Starts to count preemption points. Until then, no thread is preempted.
+    pub fn begin_preemptions(&mut self) {
+        self.orders.push(Order::BeginPreemptions);
+    }
+
+    /// Writes a file where the programs see it, and creates its parents.
+    pub fn write_file(&mut self, path: &Path, bytes: &[u8]) -> Result<(), Error> {
+        self.ask(Order::WriteFile(path.to_owned(), bytes.to_vec())).map(drop)
+    }
+
+    /// Removes the contents of a directory that the programs see.
+    pub fn empty_directory(&mut self, path: &Path) -> Result<(), Error> {
+        self.ask(Order::EmptyDirectory(path.to_owned())).map(drop)
+    }
+
+    /// Runs the threads of a host until all wait beyond this millisecond, or have used it up. The waker is called when
+    /// the host needs a turn before [`Turn::next`].
+    pub fn run(&mut self, host: usize, clocks: Clocks, world: &dyn World, waker: &Waker) -> Result<Turn, Error> {
+        let changes = self.sockets.begin_turn(host, waker);
+        let mut report = self.ask(Order::Run { host, clocks, changes })?;
+
+        loop {
+            report = match report {
+                Report::Socket { closed, socket, call } => {
+                    self.sockets.close(&closed);
+                    self.connection.exchange(&self.sockets.answer(host, socket, call, world))?
+                }
+                Report::Preemptions { first } => {
+                    let window = first..first.saturating_add(PREEMPTION_WINDOW);
+                    let chosen: Vec<_> = window.filter_map(|nth| Some((nth, world.preemption(nth)?))).collect();
+                    self.connection.exchange(&chosen)?
+                }
+                Report::Turn { notices, next, closed, woken_hosts } => {
+                    self.sockets.close(&closed);
+                    for woken in woken_hosts {
+                        self.sockets.wake(woken);
+                    }
+                    return Ok(Turn { events: notices.into_iter().map(event_of).collect(), next });
+                }
+                _ => return Err(Error::Failed("a turn ended without a result".to_owned())),
+            };
+        }
+    }
+
+    /// Takes the record of all calls, at the end of the run. It is empty if the supervisor process has died.
+    pub fn journal(&mut self) -> Journal {
+        self.orders.clear();
+
+        match self.ask(Order::TakeJournal) {
+            Ok(Report::Journal(journal)) => journal,
+            _ => Journal::default(),
+        }
+    }
+
+    fn ask(&mut self, order: Order) -> Result<Report, Error> {
+        self.orders.push(order);
+        self.connection.exchange(&std::mem::take(&mut self.orders))
+    }
+}
+
+impl fmt::Debug for Supervisor {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("Supervisor").field("programs", &self.programs).finish_non_exhaustive()
+    }
+}
+
+fn event_of(notice: Notice) -> Event {
+    match notice {
+        Notice::Wrote(program, stream, bytes) => Event::Wrote { program, stream, bytes },
+        Notice::Closed(program, stream) => Event::Closed { program, stream },
+        Notice::Ended(program, result) => Event::Ended { program, result },
+        Notice::Preempted { nth, program, call } => Event::Preempted { nth, program, call: table::name(call) },
+    }
+}

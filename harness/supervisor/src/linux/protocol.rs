@@ -1,0 +1,143 @@
+//! The messages between the handle and the supervisor process. Only one of the two runs at a time.
+//!
+//! ```text
+//!   handle ── [Order, …, Run] ──►
+//!          ◄── Report::Socket ──    any number of times
+//!          ── SocketReply ──────►
+//!          ◄── Report::Turn ────
+//! ```
+
+use std::io::{self, BufReader, Read, Write};
+use std::net::SocketAddr;
+use std::os::unix::net::UnixStream;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::sys::descriptors;
+use crate::{Clocks, Command, Error, Journal, ProgramId, Stream};
+
+/// The first argument of a supervisor process.
+pub const MARKER: &str = "--shakedown-supervisor";
+
+/// The number of preemption points that one question covers.
+pub const PREEMPTION_WINDOW: u32 = 512;
+
+pub type SocketId = u32;
+
+#[derive(Serialize, Deserialize)]
+pub enum Order {
+    Spawn { program: ProgramId, host: usize, command: Command },
+    WriteInput(ProgramId, Vec<u8>),
+    CloseInput(ProgramId),
+    BeginPreemptions,
+    Kill(ProgramId),
+    KillHost(usize),
+    TerminateHost(usize),
+
+    // Each of these ends its batch, and is answered.
+    WriteFile(PathBuf, Vec<u8>),
+    EmptyDirectory(PathBuf),
+    Run { host: usize, clocks: Clocks, changes: Vec<(SocketId, Readiness)> },
+    TakeJournal,
+}
+
+#[derive(Serialize, Deserialize)]
+pub enum Report {
+    Done,
+    Failed(Error),
+    Journal(Journal),
+    Turn { notices: Vec<Notice>, next: Option<Duration>, closed: Vec<SocketId>, woken_hosts: Vec<usize> },
+    Socket { closed: Vec<SocketId>, socket: SocketId, call: SocketCall },
+    Preemptions { first: u32 },
+}
+
+/// The form in which an [`Event`](crate::Event) is sent.
+#[derive(Serialize, Deserialize)]
+pub enum Notice {
+    Wrote(ProgramId, Stream, Vec<u8>),
+    Closed(ProgramId, Stream),
+    Ended(ProgramId, Result<(), String>),
+    Preempted { nth: u32, program: String, call: i64 },
+}
+
+#[derive(Serialize, Deserialize)]
+pub enum SocketCall {
+    Open { program: ProgramId, is_stream: bool },
+    Bind { address: SocketAddr, is_v6: bool },
+    Listen { backlog: usize },
+    Connect(SocketAddr),
+    Accept { new: SocketId },
+    Receive { most: usize, peek: bool },
+    Send { bytes: Vec<u8>, to: Option<SocketAddr> },
+    ShutDown { how: i32 },
+    LocalAddress,
+    PeerAddress,
+    TakeError,
+    SetOption { level: i32, name: i32, value: Vec<u8> },
+    GetOption { level: i32, name: i32 },
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct SocketReply {
+    /// An error is a value of `errno`.
+    pub result: Result<SocketOutput, i32>,
+    pub readiness: Readiness,
+}
+
+/// The results of a call. Each call sets only those that it has.
+#[derive(Default, Serialize, Deserialize)]
+pub struct SocketOutput {
+    pub number: usize,
+    pub bytes: Vec<u8>,
+    pub address: Option<SocketAddr>,
+    pub accepted: Readiness,
+}
+
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+pub struct Readiness {
+    pub is_readable: bool,
+    pub is_writable: bool,
+    pub is_read_closed: bool,
+    pub is_write_closed: bool,
+    pub unread_bytes: usize,
+}
+
+/// One end of the connection. Each message follows its length.
+pub struct Channel(BufReader<UnixStream>);
+
+impl Channel {
+    pub fn new(stream: UnixStream) -> Channel {
+        Channel(BufReader::new(stream))
+    }
+
+    pub fn stream(&self) -> &UnixStream {
+        self.0.get_ref()
+    }
+
+    pub fn send(&mut self, message: &impl Serialize) -> io::Result<()> {
+        let mut frame = Vec::with_capacity(256);
+        frame.extend([0; size_of::<usize>()]);
+        frame = postcard::to_extend(message, frame).map_err(io::Error::other)?;
+
+        let (length, body) = frame.split_at_mut(size_of::<usize>());
+        length.copy_from_slice(&body.len().to_ne_bytes());
+        self.stream().write_all(&frame)
+    }
+
+    pub fn receive<T: DeserializeOwned>(&mut self) -> io::Result<T> {
+        // A blocking read would also wake when the peer takes our last message, which costs two context switches.
+        if self.0.buffer().is_empty() {
+            descriptors::poll(&mut [descriptors::interest(self.stream(), libc::POLLIN)], -1);
+        }
+
+        let mut length = [0; size_of::<usize>()];
+        self.0.read_exact(&mut length)?;
+
+        let mut body = vec![0; usize::from_ne_bytes(length)];
+        self.0.read_exact(&mut body)?;
+        postcard::from_bytes(&body).map_err(io::Error::other)
+    }
+}

@@ -1,0 +1,125 @@
+//! Configures the supervisor's process, and forks the programs from it.
+
+use std::convert::Infallible;
+use std::ffi::CString;
+use std::os::fd::{AsRawFd, OwnedFd};
+
+use libc::*;
+use rustix::io::{Errno, Result};
+
+use super::syscall;
+use super::tracee::Tid;
+
+pub fn unshare(namespaces: i32) -> Result<()> {
+    // SAFETY: the call takes no pointers, and the descriptors stay as they are.
+    unsafe { syscall(SYS_unshare, [(namespaces & !CLONE_FILES) as usize]) }.map(drop)
+}
+
+/// Applies to all programs that this process starts.
+pub fn disable_address_randomization() -> Result<()> {
+    // SAFETY: the call takes no pointers.
+    unsafe { syscall(SYS_personality, [ADDR_NO_RANDOMIZE as usize]) }.map(drop)
+}
+
+/// Makes the blocking calls of this process fail with `EINTR` at regular intervals.
+pub fn start_ticks(interval_micros: u64) -> Result<()> {
+    extern "C" fn ignore(_: c_int, _: *mut siginfo_t, _: *mut c_void) {}
+
+    let setting = [0, interval_micros, 0, interval_micros];
+    // SAFETY: the handler does nothing, and the array has the layout of an `itimerval`.
+    unsafe {
+        set_handler(SIGALRM, ignore);
+        syscall(SYS_setitimer, [ITIMER_REAL as usize, setting.as_ptr() as usize]).map(drop)
+    }
+}
+
+/// # Safety
+/// The handler must be async-signal-safe.
+pub(super) unsafe fn set_handler(signal: i32, handler: extern "C" fn(c_int, *mut siginfo_t, *mut c_void)) {
+    // SAFETY: zeros are a valid action and an empty set. The handler has the signature for `SA_SIGINFO`.
+    unsafe {
+        let action = sigaction { sa_sigaction: handler as usize, sa_flags: SA_SIGINFO, ..std::mem::zeroed() };
+        sigaction(signal, &action, std::ptr::null_mut());
+        sigprocmask(SIG_SETMASK, &action.sa_mask, std::ptr::null_mut());
+    }
+}
+
+/// All that a child needs to become a program.
+pub struct Launch<'a> {
+    pub words: Vec<CString>,
+    pub variables: Vec<CString>,
+    pub directory: CString,
+    pub stdio: [OwnedFd; 3],
+    pub namespaces: &'a [OwnedFd],
+    pub limits: &'a [(u32, u64)],
+    pub filter: &'a [sock_filter],
+}
+
+impl Launch<'_> {
+    /// Forks a child that first waits for one byte on its input. If a step fails, its exit status is the error number.
+    pub fn fork(self) -> Result<Tid> {
+        let words = pointers(&self.words);
+        let variables = pointers(&self.variables);
+
+        // SAFETY: the child only makes system calls, and never returns. Both arrays end with a null pointer.
+        unsafe {
+            let child = syscall(SYS_fork, [])?;
+            if child == 0 {
+                let Err(error) = self.enter().and_then(|()| self.execute(&words, &variables));
+                _ = syscall(SYS_exit_group, [error.raw_os_error() as usize]);
+            }
+            Ok(Tid(child as i32))
+        }
+    }
+
+    /// # Safety
+    /// It closes all other descriptors, so the process must not use any afterwards.
+    unsafe fn enter(&self) -> Result<()> {
+        rustix::io::read(&self.stdio[0], &mut [0])?;
+        rustix::process::setpgid(None, None)?;
+
+        // SAFETY: the directory is a C string, and each limit has the layout of an `rlimit`.
+        unsafe {
+            syscall(SYS_chdir, [self.directory.as_ptr() as usize])?;
+            for namespace in self.namespaces {
+                syscall(SYS_setns, [namespace.as_raw_fd() as usize])?;
+            }
+
+            for (number, pipe) in self.stdio.iter().enumerate() {
+                syscall(SYS_dup2, [pipe.as_raw_fd() as usize, number])?;
+            }
+            syscall(SYS_close_range, [self.stdio.len(), u32::MAX as usize])?;
+
+            // A lower hard limit of the machine stays.
+            for &(resource, value) in self.limits {
+                let limit = [value, value];
+                _ = syscall(SYS_setrlimit, [resource as usize, limit.as_ptr() as usize]);
+            }
+        }
+        Ok(())
+    }
+
+    /// # Safety
+    /// Both arrays must hold C strings, and end with a null pointer.
+    unsafe fn execute(&self, words: &[usize], variables: &[usize]) -> Result<Infallible> {
+        let default_action = [0_u64; 4];
+        let filter = sock_fprog { len: self.filter.len() as u16, filter: self.filter.as_ptr().cast_mut() };
+        let flags = SECCOMP_FILTER_FLAG_SPEC_ALLOW as usize;
+
+        // SAFETY: the calls only read the action, the filter and the arrays, which outlive them.
+        unsafe {
+            for signal in 1..=64 {
+                _ = syscall(SYS_rt_sigaction, [signal, default_action.as_ptr() as usize, 0, size_of::<u64>()]);
+            }
+
+            syscall(SYS_prctl, [PR_SET_NO_NEW_PRIVS as usize, 1])?;
+            syscall(SYS_seccomp, [SECCOMP_SET_MODE_FILTER as usize, flags, &raw const filter as usize])?;
+            syscall(SYS_execve, [words[0], words.as_ptr() as usize, variables.as_ptr() as usize])?;
+        }
+        Err(Errno::NOEXEC)
+    }
+}
+
+fn pointers(texts: &[CString]) -> Vec<usize> {
+    texts.iter().map(|text| text.as_ptr() as usize).chain([0]).collect()
+}

@@ -1,0 +1,132 @@
+//! Controls a thread with `ptrace`, and accesses its memory.
+
+use libc::*;
+use rustix::io::{Errno, Result};
+
+use super::syscall;
+
+pub type Registers = user_regs_struct;
+
+/// A traced thread. A process has the id of its main thread.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Tid(pub i32);
+
+impl Tid {
+    pub fn seize(self) -> Result<()> {
+        let births = PTRACE_O_TRACECLONE | PTRACE_O_TRACEFORK | PTRACE_O_TRACEVFORK | PTRACE_O_TRACEEXEC;
+        let options = births | PTRACE_O_TRACESECCOMP | PTRACE_O_TRACESYSGOOD | PTRACE_O_EXITKILL;
+        self.command(PTRACE_SEIZE, 0, options as usize)
+    }
+
+    pub fn resume(self, signal: i32) -> Result<()> {
+        self.command(PTRACE_CONT, 0, signal as usize)
+    }
+
+    /// Resumes the thread until it enters or leaves a system call.
+    pub fn step_call(self) -> Result<()> {
+        self.command(PTRACE_SYSCALL, 0, 0)
+    }
+
+    pub fn interrupt(self) -> Result<()> {
+        self.command(PTRACE_INTERRUPT, 0, 0)
+    }
+
+    /// Writes a word, even to memory that is not writable.
+    pub fn patch(self, address: u64, word: u64) -> Result<()> {
+        self.command(PTRACE_POKETEXT, address as usize, word as usize)
+    }
+
+    fn command(self, request: c_uint, address: usize, value: usize) -> Result<()> {
+        // SAFETY: the requests above access no memory of this process.
+        unsafe { syscall(SYS_ptrace, [request as usize, self.0 as usize, address, value]) }.map(drop)
+    }
+
+    pub fn registers(self) -> Result<Registers> {
+        // SAFETY: zeros are valid registers, and the request fills in exactly one set.
+        unsafe {
+            let mut registers: Registers = std::mem::zeroed();
+            syscall(SYS_ptrace, [PTRACE_GETREGS as usize, self.0 as usize, 0, &raw mut registers as usize])?;
+            Ok(registers)
+        }
+    }
+
+    pub fn set_registers(self, registers: &Registers) -> Result<()> {
+        let address = std::ptr::from_ref(registers) as usize;
+        // SAFETY: the request reads one set of registers.
+        unsafe { syscall(SYS_ptrace, [PTRACE_SETREGS as usize, self.0 as usize, 0, address]) }.map(drop)
+    }
+
+    /// The thread that this one has just created.
+    pub fn new_child(self) -> Result<Tid> {
+        let mut child = 0_u64;
+        // SAFETY: the request writes one word.
+        unsafe { syscall(SYS_ptrace, [PTRACE_GETEVENTMSG as usize, self.0 as usize, 0, &raw mut child as usize]) }?;
+        Ok(Tid(child as i32))
+    }
+
+    pub fn read_into(self, address: u64, into: &mut [u8]) -> Result<()> {
+        // SAFETY: the buffer is writable, and has this length.
+        unsafe { self.copy(SYS_process_vm_readv, into.as_mut_ptr() as usize, address, into.len()) }
+    }
+
+    pub fn write(self, address: u64, bytes: &[u8]) -> Result<()> {
+        // SAFETY: the buffer has this length, and the target is another process.
+        unsafe { self.copy(SYS_process_vm_writev, bytes.as_ptr() as usize, address, bytes.len()) }
+    }
+
+    /// # Safety
+    /// The call must be allowed to access `length` bytes at `ours`.
+    unsafe fn copy(self, call: i64, ours: usize, theirs: u64, length: usize) -> Result<()> {
+        let local = [ours, length];
+        let remote = [theirs as usize, length];
+
+        // SAFETY: both arrays have the layout of an `iovec`.
+        let copied =
+            unsafe { syscall(call, [self.0 as usize, local.as_ptr() as usize, 1, remote.as_ptr() as usize, 1]) }?;
+        if copied == length { Ok(()) } else { Err(Errno::FAULT) }
+    }
+}
+
+/// Waits until this thread, or any, stops or ends. Returns it with its status.
+pub fn wait(thread: Option<Tid>) -> Result<(Tid, i32)> {
+    wait_with(thread.map_or(-1, |thread| thread.0), __WALL)
+}
+
+pub fn try_wait() -> Option<(Tid, i32)> {
+    wait_with(-1, __WALL | WNOHANG).ok().filter(|(thread, _)| thread.0 != 0)
+}
+
+fn wait_with(target: i32, flags: i32) -> Result<(Tid, i32)> {
+    let mut status = 0_i32;
+    // SAFETY: the call writes one number.
+    let thread = unsafe { syscall(SYS_wait4, [target as usize, &raw mut status as usize, flags as usize]) }?;
+    Ok((Tid(thread as i32), status))
+}
+
+pub fn send_signal(process: Tid, signal: i32) -> Result<()> {
+    // SAFETY: the call takes no pointers.
+    unsafe { syscall(SYS_kill, [process.0 as usize, signal as usize]) }.map(drop)
+}
+
+/// Sends the signal of a POSIX timer to a process, or to one of its threads.
+pub fn send_timer_signal(process: Tid, thread: Option<Tid>, signal: i32, timer: u64, value: u64) -> Result<()> {
+    let mut info = [0_u64; 16];
+    info[..4].copy_from_slice(&[signal as u64, u64::from(SI_TIMER as u32), timer, value]);
+    let info = info.as_ptr() as usize;
+
+    // SAFETY: both calls read one `siginfo_t`, which has the size of the array.
+    let sent = unsafe {
+        match thread {
+            Some(thread) => {
+                syscall(SYS_rt_tgsigqueueinfo, [process.0 as usize, thread.0 as usize, signal as usize, info])
+            }
+            None => syscall(SYS_rt_sigqueueinfo, [process.0 as usize, signal as usize, info]),
+        }
+    };
+    sent.map(drop)
+}
+
+pub fn group_of(process: Tid) -> Option<Tid> {
+    // SAFETY: the call takes no pointers.
+    unsafe { syscall(SYS_getpgid, [process.0 as usize]) }.ok().map(|group| Tid(group as i32))
+}

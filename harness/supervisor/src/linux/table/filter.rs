@@ -1,0 +1,59 @@
+//! Compiles the table of system calls to a seccomp filter.
+
+use std::mem::offset_of;
+
+use libc::*;
+use shakedown_machine::sync_filter::{ARCHITECTURE, finish, load, when};
+
+use super::{BY_NUMBER, Class, Test, class};
+
+/// The filter first finds a group of this many numbers, and then the number within it.
+const GROUP: usize = 16;
+
+pub fn filter() -> Vec<sock_filter> {
+    let stop = finish(SECCOMP_RET_TRACE);
+    let skip_next = sock_filter { code: (BPF_JMP | BPF_JA) as u16, jt: 0, jf: 0, k: 1 };
+
+    // The numbers of 32-bit calls have other meanings.
+    let mut code = vec![load(offset_of!(seccomp_data, arch))];
+    code.extend(when(BPF_JEQ, ARCHITECTURE, &[skip_next]));
+    code.push(finish(SECCOMP_RET_ERRNO | ENOSYS as u32));
+
+    code.push(load(offset_of!(seccomp_data, nr)));
+    for first in (0..BY_NUMBER.len()).step_by(GROUP).rev() {
+        let mut group = Vec::new();
+        for number in first..first + GROUP {
+            if let Some(decision) = decision(class(number as i64)) {
+                group.extend(when(BPF_JEQ, number as u32, &decision));
+            }
+        }
+
+        group.push(stop);
+        code.extend(when(BPF_JGE, first as u32, &group));
+    }
+
+    code.push(stop);
+    code
+}
+
+/// Returns `None` for a call that always stops its thread.
+fn decision(class: Class) -> Option<Vec<sock_filter>> {
+    let allow = finish(SECCOMP_RET_ALLOW);
+    let stop = finish(SECCOMP_RET_TRACE);
+
+    match class {
+        Class::Kernel => Some(vec![allow]),
+        Class::Fixed(error) => Some(vec![finish(SECCOMP_RET_ERRNO | error as u32)]),
+        Class::HandledIf(position, test, _) => {
+            let argument = load(offset_of!(seccomp_data, args) + size_of::<u64>() * position);
+            let tests = match test {
+                Test::HasBit(bit) => when(BPF_JSET, bit as u32, &[stop]),
+                Test::IsOneOf(values) => {
+                    values.iter().flat_map(|value| when(BPF_JEQ, *value as u32, &[stop])).collect()
+                }
+            };
+            Some([vec![argument], tests, vec![allow]].concat())
+        }
+        Class::Handled(_) | Class::Preemptible(_) | Class::Unsupported => None,
+    }
+}

@@ -1,0 +1,197 @@
+//! Resumes a thread until its next stop, and passes each system call to its handler.
+
+use std::time::Duration;
+
+use libc::*;
+
+use super::Tracer;
+use super::clock::{MICROSECOND, Nanos};
+use super::scheduler::Step;
+use super::thread::{Progress, Reason, Wait};
+use crate::Error;
+use crate::journal::Entry;
+use crate::linux::Context;
+use crate::linux::calls::{Call, Failure, Outcome, Restart};
+use crate::linux::protocol::{Notice, PREEMPTION_WINDOW, Report};
+use crate::linux::sys::tracee::{Registers, Tid};
+use crate::linux::table::{self, Class};
+
+impl Tracer {
+    /// A slice ends only before a new call or after a trapped instruction. So no other thread runs between a handler
+    /// and the call that it passes to the kernel.
+    pub(super) fn resume(&mut self, thread: Tid, slice_end: Nanos) -> Result<Step, Failure> {
+        let state = self.thread(thread);
+        state.is_signalled = false;
+        thread.resume(state.signal)?;
+
+        let stop = self.await_stop(thread)?;
+        let state = self.thread(thread);
+        state.signal = 0;
+        state.ending = None;
+
+        let host = state.host;
+        let clock = self.hosts[host].clock;
+        let is_slice_over = clock.now() >= slice_end;
+
+        match stop.event {
+            PTRACE_EVENT_SECCOMP => self.begin_call(thread, is_slice_over),
+            PTRACE_EVENT_CLONE | PTRACE_EVENT_FORK | PTRACE_EVENT_VFORK => self.adopt_child(thread, stop.event),
+            PTRACE_EVENT_EXEC => self.begin_program(thread),
+            0 if stop.signal == SIGSEGV && self.cpu.emulate(thread, clock)? => {
+                Ok(if is_slice_over { Step::Yields } else { Step::Continues })
+            }
+            0 => self.receive_signal(thread, stop.signal),
+            _ => Ok(Step::Continues),
+        }
+    }
+
+    fn receive_signal(&mut self, thread: Tid, signal: i32) -> Result<Step, Failure> {
+        // A handler ends the interrupted call. Without one, the call continues with its deadline.
+        let state = self.thread(thread);
+        if state.progress.since.is_some() && thread.has_handler(signal) {
+            let transferred = std::mem::take(&mut state.progress).transferred;
+            if transferred > 0 {
+                thread.set_registers(&Registers { rax: transferred as u64, ..thread.registers()? })?;
+            }
+        }
+
+        state.signal = signal;
+        Ok(Step::Continues)
+    }
+
+    pub(super) fn read_call(&self, thread: Tid) -> Result<Call, Failure> {
+        let state = &self.threads[&thread];
+        Ok(Call::new(thread, state, self.hosts[state.host].clock)?)
+    }
+
+    fn begin_call(&mut self, thread: Tid, is_slice_over: bool) -> Result<Step, Failure> {
+        let call = self.read_call(thread)?;
+        if !call.is_first_attempt() {
+            return self.handle(call);
+        }
+
+        let is_point = self.preempts && matches!(table::class(call.number), Class::Preemptible(_));
+        if is_point && let Some(delay) = self.next_preemption(&call)? {
+            let deadline = Some(call.clock.after(delay.as_nanos() as Nanos));
+            self.thread(thread).call = Some(call);
+            return Ok(Step::Waits(Wait { deadline, ..Wait::because(Reason::Preempted) }));
+        }
+
+        if is_slice_over {
+            self.thread(thread).call = Some(call);
+            return Ok(Step::Yields);
+        }
+        self.handle(call)
+    }
+
+    fn next_preemption(&mut self, call: &Call) -> Result<Option<Duration>, Error> {
+        let host = &mut self.hosts[call.host];
+        host.points += 1;
+        let nth = host.points;
+
+        if nth % PREEMPTION_WINDOW == 1 {
+            self.channel.send(&Report::Preemptions { first: nth }).context("asking for preemptions")?;
+            let chosen: Vec<(u32, Duration)> = self.channel.receive().context("receiving preemptions")?;
+            host.preemptions.extend(chosen);
+        }
+
+        let delay = host.preemptions.remove(&nth);
+        if delay.is_some() {
+            let program = self.program_name(call.thread).to_owned();
+            self.hosts[call.host].notices.push(Notice::Preempted { nth, program, call: call.number });
+        }
+        Ok(delay)
+    }
+
+    pub(super) fn handle(&mut self, mut call: Call) -> Result<Step, Failure> {
+        let (Class::Handled(handler) | Class::Preemptible(handler) | Class::HandledIf(.., handler)) =
+            table::class(call.number)
+        else {
+            return Err(self.unsupported_call(&call).into());
+        };
+
+        let outcome = match handler(self, &mut call) {
+            Err(Failure::Errno(error)) => Outcome::Return(-i64::from(error.raw_os_error())),
+            other => other?,
+        };
+
+        match outcome {
+            Outcome::Pass => self.finish(&call, 0),
+            Outcome::Return(result) => {
+                call.set_result(result)?;
+                self.finish(&call, result);
+            }
+            Outcome::ReturnAndYield(result) => {
+                call.set_result(result)?;
+                self.finish(&call, result);
+                return Ok(Step::Yields);
+            }
+            Outcome::ReturnLater(result, wait) => {
+                call.set_result(result)?;
+                self.finish(&call, result);
+                return Ok(Step::Waits(wait));
+            }
+            Outcome::Retry(restart) => self.restart(&mut call, restart)?,
+            Outcome::Block(wait, restart) => return self.block(call, wait, restart),
+        }
+        Ok(Step::Continues)
+    }
+
+    fn block(&mut self, mut call: Call, wait: Wait, restart: Restart) -> Result<Step, Failure> {
+        let thread = call.thread;
+        if self.thread(thread).is_signalled && wait.reason != Reason::Exited {
+            self.restart(&mut call, restart)?;
+            return Ok(Step::Continues);
+        }
+
+        if call.was_performed() {
+            self.restart(&mut call, restart)?;
+        } else {
+            call.progress.since.get_or_insert(call.clock.now());
+            self.thread(thread).call = Some(call);
+        }
+        Ok(Step::Waits(wait))
+    }
+
+    /// Leaves a call as interrupted. When the thread resumes, the kernel runs a signal handler or repeats the call, so
+    /// `EINTR`, `SA_RESTART` and temporary signal masks need no emulation.
+    fn restart(&mut self, call: &mut Call, restart: Restart) -> Result<(), Failure> {
+        if !call.was_performed() {
+            call.replace(SYS_pause, &[]);
+            self.attempt(call)?;
+        }
+        call.set_result(restart as i64)?;
+
+        call.progress.since.get_or_insert(call.clock.now());
+        self.thread(call.thread).progress = call.progress;
+        Ok(())
+    }
+
+    fn finish(&mut self, call: &Call, result: i64) {
+        self.thread(call.thread).progress = Progress::default();
+
+        let elapsed = call.clock.now() - self.hosts[call.host].first_uptime.unwrap_or(0);
+        self.journal.entries.push(Entry {
+            micros: (elapsed / MICROSECOND) as u64,
+            host: call.host as u16,
+            program_name: self.processes[&call.process].name,
+            thread: call.thread.0 as u16,
+            call: call.number as u16,
+            result: result as u32,
+            written_hash: call.progress.written_hash as u32,
+        });
+    }
+
+    fn unsupported_call(&self, call: &Call) -> Error {
+        let name = match table::row(call.number) {
+            Some(_) => table::name(call.number).to_owned(),
+            None => format!("number {}", call.number),
+        };
+        Error::Unsupported(format!("the system call {name}, which `{}` made", self.program_name(call.thread)))
+    }
+
+    /// Ends the run because of a feature, which is a noun phrase.
+    pub fn unsupported(&self, thread: Tid, feature: &str) -> Failure {
+        Error::Unsupported(format!("{feature}, which `{}` used", self.program_name(thread))).into()
+    }
+}

@@ -1,0 +1,93 @@
+//! The state of one simulated machine.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use rand_xoshiro::Xoshiro256PlusPlus;
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use super::clock::{Clock, Nanos};
+use super::thread::Wait;
+use crate::ProgramId;
+use crate::linux::calls::timers::Timers;
+use crate::linux::protocol::{Notice, SocketId};
+use crate::linux::sandbox::HostNamespaces;
+use crate::linux::sys::descriptors::Epoll;
+use crate::linux::sys::tracee::Tid;
+
+pub struct Host {
+    pub namespaces: HostNamespaces,
+    pub clock: Clock,
+    pub first_uptime: Option<Nanos>,
+    pub ready: VecDeque<Tid>,
+    pub waiting: BTreeMap<Tid, Wait>,
+    /// True if a thread became ready since the last turn, and the handle does not know yet.
+    pub needs_turn: bool,
+    pub timers: Timers,
+    /// Watches our ends of the host's pipes and doorbells.
+    pub epoll: Epoll,
+    pub notices: Vec<Notice>,
+    /// The sockets that the handle has yet to close.
+    pub closed_sockets: Vec<SocketId>,
+    /// The preemption points that its threads have reached.
+    pub points: u32,
+    /// The preemptions in the current window of points.
+    pub preemptions: BTreeMap<u32, Duration>,
+    random: Xoshiro256PlusPlus,
+}
+
+impl Host {
+    pub fn new(name: &str, address: Ipv4Addr, seed: u64) -> io::Result<Host> {
+        let namespaces = HostNamespaces::enter(name, address)?;
+
+        Ok(Host {
+            namespaces,
+            clock: Clock::new()?,
+            first_uptime: None,
+            ready: VecDeque::new(),
+            waiting: BTreeMap::new(),
+            needs_turn: false,
+            timers: Timers::default(),
+            epoll: Epoll::new()?,
+            notices: Vec::new(),
+            closed_sockets: Vec::new(),
+            points: 0,
+            preemptions: BTreeMap::new(),
+            random: Xoshiro256PlusPlus::seed_from_u64(xxh3_64_with_seed(name.as_bytes(), seed)),
+        })
+    }
+
+    pub fn random_bytes(&mut self, length: usize) -> Vec<u8> {
+        let mut bytes = vec![0; length];
+        self.random.fill_bytes(&mut bytes);
+        bytes
+    }
+
+    /// The uptime at which the first timer expires, or the first wait ends.
+    pub fn next_deadline(&self) -> Option<Nanos> {
+        let waits = self.waiting.values().filter_map(|wait| wait.deadline);
+        waits.chain(self.timers.deadlines()).map(|deadline| self.clock.uptime_at(deadline)).min()
+    }
+}
+
+/// The owner of a descriptor in [`Host::epoll`].
+pub enum Source {
+    Pipes(ProgramId),
+    Doorbell(SocketId),
+}
+
+impl Source {
+    pub fn token(self) -> u64 {
+        match self {
+            Source::Pipes(ProgramId(program)) => u64::from(program),
+            Source::Doorbell(socket) => 1 << 32 | u64::from(socket),
+        }
+    }
+
+    pub fn of(token: u64) -> Source {
+        if token >> 32 == 0 { Source::Pipes(ProgramId(token as u32)) } else { Source::Doorbell(token as u32) }
+    }
+}

@@ -1,0 +1,196 @@
+//! Starts the commands of the simulation, and serves their standard streams.
+
+use std::collections::VecDeque;
+use std::ffi::CString;
+use std::io;
+use std::os::fd::OwnedFd;
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
+
+use libc::*;
+use rustix::buffer::spare_capacity;
+
+use super::Tracer;
+use super::host::Source;
+use super::thread::Process;
+use crate::linux::Context;
+use crate::linux::calls::Failure;
+use crate::linux::protocol::Notice;
+use crate::linux::sys::descriptors::is_ready;
+use crate::linux::sys::process::Launch;
+use crate::linux::sys::tracee::{self, Tid};
+use crate::{Command, Error, ProgramId, Stream};
+
+/// The size of the stack decides where libraries are mapped. A core limit of 1 also stops dumps into a pipe.
+const LIMITS: &[(u32, u64)] = &[(RLIMIT_STACK, 8 << 20), (RLIMIT_NOFILE, 65_536), (RLIMIT_CORE, 1)];
+
+/// Turns off `rdrand` and `rdseed` in OpenSSL, for CPUs that can't trap `cpuid`.
+const OPENSSL_MASK: &str = "~0x4000000000000000:~0x40000";
+
+const NO_PTRACE: &str = "ptrace is not allowed (set `kernel.yama.ptrace_scope` to 2 or less, and use no debugger; \
+    in Docker, use `--cap-add SYS_PTRACE`)";
+const NO_PIDFD: &str = "the system call pidfd_getfd is not allowed (in Docker, use `--cap-add SYS_PTRACE`)";
+
+pub struct Program {
+    pub host: usize,
+    path: String,
+    /// The first process, which leads the group.
+    pub group: Tid,
+    input: Option<OwnedFd>,
+    queued_input: VecDeque<u8>,
+    is_input_complete: bool,
+    outputs: Vec<(Stream, OwnedFd)>,
+}
+
+impl Tracer {
+    pub(super) fn spawn(&mut self, id: ProgramId, host: usize, mut command: Command) -> Result<(), Error> {
+        if !self.cpu.traps_cpuid {
+            command.env.entry("OPENSSL_ia32cap".to_owned()).or_insert_with(|| OPENSSL_MASK.to_owned());
+        }
+
+        let program = self.fork(id, host, &command).context("starting a program")?;
+        let child = program.group;
+        child.seize().context(NO_PTRACE)?;
+
+        let process = Process::new(child, host, id, self.name_index(Path::new(&program.path))).context(NO_PIDFD)?;
+        process.duplicate(0).context(NO_PIDFD)?;
+
+        self.programs.insert(id, program);
+        self.processes.insert(child, process);
+        self.add_thread(child, host, child);
+
+        // This byte releases the child, which runs until its filter stops it at `execve`.
+        self.write_input(id, &[0]);
+        match self.await_stop(child).and_then(|_| self.read_call(child)) {
+            Ok(call) => self.thread(child).call = Some(call),
+            Err(Failure::Fatal(error)) => return Err(error),
+            Err(Failure::Gone | Failure::Errno(_)) => {}
+        }
+        Ok(())
+    }
+
+    fn fork(&self, id: ProgramId, host: usize, command: &Command) -> io::Result<Program> {
+        let (their_input, input) = io::pipe()?;
+        let (output, their_output) = io::pipe()?;
+        let (errors, their_errors) = io::pipe()?;
+
+        let ours: [OwnedFd; 3] = [input.into(), output.into(), errors.into()];
+        for pipe in &ours {
+            rustix::io::ioctl_fionbio(pipe, true)?;
+            self.hosts[host].epoll.add(pipe, EPOLLIN | EPOLLOUT, Source::Pipes(id).token())?;
+        }
+
+        let variables = command.env.iter().map(|(name, value)| CString::new(format!("{name}={value}")));
+        let launch = Launch {
+            words: command.words.iter().map(|word| CString::new(word.as_str())).collect::<Result<_, _>>()?,
+            variables: variables.collect::<Result<_, _>>()?,
+            directory: CString::new(command.directory.as_os_str().as_bytes())?,
+            stdio: [their_input.into(), their_output.into(), their_errors.into()],
+            namespaces: &self.hosts[host].namespaces.files,
+            limits: LIMITS,
+            filter: &self.filter,
+        };
+
+        let [input, output, errors] = ours;
+        Ok(Program {
+            host,
+            path: command.words.first().cloned().unwrap_or_default(),
+            group: launch.fork()?,
+            input: Some(input),
+            queued_input: VecDeque::new(),
+            is_input_complete: false,
+            outputs: vec![(Stream::Output, output), (Stream::Errors, errors)],
+        })
+    }
+
+    pub(super) fn write_input(&mut self, id: ProgramId, bytes: &[u8]) {
+        if let Some(program) = self.programs.get_mut(&id) {
+            program.queued_input.extend(bytes);
+            program.flush_input();
+        }
+    }
+
+    pub(super) fn close_input(&mut self, id: ProgramId) {
+        if let Some(program) = self.programs.get_mut(&id) {
+            program.is_input_complete = true;
+            program.flush_input();
+        }
+    }
+
+    pub(super) fn serve_pipes(&mut self, id: ProgramId) {
+        let Some(program) = self.programs.get_mut(&id) else { return };
+        let notices = &mut self.hosts[program.host].notices;
+
+        program.flush_input();
+        program.outputs.retain(|(stream, pipe)| {
+            let mut bytes = Vec::new();
+            let is_open = drain(pipe, &mut bytes);
+
+            if !bytes.is_empty() {
+                notices.push(Notice::Wrote(id, *stream, bytes));
+            }
+            if !is_open {
+                notices.push(Notice::Closed(id, *stream));
+            }
+            is_open
+        });
+    }
+
+    pub(super) fn kill_program(&mut self, id: ProgramId) -> Result<(), Error> {
+        let Some(&Program { host, group, .. }) = self.programs.get(&id) else { return Ok(()) };
+
+        for process in self.processes_of(host) {
+            if process == group || tracee::group_of(process) == Some(group) {
+                self.kill_process(process)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn report_end(&mut self, id: ProgramId, has_executed: bool, status: i32) {
+        self.serve_pipes(id);
+        let Some(program) = self.programs.get_mut(&id) else { return };
+
+        // Without events, `poll` reports only that no reader is left.
+        program.input.take_if(|pipe| is_ready(pipe, 0));
+
+        let result = match WEXITSTATUS(status) {
+            _ if WIFSIGNALED(status) => Err(format!("signal {}", WTERMSIG(status))),
+            0 => Ok(()),
+            code if has_executed => Err(format!("exit status {code}")),
+            error => Err(format!("can't start {}: {}", program.path, io::Error::from_raw_os_error(error))),
+        };
+        self.hosts[program.host].notices.push(Notice::Ended(id, result));
+    }
+}
+
+impl Program {
+    fn flush_input(&mut self) {
+        while let Some(pipe) = &self.input
+            && !self.queued_input.is_empty()
+        {
+            match rustix::io::write(pipe, self.queued_input.make_contiguous()) {
+                Ok(written) => drop(self.queued_input.drain(..written)),
+                Err(rustix::io::Errno::AGAIN) => return,
+                Err(_) => self.input = None,
+            }
+        }
+
+        self.queued_input.clear();
+        if self.is_input_complete {
+            self.input = None;
+        }
+    }
+}
+
+/// Reads all that a pipe holds. Returns false at its end.
+fn drain(pipe: &OwnedFd, into: &mut Vec<u8>) -> bool {
+    loop {
+        into.reserve(PIPE_BUF);
+        match rustix::io::read(pipe, spare_capacity(into)) {
+            Ok(0) => return false,
+            Ok(_) => {}
+            Err(_) => return true,
+        }
+    }
+}
