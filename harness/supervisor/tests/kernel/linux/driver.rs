@@ -1,0 +1,110 @@
+//! A minimal simulation with two hosts and no network.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::Wake;
+use std::time::Duration;
+
+use shakedown_supervisor::{Clocks, Command, DIRECTORY, Event, ProgramId, Setup, Supervisor, World};
+
+/// The date at the start. The second host is a day ahead.
+const DATES: [Duration; 2] = [Duration::from_secs(1_000_000_000), Duration::from_secs(1_000_086_400)];
+
+pub struct Run {
+    pub supervisor: Supervisor,
+    pub world: Preemptions,
+    /// All that the programs wrote to both streams.
+    pub output: String,
+    pub now: Duration,
+    next: [Option<Duration>; 2],
+    woken: [Arc<Flag>; 2],
+    results: BTreeMap<ProgramId, Result<(), String>>,
+}
+
+pub struct Preemptions {
+    pub every: Option<u32>,
+}
+
+impl World for Preemptions {
+    fn socket(&self, _: ProgramId, _: bool) -> Box<dyn shakedown_machine::Socket> {
+        panic!("these tests have no network")
+    }
+
+    fn preemption(&self, nth: u32) -> Option<Duration> {
+        nth.is_multiple_of(self.every?).then_some(Duration::from_micros(300))
+    }
+}
+
+#[derive(Default)]
+struct Flag(AtomicBool);
+
+impl Wake for Flag {
+    fn wake(self: Arc<Self>) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+impl Run {
+    pub fn new(seed: u64) -> Run {
+        let hosts = vec![("n1".to_owned(), Ipv4Addr::new(10, 0, 0, 1)), ("n2".to_owned(), Ipv4Addr::new(10, 0, 0, 2))];
+        let setup = Setup { seed, hosts, overlays: vec![env!("CARGO_TARGET_TMPDIR").into()] };
+
+        Run {
+            supervisor: Supervisor::start(&setup).expect("the supervisor starts"),
+            world: Preemptions { every: None },
+            output: String::new(),
+            now: Duration::ZERO,
+            next: [None; 2],
+            woken: Default::default(),
+            results: BTreeMap::new(),
+        }
+    }
+
+    pub fn spawn(&mut self, host: usize, words: &[&str]) -> ProgramId {
+        let command = Command {
+            words: words.iter().map(ToString::to_string).collect(),
+            env: std::env::vars().filter(|(name, _)| name == "PATH").collect(),
+            directory: DIRECTORY.into(),
+        };
+        self.supervisor.spawn(host, &command)
+    }
+
+    /// Runs until the program ends, the supervisor fails, or no host has work.
+    pub fn finish(&mut self, program: ProgramId) -> Result<(), String> {
+        self.next = [Some(self.now); 2];
+
+        loop {
+            if let Some(result) = self.results.remove(&program) {
+                return result;
+            }
+
+            for (next, woken) in self.next.iter_mut().zip(&self.woken) {
+                if woken.0.swap(false, Ordering::Relaxed) {
+                    *next = Some(self.now);
+                }
+            }
+            let (next, host) = (0..2).filter_map(|host| Some((self.next[host]?, host))).min().ok_or("all wait")?;
+
+            self.now = Duration::from_millis(next.as_millis() as u64);
+            self.run_turn(host)?;
+        }
+    }
+
+    fn run_turn(&mut self, host: usize) -> Result<(), String> {
+        let clocks = Clocks { uptime: self.now, date: DATES[host] + self.now };
+        let waker = Arc::clone(&self.woken[host]).into();
+        let turn = self.supervisor.run(host, clocks, &self.world, &waker).map_err(|error| error.to_string())?;
+
+        self.next[host] = turn.next;
+        for event in turn.events {
+            match event {
+                Event::Wrote { bytes, .. } => self.output += &String::from_utf8_lossy(&bytes),
+                Event::Ended { program, result } => _ = self.results.insert(program, result),
+                Event::Closed { .. } | Event::Preempted { .. } => {}
+            }
+        }
+        Ok(())
+    }
+}
