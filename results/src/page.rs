@@ -111,6 +111,8 @@ struct Report {
     /// False for a checked history file, which has no plan, faults or trace.
     is_run: bool,
     is_real: bool,
+    /// Says what a replay does.
+    replay_note: &'static str,
     explanation: Headline,
     /// The messages that led to the failure, as HTML.
     diagram: Option<String>,
@@ -220,6 +222,7 @@ fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, question: Optio
         run: visible(&record.run),
         is_run: !record.nodes.is_empty(),
         is_real: record.is_real(),
+        replay_note: next_steps::replay_note(record),
         next: witnesses.main().and_then(|main| NextSteps::of(&analysis, main)),
         explanation: Headline::of(&analysis),
         diagram,

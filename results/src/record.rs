@@ -12,6 +12,7 @@ pub mod nemesis;
 pub(crate) mod percentile;
 #[doc(hidden)]
 pub mod real;
+mod repetition;
 #[doc(hidden)]
 pub mod replay;
 pub mod saturation;

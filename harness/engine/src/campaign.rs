@@ -1,6 +1,7 @@
 //! Runs many plans on all cores. The results are ordered by job, so that they do not depend on the number of threads.
 
 pub mod determinism;
+mod repetition;
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -13,7 +14,6 @@ use shakedown_results::record::replay::ReplayCommand;
 use shakedown_results::store::directory::WriteError;
 use shakedown_results::{AnomalyRecord, ExplanationRecord, RunRecord, VerdictWord};
 
-use crate::campaign::determinism::Recorded;
 use crate::plan::Plan;
 use crate::run::catalogue::{JudgedRun, Pairing};
 use crate::search::Scenario;
@@ -60,8 +60,8 @@ impl Examples {
     /// Counts a run. Returns true if it is notable, and among the first of its cause.
     fn admit(&mut self, record: &RunRecord) -> bool {
         let has_passed = record.verdict == VerdictWord::Valid;
-        // An anomaly of a real run can't be had again, so it is kept even if the mode allows it.
-        let is_unique = record.is_real() && !record.anomalies.is_empty();
+        // An anomaly of real programs is costly to get again, so it is kept even if the mode allows it.
+        let is_unique = record.has_programs() && !record.anomalies.is_empty();
         if has_passed && !is_unique {
             return false;
         }
@@ -105,7 +105,7 @@ impl Campaign<'_> {
         parallel::for_each(
             self.threads,
             waiting,
-            |job| (job, self.one(job, traces)),
+            |job| (job, self.one(job, job.seed == jobs[0].seed, traces)),
             |(job, mut judged)| {
                 let is_aborted = judged.record.abort_reason().is_some();
                 let keep = examples.admit(&judged.record) || job.keep || is_aborted;
@@ -125,7 +125,7 @@ impl Campaign<'_> {
         );
     }
 
-    fn one(&self, job: &Job<'_>, traces: Option<&Path>) -> JudgedRun {
+    fn one(&self, job: &Job<'_>, is_first_seed: bool, traces: Option<&Path>) -> JudgedRun {
         let begun = ThreadTime::now();
         let apart = machine::time_apart();
 
@@ -135,12 +135,16 @@ impl Campaign<'_> {
         let run = |plan: Plan| job.pairing.run_drawn(plan, traces, is_kept).expect("a drawn plan is valid");
         let again = self.verify_determinism.then(|| run(plan.clone()));
         let mut judged = run(plan);
+        match &again {
+            Some(again) => judged.record_repetition(again),
+            None => judged.verify_repetition(job.pairing, is_first_seed),
+        }
 
         judged.record.place = job.scenario.place.clone();
         judged.record.replay = job.pairing.command(job.scenario, &job.seed.to_string());
         judged.record.seconds = (begun.elapsed() + machine::time_apart() - apart).as_secs_f64();
 
-        if let Some(again) = again.filter(|again| again.record.events_hash != judged.record.events_hash) {
+        if let Some(again) = again.filter(|again| judged.first_difference(again).is_some()) {
             judged.record.verdict = VerdictWord::Invalid;
             judged.record.set_accepted(false);
             judged.record.anomalies.insert(0, differs(&judged, &again));
@@ -164,7 +168,7 @@ pub fn cause(record: &RunRecord) -> String {
 
 fn differs(one: &JudgedRun, other: &JudgedRun) -> AnomalyRecord {
     let first = one.events().into_iter().zip(other.events()).find(|(one, other)| one != other).map(|(one, _)| one.time);
-    let how = Recorded::of(one).differs_from(&Recorded::of(other)).unwrap_or_default();
+    let how = one.first_difference(other).unwrap_or_default();
     AnomalyRecord {
         name: "nondeterminism".to_owned(),
         breaks: "determinism".to_owned(),

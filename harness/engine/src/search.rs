@@ -5,6 +5,7 @@ mod generator;
 mod harsh;
 mod kinds;
 mod load;
+pub mod programs;
 pub(crate) mod regions;
 #[doc(hidden)]
 pub mod rollouts;

@@ -6,24 +6,31 @@
 //!       ──► router ◄─────────────packets───► └─ keeper of clients ─ client programs
 //! ```
 //!
-//! Everything on the left shares one thread, and writes to the driver's recorder.
+//! Everything on the left shares one thread, and writes to the driver's recorder. In simulated time, the [`simulation`]
+//! takes the place of the keepers and the router.
 
 mod addresses;
+mod archive;
 mod clients;
 mod clock;
 mod evidence;
 mod host;
 mod keeper;
+mod kept_host;
 mod node;
 mod output;
 mod recipe;
 mod router;
 mod run;
 mod servers;
+mod setups;
+pub mod simulation;
 
-pub use host::{Host, Running, missing_namespaces};
+pub use evidence::Evidence;
+pub use host::{Host, Input, Running};
 pub use keeper::protocol::{Order, Program, Site};
 pub use keeper::serve_if_keeper;
+pub use kept_host::{KeptHost, missing_namespaces};
 pub use output::{LONGEST_LINE, Lines, Tail, shortened};
 pub use recipe::{check, impossible, outside};
 pub use run::execute;

@@ -61,7 +61,7 @@ pub enum ProgramError {
 }
 
 impl Programs {
-    /// The pairings for the plan in `file`; none for a simulated plan.
+    /// The pairings for the plan in `file`; none for a plan without programs.
     ///
     /// # Errors
     /// If the user has not named its programs, or their description is invalid.
@@ -74,7 +74,8 @@ impl Programs {
             return Err(ProgramError::NeedlessBin);
         }
 
-        let definition = match (RunSpec::decode(plan)?.origin, &self.system) {
+        let spec = RunSpec::decode(plan)?;
+        let mut definition = match (spec.origin.clone(), &self.system) {
             (None, None) => return Ok(Vec::new()),
             (None, Some(_)) => return Err(ProgramError::NeedlessSystem),
             (Some(origin), Some(system)) => Definition::named(Origin { system: system.clone(), ..origin })?,
@@ -83,6 +84,7 @@ impl Programs {
                 Definition::load(Origin { system, ..origin }).map_err(ProgramError::Invalid)?
             }
         };
+        definition.set_simulated(spec.is_harsh());
         definition.pairings().map_err(ProgramError::Invalid)
     }
 

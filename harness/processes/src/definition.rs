@@ -23,7 +23,7 @@ use crate::definition::included::INCLUDED;
 use crate::definition::terms::RECOVERS;
 use crate::workloads::checks::RULES;
 use crate::workloads::served::{self, Rules};
-pub use faults::{Choice, OwnCommand};
+pub use faults::{Choice, OwnCommand, meets_programs};
 pub use placeholders::{Address, Circumstances, Placeholders};
 pub use roles::{Node, Probe, Restart, Role};
 
@@ -58,6 +58,10 @@ pub struct Definition {
     pub(crate) converge_ms: Option<u64>,
     overlap: bool,
     pub(crate) keep_data: bool,
+    simulate: bool,
+    /// The value of `--simulate`, which overrides the file.
+    #[serde(skip)]
+    simulate_option: Option<bool>,
     refuses_root: bool,
     prepare: Vec<Words>,
     node: Option<Node>,
@@ -104,6 +108,8 @@ impl Default for Definition {
             prepare: Vec::new(),
             overlap: false,
             keep_data: false,
+            simulate: false,
+            simulate_option: None,
             node: None,
             follower: None,
             as_role: Node::default(),
@@ -213,6 +219,25 @@ impl Definition {
     #[doc(hidden)]
     pub fn keep_data(&mut self) {
         self.keep_data = true;
+    }
+
+    /// Chooses simulated or real time, whatever the file says.
+    #[doc(hidden)]
+    pub fn set_simulated(&mut self, is_simulated: bool) {
+        self.simulate_option = Some(is_simulated);
+    }
+
+    pub(crate) fn is_simulated(&self) -> bool {
+        self.simulate_option.unwrap_or(self.simulate)
+    }
+
+    /// The option that a command needs to make the same choice.
+    pub(crate) fn option_of_time(&self) -> Option<&'static str> {
+        match (self.simulate, self.is_simulated()) {
+            (false, true) => Some(" --simulate"),
+            (true, false) => Some(" --simulate=false"),
+            _ => None,
+        }
     }
 
     /// A file with rules needs to name neither their workload nor a mode.

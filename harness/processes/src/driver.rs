@@ -1,5 +1,7 @@
 //! Takes real nodes through a run: their start, the operations under faults, and the [`ending`]. Servers and
 //! Maelstrom's nodes differ only in how they implement [`Nodes`].
+//!
+//! A simulated run must repeat, so every `select!` of a run is `biased`, and its times come from tokio's clock.
 
 pub mod doubts;
 mod downtimes;
@@ -89,6 +91,7 @@ impl Driver<'_> {
     pub async fn run(&self) -> Result<(), Error> {
         let nemesis = self.recorder.tick_until_aborted(|action| self.nodes.perform(action), || self.nodes.deliver());
         tokio::select! {
+            biased;
             () = nemesis => Ok(()),
             ended = self.through_all_phases() => ended,
         }

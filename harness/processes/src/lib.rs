@@ -1,5 +1,5 @@
-//! Runs plans against real processes, in real time. Plans, faults, workloads and judges are those of the engine; only
-//! the cluster differs.
+//! Runs plans against real processes, in real or simulated time. Plans, faults, workloads and judges are those of the
+//! engine; only the cluster differs.
 //!
 //! ```text
 //!   system file ──► pairing ──┐                 ┌─► cluster: servers and client programs
@@ -19,8 +19,8 @@
 //! | `definition` | system files, also the included ones and those of `shakedown new` |
 //! | `verdict` | withdraws the failures that an overload explains, and the passes that are in doubt |
 //! | `driver` | takes nodes through the phases of a run, and records it |
-//! | `reduce` | replays and reduces plans by repetition |
-//! | `cluster` | servers and client programs in namespaces, and their faults |
+//! | `reduce` | replays and reduces plans in few runs |
+//! | `cluster` | servers and client programs in namespaces or in the simulation, and their faults |
 //! | `pairing` | draws, runs and judges the plans of a system file |
 //! | `maelstrom` | the same for Maelstrom's nodes, with their network and services |
 //! | `consent` | decides which programs a stored plan may start |

@@ -36,7 +36,7 @@ use shakedown_engine::plan::{Plan, PlanError};
 use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::run::judge::judge_by;
 use shakedown_engine::run::reproduce::{Repetitions, Reproducer};
-use shakedown_engine::search::Scenario;
+use shakedown_engine::search::{Scenario, programs};
 use shakedown_history::internal::quoted;
 use shakedown_results::explain::cause::wrong_operation;
 use shakedown_results::explain::diagram::Diagram;
@@ -46,6 +46,7 @@ use shakedown_system::{ModeInfo, Properties, SystemInfo};
 use shakedown_workloads::Workload;
 
 use crate::protocol::session::Clients;
+use crate::reduce::budgeted::Budgeted;
 use crate::reduce::repeat::Sampling;
 use crate::verdict::conclude;
 use crate::workloads::checks::requests;
@@ -63,6 +64,7 @@ pub struct Maelstrom {
     options: Options,
     workload: MaelstromWorkload,
     info: SystemInfo,
+    is_simulated: bool,
 }
 
 /// The result of one test.
@@ -105,13 +107,21 @@ impl Maelstrom {
             options,
             workload,
             info: SystemInfo { name, summary: String::new(), modes: vec![mode], defects: Vec::new() },
+            is_simulated: false,
         })
+    }
+
+    /// Makes its plans run in simulated or in real time.
+    #[must_use]
+    pub fn simulated(self, is_simulated: bool) -> Maelstrom {
+        Maelstrom { is_simulated, ..self }
     }
 
     /// The test that a plan belongs to. Returns `None` for a plan of anything else.
     pub fn of(plan: &Plan) -> Option<Result<Maelstrom, String>> {
         let options = Options::deserialize(plan.parameters.get(KEY)?);
-        Some(options.map_err(|error| format!("parameters.{KEY}: {error}")).and_then(Maelstrom::new))
+        let test = options.map_err(|error| format!("parameters.{KEY}: {error}")).and_then(Maelstrom::new);
+        Some(test.map(|test| test.simulated(RunSpec::decode(plan).is_ok_and(|spec| spec.is_harsh()))))
     }
 
     /// The options of `replay` that name the program and its arguments.
@@ -130,7 +140,7 @@ impl Maelstrom {
     /// Draws the plan of a seed.
     pub fn plan(&self, name: String, seed: u64) -> Plan {
         let options = &self.options;
-        let plan = RunSpec {
+        let mut plan = RunSpec {
             name,
             system: self.info.name.clone(),
             mode: ONLY_MODE.to_owned(),
@@ -141,7 +151,12 @@ impl Maelstrom {
             clients: load::draw(options, seed),
             ..RunSpec::new(seed, options.nodes())
         };
-        RunSpec { faults: faults::draw(options, &plan), ..plan }.sealed()
+        plan.faults = faults::draw(options, &plan);
+
+        if self.is_simulated {
+            programs::simulate(&mut plan);
+        }
+        plan.sealed()
     }
 
     /// Runs a plan and judges it.
@@ -159,7 +174,7 @@ impl Maelstrom {
             run::execute(&self.options, &spec, &workload);
 
         // The requests that were open when a test was aborted would look like lost ones.
-        let checks = if ran.facts.is_aborted { Vec::new() } else { workload.checks() };
+        let checks = if ran.is_cut_short { Vec::new() } else { workload.checks() };
         let mut record = judge_by(&spec, plan.content_hash(), mode, &checks, &ran.execution);
         record.set_first_client(plan.nodes.len());
         // No probe measures the time of the recovery.
@@ -249,7 +264,7 @@ impl Pairing for Maelstrom {
     }
 
     fn sampler(&self) -> Option<&dyn Reproducer> {
-        Some(&Sampling::MAELSTROM)
+        Some(if self.is_simulated { &Budgeted } else { &Sampling::MAELSTROM })
     }
 
     fn draw(&self, _: &Scenario, seed: u64) -> Result<Plan, PlanError> {

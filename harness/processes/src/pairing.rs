@@ -10,7 +10,7 @@ use std::time::Duration;
 use clap::ValueEnum;
 use serde_json::{Value as Json, json};
 use shakedown_checkers::{Claim, Rule, read_rounds};
-use shakedown_engine::faults::{Group, Kind, Runner};
+use shakedown_engine::faults::{Group, Kind};
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::plan::{Plan, PlanError};
 use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
@@ -28,8 +28,9 @@ use shakedown_workloads::{Bank, Check, Counter, Kv, ListAppend, Registers, Set, 
 
 use crate::cluster;
 use crate::definition::terms::{RECOVERS, Recovery, Terms};
-use crate::definition::{Definition, position};
+use crate::definition::{Definition, meets_programs, position};
 use crate::protocol::session::{Clients, Served};
+use crate::reduce::budgeted::Budgeted;
 use crate::reduce::repeat::Sampling;
 use crate::verdict::{Ran, conclude};
 use crate::workloads::further_load::FurtherLoad;
@@ -93,7 +94,7 @@ impl Definition {
             most_nodes: self.most_nodes,
             client_waits: Some(Duration::from_millis(self.client.timeout_ms)),
             endures: Kind::names(&endured),
-            never_meets: Kind::missing_in(Runner::Processes),
+            never_meets: Kind::ALL.iter().filter(|kind| !meets_programs(**kind)).map(|kind| kind.name()).collect(),
             ..ModeInfo::new(Properties::default(), "", "", &[])
         };
         let modes = self.modes().map(|(name, mode)| {
@@ -195,14 +196,17 @@ impl<W: Served> Pairing for RealPair<W> {
     }
 
     fn sampler(&self) -> Option<&dyn Reproducer> {
-        Some(&Sampling::SERVERS)
+        Some(if self.definition.is_simulated() { &Budgeted } else { &Sampling::SERVERS })
     }
 
     fn real_options(&self) -> Option<String> {
         let Definition { name, origin, .. } = &*self.definition;
         let file = (origin.system != *name).then(|| format!(" --system {}", quoted(&origin.system)));
         let claims = origin.claims.iter().map(|claim| format!(" --claim {claim}"));
-        file.into_iter().chain(claims).reduce(|all, option| all + &option)
+        file.into_iter()
+            .chain(claims)
+            .chain(self.definition.option_of_time().map(str::to_owned))
+            .reduce(|all, option| all + &option)
     }
 
     fn notes(&self, scenario: &Scenario) -> Vec<String> {
@@ -211,7 +215,11 @@ impl<W: Served> Pairing for RealPair<W> {
 
     fn run_name(&self, scenario: &Scenario, seed: &str) -> String {
         // Some stores of artifacts refuse a colon.
-        let name = scenario.run_name(self.workload(), seed).replace(':', "-");
+        let mut name = scenario.run_name(self.workload(), seed).replace(':', "-");
+        if self.definition.is_simulated() {
+            name += "-simulated";
+        }
+
         let claims = self.definition.origin.claims.iter();
         claims.fold(name, |name, claim| format!("{name}-as-{claim}"))
     }
@@ -229,9 +237,9 @@ impl<W: Served> Pairing for RealPair<W> {
         let mode = spec.mode_in(&self.info, self.workload())?;
         let choices = plans::choices(definition, scenario).map_err(|problem| definition.invalid(problem))?;
         let kinds: Vec<Kind> = choices.iter().map(|choice| choice.kind).collect();
-        cluster::check(definition, &spec, &kinds).map_err(|problem| definition.invalid(problem))?;
 
         let plan = plans::adapt(spec, definition, mode, &choices);
+        cluster::check(definition, &plan, &kinds).map_err(|problem| definition.invalid(problem))?;
         plan.validate()?;
         Ok(plan.sealed())
     }
@@ -241,7 +249,7 @@ impl<W: Served> Pairing for RealPair<W> {
     fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
         let mut control = RunSpec::of(&plan)?;
         control.faults.retain(|fault| fault.kind().group() != Group::Clock);
-        if control.faults.len() == plan.faults.len() {
+        if control.is_harsh() || control.faults.len() == plan.faults.len() {
             return self.run_once(plan, false);
         }
 

@@ -6,7 +6,10 @@
 //!     ──► count again for the smallest one, and go back to a larger one if it falls short
 //!     ──► count without each of its faults
 //! ```
+//!
+//! In simulated time, one run decides on a plan: see [`budgeted`].
 
+pub mod budgeted;
 mod cuts;
 pub mod repeat;
 #[cfg(test)]

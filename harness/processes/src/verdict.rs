@@ -1,11 +1,11 @@
-//! The verdict on a real run. Unlike a simulated one, it also depends on the machine, and on how much the run has tested.
+//! The verdict on a run of programs. It also depends on how much the run has tested, and in real time on the machine.
 
 pub mod overload;
 
 use shakedown_engine::plan::Plan;
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::catalogue::JudgedRun;
-use shakedown_engine::run::runner::Execution;
+use shakedown_engine::run::runner::{Execution, Wiretap};
 use shakedown_results::record::real::RealRun;
 use shakedown_results::record::traffic::Traffic;
 use shakedown_results::{RunRecord, VerdictWord};
@@ -22,16 +22,26 @@ pub const REFUSALS: &str = "real-refusals";
 pub struct Ran {
     pub execution: Execution,
     pub facts: RealRun,
+    /// True if the run ended with open requests.
+    pub is_cut_short: bool,
+    /// `None` in real time.
+    pub simulated: Option<Simulated>,
     pub load: Load,
     pub traffic: Traffic,
     /// The reason why the run can't count as a pass.
     pub doubt: Option<String>,
 }
 
+pub struct Simulated {
+    /// See [`RunRecord::environment`].
+    pub environment: u32,
+    pub wiretap: Wiretap,
+}
+
 /// A violation counts unless an overload explains it. A doubt rules out a pass.
 pub fn conclude(plan: Plan, spec: &RunSpec, mut record: RunRecord, ran: Ran) -> JudgedRun {
     let doubt = overload::review(spec, &mut record, &ran);
-    let Ran { execution, facts, mut traffic, .. } = ran;
+    let Ran { execution, facts, simulated, mut traffic, .. } = ran;
 
     if doubt.is_some() {
         let verdicts = record.claims.iter_mut().map(|claim| &mut claim.verdict).chain([&mut record.verdict]);
@@ -41,7 +51,14 @@ pub fn conclude(plan: Plan, spec: &RunSpec, mut record: RunRecord, ran: Ran) -> 
     }
     facts.record_in(&mut record, &execution.history);
 
-    // The plan is not reduced, so the requests of other operations would crowd the servers' logs out of the diagram.
+    if let Some(Simulated { environment, wiretap }) = simulated {
+        record.set_environment(environment);
+        if record.verdict == VerdictWord::Invalid && !execution.passages.is_empty() {
+            traffic.messages = wiretap.messages(&record.nodes);
+        }
+    }
+
+    // The requests of other operations would crowd the messages and logs of the servers out of the diagram.
     let proof = record.anomalies.first().map_or(&[][..], |anomaly| &anomaly.operations);
     traffic.messages.retain(|message| message.operation.is_none_or(|operation| proof.contains(&operation)));
     let mut judged = JudgedRun { plan, record, execution };

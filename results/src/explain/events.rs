@@ -58,7 +58,7 @@ const DESCRIPTIONS: &[(&str, &str)] = &[
     ("lost-power", "lost power, and with it {bytes|byte} not yet durable"),
     (TASK_YIELDED, "let {task} yield after {after|ready await}[, and wait for {wait_ms} ms]"),
     (TASK_YIELDED, "ran other tasks before {task}[, which waited for {wait_ms} ms]"),
-    (THREAD_PREEMPTED, "ended the turn of a thread {when} its {call}[ of {file}][, for {wait_ms} ms]"),
+    (THREAD_PREEMPTED, "ended the turn of a thread[ of {program}] {when} its {call}[ of {file}][, for {wait_ms} ms]"),
     (WRITE_SPLIT, "wrote {bytes|byte}, which TCP split after {after|byte}"),
     (LISTING_SHUFFLED, "listed its directories in the order of a hash of the names, as ext4 does"),
     (WRITE_CUT, "tried to write {bytes|byte} to {file}, but the full disk took only {after|byte}"),

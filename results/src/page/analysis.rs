@@ -77,7 +77,7 @@ impl<'a> Analysis<'a> {
             .filter_map(|anomaly| Some((anomaly, Witness::of(anomaly, history, &self.answers)?)))
             .unzip();
         // Users run a weak mode of a real server in order to see what it allows.
-        let shows_allowed = self.failing.is_none() && record.is_real();
+        let shows_allowed = self.failing.is_none() && record.has_programs();
         let has_main = anomalies.first().is_some_and(|first| is_failing(first) || shows_allowed);
         if has_main {
             let main = all.remove(0).centred(self.mistake()).including(&self.needed_faults());

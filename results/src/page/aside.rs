@@ -93,13 +93,22 @@ fn facts(record: &RunRecord, history: &History, lines: usize, end: u64) -> Vec<F
     if !record.nodes.is_empty() {
         facts.push(extent(record, lines, end));
         // Maelstrom's nodes and most reduced runs have no probes, so they do not show a recovery.
-        let is_unmeasured = record.is_real() && record.recovered && record.phases.recovered.is_none();
+        let is_unmeasured = record.has_programs() && record.recovered && record.phases.recovered.is_none();
         facts.extend(
             (record.faults > 0 && !is_unmeasured && !(record.is_reduced() && record.recovered))
                 .then(|| recovery(record)),
         );
     }
     facts
+}
+
+fn repetition(record: &RunRecord) -> String {
+    match record.difference() {
+        Some(difference) => format!("in simulated time, but this run does not repeat: {}", visible(difference)),
+        None if record.is_real() => "real, so this run does not repeat".to_owned(),
+        None if record.has_repeated() => "in simulated time; a second run was the same".to_owned(),
+        None => "in simulated time".to_owned(),
+    }
 }
 
 /// Returns what was run: seed, workload and defect.
@@ -112,7 +121,7 @@ fn identity(record: &RunRecord) -> Vec<Fact> {
             Fact::new("workload", visible(&record.workload)),
         ],
     };
-    facts.extend(record.is_real().then(|| Fact::new("processes", "real, so this run does not repeat".to_owned())));
+    facts.extend(record.has_programs().then(|| Fact::new("processes", repetition(record))));
     if let [Some(first), Some(second)] = [0, 1].map(|process| record.client_id(process)) {
         facts.push(Fact::new("clients", format!("the nodes know process 0 as {first}, 1 as {second}, and so on")));
     }

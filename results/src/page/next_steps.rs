@@ -46,8 +46,20 @@ impl NextSteps {
     }
 }
 
+pub fn replay_note(record: &RunRecord) -> &'static str {
+    if record.is_real() {
+        "A real run does not repeat, so this counts how often the plan fails."
+    } else if record.difference().is_some() {
+        "A second run differed from this one, so the plan may pass."
+    } else if record.has_programs() {
+        "With the same machine and programs, it fails in the same way each time."
+    } else {
+        "It fails in the same way each time."
+    }
+}
+
 fn search(record: &RunRecord, replay: &ReplayCommand) -> Option<String> {
-    if record.turning_point.is_some() || record.is_real() {
+    if record.turning_point.is_some() || record.has_programs() {
         return None;
     }
     replay.turning_point().as_deref().map(visible)

@@ -29,7 +29,7 @@ pub fn sentence(record: &RunRecord, failing: Option<&AnomalyRecord>) -> String {
         (None, VerdictWord::Valid) => match (verdict::allowed_overload(record), record.anomalies.len()) {
             (Some(overload), _) => shortened(&overload.sentence, 1_000),
             (_, 0) => format!("{} found no anomaly.", tested(record)),
-            _ if record.is_real() => {
+            _ if record.has_programs() => {
                 let names: Vec<String> = record.allowed_anomalies().map(|(name, _)| name).collect();
                 let AnomalyRecord { breaks, sentence, .. } = &record.anomalies[0];
                 shortened(

@@ -350,7 +350,7 @@ fn faults(faults: &[FaultRecord], end: u64, unit: u64) -> Vec<FaultBand> {
 }
 
 fn nodes(analysis: &Analysis<'_>, unit: u64) -> Vec<NodeBands> {
-    let trace = if analysis.page.record.is_real() { analysis.page.trace } else { &[] };
+    let trace = if analysis.page.record.has_programs() { analysis.page.trace } else { &[] };
     let logs = |node: &str| {
         let own = trace.iter().filter(|line| line.event == "log" && line.node == node);
         own.filter_map(|line| Some((line.time / unit, shortened(line.text("message")?, LONGEST_VALUE)))).collect()

@@ -133,6 +133,6 @@ impl RunRecord {
     /// The command that keeps the failure, if a report should offer it. Real runs are reduced only on request.
     pub(crate) fn keep_command(&self, program: &str) -> Option<String> {
         let is_new = self.effect() == VerdictWord::Invalid && !self.figures.contains_key(KEPT);
-        if is_new && (self.is_reduced() || self.is_real()) { ReplayCommand::of(self).keep(program) } else { None }
+        if is_new && (self.is_reduced() || self.has_programs()) { ReplayCommand::of(self).keep(program) } else { None }
     }
 }

@@ -152,7 +152,13 @@ fn plain_name(anomaly: &AnomalyRecord, history: &History) -> Option<String> {
 impl RunRecord {
     /// True for a run of real processes in real time, which does not repeat.
     pub fn is_real(&self) -> bool {
-        RealRun::decode(self).is_some()
+        self.has_programs() && self.environment().is_none()
+    }
+
+    /// True if the nodes were real programs, in real or in simulated time.
+    #[doc(hidden)]
+    pub fn has_programs(&self) -> bool {
+        self.figures.contains_key(STARTUP)
     }
 
     /// The mistake of the system file or of the client that ended a real run.

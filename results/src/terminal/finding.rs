@@ -59,6 +59,9 @@ pub fn explained_finding(
     }
     lines.extend(record.needs().iter().flat_map(|needs| labelled("Needs", needs, 2)));
     lines.extend(explanation.and_then(Explanation::steadiness).iter().flat_map(|words| labelled("Timing", words, 1)));
+    if let Some(difference) = record.difference() {
+        lines.extend(labelled("Differs", &format!("This run does not repeat: {difference}"), 3));
+    }
     lines.push(format!("{DIM}Replay{DIM:#}  {}", visible(&ReplayCommand::of(record).line(program))));
     lines.extend(record.keep_command(program).map(|keep| format!("{DIM}Keep{DIM:#}    {}", visible(&keep))));
     lines.join("\n")
@@ -140,7 +143,7 @@ pub fn what_failed(record: &RunRecord) -> String {
     let is_claim = record.claims.iter().any(|claim| claim.claim == anomaly.name);
     match &*anomaly.name {
         "panic" => format!("panic: a node of {subject} panicked{planted}"),
-        "failure" if record.is_real() => format!("exit: a server of {subject} ended, and no fault had stopped it"),
+        "failure" if record.has_programs() => format!("exit: a server of {subject} ended, and no fault had stopped it"),
         "no-recovery" => format!("no recovery: {subject} {}{planted}", no_recovery(record)),
         _ if is_claim => format!("{subject} {}{planted}", broken(&anomaly.name)),
         _ if anomaly.breaks == anomaly.name || is_precaution(record, anomaly) => {

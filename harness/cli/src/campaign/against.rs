@@ -96,7 +96,7 @@ impl EarlierCampaign {
         let alike = [defect, &None].into_iter().find_map(|defect| {
             runs.listed()
                 .iter()
-                .find(|run| (&run.system, &run.mode, &run.defect) == (system, mode, defect) && !run.is_real())
+                .find(|run| (&run.system, &run.mode, &run.defect) == (system, mode, defect) && !run.has_programs())
         });
         failure.plant(alike.ok_or("this campaign tests something else")?.defect.as_deref());
 
@@ -115,7 +115,7 @@ fn with_kept(causes: &BTreeMap<String, usize>, kept: &[KeptResult]) -> BTreeMap<
 /// A search around the first stored run of each cause.
 fn failures_in(folder: &Path, kept: &[KeptResult]) -> BTreeMap<String, KeptFailure> {
     let Ok(Some(Journal { mut runs, campaign, .. })) = Journal::read(folder) else { return BTreeMap::new() };
-    runs.retain(|run| run.verdict == VerdictWord::Invalid && !run.is_real());
+    runs.retain(|run| run.verdict == VerdictWord::Invalid && !run.has_programs());
 
     let of_kept = kept.iter().filter_map(|result| {
         let run = kept::run_in(folder, result)?;

@@ -47,6 +47,9 @@ pub(crate) struct TestArguments {
     /// Run the first N seeds, or those from A up to but not including B
     #[arg(long, visible_alias = "test-count", value_name = "N|A..B")]
     seeds: Option<String>,
+    /// Run the nodes in simulated time, so that a seed repeats
+    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true", value_name = "BOOL")]
+    simulate: Option<bool>,
     /// Number of tests at a time [default: twice the number of cores]
     #[arg(long, short, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
     jobs: Option<u32>,
@@ -91,6 +94,7 @@ fn test(arguments: &TestArguments, json: bool) -> ExitCode {
     let status =
         match seeds.and_then(|seeds| Ok((Maelstrom::new(arguments.options.clone().with_values_of_run())?, seeds))) {
             Ok((test, seeds)) => {
+                let test = test.simulated(arguments.simulate == Some(true));
                 test.note_consent();
                 run(&test, seeds, &time, arguments, json).map_err(|error| (CRASHED, error))
             }
@@ -116,8 +120,10 @@ fn run(
     json: bool,
 ) -> Result<VerdictWord, CliError> {
     let count = (seeds.end - seeds.start) as usize;
+    let first = seeds.start;
     let one = |seed| -> Result<(Tested, PathBuf), CliError> {
         let mut tested = test.test(test.plan(format!("{time}-{seed}"), seed))?;
+        tested.run.verify_repetition(test, seed == first);
         let folder = tested.save(&arguments.out)?;
         Ok((tested, folder))
     };
@@ -200,6 +206,8 @@ fn report(tested: &Tested, worth: &Worth, latest: &Path) {
         VerdictWord::Valid => print(format_args!("\nSeed {seed}")),
         _ => print(format_args!("\nSeed {seed}: {}", counts(&tested.run.record))),
     }
+
+    real::repetition([&tested.run.record].into_iter()).into_iter().for_each(print);
 
     let results = tested.results();
     print(format_args!(

@@ -18,10 +18,10 @@ use shakedown_checkers::parallel;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_engine::campaign::{self, Campaign, Job, cause};
 use shakedown_engine::failure::kept::{Accepting, KeptFile};
-use shakedown_engine::failure::shrink::shrink_and_report;
 use shakedown_engine::plan::Network;
 use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::run::reproduce::Effort;
+use shakedown_engine::run::reproduce::{Reduction, Repetitions};
 use shakedown_engine::search::Scenario;
 use shakedown_processes::Programs;
 use shakedown_results::page::index::Again;
@@ -76,7 +76,8 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
     let rows = arguments.suite.as_deref().map_or_else(|| vec![arguments.what.clone()], suite::rows);
     let modes: Vec<&str> = rows.iter().filter_map(ScenarioArguments::named_mode).collect();
     let origins: Vec<_> = rows.iter().filter_map(ScenarioArguments::origin).collect();
-    let pairings = real::pairings_that_keep(&modes, &origins, arguments.keep_data)?;
+    let overrides = real::Overrides { keeps_data: arguments.keep_data, is_simulated: arguments.simulate };
+    let pairings = real::pairings_under(&modes, &origins, overrides)?;
     let request = Request::read(arguments, &pairings)?;
     let mut of = request.record()?;
     // After a change of a system file, `--resume` and `merge` must not mix old and new runs.
@@ -163,7 +164,7 @@ impl<'a> Request<'a> {
         if arguments.is_default_suite() && arguments.what.network.is_none() {
             add_turmoil_runs(&mut wanted);
         }
-        if let Some((pairing, _)) = wanted.iter().find(|(pairing, _)| pairing.is_real()) {
+        if let Some((pairing, _)) = wanted.iter().find(|(pairing, _)| !pairing.repeats()) {
             arguments.verify_determinism.then(|| real::refuse(pairing, "--verify-determinism")).transpose()?;
             real::note_missing_namespaces();
         }
@@ -464,8 +465,8 @@ fn options(wanted: &[Selected<'_>]) -> String {
 /// Number of causes to shrink.
 const SHRUNK_CAUSES: usize = 3;
 
-/// Shrinks the first failing run of each cause. A resumed campaign reuses earlier results. A real run would take
-/// minutes, so that is left to `shakedown shrink`.
+/// Shrinks the first failing run of each cause. A resumed campaign reuses earlier results. In real time, that takes
+/// minutes, so it is left to `shakedown shrink`.
 fn shrink_failures(records: &[RunRecord], out: &Path, known: &[KeptFile], arguments: &RunArguments) -> Vec<RunRecord> {
     let threads = threads(arguments);
     let mut causes: Vec<String> = Vec::new();
@@ -488,10 +489,10 @@ fn shrink_failures(records: &[RunRecord], out: &Path, known: &[KeptFile], argume
         };
         let pairing = Accepting::new(&*pairing, known);
         let activity = Activity::reducing(&plan);
-        let Ok(failing) = pairing.run(plan) else { continue };
         let effort = Effort { interrupted: Some(&INTERRUPTED), ..kept::effort(threads) };
-        let shrunk = shrink_and_report(&pairing, failing, effort, &|operations| activity.left(operations));
-        let Some(mut shrunk) = shrunk else { continue };
+        let once = Repetitions::new(1, &|_| {});
+        let reduction = <dyn Pairing>::reduce(&pairing, plan, effort, once, &|operations| activity.left(operations));
+        let Ok(Reduction::Reduced { run: mut shrunk, .. }) = reduction else { continue };
         if !INTERRUPTED.load(Ordering::Relaxed) {
             shrunk.record.turning_point = quick_turning_point(&pairing, &shrunk, threads);
         }

@@ -40,12 +40,13 @@ const FAULTS: &str = "\
 A fault can also need something of the system, such as a disk, several versions or namespaces: see [Faults](faults.md).
 The third column of marks is for an installed PostgreSQL or Redis as the target; faults of the whole network reach it in any case.
 
-| fault | group | simulation | [real processes](../processes/faults.md) | [a server in the simulation](../simulation/postgres-and-redis.md) | [Maelstrom](../processes/maelstrom.md) | effect |
-| --- | --- | --- | --- | --- | --- | --- |
+| fault | group | simulation | [real processes](../processes/faults.md) | [a server in the simulation](../simulation/postgres-and-redis.md) | [Maelstrom](../processes/maelstrom.md) | [simulated programs](../processes/simulate.md) | effect |
+| --- | --- | --- | --- | --- | --- | --- | --- |
 ";
 
 fn faults() -> String {
-    const RUNNERS: [Runner; 4] = [Runner::Simulation, Runner::Processes, Runner::ServerInStep, Runner::Maelstrom];
+    const RUNNERS: [Runner; 5] =
+        [Runner::Simulation, Runner::Processes, Runner::ServerInStep, Runner::Maelstrom, Runner::Programs];
 
     let mut page = FAULTS.to_owned();
     for (name, group) in Group::ALL.iter() {

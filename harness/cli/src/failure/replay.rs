@@ -92,7 +92,9 @@ fn report_exact(
     };
 
     // The plan alone does not say whether the failure needs all of its faults.
-    judged.record.shrunk = own.and_then(|folder| directory::read_record(folder).ok()?.shrunk);
+    let recorded = own.and_then(|folder| directory::read_record(folder).ok());
+    let has_moved = recorded.as_ref().is_some_and(|recorded| recorded.environment() != judged.record.environment());
+    judged.record.shrunk = recorded.and_then(|recorded| recorded.shrunk);
     investigate(pairing, &mut judged, parallel::cores());
     judged.set_original(own.and_then(|folder| directory::read_explanation(folder).ok()??.original));
 
@@ -131,6 +133,9 @@ fn report_exact(
             judged.record.events_hash
         )),
         (None, None) => print("replayed a plan without a recorded run: nothing to compare with"),
+    }
+    if has_moved && status == Status::Differs {
+        print("the machine, the programs or their variables are not those of its servers/environment.txt");
     }
     warn_of_lucky_timing(pairing, &judged);
     Ok(status)

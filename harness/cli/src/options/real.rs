@@ -27,25 +27,37 @@ pub(crate) fn origin(name: &str, claims: &[String]) -> Option<Origin> {
     is_real.then(|| Origin { system: system.to_owned(), claims: claims.to_vec() })
 }
 
-/// The pairings of the built-in systems, with these modes, and those of some real systems.
+/// The pairings of the built-in systems, with these modes, and those of some real systems in real time.
 pub(crate) fn pairings(modes: &[&str], real: &[Origin]) -> Result<Vec<Box<dyn Pairing>>, CliError> {
-    pairings_that_keep(modes, real, false)
+    pairings_under(modes, real, Overrides { keeps_data: false, is_simulated: Some(false) })
 }
 
-/// Like [`pairings`]. With `data`, real runs keep the directories of their nodes.
-pub(crate) fn pairings_that_keep(
+/// The options that take precedence over a system file.
+#[derive(Clone, Copy)]
+pub(crate) struct Overrides {
+    pub keeps_data: bool,
+    pub is_simulated: Option<bool>,
+}
+
+pub(crate) fn pairings_under(
     modes: &[&str],
     real: &[Origin],
-    data: bool,
+    overrides: Overrides,
 ) -> Result<Vec<Box<dyn Pairing>>, CliError> {
-    if data && real.is_empty() {
+    if overrides.is_simulated == Some(true) && real.is_empty() {
+        return Err("--simulate is for real programs; the built-in systems are always simulated".into());
+    }
+    if overrides.keeps_data && real.is_empty() {
         return Err("--keep-data is for real processes".into());
     }
 
     let mut all = pairings_with(modes)?;
     for (_, origin) in real.iter().enumerate().filter(|(at, origin)| !real[..*at].contains(origin)) {
         let mut definition = Definition::named(origin.clone())?;
-        if data {
+        if let Some(is_simulated) = overrides.is_simulated {
+            definition.set_simulated(is_simulated);
+        }
+        if overrides.keeps_data {
             definition.keep_data();
         }
         if all.iter().any(|pairing| pairing.system().name == definition.name) {
@@ -102,7 +114,7 @@ pub(crate) fn near(file: &Path, system: String) -> String {
 /// Refuses a command or an option that compares two runs of a plan.
 pub(crate) fn refuse(pairing: &dyn Pairing, what: &str) -> Result<(), CliError> {
     let refusal = || CliError(format!("{what} needs runs that repeat, but {} is real", pairing.system().name));
-    if pairing.is_real() { Err(refusal()) } else { Ok(()) }
+    if pairing.repeats() { Ok(()) } else { Err(refusal()) }
 }
 
 pub(crate) fn note_missing_namespaces() {
@@ -149,7 +161,7 @@ pub(crate) fn print_error(error: impl std::fmt::Display) -> Status {
 /// Lines on the anomalies of real runs that their modes allow, each with an example.
 pub(crate) fn notes(runs: &Tally) -> Vec<String> {
     let mut modes: BTreeMap<(&str, &str), Vec<(&RunRecord, usize)>> = BTreeMap::new();
-    for (run, count) in runs.weighted().filter(|(run, _)| run.is_real()) {
+    for (run, count) in runs.weighted().filter(|(run, _)| run.has_programs()) {
         modes.entry((&run.system, &run.mode)).or_default().push((run, count));
     }
     let mut lines = Vec::new();
@@ -174,6 +186,7 @@ pub(crate) fn notes(runs: &Tally) -> Vec<String> {
         lines.extend(reasons_for_undecided(runs));
         lines.extend(final_state(runs));
         lines.extend(exits(runs));
+        lines.extend(repetition(runs.iter().map(|(run, _)| *run)));
         let worst = runs.iter().rev().map(|(run, _)| *run).max_by_key(|run| run.verdict);
         lines.extend(worst.and_then(logs));
         lines.extend(pages.iter().map(|folder| format!("Page    {folder}/report.html")));
@@ -185,10 +198,23 @@ pub(crate) fn notes(runs: &Tally) -> Vec<String> {
     let has_passed = runs.with_verdict(VerdictWord::Valid) == runs.totals().runs;
     lines.extend((is_complete && !has_passed).then(|| format!("Operations: {ok} ok, {fail} fail, {info} info")));
     lines.extend(
-        (!modes.is_empty())
+        modes
+            .values()
+            .flatten()
+            .any(|(run, _)| run.is_real())
             .then(|| "Real runs do not repeat: `replay` and `shrink` run a plan several times".to_owned()),
     );
     lines
+}
+
+/// A line on the second runs of simulated programs.
+pub(crate) fn repetition<'a>(runs: impl Iterator<Item = &'a RunRecord> + Clone) -> Option<String> {
+    if let Some((seed, difference)) = runs.clone().find_map(|run| Some((run.seed, run.difference()?))) {
+        return Some(format!("Differs seed {seed} does not repeat: {}", visible(difference)));
+    }
+
+    let seed = runs.filter(|run| run.has_repeated()).map(|run| run.seed).min()?;
+    Some(format!("Repeats a second run of seed {seed} made the same system calls"))
 }
 
 /// The line that leads to the files of the servers, for a kept run that did not pass.

@@ -46,6 +46,13 @@ pub(crate) struct CiArguments {
 /// The arguments of `shakedown run` if none are given.
 const CAMPAIGN: [&str; 2] = ["--for", "10m"];
 
+/// The lines that let a pod, its container and a runner of GitLab create namespaces and mount `/proc` in them.
+const RIGHTS_TO_SIMULATE: [&str; 3] = [
+    "\nhostUsers: false",
+    "\nsecurityContext:\n  procMount: Unmasked\n  seccompProfile: {type: Unconfined}\n  appArmorProfile: {type: Unconfined}",
+    "\n# --simulate needs namespaces. A job can't grant them: a runner with Docker needs `privileged = true`.",
+];
+
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Engine {
     /// A workflow for GitHub Actions
@@ -113,12 +120,17 @@ pub(crate) fn ci(arguments: &CiArguments, parser: Command) -> Result<Status, Cli
     warn_of_missing_server(arguments, &run);
     warn_of_missing_files(arguments, suite.as_deref());
     let list: Vec<String> = (1..=arguments.shards).map(|part| part.to_string()).collect();
+    let simulates = run.iter().any(|word| ["--simulate", "--simulate=true"].contains(&word.as_str()));
+    let [pod, container, runner] = if simulates { RIGHTS_TO_SIMULATE } else { [""; 3] };
     print(fill(
         template,
         &[
             ("@RUN@", &words(&run)),
             ("@INSTALL@", &install_script(arguments)),
             ("@INSTALL_STEP@", &install_step(arguments)),
+            ("@POD_RIGHTS@", pod),
+            ("@CONTAINER_RIGHTS@", container),
+            ("@RUNNER_RIGHTS@", runner),
             ("@SEEDS@", &arguments.seeds.to_string()),
             ("@PARTS@", &arguments.shards.to_string()),
             ("@LIST@", &list.join(", ")),

@@ -23,10 +23,11 @@ mod redis;
 #[cfg(test)]
 mod tests;
 
-use shakedown_results::record::traffic::Traffic;
+use shakedown_results::record::traffic::{Message, Traffic};
 
 use crate::plan::{Plan, PlanError};
 use crate::run::catalogue::{JudgedRun, Pairing};
+use crate::run::runner::{MILLISECOND, Wiretap};
 use crate::simulation::host::Exit;
 use crate::simulation::trace::tap::{self, Depth};
 
@@ -59,4 +60,19 @@ pub fn run(pairing: &dyn Pairing, plan: Plan) -> Result<(JudgedRun, Traffic), Pl
 
 fn record(pairing: &dyn Pairing, plan: Plan, depth: Depth) -> Result<JudgedRun, PlanError> {
     tap::request(depth, || pairing.run(plan))
+}
+
+impl Wiretap {
+    /// The labelled messages since the beginning of the load, with the times of the run.
+    pub fn messages(&self, nodes: &[String]) -> Vec<Message> {
+        let began = self.began * MILLISECOND;
+        let mut messages = deliveries::messages(&self.tap, &self.passages, nodes);
+        messages.retain(|message| message.sent >= began);
+
+        for message in &mut messages {
+            message.sent -= began;
+            message.arrived = message.arrived.map(|time| time - began);
+        }
+        messages
+    }
 }

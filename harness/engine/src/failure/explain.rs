@@ -24,6 +24,11 @@ use crate::run::runner::is_warning;
 /// Runs the plan of a failing run again, with and without changes, to explain its failure.
 pub fn investigate(pairing: &dyn Pairing, failing: &mut JudgedRun, threads: usize) {
     failing.explain();
+    // A run of programs has its diagram already, and each experiment would take seconds.
+    if pairing.is_real() {
+        return;
+    }
+
     let Some(explanation) = failing.explanation().cloned() else { return };
     // If the system is not deterministic, a second run says nothing about the first.
     let is_same_run = |(again, _): &(JudgedRun, _)| again.record.events_hash == failing.record.events_hash;

@@ -28,7 +28,7 @@ impl RunSpec {
     }
 
     /// Does nothing in a plan for another engine.
-    pub(crate) fn edit_harsh(&mut self, edit: impl FnOnce(&mut Harsh)) {
+    pub fn edit_harsh(&mut self, edit: impl FnOnce(&mut Harsh)) {
         if let EngineSpec::Harsh(harsh) = &mut self.engine {
             edit(harsh);
         }

@@ -94,8 +94,13 @@ impl RunSpec {
         RunSpec { version, seed, healed: nodes.clone(), nodes, ending, ..RunSpec::default() }
     }
 
-    pub(crate) fn harsh(&self) -> Option<&Harsh> {
+    pub fn harsh(&self) -> Option<&Harsh> {
         if let EngineSpec::Harsh(harsh) = &self.engine { Some(harsh) } else { None }
+    }
+
+    /// True if the plan asks for the harsh simulation. Without it, programs run in real time.
+    pub fn is_harsh(&self) -> bool {
+        self.harsh().is_some()
     }
 
     /// The clients that probe the recovery.

@@ -62,12 +62,17 @@ pub trait Pairing: Send + Sync {
     fn real_options(&self) -> Option<String> {
         None
     }
-    /// True if the runs are of real processes, and do not repeat.
+    /// True if a plan always gives the same run.
+    #[doc(hidden)]
+    fn repeats(&self) -> bool {
+        self.sampler().is_none_or(Reproducer::is_exact)
+    }
+    /// True if the nodes are real programs, so that a run takes seconds.
     #[doc(hidden)]
     fn is_real(&self) -> bool {
         self.sampler().is_some()
     }
-    /// Replays and reduces plans by repetition, if their runs differ.
+    /// Replays and reduces the plans of real programs.
     #[doc(hidden)]
     fn sampler(&self) -> Option<&dyn Reproducer> {
         None

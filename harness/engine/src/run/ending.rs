@@ -77,6 +77,8 @@ pub struct Ending {
     pub open_work_ms: Option<u64>,
     /// The idle time before the late round. With 0, there is none.
     pub late_ms: u64,
+    /// The name under which the user limits that time.
+    pub late_setting: &'static str,
 }
 
 #[derive(Default)]
@@ -138,8 +140,9 @@ impl Ending {
         let words = if is_late {
             format!(
                 "the final reads were right, but not {:.0} s later; if the state expires by design, limit that time with \
-                 .reread_after(…)",
-                self.late_ms as f64 / 1e3
+                 {}",
+                self.late_ms as f64 / 1e3,
+                self.late_setting
             )
         } else {
             deadline.words(self.setting)

@@ -130,7 +130,9 @@ impl ActiveFault {
 
 impl Nemesis {
     pub fn of(spec: &RunSpec) -> Nemesis {
-        let timetable = spec.waits.map(|waits| Timetable::new(waits, spec.stop_ms, spec.recovery_ms));
+        let timetable = spec
+            .waits
+            .map(|waits| Timetable::new(waits, spec.stop_ms, spec.recovery_ms).with_triggers(&spec.search.triggers));
         Nemesis { timetable, ..Nemesis::with_faults(&spec.nodes, spec.clients_are_apart(), &spec.faults) }
             .with_regional_clients(spec.deployment.regions.iter().map(Region::clients))
             .with_timeout_factor(spec.deployment.timeout_factor)

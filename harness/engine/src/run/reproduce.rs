@@ -17,6 +17,11 @@ pub trait Reproducer {
         parallel::cores()
     }
 
+    /// True if a plan always gives the same run.
+    fn is_exact(&self) -> bool {
+        true
+    }
+
     fn replay(&self, pairing: &dyn Pairing, plan: Plan, repetitions: Repetitions<'_>) -> Result<Replay, RunError>;
 
     /// `progress` gets the number of remaining operations, unless the runs are reported one by one.
@@ -42,7 +47,8 @@ pub struct Effort {
 }
 
 impl Effort {
-    pub(crate) fn is_interrupted(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_interrupted(&self) -> bool {
         self.interrupted.is_some_and(|interrupted| interrupted.load(Ordering::Relaxed))
     }
 }

@@ -12,6 +12,7 @@ mod observers;
 mod outage;
 mod phases;
 mod processes;
+mod program_hosts;
 mod size_limits;
 mod terms;
 mod trace_file;
@@ -63,8 +64,9 @@ use size_limits::SizeLimits;
 use trace_file::TraceFile;
 use triggers::Triggers;
 
-pub use execution::{Execution, Finding};
+pub use execution::{Execution, Finding, SystemCalls};
 pub use hosts::names as host_names;
+pub use program_hosts::{ProgramHosts, Wiretap};
 pub(crate) use warnings::{HUNG_REQUEST, SHORTEST_HANG, THREAD_PANIC, WARNINGS, is_warning};
 
 /// The name of the finding that the setup of the workload did not complete.
@@ -495,6 +497,7 @@ impl Run {
             tap,
             usage,
             choices,
+            system_calls: None,
             fired: self.triggers.fired,
             held_reads: self.shared.holds.take_reads(),
             limits: self.size_limits.changed.take(),

@@ -11,7 +11,7 @@
 //! | `udp` | the turmoil sockets that carry those datagrams, with `--network turmoil` |
 //! | `boundaries` | the calls of a node at which a fault can begin |
 
-pub(crate) mod boundaries;
+pub mod boundaries;
 pub mod fabric;
 pub(crate) mod kernel;
 pub mod mailboxes;

@@ -11,11 +11,13 @@ use std::rc::Rc;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use shakedown_engine::faults::{Kind, Need};
 use shakedown_engine::plan::spec::RunSpec;
-use shakedown_engine::run::runner::host_names;
+use shakedown_engine::run::runner::{ProgramHosts, host_names};
 use shakedown_engine::stand_ins::installed::{NOBODY, Scratch};
 
-use super::host::{Host, missing_namespaces};
+use super::host::Host;
 use super::keeper::protocol::Site;
+use super::kept_host::{KeptHost, missing_namespaces};
+use super::simulation::{self, Simulation};
 use crate::definition::{Address, Circumstances, Definition};
 
 /// The first three bytes of all addresses in namespaces. The last one is the number of the host, from 1.
@@ -25,12 +27,14 @@ pub const NETWORK: [u8; 3] = [10, 77, 0];
 pub struct Hosts {
     pub addresses: Vec<Address>,
     pub circumstances: Circumstances,
-    pub all: Vec<Rc<Host>>,
+    pub all: Vec<Rc<dyn Host>>,
     /// Empty without namespaces.
     pub links: Vec<OwnedFd>,
+    /// `None` in real time.
+    pub simulation: Option<Rc<Simulation>>,
     _reservations: Vec<UdpSocket>,
     /// It is dropped last, when no process writes to it any more.
-    _scratch: Scratch,
+    _scratch: Option<Scratch>,
 }
 
 /// The address of a host in its namespace.
@@ -85,11 +89,41 @@ impl Hosts {
             }
 
             let hosts_file = is_isolated.then(|| hosts_file.clone());
-            let (host, link) = Host::open(&Site { name, address, directory, hosts_file, can_fill, copy, user })?;
-            all.push(Rc::new(host));
+            let (host, link) = KeptHost::open(&Site { name, address, directory, hosts_file, can_fill, copy, user })?;
+            all.push(Rc::new(host) as Rc<dyn Host>);
             links.extend(link);
         }
-        Ok(Hosts { addresses, circumstances, all, links, _reservations: reservations, _scratch: scratch })
+        Ok(Hosts {
+            addresses,
+            circumstances,
+            all,
+            links,
+            simulation: None,
+            _reservations: reservations,
+            _scratch: Some(scratch),
+        })
+    }
+
+    pub fn simulated(spec: &RunSpec, simulation: &Rc<Simulation>) -> io::Result<Hosts> {
+        // Nobody else can reach these hosts, and a random password would change the run.
+        let password = "0123456789abcdef".repeat(2);
+        let password_file = simulation::directory().join("password.txt");
+        simulation.write_file(&password_file, &password).map_err(io::Error::other)?;
+
+        let mut addresses = Vec::new();
+        for (at, name) in host_names(spec).iter().enumerate() {
+            addresses.push(Address { host: ProgramHosts::address(at), ..isolated(at, name, simulation::directory()) });
+        }
+
+        Ok(Hosts {
+            all: (0..addresses.len()).map(|at| simulation.host(at)).collect(),
+            addresses,
+            circumstances: Circumstances { password, password_file, ..Circumstances::default() },
+            links: Vec::new(),
+            simulation: Some(Rc::clone(simulation)),
+            _reservations: Vec::new(),
+            _scratch: None,
+        })
     }
 }
 

@@ -18,10 +18,9 @@ use shakedown_engine::simulation::host::host_context::{FieldValue, current_opera
 use shakedown_results::record::traffic::Message;
 use shakedown_system::Local;
 use tokio::io::AsyncWriteExt;
-use tokio::net::unix::pipe;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::host::{Host, Running};
+use super::host::{Host, Input, Running};
 use super::keeper::protocol::{Order, Program, Reply};
 use super::output::{LONGEST_LINE, Lines, Tail, shortened};
 use crate::driver::{Recorder, until};
@@ -39,7 +38,7 @@ const RESTART_INTERVAL: Duration = Duration::from_millis(500);
 
 pub struct ClientPool {
     recorder: Rc<Recorder>,
-    hosts: Vec<Rc<Host>>,
+    hosts: Vec<Rc<dyn Host>>,
     /// For each host, the number of faults that pause it.
     pauses: Vec<Rc<Cell<u32>>>,
     /// The command for each node that serves clients.
@@ -64,7 +63,7 @@ impl ClientPool {
     pub fn new(
         recorder: &Rc<Recorder>,
         spec: &RunSpec,
-        hosts: &[Rc<Host>],
+        hosts: &[Rc<dyn Host>],
         programs: BTreeMap<usize, Program>,
         timeout: Duration,
         reconnects: bool,
@@ -125,7 +124,7 @@ impl ClientPool {
     async fn start(&self, client: u32, node: usize) -> Result<ClientProcess, String> {
         self.unpaused(client).await;
         let host = client as usize % self.hosts.len();
-        let started = self.hosts[host].run(&self.programs[&node]);
+        let started = Rc::clone(&self.hosts[host]).run(&self.programs[&node]);
         let Running { input, output, errors, ended } =
             started.map_err(|error| format!("the client can't start: {error}"))?;
         let tail = Rc::<RefCell<Tail>>::default();
@@ -292,7 +291,7 @@ async fn sleep_unpaused(time: Duration, pauses: &Cell<u32>) {
 }
 
 struct ClientProcess {
-    input: pipe::Sender,
+    input: Input,
     output: Lines,
     ended: Local<'static, Reply>,
     tail: Rc<RefCell<Tail>>,

@@ -19,12 +19,15 @@ pub struct Evidence {
 }
 
 impl Evidence {
-    pub fn new(definition: &Definition) -> io::Result<Evidence> {
-        let folder = Arc::new(Scratch::new(None)?);
-        // With the ending .toml, a plan could name this copy as its system file.
-        fs::write(folder.path().join("system-file.txt"), &definition.text)?;
+    pub fn empty() -> io::Result<Evidence> {
+        Ok(Evidence { folder: Arc::new(Scratch::new(None)?) })
+    }
 
-        let evidence = Evidence { folder };
+    pub fn new(definition: &Definition) -> io::Result<Evidence> {
+        let evidence = Evidence::empty()?;
+        // With the ending .toml, a plan could name this copy as its system file.
+        fs::write(evidence.folder.path().join("system-file.txt"), &definition.text)?;
+
         let machine = rustix::system::uname();
         let machine = [machine.sysname(), machine.release(), machine.machine()].map(|part| part.to_string_lossy());
         writeln!(evidence.versions()?, "shakedown {} on {}", env!("CARGO_PKG_VERSION"), machine.join(" "))?;

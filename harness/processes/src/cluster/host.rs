@@ -1,159 +1,39 @@
-//! A host as the run sees it: the connection to its keeper.
+//! A machine on which the run starts programs, in real or in simulated time.
 
-use std::cell::Cell;
-use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::{self, BufRead, BufReader};
-use std::net::{Ipv4Addr, Shutdown};
-use std::os::fd::{AsFd, OwnedFd};
-use std::os::unix::net::UnixStream;
-use std::os::unix::process::CommandExt;
-use std::path::Path;
-use std::process::{Child, Command};
+use std::io;
 use std::rc::Rc;
-use std::sync::{LazyLock, mpsc};
-use std::{env, thread};
 
-use tokio::net::unix::pipe;
-use tokio::sync::oneshot;
+use shakedown_system::Local;
+use tokio::io::AsyncWrite;
 
-use super::keeper::protocol::{self, ARGUMENT, Answer, Order, Program, Reply, Site};
+use super::keeper::protocol::{Answer, Order, Program, Reply};
 use super::output::Lines;
 
-const GONE: &str = "the keeper of the host has ended";
-
-/// The reason why nodes get no namespaces on this machine, and how to allow them. It continues "…namespaces, but".
-pub fn missing_namespaces() -> Option<&'static str> {
-    static REASON: LazyLock<Option<String>> = LazyLock::new(|| {
-        if env::var_os("SHAKEDOWN_NAMESPACES").is_some_and(|value| value == "off") {
-            return Some("SHAKEDOWN_NAMESPACES is off".to_owned());
-        }
-        let (address, hosts_file) = (Ipv4Addr::new(10, 77, 0, 1), Some("/etc/hosts".into()));
-        let site = Site { address, hosts_file, ..Site::plain("trial", Path::new("/")) };
-        match Host::open(&site) {
-            // Removing namespaces takes longer than creating them.
-            Ok(trial) => thread::Builder::new().spawn(|| drop(trial)).err().map(|error| error.to_string()),
-            Err(error) => Some(error.to_string()),
-        }
-    });
-    REASON.as_deref()
-}
-
-/// The reason why this machine can't filter the syncs of nodes.
-pub fn missing_sync_filter() -> Option<&'static str> {
-    static REASON: LazyLock<Option<String>> = LazyLock::new(|| {
-        let site = Site { copy: Some("/nowhere".into()), ..Site::plain("trial", Path::new("/")) };
-        Host::open(&site).err().map(|error| error.to_string())
-    });
-    REASON.as_deref()
-}
-
-/// Dropping it ends all processes of the host.
-pub struct Host {
-    keeper: Child,
-    orders: UnixStream,
-    files: UnixStream,
-    last_order: Cell<u64>,
-    awaited: mpsc::Sender<(u64, oneshot::Sender<Answer>)>,
-}
-
-impl Host {
-    /// Starts a keeper. Also returns the link of its network, if it has namespaces.
-    pub fn open(site: &Site) -> io::Result<(Host, Option<OwnedFd>)> {
-        let ((orders, input), (files, output)) = (UnixStream::pair()?, UnixStream::pair()?);
-        // This path still works after cargo has replaced the program.
-        let program = if cfg!(target_os = "linux") { "/proc/self/exe".into() } else { env::current_exe()? };
-        let keeper = Command::new(program)
-            .arg0("shakedown")
-            .args([ARGUMENT, &serde_json::to_string(site)?])
-            .stdin(OwnedFd::from(input))
-            .stdout(OwnedFd::from(output))
-            .process_group(0)
-            .spawn()?;
-        let lines = BufReader::new(orders.try_clone()?).lines();
-        let mut replies = lines.map_while(|line| serde_json::from_str::<(u64, Answer)>(&line.ok()?).ok());
-        let (awaited, new) = mpsc::channel();
-        let host = Host { keeper, orders, files, last_order: Cell::new(0), awaited };
-        replies.next().map_or(Err(GONE.to_owned()), |(_, reply)| reply).map_err(io::Error::other)?;
-        thread::spawn(move || {
-            let mut waiting = BTreeMap::new();
-            for (id, reply) in replies {
-                waiting.extend(new.try_iter());
-                waiting.remove(&id).map(|waiter| waiter.send(reply));
-            }
-        });
-        let link = site.hosts_file.as_ref().map(|_| protocol::receive_files(&host.files)).transpose()?;
-        Ok((host, link.map(|[link]| link)))
-    }
-
-    /// Sends an order at once. The future only waits for the reply.
-    pub fn ask(&self, order: &Order) -> impl Future<Output = Reply> + use<> {
-        let answer = self.query(order);
-        async { answer.await.map(drop) }
-    }
-
-    /// Like [`Host::ask`], for an order that returns a text.
-    pub fn query(&self, order: &Order) -> impl Future<Output = Answer> + use<> {
-        let (waiter, reply) = oneshot::channel();
-        _ = self.awaited.send((self.last_order.get() + 1, waiter));
-        self.tell(order);
-        async { reply.await.unwrap_or_else(|_| Err(GONE.to_owned())) }
-    }
-
-    /// Sends an order whose reply does not matter. If the keeper has ended, its running programs report that.
-    pub fn tell(&self, order: &Order) {
-        self.last_order.update(|last| last + 1);
-        _ = protocol::send(&self.orders, &(self.last_order.get(), order));
-    }
-
-    /// Runs a program without input, and with its standard output in a file.
-    pub async fn run_into(&self, program: &Program, output: &File) -> io::Result<()> {
-        let nothing = File::options().read(true).write(true).open("/dev/null")?;
-        protocol::send_files(&self.files, &[nothing.as_fd(), output.as_fd(), nothing.as_fd()])?;
-        self.ask(&Order::Run(program.clone())).await.map_err(io::Error::other)
-    }
+pub trait Host {
+    /// Sends an order at once. The future only waits for the answer.
+    fn query(&self, order: &Order) -> Local<'static, Answer>;
 
     /// Starts a program.
-    pub fn run(self: &Rc<Host>, program: &Program) -> io::Result<Running> {
-        let ((its_input, input), (output, its_output), (errors, its_errors)) = (io::pipe()?, io::pipe()?, io::pipe()?);
-        protocol::send_files(&self.files, &[its_input.as_fd(), its_output.as_fd(), its_errors.as_fd()])?;
-        let ended = self.ask(&Order::Run(program.clone()));
-        let guard = Guard { host: Rc::clone(self), order: self.last_order.get() };
-        let ended = Box::pin(async move {
-            let _guard = guard;
-            ended.await
-        });
-        Ok(Running {
-            input: pipe::Sender::from_owned_fd(input.into())?,
-            output: Lines::new(output)?,
-            errors: Lines::new(errors)?,
-            ended,
-        })
+    fn run(self: Rc<Self>, program: &Program) -> io::Result<Running>;
+
+    /// Like [`Host::query`], for an order that returns no text.
+    fn ask(&self, order: &Order) -> Local<'static, Reply> {
+        let answer = self.query(order);
+        Box::pin(async { answer.await.map(drop) })
+    }
+
+    /// Sends an order whose reply does not matter.
+    fn tell(&self, order: &Order) {
+        drop(self.query(order));
     }
 }
 
-impl Drop for Host {
-    fn drop(&mut self) {
-        _ = self.orders.shutdown(Shutdown::Both);
-        _ = self.keeper.wait();
-    }
-}
+pub type Input = Box<dyn AsyncWrite + Unpin>;
 
 /// A started program. Dropping `ended` kills it.
 pub struct Running {
-    pub input: pipe::Sender,
+    pub input: Input,
     pub output: Lines,
     pub errors: Lines,
-    pub ended: shakedown_system::Local<'static, Reply>,
-}
-
-struct Guard {
-    host: Rc<Host>,
-    order: u64,
-}
-
-impl Drop for Guard {
-    fn drop(&mut self) {
-        self.host.tell(&Order::Cancel(self.order));
-    }
+    pub ended: Local<'static, Reply>,
 }

@@ -32,8 +32,9 @@ use protocol::{ARGUMENT, Answer, Order, Program, Site};
 use segments::Segments;
 use syncs::Syncs;
 
-/// Acts as a keeper and exits, if a run has started this process as one. Call it before any thread is started.
+/// Acts as a keeper or a supervisor and exits, if a run has started this process as one. Call it before any thread is started.
 pub fn serve_if_keeper() {
+    shakedown_supervisor::serve_if_supervisor();
     if env::args_os().nth(1).is_some_and(|argument| argument == ARGUMENT) {
         std::process::exit(serve().is_err().into());
     }

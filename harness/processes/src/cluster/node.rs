@@ -14,6 +14,7 @@ use shakedown_engine::stand_ins::migrations::Script;
 use tokio::task::{JoinHandle, JoinSet, spawn_local};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use super::archive;
 use super::evidence::Log;
 use super::host::{Host, Running};
 use super::keeper::protocol::{Order, Program, Reply};
@@ -33,7 +34,7 @@ const RESTART_MS: u64 = 100;
 
 pub struct Node {
     pub position: usize,
-    pub host: Rc<Host>,
+    pub host: Rc<dyn Host>,
     pub recipe: Recipe,
     recorder: Rc<Recorder>,
     state: RefCell<State>,
@@ -80,7 +81,7 @@ struct State {
 }
 
 impl Node {
-    pub fn new(position: usize, host: Rc<Host>, recipe: Recipe, recorder: Rc<Recorder>, log: Log) -> Rc<Node> {
+    pub fn new(position: usize, host: Rc<dyn Host>, recipe: Recipe, recorder: Rc<Recorder>, log: Log) -> Rc<Node> {
         Rc::new(Node {
             position,
             host,
@@ -110,6 +111,7 @@ impl Node {
         let node = Rc::clone(self);
         let incarnation = spawn_local(async move {
             let exit = tokio::select! {
+                biased;
                 exit = node.live() => exit,
                 never = node.watch_restart() => match never {},
             };
@@ -167,10 +169,7 @@ impl Node {
     async fn live(self: &Rc<Node>) -> Result<Exit, String> {
         if !self.state.borrow().is_set_up {
             self.host.ask(&Order::Wipe).await?;
-            for program in &self.recipe.setup {
-                let ended = self.run(program, false, |line| self.log(line)).await;
-                ended.map_err(|how| format!("its setup `{}` failed ({how})", program.name()))?;
-            }
+            self.set_up().await?;
             for (name, content) in self.recipe.files.clone() {
                 self.host.ask(&Order::Write(name, content)).await?;
             }
@@ -195,6 +194,20 @@ impl Node {
         let first = servers.join_next().await.and_then(Result::ok).ok_or("it has no server")?;
         while self.state.borrow().is_terminating && servers.join_next().await.is_some() {}
         Ok(first)
+    }
+
+    async fn set_up(&self) -> Reply {
+        // A wiped node must not get the identity of its predecessor.
+        if let (Some(files), None) = (&self.recipe.files_of_setup, self.recorder.began.get()) {
+            let unpacked = archive::unpack(&self.host, &self.recipe.setup[0].directory, files).await;
+            return unpacked.map_err(|error| format!("`tar` could not copy the result of its setup ({error})"));
+        }
+
+        for program in &self.recipe.setup {
+            let ended = self.run(program, false, |line| self.log(line)).await;
+            ended.map_err(|how| format!("its setup `{}` failed ({how})", program.name()))?;
+        }
+        Ok(())
     }
 
     fn servers(&self) -> Vec<Program> {
@@ -225,7 +238,9 @@ impl Node {
     /// Runs a program to its end, and passes on each line of its output. Some servers end when their input does, so
     /// only others get an empty one.
     async fn run(&self, program: &Program, is_server: bool, take: impl Fn(&str)) -> Reply {
-        let started = self.host.run(program).map_err(|error| format!("`{}` can't be started: {error}", program.name()));
+        let started = Rc::clone(&self.host)
+            .run(program)
+            .map_err(|error| format!("`{}` can't be started: {error}", program.name()));
         let Running { input, output, errors, mut ended } =
             started.inspect_err(|error| self.recorder.abort(error.clone()))?;
         let _input = is_server.then_some(input);
@@ -234,6 +249,7 @@ impl Node {
         }
         let mut reading = Box::pin(async { tokio::join!(output.for_each(&take), errors.for_each(&take)) });
         let reply = tokio::select! {
+            biased;
             _ = &mut reading => return ended.await,
             reply = &mut ended => reply,
         };
@@ -405,7 +421,16 @@ impl Node {
             if std::mem::replace(&mut self.state.borrow_mut().is_leader, is_leader) != is_leader {
                 self.recorder.emit_text(self.position, "role", "role", if is_leader { "leader" } else { "follower" });
             }
+            self.await_next_probe().await;
+        }
+    }
+
+    /// Each probe starts a program, which would be most of the cost of idle time in the simulation.
+    async fn await_next_probe(&self) {
+        let mut waited = Duration::ZERO;
+        while waited.is_zero() || self.recorder.is_simulated() && waited < self.recorder.time_since_change() / 4 {
             sleep(LEADER_INTERVAL).await;
+            waited += LEADER_INTERVAL;
         }
     }
 }

@@ -2,11 +2,10 @@
 
 use std::collections::VecDeque;
 use std::fmt;
-use std::io::{self, PipeReader};
+use std::io::{self, Write};
 
 use shakedown_results::visible;
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
-use tokio::net::unix::pipe;
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 
 /// A longer line is returned in parts.
 pub const LONGEST_LINE: usize = 16 << 20;
@@ -14,11 +13,21 @@ pub const LONGEST_LINE: usize = 16 << 20;
 const SHOWN: usize = 400;
 const LAST_LINES: usize = 8;
 
-pub struct Lines(BufReader<pipe::Receiver>);
+pub struct Lines(BufReader<Box<dyn AsyncRead + Unpin>>);
 
 impl Lines {
-    pub fn new(pipe: PipeReader) -> io::Result<Lines> {
-        Ok(Lines(BufReader::new(pipe::Receiver::from_owned_fd(pipe.into())?)))
+    pub fn new(pipe: impl AsyncRead + Unpin + 'static) -> Lines {
+        Lines(BufReader::new(Box::new(pipe)))
+    }
+
+    /// Copies an output that is not text.
+    pub async fn copy_to(mut self, file: &mut impl Write) -> io::Result<()> {
+        loop {
+            match file.write(self.0.fill_buf().await?)? {
+                0 => return Ok(()),
+                written => self.0.consume(written),
+            }
+        }
     }
 
     /// The next line that is not blank.

@@ -7,14 +7,15 @@ use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Component, Path};
 use std::process::Command;
+use std::sync::Arc;
 
-use shakedown_engine::faults::{AnyFault, Group, Kind, Need};
+use shakedown_engine::faults::{AnyFault, Group, Kind, Need, Runner};
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::stand_ins::installed::{find_program, is_open_to_all};
 
-use super::clock;
-use super::host::{missing_namespaces, missing_sync_filter};
 use super::keeper::protocol::Program;
+use super::kept_host::{missing_namespaces, missing_sync_filter};
+use super::{clock, simulation};
 use crate::definition::{self, Address, Circumstances, Definition, Placeholders, Restart, Table, Words, included};
 
 const PROXIES: [&str; 4] = ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "GRPC_PROXY"];
@@ -23,6 +24,8 @@ const SETTINGS: [&str; 5] = ["ETCD", "PG", "PSQL", "MYSQL_", "MARIADB_"];
 
 pub struct Recipe {
     pub setup: Vec<Program>,
+    /// An archive of the setup's result, if that is the same for all runs.
+    pub files_of_setup: Option<Arc<[u8]>>,
     pub prepare: Vec<Program>,
     pub files: Table,
     /// The server, and then its sidecars.
@@ -57,8 +60,10 @@ pub enum Probe {
 
 /// Checks that this machine can run a plan with these kinds of faults.
 pub fn check(definition: &Definition, spec: &RunSpec, kinds: &[Kind]) -> Result<(), String> {
-    kinds.iter().find_map(|kind| impossible(*kind)).map_or(Ok(()), Err)?;
-    if kinds.iter().any(|kind| kind.group() == Group::Clock) {
+    kinds.iter().find_map(|kind| impossible(*kind, spec.is_harsh())).map_or(Ok(()), Err)?;
+    if spec.is_harsh() {
+        simulation::check()?;
+    } else if kinds.iter().any(|kind| kind.group() == Group::Clock) {
         clock::library()?;
     }
 
@@ -150,6 +155,7 @@ impl Recipe {
             servers: start.into_iter().chain(sidecars.unwrap_or_default()).map(on_node).collect::<Result<_, _>>()?,
             setup: setup.into_iter().flatten().map(on_node).collect::<Result<_, _>>()?,
             prepare: keys.prepare.into_iter().flatten().map(on_node).collect::<Result<_, _>>()?,
+            files_of_setup: None,
             files,
             ready: ready.map_or(Ok(Probe::Port(address.ports[0])), probe)?,
             leader: leader.map(probe).transpose()?,
@@ -223,7 +229,15 @@ fn find(values: Placeholders<'_>, names: &str) -> Result<String, String> {
 }
 
 /// The reason why this machine can't inject a kind of fault.
-pub fn impossible(kind: Kind) -> Option<String> {
+pub fn impossible(kind: Kind, is_simulated: bool) -> Option<String> {
+    if is_simulated {
+        let reason = || format!("{kind} is not simulated for programs: choose other --faults, or --simulate=false");
+        return (!kind.runs_in(Runner::Programs)).then(reason);
+    }
+
+    if !kind.runs_in(Runner::Processes) {
+        return Some(format!("{kind} needs --simulate"));
+    }
     if kind.needs(Need::SyncFilter) {
         return missing_sync_filter().map(|error| format!("{kind} needs a seccomp listener, but {error}"));
     }

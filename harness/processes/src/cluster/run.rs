@@ -7,12 +7,12 @@ use std::sync::Arc;
 use shakedown_engine::faults::AnyFault;
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::clients::{Repeatable, Shared};
-use shakedown_engine::stand_ins::installed::Scratch;
 use shakedown_results::FaultRecord;
 
 use super::addresses::Hosts;
 use super::evidence::Evidence;
 use super::servers::{Misled, Servers};
+use super::simulation::{Simulation, protected_directories};
 use super::{missing_namespaces, recipe};
 use crate::definition::Definition;
 use crate::definition::terms::Terms;
@@ -30,7 +30,7 @@ pub fn execute(
     further: Option<FurtherLoad>,
     terms: &Terms,
 ) -> Ran {
-    let (mut ran, misled, downtimes) = on_own_thread(|| {
+    on_own_thread(|| {
         let mut shared = Shared::new(spec.clients.len() as u32, spec.stop_ms).with_open_load(spec.deployment.open_load);
         if spec.workload == OWN {
             // The protocol demands that this type changes nothing.
@@ -45,26 +45,33 @@ pub fn execute(
         let recorder = Rc::new(Recorder::new(spec, shared));
         let driven =
             drive(definition, spec, clients, terms, &recorder).inspect_err(|error| recorder.abort(error.to_string()));
-        let (misled, files) = driven.ok().unzip();
 
         let mut ran = recorder.finish();
         ran.facts.waited = recorder.nemesis.borrow().waited();
-        ran.execution.server_files = files;
+        if let Ok(Driven { misled, evidence, simulation }) = driven {
+            match simulation {
+                Some(simulation) => simulation.record_in(&mut ran, &evidence),
+                None => discount_unread_clocks(spec, &mut ran.execution.faults, &misled),
+            }
+            ran.execution.server_files = Some(evidence.folder);
+        }
+
         let counts = [(RESTARTS, recorder.restarts.get()), (REFUSALS, recorder.refusals.get())];
         ran.execution.figures.extend(counts.into_iter().filter(|(_, count)| *count > 0));
         ran.doubt = ran.doubt.or(discount(spec, &mut ran.execution.faults, recorder.spoiled.take()));
-        (ran, misled.unwrap_or_default(), recorder.downtimes.take())
-    });
+        ran.doubt = ran.doubt.or_else(|| doubts::first(&ran.execution, &spec.workload, &recorder.downtimes.take()));
+        ran
+    })
+}
 
-    for fault in ran.execution.faults.iter_mut().filter(|fault| doubts::moves_clock(&fault.kind)) {
+/// In real time, only programs that call the C library see another date.
+fn discount_unread_clocks(spec: &RunSpec, faults: &mut [FaultRecord], misled: &Misled) {
+    for fault in faults.iter_mut().filter(|fault| doubts::moves_clock(&fault.kind)) {
         let during = fault.began.unwrap_or(0) + 1..=fault.ended.unwrap_or(u64::MAX);
         if !misled.iter().any(|(node, at)| during.contains(at) && fault.targets.contains(&spec.nodes[*node])) {
             fault.effects.clear();
         }
     }
-
-    ran.doubt = ran.doubt.or_else(|| doubts::first(&ran.execution, &spec.workload, &downtimes));
-    ran
 }
 
 /// Clears the effects of spoiled faults. Returns a reason if a power loss was spoiled, or each use of a command: a
@@ -79,22 +86,25 @@ fn discount(spec: &RunSpec, faults: &mut [FaultRecord], mut spoiled: BTreeMap<u3
     others.find_map(|at| spoiled.remove(&faults[at].id))
 }
 
+struct Driven {
+    misled: Misled,
+    evidence: Evidence,
+    simulation: Option<Rc<Simulation>>,
+}
+
 fn drive(
     definition: &Definition,
     spec: &RunSpec,
     clients: &Arc<dyn Clients>,
     terms: &Terms,
     recorder: &Rc<Recorder>,
-) -> Result<(Misled, Arc<Scratch>), Error> {
+) -> Result<Driven, Error> {
     recipe::check(definition, spec, &spec.faults.iter().map(|fault| fault.kind()).collect::<Vec<_>>())?;
-    if let Some(reason) = missing_namespaces().filter(|_| spec.latency_ms[1] > 0 || !spec.deployment.rtt_ms.is_empty())
-    {
-        return Err(format!("latencies and regions need namespaces, but {reason}").into());
-    }
-
     let evidence = Evidence::new(definition)?;
-    let mut hosts = Hosts::open(spec, definition)?;
-    let misled = recorder.block_on(async {
+    let mut hosts = open_hosts(definition, spec, recorder)?;
+    let simulation = hosts.simulation.clone();
+
+    let main = async {
         let servers = Servers::new(definition, spec, recorder, &mut hosts, &evidence, terms.has_faketime)?;
         if let Err(error) = (Driver { spec, recorder, nodes: &servers, clients, terms }).run().await {
             recorder.abort(error.to_string());
@@ -103,6 +113,23 @@ fn drive(
             servers.keep_data().await?;
         }
         Ok::<_, Error>(servers.misled.take())
-    })??;
-    Ok((misled, evidence.folder))
+    };
+    let misled = match &simulation {
+        Some(simulation) => simulation.block_on(main)??,
+        None => recorder.block_on(main)??,
+    };
+    Ok(Driven { misled, evidence, simulation })
+}
+
+fn open_hosts(definition: &Definition, spec: &RunSpec, recorder: &Rc<Recorder>) -> Result<Hosts, Error> {
+    if spec.is_harsh() {
+        let simulation = Simulation::start(spec, recorder, protected_directories(&definition.here))?;
+        return Ok(Hosts::simulated(spec, &simulation)?);
+    }
+
+    let has_distances = spec.latency_ms[1] > 0 || !spec.deployment.rtt_ms.is_empty();
+    match missing_namespaces() {
+        Some(reason) if has_distances => Err(format!("latencies and regions need namespaces, but {reason}").into()),
+        _ => Ok(Hosts::open(spec, definition)?),
+    }
 }

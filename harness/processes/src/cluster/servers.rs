@@ -19,10 +19,12 @@ use super::addresses::Hosts;
 use super::clients::ClientPool;
 use super::clock::Clock;
 use super::evidence::Evidence;
-use super::keeper::protocol::{Order, Program, SyncFault};
+use super::keeper::protocol::{Order, SyncFault};
 use super::node::{Node, Step};
 use super::recipe::Recipe;
 use super::router::Router;
+use super::simulation::Simulation;
+use super::{archive, setups};
 use crate::definition::{Definition, Role};
 use crate::driver::{Error, Nodes, Recorder};
 use crate::protocol::session::Transport;
@@ -44,8 +46,13 @@ pub struct Servers<'a> {
     clocks: Vec<Clock>,
     /// Each node whose disk is full, with the fault.
     full: RefCell<BTreeSet<(usize, u32)>>,
-    router: Rc<Router>,
+    network: Network,
     pool: Rc<ClientPool>,
+}
+
+enum Network {
+    Routed(Rc<Router>),
+    Simulated(Rc<Simulation>),
 }
 
 impl<'a> Servers<'a> {
@@ -89,11 +96,17 @@ impl<'a> Servers<'a> {
         ));
 
         let mut nodes = Vec::new();
-        for (at, recipe) in recipes.into_iter().enumerate() {
+        for (at, mut recipe) in recipes.into_iter().enumerate() {
+            if hosts.simulation.is_some() {
+                recipe.files_of_setup = setups::files_after(&recipe.setup, at, &spec.nodes);
+            }
             let log = evidence.add_node(&spec.nodes[at], &recipe)?;
             nodes.push(Node::new(at, Rc::clone(&hosts.all[at]), recipe, Rc::clone(recorder), log));
         }
-        let router = Router::start(recorder, spec, std::mem::take(&mut hosts.links))?;
+        let network = match &hosts.simulation {
+            Some(simulation) => Network::Simulated(Rc::clone(simulation)),
+            None => Network::Routed(Router::start(recorder, spec, std::mem::take(&mut hosts.links))?),
+        };
 
         Ok(Servers {
             definition,
@@ -105,7 +118,7 @@ impl<'a> Servers<'a> {
             nodes,
             clocks,
             full: RefCell::default(),
-            router,
+            network,
             pool,
         })
     }
@@ -114,10 +127,8 @@ impl<'a> Servers<'a> {
     pub async fn keep_data(&self) -> Result<(), Error> {
         self.nodes.iter().for_each(|node| node.kill(false));
         for node in &self.nodes {
-            let words = ["tar", "-czf", "-", "."].map(str::to_owned).into();
-            let tar = Program { words, env: [].into(), ..node.recipe.servers[0].clone() };
-            let archive = self.evidence.file(&format!("{}.data.tar.gz", node.name()))?;
-            if let Err(error) = node.host.run_into(&tar, &archive).await {
+            let mut file = self.evidence.file(&format!("{}.data.tar.gz", node.name()))?;
+            if let Err(error) = archive::pack(&node.host, &node.recipe.servers[0].directory, "-czf", &mut file).await {
                 writeln!(std::io::stderr(), "warning: `tar` could not pack all data of {}: {error}", node.name())?;
             }
         }
@@ -238,6 +249,12 @@ impl Nodes for Servers<'_> {
     }
 
     fn perform(&self, action: Action) {
+        let left = match &self.network {
+            Network::Simulated(simulation) => simulation.perform(action),
+            Network::Routed(_) => Some(action),
+        };
+        let Some(action) = left else { return };
+
         match action {
             Action::Stop { node, .. } | Action::Terminate { node } | Action::Start { node } => {
                 self.nodes[node].enqueue(Step::Process(action));
@@ -258,7 +275,9 @@ impl Nodes for Servers<'_> {
     }
 
     fn deliver(&self) {
-        self.router.flush();
+        if let Network::Routed(router) = &self.network {
+            router.flush();
+        }
     }
 
     /// Each process of the client program belongs to one node. Under an open load, clients change their node.

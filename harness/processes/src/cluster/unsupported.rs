@@ -21,7 +21,7 @@ pub fn missing_namespaces() -> Option<&'static str> {
     Some(REFUSAL)
 }
 
-pub fn impossible(_: Kind) -> Option<String> {
+pub fn impossible(_: Kind, _: bool) -> Option<String> {
     Some(REFUSAL.to_owned())
 }
 

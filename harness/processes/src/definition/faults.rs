@@ -6,7 +6,12 @@ use shakedown_engine::faults::{Group, Kind, Runner, Tag};
 use super::{Definition, Role, Words, check_name, position};
 
 /// The faults of the network that can single out a node.
-const AIMED: [Kind; 4] = [Kind::Partition, Kind::OneWay, Kind::Flapping, Kind::SlowLink];
+const AIMED: [Kind; 6] = [Kind::Partition, Kind::OneWay, Kind::Flapping, Kind::SlowLink, Kind::Stall, Kind::Reset];
+
+/// True if real or simulated time has the fault for the programs of a system file.
+pub fn meets_programs(kind: Kind) -> bool {
+    kind.runs_in(Runner::Processes) || kind.runs_in(Runner::Programs)
+}
 
 /// A fault of the user's.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -59,8 +64,8 @@ impl Definition {
             return Ok(commands);
         }
 
-        let mut kinds = Kind::of(Runner::Processes);
-        kinds.retain(|kind| *kind != Kind::OwnCommand);
+        let mut kinds = Kind::ALL.to_vec();
+        kinds.retain(|kind| meets_programs(*kind) && *kind != Kind::OwnCommand);
         let names: Vec<&str> =
             Kind::names(&kinds).into_iter().chain(self.commands.keys().map(String::as_str)).collect();
         let kind = kinds[position("fault of real processes", name, &names)?];

@@ -38,6 +38,7 @@ impl Driver<'_> {
         let findings = &self.recorder.findings;
         let exits = findings.borrow().len();
         tokio::select! {
+            biased;
             finished = self.read_and_probe(clients) => finished,
             () = until(|| findings.borrow().len() > exits) => Err("a node exited after the faults".into()),
         }
@@ -68,7 +69,8 @@ impl Driver<'_> {
             setting: "`converge_ms`",
             is_patient: true,
             open_work_ms,
-            late_ms: 0,
+            late_ms: self.spec.ending.late_ms,
+            late_setting: "`converge_ms`",
         };
         let mut ended = ending.perform(&mut steps).await;
 
@@ -93,7 +95,7 @@ impl Driver<'_> {
     /// The time for which TCP may stay silent after the healing. It doubles its pause after each loss, so the pause can
     /// be as long as the time in which packets were lost.
     fn retransmission_ms(&self) -> u64 {
-        if self.recorder.packets.get().lost == 0 {
+        if self.recorder.packets.get().lost == 0 && !self.spec.is_harsh() {
             return 0;
         }
         LONGEST_RETRANSMISSION_MS.min(self.recorder.phases.borrow().healed / MILLISECOND)

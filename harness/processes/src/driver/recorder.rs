@@ -32,8 +32,8 @@ pub struct Recorder {
     pub nodes: Vec<String>,
     pub clients: Rc<Shared>,
     pub nemesis: RefCell<Nemesis>,
-    /// The moment at which all nodes and clients were ready. Everything before it has the time 0.
-    pub began: OnceCell<Instant>,
+    /// The time from the launch until all nodes and clients were ready. Everything before it has the time 0.
+    pub began: OnceCell<Duration>,
     pub trace: RefCell<Vec<TraceEvent>>,
     pub findings: RefCell<Vec<Finding>>,
     pub packets: Cell<Messages>,
@@ -41,6 +41,8 @@ pub struct Recorder {
     pub messages: RefCell<Vec<Message>>,
     /// The first mistake of the system file or the client, which ends the run.
     pub error: OnceCell<String>,
+    /// True if that error is a limit of the simulation, and nobody's mistake.
+    is_unsupported: Cell<bool>,
     /// The reason why the cluster did not reach the end.
     pub unfinished: Cell<Option<String>>,
     pub phases: RefCell<Phases>,
@@ -59,6 +61,10 @@ pub struct Recorder {
     pub(super) assumed_load: Cell<Option<AssumedLoad>>,
     client_count: u32,
     launched: Instant,
+    /// The simulated time since the launch. `None` in real time.
+    simulated: Option<Cell<Duration>>,
+    /// The time at which a fault last began or ended, or a role changed.
+    changed_at: Cell<u64>,
     monitor: Cell<Option<Monitor>>,
 }
 
@@ -76,6 +82,7 @@ impl Recorder {
             packets: Cell::default(),
             messages: RefCell::default(),
             error: OnceCell::new(),
+            is_unsupported: Cell::new(false),
             unfinished: Cell::new(None),
             phases: RefCell::default(),
             step: Cell::new(0),
@@ -88,18 +95,36 @@ impl Recorder {
             assumed_load: Cell::new(None),
             client_count: spec.clients.len() as u32,
             launched,
-            monitor: Cell::new(Some(Monitor::start(launched))),
+            simulated: spec.is_harsh().then(Cell::default),
+            changed_at: Cell::new(0),
+            monitor: Cell::new((!spec.is_harsh()).then(|| Monitor::start(launched))),
         }
+    }
+
+    pub fn is_simulated(&self) -> bool {
+        self.simulated.is_some()
+    }
+
+    fn since_launch(&self) -> Duration {
+        self.simulated.as_ref().map_or_else(|| self.launched.elapsed(), Cell::get)
+    }
+
+    pub fn time_since_change(&self) -> Duration {
+        Duration::from_nanos(self.now() - self.changed_at.get())
     }
 
     /// In nanoseconds.
     pub fn now(&self) -> u64 {
-        self.began.get().map_or(0, |began| began.elapsed().as_nanos() as u64)
+        self.began.get().map_or(0, |began| (self.since_launch() - *began).as_nanos() as u64)
     }
 
     /// Adds an event to the trace. Faults may wait for it.
     pub fn emit(&self, host: usize, event: &'static str, fields: Vec<(&'static str, FieldValue)>) {
         let event = TraceEvent { time: self.now(), host, event, fields };
+        if event.event == "role" {
+            self.changed_at.set(event.time);
+        }
+
         // Real nodes report no terms, so the latest leader counts.
         self.nemesis.borrow_mut().observe(host, event.event, event.text("role"), None, event.time / MILLISECOND);
         self.trace.borrow_mut().push(event);
@@ -111,6 +136,13 @@ impl Recorder {
 
     pub fn abort(&self, error: String) {
         _ = self.error.set(error);
+    }
+
+    /// Ends the run as undecided.
+    pub fn give_up(&self, reason: String) {
+        if self.error.set(reason).is_ok() {
+            self.is_unsupported.set(true);
+        }
     }
 
     pub fn spoil(&self, fault: u32, reason: String) {
@@ -130,9 +162,39 @@ impl Recorder {
         Ok(result)
     }
 
+    /// Like [`Recorder::block_on`], in simulated time. Once all tasks wait, `step` simulates the rest of that millisecond.
+    pub fn simulate<T>(&self, main: impl Future<Output = T>, step: impl Fn()) -> io::Result<T> {
+        const STEP: Duration = Duration::from_millis(1);
+
+        let time = self.simulated.as_ref().expect("the plan asks for the simulation");
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build()?;
+        let recording = Recording::begin(Vec::new());
+        let tasks = LocalSet::new();
+        let mut all = pin!(tasks.run_until(main));
+
+        loop {
+            recording.set_time(self.now());
+            // Tasks whose timers fire together with the end of the step belong to the next one.
+            let result = runtime.block_on(async {
+                tokio::select! {
+                    biased;
+                    () = sleep(STEP) => None,
+                    result = &mut all => Some(result),
+                }
+            });
+            if let Some(result) = result {
+                self.phases.borrow_mut().ended = self.now();
+                return Ok(result);
+            }
+
+            step();
+            time.update(|time| time + STEP);
+        }
+    }
+
     /// Starts the clock.
     pub fn begin(&self) {
-        _ = self.began.set(Instant::now());
+        _ = self.began.set(self.since_launch());
     }
 
     /// Advances the nemesis through every millisecond, because periodic faults count them.
@@ -162,6 +224,7 @@ impl Recorder {
     fn record(&self, action: Action) -> Option<Action> {
         let Action::Note { function, value } = action else { return Some(action) };
         self.clients.note(function, &value);
+        self.changed_at.set(self.now());
         None
     }
 
@@ -188,14 +251,16 @@ impl Recorder {
         execution.invoked_steps = self.clients.take_steps();
         execution.invoked_steps.shared_sort_by_key(|step| step.index);
 
-        let startup = self.began.get().map_or(self.launched.elapsed(), |began| *began - self.launched);
+        let startup = self.began.get().copied().unwrap_or(self.since_launch());
         let startup_ns = startup.as_nanos() as u64;
         let samples = self.monitor.take().map(Monitor::finish).unwrap_or_default();
 
         let mut messages = self.messages.take();
         messages.shared_sort_by_key(|message| message.sent);
         Ran {
-            facts: RealRun::new(startup_ns, self.error.get().is_some()),
+            facts: RealRun::new(startup_ns, self.error.get().is_some() && !self.is_unsupported.get()),
+            is_cut_short: self.error.get().is_some(),
+            simulated: None,
             execution,
             load: Load { samples, startup_ns, assumed: self.assumed_load.get() },
             traffic: Traffic { messages, ..Traffic::default() },

@@ -2,7 +2,9 @@
 //! lines don't show it.
 
 use std::fmt;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use crate::cluster::shortened;
 

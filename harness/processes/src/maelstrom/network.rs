@@ -17,6 +17,7 @@ use shakedown_engine::run::runner::MILLISECOND;
 use shakedown_engine::simulation::chance::Seed;
 use shakedown_engine::simulation::host::host_context::now;
 use shakedown_engine::simulation::host::{Delivery, LinkRules};
+use shakedown_engine::simulation::network::boundaries::{self, Boundary, Detail};
 use shakedown_results::record::traffic::Message;
 use shakedown_system::SeededRng;
 use tokio::sync::{Notify, oneshot};
@@ -261,6 +262,10 @@ impl Network {
     }
 
     pub fn send(&self, sender: Peer, source: Peer, to: Peer, body: &str) {
+        if let Peer::Node(node) = sender {
+            cross(node, Boundary::Send, body);
+        }
+
         let (sent, mut state) = (now(), self.state.borrow_mut());
         state.last_id += 1;
         let operation = if let Peer::Client(client) = sender {
@@ -362,6 +367,8 @@ impl Network {
     }
 
     fn enqueue(&self, node: usize, envelope: &Envelope) {
+        cross(node, Boundary::Receive, &envelope.body);
+
         let inbox = &self.inboxes[node];
         let (mut held, mut lines) = (inbox.held.borrow_mut(), inbox.lines.borrow_mut());
         let waiting = held.as_mut().filter(|_| matches!(envelope.sender, Peer::Node(_))).unwrap_or(&mut lines);
@@ -423,4 +430,12 @@ impl Network {
         let line = envelope.line(&self.recorder.nodes);
         _ = writeln!(std::io::stderr(), "{what} {}", shakedown_results::visible(line.trim_end()));
     }
+}
+
+/// In the simulation, a fault may wait for a message of this type.
+fn cross(node: usize, boundary: Boundary, body: &str) {
+    boundaries::cross(node, boundary, || {
+        let body: Json = serde_json::from_str(body).unwrap_or_default();
+        Detail::Datagram(body["type"].to_string().into_bytes())
+    });
 }

@@ -5,20 +5,19 @@ use std::cell::{Cell, RefCell};
 use std::future::pending;
 use std::io::Write;
 use std::rc::Rc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
 use tokio::io::AsyncWriteExt;
-use tokio::net::unix::pipe;
 use tokio::task::{JoinHandle, spawn_local};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::first_error::FirstError;
 use super::network::{Network, Peer};
 use super::schema;
-use crate::cluster::{Host, LONGEST_LINE, Lines, Order, Program, Running, Tail, shortened};
+use crate::cluster::{Host, Input, LONGEST_LINE, Lines, Order, Program, Running, Tail, shortened};
 use crate::driver::until;
 use crate::protocol::bodies::check_type;
 use crate::workloads::WorkloadKind;
@@ -37,7 +36,7 @@ const TRACED_LINES: usize = 10_000;
 
 pub struct Node {
     position: usize,
-    host: Rc<Host>,
+    host: Rc<dyn Host>,
     program: Program,
     network: Rc<Network>,
     incarnation: Cell<Option<JoinHandle<()>>>,
@@ -61,7 +60,7 @@ struct Line<'a> {
 }
 
 impl Node {
-    pub fn new(position: usize, host: Rc<Host>, program: Program, network: Rc<Network>) -> Rc<Node> {
+    pub fn new(position: usize, host: Rc<dyn Host>, program: Program, network: Rc<Network>) -> Rc<Node> {
         Rc::new(Node {
             position,
             host,
@@ -103,7 +102,7 @@ impl Node {
 
     /// Runs the process until it makes a mistake, which the result describes.
     async fn live(self: &Rc<Node>, limit: Duration) -> String {
-        let Running { input, output, errors, ended } = match self.host.run(&self.program) {
+        let Running { input, output, errors, ended } = match Rc::clone(&self.host).run(&self.program) {
             Ok(running) => running,
             Err(error) => return format!("can't be started: {error}"),
         };
@@ -119,10 +118,11 @@ impl Node {
             }
         };
         tokio::select! {
-            Err(mistake) = self.read(output) => mistake,
-            Err(mistake) = self.initialise(limit) => mistake,
-            mistake = exit => mistake,
+            biased;
             mistake = self.feed(input) => mistake,
+            Err(mistake) = self.initialise(limit) => mistake,
+            Err(mistake) = self.read(output) => mistake,
+            mistake = exit => mistake,
         }
     }
 
@@ -139,6 +139,7 @@ impl Node {
             pending::<()>().await;
         };
         tokio::select! {
+            biased;
             greeted = self.greet(limit) => greeted?,
             () = give_up => {}
         }
@@ -185,7 +186,7 @@ impl Node {
     }
 
     /// Never ends: if writing fails, the exit of the process says more.
-    async fn feed(&self, mut input: pipe::Sender) -> String {
+    async fn feed(&self, mut input: Input) -> String {
         let inbox = &self.network.inboxes[self.position];
         while input.write_all(inbox.lines.take().as_bytes()).await.is_ok() {
             inbox.has_lines.notified().await;

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io;
-use std::path::Path;
+use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +26,8 @@ use super::options::Options;
 use super::program::{self, Launch};
 use super::store::NET_FIGURES;
 use super::transport::MessageTransport;
-use crate::cluster::{Host, Program, Site};
+use crate::cluster::simulation::{self, Simulation, protected_directories};
+use crate::cluster::{Evidence, Host, KeptHost, Program, Site};
 use crate::definition::terms::Terms;
 use crate::driver::{Driver, Error, Nodes, Recorder, on_own_thread, until};
 use crate::protocol::session::{Clients, Served, Session, Transport};
@@ -53,11 +54,17 @@ pub fn execute(options: &Options, spec: &RunSpec, workload: &MaelstromWorkload) 
         let clients = options.clients_with_readers() as u32;
         let recorder = Rc::new(Recorder::new(spec, Shared::new(clients, spec.stop_ms).with_pace(Pace::Scheduled)));
         let network = Rc::new(Network::new(Rc::clone(&recorder), options.clone(), spec.seed));
-        let logs = drive(&network, spec, workload).inspect_err(|error| recorder.abort(error.to_string()));
+        let driven = drive(&network, spec, workload).inspect_err(|error| recorder.abort(error.to_string()));
+        let Driven { logs, simulation } = driven.unwrap_or_default();
 
         let mut ran = recorder.finish();
+        if let Some((simulation, evidence)) = simulation {
+            simulation.record_in(&mut ran, &evidence);
+            ran.execution.server_files = Some(evidence.folder);
+        }
+
         // Unlike the ending, the ledger can name the key of a failed final read.
-        if ran.doubt.is_none() || !ran.facts.is_aborted && workload.ledger().unread().is_some() {
+        if ran.doubt.is_none() || !ran.is_cut_short && workload.ledger().unread().is_some() {
             ran.doubt = doubt(options, workload, &ran.execution);
         }
 
@@ -67,7 +74,7 @@ pub fn execute(options: &Options, spec: &RunSpec, workload: &MaelstromWorkload) 
         Recorded {
             ran,
             journal: state.journal,
-            logs: logs.unwrap_or_default(),
+            logs,
             warnings: Vec::from_iter(state.warnings),
             culprit: network.culprit.get().copied(),
         }
@@ -99,15 +106,21 @@ fn count_messages(execution: &mut Execution, [servers, clients]: [Counts; 2], re
     execution.figures.extend(NET_FIGURES.into_iter().zip(counts));
 }
 
-/// Returns the log of each node.
-fn drive(network: &Rc<Network>, spec: &RunSpec, workload: &MaelstromWorkload) -> Result<Vec<String>, Error> {
+#[derive(Default)]
+struct Driven {
+    /// The standard error of each node.
+    logs: Vec<String>,
+    simulation: Option<(Rc<Simulation>, Evidence)>,
+}
+
+fn drive(network: &Rc<Network>, spec: &RunSpec, workload: &MaelstromWorkload) -> Result<Driven, Error> {
     let Network { recorder, options, .. } = &**network;
     let launch = program::inspect(&options.bin).map_err(|problem| format!("{} {problem}", options.bin.display()))?;
 
-    let scratch = Scratch::new(None)?;
+    let place = Place::of(spec, recorder, options)?;
     let mut nodes = Vec::new();
     for position in 0..spec.nodes.len() {
-        nodes.push(create_node(network, position, launch, scratch.path())?);
+        nodes.push(create_node(network, position, launch, &place)?);
     }
 
     let transport = Rc::new(MessageTransport::new(network, &nodes));
@@ -115,32 +128,66 @@ fn drive(network: &Rc<Network>, spec: &RunSpec, workload: &MaelstromWorkload) ->
     let clients: Arc<dyn Clients> = Arc::new(workload.clone());
     // Maelstrom's final polls also get ten seconds after the recovery.
     let terms = &Terms { convergence_ms: Some(super::RECOVERY_MS), ..Terms::default() };
-    recorder.block_on(async {
+    let main = async {
         let ended = Driver { spec, recorder, nodes: &cluster, clients: &clients, terms }.run().await;
         nodes.iter().for_each(|node| node.kill());
         ended
-    })??;
+    };
+    let simulation = match &place {
+        Place::Real(_) => recorder.block_on(main)?.map(|()| None)?,
+        Place::Simulated(simulation) => {
+            simulation.block_on(main)??;
+            Some((Rc::clone(simulation), Evidence::empty()?))
+        }
+    };
 
     if launch == Launch::WithShell && recorder.error.get().is_some() {
         let warning = "the program is text without a first line such as `#!/usr/bin/env python3`, so sh ran it";
         network.state.borrow_mut().warnings.insert(warning.to_owned());
     }
-    Ok(nodes.iter().map(|node| node.log.take()).collect())
+    Ok(Driven { logs: nodes.iter().map(|node| node.log.take()).collect(), simulation })
 }
 
-fn create_node(network: &Rc<Network>, position: usize, launch: Launch, scratch: &Path) -> io::Result<Rc<Node>> {
+/// The place of the nodes and their directories.
+enum Place {
+    Real(Scratch),
+    Simulated(Rc<Simulation>),
+}
+
+impl Place {
+    fn of(spec: &RunSpec, recorder: &Rc<Recorder>, options: &Options) -> Result<Place, Error> {
+        if !spec.is_harsh() {
+            return Ok(Place::Real(Scratch::new(None)?));
+        }
+
+        let project = options.bin.parent().unwrap_or(&options.bin);
+        Simulation::start(spec, recorder, protected_directories(project)).map(Place::Simulated)
+    }
+
+    /// Returns the host of a node, and its directory.
+    fn open(&self, position: usize, name: &str) -> io::Result<(Rc<dyn Host>, PathBuf)> {
+        match self {
+            Place::Simulated(all) => Ok((all.host(position), simulation::directory().join(name))),
+            Place::Real(scratch) => {
+                let directory = scratch.path().join(name);
+                fs::create_dir(&directory)?;
+                let (host, _) = KeptHost::open(&Site::plain(name, &directory))?;
+                Ok((Rc::new(host), directory))
+            }
+        }
+    }
+}
+
+fn create_node(network: &Rc<Network>, position: usize, launch: Launch, place: &Place) -> io::Result<Rc<Node>> {
     let Network { recorder, options, .. } = &**network;
-    let name = &recorder.nodes[position];
-    let directory = scratch.join(name);
-    fs::create_dir(&directory)?;
-    let (host, _) = Host::open(&Site::plain(name, &directory))?;
+    let (host, directory) = place.open(position, &recorder.nodes[position])?;
 
     let mut words = if launch == Launch::WithShell { vec!["/bin/sh".to_owned()] } else { Vec::new() };
     words.push(options.bin.display().to_string());
     words.extend(options.arguments.clone());
 
     let env = [("SHAKEDOWN_DATA_DIR".to_owned(), directory.display().to_string())].into();
-    Ok(Node::new(position, Rc::new(host), Program { words, env, unset: Vec::new(), directory }, Rc::clone(network)))
+    Ok(Node::new(position, host, Program { words, env, unset: Vec::new(), directory }, Rc::clone(network)))
 }
 
 struct MaelstromNodes<'a> {

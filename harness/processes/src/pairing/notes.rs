@@ -47,7 +47,7 @@ pub fn unused_settings(spec: &RunSpec) -> Vec<&'static str> {
 
     let settings = [
         ("sync_ms", spec.sync_ms != [0, 0]),
-        ("branch", spec.branch.is_some()),
+        ("branch", spec.branch.is_some() && !spec.is_harsh()),
         ("healed", spec.nodes.iter().any(|node| !spec.healed.contains(node))),
         ("timeout_factor", spec.deployment.timeout_factor != 1 && spec.terms.is_none()),
         ("shakedown:simulation", spec.details != Details::default() || spec.engine == EngineSpec::Udp),

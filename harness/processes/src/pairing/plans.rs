@@ -1,4 +1,4 @@
-//! Adapts a drawn plan to real time. Real servers need seconds to fail over, so faults are few and long, and follow
+//! Adapts a drawn plan to real programs. Real servers need seconds to fail over, so faults are few and long, and follow
 //! each other as in Jepsen.
 
 use rand::seq::IndexedRandom;
@@ -7,17 +7,22 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_engine::faults::{AnyFault, Draw, Focus, Group, Kind, Need, largest_minority};
 use shakedown_engine::plan::spec::{FaultSpec, RunSpec, Waits};
 use shakedown_engine::plan::{ClientPlan, Moment};
-use shakedown_engine::search::Scenario;
+use shakedown_engine::search::{Scenario, programs};
 use shakedown_engine::simulation::chance::Seed;
 use shakedown_system::ModeInfo;
 
 use crate::cluster::impossible;
 use crate::definition::{Choice, Definition, HANG_MS};
+use crate::workloads::served::OWN;
 
 /// The name of the fault that sends SIGTERM, and kills only at its end.
 pub const GRACEFUL_STOP: &str = Kind::GracefulStop.name();
 
 const USUAL_FAULT_MS: u64 = 2_000;
+/// At a boundary, the instant of a fault matters more than its duration, so such plans have more and shorter ones.
+const BRIEF_FAULT_MS: u64 = 800;
+/// The idle time after which the user's rules are judged again in the simulation. Most leases of jobs have expired then.
+const LATE_MS: u64 = 120_000;
 /// The duration of a fault that overlaps one without a duration.
 const AROUND_INSTANT_MS: u64 = 1_000;
 /// MongoDB with its stock timeouts was measured at 22 s.
@@ -62,7 +67,10 @@ pub fn stated_faults<'a>(definition: &'a Definition, scenario: &Scenario) -> Opt
 
 /// The faults to draw for a plan. Those of `--faults` must all be possible on this machine.
 pub fn choices<'a>(definition: &'a Definition, scenario: &Scenario) -> Result<Vec<Choice<'a>>, String> {
-    let usual = || Kind::names(&USUAL).into_iter().chain(definition.commands.keys().map(String::as_str)).collect();
+    let impossible = |kind| impossible(kind, definition.is_simulated());
+    // Simulated TCP has no use for a copy of a packet.
+    let kinds = USUAL.map(|kind| if kind == Kind::Duplicate && definition.is_simulated() { Kind::Reset } else { kind });
+    let usual = || Kind::names(&kinds).into_iter().chain(definition.commands.keys().map(String::as_str)).collect();
     let mut choices = Vec::new();
     for entry in stated_faults(definition, scenario).unwrap_or_else(usual) {
         choices.extend(definition.choices(entry)?);
@@ -70,7 +78,8 @@ pub fn choices<'a>(definition: &'a Definition, scenario: &Scenario) -> Result<Ve
     let Some(&Choice { kind: first, .. }) = choices.first() else { return Ok(choices) };
 
     // A note explains why faults of the network are left out.
-    let mut demanded = choices.iter().filter(|one| scenario.kinds().is_some() || !one.kind.needs(Need::Namespaces));
+    let demands_all = scenario.kinds().is_some() || definition.is_simulated();
+    let mut demanded = choices.iter().filter(|one| demands_all || !one.kind.needs(Need::Namespaces));
     demanded.find_map(|choice| impossible(choice.kind)).map_or(Ok(()), Err)?;
 
     let nodes = nodes(definition, scenario);
@@ -95,7 +104,9 @@ pub fn adapt(mut plan: RunSpec, definition: &Definition, mode: &ModeInfo, choice
         spread(client, plan.stop_ms);
     }
 
-    let usual_ms = definition.fault_ms.unwrap_or((plan.stop_ms / 2).clamp(10, USUAL_FAULT_MS));
+    let is_brief = definition.is_simulated() && programs::strikes_at_boundaries(plan.seed);
+    let longest_ms = if is_brief { BRIEF_FAULT_MS } else { USUAL_FAULT_MS };
+    let usual_ms = definition.fault_ms.unwrap_or((plan.stop_ms / 2).clamp(10, longest_ms));
     let mut faults = faults(&plan, mode.roles, usual_ms, |turn, chance| {
         // The first kind takes turns with the others, so that a few runs are enough to see it.
         if turn.is_multiple_of(2) { choices.first().copied() } else { any(choices, chance) }
@@ -109,7 +120,26 @@ pub fn adapt(mut plan: RunSpec, definition: &Definition, mode: &ModeInfo, choice
         let serve_ms = usual_ms / 5;
         plan.waits = Some(Waits { failover_ms: definition.failover_ms.unwrap_or(USUAL_FAILOVER_MS), serve_ms });
     }
-    RunSpec { faults, ..plan }
+    plan.faults = faults;
+
+    if definition.is_simulated() {
+        simulate(&mut plan, definition);
+    }
+    plan
+}
+
+fn simulate(plan: &mut RunSpec, definition: &Definition) {
+    plan.latency_ms = [1, Seed(plan.seed).stream("latency").random_range(1..=3)];
+    if plan.workload == OWN {
+        plan.ending.late_ms = definition.converge_ms.unwrap_or(LATE_MS);
+    }
+
+    // With less time than in the other seeds, a stop could end as a kill that the user has not allowed.
+    if definition.fault_ms.is_none() {
+        let stops = plan.faults.iter_mut().filter(|fault| fault.kind() == Kind::GracefulStop);
+        stops.for_each(|stop| stop.lasts_ms = stop.lasts_ms.max(USUAL_FAULT_MS));
+    }
+    programs::simulate(plan);
 }
 
 /// Real answers take far less time than simulated ones, so the pauses alone must add up to the whole load.

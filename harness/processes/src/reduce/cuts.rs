@@ -14,9 +14,9 @@ const GAP_MS: u64 = 1_000;
 
 pub struct Cuts<'a> {
     /// With the times of the failing run.
-    plan: RunSpec,
+    pub plan: RunSpec,
     /// In the order of the history.
-    steps: &'a [InvokedStep],
+    pub steps: &'a [InvokedStep],
     /// The indexes of the operations that prove the failure.
     proof: BTreeSet<u64>,
     shortens_faults: bool,
@@ -54,7 +54,7 @@ impl<'a> Cuts<'a> {
         vec![
             self.shortened(&calm, &proof),
             self.shortened(&self.plan, &proof),
-            retimed(&self.plan, &proof, &|at_ms| at_ms),
+            self.only(&proof),
             self.shortened(&calm, self.steps),
             self.shortened(&self.plan, &self.steps[..end]),
         ]
@@ -71,16 +71,21 @@ impl<'a> Cuts<'a> {
         only.chain(without).collect()
     }
 
-    fn proves(&self, step: &InvokedStep) -> bool {
+    pub fn proves(&self, step: &InvokedStep) -> bool {
         self.proof.contains(&step.index)
     }
 
-    fn steps_where(&self, keeps: &dyn Fn(usize, &InvokedStep) -> bool) -> Vec<InvokedStep> {
+    pub fn steps_where(&self, keeps: &dyn Fn(usize, &InvokedStep) -> bool) -> Vec<InvokedStep> {
         self.steps.iter().enumerate().filter(|(at, step)| keeps(*at, step)).map(|(_, step)| *step).collect()
     }
 
+    /// Keeps these steps at their times.
+    pub fn only(&self, steps: &[InvokedStep]) -> RunSpec {
+        retimed(&self.plan, steps, &|at_ms| at_ms)
+    }
+
     /// Keeps these steps, and shortens the times in which nothing happens.
-    fn shortened(&self, plan: &RunSpec, steps: &[InvokedStep]) -> RunSpec {
+    pub fn shortened(&self, plan: &RunSpec, steps: &[InvokedStep]) -> RunSpec {
         let mut moments = BTreeSet::from([plan.stop_ms]);
         moments.extend(steps.iter().flat_map(|step| [step.due_ms, step.resumed_ms]));
 
@@ -99,19 +104,28 @@ impl<'a> Cuts<'a> {
     }
 }
 
-/// The plan of a run, with the times that its waits gave the faults. It waits for no write, since cuts remove writes.
+/// The plan of a run, with the times that its waits and triggers gave the faults. It waits for no write, since cuts
+/// remove writes.
 fn as_run(run: &JudgedRun) -> RunSpec {
     let mut plan = run.spec();
-    let Some(waits) = &mut plan.waits else { return plan };
+    if plan.waits.is_none() && plan.search.triggers.is_empty() {
+        return plan;
+    }
 
-    waits.serve_ms = 0;
+    plan.waits.iter_mut().for_each(|waits| waits.serve_ms = 0);
     plan.stop_ms += run.record.waited().total_ms;
+    let triggers = std::mem::take(&mut plan.search.triggers);
+    let is_triggered = |begins: &Moment| triggers.iter().any(|trigger| trigger.starts(begins));
+
     for (fault, applied) in plan.faults.iter_mut().zip(&run.execution.faults) {
-        if let (Moment::At { at_ms }, Some(began), Some(ended)) = (&mut fault.begins, applied.began, applied.ended) {
-            *at_ms = began / MILLISECOND;
+        if let (Some(began), Some(ended)) = (applied.began, applied.ended)
+            && (matches!(fault.begins, Moment::At { .. }) || is_triggered(&fault.begins))
+        {
+            fault.begins = Moment::At { at_ms: began / MILLISECOND };
             fault.lasts_ms = (ended - began) / MILLISECOND;
         }
     }
+    plan.faults.retain(|fault| !is_triggered(&fault.begins));
     plan
 }
 

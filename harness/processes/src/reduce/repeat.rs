@@ -78,6 +78,10 @@ impl Reproducer for Sampling {
         self.jobs.unwrap_or_else(parallel::cores)
     }
 
+    fn is_exact(&self) -> bool {
+        false
+    }
+
     fn replay(&self, pairing: &dyn Pairing, plan: Plan, repetitions: Repetitions<'_>) -> Result<Replay, RunError> {
         // A repetition must not replace the recorded run.
         let plan = Plan { name: format!("{}-replayed", plan.name_and_hash().0), ..plan }.sealed();
@@ -115,10 +119,12 @@ fn sample(pairing: &dyn Pairing, plan: &Plan, repetitions: Repetitions<'_>) -> R
 
 /// Reports a run, or returns the reason why it was aborted.
 pub fn reported(run: JudgedRun, repetitions: Repetitions<'_>) -> Result<JudgedRun, RunError> {
-    if let Some(reason) = run.record.abort_reason() {
-        return Err(RunError::Aborted { system: run.record.system.clone(), reason: reason.to_owned() });
-    }
+    unless_aborted(run).inspect(|run| (repetitions.report)(&run.record))
+}
 
-    (repetitions.report)(&run.record);
-    Ok(run)
+pub fn unless_aborted(run: JudgedRun) -> Result<JudgedRun, RunError> {
+    match run.record.abort_reason() {
+        Some(reason) => Err(RunError::Aborted { system: run.record.system.clone(), reason: reason.to_owned() }),
+        None => Ok(run),
+    }
 }

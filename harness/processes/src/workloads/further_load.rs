@@ -49,11 +49,13 @@ impl FurtherLoad {
             .collect()
     }
 
-    /// Adds the further steps that a run has invoked to its plan.
+    /// Adds the further steps that a run has invoked to its plan. A simulated plan also gains the step for which each
+    /// client was waiting, because a replay would draw another pause for it.
     pub fn record_in(&self, plan: &mut RunSpec, invoked: &[InvokedStep]) {
+        let awaited = usize::from(plan.is_harsh());
         for (number, client) in plan.clients.iter_mut().enumerate() {
             let last = invoked.iter().rfind(|step| step.client == number);
-            let positions = client.operations.len()..last.map_or(0, |step| step.position + 1);
+            let positions = client.operations.len()..last.map_or(0, |step| step.position + 1 + awaited);
             client.operations.extend(self.steps(number, positions));
         }
     }

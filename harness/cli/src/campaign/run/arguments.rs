@@ -60,6 +60,9 @@ pub(crate) struct RunArguments {
     /// only one passing run for each system]
     #[arg(long, value_enum)]
     pub(crate) keep: Option<Keep>,
+    /// For real processes: run them in simulated time, so that a seed repeats [default: `simulate` of the system file]
+    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true", value_name = "BOOL")]
+    pub(crate) simulate: Option<bool>,
     /// For real processes: pack the data directories of the nodes into each kept run
     #[arg(long)]
     pub(crate) keep_data: bool,

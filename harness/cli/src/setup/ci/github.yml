@@ -34,7 +34,7 @@ jobs:
           name: shakedown
           path: shakedown-ci/bin
       - run: chmod +x shakedown-ci/bin/shakedown*
-      - name: Allow the namespaces that real servers need for faults of the network
+      - name: Allow the namespaces that real servers need for faults of the network, and for --simulate
         run: |
           if grep -qsx 1 /proc/sys/kernel/apparmor_restrict_unprivileged_userns; then
             sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0

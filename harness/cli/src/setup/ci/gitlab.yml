@@ -14,7 +14,7 @@ build:
     paths: [shakedown-ci/bin/shakedown]
 
 run:
-  stage: run
+  stage: run@RUNNER_RIGHTS@
   parallel: @PARTS@
   script:
     - |

@@ -29,10 +29,10 @@ spec:
           values: [2]
   template:
     spec:
-      restartPolicy: Never
+      restartPolicy: Never@POD_RIGHTS@
       containers:
         - name: shakedown
-          image: shakedown
+          image: shakedown@CONTAINER_RIGHTS@
           command: ["sh", "-c"]
           args:
             - |

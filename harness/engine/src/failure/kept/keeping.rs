@@ -33,7 +33,7 @@ pub fn fails_nearby(pairing: &dyn Pairing, plan: &RunSpec, threads: usize) -> Op
     let is_costly = pairing.is_real() || pairing.has_open_load();
     let numbers = Vec::from_iter(0..if is_costly { FEW_RUNS.into() } else { NEARBY });
     let failing = |nth: &u64| pairing.run(variant(pairing, plan, *nth).sealed()).ok().filter(fails);
-    parallel::map_until(if pairing.is_real() { 1 } else { threads }, &numbers, failing, Option::is_some).pop()?
+    parallel::map_until(if pairing.repeats() { threads } else { 1 }, &numbers, failing, Option::is_some).pop()?
 }
 
 pub(super) fn fails(run: &JudgedRun) -> bool {

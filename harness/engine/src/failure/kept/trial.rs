@@ -33,7 +33,7 @@ pub enum Finding {
 
 /// The plan itself for 0, and otherwise a variant that suits the pairing.
 pub(super) fn variant(pairing: &dyn Pairing, plan: &RunSpec, nth: u64) -> RunSpec {
-    if nth == 0 || pairing.is_real() {
+    if nth == 0 || pairing.is_real() && !plan.is_harsh() {
         plan.clone()
     } else if pairing.has_open_load() {
         // The judge of an overload relies on the planned times.
@@ -70,7 +70,7 @@ impl KeptFailure {
         let mut missing = self.needs.clone();
         let mut has_passed = false;
         parallel::for_each(
-            if pairing.is_real() { 1 } else { threads },
+            if pairing.repeats() { threads } else { 1 },
             variants,
             |(nth, plan)| (nth, pairing.run(plan.sealed())),
             |(nth, run)| {

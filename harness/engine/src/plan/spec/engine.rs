@@ -6,7 +6,7 @@ use crate::faults::CLIENTS;
 use crate::plan::{LASTING_MS, PlanError, Setting};
 use crate::simulation::scheduling::choices::{Chance, Choice};
 
-/// The engine that a plan asks for. Real processes use none.
+/// The engine that a plan asks for. Programs run in real time unless it is the harsh one.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub enum EngineSpec {
     /// The mild simulation: one host for all nodes if the system shares a runtime, and a turmoil host for each otherwise.

@@ -14,6 +14,7 @@ use shakedown_results::record::real::Waited;
 
 use super::{ActiveFault, Nemesis};
 use crate::faults::{Impact, LinkRule};
+use crate::plan::Trigger;
 use crate::plan::spec::Waits;
 use crate::simulation::host::Host;
 
@@ -46,6 +47,8 @@ pub(super) struct Timetable {
     /// The nodes that have started again, and are not ready yet.
     starting: BTreeSet<Host>,
     has_missed_readiness: bool,
+    /// A fault that follows one of these waits before its trigger is armed, so that it still begins at the boundary.
+    triggers: Vec<Trigger>,
 }
 
 impl Timetable {
@@ -63,7 +66,18 @@ impl Timetable {
             serves_since: None,
             starting: BTreeSet::new(),
             has_missed_readiness: false,
+            triggers: Vec::new(),
         }
+    }
+
+    pub fn with_triggers(self, triggers: &[Trigger]) -> Timetable {
+        Timetable { triggers: triggers.to_vec(), ..self }
+    }
+
+    /// True if the fault begins at this time, or its trigger is armed then.
+    fn is_next(&self, fault: &ActiveFault, now: u64) -> bool {
+        let mut armed = self.triggers.iter().filter(|trigger| trigger.after_ms + self.waited.total_ms == now);
+        fault.due == Some(now) || armed.any(|trigger| trigger.starts(&fault.spec.begins))
     }
 
     /// Earlier writes no longer show that the system serves.
@@ -173,6 +187,11 @@ impl Nemesis {
         self.timetable.as_ref().map(|timetable| timetable.waited).unwrap_or_default()
     }
 
+    /// The present time without the waits, in milliseconds.
+    pub(crate) fn planned_time(&self) -> u64 {
+        self.now.saturating_sub(self.waited().total_ms)
+    }
+
     /// True if the timetable may wait, and has not reached the end of the load.
     pub fn needs_more_time(&self) -> bool {
         self.timetable.as_ref().is_some_and(|timetable| self.now < timetable.stop_ms)
@@ -206,7 +225,7 @@ impl Nemesis {
     }
 
     fn awaited_before_fault(&self, timetable: &Timetable) -> Option<Condition> {
-        let next = self.faults.iter().find(|fault| fault.due == Some(self.now))?;
+        let next = self.faults.iter().find(|fault| timetable.is_next(fault, self.now))?;
         if timetable.needs_service(self.now) || timetable.needs_readiness(next) {
             return Some(Condition::Service);
         }

@@ -64,7 +64,7 @@ impl EngineChoice<'_> {
 }
 
 /// Creates the source of a harsh run's choices. A plan with other latencies makes other choices too.
-fn chooser(spec: &RunSpec, harsh: &Harsh, own_nodes: usize) -> Arc<Chooser> {
+pub(super) fn chooser(spec: &RunSpec, harsh: &Harsh, own_nodes: usize) -> Arc<Chooser> {
     let from_start = spec.branch.filter(|branch| branch.at_ms == 0);
     let seed = mix(&[Seed(spec.seed).below("choices").0, from_start.map_or(0, |branch| branch.seed)]);
     Arc::new(Chooser::new(seed, &super::hosts::names(spec), own_nodes, &harsh.chances, &harsh.choices))

@@ -1,7 +1,10 @@
 //! The recording of a run: what its checks, its report and its replay need.
 
+use std::any::Any;
 use std::collections::BTreeMap;
+use std::fmt::Debug;
 use std::io;
+use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 
 use shakedown_checkers::history::EventPosition;
@@ -76,7 +79,11 @@ pub struct Execution {
     pub(crate) tap: Option<Box<Tap>>,
     pub(crate) usage: Usage,
     /// The choices of the harsh simulation that took effect.
-    pub(crate) choices: Vec<Choice>,
+    #[doc(hidden)]
+    pub choices: Vec<Choice>,
+    /// Present if the nodes were programs in the simulation.
+    #[doc(hidden)]
+    pub system_calls: Option<Arc<dyn SystemCalls>>,
     /// The triggers that fired, each with its node.
     pub(crate) fired: BTreeMap<String, Host>,
     pub(crate) held_reads: Vec<HeldRead>,
@@ -126,6 +133,7 @@ impl Execution {
             tap: None,
             usage: Usage::default(),
             choices: Vec::new(),
+            system_calls: None,
             fired: BTreeMap::new(),
             held_reads: Vec::new(),
             limits: BTreeMap::new(),
@@ -209,6 +217,12 @@ impl Execution {
     fn is_finished(&self, spec: &RunSpec) -> bool {
         self.phases.recovered.is_some() && self.quiet.is_some() && spec.healed.len() == spec.nodes.len()
     }
+}
+
+/// The system calls of the programs in a run. Two runs can differ in them long before clients notice.
+pub trait SystemCalls: Any + Debug + Send + Sync + RefUnwindSafe {
+    /// Describes the first call in which another run of the same plan differs.
+    fn first_difference(&self, other: &dyn Any) -> Option<String>;
 }
 
 /// A failure inside the system.

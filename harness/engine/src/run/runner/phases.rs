@@ -40,6 +40,7 @@ impl Limits {
             is_patient: patient,
             open_work_ms: None,
             late_ms,
+            late_setting: ".reread_after(…)",
         };
         Limits {
             setup_ms: has_setup.then_some(if spec.harsh().is_some() { SETUP_MS.max(stop_ms) } else { recovery_ms }),

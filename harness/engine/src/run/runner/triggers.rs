@@ -11,6 +11,7 @@ use super::Run;
 use crate::plan::Trigger;
 use crate::plan::spec::RunSpec;
 use crate::run::clients::Phase;
+use crate::run::nemesis::Nemesis;
 use crate::simulation::chance::mix;
 use crate::simulation::host::Host;
 use crate::simulation::network::boundaries::{self, Boundary, Crossing, Detail, guess_kind};
@@ -46,7 +47,7 @@ impl Triggers {
         Triggers::new(&spec.search.triggers)
     }
 
-    fn new(triggers: &[Trigger]) -> Triggers {
+    pub fn new(triggers: &[Trigger]) -> Triggers {
         let mut triggers = triggers.to_vec();
         triggers.sort_by_key(|trigger| trigger.after_ms);
 
@@ -78,6 +79,18 @@ impl Triggers {
         let due = armed.position(|waiting| waiting.kind == Some(kind) && waiting.trigger.boundary == boundary)?;
         Some(self.waiting.remove(due).trigger.name)
     }
+
+    /// Learns the kind of a crossing, and returns the name of a trigger that it fires.
+    pub fn take_at(&mut self, crossing: &Crossing, nemesis: &Nemesis, now_ms: u64) -> Option<String> {
+        let kind = kind_of(&crossing.detail, nemesis);
+        self.learn(crossing.boundary, kind);
+        self.take_due(crossing.boundary, kind, now_ms)
+    }
+
+    /// Removes a trigger that has waited since before this time, and returns its name.
+    pub fn take_older_than(&mut self, time_ms: u64) -> Option<String> {
+        (self.waiting.first()?.trigger.after_ms < time_ms).then(|| self.waiting.remove(0).trigger.name)
+    }
 }
 
 impl Run {
@@ -86,7 +99,7 @@ impl Run {
         let mut may_fire = self.shared.phase.get() == Phase::Faults;
 
         for Crossing { host, boundary, detail } in self.take_crossings() {
-            let kind = self.kind_of(&detail);
+            let kind = kind_of(&detail, &self.nemesis);
             self.triggers.learn(boundary, kind);
 
             if may_fire && let Some(name) = self.triggers.take_due(boundary, kind, self.step) {
@@ -108,13 +121,13 @@ impl Run {
         }
         boundaries::take()
     }
+}
 
-    fn kind_of(&self, detail: &Detail) -> u64 {
-        match detail {
-            Detail::Named(name) => xxh3_64(name.as_bytes()),
-            Detail::Datagram(bytes) if let Some(name) = self.nemesis.message_kind(bytes) => xxh3_64(name.as_bytes()),
-            Detail::Datagram(bytes) | Detail::Stream(bytes) => xxh3_64(guess_kind(bytes).as_bytes()),
-        }
+fn kind_of(detail: &Detail, nemesis: &Nemesis) -> u64 {
+    match detail {
+        Detail::Named(name) => xxh3_64(name.as_bytes()),
+        Detail::Datagram(bytes) if let Some(name) = nemesis.message_kind(bytes) => xxh3_64(name.as_bytes()),
+        Detail::Datagram(bytes) | Detail::Stream(bytes) => xxh3_64(guess_kind(bytes).as_bytes()),
     }
 }
 

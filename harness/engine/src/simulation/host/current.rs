@@ -32,6 +32,14 @@ pub(in crate::simulation) fn stepping<R>(host: Host, act: impl FnOnce() -> R) ->
     result
 }
 
+/// Runs code for a host whose time differs from that of the run. `act` must not panic.
+pub(crate) fn at_time<R>(host: Host, time: u64, act: impl FnOnce() -> R) -> R {
+    let before = TIME.replace(time);
+    let result = stepping(host, act);
+    TIME.set(before);
+    result
+}
+
 /// The host whose code runs on this thread.
 pub fn current() -> Host {
     match CURRENT.get().0 {

@@ -29,7 +29,7 @@ use crate::simulation::scheduling::schedules;
 pub use crate::simulation::scheduling::schedules::Schedules;
 
 /// `SystemTime::now` at the start of a run.
-const START_DATE: Duration = Duration::from_secs(START_SECONDS);
+pub(crate) const START_DATE: Duration = Duration::from_secs(START_SECONDS);
 /// The uptime of all machines at the start of a run.
 const START_UPTIME: Duration = Duration::from_secs(1);
 /// turmoil advances the clock of each new runtime by this time. Machine clocks get the same offset, so that the

@@ -18,11 +18,12 @@ mod wire;
 
 use std::cell::RefCell;
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, BinaryHeap};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
 use shakedown_machine::kernel::{Keepalive, Options};
+use shakedown_results::record::spans::SpanContext;
 
 use crate::simulation::host::Host;
 use crate::simulation::host::current::step;
@@ -35,6 +36,7 @@ use tcp::Connection;
 pub use calls::Descriptor;
 pub use network::Network;
 pub use tcp::LONGEST_TIMEOUT_MS;
+pub use wire::first_address_of;
 
 /// The keepalive of clients and stand-ins. They are not under test, so they must not wait forever for a machine that has
 /// lost power, nor keep its locks. Its probes outlast the longest outage.
@@ -68,6 +70,8 @@ pub struct Kernel {
     timers: BinaryHeap<Reverse<(u64, SocketId)>>,
     /// The hosts whose sockets have changed.
     woken: Vec<Host>,
+    /// The operation for which each client program works. Its writes belong to that operation.
+    pub operations: BTreeMap<u32, SpanContext>,
 }
 
 struct Machine {
@@ -103,6 +107,7 @@ impl Kernel {
             outbox: Vec::new(),
             timers: BinaryHeap::new(),
             woken: Vec::new(),
+            operations: BTreeMap::new(),
         }
     }
 
@@ -213,6 +218,13 @@ impl Kernel {
 
         connections.dedup();
         connections.len() as u64
+    }
+
+    /// True if a socket accepts connections to this port of the host's address.
+    pub fn is_listening(&self, host: Host, port: u16) -> bool {
+        let machine = &self.machines[host];
+        let mut bound = machine.ports.bound_to((machine.address, port).into());
+        bound.any(|id| matches!(self.sockets[id.0].as_deref(), Some(Socket { role: Role::Listener(_), .. })))
     }
 
     pub fn take_woken(&mut self) -> Vec<Host> {

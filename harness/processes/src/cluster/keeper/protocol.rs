@@ -49,7 +49,7 @@ impl Site {
     }
 }
 
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub struct Program {
     /// The path, and the arguments.
     pub words: Vec<String>,

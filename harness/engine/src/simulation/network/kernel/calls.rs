@@ -36,6 +36,10 @@ impl Descriptor {
         })
     }
 
+    pub fn set_program(&self, program: u32) {
+        _ = self.call(|_, socket| socket.program = Some(program));
+    }
+
     /// Fails once the process has ended. Its tasks may still make calls while they are dropped.
     fn call<R>(&self, act: impl FnOnce(&mut Kernel, &mut Socket) -> R) -> io::Result<R> {
         let SocketId(id) = self.0;
@@ -120,7 +124,8 @@ impl Kernel {
 
         let mut segment = Packet::new(stream.connection.route, Kind::Data);
         segment.bytes = bytes[..length].to_vec();
-        segment.cause = spans::current(stream.question);
+        let operation = socket.program.and_then(|program| self.operations.get(&program).copied());
+        segment.cause = spans::current(operation.or(stream.question));
 
         stream.writes += 1;
         let point = Point { kind: ChoiceKind::Split, host: socket.host, of: socket.number, nth: stream.writes };

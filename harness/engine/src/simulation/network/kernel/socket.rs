@@ -19,6 +19,8 @@ pub struct Socket {
     pub host: Host,
     /// The position among the sockets of its host.
     pub number: u32,
+    /// The program that has opened it, on a host with several.
+    pub program: Option<u32>,
     /// Its port is 0 until the socket is bound.
     pub address: SocketAddr,
     pub options: Options,
@@ -95,7 +97,17 @@ impl Datagrams {
 impl Socket {
     pub fn new(host: Host, number: u32, options: Options, role: Role) -> Socket {
         let address = (Ipv4Addr::UNSPECIFIED, 0).into();
-        Socket { host, number, address, options, owner: Owner::Process, role, waker: None, timer: u64::MAX }
+        Socket {
+            host,
+            number,
+            program: None,
+            address,
+            options,
+            owner: Owner::Process,
+            role,
+            waker: None,
+            timer: u64::MAX,
+        }
     }
 
     pub fn is_stream(&self) -> bool {

@@ -13,10 +13,15 @@ use turmoil::net::UdpSocket;
 
 use super::packet::Packet;
 use crate::simulation::engines::simulation;
+use crate::simulation::host::Host;
 
 const PORT: u16 = 1;
 /// turmoil's own first address, so that hosts have the same addresses in both simulations.
 const FIRST_ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 168, 0, 1);
+
+pub fn first_address_of(host: Host) -> Ipv4Addr {
+    Ipv4Addr::from_bits(FIRST_ADDRESS.to_bits() + host as u32)
+}
 
 pub struct Wire {
     sim: Sim<'static>,
@@ -45,8 +50,8 @@ impl Wire {
         let mut wire =
             Wire { sim: settings.build(), addresses: Vec::new(), cards: Vec::new(), received: Rc::default() };
 
-        for host in 0..hosts as u32 {
-            let address = IpAddr::from(Ipv4Addr::from_bits(FIRST_ADDRESS.to_bits() + host));
+        for host in 0..hosts {
+            let address = IpAddr::from(first_address_of(host));
             let (card, outgoing) = mpsc::unbounded_channel();
             wire.sim.client(address, run_card(outgoing, Rc::clone(&wire.received)));
             wire.addresses.push(address);

@@ -1,0 +1,254 @@
+//! The hosts of the harsh simulation for nodes that are whole programs: their kernels, network, clocks and choices.
+//! A supervisor runs the programs, so these hosts need no runtimes.
+//!
+//! Programs take time to start. The hosts count it, whereas the times of a plan and its run begin with the load.
+
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use shakedown_machine::Socket;
+use shakedown_results::record::spans::{SpanContext, SpanId};
+use shakedown_system::Clock;
+
+use super::digest::Digest;
+use super::triggers::Triggers;
+use super::{Execution, MILLISECOND, Passage, TraceEvent, engine, hosts};
+use crate::plan::spec::RunSpec;
+use crate::plan::{Moment, Trigger};
+use crate::run::nemesis::{Action, Nemesis};
+use crate::simulation::chance::Seed;
+use crate::simulation::host::host_context::FieldValue;
+use crate::simulation::host::machine::START_DATE;
+use crate::simulation::host::{Host, NOBODY, current};
+use crate::simulation::network::boundaries;
+use crate::simulation::network::fabric::Fabric;
+use crate::simulation::network::kernel::{self, Descriptor, Kernel, Network};
+use crate::simulation::scheduling::choices::{ChoiceKind, Chooser, Decision, Point};
+use crate::simulation::trace::tap::{Cut, Tap};
+
+/// Some programs subtract their timeouts from the uptime.
+const START_UPTIME: Duration = Duration::from_secs(1_000);
+/// A [`Clock`] reads no less than zero, so each begins this far ahead, and can be set back.
+const HEADROOM: Duration = Duration::from_secs(365 * 86_400);
+/// A run of programs has few faults, so a trigger whose kind of boundary does not come fires after this time.
+const PATIENCE_MS: u64 = 200;
+
+/// The hosts of the run on this thread.
+pub struct ProgramHosts {
+    network: Network,
+    fabric: Fabric,
+    chooser: Arc<Chooser>,
+    clocks: Vec<Clock>,
+    watches: Vec<Watch>,
+    /// The milliseconds since the hosts started.
+    step: u64,
+    /// The step in which the load began.
+    began: Option<u64>,
+}
+
+/// A trigger, with the node whose boundaries it waits for.
+struct Watch {
+    /// `None` for any node.
+    node: Option<Host>,
+    trigger: Triggers,
+}
+
+impl Watch {
+    fn of(trigger: &Trigger, spec: &RunSpec) -> Watch {
+        let node = match spec.faults.iter().map(|fault| &fault.begins).find(|begins| trigger.starts(begins)) {
+            Some(Moment::On { node: Some(node), .. }) => spec.nodes.iter().position(|name| name == node),
+            _ => None,
+        };
+        Watch { node, trigger: Triggers::new(std::slice::from_ref(trigger)) }
+    }
+}
+
+/// The content of the messages of a run.
+pub struct Wiretap {
+    pub(crate) tap: Box<Tap>,
+    pub(crate) passages: Vec<Passage>,
+    /// The step in which the load began.
+    pub(crate) began: u64,
+}
+
+impl ProgramHosts {
+    pub fn new(spec: &RunSpec) -> ProgramHosts {
+        let names = hosts::names(spec);
+        let nodes = spec.nodes.len();
+        let chooser = engine::chooser(spec, &spec.harsh().cloned().unwrap_or_default(), nodes);
+
+        let network = Network::new(spec.seed, names.len());
+        kernel::install(Some(Kernel::new(network.addresses(), nodes, Arc::clone(&chooser))));
+        let mut fabric = hosts::fabric(spec, &names);
+        fabric.tap = Some(Box::default());
+
+        let triggers = &spec.search.triggers;
+        boundaries::watch(triggers.iter().map(|trigger| trigger.boundary).collect(), nodes);
+
+        ProgramHosts {
+            network,
+            fabric,
+            chooser,
+            clocks: names.iter().map(|name| clock_of(name, spec)).collect(),
+            watches: triggers.iter().map(|trigger| Watch::of(trigger, spec)).collect(),
+            step: 0,
+            began: None,
+        }
+    }
+
+    pub fn address(host: Host) -> Ipv4Addr {
+        kernel::first_address_of(host)
+    }
+
+    /// Runs code that may use or drop the sockets of a host.
+    pub fn on<R>(&self, host: Host, act: impl FnOnce() -> R) -> R {
+        current::at_time(host, self.step * MILLISECOND, act)
+    }
+
+    pub fn uptime(&self, host: Host) -> Duration {
+        START_UPTIME + self.on(host, || self.clocks[host].monotonic())
+    }
+
+    /// The time since the Unix epoch.
+    pub fn date(&self, host: Host) -> Duration {
+        START_DATE - HEADROOM + self.on(host, || self.clocks[host].now())
+    }
+
+    pub fn socket(&self, host: Host, program: u32, is_stream: bool) -> Box<dyn Socket> {
+        let socket = Descriptor::open(host, is_stream).expect("the hosts have a kernel");
+        socket.set_program(program);
+        Box::new(socket)
+    }
+
+    pub fn is_listening(&self, host: Host, port: u16) -> bool {
+        kernel::with(|kernel| kernel.is_listening(host, port)) == Some(true)
+    }
+
+    pub fn has_carried_messages(&self) -> bool {
+        !self.fabric.passages.is_empty()
+    }
+
+    /// Attributes the next messages of a client program to the operation with this index.
+    pub fn attribute(&self, program: u32, operation: u64) {
+        kernel::with(|kernel| kernel.operations.insert(program, SpanContext::root(SpanId::operation(operation))));
+    }
+
+    /// The time for which a thread loses its turn at the host's `nth` occasion, if it does.
+    pub fn preemption(&self, host: Host, nth: u32) -> Option<Duration> {
+        self.decide(host, nth).map(|decision| Duration::from_millis(decision.wait_ms.into()))
+    }
+
+    /// Records that a preemption has taken effect. Returns its event, if the plan lists it.
+    pub fn record_preemption(&self, host: Host, nth: u32, program: &str, call: &str) -> Option<TraceEvent> {
+        let fields = [("when", "before"), ("call", call), ("program", program)];
+        let describe = || fields.map(|(name, text)| (name, FieldValue::Text(text.to_owned()))).into();
+        self.chooser.record(self.decide(host, nth)?, describe);
+        self.chooser.take_events().pop()
+    }
+
+    fn decide(&self, host: Host, nth: u32) -> Option<Decision> {
+        let kind = ChoiceKind::Preemption;
+        if self.chooser.may_choose(kind, host) {
+            self.chooser.decide(Point { kind, host, of: 0, nth }, 1)
+        } else {
+            None
+        }
+    }
+
+    /// Carries out an action on clocks or connections. Returns any other.
+    pub fn perform(&mut self, action: Action, nemesis: &mut Nemesis) -> Option<Action> {
+        match action {
+            Action::MoveClock { node, by } => self.on(node, || self.clocks[node].jump(by)),
+            Action::SpeedClock { node, factor } => self.on(node, || self.clocks[node].speed_up(factor)),
+            Action::Reset { hosts, fault } => {
+                hosts.iter().for_each(|host| self.record_cut(*host, Cut::Reset));
+                let connections = self.on(NOBODY, || kernel::with(|kernel| kernel.reset(&hosts)));
+                nemesis.count_effect(fault, "connections reset", connections.unwrap_or(0));
+            }
+            other => return Some(other),
+        }
+        None
+    }
+
+    /// Closes the sockets of a host whose programs are killed.
+    pub fn stop(&mut self, host: Host) {
+        self.record_cut(host, Cut::Stop);
+        self.on(host, || kernel::with(|kernel| kernel.close_all(host, false)));
+    }
+
+    fn record_cut(&mut self, host: Host, cut: Cut) {
+        if let Some(tap) = &mut self.fabric.tap {
+            tap.cuts.push((self.step, host, cut));
+        }
+    }
+
+    /// Marks this step as the time 0 of the run. Returns false if an earlier one is.
+    pub fn begin_load(&mut self) -> bool {
+        *self.began.get_or_insert(self.step) == self.step
+    }
+
+    /// Ends a millisecond in which the programs have run. No runtime of tokio may be active, because turmoil has its own.
+    pub fn end_step(&mut self, nemesis: &mut Nemesis) {
+        self.fire_triggers(nemesis);
+
+        let step = self.step;
+        current::at_time(NOBODY, step * MILLISECOND, || self.network.carry(&mut self.fabric, nemesis, step));
+        // The sockets have called their own wakers.
+        kernel::with(Kernel::take_woken);
+        self.step += 1;
+    }
+
+    fn fire_triggers(&mut self, nemesis: &mut Nemesis) {
+        let crossings = boundaries::take();
+        let Some(began) = self.began else { return };
+        let planned_ms = nemesis.planned_time();
+
+        for Watch { node, trigger } in &mut self.watches {
+            let mut own = crossings.iter().filter(|crossing| node.is_none_or(|node| node == crossing.host));
+            let crossed =
+                own.find_map(|crossing| Some((crossing.host, trigger.take_at(crossing, nemesis, planned_ms)?)));
+            let overdue = || Some((node.unwrap_or(0), trigger.take_older_than(planned_ms.checked_sub(PATIENCE_MS)?)?));
+
+            if let Some((host, name)) = crossed.or_else(overdue) {
+                nemesis.observe(host, &name, None, None, self.step - began);
+            }
+        }
+    }
+
+    /// Adds the messages and the choices to the recording of the run.
+    pub fn finish(&mut self, execution: &mut Execution) -> Wiretap {
+        let began = self.began.unwrap_or(self.step);
+        let passages = std::mem::take(&mut self.fabric.passages);
+        let since_load = passages.iter().filter(|passage| passage.sent >= began).map(|passage| Passage {
+            sent: passage.sent - began,
+            arrived: passage.arrived.map(|step| step - began),
+            ..*passage
+        });
+        execution.passages = since_load.collect();
+        execution.messages = self.fabric.counts;
+        execution.choices = self.chooser.take_choices();
+
+        let mut digest = Digest::default();
+        execution.trace.iter().for_each(|event| digest.add(event));
+        execution.hash = digest.finish(&execution.history, self.fabric.digest.digest());
+
+        let mut tap = self.fabric.tap.take().unwrap_or_default();
+        tap.ended = self.step;
+        Wiretap { tap, passages, began }
+    }
+}
+
+impl Drop for ProgramHosts {
+    fn drop(&mut self) {
+        kernel::install(None);
+    }
+}
+
+/// The dates of the hosts differ by less than a step, because some programs take their random seed from the date.
+fn clock_of(host: &str, spec: &RunSpec) -> Clock {
+    let skew = Seed(spec.seed).below(&format!("skew/{host}")).0 % MILLISECOND;
+    let clock = hosts::clock(spec);
+    clock.jump(HEADROOM.as_nanos() as i64 + skew as i64);
+    clock
+}

@@ -1,0 +1,234 @@
+//! The hosts of a run in simulated time. The engine has their network and clocks, and the supervisor runs their programs.
+//!
+//! ```text
+//!   each millisecond:   tasks of the driver ──► a turn of each host that has work ──► the network
+//!                            orders, input          output, exits, calls for sockets
+//! ```
+
+mod environment;
+mod host;
+mod pipes;
+
+use std::any::Any;
+use std::cell::{Cell, RefCell};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Wake, Waker};
+use std::time::Duration;
+
+use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::run::nemesis::Action;
+use shakedown_engine::run::runner::{ProgramHosts, SystemCalls, host_names};
+use shakedown_machine::Socket;
+use shakedown_supervisor::{Clocks, Event, Journal, ProgramId, Setup, Supervisor, World};
+
+use super::Host;
+use super::evidence::Evidence;
+use crate::driver::{Error, Recorder};
+use crate::verdict::{Ran, Simulated};
+use environment::Environment;
+use host::SimulatedHost;
+use pipes::Pipes;
+
+pub use environment::protected_directories;
+
+/// Checks that this machine can simulate programs.
+pub fn check() -> Result<(), String> {
+    match shakedown_supervisor::obstacle() {
+        Some(obstacle) => {
+            Err(format!("programs can't be simulated here: {obstacle}. Real time works: --simulate=false"))
+        }
+        None => Ok(()),
+    }
+}
+
+/// The parent of the hosts' directories. It exists only for the programs.
+pub fn directory() -> &'static Path {
+    Path::new(shakedown_supervisor::DIRECTORY)
+}
+
+pub struct Simulation {
+    recorder: Rc<Recorder>,
+    /// It is dropped before the hosts, whose sockets it holds.
+    supervisor: RefCell<Supervisor>,
+    hosts: RefCell<ProgramHosts>,
+    slots: Vec<Slot>,
+    pipes: RefCell<Pipes>,
+    environment: RefCell<Environment>,
+    has_failed: Cell<bool>,
+}
+
+/// Decides when a host gets its next turn.
+struct Slot {
+    name: String,
+    is_paused: Cell<bool>,
+    /// The uptime of its next timer.
+    due: Cell<Option<Duration>>,
+    signal: Arc<Signal>,
+}
+
+/// Set by an order for a host, and by a change of its sockets.
+#[derive(Default)]
+struct Signal(AtomicBool);
+
+impl Wake for Signal {
+    fn wake(self: Arc<Self>) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+impl Simulation {
+    /// What the programs change in the `protected` directories ends with the run.
+    pub fn start(spec: &RunSpec, recorder: &Rc<Recorder>, protected: Vec<PathBuf>) -> Result<Rc<Simulation>, Error> {
+        check()?;
+
+        let names: Vec<String> = host_names(spec).iter().map(|name| name.to_string()).collect();
+        let hosts = names.iter().cloned().zip((0..).map(ProgramHosts::address)).collect();
+        let supervisor = Supervisor::start(&Setup { seed: spec.seed, hosts, overlays: protected })?;
+
+        let slot = |name| Slot { name, is_paused: Cell::new(false), due: Cell::new(None), signal: Arc::default() };
+        Ok(Rc::new(Simulation {
+            recorder: Rc::clone(recorder),
+            supervisor: RefCell::new(supervisor),
+            hosts: RefCell::new(ProgramHosts::new(spec)),
+            slots: names.into_iter().map(slot).collect(),
+            pipes: RefCell::default(),
+            environment: RefCell::default(),
+            has_failed: Cell::new(false),
+        }))
+    }
+
+    pub fn host(self: &Rc<Self>, position: usize) -> Rc<dyn Host> {
+        Rc::new(SimulatedHost { simulation: Rc::clone(self), position })
+    }
+
+    pub fn write_file(&self, path: &Path, content: &str) -> Result<(), shakedown_supervisor::Error> {
+        self.supervisor.borrow_mut().write_file(path, content.as_bytes())
+    }
+
+    pub fn has_carried_messages(&self) -> bool {
+        self.hosts.borrow().has_carried_messages()
+    }
+
+    /// Runs the main task of a run.
+    pub fn block_on<T>(&self, main: impl Future<Output = T>) -> io::Result<T> {
+        self.recorder.simulate(main, || self.step())
+    }
+
+    /// Carries out an action on clocks or connections. Returns any other.
+    pub fn perform(&self, action: Action) -> Option<Action> {
+        if let Action::MoveClock { node, .. } = action {
+            self.slots[node].signal.wake_by_ref();
+        }
+        self.hosts.borrow_mut().perform(action, &mut self.recorder.nemesis.borrow_mut())
+    }
+
+    /// Gives the supervisor an order for a host, which then gets a turn.
+    fn order<R>(&self, host: usize, act: impl FnOnce(&mut Supervisor) -> R) -> R {
+        self.slots[host].signal.wake_by_ref();
+        self.hosts.borrow().on(host, || act(&mut self.supervisor.borrow_mut()))
+    }
+
+    fn step(&self) {
+        if self.has_failed.get() {
+            // No task may wait for these programs.
+            self.pipes.take();
+            return;
+        }
+        if self.recorder.began.get().is_some() && self.hosts.borrow_mut().begin_load() {
+            self.supervisor.borrow_mut().begin_preemptions();
+        }
+
+        for host in 0..self.slots.len() {
+            if self.has_work(host)
+                && let Err(error) = self.take_turn(host)
+            {
+                return self.fail(host, error);
+            }
+        }
+        self.hosts.borrow_mut().end_step(&mut self.recorder.nemesis.borrow_mut());
+    }
+
+    fn has_work(&self, host: usize) -> bool {
+        let Slot { is_paused, due, signal, .. } = &self.slots[host];
+        let is_due = |due| due < self.hosts.borrow().uptime(host) + Duration::from_millis(1);
+        !is_paused.get() && (signal.0.swap(false, Ordering::Relaxed) || due.get().is_some_and(is_due))
+    }
+
+    fn take_turn(&self, host: usize) -> Result<(), shakedown_supervisor::Error> {
+        let hosts = &*self.hosts.borrow();
+        let slot = &self.slots[host];
+        let clocks = Clocks { uptime: hosts.uptime(host), date: hosts.date(host) };
+        let waker = Waker::from(Arc::clone(&slot.signal));
+
+        let turn =
+            hosts.on(host, || self.supervisor.borrow_mut().run(host, clocks, &OfHost { hosts, host }, &waker))?;
+        slot.due.set(turn.next);
+
+        let mut pipes = self.pipes.borrow_mut();
+        for event in turn.events {
+            match event {
+                Event::Wrote { program, stream, bytes } => pipes.write(program, stream, &bytes),
+                Event::Closed { program, stream } => pipes.close(program, stream),
+                Event::Ended { program, result } => pipes.end(program, result),
+                Event::Preempted { nth, program, call } => {
+                    if let Some(listed) = hosts.record_preemption(host, nth, &program, call) {
+                        self.recorder.emit(host, listed.event, listed.fields);
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn fail(&self, host: usize, error: shakedown_supervisor::Error) {
+        self.has_failed.set(true);
+        match error {
+            shakedown_supervisor::Error::Unsupported(what) => self.recorder.give_up(format!(
+                "on {}, the simulation does not support {what}. Real time works: --simulate=false",
+                self.slots[host].name
+            )),
+            other => self.recorder.abort(other.to_string()),
+        }
+    }
+
+    /// Adds the messages, the system calls and a description of the environment to the recording of the run.
+    pub fn record_in(&self, ran: &mut Ran, evidence: &Evidence) {
+        let journal = self.supervisor.borrow_mut().journal();
+        let description = self.environment.borrow().describe(journal.executables());
+        // The verdict does not depend on this file.
+        _ = evidence.file("environment.txt").and_then(|mut file| file.write_all(description.as_bytes()));
+
+        let environment = xxhash_rust::xxh3::xxh3_64(description.as_bytes()) as u32;
+        ran.simulated = Some(Simulated { environment, wiretap: self.hosts.borrow_mut().finish(&mut ran.execution) });
+        ran.execution.system_calls = Some(Arc::new(Calls(journal)));
+    }
+}
+
+struct OfHost<'a> {
+    hosts: &'a ProgramHosts,
+    host: usize,
+}
+
+impl World for OfHost<'_> {
+    fn socket(&self, program: ProgramId, is_stream: bool) -> Box<dyn Socket> {
+        self.hosts.socket(self.host, program.number(), is_stream)
+    }
+
+    fn preemption(&self, nth: u32) -> Option<Duration> {
+        self.hosts.preemption(self.host, nth)
+    }
+}
+
+#[derive(Debug)]
+struct Calls(Journal);
+
+impl SystemCalls for Calls {
+    fn first_difference(&self, other: &dyn Any) -> Option<String> {
+        let Calls(other) = other.downcast_ref()?;
+        self.0.first_difference(other)
+    }
+}

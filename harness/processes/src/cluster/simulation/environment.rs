@@ -1,0 +1,84 @@
+//! The inputs of a simulated run besides its plan: the machine, the programs and their variables.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::sync::{LazyLock, Mutex, PoisonError};
+use std::{env, io};
+
+use shakedown_supervisor::Command;
+use xxhash_rust::xxh3::{Xxh3, xxh3_64};
+
+use crate::cluster::keeper::protocol::Program;
+
+/// These variables differ between terminals and between jobs of CI, so programs do not inherit them. Even the length of
+/// an unread variable moves the stack. A star stands for any ending.
+const OF_SESSIONS: &str = "_ PWD OLDPWD SHLVL COLUMNS LINES COLORTERM TERM TERM_* TMUX* STY WINDOWID DISPLAY GPG_TTY SSH_* \
+    DBUS_* XDG_SESSION_* GNOME_TERMINAL_* KONSOLE_* KITTY_* VSCODE_* WT_* WSL_INTEROP INVOCATION_ID JOURNAL_STREAM \
+    SYSTEMD_EXEC_PID GITHUB_* ACTIONS_* RUNNER_* CI_* GITLAB_* SLURM_* HOSTNAME";
+
+static INHERITED: LazyLock<BTreeMap<String, String>> = LazyLock::new(|| {
+    let all = env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
+    all.filter(|(name, _)| !is_of_session(name)).collect()
+});
+
+fn is_of_session(name: &str) -> bool {
+    let mut patterns = OF_SESSIONS.split(' ');
+    patterns.any(|pattern| pattern.strip_suffix('*').map_or(name == pattern, |start| name.starts_with(start)))
+}
+
+/// The places in which programs keep caches and temporary files. One run would find there what another has left.
+pub fn protected_directories(project: &Path) -> Vec<PathBuf> {
+    let usual = ["/tmp".into(), "/var/tmp".into(), env::temp_dir(), project.to_owned()];
+    usual.into_iter().chain(env::home_dir()).filter(|directory| directory.parent().is_some()).collect()
+}
+
+#[derive(Default)]
+pub struct Environment {
+    /// The words of all commands, as paths. Some are scripts.
+    named: BTreeSet<PathBuf>,
+}
+
+impl Environment {
+    pub fn command(&mut self, program: &Program) -> Command {
+        let Program { words, directory, unset, .. } = program;
+        self.named.extend(words.iter().map(|word| directory.join(word)));
+
+        let mut env = INHERITED.clone();
+        env.retain(|name, _| !unset.contains(name));
+        env.insert("PWD".to_owned(), directory.display().to_string());
+        env.extend(program.env.clone());
+        Command { words: words.clone(), env, directory: directory.clone() }
+    }
+
+    /// A line for the machine, one for the variables, and one for each file. Variables may be secrets, so they share a hash.
+    pub fn describe(&self, executables: &BTreeSet<PathBuf>) -> String {
+        let kernel = rustix::system::uname().release().to_string_lossy().into_owned();
+        let mut text = format!("shakedown {} on Linux {kernel}, {}\n", env!("CARGO_PKG_VERSION"), processor());
+
+        let names = Vec::from_iter(INHERITED.keys().map(String::as_str)).join(" ");
+        text += &format!("{:016x} the variables {names}\n", xxh3_64(format!("{:?}", *INHERITED).as_bytes()));
+
+        for file in self.named.union(executables).filter(|file| file.is_file()) {
+            text.extend(hash_of(file).map(|hash| format!("{hash:016x} {}\n", file.display())));
+        }
+        text
+    }
+}
+
+fn processor() -> String {
+    let processors = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
+    let model = processors.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
+    model.map_or("an unknown processor", |(_, model)| model).to_owned()
+}
+
+/// Reads each file only once in a campaign.
+fn hash_of(file: &Path) -> Option<u64> {
+    static KNOWN: Mutex<BTreeMap<PathBuf, Option<u64>>> = Mutex::new(BTreeMap::new());
+
+    *KNOWN.lock().unwrap_or_else(PoisonError::into_inner).entry(file.to_owned()).or_insert_with(|| {
+        let mut hasher = Xxh3::new();
+        io::copy(&mut File::open(file).ok()?, &mut hasher).ok()?;
+        Some(hasher.digest())
+    })
+}

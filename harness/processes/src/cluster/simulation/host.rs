@@ -1,0 +1,116 @@
+//! A host in simulated time: carries out the orders that a keeper gets in real time.
+
+use std::io;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::task::{Context, Poll};
+
+use shakedown_engine::simulation::host::host_context::current_operation;
+use shakedown_supervisor::{ProgramId, Supervisor};
+use shakedown_system::Local;
+use tokio::io::AsyncWrite;
+
+use super::Simulation;
+use super::pipes::Receivers;
+use crate::cluster::host::{Host, Running};
+use crate::cluster::keeper::protocol::{Answer, Order, Program};
+use crate::driver::Error;
+
+pub struct SimulatedHost {
+    pub simulation: Rc<Simulation>,
+    pub position: usize,
+}
+
+impl SimulatedHost {
+    fn order<R>(&self, act: impl FnOnce(&mut Supervisor) -> R) -> R {
+        self.simulation.order(self.position, act)
+    }
+
+    fn obey(&self, order: &Order) -> Result<(), Error> {
+        let SimulatedHost { ref simulation, position } = *self;
+        let slot = &simulation.slots[position];
+        let directory = super::directory().join(&slot.name);
+
+        match order {
+            Order::Pause => slot.is_paused.set(true),
+            Order::Resume => slot.is_paused.set(false),
+            Order::Terminate => self.order(|supervisor| supervisor.terminate_host(position)),
+            Order::Kill => {
+                simulation.hosts.borrow_mut().stop(position);
+                self.order(|supervisor| supervisor.kill_host(position));
+                simulation.pipes.borrow_mut().close_all_of(position);
+                // As with SIGSTOP, the pause ends with its processes.
+                slot.is_paused.set(false);
+            }
+            Order::Wipe => self.order(|supervisor| supervisor.empty_directory(&directory))?,
+            Order::Write(name, content) => simulation.write_file(&directory.join(name), content)?,
+            Order::Connect(port) if simulation.hosts.borrow().is_listening(position, *port) => {}
+            Order::Connect(_) => return Err(io::Error::from(io::ErrorKind::ConnectionRefused).into()),
+            _ => unreachable!("a simulated plan has no fault that needs this order"),
+        }
+        Ok(())
+    }
+}
+
+impl Host for SimulatedHost {
+    fn query(&self, order: &Order) -> Local<'static, Answer> {
+        let answer = self.obey(order).map(|()| String::new()).map_err(|error| error.to_string());
+        Box::pin(async { answer })
+    }
+
+    fn run(self: Rc<Self>, program: &Program) -> io::Result<Running> {
+        let command = self.simulation.environment.borrow_mut().command(program);
+        let program = self.order(|supervisor| supervisor.spawn(self.position, &command));
+        let Receivers { output, errors, exit } = self.simulation.pipes.borrow_mut().open(self.position, program);
+
+        let guard = Guard { host: Rc::clone(&self), program };
+        let ended = Box::pin(async move {
+            let _guard = guard;
+            exit.await.unwrap_or_else(|_| Err("signal 9".to_owned()))
+        });
+        Ok(Running { input: Box::new(Input { host: self, program }), output, errors, ended })
+    }
+}
+
+/// Kills a program when it is dropped.
+struct Guard {
+    host: Rc<SimulatedHost>,
+    program: ProgramId,
+}
+
+impl Drop for Guard {
+    fn drop(&mut self) {
+        if self.host.simulation.pipes.borrow().is_running(self.program) {
+            self.host.order(|supervisor| supervisor.kill(self.program));
+        }
+    }
+}
+
+struct Input {
+    host: Rc<SimulatedHost>,
+    program: ProgramId,
+}
+
+impl AsyncWrite for Input {
+    fn poll_write(self: Pin<&mut Self>, _: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        if let Some(operation) = current_operation() {
+            self.host.simulation.hosts.borrow().attribute(self.program.number(), operation);
+        }
+        self.host.order(|supervisor| supervisor.write_input(self.program, bytes));
+        Poll::Ready(Ok(bytes.len()))
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl Drop for Input {
+    fn drop(&mut self) {
+        self.host.order(|supervisor| supervisor.close_input(self.program));
+    }
+}

@@ -1,0 +1,69 @@
+//! Passes the output and the exits of simulated programs to the tasks that wait for them.
+
+use std::collections::BTreeMap;
+use std::pin::Pin;
+use std::task::{Context, Waker};
+
+use shakedown_supervisor::{ProgramId, Stream};
+use tokio::io::{AsyncWrite, DuplexStream, duplex};
+use tokio::sync::oneshot;
+
+use crate::cluster::keeper::protocol::Reply;
+use crate::cluster::output::{LONGEST_LINE, Lines};
+
+/// Further unread output is dropped. Only a client that floods its output between two requests has that much.
+const MOST_UNREAD: usize = 16 * LONGEST_LINE;
+
+#[derive(Default)]
+pub struct Pipes(BTreeMap<ProgramId, Senders>);
+
+struct Senders {
+    host: usize,
+    /// By [`Stream`].
+    streams: [Option<DuplexStream>; 2],
+    exit: Option<oneshot::Sender<Reply>>,
+}
+
+pub struct Receivers {
+    pub output: Lines,
+    pub errors: Lines,
+    pub exit: oneshot::Receiver<Reply>,
+}
+
+impl Pipes {
+    pub fn open(&mut self, host: usize, program: ProgramId) -> Receivers {
+        let (its_output, output) = duplex(MOST_UNREAD);
+        let (its_errors, errors) = duplex(MOST_UNREAD);
+        let (its_exit, exit) = oneshot::channel();
+
+        self.0.retain(|_, senders| senders.exit.is_some() || senders.streams.iter().any(Option::is_some));
+        self.0.insert(program, Senders { host, streams: [Some(its_output), Some(its_errors)], exit: Some(its_exit) });
+        Receivers { output: Lines::new(output), errors: Lines::new(errors), exit }
+    }
+
+    pub fn write(&mut self, program: ProgramId, stream: Stream, bytes: &[u8]) {
+        if let Some(pipe) = self.0.get_mut(&program).and_then(|senders| senders.streams[stream as usize].as_mut()) {
+            _ = Pin::new(pipe).poll_write(&mut Context::from_waker(Waker::noop()), bytes);
+        }
+    }
+
+    pub fn close(&mut self, program: ProgramId, stream: Stream) {
+        if let Some(senders) = self.0.get_mut(&program) {
+            senders.streams[stream as usize] = None;
+        }
+    }
+
+    pub fn end(&mut self, program: ProgramId, result: Reply) {
+        if let Some(exit) = self.0.get_mut(&program).and_then(|senders| senders.exit.take()) {
+            _ = exit.send(result);
+        }
+    }
+
+    pub fn is_running(&self, program: ProgramId) -> bool {
+        self.0.get(&program).is_some_and(|senders| senders.exit.is_some())
+    }
+
+    pub fn close_all_of(&mut self, host: usize) {
+        self.0.retain(|_, senders| senders.host != host);
+    }
+}

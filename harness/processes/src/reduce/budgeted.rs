@@ -1,0 +1,249 @@
+//! Replays and reduces the plans of simulated programs. One run decides on a plan, but takes seconds, so the largest
+//! cuts come first: they also make all later runs cheaper.
+//!
+//! ```text
+//!   only the proof ──► nothing after it ──► only its keys ──► no preemptions
+//!     ──► halves, quarters, … of the faults, operations and preemptions ──► idle time
+//! ```
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use shakedown_checkers::{Value, parallel};
+use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::plan::{Moment, Plan};
+use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::run::reproduce::{Effort, Reduction, Repetitions, Replay, Reproducer, RunError};
+use shakedown_results::explain::explanation::Original;
+use shakedown_results::record::reduced_name;
+
+use super::cuts::Cuts;
+use super::repeat::unless_aborted;
+use super::{broken, summary};
+
+/// The number of runs that [`Effort::runs`] allows for each run of programs.
+const COST: usize = 16;
+
+pub struct Budgeted;
+
+impl Reproducer for Budgeted {
+    fn replay(&self, pairing: &dyn Pairing, plan: Plan, _: Repetitions<'_>) -> Result<Replay, RunError> {
+        unless_aborted(pairing.run(plan)?).map(Replay::Exact)
+    }
+
+    fn reduce(
+        &self,
+        pairing: &dyn Pairing,
+        plan: Plan,
+        effort: Effort,
+        _: Repetitions<'_>,
+        progress: &dyn Fn(usize),
+    ) -> Result<Reduction, RunError> {
+        let whole = unless_aborted(pairing.run(plan.clone())?)?;
+        let original = Box::new(whole.record.clone());
+        let Some(breaks) = broken(&whole).next().map(str::to_owned) else { return Ok(Reduction::NoFailure(original)) };
+
+        let name = reduced_name(&original.run);
+        let mut search = Search { pairing, effort, progress, name, breaks, tried: BTreeSet::new(), best: whole };
+        search.reduce();
+
+        let runs = search.tried.len();
+        let mut run = search.finish();
+        run.record.shrunk = Some(summary(&plan, &original, &run.plan, runs));
+        run.set_original(Some(Original::of(&original)));
+        Ok(Reduction::Reduced { run: Box::new(run), original })
+    }
+}
+
+struct Search<'a> {
+    pairing: &'a dyn Pairing,
+    effort: Effort,
+    progress: &'a dyn Fn(usize),
+    /// The name of all runs.
+    name: String,
+    /// The claim that a run must break to count as a failure.
+    breaks: String,
+    /// The hashes of the plans that a single thread would have run.
+    tried: BTreeSet<String>,
+    best: JudgedRun,
+}
+
+/// Derives a plan without a range of its parts.
+type Removal = fn(&Cuts<'_>, Range<usize>) -> RunSpec;
+
+impl Search<'_> {
+    fn reduce(&mut self) {
+        self.keep_proof();
+        self.cut_after_proof();
+        self.keep_keys_of_proof();
+        self.try_edit(|plan| plan.ending.late_ms = 0);
+        self.try_edit(|plan| plan.edit_harsh(|harsh| harsh.chances.clear()));
+
+        loop {
+            let runs = self.tried.len();
+            self.cut(|cuts| cuts.plan.faults.len(), without_faults);
+            self.keep_proof();
+            self.cut(|cuts| cuts.steps.iter().filter(|step| !cuts.proves(step)).count(), without_other_steps);
+            self.cut_preemptions();
+            self.cut_idle_time();
+
+            if self.tried.len() == runs {
+                return;
+            }
+        }
+    }
+
+    /// The faults keep the times that they had, so nothing has to be awaited.
+    fn cuts(&self) -> Cuts<'_> {
+        let mut cuts = Cuts::of(&self.best, false);
+        cuts.plan.waits = None;
+        cuts
+    }
+
+    fn keep_proof(&mut self) {
+        let cuts = self.cuts();
+        let proof = cuts.only(&cuts.steps_where(&|_, step| cuts.proves(step)));
+        if proof.operations() < cuts.plan.operations() {
+            self.take_first(vec![proof]);
+        }
+    }
+
+    /// Ends the load and the faults with the last operation of the proof. The run stays the same until then.
+    fn cut_after_proof(&mut self) {
+        let cuts = self.cuts();
+        let Some(end_ms) = cuts.steps.iter().filter(|step| cuts.proves(step)).map(|step| step.resumed_ms).max() else {
+            return;
+        };
+
+        let plan = cuts.only(&cuts.steps_where(&|_, step| step.due_ms <= end_ms));
+        let mut ended = plan.edited(|plan| plan.stop_ms = plan.stop_ms.min(end_ms + 1));
+        ended.faults.retain(|fault| !matches!(fault.begins, Moment::At { at_ms } if at_ms > end_ms));
+
+        // A later fault may destroy what only the final reads miss.
+        self.take_first(vec![ended, plan]);
+    }
+
+    fn keep_keys_of_proof(&mut self) {
+        let history = &self.best.execution.history;
+        let proof = &self.best.record.anomalies[0].operations;
+        let keys: BTreeSet<Option<&Value>> =
+            history.operations().filter(|one| proof.contains(&one.index())).map(|one| one.key()).collect();
+        let kept: BTreeSet<u64> =
+            history.operations().filter(|one| keys.contains(&one.key())).map(|one| one.index()).collect();
+
+        let cuts = self.cuts();
+        let plan = cuts.only(&cuts.steps_where(&|_, step| kept.contains(&step.index)));
+        if plan.operations() < cuts.plan.operations() {
+            self.take_first(vec![plan]);
+        }
+    }
+
+    /// Replaces the chance of a preemption by those that it has led to, and keeps the ones that matter.
+    fn cut_preemptions(&mut self) {
+        self.try_edit(|plan| plan.edit_harsh(|harsh| harsh.chances.clear()));
+
+        let choices = self.best.execution.choices.clone();
+        self.try_edit(|plan| {
+            plan.edit_harsh(|harsh| {
+                harsh.chances.clear();
+                harsh.choices = choices;
+            });
+        });
+        self.cut(
+            |cuts| cuts.plan.harsh().map_or(0, |harsh| harsh.choices.len()),
+            |cuts, chunk| cuts.plan.edited(|plan| plan.edit_harsh(|harsh| _ = harsh.choices.drain(chunk))),
+        );
+    }
+
+    fn cut_idle_time(&mut self) {
+        let cuts = self.cuts();
+        let plan = cuts.shortened(&cuts.plan, cuts.steps);
+        if plan.stop_ms < cuts.plan.stop_ms * 3 / 4 {
+            self.take_first(vec![plan]);
+        }
+    }
+
+    /// Removes all parts, then halves, quarters and so on, the last ones first.
+    fn cut(&mut self, count: fn(&Cuts<'_>) -> usize, without: Removal) {
+        let mut size = count(&self.cuts());
+        while size > 0 && self.runs_left() > 0 {
+            let mut end = usize::MAX;
+            loop {
+                let cuts = self.cuts();
+                let ends = (1..=count(&cuts).min(end)).rev().step_by(size).take(self.runs_left());
+                let chunks: Vec<Range<usize>> = ends.map(|end| end.saturating_sub(size)..end).collect();
+                let plans = chunks.iter().map(|chunk| without(&cuts, chunk.clone())).collect();
+
+                match self.take_first(plans) {
+                    Some(taken) => end = chunks[taken].start,
+                    None => break,
+                }
+            }
+            size = if size > 1 { size.div_ceil(2) } else { 0 };
+        }
+    }
+
+    fn try_edit(&mut self, edit: impl FnOnce(&mut RunSpec)) {
+        let plan = self.cuts().plan;
+        let edited = plan.edited(edit);
+        if edited != plan {
+            self.take_first(vec![edited]);
+        }
+    }
+
+    fn runs_left(&self) -> usize {
+        if self.effort.is_interrupted() { 0 } else { self.effort.runs.div_ceil(COST).saturating_sub(self.tried.len()) }
+    }
+
+    /// Accepts the first plan in order that still fails, and returns its position.
+    fn take_first(&mut self, plans: Vec<RunSpec>) -> Option<usize> {
+        let sealed = plans.into_iter().map(|plan| RunSpec { name: self.name.clone(), ..plan }.sealed()).enumerate();
+        let untried: Vec<(usize, Plan)> =
+            sealed.filter(|(_, plan)| !self.tried.contains(&plan.hash)).take(self.runs_left()).collect();
+
+        for batch in untried.chunks(self.effort.threads.max(1)) {
+            let Search { pairing, breaks, .. } = &*self;
+            let fails = |run: &JudgedRun| broken(run).next() == Some(breaks) && run.record.abort_reason().is_none();
+            let run = |(_, plan): &(usize, Plan)| pairing.run(plan.clone()).ok().filter(fails);
+            let results = parallel::map_until(batch.len(), batch, run, Option::is_some);
+
+            (self.progress)(self.best.plan.operations());
+            for ((position, plan), failing) in batch.iter().zip(results) {
+                self.tried.insert(plan.hash.clone());
+                if let Some(failing) = failing {
+                    self.best = failing;
+                    return Some(*position);
+                }
+            }
+            if self.effort.is_interrupted() {
+                break;
+            }
+        }
+        None
+    }
+
+    /// Returns the best run under its new name, once a second run has been compared with it.
+    fn finish(self) -> JudgedRun {
+        let mut run = self.best;
+        if run.plan.name != self.name {
+            run.plan = Plan { name: self.name.clone(), ..run.plan }.sealed();
+            run.record.run = self.name;
+        }
+
+        if !self.effort.is_interrupted() {
+            run.verify_repetition(self.pairing, false);
+        }
+        run
+    }
+}
+
+fn without_faults(cuts: &Cuts<'_>, chunk: Range<usize>) -> RunSpec {
+    cuts.plan.edited(|plan| _ = plan.faults.drain(chunk))
+}
+
+/// The range counts the steps outside the proof.
+fn without_other_steps(cuts: &Cuts<'_>, chunk: Range<usize>) -> RunSpec {
+    let others = cuts.steps_where(&|_, step| !cuts.proves(step));
+    let removed = others[chunk.start].index..=others[chunk.end - 1].index;
+    cuts.only(&cuts.steps_where(&|_, step| cuts.proves(step) || !removed.contains(&step.index)))
+}
