@@ -34,3 +34,11 @@ fn a_comparison_says_which_figures_are_real() {
         Project::empty().expect("compare etcd/linearizable-reads raft-kv/log --seeds 1 --lose none", 0, "Real: etcd");
     assert!(printed.contains("Simulated, without time for computing: raft-kv"), "{printed}");
 }
+
+#[test]
+#[cfg(target_arch = "x86_64")]
+#[ignore = "needs etcd and namespaces"]
+fn simulated_etcd_repeats_through_a_kill_and_a_wrong_clock() {
+    let run = "run etcd/linearizable-reads --simulate --seed 2 --time 3s --clients 3 --faults kill,clock-jump";
+    Project::empty().expect(run, 0, "a second run of seed 2 made the same system calls");
+}

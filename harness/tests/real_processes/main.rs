@@ -14,6 +14,7 @@ mod maelstrom_stores;
 mod mistakes;
 mod project;
 mod safety;
+mod simulated;
 mod store;
 mod waits;
 mod workloads;

@@ -1,0 +1,61 @@
+//! Unmodified programs in simulated time. The package of the supervisor compares other calls with the real kernel.
+
+#![cfg(target_arch = "x86_64")]
+
+use std::fs;
+use std::process::Command;
+
+use crate::maelstrom::nodes;
+use crate::project::Project;
+
+const RUN: &str = "run --system store/store.toml --simulate --time 2s --clients 2";
+
+/// The starter, whose server begins with this code.
+fn server_with(code: &str) -> Project {
+    Project::new("python").edit("store/server.py", "lock = ", &format!("{code}\nlock = "))
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn a_node_of_maelstrom_repeats_through_faults_at_boundaries() {
+    let project = nodes();
+    let test = "maelstrom test -w broadcast --bin gossip.py --node-count 2 --time-limit 4 --nemesis partition,pause";
+    project.expect(&format!("{test} --seed 2 --simulate"), 0, "a second run of seed 2 made the same system calls");
+    project.expect("replay store/latest", 0, "byte for byte");
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn a_lost_write_reduces_to_its_kill() {
+    let project = server_with("for file in Path(sys.argv[3]).iterdir(): file.unlink()");
+    project.expect(&format!("{RUN} --seed 2 --faults crash"), 1, "is not linearizable");
+
+    let reduced = format!("{}-shrunk", project.run());
+    let plan = shakedown::plan::Plan::read(&project.path(&reduced).join("plan.json")).unwrap();
+    assert!(plan.faults.len() == 1 && plan.operations() <= 4, "{plan:?}");
+    project.expect(&format!("replay {reduced}"), 1, "byte for byte");
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn sockets_behave_as_those_of_the_real_kernel() {
+    let probe = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/real_processes/sockets.py");
+    let native = Command::new("python3").arg(probe).output().unwrap();
+    assert!(native.status.success());
+
+    let project = Project::new("python");
+    fs::copy(probe, project.path("store/sockets.py")).unwrap();
+    let project = project.edit("store/store.toml", "[node]\n", "[node]\nversion = ['python3', '{here}/sockets.py']\n");
+    project.expect(&format!("{RUN} --seed 0 --faults none"), 0, "made the same system calls");
+
+    let simulated = project.read(&format!("{}/servers/versions.txt", project.run()));
+    assert!(simulated.ends_with(str::from_utf8(&native.stdout).unwrap()), "{simulated}\n{native:?}");
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn an_unsupported_call_leaves_the_run_undecided() {
+    let project = server_with("import ctypes; ctypes.CDLL(None).ptrace(0, 0, 0, 0)");
+    project.expect(&format!("{RUN} --seed 0"), 3, "the system call ptrace");
+    project.expect(&format!("{RUN} --faults power-loss"), 2, "power-loss is not simulated");
+}
