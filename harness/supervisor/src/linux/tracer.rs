@@ -10,6 +10,7 @@ pub mod memory;
 pub mod procfs;
 mod programs;
 mod scheduler;
+mod spins;
 mod stops;
 pub mod thread;
 

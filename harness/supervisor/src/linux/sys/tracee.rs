@@ -5,6 +5,8 @@ use rustix::io::{Errno, Result};
 
 use super::syscall;
 
+pub const SYSCALL_INSTRUCTION: u16 = 0x050f;
+
 pub type Registers = user_regs_struct;
 
 /// A traced thread. A process has the id of its main thread.
@@ -25,6 +27,10 @@ impl Tid {
     /// Resumes the thread until it enters or leaves a system call.
     pub fn step_call(self) -> Result<()> {
         self.command(PTRACE_SYSCALL, 0, 0)
+    }
+
+    pub fn step_instruction(self) -> Result<()> {
+        self.command(PTRACE_SINGLESTEP, 0, 0)
     }
 
     pub fn interrupt(self) -> Result<()> {
@@ -48,6 +54,18 @@ impl Tid {
             syscall(SYS_ptrace, [PTRACE_GETREGS as usize, self.0 as usize, 0, &raw mut registers as usize])?;
             Ok(registers)
         }
+    }
+
+    /// The general and the floating-point registers.
+    pub fn register_bytes(self) -> Result<Vec<u8>> {
+        let mut bytes = vec![0_u8; size_of::<Registers>() + size_of::<user_fpregs_struct>()];
+        let (general, floating) = bytes.split_at_mut(size_of::<Registers>());
+
+        for (request, part) in [(PTRACE_GETREGS, general), (PTRACE_GETFPREGS, floating)] {
+            // SAFETY: each part has the size that its request fills in.
+            unsafe { syscall(SYS_ptrace, [request as usize, self.0 as usize, 0, part.as_mut_ptr() as usize]) }?;
+        }
+        Ok(bytes)
     }
 
     pub fn set_registers(self, registers: &Registers) -> Result<()> {

@@ -7,6 +7,7 @@ use libc::*;
 use super::Tracer;
 use super::clock::{MICROSECOND, Nanos};
 use super::scheduler::Step;
+use super::spins::Halt;
 use super::thread::{Progress, Reason, Wait};
 use crate::Error;
 use crate::journal::Entry;
@@ -20,13 +21,13 @@ impl Tracer {
     /// A slice ends only before a new call or after a trapped instruction. So no other thread runs between a handler
     /// and the call that it passes to the kernel.
     pub(super) fn resume(&mut self, thread: Tid, slice_end: Nanos) -> Result<Step, Failure> {
-        let state = self.thread(thread);
-        state.is_signalled = false;
-        thread.resume(state.signal)?;
+        self.thread(thread).is_signalled = false;
+        let stop = match self.run_until_halt(thread)? {
+            Halt::Stopped(stop) => stop,
+            Halt::Spins(wait) => return Ok(Step::Waits(wait)),
+        };
 
-        let stop = self.await_stop(thread)?;
         let state = self.thread(thread);
-        state.signal = 0;
         state.ending = None;
 
         let host = state.host;

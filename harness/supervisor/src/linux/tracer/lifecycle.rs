@@ -11,12 +11,11 @@ use super::thread::{Ending, Process, Reason, Thread, Wait};
 use crate::Error;
 use crate::linux::calls::{Failure, futex};
 use crate::linux::sys::cpu::ARCH_SET_CPUID;
-use crate::linux::sys::tracee::{self, Registers, Tid};
+use crate::linux::sys::tracee::{self, Registers, SYSCALL_INSTRUCTION, Tid};
 
 /// Where programs map the clock page. It lies far below their libraries.
 const VDSO_ADDRESS: u64 = 0x7e00_0000_0000;
 
-const SYSCALL_INSTRUCTION: u64 = 0x050f;
 const CODE_SEGMENT_64: u64 = 0x33;
 const WORD: u64 = 8;
 
@@ -130,7 +129,7 @@ impl Tracer {
     fn inject(&mut self, thread: Tid, saved: &Registers, number: i64, arguments: [u64; 3]) -> Result<(), Failure> {
         let [code] = thread.read_words(saved.rip)?;
         let [rdi, rsi, rdx] = arguments;
-        thread.patch(saved.rip, SYSCALL_INSTRUCTION)?;
+        thread.patch(saved.rip, SYSCALL_INSTRUCTION.into())?;
         thread.set_registers(&Registers { rax: number as u64, rdi, rsi, rdx, ..*saved })?;
 
         // The thread stops at the entry and the exit of the call, and before them for each pending signal.

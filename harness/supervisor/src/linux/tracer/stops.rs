@@ -12,6 +12,7 @@ use crate::linux::{Context, table};
 
 pub const TICK_MICROS: u64 = 100_000;
 
+const FIRST_INTERRUPT_CENTIS: u64 = 15;
 const LONGEST_SPIN_SECONDS: u64 = 10;
 /// A thread that waits for a CPU or a disk does not count as sleeping, so load can't reach this limit.
 const LONGEST_SLEEP_TICKS: u32 = 100;
@@ -23,26 +24,38 @@ pub struct Stop {
 }
 
 #[derive(Default)]
-struct Watchdog {
+pub struct Watchdog {
+    pub has_interrupted: bool,
+    /// The CPU time after which the thread is next interrupted, to see whether it spins.
+    interrupt_centis: Option<u64>,
     first_cpu_centis: Option<u64>,
     sleeping_ticks: u32,
+}
+
+impl Watchdog {
+    pub fn interrupting() -> Watchdog {
+        Watchdog { interrupt_centis: Some(FIRST_INTERRUPT_CENTIS), ..Watchdog::default() }
+    }
 }
 
 impl Tracer {
     /// Fails with [`Failure::Gone`] once the thread, and all that die with it, have been reaped.
     pub fn await_stop(&mut self, thread: Tid) -> Result<Stop, Failure> {
+        self.await_stop_with(thread, &mut Watchdog::default())
+    }
+
+    pub(super) fn await_stop_with(&mut self, thread: Tid, watchdog: &mut Watchdog) -> Result<Stop, Failure> {
         let state = self.thread(thread);
         let process = state.process;
         let ends_alone = state.ending == Some(Ending::Caller);
 
         // Waiting for one thread is faster, but a main thread's death is reported only after all others are reaped.
         let mut awaits_all = state.signal != 0 || state.ending.is_some();
-        let mut watchdog = Watchdog::default();
 
         loop {
             let (reporter, status) = match tracee::wait(if awaits_all { None } else { Some(thread) }) {
                 Err(Errno::INTR) => {
-                    self.check_progress(thread, &mut watchdog)?;
+                    self.check_progress(thread, watchdog)?;
                     awaits_all = true;
                     continue;
                 }
@@ -79,6 +92,13 @@ impl Tracer {
             return Err(Error::Unsupported(format!(
                 "a thread of `{program}` that made no system call for {LONGEST_SPIN_SECONDS} CPU seconds"
             )));
+        }
+
+        if let Some(due) = &mut watchdog.interrupt_centis
+            && usage.cpu_centis >= first + *due
+        {
+            *due *= 2;
+            watchdog.has_interrupted = thread.interrupt().is_ok();
         }
 
         watchdog.sleeping_ticks = if usage.is_sleeping { watchdog.sleeping_ticks + 1 } else { 0 };

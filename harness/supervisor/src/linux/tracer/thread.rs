@@ -74,6 +74,8 @@ pub struct Thread {
     /// True if a signal may have arrived since it last ran its own code.
     pub is_signalled: bool,
     pub ending: Option<Ending>,
+    /// How often it was paused in a loop since its last stop.
+    pub spin_pauses: u32,
 }
 
 impl Thread {
@@ -86,6 +88,7 @@ impl Thread {
             signal: 0,
             is_signalled: false,
             ending: None,
+            spin_pauses: 0,
         }
     }
 }

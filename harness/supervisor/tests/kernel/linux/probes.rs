@@ -18,7 +18,7 @@ use libc::*;
 
 pub const COMPARED: &[(&str, unsafe fn())] = named! {
     timeouts interrupted_calls signal_masks timers futexes robust_mutex large_transfers children exec_from_thread
-    main_thread_exits_first locks_and_fifos
+    main_thread_exits_first locks_and_fifos spin_wait
 };
 
 const OTHERS: &[(&str, unsafe fn())] = named! { sources_of_chance unsupported_call connect_to_path };
@@ -271,6 +271,16 @@ unsafe fn locks_and_fifos() {
     lock.unlock().unwrap();
     println!("{:?}", fs::read_to_string("fifo"));
     show!(status_of(child));
+}
+
+fn spin_wait() {
+    static VALUE: AtomicI32 = AtomicI32::new(0);
+    thread::spawn(|| VALUE.store(1, SeqCst));
+
+    while VALUE.load(SeqCst) == 0 {
+        std::hint::spin_loop();
+    }
+    println!("{VALUE:?}");
 }
 
 unsafe fn sources_of_chance() {

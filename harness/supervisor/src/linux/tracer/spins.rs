@@ -1,0 +1,126 @@
+//! Finds threads that wait for memory in a loop without system calls, so that the thread they wait for can run.
+//!
+//! The watchdog interrupts a thread at some real time. If single steps then bring its state back, it is in a cycle. It
+//! is parked at a point that depends only on the cycle, so the run still repeats. Otherwise nothing changes.
+
+use rustix::io::Errno;
+use xxhash_rust::xxh3::Xxh3;
+
+use super::Tracer;
+use super::clock::MILLISECOND;
+use super::stops::{Stop, Watchdog};
+use super::thread::Wait;
+use crate::linux::calls::Failure;
+use crate::linux::sys::tracee::{SYSCALL_INSTRUCTION, Tid};
+
+/// In instructions.
+const LONGEST_CYCLE: usize = 1_000;
+
+/// The pauses double, to about a second in all. After them, the thread spins until the watchdog ends the run.
+const MOST_PAUSES: u32 = 10;
+
+/// The part of the stack that counts as state begins this far below its pointer.
+const RED_ZONE: u64 = 128;
+const STACK_BYTES: usize = 1_024;
+
+pub enum Halt {
+    Stopped(Stop),
+    Spins(Wait),
+}
+
+/// The reason why a search for a cycle ended without one.
+enum NoCycle {
+    Computes,
+    Stopped(Stop),
+    Failed(Failure),
+}
+
+impl<E: Into<Failure>> From<E> for NoCycle {
+    fn from(error: E) -> NoCycle {
+        NoCycle::Failed(error.into())
+    }
+}
+
+impl Tracer {
+    /// Runs the thread's own code. The stops that the watchdog causes are not reported.
+    pub(super) fn run_until_halt(&mut self, thread: Tid) -> Result<Halt, Failure> {
+        let pauses = std::mem::take(&mut self.thread(thread).spin_pauses);
+        let mut watchdog = if pauses < MOST_PAUSES { Watchdog::interrupting() } else { Watchdog::default() };
+
+        loop {
+            thread.resume(self.thread(thread).signal)?;
+            let stop = self.await_stop_with(thread, &mut watchdog)?;
+            self.thread(thread).signal = 0;
+
+            if stop.event != libc::PTRACE_EVENT_STOP {
+                return Ok(Halt::Stopped(stop));
+            }
+            if !std::mem::take(&mut watchdog.has_interrupted) {
+                continue;
+            }
+
+            match self.park_in_cycle(thread, pauses) {
+                Ok(()) => break,
+                Err(NoCycle::Computes) => {}
+                Err(NoCycle::Stopped(stop)) => return Ok(Halt::Stopped(stop)),
+                Err(NoCycle::Failed(failure)) => return Err(failure),
+            }
+        }
+
+        self.thread(thread).spin_pauses = pauses + 1;
+        let clock = self.hosts[self.threads[&thread].host].clock;
+        Ok(Halt::Spins(Wait::until(Some(clock.after(MILLISECOND << pauses)))))
+    }
+
+    fn park_in_cycle(&mut self, thread: Tid, earlier_pauses: u32) -> Result<(), NoCycle> {
+        let is_in_call = thread.registers()?.orig_rax as i64 >= 0;
+        if is_in_call {
+            return Err(NoCycle::Computes);
+        }
+
+        let mut cycle = vec![self.step(thread)?];
+        loop {
+            match self.step(thread)? {
+                state if state == cycle[0] => break,
+                _ if cycle.len() == LONGEST_CYCLE => return Err(NoCycle::Computes),
+                state => cycle.push(state),
+            }
+        }
+
+        // Each pause has another point, because the thread may hold a lock at some of them.
+        let mut points: Vec<usize> = (0..cycle.len()).collect();
+        points.sort_by_key(|point| cycle[*point]);
+        let steps = cycle.len() + points[earlier_pauses as usize % cycle.len()];
+
+        for expected in cycle.iter().cycle().skip(1).take(steps) {
+            if self.step(thread)? != *expected {
+                return Err(NoCycle::Computes);
+            }
+        }
+        Ok(())
+    }
+
+    /// Executes one instruction, and returns a hash of the state after it.
+    fn step(&mut self, thread: Tid) -> Result<u64, NoCycle> {
+        let code = thread.read_int(thread.registers()?.rip).map_err(|_| NoCycle::Computes)?;
+        if code as u16 == SYSCALL_INSTRUCTION {
+            return Err(NoCycle::Computes);
+        }
+
+        thread.step_instruction()?;
+        match self.await_stop(thread)? {
+            Stop { signal: libc::SIGTRAP, event: 0 } => Ok(state_hash(thread)?),
+            other => Err(NoCycle::Stopped(other)),
+        }
+    }
+}
+
+fn state_hash(thread: Tid) -> Result<u64, Errno> {
+    let mut stack = [0; STACK_BYTES];
+    _ = thread.read_into(thread.registers()?.rsp.wrapping_sub(RED_ZONE), &mut stack);
+
+    let mut hash = Xxh3::new();
+    hash.update(&stack);
+    hash.update(&thread.register_bytes()?);
+    Ok(hash.digest())
+}
