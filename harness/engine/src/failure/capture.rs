@@ -68,6 +68,8 @@ impl Wiretap {
         let began = self.began * MILLISECOND;
         let mut messages = deliveries::messages(&self.tap, &self.passages, nodes);
         messages.retain(|message| message.sent >= began);
+        // Each client opens its connections within its first operation.
+        messages.retain(|message| !(message.is_overhead && message.operation.is_some() && message.arrived.is_some()));
 
         for message in &mut messages {
             message.sent -= began;

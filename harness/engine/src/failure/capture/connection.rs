@@ -52,6 +52,12 @@ impl Stream {
         self.writes.get(self.writes.partition_point(|write| write.end <= offset))
     }
 
+    /// The steps from the first of these bytes to the last.
+    pub fn steps_of(&self, range: &Range<usize>) -> u64 {
+        let ends = self.write_at(range.start).zip(self.write_at(range.end.saturating_sub(1)));
+        ends.map_or(0, |(first, last)| last.step.saturating_sub(first.step))
+    }
+
     /// The offset after the last byte that was sent in the same step as the byte at this offset.
     pub fn end_of_burst(&self, offset: usize) -> usize {
         let Some(Write { step, .. }) = self.write_at(offset) else { return self.bytes.len() };

@@ -10,6 +10,8 @@ const SHOWN_HEADERS: [&str; 5] = ["if-match", "if-none-match", "etag", "idempote
 const HEADER_LENGTH: usize = 12;
 /// The number of characters of a detail, which has both a target and a body.
 const DETAIL_LENGTH: usize = 80;
+/// A response whose chunks span this many steps is a feed, such as a watch or the link between two replicas.
+const FEED_STEPS: u64 = 100;
 
 pub fn frames(client: &Stream, server: &Stream) -> Option<[Vec<Frame>; 2]> {
     let mut cursor = Cursor::new(&client.bytes);
@@ -18,7 +20,10 @@ pub fn frames(client: &Stream, server: &Stream) -> Option<[Vec<Frame>; 2]> {
     let is_head = |number: usize| requests.get(number).is_some_and(|request| request.label.kind == "HEAD");
     while let Some(response) = response(&mut cursor, is_head(answered)) {
         answered += usize::from(!response.is_overhead);
-        responses.push(response);
+        match chunks_of_feed(server, &response) {
+            Some(chunks) => responses.extend(chunks),
+            None => responses.push(response),
+        }
     }
     (!requests.is_empty()).then_some([requests, responses])
 }
@@ -55,6 +60,38 @@ fn response(cursor: &mut Cursor<'_>, answers_head: bool) -> Option<Frame> {
     })
 }
 
+/// The head of a feed, and a message for each of its chunks.
+fn chunks_of_feed(server: &Stream, response: &Frame) -> Option<Vec<Frame>> {
+    if server.steps_of(&response.range) < FEED_STEPS {
+        return None;
+    }
+
+    let mut cursor = Cursor::new(&server.bytes);
+    cursor.offset = response.range.start;
+    Head::read(&mut cursor)?.header("transfer-encoding")?;
+
+    let mut frames = vec![Frame::new(response.range.start..cursor.offset, label::new(&response.label.kind, ""))];
+    let mut start = cursor.offset;
+    while let Some(data) = chunk(&mut cursor) {
+        frames.push(Frame::new(start..cursor.offset, plain::label(data)));
+        start = cursor.offset;
+    }
+
+    if start < response.range.end {
+        frames.push(Frame { is_overhead: true, ..Frame::new(start..response.range.end, label::new("end", "")) });
+    }
+    Some(frames)
+}
+
+/// As much of the next chunk as was sent. `None` after the last one.
+fn chunk<'a>(cursor: &mut Cursor<'a>) -> Option<&'a [u8]> {
+    let size = cursor.text_until(b"\r\n")?.split(';').next()?;
+    let size = usize::from_str_radix(size.trim(), 16).ok().filter(|size| *size > 0)?;
+    let data = cursor.take_at_most(size);
+    cursor.take_at_most(2);
+    Some(data)
+}
+
 /// The first line and the headers.
 struct Head<'a> {
     line: &'a str,
@@ -79,10 +116,8 @@ impl<'a> Head<'a> {
             return Some(cursor.take_at_most(self.header("content-length")?.parse().ok()?).to_vec());
         }
         let mut body = Vec::new();
-        let size = |line: &str| usize::from_str_radix(line.split(';').next()?.trim(), 16).ok();
-        while let Some(size @ 1..) = cursor.text_until(b"\r\n").and_then(size) {
-            body.extend(cursor.take_at_most(size));
-            cursor.take_at_most(2);
+        while let Some(data) = chunk(cursor) {
+            body.extend(data);
         }
         // An empty line ends the trailers.
         while cursor.until(b"\r\n").is_some_and(|trailer| !trailer.is_empty()) {}

@@ -42,6 +42,17 @@ fn http() -> Conversation {
 }
 
 #[test]
+fn each_chunk_of_a_feed_is_a_message() {
+    let mut conversation: Conversation = vec![
+        (Client, b"GET /watch HTTP/1.1\r\n\r\n".into()),
+        (Server, b"HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n".into()),
+    ];
+    conversation.extend(vec![(Server, b"5\r\nput 7\r\n".into()); 100]);
+
+    assert_eq!(labels_of(&conversation), [vec!["GET|/watch", "200 OK|"], vec!["put|7"; 100]].concat());
+}
+
+#[test]
 fn http_requests_and_responses_are_joined() {
     let expected =
         ["PUT|/seats/7 if-match=3 buyer=ann", "409 Conflict|sold", "HEAD|/", "GET|/seats", "200 OK|", "200 OK|[7,8]"];
