@@ -6,16 +6,17 @@
 //!     ──► halves, quarters, … of the faults, operations and preemptions ──► idle time
 //! ```
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use shakedown_checkers::{Value, parallel};
-use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::plan::spec::{Harsh, RunSpec};
 use shakedown_engine::plan::{Moment, Plan};
 use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::run::reproduce::{Effort, Reduction, Repetitions, Replay, Reproducer, RunError};
 use shakedown_results::explain::explanation::Original;
 use shakedown_results::record::reduced_name;
+use shakedown_results::{FaultRecord, plural};
 
 use super::cuts::Cuts;
 use super::repeat::unless_aborted;
@@ -44,7 +45,7 @@ impl Reproducer for Budgeted {
         let Some(breaks) = broken(&whole).next().map(str::to_owned) else { return Ok(Reduction::NoFailure(original)) };
 
         let name = reduced_name(&original.run);
-        let mut search = Search { pairing, effort, progress, name, breaks, tried: BTreeSet::new(), best: whole };
+        let mut search = Search { pairing, effort, progress, name, breaks, tried: BTreeMap::new(), best: whole };
         search.reduce();
 
         let runs = search.tried.len();
@@ -63,8 +64,8 @@ struct Search<'a> {
     name: String,
     /// The claim that a run must break to count as a failure.
     breaks: String,
-    /// The hashes of the plans that a single thread would have run.
-    tried: BTreeSet<String>,
+    /// The hashes of the plans that a single thread would have run, each with true if its run broke no claim.
+    tried: BTreeMap<String, bool>,
     best: JudgedRun,
 }
 
@@ -197,20 +198,24 @@ impl Search<'_> {
 
     /// Accepts the first plan in order that still fails, and returns its position.
     fn take_first(&mut self, plans: Vec<RunSpec>) -> Option<usize> {
-        let sealed = plans.into_iter().map(|plan| RunSpec { name: self.name.clone(), ..plan }.sealed()).enumerate();
+        let sealed = plans.into_iter().map(|plan| self.sealed(plan)).enumerate();
         let untried: Vec<(usize, Plan)> =
-            sealed.filter(|(_, plan)| !self.tried.contains(&plan.hash)).take(self.runs_left()).collect();
+            sealed.filter(|(_, plan)| !self.tried.contains_key(&plan.hash)).take(self.runs_left()).collect();
 
         for batch in untried.chunks(self.effort.threads.max(1)) {
-            let Search { pairing, breaks, .. } = &*self;
-            let fails = |run: &JudgedRun| broken(run).next() == Some(breaks) && run.record.abort_reason().is_none();
-            let run = |(_, plan): &(usize, Plan)| pairing.run(plan.clone()).ok().filter(fails);
-            let results = parallel::map_until(batch.len(), batch, run, Option::is_some);
+            let pairing = self.pairing;
+            let fails =
+                |run: &JudgedRun| broken(run).next() == Some(&self.breaks) && run.record.abort_reason().is_none();
+            let run = |(_, plan): &(usize, Plan)| pairing.run(plan.clone()).ok();
+            let results = parallel::map_until(batch.len(), batch, run, |run| run.as_ref().is_some_and(fails));
 
             (self.progress)(self.best.plan.operations());
-            for ((position, plan), failing) in batch.iter().zip(results) {
-                self.tried.insert(plan.hash.clone());
-                if let Some(failing) = failing {
+            for ((position, plan), run) in batch.iter().zip(results) {
+                self.tried.insert(
+                    plan.hash.clone(),
+                    run.as_ref().is_some_and(|run| broken(run).next().is_none() && run.record.recovered),
+                );
+                if let Some(failing) = run.filter(fails) {
                     self.best = failing;
                     return Some(*position);
                 }
@@ -222,9 +227,30 @@ impl Search<'_> {
         None
     }
 
+    fn sealed(&self, plan: RunSpec) -> Plan {
+        RunSpec { name: self.name.clone(), ..plan }.sealed()
+    }
+
+    /// A sentence for each fault, and for the preemptions, if a run without them has broken no claim.
+    fn facts(&self) -> Vec<String> {
+        let plan = self.cuts().plan;
+        let mut without = Vec::new();
+        for FaultRecord { id, kind, description, .. } in &self.best.record.applied_faults {
+            without.push((format!("the {kind} ({description})"), plan.edited(|plan| plan.remove_fault(*id))));
+        }
+        let undisturbed = plan.edited(|plan| plan.edit_harsh(|harsh| *harsh = Harsh::default()));
+        without
+            .push((format!("its {} of threads", plural(self.best.execution.choices.len(), "preemption")), undisturbed));
+
+        without.retain(|(_, plan)| self.tried.get(&self.sealed(plan.clone()).hash) == Some(&true));
+        without.into_iter().map(|(part, _)| format!("Without {part}, this plan breaks no claim")).collect()
+    }
+
     /// Returns the best run under its new name, once a second run has been compared with it.
     fn finish(self) -> JudgedRun {
+        let facts = self.facts();
         let mut run = self.best;
+        run.add_facts(facts);
         if run.plan.name != self.name {
             run.plan = Plan { name: self.name.clone(), ..run.plan }.sealed();
             run.record.run = self.name;
