@@ -4,11 +4,14 @@ use libc::*;
 
 use super::{Call, Handled, Outcome, Restart};
 use crate::linux::tracer::Tracer;
-use crate::linux::tracer::clock::{ClockKind, MICROSECOND, NANOSECOND, Nanos, SECOND};
+use crate::linux::tracer::clock::{ClockKind, MICROSECOND, MILLISECOND, NANOSECOND, Nanos, SECOND};
 use crate::linux::tracer::thread::Wait;
 
 /// The default timer slack of Linux.
 const SLACK: Nanos = 50 * MICROSECOND;
+
+/// A thread that only sleeps briefly, again and again, is polling memory. Its slack doubles up to this many times.
+const MOST_DOUBLINGS: u32 = 4;
 
 /// A thread that yields is usually waiting in a loop, which this pause makes cheaper.
 const YIELD_PAUSE: Nanos = 20 * MICROSECOND;
@@ -49,8 +52,10 @@ pub fn sleep(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let deadline = match call.progress.deadline {
         Some(deadline) => deadline,
         None => {
-            let time = call.thread.read_time(request, NANOSECOND)? + SLACK;
-            call.clock.deadline(ClockKind::of(clock as i32)?, time, is_absolute)
+            let time = call.thread.read_time(request, NANOSECOND)?;
+            let doublings = if time < MILLISECOND { tracer.thread(call.thread).repetitions_of(call.number) } else { 0 };
+            let slack = SLACK << doublings.min(MOST_DOUBLINGS);
+            call.clock.deadline(ClockKind::of(clock as i32)?, time + slack, is_absolute)
         }
     };
     call.progress.deadline = Some(deadline);

@@ -8,7 +8,7 @@ use super::Tracer;
 use super::clock::{MICROSECOND, Nanos};
 use super::scheduler::Step;
 use super::spins::Halt;
-use super::thread::{Progress, Reason, Wait};
+use super::thread::{Reason, Wait};
 use crate::Error;
 use crate::journal::Entry;
 use crate::linux::Context;
@@ -169,7 +169,7 @@ impl Tracer {
     }
 
     fn finish(&mut self, call: &Call, result: i64) {
-        self.thread(call.thread).progress = Progress::default();
+        self.thread(call.thread).finish_call(call.number);
 
         let elapsed = call.clock.now() - self.hosts[call.host].first_uptime.unwrap_or(0);
         self.journal.entries.push(Entry {

@@ -76,6 +76,8 @@ pub struct Thread {
     pub ending: Option<Ending>,
     /// How often it was paused in a loop since its last stop.
     pub spin_pauses: u32,
+    last_call: i64,
+    repetitions: u32,
 }
 
 impl Thread {
@@ -89,7 +91,20 @@ impl Thread {
             is_signalled: false,
             ending: None,
             spin_pauses: 0,
+            last_call: 0,
+            repetitions: 0,
         }
+    }
+
+    pub fn finish_call(&mut self, number: i64) {
+        self.progress = Progress::default();
+        self.repetitions = self.repetitions_of(number).saturating_add(1);
+        self.last_call = number;
+    }
+
+    /// How often it has just made this call, without another one in between.
+    pub fn repetitions_of(&self, number: i64) -> u32 {
+        if self.last_call == number { self.repetitions } else { 0 }
     }
 }
 
