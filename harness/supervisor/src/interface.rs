@@ -61,6 +61,12 @@ pub trait World {
     /// How long the thread at the host's `nth` preemption point waits, if it is preempted. Points count from 1. The
     /// function must be pure, because it is called ahead of time.
     fn preemption(&self, nth: u32) -> Option<Duration>;
+
+    /// Asked after each socket call that has sent or received bytes. If true, the call completes, and the turn ends
+    /// before any thread of the host continues. [`Turn::next`] is then due at once.
+    fn ends_turn(&self) -> bool {
+        false
+    }
 }
 
 /// An output of a program.

@@ -85,6 +85,7 @@ pub struct SocketReply {
     /// An error is a value of `errno`.
     pub result: Result<SocketOutput, i32>,
     pub readiness: Readiness,
+    pub ends_turn: bool,
 }
 
 /// The results of a call. Each call sets only those that it has.

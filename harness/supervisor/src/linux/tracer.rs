@@ -45,6 +45,8 @@ pub struct Tracer {
     pub journal: Journal,
     /// True once a descriptor of one host may become ready by the call of another one, as with a FIFO.
     pub hosts_interact: bool,
+    /// True if the simulation wants the turn to end after the current call.
+    pub ends_turn: bool,
     preempts: bool,
     programs: BTreeMap<ProgramId, Program>,
     /// New threads whose first stop came before their creator reported them.
@@ -100,6 +102,7 @@ impl Tracer {
             inodes: Inodes::new().context("examining the file systems")?,
             journal,
             hosts_interact: false,
+            ends_turn: false,
             preempts: false,
             programs: BTreeMap::new(),
             early_children: BTreeSet::new(),

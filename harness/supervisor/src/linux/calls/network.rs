@@ -99,6 +99,7 @@ fn ask(
     tracer.channel.send(&Report::Socket { closed, socket, call: request }).context("passing on a socket call")?;
     let reply: SocketReply = tracer.channel.receive().context("receiving the result of a socket call")?;
 
+    tracer.ends_turn |= reply.ends_turn;
     tracer.network.socket(socket).doorbell.set(reply.readiness, &descriptor.file);
     Ok(reply.result.map_err(Errno::from_raw_os_error)?)
 }

@@ -85,8 +85,12 @@ impl Sockets {
             self.add(id, Open { host, socket: world.socket(program, is_stream), options: StoredOptions::default() });
         }
 
+        let is_transfer = matches!(call, SocketCall::Send { .. } | SocketCall::Receive { peek: false, .. });
         let result = self.perform(id, call).map_err(|error| error_number(&error));
-        SocketReply { result, readiness: self.open.get(&id).map(Open::readiness).unwrap_or_default() }
+
+        let has_bytes = result.as_ref().is_ok_and(|output| output.number > 0 || !output.bytes.is_empty());
+        let ends_turn = is_transfer && has_bytes && world.ends_turn();
+        SocketReply { result, readiness: self.open.get(&id).map(Open::readiness).unwrap_or_default(), ends_turn }
     }
 
     fn add(&mut self, id: SocketId, open: Open) {

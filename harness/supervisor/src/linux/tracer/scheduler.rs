@@ -18,7 +18,6 @@ const SLICE: Nanos = 200 * MICROSECOND;
 /// The state of a thread after a step.
 pub enum Step {
     Continues,
-
     Yields,
     Waits(Wait),
 }
@@ -29,7 +28,7 @@ impl Tracer {
         self.hosts[host].first_uptime.get_or_insert(start);
         self.hosts[host].clock.set(clocks);
 
-        let next = self.run_until(host, start + TURN)?;
+        let next = self.run_threads(host, start)?;
         let woken_hosts = self.find_woken_hosts(host);
 
         Ok(Report::Turn {
@@ -41,7 +40,8 @@ impl Tracer {
     }
 
     /// Returns the uptime at which the host next has work.
-    fn run_until(&mut self, host: usize, end: Nanos) -> Result<Option<Nanos>, Error> {
+    fn run_threads(&mut self, host: usize, start: Nanos) -> Result<Option<Nanos>, Error> {
+        let end = start + TURN;
         let clock = self.hosts[host].clock;
         // A host whose uptime stands still has no time left, but must still answer.
         let busy_until = end.max(clock.now() + SLICE);
@@ -68,6 +68,10 @@ impl Tracer {
                 && let Some(thread) = self.hosts[host].ready.pop_front()
             {
                 self.run_thread(host, thread)?;
+                if std::mem::take(&mut self.ends_turn) {
+                    self.serve_descriptors(host);
+                    return Ok(Some(start));
+                }
             }
         }
     }
@@ -80,7 +84,8 @@ impl Tracer {
                 }
                 self.hosts[host].waiting.insert(thread, wait);
             }
-            Ok(Step::Continues | Step::Yields) => self.hosts[host].ready.push_back(thread),
+            Ok(Step::Continues) => self.hosts[host].ready.push_front(thread),
+            Ok(Step::Yields) => self.hosts[host].ready.push_back(thread),
             Err(Failure::Gone) => {}
             Err(Failure::Fatal(error)) => return Err(error),
             Err(Failure::Errno(error)) => {
@@ -99,7 +104,7 @@ impl Tracer {
         let clock = self.hosts[host].clock;
         let start = clock.now();
         let mut step = Step::Continues;
-        while matches!(step, Step::Continues) {
+        while matches!(step, Step::Continues) && !self.ends_turn {
             step = match self.thread(thread).call.take() {
                 Some(call) => self.handle(call)?,
                 None => self.resume(thread, start + SLICE)?,
