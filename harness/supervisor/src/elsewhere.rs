@@ -2,7 +2,7 @@
 #![allow(missing_docs, reason = "the implementation for Linux documents the interface")]
 
 use std::convert::Infallible;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::task::Waker;
 
 use crate::{Clocks, Command, Error, Journal, ProgramId, Setup, Turn, World};
@@ -21,6 +21,10 @@ pub struct Supervisor(Infallible);
 impl Supervisor {
     pub fn start(_: &Setup) -> Result<Supervisor, Error> {
         Err(Error::Failed(OBSTACLE.to_owned()))
+    }
+
+    pub fn unprotected(&self) -> &[PathBuf] {
+        match self.0 {}
     }
 
     pub fn spawn(&mut self, _: usize, _: &Command) -> ProgramId {

@@ -97,7 +97,8 @@ pub enum Event {
 pub struct Turn {
     /// The events in their order.
     pub events: Vec<Event>,
-    /// The uptime at which the host next has work.
+    /// The uptime at which the host next has work. The uptime of this turn means the next millisecond, even if the
+    /// clock stands still.
     pub next: Option<Duration>,
 }
 

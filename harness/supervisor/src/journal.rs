@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::hash::{BuildHasher, RandomState};
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
@@ -15,6 +16,8 @@ pub struct Journal {
     pub(crate) program_names: Vec<String>,
     pub(crate) call_names: BTreeMap<u16, String>,
     pub(crate) executables: BTreeSet<PathBuf>,
+    /// True if the record could not be taken from the supervisor process.
+    pub(crate) is_lost: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,8 +34,12 @@ pub(crate) struct Entry {
 }
 
 impl Journal {
-    /// A hash of all calls.
+    /// A hash of all calls. It is random for a lost journal.
     pub fn digest(&self) -> u64 {
+        if self.is_lost {
+            return RandomState::new().hash_one(());
+        }
+
         let mut hash = Xxh3::new();
         for entry in &self.entries {
             let place = u64::from(entry.host) << 32 | u64::from(entry.thread) << 16 | u64::from(entry.call);
@@ -42,8 +49,12 @@ impl Journal {
         hash.digest()
     }
 
-    /// Describes the first call in which two runs differ.
+    /// Describes the first call in which two runs differ. A lost journal differs from every other.
     pub fn first_difference(&self, other: &Journal) -> Option<String> {
+        if self.is_lost || other.is_lost {
+            return Some("the record of the system calls of a run was lost".to_owned());
+        }
+
         let common = self.entries.iter().zip(&other.entries).take_while(|(ours, theirs)| ours == theirs).count();
         let (ours, theirs) = match (self.entries.get(common), other.entries.get(common)) {
             (None, None) => return None,

@@ -5,7 +5,7 @@ mod sockets;
 
 use std::fmt;
 use std::net::Ipv4Addr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::task::Waker;
 
@@ -41,15 +41,29 @@ pub struct Supervisor {
     orders: Vec<Order>,
     sockets: Sockets,
     programs: u32,
+    unprotected: Vec<PathBuf>,
 }
 
 impl Supervisor {
     /// Starts the supervisor process, and pins this thread to its CPU.
     pub fn start(setup: &Setup) -> Result<Supervisor, Error> {
         let mut connection = Connection::open().context("the supervisor process can't start")?;
-        connection.exchange(setup)?;
+        let Report::Started { unprotected } = connection.exchange(setup)? else {
+            return Err(Error::Failed("the start was not confirmed".to_owned()));
+        };
 
-        Ok(Supervisor { connection, orders: Vec::new(), sockets: Sockets::new(setup.hosts.len()), programs: 0 })
+        Ok(Supervisor {
+            connection,
+            orders: Vec::new(),
+            sockets: Sockets::new(setup.hosts.len()),
+            programs: 0,
+            unprotected,
+        })
+    }
+
+    /// The existing directories of [`Setup::overlays`] that got no overlay, as canonical paths. Writes to them are real.
+    pub fn unprotected(&self) -> &[PathBuf] {
+        &self.unprotected
     }
 
     /// Starts a program in a process group of its own. It first runs in the host's next turn.
@@ -103,7 +117,7 @@ impl Supervisor {
     }
 
     /// Runs the threads of a host until all wait beyond this millisecond, or have used it up. The waker is called when
-    /// the host needs a turn before [`Turn::next`].
+    /// the host needs a turn before [`Turn::next`]. Call it at most once for each host and millisecond.
     pub fn run(&mut self, host: usize, clocks: Clocks, world: &dyn World, waker: &Waker) -> Result<Turn, Error> {
         let changes = self.sockets.begin_turn(host, waker);
         let mut report = self.ask(Order::Run { host, clocks, changes })?;
@@ -131,13 +145,14 @@ impl Supervisor {
         }
     }
 
-    /// Takes the record of all calls, at the end of the run. It is empty if the supervisor process has died.
+    /// Takes the record of all calls, at the end of the run. If the supervisor process has died, the record is lost,
+    /// and differs from every other.
     pub fn journal(&mut self) -> Journal {
         self.orders.clear();
 
         match self.ask(Order::TakeJournal) {
             Ok(Report::Journal(journal)) => journal,
-            _ => Journal::default(),
+            _ => Journal { is_lost: true, ..Journal::default() },
         }
     }
 

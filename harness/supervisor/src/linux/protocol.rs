@@ -46,6 +46,7 @@ pub enum Order {
 
 #[derive(Serialize, Deserialize)]
 pub enum Report {
+    Started { unprotected: Vec<PathBuf> },
     Done,
     Failed(Error),
     Journal(Journal),

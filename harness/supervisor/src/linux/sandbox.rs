@@ -1,5 +1,7 @@
 //! The namespaces and mounts of a run. They hide the changing parts of the real machine, and vanish with the supervisor.
 
+mod interfaces;
+
 use std::fs::{self, DirBuilder, File};
 use std::io;
 use std::net::Ipv4Addr;
@@ -12,7 +14,6 @@ use rustix::process::{Resource, Rlimit};
 use shakedown_machine::Namespaces;
 
 use super::Context;
-use super::sys::descriptors::{InterfaceRequest, ask_interface};
 use super::sys::process;
 use crate::{DIRECTORY, Error, Setup};
 
@@ -32,8 +33,13 @@ const NO_PERSONALITY: &str =
 /// The directories of `/run` in which some distributions keep programs.
 const KEPT_IN_RUN: [&str; 4] = ["host", "media", "user", "wrappers"];
 
+pub struct Sandbox {
+    pub namespaces: Namespaces,
+    pub unprotected: Vec<PathBuf>,
+}
+
 /// Returns in the first process of new namespaces.
-pub fn enter(setup: &Setup) -> Result<Namespaces, Error> {
+pub fn enter(setup: &Setup) -> Result<Sandbox, Error> {
     check_kernel()?;
     let namespaces = Namespaces::enter("supervisor").context(NO_NAMESPACES)?;
 
@@ -42,8 +48,8 @@ pub fn enter(setup: &Setup) -> Result<Namespaces, Error> {
 
     mount_system(&namespaces).context(NO_MOUNTS)?;
     add_hosts(&namespaces, setup).context("creating the files of the hosts")?;
-    mount_overlays(&namespaces, &setup.overlays);
-    Ok(namespaces)
+    let unprotected = mount_overlays(&namespaces, &setup.overlays);
+    Ok(Sandbox { namespaces, unprotected })
 }
 
 fn check_kernel() -> Result<(), Error> {
@@ -131,19 +137,28 @@ fn add_hosts(namespaces: &Namespaces, setup: &Setup) -> io::Result<()> {
     Ok(())
 }
 
-fn mount_overlays(namespaces: &Namespaces, directories: &[PathBuf]) {
+/// Returns the existing directories that got no overlay.
+fn mount_overlays(namespaces: &Namespaces, directories: &[PathBuf]) -> Vec<PathBuf> {
     let mut directories: Vec<_> = directories.iter().filter_map(|directory| directory.canonicalize().ok()).collect();
-    directories.retain(|directory| !Path::new(PRIVATE).starts_with(directory));
     directories.sort();
+    directories.dedup();
 
     // The kernel refuses a directory with mounts below it. The directories within it may still work.
     let mut covered: Vec<&Path> = Vec::new();
+    let mut unprotected = Vec::new();
     for (number, directory) in directories.iter().enumerate() {
-        let is_covered = covered.iter().any(|parent| directory.starts_with(parent));
-        if !is_covered && mount_overlay(namespaces, directory, number).is_ok() {
+        if covered.iter().any(|parent| directory.starts_with(parent)) {
+            continue;
+        }
+
+        let hides_own_files = Path::new(PRIVATE).starts_with(directory);
+        if !hides_own_files && mount_overlay(namespaces, directory, number).is_ok() {
             covered.push(directory);
+        } else {
+            unprotected.push(directory.clone());
         }
     }
+    unprotected
 }
 
 fn mount_overlay(namespaces: &Namespaces, directory: &Path, number: usize) -> io::Result<()> {
@@ -173,9 +188,7 @@ impl HostNamespaces {
         rustix::system::sethostname(name.as_bytes())?;
 
         let socket = rustix::net::socket(AddressFamily::INET, SocketType::DGRAM, None)?;
-        let address = super::calls::network::addresses::encode((address, 0).into(), false);
-        ask_interface(&socket, libc::SIOCSIFFLAGS, &mut interface_request("lo", &libc::IFF_UP.to_ne_bytes()))?;
-        ask_interface(&socket, libc::SIOCSIFADDR, &mut interface_request("lo:0", &address))?;
+        interfaces::configure(&socket, address)?;
 
         let mut files = Vec::new();
         for kind in ["ipc", "net", "uts"] {
@@ -183,11 +196,4 @@ impl HostNamespaces {
         }
         Ok(HostNamespaces { files, socket })
     }
-}
-
-fn interface_request(interface: &str, value: &[u8]) -> InterfaceRequest {
-    let mut request: InterfaceRequest = [0; _];
-    request[..interface.len()].copy_from_slice(interface.as_bytes());
-    request[libc::IFNAMSIZ..][..value.len()].copy_from_slice(value);
-    request
 }

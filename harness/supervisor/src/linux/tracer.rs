@@ -1,6 +1,7 @@
 //! The supervisor process: its state, and the loop that serves the handle. It has one thread, and at most one thread
 //! of the programs runs at any time.
 
+mod busy;
 pub mod clock;
 mod dispatch;
 pub mod host;
@@ -70,15 +71,15 @@ fn serve() -> io::Result<()> {
     let mut channel = open_channel()?;
     let setup = channel.receive()?;
 
-    let started = sandbox::enter(&setup).and_then(|namespaces| Ok((namespaces, Tracer::new(&setup)?)));
-    let (namespaces, mut tracer) = match started {
+    let started = sandbox::enter(&setup).and_then(|sandbox| Ok((sandbox, Tracer::new(&setup)?)));
+    let (sandbox, mut tracer) = match started {
         Ok(started) => started,
         Err(error) => return channel.send(&Report::Failed(error)),
     };
-    _ = tracer.serve_orders();
+    _ = tracer.serve_orders(Report::Started { unprotected: sandbox.unprotected });
 
     // The kernel would kill them too, but would not add their CPU time to that of our children.
-    namespaces.signal_all(libc::SIGKILL);
+    sandbox.namespaces.signal_all(libc::SIGKILL);
     while tracee::wait(None) != Err(Errno::CHILD) {}
     Ok(())
 }
@@ -115,9 +116,7 @@ impl Tracer {
     }
 
     /// Returns once the handle is gone. After an error, only the journal can still be taken.
-    fn serve_orders(&mut self) -> io::Result<()> {
-        let mut report = Report::Done;
-
+    fn serve_orders(&mut self, mut report: Report) -> io::Result<()> {
         loop {
             self.channel.send(&report)?;
 

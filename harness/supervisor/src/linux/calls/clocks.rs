@@ -72,5 +72,5 @@ pub fn sleep(tracer: &mut Tracer, call: &mut Call) -> Handled {
 }
 
 pub fn yield_now(_: &mut Tracer, call: &mut Call) -> Handled {
-    Ok(Outcome::ReturnLater(0, Wait::until(Some(call.clock.after(YIELD_PAUSE)))))
+    Ok(Outcome::ReturnLater(0, Wait::pause(call.clock, YIELD_PAUSE)))
 }

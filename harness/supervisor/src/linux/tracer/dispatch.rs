@@ -17,6 +17,9 @@ use crate::linux::protocol::{Notice, PREEMPTION_WINDOW, Report};
 use crate::linux::sys::tracee::{Registers, Tid};
 use crate::linux::table::{self, Class};
 
+/// A handler that returns to a faulting instruction gets its signal forever.
+const MOST_SIGNALS_WITHOUT_CALL: u32 = 100_000;
+
 impl Tracer {
     /// A slice ends only before a new call or after a trapped instruction. So no other thread runs between a handler
     /// and the call that it passes to the kernel.
@@ -47,6 +50,8 @@ impl Tracer {
     }
 
     fn receive_signal(&mut self, thread: Tid, signal: i32) -> Result<Step, Failure> {
+        self.count_signal(thread, signal)?;
+
         // A handler ends the interrupted call. Without one, the call continues with its deadline.
         let state = self.thread(thread);
         if state.progress.since.is_some() && thread.has_handler(signal) {
@@ -58,6 +63,17 @@ impl Tracer {
 
         state.signal = signal;
         Ok(Step::Continues)
+    }
+
+    fn count_signal(&mut self, thread: Tid, signal: i32) -> Result<(), Error> {
+        let state = self.thread(thread);
+        state.signals_since_call += 1;
+        if state.signals_since_call < MOST_SIGNALS_WITHOUT_CALL {
+            return Ok(());
+        }
+
+        let program = self.program_name(thread);
+        Err(Error::Unsupported(format!("a thread of `{program}` that gets signal {signal} in an endless loop")))
     }
 
     pub(super) fn read_call(&self, thread: Tid) -> Result<Call, Failure> {
@@ -73,9 +89,9 @@ impl Tracer {
 
         let is_point = self.preempts && matches!(table::class(call.number), Class::Preemptible(_));
         if is_point && let Some(delay) = self.next_preemption(&call)? {
-            let deadline = Some(call.clock.after(delay.as_nanos() as Nanos));
+            let pause = Wait::pause(call.clock, delay.as_nanos() as Nanos);
             self.thread(thread).call = Some(call);
-            return Ok(Step::Waits(Wait { deadline, ..Wait::because(Reason::Preempted) }));
+            return Ok(Step::Waits(Wait { reason: Reason::Preempted, ..pause }));
         }
 
         if is_slice_over {

@@ -9,6 +9,7 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
+use super::busy::BusyPeriod;
 use super::clock::{Clock, Nanos};
 use super::thread::Wait;
 use crate::ProgramId;
@@ -26,6 +27,7 @@ pub struct Host {
     pub waiting: BTreeMap<Tid, Wait>,
     /// True if a thread became ready since the last turn, and the handle does not know yet.
     pub needs_turn: bool,
+    pub busy_period: Option<BusyPeriod>,
     pub timers: Timers,
     /// Watches our ends of the host's pipes and doorbells.
     pub epoll: Epoll,
@@ -50,6 +52,7 @@ impl Host {
             ready: VecDeque::new(),
             waiting: BTreeMap::new(),
             needs_turn: false,
+            busy_period: None,
             timers: Timers::default(),
             epoll: Epoll::new()?,
             notices: Vec::new(),
@@ -64,6 +67,10 @@ impl Host {
         let mut bytes = vec![0; length];
         self.random.fill_bytes(&mut bytes);
         bytes
+    }
+
+    pub fn counts_turns(&self) -> bool {
+        self.waiting.values().any(|wait| wait.turns_left.is_some())
     }
 
     /// The uptime at which the first timer expires, or the first wait ends.

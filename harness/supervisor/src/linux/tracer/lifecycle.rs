@@ -242,6 +242,7 @@ impl Tracer {
         host.closed_sockets.clear();
         host.timers = Default::default();
         host.needs_turn = false;
+        host.busy_period = None;
         Ok(())
     }
 }

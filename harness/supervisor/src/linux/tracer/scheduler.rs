@@ -12,7 +12,7 @@ use crate::linux::sys::descriptors::{interest, poll};
 use crate::linux::sys::tracee::Tid;
 use crate::{Clocks, Error};
 
-const TURN: Nanos = MILLISECOND;
+pub const TURN: Nanos = MILLISECOND;
 const SLICE: Nanos = 200 * MICROSECOND;
 
 /// The state of a thread after a step.
@@ -27,6 +27,7 @@ impl Tracer {
         let start = clocks.uptime.as_nanos() as Nanos;
         self.hosts[host].first_uptime.get_or_insert(start);
         self.hosts[host].clock.set(clocks);
+        self.count_turn(host);
 
         let next = self.run_threads(host, start)?;
         let woken_hosts = self.find_woken_hosts(host);
@@ -39,7 +40,14 @@ impl Tracer {
         })
     }
 
-    /// Returns the uptime at which the host next has work.
+    fn count_turn(&mut self, host: usize) {
+        for turns_left in self.hosts[host].waiting.values_mut().filter_map(|wait| wait.turns_left.as_mut()) {
+            *turns_left -= 1;
+        }
+        self.wake_where(host, |wait| wait.turns_left == Some(0));
+    }
+
+    /// Returns the uptime at which the host next has work. That is `start` if the work does not wait for the clock.
     fn run_threads(&mut self, host: usize, start: Nanos) -> Result<Option<Nanos>, Error> {
         let end = start + TURN;
         let clock = self.hosts[host].clock;
@@ -51,8 +59,10 @@ impl Tracer {
             self.wake_polled(host);
 
             while self.hosts[host].ready.is_empty() {
+                self.hosts[host].busy_period = None;
                 match self.hosts[host].next_deadline() {
                     Some(deadline) if deadline < end => clock.advance_to(deadline),
+                    _ if self.hosts[host].counts_turns() => return Ok(Some(start)),
                     later => return Ok(later),
                 }
                 if self.wake_due(host)? {
@@ -60,7 +70,7 @@ impl Tracer {
                 }
             }
             if clock.now() >= busy_until {
-                return Ok(Some(end));
+                return Ok(Some(start));
             }
 
             let round_end = clock.now() + SLICE;
@@ -112,7 +122,9 @@ impl Tracer {
             clock.step();
         }
 
-        self.process(process).cpu_time += clock.now() - start;
+        let cpu_time = clock.now() - start;
+        self.process(process).cpu_time += cpu_time;
+        self.extend_busy_period(host, thread, cpu_time)?;
         Ok(step)
     }
 

@@ -2,6 +2,7 @@
 //!
 //! The watchdog interrupts a thread at some real time. If single steps then bring its state back, it is in a cycle. It
 //! is parked at a point that depends only on the cycle, so the run still repeats. Otherwise nothing changes.
+//! The state omits the heap, so a loop that only counts there is parked at a count that depends on real time.
 
 use rustix::io::Errno;
 use xxhash_rust::xxh3::Xxh3;
@@ -69,7 +70,7 @@ impl Tracer {
 
         self.thread(thread).spin_pauses = pauses + 1;
         let clock = self.hosts[self.threads[&thread].host].clock;
-        Ok(Halt::Spins(Wait::until(Some(clock.after(MILLISECOND << pauses)))))
+        Ok(Halt::Spins(Wait::pause(clock, MILLISECOND << pauses)))
     }
 
     fn park_in_cycle(&mut self, thread: Tid, earlier_pauses: u32) -> Result<(), NoCycle> {

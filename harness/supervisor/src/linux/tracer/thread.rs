@@ -6,7 +6,8 @@ use std::path::PathBuf;
 use rustix::io::{Errno, Result};
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags};
 
-use super::clock::{Deadline, Nanos};
+use super::clock::{Clock, Deadline, Nanos};
+use super::scheduler::TURN;
 use crate::ProgramId;
 use crate::linux::calls::Call;
 use crate::linux::calls::futex::Waiter;
@@ -76,6 +77,7 @@ pub struct Thread {
     pub ending: Option<Ending>,
     /// How often it was paused in a loop since its last stop.
     pub spin_pauses: u32,
+    pub signals_since_call: u32,
     last_call: i64,
     repetitions: u32,
 }
@@ -91,6 +93,7 @@ impl Thread {
             is_signalled: false,
             ending: None,
             spin_pauses: 0,
+            signals_since_call: 0,
             last_call: 0,
             repetitions: 0,
         }
@@ -100,6 +103,7 @@ impl Thread {
         self.progress = Progress::default();
         self.repetitions = self.repetitions_of(number).saturating_add(1);
         self.last_call = number;
+        self.signals_since_call = 0;
     }
 
     /// How often it has just made this call, without another one in between.
@@ -132,6 +136,8 @@ pub struct Progress {
 pub struct Wait {
     pub reason: Reason,
     pub deadline: Option<Deadline>,
+    /// The wait also ends once this many turns have begun.
+    pub turns_left: Option<u64>,
     /// Duplicates of the thread's descriptors, with the events of `poll`.
     pub files: Vec<(OwnedFd, i16)>,
 }
@@ -153,6 +159,13 @@ pub enum Reason {
 impl Wait {
     pub fn until(deadline: Option<Deadline>) -> Wait {
         Wait { deadline, ..Wait::default() }
+    }
+
+    /// A delay by the scheduler. Unlike a timeout, it also ends while the host's clock stands still.
+    pub fn pause(clock: Clock, duration: Nanos) -> Wait {
+        // The current turn may be almost over. With one more, the deadline comes first on a normal clock.
+        let turns = (duration as u64).div_ceil(TURN as u64) + 1;
+        Wait { turns_left: Some(turns), ..Wait::until(Some(clock.after(duration))) }
     }
 
     pub fn because(reason: Reason) -> Wait {

@@ -12,12 +12,16 @@ use shakedown_supervisor::{Clocks, Command, DIRECTORY, Event, ProgramId, Setup, 
 /// The date at the start. The second host is a day ahead.
 const DATES: [Duration; 2] = [Duration::from_secs(1_000_000_000), Duration::from_secs(1_000_086_400)];
 
+const TURN: Duration = Duration::from_millis(1);
+
 pub struct Run {
     pub supervisor: Supervisor,
     pub world: Preemptions,
     /// All that the programs wrote to both streams.
     pub output: String,
     pub now: Duration,
+    /// The uptime at which the clocks of both hosts stop.
+    pub frozen_at: Duration,
     next: [Option<Duration>; 2],
     woken: [Arc<Flag>; 2],
     results: BTreeMap<ProgramId, Result<(), String>>,
@@ -56,6 +60,7 @@ impl Run {
             world: Preemptions { every: None },
             output: String::new(),
             now: Duration::ZERO,
+            frozen_at: Duration::MAX,
             next: [None; 2],
             woken: Default::default(),
             results: BTreeMap::new(),
@@ -93,11 +98,13 @@ impl Run {
     }
 
     fn run_turn(&mut self, host: usize) -> Result<(), String> {
-        let clocks = Clocks { uptime: self.now, date: DATES[host] + self.now };
+        let uptime = self.now.min(self.frozen_at);
+        let clocks = Clocks { uptime, date: DATES[host] + uptime };
         let waker = Arc::clone(&self.woken[host]).into();
         let turn = self.supervisor.run(host, clocks, &self.world, &waker).map_err(|error| error.to_string())?;
 
-        self.next[host] = turn.next;
+        let reachable = turn.next.filter(|next| *next < self.frozen_at.saturating_add(TURN));
+        self.next[host] = reachable.map(|next| next.max(self.now + TURN));
         for event in turn.events {
             match event {
                 Event::Wrote { bytes, .. } => self.output += &String::from_utf8_lossy(&bytes),

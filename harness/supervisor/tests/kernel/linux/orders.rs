@@ -2,8 +2,9 @@
 
 use std::os::unix::net::UnixListener;
 use std::path::Path;
+use std::time::Duration;
 
-use shakedown_supervisor::{DIRECTORY, ProgramId};
+use shakedown_supervisor::{DIRECTORY, ProgramId, Setup, Supervisor};
 
 use super::driver::Run;
 use super::{PROBE_FLAG, own_path};
@@ -11,7 +12,7 @@ use super::{PROBE_FLAG, own_path};
 pub const TESTS: &[(&str, fn())] = named! {
     the_seed_decides_all_that_a_program_sees an_unsupported_call_is_named a_failed_start_is_explained
     large_input_arrives files_bear_the_date_of_their_host hosts_wake_each_other programs_can_be_stopped
-    the_real_machine_is_untouched
+    the_real_machine_is_untouched endless_loops_are_named a_frozen_clock_pauses_no_thread refused_overlays_are_listed
 };
 
 fn shell(run: &mut Run, host: usize, script: &str) -> ProgramId {
@@ -118,4 +119,34 @@ fn the_real_machine_is_untouched() {
     let output = output_of(&mut run, 0, &format!("'{}' {PROBE_FLAG} connect_to_path {socket}", own_path()));
     std::fs::remove_file(&socket).expect("the socket exists");
     assert_eq!(output, "Err(ConnectionRefused)\n");
+}
+
+fn endless_loops_are_named() {
+    for (probe, expected) in [("endless_faults", "gets signal 11"), ("endless_calls", "mostly called `clock_gettime`")]
+    {
+        let mut run = Run::new(1);
+        let program = run.spawn(0, &[&own_path(), PROBE_FLAG, probe]);
+
+        let error = run.finish(program).expect_err("the run ends");
+        assert!(error.contains("`kernel-") && error.contains(expected), "{error}");
+    }
+}
+
+fn a_frozen_clock_pauses_no_thread() {
+    for every in [None, Some(3)] {
+        let mut run = Run::new(1);
+        run.frozen_at = Duration::ZERO;
+        run.world.every = every;
+        run.supervisor.begin_preemptions();
+
+        let script = format!("seq 1000 | while read line; do :; done; '{}' {PROBE_FLAG} futexes", own_path());
+        output_of(&mut run, 0, &script);
+    }
+}
+
+fn refused_overlays_are_listed() {
+    let overlays = ["/proc", "/missing", "/proc", env!("CARGO_TARGET_TMPDIR")].map(Into::into).to_vec();
+    let supervisor = Supervisor::start(&Setup { seed: 1, hosts: Vec::new(), overlays }).expect("it starts");
+
+    assert_eq!(supervisor.unprotected(), [Path::new("/proc")]);
 }

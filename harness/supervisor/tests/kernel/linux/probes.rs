@@ -21,7 +21,8 @@ pub const COMPARED: &[(&str, unsafe fn())] = named! {
     main_thread_exits_first locks_and_fifos spin_wait
 };
 
-const OTHERS: &[(&str, unsafe fn())] = named! { sources_of_chance unsupported_call connect_to_path };
+const OTHERS: &[(&str, unsafe fn())] =
+    named! { sources_of_chance unsupported_call connect_to_path endless_faults endless_calls };
 
 const MOMENT: Duration = Duration::from_millis(5);
 const MOMENT_SPEC: timespec = timespec { tv_sec: 0, tv_nsec: 5_000_000 };
@@ -308,4 +309,15 @@ unsafe fn unsupported_call() {
 fn connect_to_path() {
     let connected = UnixStream::connect(std::env::args().next_back().unwrap());
     println!("{:?}", connected.map(drop).map_err(|error| error.kind()));
+}
+
+unsafe fn endless_faults() {
+    count_signals(SIGSEGV, 0);
+    mmap(null_mut(), 1, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0).cast::<u8>().write_volatile(1);
+}
+
+fn endless_calls() {
+    loop {
+        _ = Instant::now();
+    }
 }

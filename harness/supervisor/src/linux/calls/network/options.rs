@@ -31,6 +31,24 @@ fn is_hint(level: i32, name: i32) -> bool {
     }
 }
 
+/// Names the options that are not simulated, and whose effect a program relies on. An error would make the program
+/// fail, and get the blame. Programs can do without the other unknown options, which fail with `ENOPROTOOPT`.
+fn essential_option(level: i32, name: i32) -> Option<&'static str> {
+    Some(match (level, name) {
+        (SOL_SOCKET, SO_BINDTODEVICE) => "SO_BINDTODEVICE",
+        (SOL_SOCKET, SO_ATTACH_FILTER) => "SO_ATTACH_FILTER",
+        (IPPROTO_TCP, TCP_MD5SIG) => "TCP_MD5SIG",
+        (IPPROTO_TCP, TCP_REPAIR) => "TCP_REPAIR",
+        (IPPROTO_IP, IP_PKTINFO) => "IP_PKTINFO",
+        (IPPROTO_IP, IP_RECVORIGDSTADDR) => "IP_RECVORIGDSTADDR",
+        (IPPROTO_IP, IP_TRANSPARENT) => "IP_TRANSPARENT",
+        (IPPROTO_IPV6, IPV6_RECVPKTINFO) => "IPV6_RECVPKTINFO",
+        (IPPROTO_IPV6, IPV6_RECVORIGDSTADDR) => "IPV6_RECVORIGDSTADDR",
+        (IPPROTO_IPV6, IPV6_TRANSPARENT) => "IPV6_TRANSPARENT",
+        _ => return None,
+    })
+}
+
 pub fn set(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let descriptor = tracer.descriptor(call, call.int(0))?;
     if tracer.network.socket_of(&descriptor).is_none() {
@@ -40,16 +58,23 @@ pub fn set(tracer: &mut Tracer, call: &mut Call) -> Handled {
     match (call.int(1), call.int(2)) {
         // The doorbell stores the timeouts.
         (SOL_SOCKET, SO_RCVTIMEO | SO_SNDTIMEO) => Ok(Outcome::Pass),
-        (IPPROTO_IP, IP_ADD_MEMBERSHIP) | (IPPROTO_IPV6, IPV6_ADD_MEMBERSHIP) => {
-            Err(tracer.unsupported(call.thread, "multicast"))
-        }
+        (IPPROTO_IP, IP_ADD_MEMBERSHIP | IP_ADD_SOURCE_MEMBERSHIP)
+        | (IPPROTO_IP | IPPROTO_IPV6, MCAST_JOIN_GROUP | MCAST_JOIN_SOURCE_GROUP)
+        | (IPPROTO_IPV6, IPV6_ADD_MEMBERSHIP) => Err(tracer.unsupported(call.thread, "multicast")),
         (level, name) if StoredOptions::supports(level, name) => {
-            let value = call.thread.read(call.arguments[3], LONGEST_VALUE.min(call.int(4) as usize))?;
+            let value = read_value(call)?;
             ask(tracer, call, &descriptor, SocketCall::SetOption { level, name, value })?;
             Ok(Outcome::Return(0))
         }
         (level, name) if is_hint(level, name) => Ok(Outcome::Return(0)),
-        _ => Err(Errno::NOPROTOOPT.into()),
+        (level, name) => {
+            let option = essential_option(level, name).ok_or(Errno::NOPROTOOPT)?;
+            let turns_off = read_value(call)?.iter().all(|byte| *byte == 0);
+            if turns_off {
+                return Ok(Outcome::Return(0));
+            }
+            Err(tracer.unsupported(call.thread, &format!("the socket option {option}")))
+        }
     }
 }
 
@@ -76,6 +101,10 @@ pub fn get(tracer: &mut Tracer, call: &mut Call) -> Handled {
         _ => return Err(Errno::NOPROTOOPT.into()),
     };
     write_value(call, &number.to_ne_bytes())
+}
+
+fn read_value(call: &Call) -> Result<Vec<u8>, Errno> {
+    call.thread.read(call.arguments[3], LONGEST_VALUE.min(call.int(4) as usize))
 }
 
 fn write_value(call: &Call, value: &[u8]) -> Handled {
