@@ -29,6 +29,7 @@ const NO_MOUNTS: &str = "mounts in a user namespace are not allowed (on Ubuntu, 
     kernel.apparmor_restrict_unprivileged_userns=0`; in Docker, use `--privileged`)";
 const NO_PERSONALITY: &str =
     "the system call personality is not allowed (in Docker, use `--security-opt seccomp=unconfined`)";
+const NO_SECCOMP: &str = "the system call seccomp is not allowed (in Docker, use `--security-opt seccomp=unconfined`)";
 
 /// The directories of `/run` in which some distributions keep programs.
 const KEPT_IN_RUN: [&str; 4] = ["host", "media", "user", "wrappers"];
@@ -44,6 +45,7 @@ pub fn enter(setup: &Setup) -> Result<Sandbox, Error> {
     let namespaces = Namespaces::enter("supervisor").context(NO_NAMESPACES)?;
 
     process::disable_address_randomization().context(NO_PERSONALITY)?;
+    process::check_seccomp().context(NO_SECCOMP)?;
     configure_process().context("configuring the supervisor process")?;
 
     mount_system(&namespaces).context(NO_MOUNTS)?;

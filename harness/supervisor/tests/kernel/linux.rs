@@ -9,6 +9,7 @@ mod driver;
 mod orders;
 #[allow(unsafe_code, unsafe_op_in_unsafe_fn)]
 mod probes;
+mod sink;
 
 use std::process::Command;
 

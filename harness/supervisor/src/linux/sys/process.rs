@@ -21,6 +21,13 @@ pub fn disable_address_randomization() -> Result<()> {
     unsafe { syscall(SYS_personality, [ADDR_NO_RANDOMIZE as usize]) }.map(drop)
 }
 
+/// Fails if a seccomp filter can't pass calls to a tracer.
+pub fn check_seccomp() -> Result<()> {
+    let action = SECCOMP_RET_TRACE;
+    // SAFETY: the call reads one action.
+    unsafe { syscall(SYS_seccomp, [SECCOMP_GET_ACTION_AVAIL as usize, 0, &raw const action as usize]) }.map(drop)
+}
+
 /// Makes the blocking calls of this process fail with `EINTR` at regular intervals.
 pub fn start_ticks(interval_micros: u64) -> Result<()> {
     extern "C" fn ignore(_: c_int, _: *mut siginfo_t, _: *mut c_void) {}

@@ -1,4 +1,4 @@
-//! A minimal simulation with two hosts and no network.
+//! A minimal simulation with two hosts. Each message is discarded, and ends its turn.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -8,6 +8,8 @@ use std::task::Wake;
 use std::time::Duration;
 
 use shakedown_supervisor::{Clocks, Command, DIRECTORY, Event, ProgramId, Setup, Supervisor, World};
+
+use super::sink::Sink;
 
 /// The date at the start. The second host is a day ahead.
 const DATES: [Duration; 2] = [Duration::from_secs(1_000_000_000), Duration::from_secs(1_000_086_400)];
@@ -33,7 +35,11 @@ pub struct Preemptions {
 
 impl World for Preemptions {
     fn socket(&self, _: ProgramId, _: bool) -> Box<dyn shakedown_machine::Socket> {
-        panic!("these tests have no network")
+        Box::new(Sink)
+    }
+
+    fn ends_turn(&self) -> bool {
+        true
     }
 
     fn preemption(&self, nth: u32) -> Option<Duration> {

@@ -13,6 +13,7 @@ pub const TESTS: &[(&str, fn())] = named! {
     the_seed_decides_all_that_a_program_sees an_unsupported_call_is_named a_failed_start_is_explained
     large_input_arrives files_bear_the_date_of_their_host hosts_wake_each_other programs_can_be_stopped
     the_real_machine_is_untouched endless_loops_are_named a_frozen_clock_pauses_no_thread refused_overlays_are_listed
+    a_message_can_end_a_turn only_essential_options_end_a_run
 };
 
 fn shell(run: &mut Run, host: usize, script: &str) -> ProgramId {
@@ -149,4 +150,18 @@ fn refused_overlays_are_listed() {
     let supervisor = Supervisor::start(&Setup { seed: 1, hosts: Vec::new(), overlays }).expect("it starts");
 
     assert_eq!(supervisor.unprotected(), [Path::new("/proc")]);
+}
+
+fn a_message_can_end_a_turn() {
+    let output = output_of(&mut Run::new(1), 0, &format!("'{}' {PROBE_FLAG} timed_messages", own_path()));
+
+    assert_eq!(output, "1 2 3 ");
+}
+
+fn only_essential_options_end_a_run() {
+    let mut run = Run::new(1);
+    let program = run.spawn(0, &[&own_path(), PROBE_FLAG, "socket_options"]);
+
+    let error = run.finish(program).expect_err("the run ends");
+    assert!(error.contains("the socket option IP_PKTINFO, which `kernel-"), "{error}");
 }

@@ -4,6 +4,7 @@
 use std::fs::{self, File};
 use std::io::{self, IoSlice, Read, Write};
 use std::mem::zeroed;
+use std::net::UdpSocket;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixStream;
@@ -21,8 +22,10 @@ pub const COMPARED: &[(&str, unsafe fn())] = named! {
     main_thread_exits_first locks_and_fifos spin_wait
 };
 
-const OTHERS: &[(&str, unsafe fn())] =
-    named! { sources_of_chance unsupported_call connect_to_path endless_faults endless_calls };
+const OTHERS: &[(&str, unsafe fn())] = named! {
+    sources_of_chance unsupported_call connect_to_path endless_faults endless_calls
+    timed_messages socket_options
+};
 
 const MOMENT: Duration = Duration::from_millis(5);
 const MOMENT_SPEC: timespec = timespec { tv_sec: 0, tv_nsec: 5_000_000 };
@@ -320,4 +323,25 @@ fn endless_calls() {
     loop {
         _ = Instant::now();
     }
+}
+
+fn timed_messages() {
+    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let own_address = socket.local_addr().unwrap();
+    let start = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_millis();
+
+    for _ in 0..3 {
+        assert_eq!(socket.send_to(b"text", own_address).unwrap(), 4);
+        print!("{} ", SystemTime::UNIX_EPOCH.elapsed().unwrap().as_millis() - start);
+    }
+}
+
+unsafe fn socket_options() {
+    let socket = socket(AF_INET, SOCK_DGRAM, 0);
+    let set = |level, name, value: c_int| setsockopt(socket, level, name, (&raw const value).cast(), 4);
+
+    assert_eq!(set(IPPROTO_IP, IP_RECVERR, 1), 0);
+    assert_eq!(set(IPPROTO_UDP, UDP_GRO, 1), -1);
+    assert_eq!(set(IPPROTO_IP, IP_TRANSPARENT, 0), 0);
+    set(IPPROTO_IP, IP_PKTINFO, 1);
 }
