@@ -55,7 +55,7 @@ pub trait Steps {
         false
     }
 
-    /// Lets the time before the late round pass. Returns false if the run can't continue.
+    /// Lets at most this time pass before the late round. Returns false if the run can't continue.
     async fn idle(&mut self, milliseconds: u64) -> bool {
         self.pause(milliseconds).await
     }
@@ -114,34 +114,36 @@ impl Ending {
         let mut reading = self.read_until_converged(steps, false).await;
         let mut unread = steps.shared().unread();
         if !reading.assessment.broken.is_empty() {
-            return Ended { skipped_probes: true, unread, overdue: self.overdue(reading, false), ..Ended::default() };
+            return Ended { skipped_probes: true, unread, overdue: self.overdue(reading, None), ..Ended::default() };
         }
 
         let allowed = std::mem::take(&mut reading.assessment.allowed);
-        let mut is_late = false;
+        let mut idle_ms = None;
         if steps.probe().await {
             reading = self.read_until_converged(steps, self.open_work_ms.is_some()).await;
             unread = unread.or_else(|| steps.shared().unread());
 
             let is_right = !reading.assessment.waits && unread.is_none();
-            is_late = is_right && self.late_ms > 0 && steps.idle(self.late_ms).await;
-            if is_late {
+            let right_at_ms = steps.now_ms();
+            if is_right && self.late_ms > 0 && steps.idle(self.late_ms).await {
+                idle_ms = Some(steps.now_ms() - right_at_ms);
                 reading = self.read_until_converged(steps, false).await;
                 unread = steps.shared().unread();
             }
         }
 
         let has_converged = !reading.assessment.waits;
-        Ended { skipped_probes: false, allowed, has_converged, unread, overdue: self.overdue(reading, is_late) }
+        Ended { skipped_probes: false, allowed, has_converged, unread, overdue: self.overdue(reading, idle_ms) }
     }
 
-    fn overdue(&self, reading: Reading, is_late: bool) -> Option<Overdue> {
+    /// `idle_ms` is the time before the late round, if there was one.
+    fn overdue(&self, reading: Reading, idle_ms: Option<u64>) -> Option<Overdue> {
         let deadline = if self.is_patient { reading.deadline? } else { return None };
-        let words = if is_late {
+        let words = if let Some(idle_ms) = idle_ms {
             format!(
                 "the final reads were right, but not {:.0} s later; if the state expires by design, limit that time with \
                  {}",
-                self.late_ms as f64 / 1e3,
+                idle_ms as f64 / 1e3,
                 self.late_setting
             )
         } else {

@@ -167,6 +167,7 @@ impl Simulation {
         let turn =
             hosts.on(host, || self.supervisor.borrow_mut().run(host, clocks, &OfHost { hosts, host }, &waker))?;
         slot.due.set(turn.next);
+        self.recorder.turns.update(|turns| turns + 1);
 
         let mut pipes = self.pipes.borrow_mut();
         for event in turn.events {

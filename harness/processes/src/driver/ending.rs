@@ -25,6 +25,8 @@ const FOR_OUTAGE: &str = "Allow more `ready_ms`, or make this a failure with --c
 const CONVERGENCE_MS: u64 = 10_000;
 /// The default time for which the job of a killed worker may rest. Queues usually free it within a minute.
 const RESTING_JOB_MS: u64 = 120_000;
+/// The turns of simulated hosts that the shortest wait for a late round may cost.
+const IDLE_TURNS: u64 = 4_000;
 /// The longest pause of Linux between two retransmissions (`TCP_RTO_MAX`).
 const LONGEST_RETRANSMISSION_MS: u64 = 120_000;
 
@@ -60,7 +62,7 @@ impl Driver<'_> {
         let Terms { ref state, convergence_ms, .. } = *self.terms;
         let longest_rest_ms = if convergence_ms.is_some() { recovery_ms } else { recovery_ms.max(RESTING_JOB_MS) };
         let convergence_ms = convergence_ms.unwrap_or_else(|| CONVERGENCE_MS + self.retransmission_ms());
-        let mut steps = HealedNodes { driver: self, nodes, clients, problem: None };
+        let mut steps = HealedNodes { driver: self, nodes, clients, problem: None, has_idled: false };
         let open_work_ms = (self.spec.workload == OWN && !state.is_immediate()).then_some(longest_rest_ms);
         let ending = Ending {
             state: state.clone(),
@@ -145,6 +147,7 @@ struct HealedNodes<'a> {
     clients: Vec<Inspector>,
     /// Set if the probes did not succeed in time.
     problem: Option<String>,
+    has_idled: bool,
 }
 
 impl Steps for HealedNodes<'_> {
@@ -163,6 +166,17 @@ impl Steps for HealedNodes<'_> {
 
     async fn pause(&mut self, milliseconds: u64) -> bool {
         sleep(Duration::from_millis(milliseconds)).await;
+        true
+    }
+
+    /// Idle time is not free for programs that poll. As in the engine, every second seed may spend twice as much on it,
+    /// every fourth four times, and so on.
+    async fn idle(&mut self, milliseconds: u64) -> bool {
+        let Driver { recorder, spec, .. } = self.driver;
+        let last_turn = recorder.turns.get() + (IDLE_TURNS << spec.seed.trailing_ones().min(20));
+        _ = timeout(Duration::from_millis(milliseconds), until(|| recorder.turns.get() > last_turn)).await;
+
+        self.has_idled = true;
         true
     }
 
@@ -186,10 +200,10 @@ impl Steps for HealedNodes<'_> {
         self.driver.nodes.has_lagging_node()
     }
 
-    /// Unless the user has set a deadline, a broken rule may also be due to a job that rests.
+    /// Unless the user has set a deadline, a rule that has not held yet may also wait for a job that rests.
     fn has_open_work(&self) -> bool {
         let Driver { clients, terms, .. } = self.driver;
-        clients.has_open_work() || terms.convergence_ms.is_none() && clients.breaks_final_rule()
+        clients.has_open_work() || terms.convergence_ms.is_none() && !self.has_idled && clients.breaks_final_rule()
     }
 
     async fn probe(&mut self) -> bool {

@@ -48,6 +48,8 @@ pub struct Recorder {
     pub phases: RefCell<Phases>,
     /// The millisecond that the nemesis handles next.
     pub step: Cell<u64>,
+    /// The turns that simulated hosts have taken, which measure the cost of a run.
+    pub turns: Cell<u64>,
     pub ended: Cell<Ended>,
     /// The indices of the operations that were repeated at another node.
     pub moved: RefCell<BTreeSet<u64>>,
@@ -86,6 +88,7 @@ impl Recorder {
             unfinished: Cell::new(None),
             phases: RefCell::default(),
             step: Cell::new(0),
+            turns: Cell::new(0),
             ended: Cell::default(),
             moved: RefCell::default(),
             spoiled: RefCell::default(),
