@@ -59,3 +59,12 @@ fn an_unsupported_call_leaves_the_run_undecided() {
     project.expect(&format!("{RUN} --seed 0"), 3, "the system call ptrace");
     project.expect(&format!("{RUN} --faults power-loss"), 2, "power-loss is not simulated");
 }
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn a_group_has_only_the_faults_of_the_chosen_time() {
+    let project = Project::new("python");
+    project.expect(&format!("{RUN} --seed 0 --faults clock"), 0, "made the same system calls");
+    project.expect("run --system store/store.toml --time 2s --faults clock-freeze", 2, "needs --simulate");
+    project.expect("run --system store/store.toml --time 2s --seed 0 --faults pause,network", 0, "passed");
+}

@@ -137,7 +137,7 @@ pub(crate) fn hunt(arguments: &HuntArguments, json: bool) -> Result<Status, CliE
                 defect: Some(defect.name.to_owned()),
                 nodes: nodes_for_defect(defect.name),
                 stop_ms,
-                faults: faults(kinds, first, mode, Refused::Ignored)?,
+                faults: faults(kinds, serving[0], mode, Refused::Ignored)?,
                 weather: schedule,
                 ..Scenario::new(system, defect.mode)
             }

@@ -5,7 +5,7 @@ mod placement;
 use std::collections::BTreeSet;
 
 use clap::Args;
-use shakedown_engine::faults::{Group, Kind};
+use shakedown_engine::faults::{Group, Kind, Runner};
 use shakedown_engine::plan::{MOST_NODES, Network};
 use shakedown_engine::run::catalogue::{Deployed, Pairing};
 use shakedown_engine::search::{Rollout, Scenario, is_damaging};
@@ -244,7 +244,7 @@ fn combinations<'a>(
             let scenario = Scenario {
                 nodes: arguments.nodes.or(least_nodes),
                 stop_ms,
-                ..scenario_of(arguments, system, mode, rollout)?
+                ..scenario_of(arguments, *pairing, mode, rollout)?
             };
             wanted.push((*pairing, scenario));
         }
@@ -304,12 +304,12 @@ fn check_mode_of_defect(mode: Option<&str>, defect: Option<&DefectInfo>, system:
 
 fn scenario_of(
     arguments: &ScenarioArguments,
-    system: &SystemInfo,
+    pairing: &dyn Pairing,
     mode: &ModeInfo,
     rollout: Option<Rollout>,
 ) -> Result<Scenario, CliError> {
     let list = arguments.faults.as_str();
-    let mut faults = faults(list, system, mode, Refused::Error)?;
+    let mut faults = faults(list, pairing, mode, Refused::Error)?;
     if let Some(kinds) = &mut faults {
         match rollout {
             Some(rollout) => without_damage(kinds, list, rollout)?,
@@ -322,7 +322,7 @@ fn scenario_of(
         operations: arguments.operations.map(|operations| operations as usize),
         faults,
         heal_all: arguments.heal_all,
-        ..Scenario::new(&system.name, &mode.name)
+        ..Scenario::new(&pairing.system().name, &mode.name)
     };
     Ok(scenario.with_rollout(rollout))
 }
@@ -424,10 +424,16 @@ pub(crate) enum Refused {
     Ignored,
 }
 
+fn is_in_groups_of_programs(kind: Kind, pairing: &dyn Pairing) -> bool {
+    let runner = if pairing.repeats() { Runner::Programs } else { Runner::Processes };
+    // Few real servers promise anything about damaged files.
+    kind.runs_in(runner) && ![Kind::Rot, Kind::Truncate].contains(&kind)
+}
+
 /// The kinds of faults in a list, for a mode. Of a group, only the kinds that the mode supports.
 pub(crate) fn faults(
     list: &str,
-    system: &SystemInfo,
+    pairing: &dyn Pairing,
     mode: &ModeInfo,
     refused: Refused,
 ) -> Result<Option<Vec<&'static str>>, CliError> {
@@ -437,6 +443,7 @@ pub(crate) fn faults(
         _ => {}
     }
 
+    let system = pairing.system();
     let mut kinds: Vec<Kind> = Vec::new();
     let mut of_system_file = Vec::new();
     let has_system_file = Kind::Truncate.is_in(&mode.endures);
@@ -450,8 +457,7 @@ pub(crate) fn faults(
         if let Some((_, group)) = Group::ALL.iter().find(|(known, _)| *known == name) {
             let supported =
                 Kind::ALL.iter().filter(|kind| kind.group() == *group && kind.refusal(system, mode).is_none());
-            // Few real servers promise anything about damaged files.
-            let supported = supported.filter(|kind| !has_system_file || ![Kind::Rot, Kind::Truncate].contains(kind));
+            let supported = supported.filter(|kind| !has_system_file || is_in_groups_of_programs(**kind, pairing));
             // A group includes `twin` only for Byzantine systems. Other systems need `--faults twin`.
             kinds.extend(supported.filter(|kind| **kind != Kind::Twin || kind.is_in(&mode.endures)));
             continue;
