@@ -19,10 +19,14 @@ use shortfall::Throughput;
 /// A run that is aborted sooner has met no time limit.
 const SHORTEST_LIMIT_NS: u64 = 5_000_000_000;
 
-/// Withdraws the failures that an overload explains. Returns the reason why the run can't count as a pass.
+/// Withdraws the failures that an overload or an early end explains. Returns the reason why the run can't count as a pass.
 pub fn review(plan: &RunSpec, record: &mut RunRecord, ran: &Ran) -> Option<String> {
     let Ran { execution, load, .. } = ran;
     let Phases { healed, ended, .. } = execution.phases;
+
+    if ran.is_cut_short && ran.simulated.is_some() {
+        withdraw(record, |anomaly| Deadline::of(&anomaly.breaks, &anomaly.name).is_some());
+    }
 
     let withdrawn = withdraw_missed_deadlines(record, execution, load);
     if ran.facts.is_aborted {
@@ -57,7 +61,12 @@ fn withdraw_missed_deadlines(record: &mut RunRecord, execution: &Execution, load
         Some(format!("{overload}, so `{}` may only have needed more time", anomaly.breaks))
     })?;
 
-    record.anomalies.retain(|anomaly| excuse(anomaly, execution, load).is_none());
+    withdraw(record, |anomaly| excuse(anomaly, execution, load).is_some());
+    Some(reason)
+}
+
+fn withdraw(record: &mut RunRecord, lacked_time: impl Fn(&AnomalyRecord) -> bool) {
+    record.anomalies.retain(|anomaly| !lacked_time(anomaly));
     record.ruled_out_by.retain(|out| Deadline::of(&out.level, &out.anomaly).is_none());
     record.figures.remove("lost");
 
@@ -69,7 +78,6 @@ fn withdraw_missed_deadlines(record: &mut RunRecord, execution: &Execution, load
     if record.anomalies.iter().all(|anomaly| !anomaly.claimed) {
         record.verdict = VerdictWord::Unknown;
     }
-    Some(reason)
 }
 
 /// The overload during the time that the system had to avoid this anomaly.
