@@ -10,9 +10,14 @@ use crate::simulation::chance::Seed;
 use crate::simulation::network::boundaries::Boundary;
 use crate::simulation::scheduling::choices::{Chance, ChoiceKind};
 
-/// True for the seeds whose faults begin at boundaries. They come in pairs, because the kinds of faults alternate.
-pub fn strikes_at_boundaries(seed: u64) -> bool {
-    seed % 4 >= 2
+/// A run of programs has few faults, so one whose boundary does not come begins at the next multiple of this time.
+pub const PATIENCE_MS: u64 = 300;
+const MOST_PERCENT: u8 = 10;
+const LONGEST_WAIT_MS: u16 = 8;
+
+/// True if the faults of a drawn plan begin at boundaries. Such seeds come in pairs, because the kinds of faults alternate.
+pub fn strikes_at_boundaries(plan: &RunSpec) -> bool {
+    plan.seed % 4 >= 2 && plan.stop_ms >= 3 * PATIENCE_MS
 }
 
 pub fn simulate(plan: &mut RunSpec) {
@@ -21,19 +26,27 @@ pub fn simulate(plan: &mut RunSpec) {
     // Some plans lack preemptions, because these can also hide a bug.
     let mut harsh = Harsh::default();
     if random.random_ratio(3, 4) {
-        let percent = pick(&[1, 3, 10], random);
-        let wait_ms = [0, pick(&[0, 2, 8], random)];
+        let percent = pick(&[1, 3, MOST_PERCENT], random);
+        let wait_ms = [0, pick(&[0, 2, LONGEST_WAIT_MS], random)];
         harsh.chances.push(Chance { kind: ChoiceKind::Preemption, percent, after: None, wait_ms });
     }
     plan.engine = EngineSpec::Harsh(harsh);
 
-    if strikes_at_boundaries(plan.seed) {
+    if strikes_at_boundaries(plan) {
         move_faults_to_boundaries(plan);
     }
 }
 
+/// A program makes many calls for each request, so more or longer preemptions would make it miss its deadlines.
+pub(crate) fn limit_preemptions(harsh: &mut Harsh) {
+    for chance in &mut harsh.chances {
+        chance.percent = chance.percent.min(MOST_PERCENT);
+        chance.wait_ms = [0, chance.wait_ms[1].min(LONGEST_WAIT_MS)];
+    }
+}
+
 /// From its planned time on, each fault waits for a message of the first node that it names.
-fn move_faults_to_boundaries(plan: &mut RunSpec) {
+pub fn move_faults_to_boundaries(plan: &mut RunSpec) {
     for fault in &mut plan.faults {
         let Moment::At { at_ms } = fault.begins else { continue };
         let name = format!("boundary-{}", fault.id + 1);
@@ -42,6 +55,7 @@ fn move_faults_to_boundaries(plan: &mut RunSpec) {
             pick(&[Boundary::Send, Boundary::Send, Boundary::Receive], &mut Seed(fault.seed).stream("boundary"));
 
         fault.begins = Moment::On { on: name.clone(), node, nth: 1, plus_ms: 0 };
-        plan.search.triggers.push(Trigger { name, after_ms: at_ms, boundary, seed: fault.seed });
+        // The time of the nemesis is that of the last complete step.
+        plan.search.triggers.push(Trigger { name, after_ms: at_ms.saturating_sub(1), boundary, seed: fault.seed });
     }
 }

@@ -20,7 +20,7 @@ use std::task::{Wake, Waker};
 use std::time::Duration;
 
 use shakedown_engine::plan::spec::RunSpec;
-use shakedown_engine::run::nemesis::Action;
+use shakedown_engine::run::nemesis::{Action, Nemesis};
 use shakedown_engine::run::runner::{ProgramHosts, SystemCalls, host_names};
 use shakedown_machine::Socket;
 use shakedown_supervisor::{Clocks, Event, Journal, ProgramId, Setup, Supervisor, World};
@@ -163,9 +163,9 @@ impl Simulation {
         let slot = &self.slots[host];
         let clocks = Clocks { uptime: hosts.uptime(host), date: hosts.date(host) };
         let waker = Waker::from(Arc::clone(&slot.signal));
+        let world = OfHost { hosts, host, nemesis: &self.recorder.nemesis };
 
-        let turn =
-            hosts.on(host, || self.supervisor.borrow_mut().run(host, clocks, &OfHost { hosts, host }, &waker))?;
+        let turn = hosts.on(host, || self.supervisor.borrow_mut().run(host, clocks, &world, &waker))?;
         slot.due.set(turn.next);
         self.recorder.turns.update(|turns| turns + 1);
 
@@ -199,7 +199,10 @@ impl Simulation {
     /// Adds the messages, the system calls and a description of the environment to the recording of the run.
     pub fn record_in(&self, ran: &mut Ran, evidence: &Evidence) {
         let journal = self.supervisor.borrow_mut().journal();
-        let description = self.environment.borrow().describe(journal.executables());
+        let mut description = self.environment.borrow().describe(journal.executables());
+        for directory in self.supervisor.borrow().unprotected() {
+            description += &format!("changes in {} outlast the run\n", directory.display());
+        }
         // The verdict does not depend on this file.
         _ = evidence.file("environment.txt").and_then(|mut file| file.write_all(description.as_bytes()));
 
@@ -212,6 +215,7 @@ impl Simulation {
 struct OfHost<'a> {
     hosts: &'a ProgramHosts,
     host: usize,
+    nemesis: &'a RefCell<Nemesis>,
 }
 
 impl World for OfHost<'_> {
@@ -221,6 +225,10 @@ impl World for OfHost<'_> {
 
     fn preemption(&self, nth: u32) -> Option<Duration> {
         self.hosts.preemption(self.host, nth)
+    }
+
+    fn ends_turn(&self) -> bool {
+        self.hosts.fire_triggers(&mut self.nemesis.borrow_mut())
     }
 }
 

@@ -104,10 +104,8 @@ pub fn adapt(mut plan: RunSpec, definition: &Definition, mode: &ModeInfo, choice
         spread(client, plan.stop_ms);
     }
 
-    let is_brief = definition.is_simulated() && programs::strikes_at_boundaries(plan.seed);
-    let longest_ms = if is_brief { BRIEF_FAULT_MS } else { USUAL_FAULT_MS };
-    let usual_ms = definition.fault_ms.unwrap_or((plan.stop_ms / 2).clamp(10, longest_ms));
-    let mut faults = faults(&plan, mode.roles, usual_ms, |turn, chance| {
+    let rhythm = Rhythm::of(&plan, definition);
+    let mut faults = faults(&plan, mode.roles, rhythm, |turn, chance| {
         // The first kind takes turns with the others, so that a few runs are enough to see it.
         if turn.is_multiple_of(2) { choices.first().copied() } else { any(choices, chance) }
     });
@@ -117,7 +115,7 @@ pub fn adapt(mut plan: RunSpec, definition: &Definition, mode: &ModeInfo, choice
 
     if !faults.is_empty() {
         // A system that serves at once does so for longer than this in every calm time, and never waits.
-        let serve_ms = usual_ms / 5;
+        let serve_ms = rhythm.usual_ms / 5;
         plan.waits = Some(Waits { failover_ms: definition.failover_ms.unwrap_or(USUAL_FAILOVER_MS), serve_ms });
     }
     plan.faults = faults;
@@ -132,12 +130,6 @@ fn simulate(plan: &mut RunSpec, definition: &Definition) {
     plan.latency_ms = [1, Seed(plan.seed).stream("latency").random_range(1..=3)];
     if plan.workload == OWN {
         plan.ending.late_ms = definition.converge_ms.unwrap_or(LATE_MS);
-    }
-
-    // With less time than in the other seeds, a stop could end as a kill that the user has not allowed.
-    if definition.fault_ms.is_none() {
-        let stops = plan.faults.iter_mut().filter(|fault| fault.kind() == Kind::GracefulStop);
-        stops.for_each(|stop| stop.lasts_ms = stop.lasts_ms.max(USUAL_FAULT_MS));
     }
     programs::simulate(plan);
 }
@@ -155,12 +147,38 @@ fn spread(client: &mut ClientPlan, stop_ms: u64) {
     }
 }
 
+#[derive(Clone, Copy)]
+pub struct Rhythm {
+    /// The mean duration of a fault.
+    usual_ms: u64,
+    /// The least duration of a graceful stop, which ends as a kill.
+    grace_ms: u64,
+    /// The time by which a fault may begin late.
+    delay_ms: u64,
+}
+
+impl Rhythm {
+    pub fn steady(usual_ms: u64) -> Rhythm {
+        Rhythm { usual_ms, grace_ms: 0, delay_ms: 0 }
+    }
+
+    fn of(plan: &RunSpec, definition: &Definition) -> Rhythm {
+        let up_to = |longest_ms| definition.fault_ms.unwrap_or((plan.stop_ms / 2).clamp(10, longest_ms));
+        if definition.is_simulated() && programs::strikes_at_boundaries(plan) {
+            let grace_ms = up_to(USUAL_FAULT_MS);
+            Rhythm { usual_ms: up_to(BRIEF_FAULT_MS), grace_ms, delay_ms: programs::PATIENCE_MS }
+        } else {
+            Rhythm::steady(up_to(USUAL_FAULT_MS))
+        }
+    }
+}
+
 /// Draws a series of faults with calm times between them, numbered from 0. `kind_at` gets consecutive numbers, which
 /// begin with the seed.
 pub fn faults<'a, C: Into<Choice<'a>>>(
     plan: &RunSpec,
     roles: &[&str],
-    usual_ms: u64,
+    Rhythm { usual_ms, grace_ms, delay_ms }: Rhythm,
     kind_at: impl Fn(usize, &mut dyn Rng) -> Option<C>,
 ) -> Vec<FaultSpec> {
     let mut faults = Vec::new();
@@ -170,19 +188,23 @@ pub fn faults<'a, C: Into<Choice<'a>>>(
         let chance = &mut fault_seed.stream("what");
         at_ms += chance.random_range(usual_ms / 4..=usual_ms / 2);
         let lasts_ms = chance.random_range(usual_ms * 3 / 4..=usual_ms * 5 / 4);
-        if at_ms + lasts_ms / 2 >= plan.stop_ms {
+        if at_ms + delay_ms + lasts_ms / 2 >= plan.stop_ms {
             break;
         }
 
         let turn = (plan.seed as usize).wrapping_add(id as usize);
         let Some(choice @ Choice { kind, .. }) = kind_at(turn, chance).map(C::into) else { break };
         let fault = draw(choice, &plan.nodes, roles, chance);
-        let lasts_ms = if kind == Kind::PowerLoss { lasts_ms.max(2 * HANG_MS) } else { lasts_ms };
+        let lasts_ms = match kind {
+            Kind::PowerLoss => lasts_ms.max(2 * HANG_MS),
+            Kind::GracefulStop => lasts_ms.max(grace_ms),
+            _ => lasts_ms,
+        };
         faults.push(FaultSpec::new(id, fault_seed.0, Moment::At { at_ms }, lasts_ms, fault));
 
         // Nobody serves the clients while a single node starts again, so it gets more time.
         let starts_alone = plan.nodes.len() == 1 && matches!(kind, Kind::Kill | Kind::GracefulStop);
-        at_ms += if starts_alone { 2 * lasts_ms } else { lasts_ms };
+        at_ms += delay_ms + if starts_alone { 2 * lasts_ms } else { lasts_ms };
     }
     faults
 }

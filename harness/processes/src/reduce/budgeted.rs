@@ -10,10 +10,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use shakedown_checkers::{Value, parallel};
+use shakedown_engine::failure::shrink::Failure;
 use shakedown_engine::plan::spec::{Harsh, RunSpec};
 use shakedown_engine::plan::{Moment, Plan};
 use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::run::reproduce::{Effort, Reduction, Repetitions, Replay, Reproducer, RunError};
+use shakedown_engine::search::programs::move_faults_to_boundaries;
 use shakedown_results::explain::explanation::Original;
 use shakedown_results::record::reduced_name;
 use shakedown_results::{FaultRecord, plural};
@@ -42,10 +44,19 @@ impl Reproducer for Budgeted {
     ) -> Result<Reduction, RunError> {
         let whole = unless_aborted(pairing.run(plan.clone())?)?;
         let original = Box::new(whole.record.clone());
-        let Some(breaks) = broken(&whole).next().map(str::to_owned) else { return Ok(Reduction::NoFailure(original)) };
+        let Some(failure) = Failure::of(&whole) else { return Ok(Reduction::NoFailure(original)) };
 
         let name = reduced_name(&original.run);
-        let mut search = Search { pairing, effort, progress, name, breaks, tried: BTreeMap::new(), best: whole };
+        let mut search = Search {
+            pairing,
+            effort,
+            progress,
+            name,
+            failure,
+            needs_boundaries: false,
+            tried: BTreeMap::new(),
+            best: whole,
+        };
         search.reduce();
 
         let runs = search.tried.len();
@@ -62,8 +73,9 @@ struct Search<'a> {
     progress: &'a dyn Fn(usize),
     /// The name of all runs.
     name: String,
-    /// The claim that a run must break to count as a failure.
-    breaks: String,
+    failure: Failure,
+    /// True if a fault must begin between two calls of a node. Otherwise, its millisecond is enough.
+    needs_boundaries: bool,
     /// The hashes of the plans that a single thread would have run, each with true if its run broke no claim.
     tried: BTreeMap<String, bool>,
     best: JudgedRun,
@@ -74,6 +86,10 @@ type Removal = fn(&Cuts<'_>, Range<usize>) -> RunSpec;
 
 impl Search<'_> {
     fn reduce(&mut self) {
+        if !self.best.spec().search.triggers.is_empty() {
+            self.needs_boundaries = self.take_first(vec![self.cuts().plan]).is_none();
+        }
+
         self.keep_proof();
         self.cut_after_proof();
         self.keep_keys_of_proof();
@@ -204,8 +220,11 @@ impl Search<'_> {
 
         for batch in untried.chunks(self.effort.threads.max(1)) {
             let pairing = self.pairing;
-            let fails =
-                |run: &JudgedRun| broken(run).next() == Some(&self.breaks) && run.record.abort_reason().is_none();
+            let (failure, best) = (&self.failure, &self.best);
+            let fails = |run: &JudgedRun| {
+                let is_new = best.record.is_accepted() || !run.record.is_accepted();
+                is_new && failure.is_kept_by(run, best) && run.record.abort_reason().is_none()
+            };
             let run = |(_, plan): &(usize, Plan)| pairing.run(plan.clone()).ok();
             let results = parallel::map_until(batch.len(), batch, run, |run| run.as_ref().is_some_and(fails));
 
@@ -227,7 +246,10 @@ impl Search<'_> {
         None
     }
 
-    fn sealed(&self, plan: RunSpec) -> Plan {
+    fn sealed(&self, mut plan: RunSpec) -> Plan {
+        if self.needs_boundaries {
+            move_faults_to_boundaries(&mut plan);
+        }
         RunSpec { name: self.name.clone(), ..plan }.sealed()
     }
 

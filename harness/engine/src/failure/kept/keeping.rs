@@ -6,7 +6,7 @@ use shakedown_checkers::parallel;
 use shakedown_results::store::directory;
 use shakedown_results::{RunRecord, VerdictWord};
 
-use super::trial::variant;
+use super::trial::{repeats, variant};
 use super::{Acceptance, KeptError, KeptFailure, KeptFile, Needs, Original, SCHEMA, TestName};
 use crate::campaign::Job;
 use crate::failure::shrink::{Symptom, shrink};
@@ -33,7 +33,7 @@ pub fn fails_nearby(pairing: &dyn Pairing, plan: &RunSpec, threads: usize) -> Op
     let is_costly = pairing.is_real() || pairing.has_open_load();
     let numbers = Vec::from_iter(0..if is_costly { FEW_RUNS.into() } else { NEARBY });
     let failing = |nth: &u64| pairing.run(variant(pairing, plan, *nth).sealed()).ok().filter(fails);
-    parallel::map_until(if pairing.repeats() { threads } else { 1 }, &numbers, failing, Option::is_some).pop()?
+    parallel::map_until(if repeats(pairing, plan) { threads } else { 1 }, &numbers, failing, Option::is_some).pop()?
 }
 
 pub(super) fn fails(run: &JudgedRun) -> bool {
@@ -85,8 +85,12 @@ impl Keeper<'_> {
     }
 
     fn kept_failure(&self, failing: &JudgedRun, original: Option<Plan>) -> KeptFailure {
-        if self.pairing.is_real() {
+        if !repeats(self.pairing, &failing.spec()) {
             return KeptFailure::of(failing);
+        }
+        if self.pairing.is_real() {
+            let original = original.map(|plan| Original { runs: FEW_RUNS, plan: renamed(&plan) });
+            return KeptFailure { original, ..KeptFailure::of(failing) };
         }
         if failing.record.is_reduced() {
             return self.within_budget(failing, original.and_then(|plan| self.pairing.run(plan).ok()).filter(fails));

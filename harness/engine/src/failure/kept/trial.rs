@@ -15,6 +15,7 @@ use crate::plan::PlanError;
 use crate::plan::spec::RunSpec;
 use crate::run::catalogue::{JudgedRun, Pairing};
 use crate::run::reproduce::Effort;
+use crate::search::programs::limit_preemptions;
 
 pub struct Trial {
     /// The runs up to the first one that failed.
@@ -31,10 +32,17 @@ pub enum Finding {
     Unfit(String),
 }
 
+/// A kept plan of programs has its own choice between real and simulated time.
+pub(super) fn repeats(pairing: &dyn Pairing, plan: &RunSpec) -> bool {
+    !pairing.is_real() || plan.is_harsh()
+}
+
 /// The plan itself for 0, and otherwise a variant that suits the pairing.
 pub(super) fn variant(pairing: &dyn Pairing, plan: &RunSpec, nth: u64) -> RunSpec {
-    if nth == 0 || pairing.is_real() && !plan.is_harsh() {
+    if nth == 0 || !repeats(pairing, plan) {
         plan.clone()
+    } else if pairing.is_real() {
+        variants::nearby(plan, nth).edited(|plan| plan.edit_harsh(limit_preemptions))
     } else if pairing.has_open_load() {
         // The judge of an overload relies on the planned times.
         variants::retimed(plan, nth)
@@ -70,7 +78,7 @@ impl KeptFailure {
         let mut missing = self.needs.clone();
         let mut has_passed = false;
         parallel::for_each(
-            if pairing.repeats() { threads } else { 1 },
+            if RunSpec::decode(&self.plan).is_ok_and(|plan| repeats(pairing, &plan)) { threads } else { 1 },
             variants,
             |(nth, plan)| (nth, pairing.run(plan.sealed())),
             |(nth, run)| {
@@ -172,6 +180,7 @@ impl KeptFile {
     fn reduced(&self, pairing: &dyn Pairing, run: JudgedRun, effort: Effort) -> JudgedRun {
         let smaller = if pairing.is_real() { None } else { shrink(pairing, run.clone(), effort) };
         let mut run = smaller.unwrap_or(run);
+        run.verify_repetition(pairing, false);
 
         run.record.set_kept();
         run.record.replay = campaign::replay(&self.path);

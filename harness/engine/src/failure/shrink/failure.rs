@@ -111,7 +111,8 @@ impl Failure {
     }
 
     /// True if the smaller run can stand for the larger one.
-    pub(super) fn is_kept_by(&self, smaller: &JudgedRun, larger: &JudgedRun) -> bool {
+    #[doc(hidden)]
+    pub fn is_kept_by(&self, smaller: &JudgedRun, larger: &JudgedRun) -> bool {
         self.is_in(smaller) && !adds_exit(smaller, larger) && !ends_overload(smaller, larger)
     }
 

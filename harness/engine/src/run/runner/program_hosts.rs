@@ -3,6 +3,7 @@
 //!
 //! Programs take time to start. The hosts count it, whereas the times of a plan and its run begin with the load.
 
+use std::cell::RefCell;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,6 +18,7 @@ use super::{Execution, MILLISECOND, Passage, TraceEvent, engine, hosts};
 use crate::plan::spec::RunSpec;
 use crate::plan::{Moment, Trigger};
 use crate::run::nemesis::{Action, Nemesis};
+use crate::search::programs::PATIENCE_MS;
 use crate::simulation::chance::Seed;
 use crate::simulation::host::host_context::FieldValue;
 use crate::simulation::host::machine::START_DATE;
@@ -31,8 +33,6 @@ use crate::simulation::trace::tap::{Cut, Tap};
 const START_UPTIME: Duration = Duration::from_secs(1_000);
 /// A [`Clock`] reads no less than zero, so each begins this far ahead, and can be set back.
 const HEADROOM: Duration = Duration::from_secs(365 * 86_400);
-/// A run of programs has few faults, so a trigger whose kind of boundary does not come fires after this time.
-const PATIENCE_MS: u64 = 200;
 
 /// The hosts of the run on this thread.
 pub struct ProgramHosts {
@@ -40,7 +40,7 @@ pub struct ProgramHosts {
     fabric: Fabric,
     chooser: Arc<Chooser>,
     clocks: Vec<Clock>,
-    watches: Vec<Watch>,
+    watches: RefCell<Vec<Watch>>,
     /// The milliseconds since the hosts started.
     step: u64,
     /// The step in which the load began.
@@ -91,7 +91,7 @@ impl ProgramHosts {
             fabric,
             chooser,
             clocks: names.iter().map(|name| clock_of(name, spec)).collect(),
-            watches: triggers.iter().map(|trigger| Watch::of(trigger, spec)).collect(),
+            watches: RefCell::new(triggers.iter().map(|trigger| Watch::of(trigger, spec)).collect()),
             step: 0,
             began: None,
         }
@@ -191,6 +191,7 @@ impl ProgramHosts {
     /// Ends a millisecond in which the programs have run. No runtime of tokio may be active, because turmoil has its own.
     pub fn end_step(&mut self, nemesis: &mut Nemesis) {
         self.fire_triggers(nemesis);
+        self.fire_overdue_triggers(nemesis);
 
         let step = self.step;
         current::at_time(NOBODY, step * MILLISECOND, || self.network.carry(&mut self.fabric, nemesis, step));
@@ -199,21 +200,36 @@ impl ProgramHosts {
         self.step += 1;
     }
 
-    fn fire_triggers(&mut self, nemesis: &mut Nemesis) {
+    /// Returns true if a fault begins at a boundary that was crossed since the last call.
+    pub fn fire_triggers(&self, nemesis: &mut Nemesis) -> bool {
         let crossings = boundaries::take();
-        let Some(began) = self.began else { return };
+        let Some(now_ms) = self.time_of_load() else { return false };
         let planned_ms = nemesis.planned_time();
 
-        for Watch { node, trigger } in &mut self.watches {
-            let mut own = crossings.iter().filter(|crossing| node.is_none_or(|node| node == crossing.host));
-            let crossed =
-                own.find_map(|crossing| Some((crossing.host, trigger.take_at(crossing, nemesis, planned_ms)?)));
-            let overdue = || Some((node.unwrap_or(0), trigger.take_older_than(planned_ms.checked_sub(PATIENCE_MS)?)?));
-
-            if let Some((host, name)) = crossed.or_else(overdue) {
-                nemesis.observe(host, &name, None, None, self.step - began);
+        let mut has_fired = false;
+        for Watch { node, trigger } in self.watches.borrow_mut().iter_mut() {
+            for crossing in crossings.iter().filter(|crossing| node.is_none_or(|node| node == crossing.host)) {
+                if let Some(name) = trigger.take_at(crossing, nemesis, planned_ms) {
+                    nemesis.observe(crossing.host, &name, None, None, now_ms);
+                    has_fired = true;
+                }
             }
         }
+        has_fired
+    }
+
+    fn fire_overdue_triggers(&mut self, nemesis: &mut Nemesis) {
+        let Some(now_ms) = self.time_of_load().filter(|now_ms| now_ms.is_multiple_of(PATIENCE_MS)) else { return };
+
+        for Watch { node, trigger } in self.watches.get_mut() {
+            if let Some(name) = trigger.take_armed(nemesis.planned_time()) {
+                nemesis.observe(node.unwrap_or(0), &name, None, None, now_ms);
+            }
+        }
+    }
+
+    fn time_of_load(&self) -> Option<u64> {
+        Some(self.step - self.began?)
     }
 
     /// Adds the messages and the choices to the recording of the run.

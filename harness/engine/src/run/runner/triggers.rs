@@ -87,9 +87,9 @@ impl Triggers {
         self.take_due(crossing.boundary, kind, now_ms)
     }
 
-    /// Removes a trigger that has waited since before this time, and returns its name.
-    pub fn take_older_than(&mut self, time_ms: u64) -> Option<String> {
-        (self.waiting.first()?.trigger.after_ms < time_ms).then(|| self.waiting.remove(0).trigger.name)
+    /// Removes a trigger that waits at this time, and returns its name.
+    pub fn take_armed(&mut self, now_ms: u64) -> Option<String> {
+        (self.waiting.first()?.trigger.after_ms <= now_ms).then(|| self.waiting.remove(0).trigger.name)
     }
 }
 
