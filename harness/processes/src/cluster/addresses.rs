@@ -105,26 +105,34 @@ impl Hosts {
     }
 
     pub fn simulated(spec: &RunSpec, simulation: &Rc<Simulation>) -> io::Result<Hosts> {
-        // Nobody else can reach these hosts, and a random password would change the run.
-        let password = "0123456789abcdef".repeat(2);
-        let password_file = simulation::directory().join("password.txt");
-        simulation.write_file(&password_file, &password).map_err(io::Error::other)?;
-
-        let mut addresses = Vec::new();
-        for (at, name) in host_names(spec).iter().enumerate() {
-            addresses.push(Address { host: ProgramHosts::address(at), ..isolated(at, name, simulation::directory()) });
-        }
+        let addresses = simulated_addresses(spec);
+        let circumstances = simulated_circumstances();
+        simulation.write_file(&circumstances.password_file, &circumstances.password).map_err(io::Error::other)?;
 
         Ok(Hosts {
             all: (0..addresses.len()).map(|at| simulation.host(at)).collect(),
             addresses,
-            circumstances: Circumstances { password, password_file, ..Circumstances::default() },
+            circumstances,
             links: Vec::new(),
             simulation: Some(Rc::clone(simulation)),
             _reservations: Vec::new(),
             _scratch: None,
         })
     }
+}
+
+pub fn simulated_addresses(spec: &RunSpec) -> Vec<Address> {
+    let mut addresses = Vec::new();
+    for (at, name) in host_names(spec).iter().enumerate() {
+        addresses.push(Address { host: ProgramHosts::address(at), ..isolated(at, name, simulation::directory()) });
+    }
+    addresses
+}
+
+pub fn simulated_circumstances() -> Circumstances {
+    // Nobody else can reach these hosts, and a random password would change the run.
+    let password = "0123456789abcdef".repeat(2);
+    Circumstances { password, password_file: simulation::directory().join("password.txt"), ..Circumstances::default() }
 }
 
 /// The seed is public, so the password does not come from it.

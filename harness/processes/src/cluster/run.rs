@@ -13,7 +13,7 @@ use super::addresses::Hosts;
 use super::evidence::Evidence;
 use super::servers::{Misled, Servers};
 use super::simulation::{Simulation, protected_directories};
-use super::{missing_namespaces, recipe};
+use super::{missing_namespaces, recipe, setups};
 use crate::definition::Definition;
 use crate::definition::terms::Terms;
 use crate::driver::{Driver, Error, Recorder, doubts, on_own_thread};
@@ -123,6 +123,7 @@ fn drive(
 
 fn open_hosts(definition: &Definition, spec: &RunSpec, recorder: &Rc<Recorder>) -> Result<Hosts, Error> {
     if spec.is_harsh() {
+        setups::run_all(definition, spec)?;
         let simulation = Simulation::start(spec, recorder, protected_directories(&definition.here))?;
         return Ok(Hosts::simulated(spec, &simulation)?);
     }

@@ -8,11 +8,13 @@ use shakedown_engine::plan::spec::{EngineSpec, Harsh, RunSpec};
 use shakedown_engine::run::clients::Shared;
 use tokio::time::timeout;
 
-use super::addresses::Hosts;
+use super::addresses::{Hosts, simulated_addresses, simulated_circumstances};
 use super::archive;
 use super::host::{Host, Running};
 use super::keeper::protocol::Program;
+use super::recipe::Recipe;
 use super::simulation::Simulation;
+use crate::definition::Definition;
 use crate::driver::{Error, Recorder, on_own_thread};
 
 /// A setup that takes longer in simulated time probably waits for another node.
@@ -21,6 +23,16 @@ const LIMIT: Duration = Duration::from_secs(5);
 struct Known {
     setup: Vec<Program>,
     files: Option<Arc<[u8]>>,
+}
+
+/// Must precede the simulation of the run, because an overlay need not show later changes of its folder.
+pub fn run_all(definition: &Definition, spec: &RunSpec) -> Result<(), String> {
+    let nodes = &simulated_addresses(spec)[..spec.nodes.len()];
+    for (node, recipe) in Recipe::of_all(definition, &spec.mode, nodes, &simulated_circumstances())?.iter().enumerate()
+    {
+        files_after(&recipe.setup, node, &spec.nodes);
+    }
+    Ok(())
 }
 
 /// An archive of the node's directory after its setup. Returns `None` if the setup fails without the other nodes, or
