@@ -227,7 +227,8 @@ impl Definition {
         self.simulate_option = Some(is_simulated);
     }
 
-    pub(crate) fn is_simulated(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_simulated(&self) -> bool {
         self.simulate_option.unwrap_or(self.simulate)
     }
 

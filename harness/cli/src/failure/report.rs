@@ -156,6 +156,10 @@ fn warn_of_gaps(journal: &Journal) {
 fn look_for_turning_point(folder: &Path) -> Result<(), CliError> {
     let Found { file, plan, pairing } = find(folder, folder, &shakedown_processes::Programs::default())?;
     crate::options::real::refuse(&*pairing, "--turning-point")?;
+    if pairing.is_real() {
+        return Err("--turning-point needs hundreds of runs, which would take too long for simulated programs".into());
+    }
+
     let failing = pairing.run(plan).map_err(|error| CliError(format!("{}: {error}", file.display())))?;
     let threads = parallel::cores();
     let Some(turning) = turning_point(&*pairing, &failing, threads) else {

@@ -58,6 +58,11 @@ pub(crate) fn run(arguments: &ShrinkArguments, json: bool) -> Result<Status, Cli
             keep(&mut run, original.as_deref(), &arguments.out, json)?;
             Ok(Status::Broken)
         }
+        Ok(Reduction::NoFailure(record)) if pairing.is_real() && has_failed_before(&record, &file) => {
+            let causes = "its programs or their environment have changed, or it does not repeat";
+            print_no_run(&format!("the recorded run failed, but this one did not: {causes}. Try `replay`"), json);
+            Ok(Status::Undecided)
+        }
         Ok(Reduction::NoFailure(record)) => {
             print_no_run(&format!("{}  {}: there is nothing to shrink", record.verdict.heading(), record.run), json);
             Ok(if record.verdict == VerdictWord::Valid { Status::Held } else { Status::Undecided })
@@ -70,6 +75,11 @@ pub(crate) fn run(arguments: &ShrinkArguments, json: bool) -> Result<Status, Cli
         }
         Err(error) => report_error(error, &file),
     }
+}
+
+fn has_failed_before(run: &RunRecord, file: &Path) -> bool {
+    let recorded = file.parent().and_then(|folder| directory::read_record(folder).ok());
+    recorded.is_some_and(|recorded| recorded.run == run.run && recorded.verdict == VerdictWord::Invalid)
 }
 
 /// The directory that holds this very run. The plan's `file` may be a copy, or may have been edited since its run.

@@ -4,12 +4,13 @@
 mod repository;
 mod template;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use clap::{Args, Command, FromArgMatches, ValueEnum};
-use shakedown_processes::INCLUDED;
+use shakedown_processes::{Definition, INCLUDED};
 
 use crate::campaign::run::{Keep, RunArguments};
+use crate::options::suite;
 use crate::output::{CliError, Status, print, warn};
 use template::{fill, words};
 
@@ -116,12 +117,11 @@ pub(crate) fn ci(arguments: &CiArguments, parser: Command) -> Result<Status, Cli
     if arguments.engine.has_checkout() && run.iter().any(|word| word.starts_with("--seed-offset")) {
         return Err(CliError("--seed-offset differs between nights, and the job sets it".to_owned()));
     }
-    let suite = if arguments.tests { None } else { check_campaign(&run, parser)? };
+    let campaign = if arguments.tests { None } else { Some(check_campaign(&run, parser)?) };
     warn_of_missing_server(arguments, &run);
-    warn_of_missing_files(arguments, suite.as_deref());
+    warn_of_missing_files(arguments, campaign.as_ref().and_then(|campaign| campaign.suite.as_deref()));
     let list: Vec<String> = (1..=arguments.shards).map(|part| part.to_string()).collect();
-    let simulates = run.iter().any(|word| ["--simulate", "--simulate=true"].contains(&word.as_str()));
-    let [pod, container, runner] = if simulates { RIGHTS_TO_SIMULATE } else { [""; 3] };
+    let [pod, container, runner] = if campaign.as_ref().is_some_and(simulates) { RIGHTS_TO_SIMULATE } else { [""; 3] };
     print(fill(
         template,
         &[
@@ -200,8 +200,8 @@ pub(crate) fn git_url(text: &str) -> Result<String, &'static str> {
     }
 }
 
-/// Reports wrong arguments now, instead of in every shard. Returns the suite file, if there is one.
-fn check_campaign(run: &[String], parser: Command) -> Result<Option<PathBuf>, CliError> {
+/// Reports wrong arguments now, instead of in every shard.
+fn check_campaign(run: &[String], parser: Command) -> Result<RunArguments, CliError> {
     let part = ["--shard", "--out", "--resume"];
     if let Some(option) = run.iter().find(|word| part.contains(&word.split('=').next().unwrap_or_default())) {
         return Err(CliError(format!("{option} differs between shards, and the job sets it")));
@@ -215,5 +215,12 @@ fn check_campaign(run: &[String], parser: Command) -> Result<Option<PathBuf>, Cl
     if run.keep == Some(Keep::None) {
         return Err(CliError("--keep none leaves nothing to merge".to_owned()));
     }
-    Ok(run.suite)
+    Ok(run)
+}
+
+/// Files that are not on this machine count as asking for real time.
+fn simulates(run: &RunArguments) -> bool {
+    let rows = run.suite.as_deref().map_or_else(|| vec![run.what.clone()], suite::rows);
+    let mut definitions = rows.iter().filter_map(|row| Definition::load(row.origin()?).ok());
+    run.simulate.unwrap_or_else(|| definitions.any(|definition| definition.is_simulated()))
 }
