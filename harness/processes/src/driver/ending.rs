@@ -1,5 +1,9 @@
 //! The steps of the [ending](shakedown_engine::run::ending) on real nodes, and the verdict on their recovery.
 
+#[cfg(test)]
+#[cfg(unix)]
+mod tests;
+
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;

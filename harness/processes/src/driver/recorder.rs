@@ -6,7 +6,7 @@ use std::future::poll_fn;
 use std::io;
 use std::pin::pin;
 use std::rc::Rc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use shakedown_checkers::History;
 use shakedown_checkers::sorting::SharedSort;
@@ -21,7 +21,7 @@ use shakedown_results::record::real::RealRun;
 use shakedown_results::record::traffic::{Message, Traffic};
 use shakedown_results::{Messages, Phases};
 use tokio::task::LocalSet;
-use tokio::time::{MissedTickBehavior, interval, sleep};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 use super::downtimes::Downtimes;
 use super::monitor::Monitor;
@@ -100,7 +100,7 @@ impl Recorder {
             launched,
             simulated: spec.is_harsh().then(Cell::default),
             changed_at: Cell::new(0),
-            monitor: Cell::new((!spec.is_harsh()).then(|| Monitor::start(launched))),
+            monitor: Cell::new((!spec.is_harsh()).then(|| Monitor::start(launched.into_std()))),
         }
     }
 
