@@ -127,7 +127,9 @@ fn report_exact(
     }
 
     match (own, differs) {
-        (_, Some(place)) => print(format_args!("replayed: DIFFERS from the recorded run, first at {place}")),
+        (_, Some(place)) => print(format_args!(
+            "replayed: DIFFERS from the recorded run, first at {place}\nthe report shows the recorded run"
+        )),
         (Some(_), None) => print(format_args!(
             "replayed: the same history and trace, byte for byte (hash {})",
             judged.record.events_hash
@@ -135,10 +137,23 @@ fn report_exact(
         (None, None) => print("replayed a plan without a recorded run: nothing to compare with"),
     }
     if has_moved && status == Status::Differs {
-        print("the machine, the programs or their variables are not those of its servers/environment.txt");
+        print_changed_environment(&folder, &judged);
     }
     warn_of_lucky_timing(pairing, &judged);
     Ok(status)
+}
+
+/// The first word of each line of that file is a hash, or the name of this program.
+fn print_changed_environment(folder: &Path, judged: &JudgedRun) {
+    let read = |servers: &Path| std::fs::read_to_string(servers.join("environment.txt")).unwrap_or_default();
+    let recorded = read(&folder.join("servers"));
+    let present = judged.execution.server_files.as_ref().map(|files| read(files.path())).unwrap_or_default();
+
+    print("the machine, the programs or their variables are not those of its servers/environment.txt");
+    let changed = present.lines().filter(|line| !recorded.contains(line));
+    for (_, part) in changed.filter_map(|line| line.split_once(' ')).take(3) {
+        print(format_args!("  changed: {part:.100}"));
+    }
 }
 
 /// A reduced plan is at the edge of its failure, so its pass does not show that the bug is gone.
