@@ -67,6 +67,16 @@ pub trait World {
     fn ends_turn(&self) -> bool {
         false
     }
+
+    /// True if [`World::ends_turn_before`] is wanted in this turn. Each question costs two context switches.
+    fn watches_files(&self) -> bool {
+        false
+    }
+
+    /// Asked before each call that may change a file, with its name. If true, the call waits for a later turn.
+    fn ends_turn_before(&self, _call: &'static str) -> bool {
+        false
+    }
 }
 
 /// An output of a program.

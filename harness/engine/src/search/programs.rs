@@ -12,6 +12,7 @@ use crate::simulation::scheduling::choices::{Chance, ChoiceKind};
 
 /// A run of programs has few faults, so one whose boundary does not come begins at the next multiple of this time.
 pub const PATIENCE_MS: u64 = 300;
+const BOUNDARIES: [Boundary; 5] = [Boundary::Send, Boundary::Send, Boundary::Receive, Boundary::Disk, Boundary::Disk];
 const MOST_PERCENT: u8 = 10;
 const LONGEST_WAIT_MS: u16 = 8;
 
@@ -45,14 +46,13 @@ pub(crate) fn limit_preemptions(harsh: &mut Harsh) {
     }
 }
 
-/// From its planned time on, each fault waits for a message of the first node that it names.
+/// From its planned time on, each fault waits for a boundary of the first node that it names.
 pub fn move_faults_to_boundaries(plan: &mut RunSpec) {
     for fault in &mut plan.faults {
         let Moment::At { at_ms } = fault.begins else { continue };
         let name = format!("boundary-{}", fault.id + 1);
         let node = fault.names().find(|name| plan.nodes.contains(name)).cloned();
-        let boundary =
-            pick(&[Boundary::Send, Boundary::Send, Boundary::Receive], &mut Seed(fault.seed).stream("boundary"));
+        let boundary = pick(&BOUNDARIES, &mut Seed(fault.seed).stream("boundary"));
 
         fault.begins = Moment::On { on: name.clone(), node, nth: 1, plus_ms: 0 };
         // The time of the nemesis is that of the last complete step.

@@ -163,7 +163,7 @@ impl Simulation {
         let slot = &self.slots[host];
         let clocks = Clocks { uptime: hosts.uptime(host), date: hosts.date(host) };
         let waker = Waker::from(Arc::clone(&slot.signal));
-        let world = OfHost { hosts, host, nemesis: &self.recorder.nemesis };
+        let world = OfHost { hosts, host, nemesis: &self.recorder.nemesis, file_changes: Cell::new(0) };
 
         let turn = hosts.on(host, || self.supervisor.borrow_mut().run(host, clocks, &world, &waker))?;
         slot.due.set(turn.next);
@@ -216,6 +216,7 @@ struct OfHost<'a> {
     hosts: &'a ProgramHosts,
     host: usize,
     nemesis: &'a RefCell<Nemesis>,
+    file_changes: Cell<u64>,
 }
 
 impl World for OfHost<'_> {
@@ -229,6 +230,16 @@ impl World for OfHost<'_> {
 
     fn ends_turn(&self) -> bool {
         self.hosts.fire_triggers(&mut self.nemesis.borrow_mut())
+    }
+
+    fn watches_files(&self) -> bool {
+        self.hosts.watches_files(self.host)
+    }
+
+    fn ends_turn_before(&self, call: &'static str) -> bool {
+        self.hosts.announce_change(self.host, call, self.file_changes.get());
+        self.file_changes.update(|count| count + 1);
+        self.ends_turn()
     }
 }
 

@@ -207,6 +207,10 @@ impl Recorder {
         while self.error.get().is_none() {
             while self.step.get() * MILLISECOND < self.now() {
                 let actions = self.nemesis.borrow_mut().advance(self.step.get());
+                if self.simulated.is_some() && !actions.is_empty() {
+                    // What a program printed before its fault must still be read.
+                    tokio::task::yield_now().await;
+                }
                 actions.into_iter().filter_map(|action| self.record(action)).for_each(&perform);
                 self.step.update(|step| step + 1);
             }

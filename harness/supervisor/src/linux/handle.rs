@@ -120,7 +120,7 @@ impl Supervisor {
     /// the host needs a turn before [`Turn::next`]. Call it at most once for each host and millisecond.
     pub fn run(&mut self, host: usize, clocks: Clocks, world: &dyn World, waker: &Waker) -> Result<Turn, Error> {
         let changes = self.sockets.begin_turn(host, waker);
-        let mut report = self.ask(Order::Run { host, clocks, changes })?;
+        let mut report = self.ask(Order::Run { host, clocks, changes, watches_files: world.watches_files() })?;
 
         loop {
             report = match report {
@@ -133,6 +133,7 @@ impl Supervisor {
                     let chosen: Vec<_> = window.filter_map(|nth| Some((nth, world.preemption(nth)?))).collect();
                     self.connection.exchange(&chosen)?
                 }
+                Report::FileChange { call } => self.connection.exchange(&world.ends_turn_before(table::name(call)))?,
                 Report::Turn { notices, next, closed, woken_hosts } => {
                     self.sockets.close(&closed);
                     for woken in woken_hosts {

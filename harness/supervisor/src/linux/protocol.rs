@@ -40,7 +40,7 @@ pub enum Order {
     // Each of these ends its batch, and is answered.
     WriteFile(PathBuf, Vec<u8>),
     EmptyDirectory(PathBuf),
-    Run { host: usize, clocks: Clocks, changes: Vec<(SocketId, Readiness)> },
+    Run { host: usize, clocks: Clocks, changes: Vec<(SocketId, Readiness)>, watches_files: bool },
     TakeJournal,
 }
 
@@ -53,6 +53,7 @@ pub enum Report {
     Turn { notices: Vec<Notice>, next: Option<Duration>, closed: Vec<SocketId>, woken_hosts: Vec<usize> },
     Socket { closed: Vec<SocketId>, socket: SocketId, call: SocketCall },
     Preemptions { first: u32 },
+    FileChange { call: i64 },
 }
 
 /// The form in which an [`Event`](crate::Event) is sent.

@@ -48,6 +48,7 @@ pub struct Tracer {
     pub hosts_interact: bool,
     /// True if the simulation wants the turn to end after the current call.
     pub ends_turn: bool,
+    watches_files: bool,
     preempts: bool,
     programs: BTreeMap<ProgramId, Program>,
     /// New threads whose first stop came before their creator reported them.
@@ -104,6 +105,7 @@ impl Tracer {
             journal,
             hosts_interact: false,
             ends_turn: false,
+            watches_files: false,
             preempts: false,
             programs: BTreeMap::new(),
             early_children: BTreeSet::new(),
@@ -147,7 +149,8 @@ impl Tracer {
                 write_file(&path, &bytes).context(&format!("writing {}", path.display()))?
             }
             Order::EmptyDirectory(path) => empty_directory(&path).context(&format!("emptying {}", path.display()))?,
-            Order::Run { host, clocks, changes } => {
+            Order::Run { host, clocks, changes, watches_files } => {
+                self.watches_files = watches_files;
                 self.network.apply(&changes);
                 self.inodes.note_first_date(clocks.date);
                 return self.run_turn(host, clocks);

@@ -23,7 +23,7 @@ use crate::simulation::chance::Seed;
 use crate::simulation::host::host_context::FieldValue;
 use crate::simulation::host::machine::START_DATE;
 use crate::simulation::host::{Host, NOBODY, current};
-use crate::simulation::network::boundaries;
+use crate::simulation::network::boundaries::{self, Boundary, Detail};
 use crate::simulation::network::fabric::Fabric;
 use crate::simulation::network::kernel::{self, Descriptor, Kernel, Network};
 use crate::simulation::scheduling::choices::{ChoiceKind, Chooser, Decision, Point};
@@ -198,6 +198,18 @@ impl ProgramHosts {
         // The sockets have called their own wakers.
         kernel::with(Kernel::take_woken);
         self.step += 1;
+    }
+
+    /// True if a fault waits for a change of this host's files.
+    pub fn watches_files(&self, host: Host) -> bool {
+        let waits =
+            |watch: &Watch| watch.node.is_none_or(|node| node == host) && watch.trigger.waits_for(Boundary::Disk);
+        self.began.is_some() && self.watches.borrow().iter().any(waits)
+    }
+
+    /// The number of `earlier` changes in this turn belongs to the kind, so that a fault also comes between two writes.
+    pub fn announce_change(&self, host: Host, call: &'static str, earlier: u64) {
+        boundaries::cross(host, Boundary::Disk, || Detail::Numbered(call, earlier.min(2)));
     }
 
     /// Returns true if a fault begins at a boundary that was crossed since the last call.

@@ -87,6 +87,10 @@ impl Triggers {
         self.take_due(crossing.boundary, kind, now_ms)
     }
 
+    pub fn waits_for(&self, boundary: Boundary) -> bool {
+        self.waiting.iter().any(|waiting| waiting.trigger.boundary == boundary)
+    }
+
     /// Removes a trigger that waits at this time, and returns its name.
     pub fn take_armed(&mut self, now_ms: u64) -> Option<String> {
         (self.waiting.first()?.trigger.after_ms <= now_ms).then(|| self.waiting.remove(0).trigger.name)
@@ -126,6 +130,7 @@ impl Run {
 fn kind_of(detail: &Detail, nemesis: &Nemesis) -> u64 {
     match detail {
         Detail::Named(name) => xxh3_64(name.as_bytes()),
+        Detail::Numbered(name, position) => mix(&[xxh3_64(name.as_bytes()), *position]),
         Detail::Datagram(bytes) if let Some(name) = nemesis.message_kind(bytes) => xxh3_64(name.as_bytes()),
         Detail::Datagram(bytes) | Detail::Stream(bytes) => xxh3_64(guess_kind(bytes).as_bytes()),
     }

@@ -15,7 +15,7 @@ pub enum Boundary {
     Send,
     /// A node reads a datagram or from a connection.
     Receive,
-    /// A sync begins or ends, or a file is created, renamed, truncated or removed.
+    /// A sync begins or ends, or a file is created, renamed, truncated or removed. A program is about to change a file.
     Disk,
     /// A node opens or accepts a connection.
     Connection,
@@ -33,6 +33,8 @@ pub struct Crossing {
 /// The name or the data from which the kind of a crossing is derived.
 pub enum Detail {
     Named(&'static str),
+    /// A call, with its position in a series.
+    Numbered(&'static str, u64),
     Datagram(Vec<u8>),
     /// The beginning of the data.
     Stream(Vec<u8>),

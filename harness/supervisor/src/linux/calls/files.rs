@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use libc::*;
-use rustix::fs::{Mode, OFlags};
+use rustix::fs::{FileType, Mode, OFlags};
 use rustix::io::Errno;
 
 use super::status::Inode;
@@ -12,12 +12,30 @@ use crate::linux::tracer::Tracer;
 use crate::linux::tracer::clock::{MICROSECOND, NANOSECOND, Nanos, SECOND};
 use crate::linux::tracer::thread::{Reason, Wait};
 
-pub fn open(tracer: &mut Tracer, call: &mut Call) -> Handled {
-    let flags = match call.number {
+/// True if the call may change the content or the name of a file.
+pub fn may_change(tracer: &Tracer, call: &Call) -> bool {
+    match call.number {
+        SYS_open | SYS_openat | SYS_creat => open_flags(call) & (O_CREAT | O_TRUNC) != 0,
+        SYS_write | SYS_writev | SYS_pwrite64 | SYS_pwritev | SYS_sendfile => {
+            tracer.descriptor(call, call.int(0)).is_ok_and(|target| target.kind() == FileType::RegularFile)
+        }
+        SYS_rename | SYS_renameat | SYS_renameat2 | SYS_link | SYS_linkat | SYS_symlink | SYS_symlinkat => true,
+        SYS_unlink | SYS_unlinkat | SYS_mkdir | SYS_mkdirat | SYS_rmdir => true,
+        SYS_truncate | SYS_ftruncate | SYS_fallocate => true,
+        _ => false,
+    }
+}
+
+fn open_flags(call: &Call) -> i32 {
+    match call.number {
         SYS_open => call.int(1),
         SYS_openat => call.int(2),
         _ => O_CREAT | O_TRUNC,
-    };
+    }
+}
+
+pub fn open(tracer: &mut Tracer, call: &mut Call) -> Handled {
+    let flags = open_flags(call);
     if flags & (O_CREAT | O_TRUNC) == 0 && !tracer.inodes.has_fifos {
         return Ok(Outcome::Pass);
     }
@@ -109,7 +127,8 @@ fn modify(tracer: &mut Tracer, call: &Call, path: &Path) {
     }
 }
 
-fn modify_parent(tracer: &mut Tracer, call: &Call, path: &Path) {
+fn modify_parent(tracer: &mut Tracer, call: &mut Call, path: &Path) {
+    call.note_written(path.file_name().unwrap_or_default().as_encoded_bytes());
     modify(tracer, call, path.parent().unwrap_or(path));
 }
 

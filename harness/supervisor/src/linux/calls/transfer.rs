@@ -96,6 +96,10 @@ fn send_real(tracer: &mut Tracer, call: &mut Call, descriptor: Descriptor, messa
     if call.is_first_attempt() {
         call.note_written(&message.gather(0, HASHED_BYTES)?);
     }
+    if matches!(call.number, SYS_pwrite64 | SYS_pwritev) {
+        let offset = call.arguments[3];
+        call.note_written(&offset.to_ne_bytes());
+    }
     if let Some(receiver) = message.receiver()? {
         unix::check_peer(tracer, call, &receiver)?;
     }

@@ -12,7 +12,7 @@ use super::thread::{Reason, Wait};
 use crate::Error;
 use crate::journal::Entry;
 use crate::linux::Context;
-use crate::linux::calls::{Call, Failure, Outcome, Restart};
+use crate::linux::calls::{Call, Failure, Outcome, Restart, files};
 use crate::linux::protocol::{Notice, PREEMPTION_WINDOW, Report};
 use crate::linux::sys::tracee::{Registers, Tid};
 use crate::linux::table::{self, Class};
@@ -87,6 +87,11 @@ impl Tracer {
             return self.handle(call);
         }
 
+        if self.watches_files && files::may_change(self, &call) {
+            self.channel.send(&Report::FileChange { call: call.number }).context("announcing a change of a file")?;
+            self.ends_turn = self.channel.receive().context("receiving the end of a turn")?;
+        }
+
         let is_point = self.preempts && matches!(table::class(call.number), Class::Preemptible(_));
         if is_point && let Some(delay) = self.next_preemption(&call)? {
             let pause = Wait::pause(call.clock, delay.as_nanos() as Nanos);
@@ -94,7 +99,7 @@ impl Tracer {
             return Ok(Step::Waits(Wait { reason: Reason::Preempted, ..pause }));
         }
 
-        if is_slice_over {
+        if is_slice_over || self.ends_turn {
             self.thread(thread).call = Some(call);
             return Ok(Step::Yields);
         }

@@ -31,6 +31,8 @@ pub struct Run {
 
 pub struct Preemptions {
     pub every: Option<u32>,
+    /// The turn ends before this call changes a file.
+    pub before: Option<&'static str>,
 }
 
 impl World for Preemptions {
@@ -40,6 +42,14 @@ impl World for Preemptions {
 
     fn ends_turn(&self) -> bool {
         true
+    }
+
+    fn watches_files(&self) -> bool {
+        self.before.is_some()
+    }
+
+    fn ends_turn_before(&self, call: &'static str) -> bool {
+        self.before == Some(call)
     }
 
     fn preemption(&self, nth: u32) -> Option<Duration> {
@@ -63,7 +73,7 @@ impl Run {
 
         Run {
             supervisor: Supervisor::start(&setup).expect("the supervisor starts"),
-            world: Preemptions { every: None },
+            world: Preemptions { every: None, before: None },
             output: String::new(),
             now: Duration::ZERO,
             frozen_at: Duration::MAX,
@@ -103,7 +113,7 @@ impl Run {
         }
     }
 
-    fn run_turn(&mut self, host: usize) -> Result<(), String> {
+    pub fn run_turn(&mut self, host: usize) -> Result<(), String> {
         let uptime = self.now.min(self.frozen_at);
         let clocks = Clocks { uptime, date: DATES[host] + uptime };
         let waker = Arc::clone(&self.woken[host]).into();

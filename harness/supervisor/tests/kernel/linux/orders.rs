@@ -158,6 +158,17 @@ fn a_message_can_end_a_turn() {
     assert_eq!(output, "1 2 3 ");
 }
 
+fn a_kill_can_come_between_a_truncation_and_its_write() {
+    let mut run = Run::new(1);
+    run.world.before = Some("write");
+    run.spawn(0, &["sh", "-c", "echo saving; echo new > file"]);
+    run.run_turn(0).expect("the shell runs");
+    run.supervisor.kill_host(0);
+
+    run.now += Duration::from_millis(1);
+    assert_eq!(output_of(&mut run, 0, "wc -c < file"), "saving\n0\n");
+}
+
 fn only_essential_options_end_a_run() {
     let mut run = Run::new(1);
     let program = run.spawn(0, &[&own_path(), PROBE_FLAG, "socket_options"]);
