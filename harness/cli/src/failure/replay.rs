@@ -137,19 +137,21 @@ fn report_exact(
         (None, None) => print("replayed a plan without a recorded run: nothing to compare with"),
     }
     if has_moved && status == Status::Differs {
+        print("the machine, the programs or their variables are not those of its servers/environment.txt");
+        #[cfg(unix)]
         print_changed_environment(&folder, &judged);
     }
     warn_of_lucky_timing(pairing, &judged);
     Ok(status)
 }
 
-/// The first word of each line of that file is a hash, or the name of this program.
+/// The first word of each line of `environment.txt` is a hash, or the name of this program.
+#[cfg(unix)]
 fn print_changed_environment(folder: &Path, judged: &JudgedRun) {
     let read = |servers: &Path| std::fs::read_to_string(servers.join("environment.txt")).unwrap_or_default();
     let recorded = read(&folder.join("servers"));
     let present = judged.execution.server_files.as_ref().map(|files| read(files.path())).unwrap_or_default();
 
-    print("the machine, the programs or their variables are not those of its servers/environment.txt");
     let changed = present.lines().filter(|line| !recorded.contains(line));
     for (_, part) in changed.filter_map(|line| line.split_once(' ')).take(3) {
         print(format_args!("  changed: {part:.100}"));

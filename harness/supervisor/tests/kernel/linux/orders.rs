@@ -13,7 +13,7 @@ pub const TESTS: &[(&str, fn())] = named! {
     the_seed_decides_all_that_a_program_sees an_unsupported_call_is_named a_failed_start_is_explained
     large_input_arrives files_bear_the_date_of_their_host hosts_wake_each_other programs_can_be_stopped
     the_real_machine_is_untouched endless_loops_are_named a_frozen_clock_pauses_no_thread refused_overlays_are_listed
-    a_message_can_end_a_turn only_essential_options_end_a_run
+    a_message_can_end_a_turn a_kill_can_come_between_a_truncation_and_its_write only_essential_options_end_a_run
 };
 
 fn shell(run: &mut Run, host: usize, script: &str) -> ProgramId {
