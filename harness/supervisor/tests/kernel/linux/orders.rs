@@ -162,10 +162,12 @@ fn a_kill_can_come_between_a_truncation_and_its_write() {
     let mut run = Run::new(1);
     run.world.before = Some("write");
     run.spawn(0, &["sh", "-c", "echo saving; echo new > file"]);
-    run.run_turn(0).expect("the shell runs");
+    while run.output.is_empty() {
+        run.run_turn(0).expect("the shell runs");
+        run.now += Duration::from_millis(1);
+    }
     run.supervisor.kill_host(0);
 
-    run.now += Duration::from_millis(1);
     assert_eq!(output_of(&mut run, 0, "wc -c < file"), "saving\n0\n");
 }
 
