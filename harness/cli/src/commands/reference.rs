@@ -5,6 +5,7 @@ use std::path::Path;
 
 use clap::CommandFactory;
 use shakedown_engine::faults::{Group, Kind, Runner};
+use shakedown_engine::search::programs;
 
 use super::Arguments;
 
@@ -45,14 +46,15 @@ The third column of marks is for an installed PostgreSQL or Redis as the target;
 ";
 
 fn faults() -> String {
-    const RUNNERS: [Runner; 5] =
-        [Runner::Simulation, Runner::Processes, Runner::ServerInStep, Runner::Maelstrom, Runner::Programs];
+    const RUNNERS: [Runner; 4] = [Runner::Simulation, Runner::Processes, Runner::ServerInStep, Runner::Maelstrom];
 
+    let mark = |is_possible| if is_possible { "✓" } else { "" };
     let mut page = FAULTS.to_owned();
     for (name, group) in Group::ALL.iter() {
         for kind in Kind::ALL.iter().filter(|kind| kind.group() == *group) {
-            let marks = RUNNERS.map(|runner| if kind.runs_in(runner) { "✓" } else { "" }).join(" | ");
-            page += &format!("| `{kind}` | {name} | {marks} | {} |\n", kind.summary());
+            let marks = RUNNERS.map(|runner| mark(kind.runs_in(runner))).join(" | ");
+            let simulated = mark(programs::is_simulated(*kind));
+            page += &format!("| `{kind}` | {name} | {marks} | {simulated} | {} |\n", kind.summary());
         }
     }
     page

@@ -8,7 +8,7 @@ use clap::Args;
 use shakedown_engine::faults::{Group, Kind, Runner};
 use shakedown_engine::plan::{MOST_NODES, Network};
 use shakedown_engine::run::catalogue::{Deployed, Pairing};
-use shakedown_engine::search::{Rollout, Scenario, is_damaging};
+use shakedown_engine::search::{Rollout, Scenario, is_damaging, programs};
 use shakedown_processes::{Definition, INCLUDED, Origin};
 use shakedown_results::plural;
 use shakedown_system::{DefectInfo, ModeInfo, SystemInfo};
@@ -428,9 +428,9 @@ pub(crate) enum Refused {
 }
 
 fn is_in_groups_of_programs(kind: Kind, pairing: &dyn Pairing) -> bool {
-    let runner = if pairing.repeats() { Runner::Programs } else { Runner::Processes };
+    let is_possible = if pairing.repeats() { programs::is_simulated(kind) } else { kind.runs_in(Runner::Processes) };
     // Few real servers promise anything about damaged files.
-    kind.runs_in(runner) && ![Kind::Rot, Kind::Truncate].contains(&kind)
+    is_possible && ![Kind::Rot, Kind::Truncate].contains(&kind)
 }
 
 /// The kinds of faults in a list, for a mode. Of a group, only the kinds that the mode supports.

@@ -25,7 +25,7 @@ impl FaultFamily for ClockJump {
     const NAME: &'static str = "clock-jump";
     const SUMMARY: &'static str = "clocks are ahead or behind by a fixed time, and correct again afterwards";
     const GROUP: Group = Group::Clock;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[];
 
@@ -64,7 +64,7 @@ impl FaultFamily for ClockDrift {
     const NAME: &'static str = "clock-drift";
     const SUMMARY: &'static str = "clocks run fast or slow; the resulting offset remains afterwards";
     const GROUP: Group = Group::Clock;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[];
 
@@ -111,7 +111,7 @@ impl FaultFamily for ClockStrobe {
     const NAME: &'static str = "clock-strobe";
     const SUMMARY: &'static str = "clocks repeatedly jump forward and back";
     const GROUP: Group = Group::Clock;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[];
 
@@ -158,7 +158,7 @@ impl FaultFamily for ClockFreeze {
     const NAME: &'static str = "clock-freeze";
     const SUMMARY: &'static str = "clocks stop, and are correct again afterwards";
     const GROUP: Group = Group::Clock;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[];
 

@@ -50,8 +50,6 @@ pub enum Runner {
     Processes,
     /// Nodes that speak Maelstrom's protocol.
     Maelstrom,
-    /// The programs of a system file inside the simulation.
-    Programs,
 }
 
 /// A condition without which a fault is not injected.

@@ -47,7 +47,7 @@ impl FaultFamily for PauseClients {
     const NAME: &'static str = "pause-clients";
     const SUMMARY: &'static str = "half of the real client programs are suspended, as by a garbage collection";
     const GROUP: Group = Group::Clients;
-    const RUNNERS: &[Runner] = &[Runner::Processes, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Processes];
     const NEEDS: &[Need] = &[Need::SystemFile];
     const TAGS: &[Tag] = &[Tag::BeyondMost];
 
@@ -85,7 +85,7 @@ impl FaultFamily for OwnCommand {
     const NAME: &'static str = "command";
     const SUMMARY: &'static str = "a command of the system file runs on a real node, and is undone when the fault ends";
     const GROUP: Group = Group::Cluster;
-    const RUNNERS: &[Runner] = &[Runner::Processes, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Processes];
     const NEEDS: &[Need] = &[Need::SystemFile];
     const TAGS: &[Tag] = &[Tag::BeyondMost];
 

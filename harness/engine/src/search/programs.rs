@@ -4,6 +4,7 @@
 use rand::RngExt;
 
 use super::pick;
+use crate::faults::{Group, Kind, Runner};
 use crate::plan::spec::{EngineSpec, Harsh, RunSpec};
 use crate::plan::{Moment, Trigger};
 use crate::simulation::chance::Seed;
@@ -15,6 +16,14 @@ pub const PATIENCE_MS: u64 = 300;
 const BOUNDARIES: [Boundary; 5] = [Boundary::Send, Boundary::Send, Boundary::Receive, Boundary::Disk, Boundary::Disk];
 const MOST_PERCENT: u8 = 10;
 const LONGEST_WAIT_MS: u16 = 8;
+
+/// True if the simulation has this fault for the programs of a system file. Their files are the real kernel's.
+pub fn is_simulated(kind: Kind) -> bool {
+    match kind {
+        Kind::ClockDrift | Kind::ClockFreeze | Kind::LateMessage | Kind::Stall | Kind::Reset | Kind::Wipe => true,
+        _ => kind.runs_in(Runner::Processes) && kind.group() != Group::Disk,
+    }
+}
 
 /// True if the faults of a drawn plan begin at boundaries. Such seeds come in pairs, because the kinds of faults alternate.
 pub fn strikes_at_boundaries(plan: &RunSpec) -> bool {

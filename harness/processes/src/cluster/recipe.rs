@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use shakedown_engine::faults::{AnyFault, Group, Kind, Need, Runner};
 use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::search::programs;
 use shakedown_engine::stand_ins::installed::{find_program, is_open_to_all};
 
 use super::keeper::protocol::Program;
@@ -232,7 +233,7 @@ fn find(values: Placeholders<'_>, names: &str) -> Result<String, String> {
 pub fn impossible(kind: Kind, is_simulated: bool) -> Option<String> {
     if is_simulated {
         let reason = || format!("{kind} is not simulated for programs: choose other --faults, or --simulate=false");
-        return (!kind.runs_in(Runner::Programs)).then(reason);
+        return (!programs::is_simulated(kind)).then(reason);
     }
 
     if !kind.runs_in(Runner::Processes) {

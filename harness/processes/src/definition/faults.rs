@@ -2,6 +2,7 @@
 
 use serde::Deserialize;
 use shakedown_engine::faults::{Group, Kind, Runner, Tag};
+use shakedown_engine::search::programs;
 
 use super::{Definition, Role, Words, check_name, position};
 
@@ -10,7 +11,7 @@ const AIMED: [Kind; 6] = [Kind::Partition, Kind::OneWay, Kind::Flapping, Kind::S
 
 /// True if real or simulated time has the fault for the programs of a system file.
 pub fn meets_programs(kind: Kind) -> bool {
-    kind.runs_in(Runner::Processes) || kind.runs_in(Runner::Programs)
+    kind.runs_in(Runner::Processes) || programs::is_simulated(kind)
 }
 
 /// A fault of the user's.

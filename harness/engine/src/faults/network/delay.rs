@@ -14,7 +14,7 @@ impl FaultFamily for Delay {
     const NAME: &'static str = "delay";
     const SUMMARY: &'static str = "messages are delayed by random times and overtake each other";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes, Runner::Maelstrom, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes, Runner::Maelstrom];
     const NEEDS: &[Need] = &[Need::Namespaces];
     const TAGS: &[Tag] = &[];
 

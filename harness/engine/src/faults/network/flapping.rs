@@ -16,7 +16,7 @@ impl FaultFamily for Flapping {
     const NAME: &'static str = "flapping";
     const SUMMARY: &'static str = "some nodes are repeatedly cut off from the others and reconnected";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes];
     const NEEDS: &[Need] = &[Need::Nodes(2), Need::Namespaces];
     const TAGS: &[Tag] = &[];
 

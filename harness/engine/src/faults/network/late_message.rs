@@ -40,7 +40,7 @@ impl FaultFamily for LateMessage {
     const SUMMARY: &'static str =
         "datagrams of one kind, all or a few, arrive up to seconds late, or a late copy does; others are on time";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Maelstrom, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Maelstrom];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[];
 

@@ -14,7 +14,7 @@ impl FaultFamily for Loss {
     const NAME: &'static str = "loss";
     const SUMMARY: &'static str = "messages are lost";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes, Runner::Maelstrom, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes, Runner::Maelstrom];
     const NEEDS: &[Need] = &[Need::Namespaces];
     const TAGS: &[Tag] = &[];
 

@@ -39,7 +39,7 @@ impl FaultFamily for SlowLink {
     const NAME: &'static str = "slow-link";
     const SUMMARY: &'static str = "messages from and to some nodes take longer, or only those in one direction";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes];
     const NEEDS: &[Need] = &[Need::Namespaces];
     const TAGS: &[Tag] = &[];
 
@@ -93,7 +93,7 @@ impl FaultFamily for Reorder {
     const NAME: &'static str = "reorder";
     const SUMMARY: &'static str = "some messages are so late that later ones overtake them";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
     const NEEDS: &[Need] = &[Need::Namespaces];
     const TAGS: &[Tag] = &[];
 
@@ -134,7 +134,7 @@ impl FaultFamily for Duplicate {
     const NAME: &'static str = "duplicate";
     const SUMMARY: &'static str = "datagrams arrive twice, the second time later; TCP data does not";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes, Runner::Maelstrom, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes, Runner::Maelstrom];
     const NEEDS: &[Need] = &[Need::Namespaces];
     const TAGS: &[Tag] = &[];
 
@@ -209,7 +209,7 @@ impl FaultFamily for Stall {
     const SUMMARY: &'static str =
         "TCP connections of some nodes transfer nothing for a while; no data is lost, no connection is reset";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[];
 
@@ -239,7 +239,7 @@ impl FaultFamily for Reset {
     const SUMMARY: &'static str =
         "all connections from and to some nodes are reset at both ends; new ones can be opened at once";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[Tag::Instant];
 

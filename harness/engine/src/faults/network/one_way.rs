@@ -16,8 +16,7 @@ impl FaultFamily for OneWay {
     const NAME: &'static str = "one-way";
     const SUMMARY: &'static str = "messages from some nodes do not reach others; the opposite direction works";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] =
-        &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom];
     const NEEDS: &[Need] = &[Need::Nodes(2), Need::Namespaces];
     const TAGS: &[Tag] = &[];
 

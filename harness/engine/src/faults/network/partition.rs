@@ -15,8 +15,7 @@ impl FaultFamily for Partition {
     const NAME: &'static str = "partition";
     const SUMMARY: &'static str = "nodes on different sides cannot reach each other: halves, one node, the leader, nodes without clients, or clients on both sides";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] =
-        &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom];
     const NEEDS: &[Need] = &[Need::Nodes(2), Need::Namespaces];
     const TAGS: &[Tag] = &[];
 

@@ -14,7 +14,7 @@ impl FaultFamily for Ring {
     const NAME: &'static str = "ring";
     const SUMMARY: &'static str = "every node reaches a majority, but no two nodes reach the same one";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes, Runner::Maelstrom, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes, Runner::Maelstrom];
     const NEEDS: &[Need] = &[Need::Nodes(3), Need::Namespaces];
     const TAGS: &[Tag] = &[];
 
@@ -69,7 +69,7 @@ impl FaultFamily for Bridge {
     const NAME: &'static str = "bridge";
     const SUMMARY: &'static str = "two halves cannot reach each other; one node reaches both";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
     const NEEDS: &[Need] = &[Need::Nodes(3), Need::Namespaces];
     const TAGS: &[Tag] = &[];
 

@@ -15,7 +15,7 @@ impl FaultFamily for GracefulStop {
     const NOTED_AS: &'static str = Kill::NAME;
     const SUMMARY: &'static str = "processes get SIGTERM, and are killed if they outlast the fault";
     const GROUP: Group = Group::Process;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
     const NEEDS: &[Need] = &[Need::Signals];
     const TAGS: &[Tag] = &[];
 

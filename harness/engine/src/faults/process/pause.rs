@@ -14,8 +14,7 @@ impl FaultFamily for Pause {
     const NAME: &'static str = "pause";
     const SUMMARY: &'static str = "processes are suspended, and messages arrive when they resume; in the mild simulation, tasks of `tokio::spawn` keep running";
     const GROUP: Group = Group::Process;
-    const RUNNERS: &[Runner] =
-        &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[];
 
@@ -46,7 +45,7 @@ impl FaultFamily for SlowNode {
     const NAME: &'static str = "slow-node";
     const SUMMARY: &'static str = "processes alternately run for a millisecond and are suspended for several";
     const GROUP: Group = Group::Process;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[];
 

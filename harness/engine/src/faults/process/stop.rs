@@ -14,8 +14,7 @@ impl FaultFamily for Crash {
     const NAME: &'static str = "crash";
     const SUMMARY: &'static str = "processes crash and restart at once";
     const GROUP: Group = Group::Process;
-    const RUNNERS: &[Runner] =
-        &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[Tag::Instant, Tag::Kills];
 
@@ -44,8 +43,7 @@ impl FaultFamily for Kill {
     const NAME: &'static str = "kill";
     const SUMMARY: &'static str = "processes are killed and stay down for a while";
     const GROUP: Group = Group::Process;
-    const RUNNERS: &[Runner] =
-        &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[Tag::Kills];
 
@@ -107,7 +105,7 @@ impl FaultFamily for Wipe {
     const NAME: &'static str = "wipe";
     const SUMMARY: &'static str = "machines are replaced by empty ones with the same names";
     const GROUP: Group = Group::Disk;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes, Runner::Programs];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
     const NEEDS: &[Need] = &[Need::SimulatedDisk, Need::Tolerance];
     const TAGS: &[Tag] = &[Tag::BeyondMost, Tag::Kills, Tag::Damages];
 

@@ -161,11 +161,9 @@ fn a_message_can_end_a_turn() {
 fn a_kill_can_come_between_a_truncation_and_its_write() {
     let mut run = Run::new(1);
     run.world.before = Some("write");
-    run.spawn(0, &["sh", "-c", "echo saving; echo new > file"]);
-    while run.output.is_empty() {
-        run.run_turn(0).expect("the shell runs");
-        run.now += Duration::from_millis(1);
-    }
+    shell(&mut run, 0, "echo saving; echo new > file");
+    run.run_turn(0).expect("the shell runs");
+    run.now += Duration::from_millis(1);
     run.supervisor.kill_host(0);
 
     assert_eq!(output_of(&mut run, 0, "wc -c < file"), "saving\n0\n");
