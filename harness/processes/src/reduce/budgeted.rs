@@ -220,7 +220,8 @@ impl Search<'_> {
 
         for batch in untried.chunks(self.effort.threads.max(1)) {
             let pairing = self.pairing;
-            let (failure, best) = (&self.failure, &self.best);
+            let failure = &self.failure;
+            let best = &self.best;
             let fails = |run: &JudgedRun| {
                 let is_new = best.record.is_accepted() || !run.record.is_accepted();
                 is_new && failure.is_kept_by(run, best) && run.record.abort_reason().is_none()

@@ -14,7 +14,7 @@ use crate::linux::tracer::thread::Wait;
 
 const MOST_DESCRIPTORS: usize = 1 << 20;
 
-/// How a call passes its timeout.
+/// The format of the timeout among the arguments of a call.
 #[derive(Clone, Copy)]
 enum Timeout {
     Milliseconds {

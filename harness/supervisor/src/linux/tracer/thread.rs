@@ -75,7 +75,7 @@ pub struct Thread {
     /// True if a signal may have arrived since it last ran its own code.
     pub is_signalled: bool,
     pub ending: Option<Ending>,
-    /// How often it was paused in a loop since its last stop.
+    /// The number of times that the thread was paused in a loop since its last stop.
     pub spin_pauses: u32,
     pub signals_since_call: u32,
     last_call: i64,
