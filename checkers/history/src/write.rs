@@ -139,10 +139,9 @@ fn write_nemesis(event: &NemesisEvent, is_numbered: bool, out: &mut Vec<u8>) -> 
 
 fn write_head(index: Option<u64>, time: Option<u64>, out: &mut Vec<u8>) -> io::Result<()> {
     out.extend_from_slice(b"{");
-    for (name, number) in [("index", index), ("time", time)] {
+    for (name, number) in [("\"index\":", index), ("\"time\":", time)] {
         if let Some(number) = number {
-            write_text(name, out)?;
-            out.extend_from_slice(b":");
+            out.extend_from_slice(name.as_bytes());
             write_number(number, out)?;
             out.extend_from_slice(b",");
         }

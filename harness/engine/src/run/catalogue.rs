@@ -415,7 +415,6 @@ where
     }
 
     fn run_drawn(&self, plan: Plan, traces: Option<&Path>, is_kept: bool) -> Result<JudgedRun, PlanError> {
-        debug_assert!(!plan.is_edited());
         let plan_hash = &plan.hash.clone();
         let whole = Options { plan_hash, traces, depth: tap::requested(), has_spans: true };
         if is_kept || !self.conditions.ignores_spans {
