@@ -65,7 +65,10 @@ impl EngineChoice<'_> {
 
 /// Creates the source of a harsh run's choices. A plan with other latencies makes other choices too.
 pub(super) fn chooser(spec: &RunSpec, harsh: &Harsh, own_nodes: usize) -> Arc<Chooser> {
-    let from_start = spec.branch.filter(|branch| branch.at_ms == 0);
-    let seed = mix(&[Seed(spec.seed).below("choices").0, from_start.map_or(0, |branch| branch.seed)]);
+    let base = Seed(spec.seed).below("choices").0;
+    let seed = match &spec.branch {
+        Some(branch) if branch.at_ms == 0 => mix(&[base, branch.seed]),
+        _ => mix(&[base, 0]),
+    };
     Arc::new(Chooser::new(seed, &super::hosts::names(spec), own_nodes, &harsh.chances, &harsh.choices))
 }
