@@ -35,7 +35,7 @@ fn new_overwrites_nothing() {
 #[test]
 fn faults_that_are_impossible_are_refused() {
     let mut project = Project::new("python");
-    project.expect(&format!("{RUN} --faults misread"), 2, "store does not support misread");
+    project.expect(&format!("{RUN} --faults misread"), 2, "Shakedown can't inject misread into the programs");
     project.namespaces = "off";
     project.expect(&format!("{RUN} --faults loss"), 2, "loss needs namespaces");
 }

@@ -144,6 +144,10 @@ pub fn bands<'a>(record: &'a RunRecord, trace: &'a [TraceLine], end: u64) -> Vec
             _ => continue,
         };
         let bands = &mut bands[row];
+        // Programs start before their trace does.
+        if bands.is_empty() && matches!(state, State::Down | State::Still) {
+            bands.push(Band { from: 0, to: end, state: State::Up, epoch: None, version: None });
+        }
         if let Some(last) = bands.last()
             && state.is_paused()
             && !last.state.is_paused()

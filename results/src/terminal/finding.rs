@@ -57,7 +57,10 @@ pub fn explained_finding(
         lines.extend(record.planted_bug.iter().flat_map(|bug| labelled("Planted", &bug.wrong, 2)));
         lines.extend(record.mixed_versions.iter().flat_map(|mixed| labelled("Version", &mixed.describe(), 1)));
     }
-    lines.extend(record.needs().iter().flat_map(|needs| labelled("Needs", needs, 2)));
+    if let (Some(needs), Some(shrunk)) = (record.needs(), &record.shrunk) {
+        let doubt = if shrunk.is_minimal { "" } else { shrunk.minimality() };
+        lines.extend(labelled("Needs", &(needs + doubt), 2));
+    }
     lines.extend(explanation.and_then(Explanation::steadiness).iter().flat_map(|words| labelled("Timing", words, 1)));
     if let Some(difference) = record.difference() {
         lines.extend(labelled("Differs", &format!("This run does not repeat: {difference}"), 3));

@@ -495,6 +495,8 @@ fn shrink_failures(records: &[RunRecord], out: &Path, known: &[KeptFile], argume
         let Ok(Reduction::Reduced { run: mut shrunk, .. }) = reduction else { continue };
         if !INTERRUPTED.load(Ordering::Relaxed) {
             shrunk.record.turning_point = quick_turning_point(&pairing, &shrunk, threads);
+        } else if !is_smaller(&shrunk.record) {
+            break;
         }
         drop(activity);
         match shrunk.save(out, &campaign::replay) {
@@ -508,4 +510,9 @@ fn shrink_failures(records: &[RunRecord], out: &Path, known: &[KeptFile], argume
         smaller.push(shrunk.record);
     }
     smaller
+}
+
+fn is_smaller(reduced: &RunRecord) -> bool {
+    let mut sizes = reduced.shrunk.iter().flat_map(|shrunk| [shrunk.operations, shrunk.faults]);
+    sizes.any(|[before, after]| after < before)
 }

@@ -197,13 +197,9 @@ pub(crate) fn notes(runs: &Tally) -> Vec<String> {
     // A pass counts its operations in the lines of its worth.
     let has_passed = runs.with_verdict(VerdictWord::Valid) == runs.totals().runs;
     lines.extend((is_complete && !has_passed).then(|| format!("Operations: {ok} ok, {fail} fail, {info} info")));
-    lines.extend(
-        modes
-            .values()
-            .flatten()
-            .any(|(run, _)| run.is_real())
-            .then(|| "Real runs do not repeat: `replay` and `shrink` run a plan several times".to_owned()),
-    );
+    if modes.values().flatten().any(|(run, _)| run.is_real()) {
+        lines.push("Runs in real time do not repeat: `replay` and `shrink` run their plans several times".to_owned());
+    }
     lines
 }
 

@@ -192,6 +192,11 @@ impl Kind {
 
     /// Explains why no plan of a mode may have this fault.
     pub fn refusal(self, system: &SystemInfo, mode: &ModeInfo) -> Option<String> {
+        let has_system_file = Kind::Truncate.is_in(&mode.endures);
+        if has_system_file && self.is_in(&mode.never_meets) {
+            return Some(format!("Shakedown can't inject {self} into the programs of a system file"));
+        }
+
         let problem = if self.needs(Need::Operator) && !self.is_in(mode.operator) {
             format!("has no operator interface for {self}")
         } else if self.needs(Need::Flag) && !mode.operator.contains(&"flag-on") {

@@ -29,8 +29,11 @@ pub fn missing_namespaces() -> Option<&'static str> {
         if env::var_os("SHAKEDOWN_NAMESPACES").is_some_and(|value| value == "off") {
             return Some("SHAKEDOWN_NAMESPACES is off".to_owned());
         }
-        let (address, hosts_file) = (Ipv4Addr::new(10, 77, 0, 1), Some("/etc/hosts".into()));
-        let site = Site { address, hosts_file, ..Site::plain("trial", Path::new("/")) };
+        let site = Site {
+            address: Ipv4Addr::new(10, 77, 0, 1),
+            hosts_file: Some("/etc/hosts".into()),
+            ..Site::plain("trial", Path::new("/"))
+        };
         match KeptHost::open(&site) {
             // Removing namespaces takes longer than creating them.
             Ok(trial) => thread::Builder::new().spawn(|| drop(trial)).err().map(|error| error.to_string()),

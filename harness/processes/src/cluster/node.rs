@@ -351,7 +351,7 @@ impl Node {
         require(self.state.borrow().is_running, "its server has not started".to_owned())?;
         match probe {
             Probe::Port(port) => {
-                self.host.ask(&Order::Connect(*port)).await.map_err(|error| format!("{{host}}:{{port}}: {error}"))
+                self.host.ask(&Order::Connect(*port)).await.map_err(|error| format!("its port {port}: {error}"))
             }
             Probe::Log(text) => require(self.state.borrow().has_logged_ready, format!("it has not logged {text:?}")),
             Probe::Command(program, text) => {

@@ -24,6 +24,7 @@ use crate::definition::terms::{RECOVERS, Recovery, Terms};
 use crate::workloads::served::OWN;
 
 const FOR_OUTAGE: &str = "Allow more `ready_ms`, or make this a failure with --claim recovers";
+const FOR_NO_SUCCESS: &str = "No request of this run succeeded, so check the client's command and address";
 
 /// The default time to converge, once messages flow again.
 const CONVERGENCE_MS: u64 = 10_000;
@@ -121,6 +122,7 @@ impl Driver<'_> {
             Recovery::Expected if self.has_stopped_serving() => {
                 (None, format!("all nodes are ready, but no request succeeds any more: {problem}"))
             }
+            _ if self.has_never_served() => return format!("{problem}. {FOR_NO_SUCCESS}").into(),
             Recovery::Expected | Recovery::NotExpected => return format!("{problem}. {FOR_OUTAGE}").into(),
         };
         self.recorder.findings.borrow_mut().push(Finding {
@@ -130,6 +132,13 @@ impl Driver<'_> {
             at: self.recorder.now(),
         });
         problem.into()
+    }
+
+    /// True if the nodes are ready, but no request has ever succeeded.
+    fn has_never_served(&self) -> bool {
+        let shared = &self.recorder.clients;
+        let history = shared.history.borrow();
+        shared.phase.get() > Phase::Healed && history.so_far().operations().all(|one| one.outcome() != Outcome::Ok)
     }
 
     /// True if requests succeeded before the healing, but no read and no probe did after it.

@@ -106,7 +106,8 @@ impl Run {
                     *next = Some(self.now);
                 }
             }
-            let (next, host) = (0..2).filter_map(|host| Some((self.next[host]?, host))).min().ok_or("all wait")?;
+            let due_hosts = (0..2).filter_map(|host| Some((self.next[host]?, host)));
+            let (next, host) = due_hosts.min().ok_or("all wait")?;
 
             self.now = Duration::from_millis(next.as_millis() as u64);
             self.run_turn(host)?;
