@@ -2,6 +2,7 @@
 
 pub mod overload;
 
+use shakedown_engine::faults::Group;
 use shakedown_engine::plan::Plan;
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::catalogue::JudgedRun;
@@ -55,6 +56,9 @@ pub fn conclude(plan: Plan, spec: &RunSpec, mut record: RunRecord, ran: Ran) -> 
         record.set_environment(environment);
         if record.verdict == VerdictWord::Invalid && !execution.passages.is_empty() {
             traffic.messages = wiretap.messages(&record.nodes);
+            if spec.faults.iter().any(|fault| fault.kind().group() == Group::Disk) {
+                wiretap.add_disks(&mut traffic, &record.nodes);
+            }
         }
     }
 

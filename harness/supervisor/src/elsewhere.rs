@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::task::Waker;
 
+use crate::files::Listed;
 use crate::{Clocks, Command, Error, Journal, ProgramId, Setup, Turn, World};
 
 const OBSTACLE: &str = "that needs Linux with glibc on x86-64";
@@ -60,6 +61,18 @@ impl Supervisor {
     }
 
     pub fn empty_directory(&mut self, _: &Path) -> Result<(), Error> {
+        match self.0 {}
+    }
+
+    pub fn fill_disk(&mut self, _: usize, _: bool) {
+        match self.0 {}
+    }
+
+    pub fn scan(&mut self, _: &Path) -> Result<Vec<Listed>, Error> {
+        match self.0 {}
+    }
+
+    pub fn restore(&mut self, _: &Path, _: Vec<Listed>) -> Result<(), Error> {
         match self.0 {}
     }
 

@@ -8,6 +8,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use shakedown_machine::Socket;
 
+use crate::files::{FileChange, SyncCall, SyncReply};
+
 /// A directory in memory that all hosts share. It begins with one directory for each host, under the host's name.
 pub const DIRECTORY: &str = "/run/shakedown";
 
@@ -20,6 +22,8 @@ pub struct Setup {
     pub hosts: Vec<(String, Ipv4Addr)>,
     /// Real directories whose changes vanish with the run, where the kernel permits that. They may nest or be missing.
     pub overlays: Vec<PathBuf>,
+    /// True if the simulation wants all changes and contents of the files below [`DIRECTORY`].
+    pub mirrors_files: bool,
 }
 
 /// A program to start.
@@ -73,9 +77,17 @@ pub trait World {
         false
     }
 
-    /// Asked before each call that may change a file, with its name. If true, the call waits for a later turn.
+    /// Asked before each call that may change or sync a file, with its name. If true, the call waits for a later turn.
     fn ends_turn_before(&self, _call: &'static str) -> bool {
         false
+    }
+
+    /// See [`Setup::mirrors_files`]. A change is passed on before the next sync, and within its turn.
+    fn mirror(&self, _change: FileChange) {}
+
+    /// Begins a sync.
+    fn sync(&self, _call: SyncCall) -> SyncReply {
+        SyncReply::default()
     }
 }
 

@@ -6,6 +6,7 @@
 //!   its sockets ◄──────┘◄─── socket calls ─────────┘
 //! ```
 
+pub mod files;
 mod interface;
 mod journal;
 

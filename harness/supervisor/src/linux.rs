@@ -8,6 +8,7 @@ mod sandbox;
 mod sys;
 mod table;
 mod tracer;
+mod trees;
 
 pub use handle::{Supervisor, obstacle};
 pub use tracer::serve_if_supervisor;

@@ -310,9 +310,6 @@ fn scenario_of(
 ) -> Result<Scenario, CliError> {
     let list = arguments.faults.as_str();
     let mut faults = faults(list, pairing, mode, Refused::Error)?;
-    if pairing.is_real() && pairing.repeats() && list.split(',').any(|name| name.trim() == "disk") {
-        return Err("--faults disk: only wipe is simulated for programs. Name it, or add --simulate=false".into());
-    }
     if let Some(kinds) = &mut faults {
         match rollout {
             Some(rollout) => without_damage(kinds, list, rollout)?,

@@ -77,4 +77,17 @@ impl Wiretap {
         }
         messages
     }
+
+    /// Adds the syncs and the changes of files, with the times of the run.
+    pub fn add_disks(&self, traffic: &mut Traffic, nodes: &[String]) {
+        let began = self.began * MILLISECOND;
+        traffic.files = disks::changes(&self.tap, nodes);
+        traffic.files.iter_mut().for_each(|change| change.at -= began);
+
+        traffic.syncs = disks::syncs(&self.tap, nodes);
+        for sync in &mut traffic.syncs {
+            sync.began -= began;
+            sync.ended = sync.ended.map(|time| time - began);
+        }
+    }
 }

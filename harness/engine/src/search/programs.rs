@@ -4,7 +4,7 @@
 use rand::RngExt;
 
 use super::pick;
-use crate::faults::{Group, Kind, Runner};
+use crate::faults::{Kind, Runner};
 use crate::plan::spec::{EngineSpec, Harsh, RunSpec};
 use crate::plan::{Moment, Trigger};
 use crate::simulation::chance::Seed;
@@ -17,11 +17,12 @@ const BOUNDARIES: [Boundary; 5] = [Boundary::Send, Boundary::Send, Boundary::Rec
 const MOST_PERCENT: u8 = 10;
 const LONGEST_WAIT_MS: u16 = 8;
 
-/// True if the simulation has this fault for the programs of a system file. Their files are the real kernel's.
+/// True if the simulation has this fault for the programs of a system file.
 pub fn is_simulated(kind: Kind) -> bool {
     match kind {
-        Kind::ClockDrift | Kind::ClockFreeze | Kind::LateMessage | Kind::Stall | Kind::Reset | Kind::Wipe => true,
-        _ => kind.runs_in(Runner::Processes) && kind.group() != Group::Disk,
+        Kind::ClockDrift | Kind::ClockFreeze | Kind::LateMessage | Kind::Stall | Kind::Reset => true,
+        Kind::Rot | Kind::Truncate => false,
+        _ => kind.runs_in(Runner::Processes),
     }
 }
 
@@ -41,6 +42,7 @@ pub fn simulate(plan: &mut RunSpec) {
         harsh.chances.push(Chance { kind: ChoiceKind::Preemption, percent, after: None, wait_ms });
     }
     plan.engine = EngineSpec::Harsh(harsh);
+    plan.sync_ms = [1, pick(&[1, 3, 8], random)];
 
     if strikes_at_boundaries(plan) {
         move_faults_to_boundaries(plan);

@@ -373,7 +373,7 @@ impl SimulatedDisk {
     }
 
     /// Decides the duration and the result of a sync.
-    fn begin_sync(&self, path: Option<&Path>) -> (Duration, io::Result<bool>) {
+    pub fn begin_sync(&self, path: Option<&Path>) -> (Duration, io::Result<bool>) {
         let (mut latency, mut fails, mut lies) = (self.latency(), false, false);
         {
             let mut state = self.state();

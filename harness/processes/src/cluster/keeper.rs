@@ -163,6 +163,8 @@ impl Keeper {
             Order::Kill => any(self.kill_all()),
             Order::Wipe => empty(&self.site.directory),
             Order::Write(name, content) => self.write(&name, &content),
+            // The copy of a power loss has all earlier writes.
+            Order::Settle => Ok(()),
             Order::Fill(is_full) => self.fill(is_full),
             Order::Connect(port) => {
                 TcpStream::connect_timeout(&(self.site.address, port).into(), Duration::from_millis(100)).map(drop)

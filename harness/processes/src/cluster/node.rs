@@ -173,6 +173,7 @@ impl Node {
             for (name, content) in self.recipe.files.clone() {
                 self.host.ask(&Order::Write(name, content)).await?;
             }
+            self.host.ask(&Order::Settle).await?;
             self.set_up_at.set(SystemTime::now());
         }
 

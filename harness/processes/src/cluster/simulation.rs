@@ -1,10 +1,11 @@
-//! The hosts of a run in simulated time. The engine has their network and clocks, and the supervisor runs their programs.
+//! The hosts of a run in simulated time. The engine has their network, disks and clocks, and the supervisor runs their programs.
 //!
 //! ```text
 //!   each millisecond:   tasks of the driver ──► a turn of each host that has work ──► the network
 //!                            orders, input          output, exits, calls for sockets
 //! ```
 
+mod disks;
 mod environment;
 mod host;
 mod pipes;
@@ -19,16 +20,19 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Wake, Waker};
 use std::time::Duration;
 
+use shakedown_engine::faults::Kind;
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::nemesis::{Action, Nemesis};
 use shakedown_engine::run::runner::{ProgramHosts, SystemCalls, host_names};
 use shakedown_machine::Socket;
+use shakedown_supervisor::files::{FileChange, SyncCall, SyncReply};
 use shakedown_supervisor::{Clocks, Event, Journal, ProgramId, Setup, Supervisor, World};
 
 use super::Host;
 use super::evidence::Evidence;
 use crate::driver::{Error, Recorder};
 use crate::verdict::{Ran, Simulated};
+use disks::Disks;
 use environment::Environment;
 use host::SimulatedHost;
 use pipes::Pipes;
@@ -55,6 +59,7 @@ pub struct Simulation {
     /// It is dropped before the hosts, whose sockets it holds.
     supervisor: RefCell<Supervisor>,
     hosts: RefCell<ProgramHosts>,
+    disks: RefCell<Disks>,
     slots: Vec<Slot>,
     pipes: RefCell<Pipes>,
     environment: RefCell<Environment>,
@@ -87,13 +92,16 @@ impl Simulation {
 
         let names: Vec<String> = host_names(spec).iter().map(|name| name.to_string()).collect();
         let hosts = names.iter().cloned().zip((0..).map(ProgramHosts::address)).collect();
-        let supervisor = Supervisor::start(&Setup { seed: spec.seed, hosts, overlays: protected })?;
+        let mirrors_files = spec.faults.iter().any(|fault| fault.kind() == Kind::PowerLoss);
+        let supervisor = Supervisor::start(&Setup { seed: spec.seed, hosts, overlays: protected, mirrors_files })?;
+        let hosts = ProgramHosts::new(spec);
 
         let slot = |name| Slot { name, is_paused: Cell::new(false), due: Cell::new(None), signal: Arc::default() };
         Ok(Rc::new(Simulation {
             recorder: Rc::clone(recorder),
             supervisor: RefCell::new(supervisor),
-            hosts: RefCell::new(ProgramHosts::new(spec)),
+            disks: RefCell::new(Disks::new(&spec.nodes, &hosts.disks)),
+            hosts: RefCell::new(hosts),
             slots: names.into_iter().map(slot).collect(),
             pipes: RefCell::default(),
             environment: RefCell::default(),
@@ -140,8 +148,10 @@ impl Simulation {
         }
         if self.recorder.began.get().is_some() && self.hosts.borrow_mut().begin_load() {
             self.supervisor.borrow_mut().begin_preemptions();
+            self.disks.borrow_mut().begin_load();
         }
 
+        self.disks.borrow_mut().begin_step();
         for host in 0..self.slots.len() {
             if self.has_work(host)
                 && let Err(error) = self.take_turn(host)
@@ -163,7 +173,8 @@ impl Simulation {
         let slot = &self.slots[host];
         let clocks = Clocks { uptime: hosts.uptime(host), date: hosts.date(host) };
         let waker = Waker::from(Arc::clone(&slot.signal));
-        let world = OfHost { hosts, host, nemesis: &self.recorder.nemesis, file_changes: Cell::new(0) };
+        let world =
+            OfHost { hosts, host, disks: &self.disks, nemesis: &self.recorder.nemesis, file_changes: Cell::new(0) };
 
         let turn = hosts.on(host, || self.supervisor.borrow_mut().run(host, clocks, &world, &waker))?;
         slot.due.set(turn.next);
@@ -215,6 +226,7 @@ impl Simulation {
 struct OfHost<'a> {
     hosts: &'a ProgramHosts,
     host: usize,
+    disks: &'a RefCell<Disks>,
     nemesis: &'a RefCell<Nemesis>,
     file_changes: Cell<u64>,
 }
@@ -240,6 +252,14 @@ impl World for OfHost<'_> {
         self.hosts.announce_change(self.host, call, self.file_changes.get());
         self.file_changes.update(|count| count + 1);
         self.ends_turn()
+    }
+
+    fn mirror(&self, change: FileChange) {
+        self.disks.borrow_mut().apply(change);
+    }
+
+    fn sync(&self, call: SyncCall) -> SyncReply {
+        self.disks.borrow_mut().begin_sync(self.host, call)
     }
 }
 

@@ -3,6 +3,7 @@
 
 pub mod blocking;
 pub mod clocks;
+pub mod disks;
 pub mod files;
 pub mod futex;
 pub mod machine;

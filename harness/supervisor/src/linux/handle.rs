@@ -11,6 +11,7 @@ use std::task::Waker;
 
 use super::protocol::{Notice, Order, PREEMPTION_WINDOW, Report};
 use super::{Context, table};
+use crate::files::Listed;
 use crate::{Clocks, Command, Error, Event, Journal, ProgramId, Setup, Turn, World};
 use connection::Connection;
 use sockets::Sockets;
@@ -23,7 +24,8 @@ pub fn obstacle() -> Option<&'static str> {
 }
 
 fn find_obstacle() -> Option<String> {
-    let setup = Setup { seed: 0, hosts: vec![("trial".to_owned(), Ipv4Addr::new(10, 0, 0, 1))], overlays: Vec::new() };
+    let hosts = vec![("trial".to_owned(), Ipv4Addr::new(10, 0, 0, 1))];
+    let setup = Setup { seed: 0, hosts, overlays: Vec::new(), mirrors_files: false };
     let command = Command { words: vec!["/".to_owned()], env: [].into(), directory: "/".into() };
 
     // Without a turn, the child is traced and filtered, but never executes its command.
@@ -116,6 +118,25 @@ impl Supervisor {
         self.ask(Order::EmptyDirectory(path.to_owned())).map(drop)
     }
 
+    /// While the disk of a host is full, no file in its directory grows.
+    pub fn fill_disk(&mut self, host: usize, is_full: bool) {
+        self.orders.push(Order::FillDisk { host, is_full });
+    }
+
+    /// Lists all that is below a directory, with its data if files are mirrored. It counts as clean afterwards.
+    pub fn scan(&mut self, directory: &Path) -> Result<Vec<Listed>, Error> {
+        match self.ask(Order::Scan(directory.to_owned()))? {
+            Report::Tree(tree) => Ok(tree),
+            _ => Err(Error::Failed("a scan ended without a result".to_owned())),
+        }
+    }
+
+    /// Leaves exactly these entries below a directory. A file that is still there keeps its number, and keeps its
+    /// content unless its entry has data.
+    pub fn restore(&mut self, directory: &Path, tree: Vec<Listed>) -> Result<(), Error> {
+        self.ask(Order::Restore(directory.to_owned(), tree)).map(drop)
+    }
+
     /// Runs the threads of a host until all wait beyond this millisecond, or have used it up. The waker is called when
     /// the host needs a turn before [`Turn::next`]. Call it at most once for each host and millisecond.
     pub fn run(&mut self, host: usize, clocks: Clocks, world: &dyn World, waker: &Waker) -> Result<Turn, Error> {
@@ -133,8 +154,15 @@ impl Supervisor {
                     let chosen: Vec<_> = window.filter_map(|nth| Some((nth, world.preemption(nth)?))).collect();
                     self.connection.exchange(&chosen)?
                 }
-                Report::FileChange { call } => self.connection.exchange(&world.ends_turn_before(table::name(call)))?,
-                Report::Turn { notices, next, closed, woken_hosts } => {
+                Report::BeforeChange { call } => {
+                    self.connection.exchange(&world.ends_turn_before(table::name(call)))?
+                }
+                Report::Sync { changes, call } => {
+                    changes.into_iter().for_each(|change| world.mirror(change));
+                    self.connection.exchange(&world.sync(call))?
+                }
+                Report::Turn { notices, changes, next, closed, woken_hosts } => {
+                    changes.into_iter().for_each(|change| world.mirror(change));
                     self.sockets.close(&closed);
                     for woken in woken_hosts {
                         self.sockets.wake(woken);

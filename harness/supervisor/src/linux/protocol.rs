@@ -17,6 +17,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::sys::descriptors;
+use crate::files::{FileChange, Listed, SyncCall, bytes};
 use crate::{Clocks, Command, Error, Journal, ProgramId, Stream};
 
 /// The first argument of a supervisor process.
@@ -30,36 +31,60 @@ pub type SocketId = u32;
 #[derive(Serialize, Deserialize)]
 pub enum Order {
     Spawn { program: ProgramId, host: usize, command: Command },
-    WriteInput(ProgramId, Vec<u8>),
+    WriteInput(ProgramId, #[serde(with = "bytes")] Vec<u8>),
     CloseInput(ProgramId),
     BeginPreemptions,
     Kill(ProgramId),
     KillHost(usize),
     TerminateHost(usize),
+    FillDisk { host: usize, is_full: bool },
 
     // Each of these ends its batch, and is answered.
     WriteFile(PathBuf, Vec<u8>),
     EmptyDirectory(PathBuf),
+    Scan(PathBuf),
+    Restore(PathBuf, Vec<Listed>),
     Run { host: usize, clocks: Clocks, changes: Vec<(SocketId, Readiness)>, watches_files: bool },
     TakeJournal,
 }
 
 #[derive(Serialize, Deserialize)]
 pub enum Report {
-    Started { unprotected: Vec<PathBuf> },
+    Started {
+        unprotected: Vec<PathBuf>,
+    },
     Done,
     Failed(Error),
     Journal(Journal),
-    Turn { notices: Vec<Notice>, next: Option<Duration>, closed: Vec<SocketId>, woken_hosts: Vec<usize> },
-    Socket { closed: Vec<SocketId>, socket: SocketId, call: SocketCall },
-    Preemptions { first: u32 },
-    FileChange { call: i64 },
+    Tree(Vec<Listed>),
+    Turn {
+        notices: Vec<Notice>,
+        changes: Vec<FileChange>,
+        next: Option<Duration>,
+        closed: Vec<SocketId>,
+        woken_hosts: Vec<usize>,
+    },
+    Socket {
+        closed: Vec<SocketId>,
+        socket: SocketId,
+        call: SocketCall,
+    },
+    Preemptions {
+        first: u32,
+    },
+    BeforeChange {
+        call: i64,
+    },
+    Sync {
+        changes: Vec<FileChange>,
+        call: SyncCall,
+    },
 }
 
 /// The form in which an [`Event`](crate::Event) is sent.
 #[derive(Serialize, Deserialize)]
 pub enum Notice {
-    Wrote(ProgramId, Stream, Vec<u8>),
+    Wrote(ProgramId, Stream, #[serde(with = "bytes")] Vec<u8>),
     Closed(ProgramId, Stream),
     Ended(ProgramId, Result<(), String>),
     Preempted { nth: u32, program: String, call: i64 },

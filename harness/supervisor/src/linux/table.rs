@@ -6,12 +6,13 @@ use std::sync::LazyLock;
 
 use libc::*;
 
+use super::calls::disks::syncs;
 use super::calls::network::{connections, options};
 use super::calls::{
     Handler, blocking, clocks, files, futex, machine, polling, processes, signals, status, timers, transfer,
 };
 use Class::{Fixed, Handled, HandledIf, Kernel, Preemptible, Unsupported};
-use Test::{HasBit, IsOneOf};
+use Test::{HasBit, IsOneOf, LacksBit};
 pub use filter::filter;
 
 #[derive(Clone, Copy)]
@@ -32,6 +33,7 @@ pub enum Class {
 #[derive(Clone, Copy)]
 pub enum Test {
     HasBit(i32),
+    LacksBit(i32),
     IsOneOf(&'static [i32]),
 }
 
@@ -53,10 +55,11 @@ const SOCKET_REQUESTS: &[i32] =
 
 pub static TABLE: &[Row] = table! {
     // Memory
-    Kernel => SYS_brk SYS_mprotect SYS_munmap SYS_mremap SYS_madvise SYS_mincore SYS_msync SYS_mlock SYS_mlock2
+    Kernel => SYS_brk SYS_mprotect SYS_munmap SYS_mremap SYS_madvise SYS_mincore SYS_mlock SYS_mlock2
         SYS_munlock SYS_mlockall SYS_munlockall SYS_membarrier SYS_memfd_create SYS_remap_file_pages SYS_pkey_alloc
         SYS_pkey_free SYS_pkey_mprotect SYS_process_vm_readv SYS_process_vm_writev;
-    HandledIf(2, HasBit(PROT_EXEC), processes::map_code) => SYS_mmap;
+    HandledIf(3, LacksBit(MAP_ANONYMOUS), files::map) => SYS_mmap;
+    HandledIf(2, HasBit(MS_SYNC), syncs::of_mappings) => SYS_msync;
 
     // Descriptors
     Kernel => SYS_close SYS_close_range SYS_dup SYS_dup2 SYS_dup3 SYS_pipe SYS_pipe2 SYS_socketpair SYS_lseek
@@ -76,9 +79,12 @@ pub static TABLE: &[Row] = table! {
     Preemptible(files::create) => SYS_mkdir SYS_mkdirat SYS_mknod SYS_mknodat SYS_symlink SYS_symlinkat;
     Preemptible(files::change_names) => SYS_rename SYS_renameat SYS_renameat2 SYS_link SYS_linkat SYS_unlink
         SYS_unlinkat SYS_rmdir;
-    Preemptible(files::resize) => SYS_truncate SYS_ftruncate SYS_fallocate;
-    Preemptible(files::sync) => SYS_fsync SYS_fdatasync;
-    Fixed(0) => SYS_sync SYS_syncfs SYS_sync_file_range;
+    Preemptible(files::resize) => SYS_truncate SYS_ftruncate;
+    Preemptible(files::allocate) => SYS_fallocate;
+    Preemptible(syncs::of_file) => SYS_fsync SYS_fdatasync;
+    Handled(syncs::of_disk) => SYS_sync SYS_syncfs;
+    // It flushes neither metadata nor the cache of the disk, so it makes nothing durable.
+    Fixed(0) => SYS_sync_file_range;
     Handled(files::set_times) => SYS_utime SYS_utimes SYS_futimesat SYS_utimensat;
     Handled(files::watch) => SYS_inotify_add_watch;
     Handled(status::stat) => SYS_stat SYS_lstat SYS_fstat SYS_newfstatat;

@@ -16,18 +16,18 @@ mod stops;
 pub mod thread;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::os::fd::AsFd;
-use std::path::Path;
-use std::{fs, io};
 
 use rustix::io::Errno;
 
+use super::calls::disks::{self, Disks};
 use super::calls::futex::Waiter;
 use super::calls::network::Network;
 use super::calls::status::Inodes;
 use super::protocol::{Channel, MARKER, Order, Report};
 use super::sys::tracee::{self, Tid};
-use super::{Context, sandbox, sys, table};
+use super::{Context, sandbox, sys, table, trees};
 use crate::{Error, Journal, ProgramId, Setup};
 use host::Host;
 use instructions::Cpu;
@@ -43,6 +43,7 @@ pub struct Tracer {
     pub futex_waiters: Vec<Waiter>,
     pub network: Network,
     pub inodes: Inodes,
+    pub disks: Disks,
     pub journal: Journal,
     /// True once a descriptor of one host may become ready by the call of another one, as with a FIFO.
     pub hosts_interact: bool,
@@ -102,6 +103,7 @@ impl Tracer {
             futex_waiters: Vec::new(),
             network: Network::new().context("creating the socket for doorbells")?,
             inodes: Inodes::new().context("examining the file systems")?,
+            disks: Disks::new(setup).context("examining the directory of the hosts")?,
             journal,
             hosts_interact: false,
             ends_turn: false,
@@ -146,9 +148,14 @@ impl Tracer {
                 }
             }
             Order::WriteFile(path, bytes) => {
-                write_file(&path, &bytes).context(&format!("writing {}", path.display()))?
+                trees::write_file(&path, &bytes).context(&format!("writing {}", path.display()))?
             }
-            Order::EmptyDirectory(path) => empty_directory(&path).context(&format!("emptying {}", path.display()))?,
+            Order::EmptyDirectory(path) => {
+                trees::empty_directory(&path).context(&format!("emptying {}", path.display()))?
+            }
+            Order::FillDisk { host, is_full } => self.disks.fill(host, is_full),
+            Order::Scan(path) => return disks::scan(self, &path).map(Report::Tree).context("reading a host's files"),
+            Order::Restore(path, tree) => trees::restore(&path, &tree).context("restoring a host's files")?,
             Order::Run { host, clocks, changes, watches_files } => {
                 self.watches_files = watches_files;
                 self.network.apply(&changes);
@@ -180,25 +187,4 @@ impl Tracer {
         let process = self.threads.get(&thread).and_then(|thread| self.processes.get(&thread.process));
         process.map_or("?", |process| &self.journal.program_names[usize::from(process.name)])
     }
-}
-
-fn write_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    if let Some(parent) = path.parent() {
-        fs::create_dir_all(parent)?;
-    }
-    fs::write(path, bytes)
-}
-
-fn empty_directory(path: &Path) -> io::Result<()> {
-    fs::create_dir_all(path)?;
-
-    for entry in fs::read_dir(path)? {
-        let entry = entry?;
-        if entry.file_type()?.is_dir() {
-            fs::remove_dir_all(entry.path())?;
-        } else {
-            fs::remove_file(entry.path())?;
-        }
-    }
-    Ok(())
 }

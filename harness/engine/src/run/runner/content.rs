@@ -2,12 +2,8 @@
 
 use super::Run;
 use crate::run::untyped::Cluster;
-use crate::simulation::disk::file_system::FileSystem;
 use crate::simulation::host::Host;
 use crate::simulation::trace::tap::{Content, Cut, Depth, Tap};
-
-/// The number of changes of files that a run keeps.
-const MOST_CHANGES: usize = 50_000;
 
 impl Run {
     /// Starts the recording.
@@ -23,13 +19,7 @@ impl Run {
     pub(super) fn collect_syncs(&mut self) {
         let Some(tap) = &mut self.fabric.tap else { return };
         for (node, machine) in self.machines.iter().enumerate() {
-            for mut sync in machine.disk.take_syncs() {
-                sync.changes_before += tap.files.len();
-                tap.syncs.push((self.step, node, sync));
-            }
-
-            let changes = machine.disk.with_files(FileSystem::take_log).into_iter();
-            tap.files.extend(changes.take(MOST_CHANGES - tap.files.len()).map(|change| (self.step, node, change)));
+            tap.collect(self.step, node, &machine.disk);
         }
     }
 

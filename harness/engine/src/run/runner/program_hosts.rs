@@ -1,4 +1,4 @@
-//! The hosts of the harsh simulation for nodes that are whole programs: their kernels, network, clocks and choices.
+//! The hosts of the harsh simulation for nodes that are whole programs: their kernels, network, disks, clocks and choices.
 //! A supervisor runs the programs, so these hosts need no runtimes.
 //!
 //! Programs take time to start. The hosts count it, whereas the times of a plan and its run begin with the load.
@@ -20,6 +20,7 @@ use crate::plan::{Moment, Trigger};
 use crate::run::nemesis::{Action, Nemesis};
 use crate::search::programs::PATIENCE_MS;
 use crate::simulation::chance::Seed;
+use crate::simulation::disk::SimulatedDisk;
 use crate::simulation::host::host_context::FieldValue;
 use crate::simulation::host::machine::START_DATE;
 use crate::simulation::host::{Host, NOBODY, current};
@@ -40,6 +41,8 @@ pub struct ProgramHosts {
     fabric: Fabric,
     chooser: Arc<Chooser>,
     clocks: Vec<Clock>,
+    /// The disks of the nodes.
+    pub disks: Vec<Arc<SimulatedDisk>>,
     watches: RefCell<Vec<Watch>>,
     /// The milliseconds since the hosts started.
     step: u64,
@@ -91,6 +94,7 @@ impl ProgramHosts {
             fabric,
             chooser,
             clocks: names.iter().map(|name| clock_of(name, spec)).collect(),
+            disks: hosts::disks(spec, &names[..nodes]),
             watches: RefCell::new(triggers.iter().map(|trigger| Watch::of(trigger, spec)).collect()),
             step: 0,
             began: None,
@@ -177,6 +181,11 @@ impl ProgramHosts {
         self.on(host, || kernel::with(|kernel| kernel.close_all(host, false)));
     }
 
+    /// The peers of a host without power get no packet from it, not even one that closes a connection.
+    pub fn set_power(&self, host: Host, has_power: bool) {
+        kernel::with(|kernel| if has_power { kernel.power_on(host) } else { _ = kernel.power_off(host) });
+    }
+
     fn record_cut(&mut self, host: Host, cut: Cut) {
         if let Some(tap) = &mut self.fabric.tap {
             tap.cuts.push((self.step, host, cut));
@@ -194,6 +203,9 @@ impl ProgramHosts {
         self.fire_overdue_triggers(nemesis);
 
         let step = self.step;
+        if let (Some(tap), Some(_)) = (&mut self.fabric.tap, self.began) {
+            self.disks.iter().enumerate().for_each(|(node, disk)| tap.collect(step, node, disk));
+        }
         current::at_time(NOBODY, step * MILLISECOND, || self.network.carry(&mut self.fabric, nemesis, step));
         // The sockets have called their own wakers.
         kernel::with(Kernel::take_woken);

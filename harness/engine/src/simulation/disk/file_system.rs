@@ -6,6 +6,7 @@
 
 mod inode;
 pub(crate) mod log;
+mod pages;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
@@ -16,7 +17,8 @@ use rand::RngExt;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
 pub use inode::Inode;
-use log::{Action, LoggedChange};
+use log::LoggedChange;
+pub use pages::Pages;
 
 /// The file or directory at a path.
 #[derive(Clone, Debug)]
@@ -96,7 +98,7 @@ impl FileSystem {
             Ok(entry) => {
                 if let (Entry::File(inode), true) = (&entry, truncate) {
                     inode.content().set_length(0, now);
-                    self.log_content(Action::Resize, inode, path, &[]);
+                    self.log_resize(&self.present_name(inode, path), &Pages::default());
                 }
                 Ok(entry)
             }
@@ -122,10 +124,23 @@ impl FileSystem {
         self.imported.insert(path.clone());
         let Some(bytes) = content else { return self.create_directory(&path, true) };
         self.created += 1;
-        let inode = Inode::durable(self.created, bytes);
+        self.add_durable(path, Inode::durable(self.created, bytes));
+        Ok(())
+    }
+
+    /// Adds a name that survives a power loss.
+    pub fn add_durable(&mut self, path: PathBuf, inode: Inode) {
         self.durable.insert(path.clone(), inode.clone());
         self.files.insert(path, inode);
-        Ok(())
+    }
+
+    /// Removes all files for good.
+    pub fn clear(&mut self) {
+        *self = FileSystem { log: self.log.take(), ..FileSystem::default() };
+    }
+
+    pub fn names(&self) -> &BTreeMap<PathBuf, Inode> {
+        &self.files
     }
 
     /// True if this disk decides what is at an absolute path: it has something there, or had a copy of the real thing.
@@ -255,7 +270,7 @@ impl FileSystem {
     }
 
     /// Makes the changes of some names durable.
-    fn persist_names(&mut self, is_concerned: impl Fn(&Path) -> bool) {
+    pub fn persist_names(&mut self, is_concerned: impl Fn(&Path) -> bool) {
         // Earlier changes elsewhere are kept too, as in a journal. Otherwise a file that was moved twice could appear
         // in two places.
         let concerns = |change: &Vec<(PathBuf, _)>| change.iter().any(|(name, _)| is_concerned(name));
@@ -282,7 +297,7 @@ impl FileSystem {
             let before = self.log.is_some().then(|| inode.content().bytes.clone());
             lost += inode.content().lose_power(chance);
             if let (Some(log), Some(before)) = (&mut self.log, before) {
-                log.extend(log::lost_parts(path, &before, &inode.content().bytes));
+                log.extend(log::losses(path, &before, &inode.content()));
             }
             self.directories.extend(path.ancestors().skip(1).map(Path::to_owned));
         }
@@ -304,7 +319,8 @@ impl FileSystem {
         true
     }
 
-    fn rename_all(&mut self, names: Vec<(PathBuf, Option<Inode>)>) {
+    /// Sets and removes names in one atomic change, without any check.
+    pub fn rename_all(&mut self, names: Vec<(PathBuf, Option<Inode>)>) {
         if !names.is_empty() {
             self.log_names(&names, false);
             set_names(&mut self.files, names.clone());

@@ -10,12 +10,16 @@ use std::time::Duration;
 use shakedown_system::WholeMessage;
 
 use super::event::TraceEvent;
+use crate::simulation::disk::SimulatedDisk;
+use crate::simulation::disk::file_system::FileSystem;
 use crate::simulation::disk::file_system::log::LoggedChange;
 use crate::simulation::host::{Extra, Host};
 use crate::simulation::network::fabric::Due;
 
 /// The number of bytes of content that a run keeps. Later messages are known by their size only.
 const CAPACITY: usize = 64 << 20;
+/// The number of changes of files that a run keeps.
+const MOST_CHANGES: usize = 50_000;
 
 /// The content that a run records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,6 +106,17 @@ pub struct Tap {
 }
 
 impl Tap {
+    /// Takes the syncs and changes of a disk. The first call starts their recording.
+    pub(crate) fn collect(&mut self, step: u64, node: Host, disk: &SimulatedDisk) {
+        for mut sync in disk.take_syncs() {
+            sync.changes_before += self.files.len();
+            self.syncs.push((step, node, sync));
+        }
+
+        let changes = disk.with_files(FileSystem::take_log).into_iter();
+        self.files.extend(changes.take(MOST_CHANGES - self.files.len()).map(|change| (step, node, change)));
+    }
+
     /// Sets the content of the latest message.
     pub fn record(&mut self, content: Content) {
         let Some(latest) = self.messages.last_mut() else { return };

@@ -81,6 +81,8 @@ pub enum Order {
     Wipe,
     /// Writes a file in the directory.
     Write(String, String),
+    /// Declares the content of the directory durable.
+    Settle,
     /// Leaves no free space in the directory, or restores it.
     Fill(bool),
     /// Tries whether a port of the host accepts connections.

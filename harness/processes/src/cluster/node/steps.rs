@@ -11,7 +11,7 @@ use shakedown_engine::run::nemesis::Action;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep};
 
-use super::Node;
+use super::{Node, State};
 use crate::cluster::keeper::protocol::{Damage, Order, PowerCut};
 use crate::definition::HANG_MS;
 use crate::driver::doubts::SET_BACK;
@@ -92,25 +92,15 @@ impl Node {
     }
 
     async fn lose_power(&self, fault: u32) {
-        // A setup counts as synced, and starts over if it is killed.
-        if !self.state.borrow().is_running {
+        // A setup starts over if it is killed. In real time, only a running server has anything to lose.
+        let State { is_set_up, is_running, .. } = *self.state.borrow();
+        if !(is_running || is_set_up && self.recorder.is_simulated()) {
             return self.kill(false);
         }
 
         self.must_come_back.set(true);
         self.state.borrow_mut().is_losing_power = true;
-        let cut = match self.host.ask(&Order::HoldSyncs).await {
-            Ok(()) => {
-                self.announce("the disk hangs: no sync returns, and nothing more becomes durable");
-                sleep(Duration::from_millis(HANG_MS)).await;
-                let load_began = SystemTime::now() - Duration::from_nanos(self.recorder.now());
-                self.host
-                    .query(&Order::CutPower(load_began))
-                    .await
-                    .map(|cut| serde_json::from_str(&cut).expect("the keeper is this program"))
-            }
-            Err(reason) => Ok(PowerCut::OnlyKilled(reason)),
-        };
+        let cut = self.cut_power().await;
         self.kill(false);
 
         match cut {
@@ -121,6 +111,20 @@ impl Node {
             }
             Err(error) => self.recorder.abort(format!("power-loss could not put the files back: {error}")),
         }
+    }
+
+    async fn cut_power(&self) -> Result<PowerCut, String> {
+        if !self.recorder.is_simulated() {
+            if let Err(reason) = self.host.ask(&Order::HoldSyncs).await {
+                return Ok(PowerCut::OnlyKilled(reason));
+            }
+            self.announce("the disk hangs: no sync returns, and nothing more becomes durable");
+            sleep(Duration::from_millis(HANG_MS)).await;
+        }
+
+        let load_began = SystemTime::now() - Duration::from_nanos(self.recorder.now());
+        let cut = self.host.query(&Order::CutPower(load_began)).await?;
+        Ok(serde_json::from_str(&cut).expect("the host is this program"))
     }
 
     async fn damage(self: &Rc<Node>, fault: u32, damage: Damage) {

@@ -26,7 +26,7 @@ impl SimulatedHost {
         self.simulation.order(self.position, act)
     }
 
-    fn obey(&self, order: &Order) -> Result<(), Error> {
+    fn obey(&self, order: &Order) -> Result<String, Error> {
         let SimulatedHost { ref simulation, position } = *self;
         let slot = &simulation.slots[position];
         let directory = super::directory().join(&slot.name);
@@ -46,19 +46,34 @@ impl SimulatedHost {
             Order::Write(name, content) => simulation.write_file(&directory.join(name), content)?,
             Order::Connect(port) if simulation.hosts.borrow().is_listening(position, *port) => {}
             Order::Connect(_) => return Err(io::Error::from(io::ErrorKind::ConnectionRefused).into()),
+            Order::Fill(is_full) => self.order(|supervisor| supervisor.fill_disk(position, *is_full)),
+            Order::Settle => self.order(|supervisor| simulation.disks.borrow_mut().settle(position, supervisor))?,
+            Order::Syncs(fault, what) => {
+                return Ok(simulation.disks.borrow_mut().disturb(position, *fault, *what).to_string());
+            }
+            Order::CutPower(_) => return self.cut_power(),
             _ => unreachable!("a simulated plan has no fault that needs this order"),
         }
-        Ok(())
+        Ok(String::new())
+    }
+
+    fn cut_power(&self) -> Result<String, Error> {
+        self.simulation.hosts.borrow().set_power(self.position, false);
+        self.obey(&Order::Kill)?;
+
+        let cut = self.order(|supervisor| self.simulation.disks.borrow_mut().lose_power(self.position, supervisor))?;
+        Ok(serde_json::to_string(&cut)?)
     }
 }
 
 impl Host for SimulatedHost {
     fn query(&self, order: &Order) -> Local<'static, Answer> {
-        let answer = self.obey(order).map(|()| String::new()).map_err(|error| error.to_string());
+        let answer = self.obey(order).map_err(|error| error.to_string());
         Box::pin(async { answer })
     }
 
     fn run(self: Rc<Self>, program: &Program) -> io::Result<Running> {
+        self.simulation.hosts.borrow().set_power(self.position, true);
         let command = self.simulation.environment.borrow_mut().command(program);
         let program = self.order(|supervisor| supervisor.spawn(self.position, &command));
         let Receivers { output, errors, exit } = self.simulation.pipes.borrow_mut().open(self.position, program);

@@ -7,12 +7,12 @@ use rustix::fs::{FileType, Mode, OFlags};
 use rustix::io::Errno;
 
 use super::status::Inode;
-use super::{Call, Handled, Outcome, Restart};
+use super::{Call, Handled, Outcome, Restart, disks};
 use crate::linux::tracer::Tracer;
 use crate::linux::tracer::clock::{MICROSECOND, NANOSECOND, Nanos, SECOND};
 use crate::linux::tracer::thread::{Reason, Wait};
 
-/// True if the call may change the content or the name of a file.
+/// True if the call may change the content or the name of a file, or make them durable.
 pub fn may_change(tracer: &Tracer, call: &Call) -> bool {
     match call.number {
         SYS_open | SYS_openat | SYS_creat => open_flags(call) & (O_CREAT | O_TRUNC) != 0,
@@ -21,7 +21,7 @@ pub fn may_change(tracer: &Tracer, call: &Call) -> bool {
         }
         SYS_rename | SYS_renameat | SYS_renameat2 | SYS_link | SYS_linkat | SYS_symlink | SYS_symlinkat => true,
         SYS_unlink | SYS_unlinkat | SYS_mkdir | SYS_mkdirat | SYS_rmdir => true,
-        SYS_truncate | SYS_ftruncate | SYS_fallocate => true,
+        SYS_truncate | SYS_ftruncate | SYS_fallocate | SYS_fsync | SYS_fdatasync | SYS_msync => true,
         _ => false,
     }
 }
@@ -48,11 +48,15 @@ pub fn open(tracer: &mut Tracer, call: &mut Call) -> Handled {
     };
 
     let descriptor = tracer.perform(call)?;
-    if is_new || flags & O_TRUNC != 0 {
-        modify(tracer, call, &call.thread.descriptor_path(descriptor as i32));
-    }
+    let opened = call.thread.descriptor_path(descriptor as i32);
     if is_new {
+        // The path may have ended in a symbolic link.
+        let path = std::fs::read_link(&opened).unwrap_or(path);
         modify_parent(tracer, call, &path);
+        tracer.disks.note_creation(&path)?;
+    }
+    if is_new || flags & O_TRUNC != 0 {
+        modify_length(tracer, call, &opened)?;
     }
     Ok(Outcome::Return(descriptor))
 }
@@ -88,6 +92,7 @@ pub fn create(tracer: &mut Tracer, call: &mut Call) -> Handled {
         tracer.inodes.modify(Inode::of(&status), call.clock.date());
     }
     modify_parent(tracer, call, &path);
+    tracer.disks.note_creation(&path)?;
 
     if matches!(call.number, SYS_mknod | SYS_mknodat) {
         tracer.inodes.has_fifos = true;
@@ -97,8 +102,6 @@ pub fn create(tracer: &mut Tracer, call: &mut Call) -> Handled {
 }
 
 pub fn change_names(tracer: &mut Tracer, call: &mut Call) -> Handled {
-    tracer.perform(call)?;
-
     let paths = match call.number {
         SYS_unlink | SYS_rmdir => vec![call.path(0)?],
         SYS_unlinkat => vec![call.path_at(0)?],
@@ -107,6 +110,8 @@ pub fn change_names(tracer: &mut Tracer, call: &mut Call) -> Handled {
         SYS_rename => vec![call.path(0)?, call.path(1)?],
         _ => vec![call.path_at(0)?, call.path_at(2)?],
     };
+    disks::change_names(tracer, call, &paths)?;
+
     for path in paths {
         modify_parent(tracer, call, &path);
     }
@@ -117,23 +122,52 @@ pub fn resize(tracer: &mut Tracer, call: &mut Call) -> Handled {
     tracer.perform(call)?;
 
     let path = if call.number == SYS_truncate { call.path(0)? } else { call.thread.descriptor_path(call.int(0)) };
-    modify(tracer, call, &path);
+    modify_length(tracer, call, &path)?;
     Ok(Outcome::Return(0))
 }
 
-fn modify(tracer: &mut Tracer, call: &Call, path: &Path) {
-    if let Some(inode) = Inode::at(path) {
-        tracer.inodes.modify(inode, call.clock.date());
+/// The directories of the hosts are in memory, so an allocation there only sets the length.
+pub fn allocate(tracer: &mut Tracer, call: &mut Call) -> Handled {
+    let file = tracer.descriptor(call, call.int(0))?.status;
+    let [descriptor, _, start, length, ..] = call.arguments;
+    let end = start.saturating_add(length);
+    let mode = call.int(1);
+
+    if tracer.disks.hold(&file) && length > 0 && matches!(mode, 0 | FALLOC_FL_KEEP_SIZE) {
+        tracer.disks.check_room(call, &file, end as usize)?;
+        let least = if mode == 0 { end } else { 0 };
+        call.replace(SYS_ftruncate, &[descriptor, least.max(file.st_size as u64)]);
+        return resize(tracer, call);
     }
+
+    let outcome = resize(tracer, call)?;
+    tracer.disks.reread(&call.thread.descriptor_path(call.int(0)), start as usize..end as usize)?;
+    Ok(outcome)
+}
+
+fn modify_length(tracer: &mut Tracer, call: &Call, path: &Path) -> Result<(), Errno> {
+    let file = rustix::fs::stat(path)?;
+    tracer.inodes.modify(Inode::of(&file), call.clock.date());
+    tracer.disks.note_length(&file);
+    Ok(())
 }
 
 fn modify_parent(tracer: &mut Tracer, call: &mut Call, path: &Path) {
     call.note_written(path.file_name().unwrap_or_default().as_encoded_bytes());
-    modify(tracer, call, path.parent().unwrap_or(path));
+    if let Some(parent) = path.parent().and_then(Inode::at) {
+        tracer.inodes.modify(parent, call.clock.date());
+    }
 }
 
-pub fn sync(_: &mut Tracer, _: &mut Call) -> Handled {
-    Ok(Outcome::Return(0))
+pub fn map(tracer: &mut Tracer, call: &mut Call) -> Handled {
+    let path = call.thread.descriptor_path(call.int(4));
+    if call.int(2) & PROT_EXEC != 0 {
+        tracer.journal.executables.extend(std::fs::read_link(&path));
+    }
+    if call.int(2) & PROT_WRITE != 0 && call.int(3) & MAP_SHARED != 0 {
+        tracer.disks.note_mapping(&tracer.descriptor(call, call.int(4))?.status);
+    }
+    Ok(Outcome::Pass)
 }
 
 pub fn watch(tracer: &mut Tracer, _: &mut Call) -> Handled {

@@ -15,13 +15,6 @@ pub fn execute(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Pass)
 }
 
-pub fn map_code(tracer: &mut Tracer, call: &mut Call) -> Handled {
-    if call.int(3) & MAP_ANONYMOUS == 0 {
-        tracer.journal.executables.extend(std::fs::read_link(call.thread.descriptor_path(call.int(4))));
-    }
-    Ok(Outcome::Pass)
-}
-
 pub fn exit_thread(tracer: &mut Tracer, call: &mut Call) -> Handled {
     if call.thread != call.process || tracer.threads_of(call.process).len() == 1 {
         tracer.thread(call.thread).ending = Some(Ending::Caller);

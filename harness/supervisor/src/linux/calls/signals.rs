@@ -55,7 +55,7 @@ impl Tracer {
         let ends_wait = match wait.reason {
             Reason::Call | Reason::Futex(_) | Reason::Stopped => true,
             Reason::Fifo(_) => !matches!(signal, SIGCHLD | SIGURG | SIGWINCH | SIGCONT),
-            Reason::Preempted | Reason::Vfork | Reason::Exited => false,
+            Reason::Preempted | Reason::Sync | Reason::Vfork | Reason::Exited => false,
         };
         if ends_wait {
             self.wake(thread);

@@ -1,7 +1,7 @@
 //! Rewrites the status of files. Times follow the clock of the host that changed the file, and the numbers that the
 //! kernel draws for the whole machine are replaced in the order of their appearance.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::mem::offset_of;
 use std::os::unix::net::UnixDatagram;
@@ -16,8 +16,8 @@ use crate::linux::tracer::clock::{Nanos, SECOND};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Inode {
-    device: u64,
-    number: u64,
+    pub device: u64,
+    pub number: u64,
 }
 
 impl Inode {
@@ -48,6 +48,8 @@ pub struct Inodes {
     pub proc_device: u64,
     /// True once a program has created a FIFO, so that `open` may wait.
     pub has_fifos: bool,
+    /// The files that have changed since their last sync began.
+    pub dirty: BTreeSet<Inode>,
     /// The file systems whose inode numbers depend on other processes of the machine.
     volatile_devices: [u64; 4],
     devices: BTreeMap<u64, u64>,
@@ -68,6 +70,7 @@ impl Inodes {
         Ok(Inodes {
             proc_device: proc.st_dev,
             has_fifos: false,
+            dirty: BTreeSet::new(),
             volatile_devices: [proc, pipe, socket, memory].map(|status| status.st_dev),
             devices: BTreeMap::new(),
             numbers: BTreeMap::new(),
@@ -90,6 +93,7 @@ impl Inodes {
 
     pub fn modify(&mut self, inode: Inode, date: Nanos) {
         self.change(inode, date).modified = date;
+        self.dirty.insert(inode);
     }
 
     fn shown_times(&self, inode: Inode, mode: u32, really_modified: Nanos) -> Times {

@@ -8,8 +8,7 @@ use rustix::io::Errno;
 
 use super::machine::{MOST_RANDOM_BYTES, proc_files};
 use super::network::{traffic, unix};
-use super::status::Inode;
-use super::{Call, Descriptor, Failure, Handled, Outcome, Restart, blocking, timers};
+use super::{Call, Descriptor, Failure, Handled, Outcome, Restart, blocking, disks, timers};
 use crate::linux::sys::descriptors::{is_ready, timer_interval_seconds};
 use crate::linux::tracer::Tracer;
 use message::Message;
@@ -105,10 +104,7 @@ fn send_real(tracer: &mut Tracer, call: &mut Call, descriptor: Descriptor, messa
     }
 
     match descriptor.kind() {
-        FileType::RegularFile => {
-            tracer.inodes.modify(Inode::of(&descriptor.status), call.clock.date());
-            Ok(Outcome::Pass)
-        }
+        FileType::RegularFile => disks::write(tracer, call, &descriptor, Some(message)),
         _ if call.is_first_attempt() && !message.may_wait(&descriptor) => Ok(Outcome::Pass),
         FileType::Fifo if message.length() <= PIPE_BUF && is_ready(&descriptor.file, POLLOUT) => Ok(Outcome::Pass),
         FileType::Fifo | FileType::Socket if call.number != SYS_sendmmsg => {
@@ -158,10 +154,7 @@ pub fn send_file(tracer: &mut Tracer, call: &mut Call) -> Handled {
             let outcome = traffic::send_file(tracer, call, target, &source);
             keep_partial_result(call, outcome)
         }
-        None if target.kind() == FileType::RegularFile => {
-            tracer.inodes.modify(Inode::of(&target.status), call.clock.date());
-            Ok(Outcome::Pass)
-        }
+        None if target.kind() == FileType::RegularFile => disks::write(tracer, call, &target, None),
         // An attempt would give up before its first byte. Programs fall back to `write`.
         None => Err(Errno::INVAL.into()),
     }

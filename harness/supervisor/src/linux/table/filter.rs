@@ -48,6 +48,7 @@ fn decision(class: Class) -> Option<Vec<sock_filter>> {
             let argument = load(offset_of!(seccomp_data, args) + size_of::<u64>() * position);
             let tests = match test {
                 Test::HasBit(bit) => when(BPF_JSET, bit as u32, &[stop]),
+                Test::LacksBit(bit) => [when(BPF_JSET, bit as u32, &[allow]), vec![stop]].concat(),
                 Test::IsOneOf(values) => {
                     values.iter().flat_map(|value| when(BPF_JEQ, *value as u32, &[stop])).collect()
                 }

@@ -88,7 +88,7 @@ impl Tracer {
         }
 
         if self.watches_files && files::may_change(self, &call) {
-            self.channel.send(&Report::FileChange { call: call.number }).context("announcing a change of a file")?;
+            self.channel.send(&Report::BeforeChange { call: call.number }).context("announcing a change of a file")?;
             self.ends_turn = self.channel.receive().context("receiving the end of a turn")?;
         }
 

@@ -34,6 +34,7 @@ impl Tracer {
 
         Ok(Report::Turn {
             notices: std::mem::take(&mut self.hosts[host].notices),
+            changes: std::mem::take(&mut self.disks.changes),
             next: next.map(|uptime| Duration::from_nanos(uptime as u64)),
             closed: std::mem::take(&mut self.hosts[host].closed_sockets),
             woken_hosts,

@@ -150,6 +150,7 @@ pub enum Reason {
     /// The other end of this FIFO is not open yet.
     Fifo(Inode),
     Preempted,
+    Sync,
     Vfork,
     Stopped,
     /// A main thread has exited before the other threads.

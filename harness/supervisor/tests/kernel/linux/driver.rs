@@ -69,7 +69,7 @@ impl Wake for Flag {
 impl Run {
     pub fn new(seed: u64) -> Run {
         let hosts = vec![("n1".to_owned(), Ipv4Addr::new(10, 0, 0, 1)), ("n2".to_owned(), Ipv4Addr::new(10, 0, 0, 2))];
-        let setup = Setup { seed, hosts, overlays: vec![env!("CARGO_TARGET_TMPDIR").into()] };
+        let setup = Setup { seed, hosts, overlays: vec![env!("CARGO_TARGET_TMPDIR").into()], mirrors_files: true };
 
         Run {
             supervisor: Supervisor::start(&setup).expect("the supervisor starts"),

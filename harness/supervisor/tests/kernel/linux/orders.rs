@@ -147,7 +147,8 @@ fn a_frozen_clock_pauses_no_thread() {
 
 fn refused_overlays_are_listed() {
     let overlays = ["/proc", "/missing", "/proc", env!("CARGO_TARGET_TMPDIR")].map(Into::into).to_vec();
-    let supervisor = Supervisor::start(&Setup { seed: 1, hosts: Vec::new(), overlays }).expect("it starts");
+    let supervisor =
+        Supervisor::start(&Setup { seed: 1, hosts: Vec::new(), overlays, mirrors_files: false }).expect("it starts");
 
     assert_eq!(supervisor.unprotected(), [Path::new("/proc")]);
 }

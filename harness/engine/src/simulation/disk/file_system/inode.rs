@@ -1,5 +1,7 @@
 //! The content of a file, now and after a power loss.
 
+mod sectors;
+
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -8,6 +10,8 @@ use std::time::Duration;
 use rand::RngExt;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
+use super::pages::Pages;
+
 /// A file, which its names and its open handles share.
 #[derive(Clone, Debug)]
 pub struct Inode(Arc<Mutex<Content>>);
@@ -15,13 +19,15 @@ pub struct Inode(Arc<Mutex<Content>>);
 /// The content of a file, now and after a power loss.
 #[derive(Debug, Default)]
 pub struct Content {
-    pub bytes: Vec<u8>,
+    pub bytes: Pages,
     /// Tells it from the other files of its disk, as `st_ino` does.
     pub number: u64,
     /// True for the name of a Unix socket.
     pub is_socket: bool,
+    /// True if a power loss tears writes only between sectors, and otherwise at any byte.
+    pub(super) has_sectors: bool,
     /// The content as of the last successful sync.
-    durable: Vec<u8>,
+    durable: Pages,
     /// The changes since that sync, each with its number.
     unsynced: VecDeque<(u64, Change)>,
     /// Parts whose sync failed.
@@ -47,6 +53,7 @@ impl Inode {
 
     /// A file whose content survives a power loss.
     pub fn durable(number: u64, bytes: Vec<u8>) -> Inode {
+        let bytes = Pages::from(&bytes[..]);
         Inode::of(Content { number, durable: bytes.clone(), bytes, ..Content::default() })
     }
 
@@ -97,16 +104,26 @@ impl Content {
             }
         }
         if succeeded && self.unsynced.is_empty() {
-            self.durable.resize(self.bytes.len(), 0);
+            self.durable.resize(self.bytes.len());
         }
     }
 
     /// Reverts the file to its durable content. Some unsynced changes may survive, the last ones in part. Returns the
     /// number of lost bytes.
     pub(super) fn lose_power(&mut self, chance: &mut Xoshiro256PlusPlus) -> u64 {
-        let mut lost = 0;
         // Each power loss has its own rate, so that sometimes nearly everything survives and sometimes nothing.
         let rate = if self.unsynced.is_empty() { 0.0 } else { chance.random_range(0.0..1.0) };
+        let mut lost = if self.has_sectors { self.tear_sectors(rate, chance) } else { self.tear_bytes(rate, chance) };
+
+        // The process may have written a part again after its sync failed.
+        let is_lost = |at: &usize| self.bytes.get(*at).is_some_and(|byte| self.durable.get(*at) != Some(byte));
+        lost += self.failed.drain(..).flatten().filter(is_lost).count() as u64;
+        self.bytes.clone_from(&self.durable);
+        lost
+    }
+
+    fn tear_bytes(&mut self, rate: f64, chance: &mut Xoshiro256PlusPlus) -> u64 {
+        let mut lost = 0;
         for (_, change) in self.unsynced.drain(..) {
             let survives = chance.random_bool(rate);
             match change {
@@ -127,10 +144,6 @@ impl Content {
                 Change::Length(_) => {}
             }
         }
-        // The process may have written a part again after its sync failed.
-        let is_lost = |at: &usize| self.bytes.get(*at).is_some_and(|byte| self.durable.get(*at) != Some(byte));
-        lost += self.failed.drain(..).flatten().filter(is_lost).count() as u64;
-        self.bytes.clone_from(&self.durable);
         lost
     }
 
@@ -142,24 +155,18 @@ impl Content {
     /// Flips a bit, on the disk and in what the process reads.
     pub fn flip(&mut self, at: usize, bit: u8) {
         for bytes in [&mut self.durable, &mut self.bytes] {
-            if let Some(byte) = bytes.get_mut(at) {
-                *byte ^= 1 << bit;
+            if let Some(byte) = bytes.get(at) {
+                bytes.write(at, &[byte ^ 1 << bit]);
             }
         }
     }
 }
 
 impl Change {
-    fn apply(&self, to: &mut Vec<u8>) {
+    fn apply(&self, to: &mut Pages) {
         match self {
-            Change::Write { at, bytes } => {
-                let end = at + bytes.len();
-                if to.len() < end {
-                    to.resize(end, 0);
-                }
-                to[*at..end].copy_from_slice(bytes);
-            }
-            Change::Length(length) => to.resize(*length, 0),
+            Change::Write { at, bytes } => to.write(*at, bytes),
+            Change::Length(length) => to.resize(*length),
         }
     }
 }

@@ -2,7 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use super::{FileSystem, Inode, shown};
+use super::inode::Content;
+use super::{FileSystem, Inode, Pages, shown};
 
 /// The number of bytes that are kept of one change.
 const KEPT_BYTES: usize = 1_024;
@@ -38,6 +39,10 @@ impl LoggedChange {
             is_loss,
         }
     }
+
+    fn of_file(action: Action, subject: String, content: &Pages, is_loss: bool) -> LoggedChange {
+        LoggedChange { length: content.len(), ..LoggedChange::new(action, subject, content.page(0), is_loss) }
+    }
 }
 
 impl FileSystem {
@@ -56,10 +61,15 @@ impl FileSystem {
         names.find(|(_, other)| other.is(inode)).map_or(opened_at, |(name, _)| name).to_owned()
     }
 
-    pub(crate) fn log_content(&mut self, action: Action, inode: &Inode, opened_at: &Path, bytes: &[u8]) {
-        if self.log.is_some() {
-            let change = LoggedChange::new(action, shown(&self.present_name(inode, opened_at)), bytes, false);
-            self.log.get_or_insert_default().push(change);
+    pub fn log_write(&mut self, path: &Path, bytes: &[u8]) {
+        if let Some(log) = &mut self.log {
+            log.push(LoggedChange::new(Action::Write, shown(path), bytes, false));
+        }
+    }
+
+    pub fn log_resize(&mut self, path: &Path, content: &Pages) {
+        if let Some(log) = &mut self.log {
+            log.push(LoggedChange::of_file(Action::Resize, shown(path), content, false));
         }
     }
 
@@ -70,7 +80,7 @@ impl FileSystem {
             let (change, rest) = match names {
                 [(from, None), (to, Some(inode)), rest @ ..] => {
                     let subject = format!("{} to {}", shown(from), shown(to));
-                    (LoggedChange::new(Action::Rename, subject, &inode.content().bytes, is_loss), rest)
+                    (LoggedChange::of_file(Action::Rename, subject, &inode.content().bytes, is_loss), rest)
                 }
                 [(path, inode), rest @ ..] => {
                     let action = if inode.is_some() { Action::Create } else { Action::Remove };
@@ -84,9 +94,22 @@ impl FileSystem {
     }
 }
 
+/// The files of whole programs may be huge and binary, so each gets one entry with the beginning of all its lost parts.
+pub(super) fn losses(path: &Path, before: &Pages, content: &Content) -> Vec<LoggedChange> {
+    let after = &content.bytes;
+    let lost = |bytes: &Vec<u8>| LoggedChange::new(Action::Write, shown(path), bytes, true);
+    if !content.has_sectors {
+        return lost_parts(&before.to_vec(), &after.to_vec()).iter().map(lost).collect();
+    }
+
+    let pages = before.differences(after, 0..before.len()).into_iter();
+    let parts: Vec<_> = pages.flat_map(|at| lost_parts(before.page(at), after.page(at))).take(KEPT_BYTES).collect();
+    if parts.is_empty() { Vec::new() } else { vec![lost(&parts.concat())] }
+}
+
 /// The parts of a file that a power loss has changed. Binary data is compared eight bytes at a time, because the zeros of
 /// a lost number equal those of a hole.
-pub(super) fn lost_parts(path: &Path, before: &[u8], after: &[u8]) -> Vec<LoggedChange> {
+fn lost_parts(before: &[u8], after: &[u8]) -> Vec<Vec<u8>> {
     let width = if before.contains(&0) { 8 } else { 1 };
     let mut survivors = after.chunks(width);
     let words: Vec<(&[u8], bool)> = before
@@ -95,6 +118,5 @@ pub(super) fn lost_parts(path: &Path, before: &[u8], after: &[u8]) -> Vec<Logged
         .collect();
 
     let lost = words.split(|(_, has_survived)| *has_survived).filter(|part| !part.is_empty());
-    let bytes = lost.map(|part| part.iter().flat_map(|(word, _)| *word).copied().collect::<Vec<u8>>());
-    bytes.map(|bytes| LoggedChange::new(Action::Write, shown(path), &bytes, true)).collect()
+    lost.map(|part| part.iter().flat_map(|(word, _)| *word).copied().collect()).collect()
 }

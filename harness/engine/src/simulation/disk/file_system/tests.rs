@@ -23,7 +23,7 @@ fn synced(files: &mut FileSystem, path: &str, bytes: &[u8]) -> Inode {
 
 fn read(files: &FileSystem, path: &str) -> Option<Vec<u8>> {
     match files.entry(Path::new(path)) {
-        Ok(Entry::File(inode)) => Some(inode.content().bytes.clone()),
+        Ok(Entry::File(inode)) => Some(inode.content().bytes.to_vec()),
         _ => None,
     }
 }

@@ -7,7 +7,6 @@ use std::time::{Duration, SystemTime};
 
 use super::{choices, mount};
 use crate::simulation::disk::SimulatedDisk;
-use crate::simulation::disk::file_system::log::Action;
 use crate::simulation::disk::file_system::{Access, Entry, Inode, absolute};
 use crate::simulation::host::time;
 
@@ -59,10 +58,7 @@ impl Handle {
         if !self.access.read {
             return Err(io::Error::new(ErrorKind::PermissionDenied, "the file is not open for reading"));
         }
-        let content = inode.content();
-        let rest = usize::try_from(at).ok().and_then(|at| content.bytes.get(at..)).unwrap_or_default();
-        let length = rest.len().min(into.len());
-        into[..length].copy_from_slice(&rest[..length]);
+        let length = inode.content().bytes.read(usize::try_from(at).unwrap_or(usize::MAX), into);
         self.disk.misread(&mut into[..length]);
         Ok(length)
     }
@@ -86,7 +82,7 @@ impl Handle {
         };
         if !bytes.is_empty() {
             content.write(at, bytes, now());
-            self.disk.with_files(|files| files.log_content(Action::Write, inode, &self.path, bytes));
+            self.disk.with_files(|files| files.log_write(&files.present_name(inode, &self.path), bytes));
         }
         Ok(bytes.len())
     }
@@ -123,7 +119,7 @@ impl Handle {
         self.disk.cross("truncate");
         self.disk.check_room(length.saturating_sub(content.bytes.len()))?;
         content.set_length(length, now());
-        self.disk.with_files(|files| files.log_content(Action::Resize, inode, &self.path, &content.bytes));
+        self.disk.with_files(|files| files.log_resize(&files.present_name(inode, &self.path), &content.bytes));
         Ok(())
     }
 
