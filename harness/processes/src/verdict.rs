@@ -19,6 +19,9 @@ pub const RESTARTS: &str = "real-restarts";
 /// The figure that counts the nodes which have refused their damaged files.
 pub const REFUSALS: &str = "real-refusals";
 
+/// The event of a fault that begins right before the `call` of a program.
+pub const STRUCK: &str = "met-fault-before";
+
 /// The recording of a real run.
 pub struct Ran {
     pub execution: Execution,

@@ -59,6 +59,15 @@ pub struct Opener {
     pub(crate) descriptor: i32,
 }
 
+/// A call that is about to change or sync a file.
+#[derive(Clone, Debug)]
+pub struct Intent {
+    /// The name of the call.
+    pub call: &'static str,
+    /// The descriptor and the name of the file, if the call takes a descriptor.
+    pub file: Option<(i32, String)>,
+}
+
 /// The effect of a call.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "the names describe the fields")]

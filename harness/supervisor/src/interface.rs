@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use shakedown_machine::Socket;
 
-use crate::files::{FileChange, SyncCall, SyncReply};
+use crate::files::{FileChange, Intent, SyncCall, SyncReply};
 
 /// A directory in memory that all hosts share. It begins with one directory for each host, under the host's name.
 pub const DIRECTORY: &str = "/run/shakedown";
@@ -77,8 +77,8 @@ pub trait World {
         false
     }
 
-    /// Asked before each call that may change or sync a file, with its name. If true, the call waits for a later turn.
-    fn ends_turn_before(&self, _call: &'static str) -> bool {
+    /// Asked before each call that may change or sync a file. If true, the call waits for a later turn.
+    fn ends_turn_before(&self, _intent: Intent) -> bool {
         false
     }
 

@@ -163,7 +163,9 @@ impl Worth {
     fn effects(&self) -> Option<String> {
         let failovers = match self.failovers {
             None => "no leader observed".to_owned(),
-            Some(0) if self.faults_at_leader > 0 => "the leader never changed, although faults hit it".to_owned(),
+            Some(0) if self.faults_at_leader > 0 => {
+                "no other node took over, although faults hit the leader".to_owned()
+            }
             Some(0) => "no failover seen".to_owned(),
             Some(count) => counted(count, "failover"),
         };

@@ -9,6 +9,7 @@ mod disks;
 mod environment;
 mod host;
 mod pipes;
+mod world;
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
@@ -22,11 +23,9 @@ use std::time::Duration;
 
 use shakedown_engine::faults::Kind;
 use shakedown_engine::plan::spec::RunSpec;
-use shakedown_engine::run::nemesis::{Action, Nemesis};
+use shakedown_engine::run::nemesis::Action;
 use shakedown_engine::run::runner::{ProgramHosts, SystemCalls, host_names};
-use shakedown_machine::Socket;
-use shakedown_supervisor::files::{FileChange, SyncCall, SyncReply};
-use shakedown_supervisor::{Clocks, Event, Journal, ProgramId, Setup, Supervisor, World};
+use shakedown_supervisor::{Clocks, Event, Journal, Setup, Supervisor};
 
 use super::Host;
 use super::evidence::Evidence;
@@ -36,6 +35,7 @@ use disks::Disks;
 use environment::Environment;
 use host::SimulatedHost;
 use pipes::Pipes;
+use world::OfHost;
 
 pub use environment::protected_directories;
 
@@ -173,8 +173,7 @@ impl Simulation {
         let slot = &self.slots[host];
         let clocks = Clocks { uptime: hosts.uptime(host), date: hosts.date(host) };
         let waker = Waker::from(Arc::clone(&slot.signal));
-        let world =
-            OfHost { hosts, host, disks: &self.disks, nemesis: &self.recorder.nemesis, file_changes: Cell::new(0) };
+        let world = OfHost::new(self, hosts, host);
 
         let turn = hosts.on(host, || self.supervisor.borrow_mut().run(host, clocks, &world, &waker))?;
         slot.due.set(turn.next);
@@ -220,46 +219,6 @@ impl Simulation {
         let environment = xxhash_rust::xxh3::xxh3_64(description.as_bytes()) as u32;
         ran.simulated = Some(Simulated { environment, wiretap: self.hosts.borrow_mut().finish(&mut ran.execution) });
         ran.execution.system_calls = Some(Arc::new(Calls(journal)));
-    }
-}
-
-struct OfHost<'a> {
-    hosts: &'a ProgramHosts,
-    host: usize,
-    disks: &'a RefCell<Disks>,
-    nemesis: &'a RefCell<Nemesis>,
-    file_changes: Cell<u64>,
-}
-
-impl World for OfHost<'_> {
-    fn socket(&self, program: ProgramId, is_stream: bool) -> Box<dyn Socket> {
-        self.hosts.socket(self.host, program.number(), is_stream)
-    }
-
-    fn preemption(&self, nth: u32) -> Option<Duration> {
-        self.hosts.preemption(self.host, nth)
-    }
-
-    fn ends_turn(&self) -> bool {
-        self.hosts.fire_triggers(&mut self.nemesis.borrow_mut())
-    }
-
-    fn watches_files(&self) -> bool {
-        self.hosts.watches_files(self.host)
-    }
-
-    fn ends_turn_before(&self, call: &'static str) -> bool {
-        self.hosts.announce_change(self.host, call, self.file_changes.get());
-        self.file_changes.update(|count| count + 1);
-        self.ends_turn()
-    }
-
-    fn mirror(&self, change: FileChange) {
-        self.disks.borrow_mut().apply(change);
-    }
-
-    fn sync(&self, call: SyncCall) -> SyncReply {
-        self.disks.borrow_mut().begin_sync(self.host, call)
     }
 }
 

@@ -23,6 +23,7 @@ use shakedown_results::{FaultRecord, plural};
 use super::cuts::Cuts;
 use super::repeat::unless_aborted;
 use super::{broken, summary};
+use crate::verdict::STRUCK;
 
 /// The number of runs that [`Effort::runs`] allows for each run of programs.
 const COST: usize = 16;
@@ -254,6 +255,16 @@ impl Search<'_> {
         RunSpec { name: self.name.clone(), ..plan }.sealed()
     }
 
+    /// A sentence for each fault that began before a call for a file.
+    fn boundaries(&self) -> Vec<String> {
+        let JudgedRun { record, execution, .. } = &self.best;
+        let struck = execution.trace.iter().filter(|event| event.event == STRUCK);
+        let sentences = struck.filter_map(|event| {
+            Some(format!("A fault began when {} was about to call {}", record.nodes[event.host], event.text("call")?))
+        });
+        sentences.collect()
+    }
+
     /// A sentence for each fault, and for the preemptions, if a run without them has broken no claim.
     fn facts(&self) -> Vec<String> {
         let plan = self.cuts().plan;
@@ -271,7 +282,7 @@ impl Search<'_> {
 
     /// Returns the best run under its new name, once a second run has been compared with it.
     fn finish(self) -> JudgedRun {
-        let facts = self.facts();
+        let facts = [self.boundaries(), self.facts()].concat();
         let mut run = self.best;
         run.add_facts(facts);
         if run.plan.name != self.name {

@@ -11,7 +11,7 @@ use std::task::Waker;
 
 use super::protocol::{Notice, Order, PREEMPTION_WINDOW, Report};
 use super::{Context, table};
-use crate::files::Listed;
+use crate::files::{Intent, Listed};
 use crate::{Clocks, Command, Error, Event, Journal, ProgramId, Setup, Turn, World};
 use connection::Connection;
 use sockets::Sockets;
@@ -154,8 +154,8 @@ impl Supervisor {
                     let chosen: Vec<_> = window.filter_map(|nth| Some((nth, world.preemption(nth)?))).collect();
                     self.connection.exchange(&chosen)?
                 }
-                Report::BeforeChange { call } => {
-                    self.connection.exchange(&world.ends_turn_before(table::name(call)))?
+                Report::BeforeChange { call, file } => {
+                    self.connection.exchange(&world.ends_turn_before(Intent { call: table::name(call), file }))?
                 }
                 Report::Sync { changes, call } => {
                     changes.into_iter().for_each(|change| world.mirror(change));

@@ -74,6 +74,7 @@ pub enum Report {
     },
     BeforeChange {
         call: i64,
+        file: Option<(i32, String)>,
     },
     Sync {
         changes: Vec<FileChange>,

@@ -76,7 +76,7 @@ fn a_leader_that_outlasts_its_faults_is_named() {
 
     worth.failovers = Some(0);
     worth.faults_at_leader = 1;
-    assert!(worth.lines()[2].contains("the leader never changed, although faults hit it"));
+    assert!(worth.lines()[2].contains("no other node took over, although faults hit the leader"));
 }
 
 #[test]

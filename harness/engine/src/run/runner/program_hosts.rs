@@ -19,12 +19,12 @@ use crate::plan::spec::RunSpec;
 use crate::plan::{Moment, Trigger};
 use crate::run::nemesis::{Action, Nemesis};
 use crate::search::programs::PATIENCE_MS;
-use crate::simulation::chance::Seed;
+use crate::simulation::chance::{Seed, mix};
 use crate::simulation::disk::SimulatedDisk;
 use crate::simulation::host::host_context::FieldValue;
 use crate::simulation::host::machine::START_DATE;
 use crate::simulation::host::{Host, NOBODY, current};
-use crate::simulation::network::boundaries::{self, Boundary, Detail};
+use crate::simulation::network::boundaries::{self, Boundary, Crossing, Detail};
 use crate::simulation::network::fabric::Fabric;
 use crate::simulation::network::kernel::{self, Descriptor, Kernel, Network};
 use crate::simulation::scheduling::choices::{ChoiceKind, Chooser, Decision, Point};
@@ -55,6 +55,8 @@ struct Watch {
     /// `None` for any node.
     node: Option<Host>,
     trigger: Triggers,
+    /// A trigger for the disk. It waits for a sent message instead until a file changes, because some nodes have none.
+    for_disk: Option<Triggers>,
 }
 
 impl Watch {
@@ -63,7 +65,30 @@ impl Watch {
             Some(Moment::On { node: Some(node), .. }) => spec.nodes.iter().position(|name| name == node),
             _ => None,
         };
-        Watch { node, trigger: Triggers::new(std::slice::from_ref(trigger)) }
+        let at = |boundary| Triggers::new(&[Trigger { boundary, ..trigger.clone() }]);
+        match trigger.boundary {
+            Boundary::Disk => Watch { node, trigger: at(Boundary::Send), for_disk: Some(at(Boundary::Disk)) },
+            other => Watch { node, trigger: at(other), for_disk: None },
+        }
+    }
+
+    fn covers(&self, host: Host) -> bool {
+        self.node.is_none_or(|node| node == host)
+    }
+
+    fn wants_files(&self) -> bool {
+        self.trigger.waits_for(if self.for_disk.is_some() { Boundary::Send } else { Boundary::Disk })
+    }
+
+    /// Returns the name of the trigger, if this crossing fires it.
+    fn take_at(&mut self, crossing: &Crossing, nemesis: &Nemesis) -> Option<String> {
+        if crossing.boundary == Boundary::Disk
+            && self.wants_files()
+            && let Some(for_disk) = self.for_disk.take()
+        {
+            self.trigger = for_disk;
+        }
+        self.trigger.take_at(crossing, nemesis, nemesis.planned_time())
     }
 }
 
@@ -87,7 +112,7 @@ impl ProgramHosts {
         fabric.tap = Some(Box::default());
 
         let triggers = &spec.search.triggers;
-        boundaries::watch(triggers.iter().map(|trigger| trigger.boundary).collect(), nodes);
+        boundaries::watch(triggers.iter().flat_map(|trigger| [trigger.boundary, Boundary::Send]).collect(), nodes);
 
         ProgramHosts {
             network,
@@ -214,26 +239,23 @@ impl ProgramHosts {
 
     /// True if a fault waits for a change of this host's files.
     pub fn watches_files(&self, host: Host) -> bool {
-        let waits =
-            |watch: &Watch| watch.node.is_none_or(|node| node == host) && watch.trigger.waits_for(Boundary::Disk);
-        self.began.is_some() && self.watches.borrow().iter().any(waits)
+        self.began.is_some() && self.watches.borrow().iter().any(|watch| watch.covers(host) && watch.wants_files())
     }
 
-    /// The number of `earlier` changes in this turn belongs to the kind, so that a fault also comes between two writes.
-    pub fn announce_change(&self, host: Host, call: &'static str, earlier: u64) {
-        boundaries::cross(host, Boundary::Disk, || Detail::Numbered(call, earlier.min(2)));
+    /// The number of `earlier` such calls in this turn belongs to the kind, so that a fault also comes between two writes.
+    pub fn announce_change(&self, host: Host, call: &'static str, descriptor: i32, earlier: u64) {
+        boundaries::cross(host, Boundary::Disk, || Detail::Numbered(call, mix(&[descriptor as u64, earlier.min(7)])));
     }
 
     /// Returns true if a fault begins at a boundary that was crossed since the last call.
     pub fn fire_triggers(&self, nemesis: &mut Nemesis) -> bool {
         let crossings = boundaries::take();
         let Some(now_ms) = self.time_of_load() else { return false };
-        let planned_ms = nemesis.planned_time();
 
         let mut has_fired = false;
-        for Watch { node, trigger } in self.watches.borrow_mut().iter_mut() {
-            for crossing in crossings.iter().filter(|crossing| node.is_none_or(|node| node == crossing.host)) {
-                if let Some(name) = trigger.take_at(crossing, nemesis, planned_ms) {
+        for crossing in &crossings {
+            for watch in self.watches.borrow_mut().iter_mut().filter(|watch| watch.covers(crossing.host)) {
+                if let Some(name) = watch.take_at(crossing, nemesis) {
                     nemesis.observe(crossing.host, &name, None, None, now_ms);
                     has_fired = true;
                 }
@@ -245,7 +267,7 @@ impl ProgramHosts {
     fn fire_overdue_triggers(&mut self, nemesis: &mut Nemesis) {
         let Some(now_ms) = self.time_of_load().filter(|now_ms| now_ms.is_multiple_of(PATIENCE_MS)) else { return };
 
-        for Watch { node, trigger } in self.watches.get_mut() {
+        for Watch { node, trigger, .. } in self.watches.get_mut() {
             if let Some(name) = trigger.take_armed(nemesis.planned_time()) {
                 nemesis.observe(node.unwrap_or(0), &name, None, None, now_ms);
             }

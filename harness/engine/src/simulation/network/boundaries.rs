@@ -33,7 +33,7 @@ pub struct Crossing {
 /// The name or the data from which the kind of a crossing is derived.
 pub enum Detail {
     Named(&'static str),
-    /// A call, with its position in a series.
+    /// A call, with a number that tells its uses apart.
     Numbered(&'static str, u64),
     Datagram(Vec<u8>),
     /// The beginning of the data.

@@ -26,6 +26,13 @@ pub fn may_change(tracer: &Tracer, call: &Call) -> bool {
     }
 }
 
+/// The descriptor that is the first argument, with the name of its file.
+pub fn target(call: &Call) -> Option<(i32, String)> {
+    let descriptor = i32::try_from(call.arguments[0]).ok()?;
+    let path = std::fs::read_link(call.thread.descriptor_path(descriptor)).ok()?;
+    Some((descriptor, path.file_name()?.to_string_lossy().into_owned()))
+}
+
 fn open_flags(call: &Call) -> i32 {
     match call.number {
         SYS_open => call.int(1),

@@ -88,7 +88,8 @@ impl Tracer {
         }
 
         if self.watches_files && files::may_change(self, &call) {
-            self.channel.send(&Report::BeforeChange { call: call.number }).context("announcing a change of a file")?;
+            let intent = Report::BeforeChange { call: call.number, file: files::target(&call) };
+            self.channel.send(&intent).context("announcing a change of a file")?;
             self.ends_turn = self.channel.receive().context("receiving the end of a turn")?;
         }
 

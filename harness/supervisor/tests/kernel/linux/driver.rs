@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Wake;
 use std::time::Duration;
 
+use shakedown_supervisor::files::Intent;
 use shakedown_supervisor::{Clocks, Command, DIRECTORY, Event, ProgramId, Setup, Supervisor, World};
 
 use super::sink::Sink;
@@ -48,8 +49,8 @@ impl World for Preemptions {
         self.before.is_some()
     }
 
-    fn ends_turn_before(&self, call: &'static str) -> bool {
-        self.before == Some(call)
+    fn ends_turn_before(&self, intent: Intent) -> bool {
+        self.before == Some(intent.call)
     }
 
     fn preemption(&self, nth: u32) -> Option<Duration> {

@@ -1,0 +1,67 @@
+//! Answers the questions of the supervisor during the turn of one host.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use shakedown_engine::run::runner::ProgramHosts;
+use shakedown_machine::Socket;
+use shakedown_results::visible;
+use shakedown_supervisor::files::{FileChange, Intent, SyncCall, SyncReply};
+use shakedown_supervisor::{ProgramId, World};
+
+use super::Simulation;
+use crate::verdict::STRUCK;
+
+pub struct OfHost<'a> {
+    simulation: &'a Simulation,
+    hosts: &'a ProgramHosts,
+    host: usize,
+    /// Counts the calls for files by name and descriptor.
+    calls: RefCell<BTreeMap<(&'static str, i32), u64>>,
+}
+
+impl<'a> OfHost<'a> {
+    pub fn new(simulation: &'a Simulation, hosts: &'a ProgramHosts, host: usize) -> OfHost<'a> {
+        OfHost { simulation, hosts, host, calls: RefCell::default() }
+    }
+}
+
+impl World for OfHost<'_> {
+    fn socket(&self, program: ProgramId, is_stream: bool) -> Box<dyn Socket> {
+        self.hosts.socket(self.host, program.number(), is_stream)
+    }
+
+    fn preemption(&self, nth: u32) -> Option<Duration> {
+        self.hosts.preemption(self.host, nth)
+    }
+
+    fn ends_turn(&self) -> bool {
+        self.hosts.fire_triggers(&mut self.simulation.recorder.nemesis.borrow_mut())
+    }
+
+    fn watches_files(&self) -> bool {
+        self.hosts.watches_files(self.host)
+    }
+
+    fn ends_turn_before(&self, Intent { call, file }: Intent) -> bool {
+        let descriptor = file.as_ref().map_or(-1, |(descriptor, _)| *descriptor);
+        let earlier = *self.calls.borrow_mut().entry((call, descriptor)).and_modify(|count| *count += 1).or_default();
+        self.hosts.announce_change(self.host, call, descriptor, earlier);
+
+        let strikes = self.ends_turn();
+        if strikes {
+            let object = file.map(|(_, name)| format!(" for {}", visible(&name))).unwrap_or_default();
+            self.simulation.recorder.emit_text(self.host, STRUCK, "call", format!("`{call}`{object}"));
+        }
+        strikes
+    }
+
+    fn mirror(&self, change: FileChange) {
+        self.simulation.disks.borrow_mut().apply(change);
+    }
+
+    fn sync(&self, call: SyncCall) -> SyncReply {
+        self.simulation.disks.borrow_mut().begin_sync(self.host, call)
+    }
+}
