@@ -2,6 +2,8 @@
 
 pub mod overload;
 
+use std::collections::BTreeMap;
+
 use shakedown_engine::faults::Group;
 use shakedown_engine::plan::Plan;
 use shakedown_engine::plan::spec::RunSpec;
@@ -40,6 +42,8 @@ pub struct Simulated {
     /// See [`RunRecord::environment`].
     pub environment: u32,
     pub wiretap: Wiretap,
+    /// The states that the assertions of the programs name.
+    pub reach: BTreeMap<String, u64>,
 }
 
 /// A violation counts unless an overload explains it. A doubt rules out a pass.
@@ -55,8 +59,11 @@ pub fn conclude(plan: Plan, spec: &RunSpec, mut record: RunRecord, ran: Ran) -> 
     }
     facts.record_in(&mut record, &execution.history);
 
-    if let Some(Simulated { environment, wiretap }) = simulated {
+    if let Some(Simulated { environment, wiretap, reach }) = simulated {
         record.set_environment(environment);
+        for (state, times) in reach {
+            *record.reach.entry(state).or_default() += times;
+        }
         if record.verdict == VerdictWord::Invalid && !execution.passages.is_empty() {
             traffic.messages = wiretap.messages(&record.nodes);
             if spec.faults.iter().any(|fault| fault.kind().group() == Group::Disk) {

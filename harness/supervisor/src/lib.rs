@@ -18,6 +18,6 @@ use linux as platform;
 #[path = "elsewhere.rs"]
 mod platform;
 
-pub use interface::{Clocks, Command, DIRECTORY, Error, Event, ProgramId, Setup, Stream, Turn, World};
+pub use interface::{Clocks, Command, DIRECTORY, Error, Event, ProgramId, REPORTS, Setup, Stream, Turn, World};
 pub use journal::Journal;
 pub use platform::{Supervisor, obstacle, serve_if_supervisor};

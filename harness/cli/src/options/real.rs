@@ -191,6 +191,9 @@ pub(crate) fn notes(runs: &Tally) -> Vec<String> {
         lines.extend(worst.and_then(logs));
         lines.extend(pages.iter().map(|folder| format!("Page    {folder}/report.html")));
     }
+    if modes.values().flatten().any(|(run, _)| !run.is_real()) {
+        lines.extend(unreached(runs));
+    }
     let sum = |of: fn(&Outcomes) -> usize| modes.values().flatten().map(|(run, _)| of(&run.operations)).sum::<usize>();
     let (ok, fail, info) = (sum(|all| all.ok), sum(|all| all.fail), sum(|all| all.info));
     let is_complete = !modes.is_empty() && runs.listed().len() == runs.totals().runs;
@@ -201,6 +204,19 @@ pub(crate) fn notes(runs: &Tally) -> Vec<String> {
         lines.push("Runs in real time do not repeat: `replay` and `shrink` run their plans several times".to_owned());
     }
     lines
+}
+
+/// Names the states of rules and assertions that no run has reached.
+fn unreached(runs: &Tally) -> Option<String> {
+    const NAMED: usize = 5;
+
+    let states = runs.reach().into_iter().filter(|(_, reached)| reached.times == 0);
+    let mut names: Vec<String> = states.map(|(state, _)| format!("“{}”", visible(state))).collect();
+    if names.len() > NAMED {
+        let others = names.split_off(NAMED).len();
+        names.push(format!("and {others} more"));
+    }
+    (!names.is_empty()).then(|| format!("Missed  no run reached {}", names.join(", ")))
 }
 
 /// A line on the second runs of simulated programs.

@@ -65,6 +65,9 @@ fn run_alone(setup: &[Program], node: usize, nodes: &[String]) -> Result<Arc<[u8
     if simulation.has_carried_messages() {
         return Err("the setup needs other nodes".into());
     }
+    if !recorder.findings.borrow().is_empty() || recorder.error.get().is_some() {
+        return Err("each run must report the assertions of the setup".into());
+    }
     Ok(files.into())
 }
 

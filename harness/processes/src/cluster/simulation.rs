@@ -5,6 +5,7 @@
 //!                            orders, input          output, exits, calls for sockets
 //! ```
 
+mod assertions;
 mod disks;
 mod environment;
 mod host;
@@ -31,6 +32,7 @@ use super::Host;
 use super::evidence::Evidence;
 use crate::driver::{Error, Recorder};
 use crate::verdict::{Ran, Simulated};
+use assertions::Assertions;
 use disks::Disks;
 use environment::Environment;
 use host::SimulatedHost;
@@ -63,6 +65,7 @@ pub struct Simulation {
     slots: Vec<Slot>,
     pipes: RefCell<Pipes>,
     environment: RefCell<Environment>,
+    assertions: RefCell<Assertions>,
     has_failed: Cell<bool>,
 }
 
@@ -105,6 +108,7 @@ impl Simulation {
             slots: names.into_iter().map(slot).collect(),
             pipes: RefCell::default(),
             environment: RefCell::default(),
+            assertions: RefCell::default(),
             has_failed: Cell::new(false),
         }))
     }
@@ -185,6 +189,7 @@ impl Simulation {
                 Event::Wrote { program, stream, bytes } => pipes.write(program, stream, &bytes),
                 Event::Closed { program, stream } => pipes.close(program, stream),
                 Event::Ended { program, result } => pipes.end(program, result),
+                Event::Reported { line } => self.read_assertion(&line, &slot.name),
                 Event::Preempted { nth, program, call } => {
                     if let Some(listed) = hosts.record_preemption(host, nth, &program, call) {
                         self.recorder.emit(host, listed.event, listed.fields);
@@ -193,6 +198,13 @@ impl Simulation {
             }
         }
         Ok(())
+    }
+
+    fn read_assertion(&self, line: &[u8], host: &str) {
+        match self.assertions.borrow_mut().read(line, host, self.recorder.now()) {
+            Ok(violation) => self.recorder.findings.borrow_mut().extend(violation),
+            Err(reason) => self.recorder.give_up(reason),
+        }
     }
 
     fn fail(&self, host: usize, error: shakedown_supervisor::Error) {
@@ -217,7 +229,8 @@ impl Simulation {
         _ = evidence.file("environment.txt").and_then(|mut file| file.write_all(description.as_bytes()));
 
         let environment = xxhash_rust::xxh3::xxh3_64(description.as_bytes()) as u32;
-        ran.simulated = Some(Simulated { environment, wiretap: self.hosts.borrow_mut().finish(&mut ran.execution) });
+        let wiretap = self.hosts.borrow_mut().finish(&mut ran.execution);
+        ran.simulated = Some(Simulated { environment, wiretap, reach: self.assertions.take().reach });
         ran.execution.system_calls = Some(Arc::new(Calls(journal)));
     }
 }

@@ -15,7 +15,7 @@ use shakedown_machine::Namespaces;
 
 use super::Context;
 use super::sys::process;
-use crate::{DIRECTORY, Error, Setup};
+use crate::{DIRECTORY, Error, REPORTS, Setup};
 
 /// The supervisor's own files.
 pub const PRIVATE: &str = "/run/.supervisor";
@@ -96,7 +96,7 @@ fn replace_run(namespaces: &Namespaces) -> io::Result<()> {
     namespaces.mount("tmpfs", run)?;
 
     // With mounts of their own, their inode numbers don't depend on the real `/run`.
-    for directory in [DIRECTORY, PRIVATE] {
+    for directory in [DIRECTORY, PRIVATE, REPORTS] {
         fs::create_dir(directory)?;
         namespaces.mount_with(Path::new("tmpfs"), Path::new(directory), 0, "mode=755")?;
     }

@@ -138,7 +138,9 @@ impl RunArguments {
         let mut known: Vec<&str> = modes.flat_map(|mode| mode.marks).map(|(mark, _)| *mark).collect();
         known.sort_unstable();
         known.dedup();
-        if let Some(mark) = self.require_reach.iter().find(|mark| !known.contains(&mark.as_str())) {
+        // The assertions of simulated programs are known only once they run.
+        let knows_all = !wanted.iter().any(|(pairing, _)| pairing.is_real() && pairing.repeats());
+        if knows_all && let Some(mark) = self.require_reach.iter().find(|mark| !known.contains(&mark.as_str())) {
             return Err(unknown("mark", mark, &known));
         }
 

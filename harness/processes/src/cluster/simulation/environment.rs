@@ -6,9 +6,10 @@ use std::path::{Path, PathBuf};
 use std::sync::{LazyLock, Mutex, PoisonError};
 use std::{env, io};
 
-use shakedown_supervisor::Command;
+use shakedown_supervisor::{Command, REPORTS};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
+use super::assertions;
 use crate::cluster::keeper::protocol::Program;
 
 /// These variables differ between terminals and between jobs of CI, so programs do not inherit them. Even the length of
@@ -47,6 +48,7 @@ impl Environment {
         let mut env = INHERITED.clone();
         env.retain(|name, _| !unset.contains(name));
         env.insert("PWD".to_owned(), directory.display().to_string());
+        env.insert(assertions::VARIABLE.to_owned(), format!("{REPORTS}/assertions.jsonl"));
         env.extend(program.env.clone());
         Command { words: words.clone(), env, directory: directory.clone() }
     }

@@ -46,6 +46,7 @@ impl Times {
 
 pub struct Inodes {
     pub proc_device: u64,
+    pub reports_device: u64,
     /// True once a program has created a FIFO, so that `open` may wait.
     pub has_fifos: bool,
     /// The files that have changed since their last sync began.
@@ -69,6 +70,7 @@ impl Inodes {
 
         Ok(Inodes {
             proc_device: proc.st_dev,
+            reports_device: rustix::fs::stat(crate::REPORTS)?.st_dev,
             has_fifos: false,
             dirty: BTreeSet::new(),
             volatile_devices: [proc, pipe, socket, memory].map(|status| status.st_dev),

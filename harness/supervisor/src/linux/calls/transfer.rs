@@ -9,6 +9,7 @@ use rustix::io::Errno;
 use super::machine::{MOST_RANDOM_BYTES, proc_files};
 use super::network::{traffic, unix};
 use super::{Call, Descriptor, Failure, Handled, Outcome, Restart, blocking, disks, timers};
+use crate::linux::protocol::Notice;
 use crate::linux::sys::descriptors::{is_ready, timer_interval_seconds};
 use crate::linux::tracer::Tracer;
 use message::Message;
@@ -104,6 +105,7 @@ fn send_real(tracer: &mut Tracer, call: &mut Call, descriptor: Descriptor, messa
     }
 
     match descriptor.kind() {
+        _ if descriptor.status.st_dev == tracer.inodes.reports_device => report(tracer, call, message),
         FileType::RegularFile => disks::write(tracer, call, &descriptor, Some(message)),
         _ if call.is_first_attempt() && !message.may_wait(&descriptor) => Ok(Outcome::Pass),
         FileType::Fifo if message.length() <= PIPE_BUF && is_ready(&descriptor.file, POLLOUT) => Ok(Outcome::Pass),
@@ -112,6 +114,19 @@ fn send_real(tracer: &mut Tracer, call: &mut Call, descriptor: Descriptor, messa
         }
         _ => blocking::attempt_on(tracer, call, descriptor, POLLOUT),
     }
+}
+
+fn report(tracer: &mut Tracer, call: &Call, message: &Message) -> Handled {
+    for piece in message.gather(0, usize::MAX)?.split_inclusive(|byte| *byte == b'\n') {
+        let report = &mut tracer.process(call.process).report;
+        report.extend(piece);
+
+        if piece.ends_with(b"\n") {
+            let line = std::mem::take(report);
+            tracer.hosts[call.host].notices.push(Notice::Reported(line));
+        }
+    }
+    Ok(Outcome::Return(message.length() as i64))
 }
 
 /// An attempt ends early where a blocking call would wait. The rest follows one buffer at a time.

@@ -1,0 +1,152 @@
+//! The assertions inside programs, as the SDKs of Antithesis write them in their local mode: one JSON object a line.
+//! Their documentation defines the format under "Fallback SDK".
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Deserialize;
+use serde_json::Value as Json;
+use shakedown_engine::run::runner::Finding;
+use shakedown_workloads::interned;
+
+use crate::cluster::shortened;
+
+/// The variable that names the file for those lines.
+pub const VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
+
+/// Other lines describe the SDK, or are events and hints for a search.
+#[derive(Deserialize)]
+struct Line {
+    antithesis_assert: Option<Assertion>,
+}
+
+#[derive(Deserialize)]
+struct Assertion {
+    assert_type: Kind,
+    message: String,
+    /// False if the line only declares the assertion.
+    hit: bool,
+    must_hit: bool,
+    condition: bool,
+    location: Option<Location>,
+    #[serde(default)]
+    details: Json,
+}
+
+#[derive(Clone, Copy, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Kind {
+    Always,
+    Sometimes,
+    /// `reachable` with `must_hit`, and otherwise `unreachable`.
+    Reachability,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Location {
+    file: String,
+    begin_line: i64,
+}
+
+impl Assertion {
+    /// The name of its kind, if it is broken.
+    fn violation(&self) -> Option<&'static str> {
+        match self.assert_type {
+            Kind::Always if self.hit && !self.condition => Some("always"),
+            Kind::Reachability if self.hit && !self.must_hit => Some("unreachable"),
+            _ => None,
+        }
+    }
+
+    fn is_reached(&self) -> bool {
+        self.hit && (self.condition || !matches!(self.assert_type, Kind::Sometimes))
+    }
+
+    fn sentence(&self, host: &str) -> String {
+        let mut sentence = format!("on {host}, the assertion failed");
+        if let Some(Location { file, begin_line }) = self.location.as_ref().filter(|place| !place.file.is_empty()) {
+            sentence += &format!(" at {}:{begin_line}", shortened(file));
+        }
+        if !self.details.is_null() && self.details.as_object().is_none_or(|fields| !fields.is_empty()) {
+            sentence += &format!(", with {}", shortened(&self.details.to_string()));
+        }
+        sentence
+    }
+}
+
+#[derive(Default)]
+pub struct Assertions {
+    /// The number of times that each state was reported as reached.
+    pub reach: BTreeMap<String, u64>,
+    broken: BTreeSet<String>,
+}
+
+impl Assertions {
+    /// Returns the first violation of each assertion.
+    pub fn read(&mut self, line: &[u8], host: &str, at: u64) -> Result<Option<Finding>, String> {
+        let line = String::from_utf8_lossy(line);
+        if line.trim().is_empty() {
+            return Ok(None);
+        }
+
+        let Line { antithesis_assert } = serde_json::from_str(&line).map_err(|error| {
+            format!("on {host}, a line in {VARIABLE} was not understood ({error}): {}", shortened(line.trim()))
+        })?;
+        let Some(assertion) = antithesis_assert else { return Ok(None) };
+
+        let message = shortened(&assertion.message);
+        if assertion.must_hit {
+            *self.reach.entry(message.clone()).or_default() += u64::from(assertion.is_reached());
+        }
+
+        let Some(kind) = assertion.violation() else { return Ok(None) };
+        let name = interned(&format!("{kind}: {message}"));
+        Ok(self.broken.insert(message).then(|| Finding { name, claim: None, sentence: assertion.sentence(host), at }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rand::RngExt;
+    use shakedown_engine::simulation::chance::Seed;
+
+    use super::*;
+
+    fn line(kind: &str, [must_hit, hit, condition]: [bool; 3]) -> Vec<u8> {
+        let assertion = serde_json::json!({
+            "assert_type": kind, "message": "m", "must_hit": must_hit, "hit": hit, "condition": condition,
+            "location": {"file": "main.go", "begin_line": 7}, "details": {"term": 2},
+        });
+        serde_json::json!({"antithesis_assert": assertion}).to_string().into()
+    }
+
+    #[test]
+    fn each_kind_has_its_meaning() {
+        for (kind, flags, failure, reached) in [
+            ("always", [true, false, false], None, Some(0)),
+            ("always", [true, true, true], None, Some(1)),
+            ("always", [false, true, false], Some("always: m"), None),
+            ("sometimes", [true, true, false], None, Some(0)),
+            ("sometimes", [true, true, true], None, Some(1)),
+            ("reachability", [true, true, true], None, Some(1)),
+            ("reachability", [false, false, false], None, None),
+            ("reachability", [false, true, true], Some("unreachable: m"), None),
+        ] {
+            let mut assertions = Assertions::default();
+            let finding = assertions.read(&line(kind, flags), "n1", 0).unwrap();
+            assert_eq!(finding.map(|finding| finding.name), failure, "{kind} {flags:?}");
+            assert_eq!(assertions.reach.get("m").copied(), reached, "{kind} {flags:?}");
+        }
+    }
+
+    #[test]
+    fn a_damaged_violation_is_found_or_refused() {
+        let chance = &mut Seed(1).stream("damage");
+        for _ in 0..2_000 {
+            let mut damaged = line("always", [true, true, false]);
+            let at = chance.random_range(r#"{"antithesis_assert""#.len()..damaged.len());
+            damaged[at] = chance.random();
+            assert_ne!(Assertions::default().read(&damaged, "n1", 0), Ok(None));
+        }
+    }
+}
