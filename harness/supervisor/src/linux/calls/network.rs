@@ -2,6 +2,7 @@
 
 pub mod addresses;
 pub mod connections;
+mod destinations;
 mod doorbell;
 pub mod options;
 pub mod traffic;
@@ -33,6 +34,8 @@ struct Socket {
     is_v6: bool,
     role: Role,
     doorbell: Doorbell,
+    /// The levels at which it has asked for the destination of each datagram.
+    destination_levels: BTreeSet<i32>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -20,6 +20,7 @@ use crate::linux::sys::descriptors::Epoll;
 use crate::linux::sys::tracee::Tid;
 
 pub struct Host {
+    pub address: Ipv4Addr,
     pub namespaces: HostNamespaces,
     pub clock: Clock,
     pub first_uptime: Option<Nanos>,
@@ -46,6 +47,7 @@ impl Host {
         let namespaces = HostNamespaces::enter(name, address)?;
 
         Ok(Host {
+            address,
             namespaces,
             clock: Clock::new()?,
             first_uptime: None,

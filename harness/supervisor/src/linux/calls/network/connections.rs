@@ -65,7 +65,8 @@ impl NewSocket {
 
         let inode = Inode::of(&descriptor.status);
         tracer.network.by_inode.insert(inode, self.id);
-        tracer.network.sockets.insert(self.id, Socket { inode, is_v6: self.is_v6, role: self.role, doorbell });
+        let socket = Socket { inode, is_v6: self.is_v6, role: self.role, doorbell, destination_levels: [].into() };
+        tracer.network.sockets.insert(self.id, socket);
         Ok(number)
     }
 }

@@ -21,11 +21,20 @@ fn is_hint(level: i32, name: i32) -> bool {
             matches!(name, TCP_CORK | TCP_DEFER_ACCEPT | TCP_MAXSEG | TCP_NOTSENT_LOWAT | TCP_LINGER2 | TCP_CONGESTION)
         }
         IPPROTO_IP => {
-            matches!(name, IP_RECVERR | IP_MTU_DISCOVER | IP_MULTICAST_ALL | IP_MULTICAST_TTL | IP_MULTICAST_LOOP)
+            matches!(
+                name,
+                IP_RECVERR | IP_RECVTOS | IP_MTU_DISCOVER | IP_MULTICAST_ALL | IP_MULTICAST_TTL | IP_MULTICAST_LOOP
+            )
         }
         IPPROTO_IPV6 => matches!(
             name,
-            IPV6_RECVERR | IPV6_MTU_DISCOVER | IPV6_MULTICAST_ALL | IPV6_MULTICAST_HOPS | IPV6_MULTICAST_LOOP
+            IPV6_RECVERR
+                | IPV6_RECVTCLASS
+                | IPV6_DONTFRAG
+                | IPV6_MTU_DISCOVER
+                | IPV6_MULTICAST_ALL
+                | IPV6_MULTICAST_HOPS
+                | IPV6_MULTICAST_LOOP
         ),
         _ => false,
     }
@@ -39,10 +48,8 @@ fn essential_option(level: i32, name: i32) -> Option<&'static str> {
         (SOL_SOCKET, SO_ATTACH_FILTER) => "SO_ATTACH_FILTER",
         (IPPROTO_TCP, TCP_MD5SIG) => "TCP_MD5SIG",
         (IPPROTO_TCP, TCP_REPAIR) => "TCP_REPAIR",
-        (IPPROTO_IP, IP_PKTINFO) => "IP_PKTINFO",
         (IPPROTO_IP, IP_RECVORIGDSTADDR) => "IP_RECVORIGDSTADDR",
         (IPPROTO_IP, IP_TRANSPARENT) => "IP_TRANSPARENT",
-        (IPPROTO_IPV6, IPV6_RECVPKTINFO) => "IPV6_RECVPKTINFO",
         (IPPROTO_IPV6, IPV6_RECVORIGDSTADDR) => "IPV6_RECVORIGDSTADDR",
         (IPPROTO_IPV6, IPV6_TRANSPARENT) => "IPV6_TRANSPARENT",
         _ => return None,
@@ -51,9 +58,7 @@ fn essential_option(level: i32, name: i32) -> Option<&'static str> {
 
 pub fn set(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let descriptor = tracer.descriptor(call, call.int(0))?;
-    if tracer.network.socket_of(&descriptor).is_none() {
-        return Ok(Outcome::Pass);
-    }
+    let Some(id) = tracer.network.socket_of(&descriptor) else { return Ok(Outcome::Pass) };
 
     match (call.int(1), call.int(2)) {
         // The doorbell stores the timeouts.
@@ -61,6 +66,11 @@ pub fn set(tracer: &mut Tracer, call: &mut Call) -> Handled {
         (IPPROTO_IP, IP_ADD_MEMBERSHIP | IP_ADD_SOURCE_MEMBERSHIP)
         | (IPPROTO_IP | IPPROTO_IPV6, MCAST_JOIN_GROUP | MCAST_JOIN_SOURCE_GROUP)
         | (IPPROTO_IPV6, IPV6_ADD_MEMBERSHIP) => Err(tracer.unsupported(call.thread, "multicast")),
+        (level @ IPPROTO_IP, IP_PKTINFO) | (level @ IPPROTO_IPV6, IPV6_RECVPKTINFO) => {
+            let levels = &mut tracer.network.socket(id).destination_levels;
+            _ = if turns_off(call)? { levels.remove(&level) } else { levels.insert(level) };
+            Ok(Outcome::Return(0))
+        }
         (level, name) if StoredOptions::supports(level, name) => {
             let value = read_value(call)?;
             ask(tracer, call, &descriptor, SocketCall::SetOption { level, name, value })?;
@@ -69,8 +79,7 @@ pub fn set(tracer: &mut Tracer, call: &mut Call) -> Handled {
         (level, name) if is_hint(level, name) => Ok(Outcome::Return(0)),
         (level, name) => {
             let option = essential_option(level, name).ok_or(Errno::NOPROTOOPT)?;
-            let turns_off = read_value(call)?.iter().all(|byte| *byte == 0);
-            if turns_off {
+            if turns_off(call)? {
                 return Ok(Outcome::Return(0));
             }
             Err(tracer.unsupported(call.thread, &format!("the socket option {option}")))
@@ -94,6 +103,9 @@ pub fn get(tracer: &mut Tracer, call: &mut Call) -> Handled {
         (SOL_SOCKET, SO_ACCEPTCONN) => (socket.role == Role::Listener).into(),
         (SOL_SOCKET, SO_ERROR) => ask(tracer, call, &descriptor, SocketCall::TakeError)?.number as i32,
         (IPPROTO_TCP, TCP_MAXSEG) => SEGMENT_SIZE,
+        (level @ IPPROTO_IP, IP_PKTINFO) | (level @ IPPROTO_IPV6, IPV6_RECVPKTINFO) => {
+            socket.destination_levels.contains(&level).into()
+        }
         (level, name) if StoredOptions::supports(level, name) => {
             return write_value(call, &ask(tracer, call, &descriptor, SocketCall::GetOption { level, name })?.bytes);
         }
@@ -101,6 +113,10 @@ pub fn get(tracer: &mut Tracer, call: &mut Call) -> Handled {
         _ => return Err(Errno::NOPROTOOPT.into()),
     };
     write_value(call, &number.to_ne_bytes())
+}
+
+fn turns_off(call: &Call) -> Result<bool, Errno> {
+    Ok(read_value(call)?.iter().all(|byte| *byte == 0))
 }
 
 fn read_value(call: &Call) -> Result<Vec<u8>, Errno> {

@@ -6,7 +6,7 @@ use libc::*;
 use rustix::fs::SeekFrom;
 use rustix::io::Errno;
 
-use super::{Role, addresses, ask};
+use super::{Role, addresses, ask, destinations};
 use crate::linux::calls::transfer::message::Message;
 use crate::linux::calls::{Call, Descriptor, Failure, Handled, Outcome, blocking};
 use crate::linux::protocol::{SocketCall, SocketId};
@@ -30,12 +30,11 @@ pub fn receive(
     }
 
     let socket = tracer.network.socket(id);
-    let is_v6 = socket.is_v6;
     let received = match socket.role {
         Role::Unconnected | Role::Listener => Err(Errno::NOTCONN.into()),
         Role::Connecting | Role::Connected if message.length() == 0 => Ok(0),
         _ if !socket.doorbell.readiness.is_readable => Err(Errno::AGAIN.into()),
-        Role::Datagrams => receive_datagram(tracer, call, &descriptor, message, is_v6),
+        Role::Datagrams => receive_datagram(tracer, call, &descriptor, message, id),
         _ => receive_stream(tracer, call, &descriptor, message),
     };
 
@@ -52,14 +51,19 @@ fn receive_datagram(
     call: &Call,
     descriptor: &Descriptor,
     message: &Message,
-    is_v6: bool,
+    id: SocketId,
 ) -> Result<usize, Failure> {
     let peek = message.flags & MSG_PEEK != 0;
     let datagram = ask(tracer, call, descriptor, SocketCall::Receive { most: LARGEST_DATAGRAM, peek })?;
-    let sender = datagram.address.map(|sender| addresses::encode(sender, is_v6)).unwrap_or_default();
+    let Some(sender) = datagram.address else { return Ok(message.describe(call, &[], &[], 0).map(|()| 0)?) };
+
+    let socket = tracer.network.socket(id);
+    let destination = |level: &i32| destinations::control_message(*level, sender.ip(), tracer.hosts[call.host].address);
+    let control: Vec<u8> = socket.destination_levels.iter().flat_map(destination).collect();
+    let sender = addresses::encode(sender, socket.is_v6);
 
     let length = message.scatter(0, &datagram.bytes)?;
-    message.describe(call, &sender, if length < datagram.bytes.len() { MSG_TRUNC } else { 0 })?;
+    message.describe(call, &sender, &control, if length < datagram.bytes.len() { MSG_TRUNC } else { 0 })?;
     Ok(if message.flags & MSG_TRUNC == 0 { length } else { datagram.bytes.len() })
 }
 
@@ -74,7 +78,7 @@ fn receive_stream(
     let bytes = ask(tracer, call, descriptor, SocketCall::Receive { most, peek })?.bytes;
 
     call.progress.transferred += message.scatter(call.progress.transferred, &bytes)?;
-    message.describe(call, &[], 0)?;
+    message.describe(call, &[], &[], 0)?;
 
     if message.waits_for_all() && (1..most).contains(&bytes.len()) {
         return Err(Errno::AGAIN.into());

@@ -103,14 +103,24 @@ impl Message {
         addresses::read(self.thread, self.name.address, self.name.length as i32).map(Some)
     }
 
-    /// Fills in the sender and the flags of a received message.
-    pub fn describe(&self, call: &Call, sender: &[u8], flags: i32) -> Result<()> {
+    /// Fills in the sender, the control messages and the flags of a received message.
+    pub fn describe(&self, call: &Call, sender: &[u8], mut control: &[u8], mut flags: i32) -> Result<()> {
         let Some(header) = self.header else {
             return addresses::write(self.thread, self.name.address, call.arguments[5], sender);
         };
 
         addresses::write(self.thread, self.name.address, header + offset_of!(msghdr, msg_namelen) as u64, sender)?;
-        self.thread.write_words(header + offset_of!(msghdr, msg_controllen) as u64, [0])?;
+        if !control.is_empty() {
+            let [buffer, room] = self.thread.read_words(header + offset_of!(msghdr, msg_control) as u64)?;
+            if control.len() as u64 <= room {
+                self.thread.write(buffer, control)?;
+            } else {
+                control = &[];
+                flags |= MSG_CTRUNC;
+            }
+        }
+
+        self.thread.write_words(header + offset_of!(msghdr, msg_controllen) as u64, [control.len() as i64])?;
         self.thread.write_int(header + offset_of!(msghdr, msg_flags) as u64, flags)
     }
 
