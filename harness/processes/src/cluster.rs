@@ -34,3 +34,4 @@ pub use kept_host::{KeptHost, missing_namespaces};
 pub use output::{LONGEST_LINE, Lines, Tail, shortened};
 pub use recipe::{check, impossible, outside};
 pub use run::execute;
+pub use simulation::check as check_simulation;

@@ -43,6 +43,8 @@ mod reduce;
 mod verdict;
 mod workloads;
 
+#[doc(hidden)]
+pub use cluster::check_simulation;
 pub use cluster::{missing_namespaces, serve_if_keeper};
 #[doc(hidden)]
 pub use consent::{ProgramError, Programs, is_real};

@@ -7,6 +7,7 @@ const RUN: &str = "run --system shop/shop.toml --seed 0 --time 3s --operations 6
 fn shop() -> Project {
     let project = Project::empty();
     project.expect("new --service shop", 0, "shop/shop.toml");
+    let project = project.in_real_time("shop/shop.toml");
 
     // Debian's Python has Debian's psycopg2.
     project.edit("shop/shop.toml", "\"python3\"", "\"/usr/bin/python3\"").edit(

@@ -33,12 +33,13 @@ impl Project {
         Project { directory, namespaces: "on", machine: "idle" }
     }
 
-    /// A project with the files of `shakedown new`.
+    /// A project with the files of `shakedown new`, in real time.
     pub fn new(language: &str) -> Project {
         let project = Project::empty();
         project.expect(&format!("new store --client {language}"), 0, "store/store.toml");
         // Few and long faults leave a busy machine the time for a restart.
         let project = project.edit("store/store.toml", "fault_ms = 500", "fault_ms = 1000");
+        let project = project.in_real_time("store/store.toml");
         if language != "python" {
             return project;
         }
@@ -49,6 +50,10 @@ impl Project {
             "return error(code, cause)",
             "import time; time.sleep(0.3); return error(code, cause)",
         )
+    }
+
+    pub fn in_real_time(self, system_file: &str) -> Project {
+        self.edit(system_file, "\nsimulate = ", "\n# simulate = ")
     }
 
     /// A project with the files of `harness/trials/findings`.

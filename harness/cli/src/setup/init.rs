@@ -76,6 +76,7 @@ fn warn_of_obstacles(package: &Path) -> Result<(), CliError> {
     }
     if !cargo::has_library(package)? {
         warn("note: a test can't call the code of a binary. Move your service to src/lib.rs, and call it from main");
+        warn("note: or simulate the unchanged binary: `shakedown new`, docs/processes/simulate.md");
     }
     Ok(())
 }

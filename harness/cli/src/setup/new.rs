@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use clap::builder::ArgPredicate;
 use shakedown_history::internal::quoted;
-use shakedown_processes::{LANGUAGES, starter_files, starter_model, starter_service};
+use shakedown_processes::{LANGUAGES, check_simulation, starter_files, starter_model, starter_service};
 
-use crate::output::{CliError, Status, print_line, program};
+use crate::output::{CliError, Status, print_line, program, warn};
 
 #[derive(Args)]
 pub(crate) struct NewArguments {
@@ -41,7 +41,12 @@ pub(crate) fn new(NewArguments { directory, client, model, service }: &NewArgume
     } else {
         let whole = std::path::absolute(directory)?;
         let name = whole.file_name().unwrap_or_default().to_string_lossy();
-        let files = if *service { starter_service(&name)?.to_vec() } else { starter_files(&name, client)?.to_vec() };
+        let mut files =
+            if *service { starter_service(&name)?.to_vec() } else { starter_files(&name, client)?.to_vec() };
+        match check_simulation() {
+            Ok(()) => files[0].1 = files[0].1.replace("simulate = false", "simulate = true"),
+            Err(reason) => warn(format_args!("note: the file uses real time, because {reason}")),
+        }
         write(directory, &files)?;
         if *service {
             print_line("The shop needs PostgreSQL and psycopg2. Its mode `racy` fails.");

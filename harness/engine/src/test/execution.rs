@@ -19,6 +19,7 @@ use crate::failure::shrink::shrink;
 use crate::run::catalogue::{JudgedRun, MISSING_FLAG, Pairing};
 use crate::run::reproduce::Effort;
 use crate::search::Scenario;
+use crate::simulation::host::host_context::advice::AS_PROGRAM;
 use crate::simulation::host::real_resources;
 use crate::stand_ins::STUCK;
 
@@ -322,7 +323,7 @@ pub fn does_not_repeat(seed: u64, differs: &str) -> TestFailure {
 
     let report = format!(
         "the service does not repeat, so its guarantees were not judged\n  seed         {seed} gave two different runs\n  \
-         difference   {differs}\n  likely cause {cause}\n"
+         difference   {differs}\n  likely cause {cause}\n  {AS_PROGRAM}\n"
     );
     TestFailure::new(FailureKind::Nondeterministic, report).with_seed(seed)
 }

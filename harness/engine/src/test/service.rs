@@ -11,6 +11,7 @@ use super::{Summary, Test};
 use crate::plan::LASTING_MS;
 use crate::run::runner::{HUNG_REQUEST, Supervisor, THREAD_PANIC};
 use crate::search::LONGEST_GRACE;
+use crate::simulation::host::host_context::advice::AS_PROGRAM;
 use crate::stand_ins::{NewInvariant, UNSUPPORTED};
 
 #[derive(Clone, Default)]
@@ -237,7 +238,7 @@ impl Invariant for Supported {
         let what = if observation.event() == UNSUPPORTED { observation.text("what") } else { None };
         match what.filter(|what| !self.0.iter().any(|allowed| what.contains(allowed))) {
             Some(what) => Err(Violation(format!(
-                "on {}, {what}. If the service works without it, add .allow(\"…\") with a part of this text",
+                "on {}, {what}. If the service works without it, add .allow(\"…\") with a part of this text. {AS_PROGRAM}",
                 observation.node()
             ))),
             None => Ok(()),

@@ -33,6 +33,10 @@ pub fn check(_: &Definition, _: &RunSpec, _: &[Kind]) -> Result<(), String> {
     Err(REFUSAL.to_owned())
 }
 
+pub fn check_simulation() -> Result<(), String> {
+    Err(REFUSAL.to_owned())
+}
+
 pub fn execute(_: &Definition, _: &RunSpec, _: &Arc<dyn Clients>, _: Option<FurtherLoad>, _: &Terms) -> Ran {
     unreachable!("`check` refuses every plan")
 }

@@ -4,7 +4,7 @@
 //! events belong to it. Tasks that a node spawned with tokio directly are recognised by the span in which turmoil steps
 //! the host.
 
-mod advice;
+pub(crate) mod advice;
 mod listener;
 
 use std::any::Any;
@@ -360,7 +360,7 @@ fn catch_panics() {
             let _captured = &witness;
             let place = panicked.location().map(|place| format!("{}:{}", file_name(place.file()), place.line()));
             let message = advice::instead_of(panicked.payload_as_str().unwrap_or("a panic without a message"));
-            let message = place.as_ref().map_or_else(|| message.to_owned(), |place| format!("{message} ({place})"));
+            let message = place.as_ref().map_or_else(|| message.clone(), |place| format!("{message} ({place})"));
             if !is_recording() {
                 // A blocking task of a killed process may panic over the files that it can't write any more.
                 if !message.contains(KILLED) {

@@ -16,7 +16,7 @@ use super::{Descriptor, FIRST, OPEN, REACTOR_OF_THREAD, WAKER, add, find, networ
 use crate::kernel::Status;
 
 const SOCKETS_IN_THREAD: &str = "epoll_wait: a thread of its own waits for sockets, as in actix-web, but only the tasks of \
-    a node can use the network. Test such a server as a real process, with `shakedown run --system`";
+    a node can use the network";
 
 thread_local! {
     /// True once a socket of this thread has changed. Saves the rest of the work in simulations without sockets.

@@ -27,8 +27,15 @@ const IN_PLACE: &str =
 const OWN_RUNTIME: &str = "a node already runs in a runtime: move the body of the `#[tokio::main]` function, or of \
     `block_on`, into an `async fn`, and await that";
 
-pub fn instead_of(message: &str) -> &str {
-    ADVICE.iter().find(|(part, _)| message.contains(part)).map_or(message, |(_, advice)| advice)
+/// The way out of every limit of a test inside one process.
+pub const AS_PROGRAM: &str = "Or simulate the unchanged binary: `shakedown new`, docs/processes/simulate.md";
+
+pub fn instead_of(message: &str) -> String {
+    match ADVICE.iter().find(|(part, _)| message.contains(part)) {
+        Some(&(_, advice @ (NO_NETWORK | SHARED_RUNTIME))) => advice.to_owned(),
+        Some((_, advice)) => format!("{advice}. {AS_PROGRAM}"),
+        None => message.to_owned(),
+    }
 }
 
 /// True for the panic of a function of turmoil that is called outside its hosts.
