@@ -59,6 +59,8 @@ pub struct Definition {
     overlap: bool,
     pub(crate) keep_data: bool,
     simulate: bool,
+    /// True if the sync of a simulated file also makes its name durable.
+    pub(crate) sync_keeps_name: bool,
     /// The value of `--simulate`, which overrides the file.
     #[serde(skip)]
     simulate_option: Option<bool>,
@@ -109,6 +111,7 @@ impl Default for Definition {
             overlap: false,
             keep_data: false,
             simulate: false,
+            sync_keeps_name: false,
             simulate_option: None,
             node: None,
             follower: None,

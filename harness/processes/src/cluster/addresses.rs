@@ -132,7 +132,9 @@ pub fn simulated_addresses(spec: &RunSpec) -> Vec<Address> {
 pub fn simulated_circumstances() -> Circumstances {
     // Nobody else can reach these hosts, and a random password would change the run.
     let password = "0123456789abcdef".repeat(2);
-    Circumstances { password, password_file: simulation::directory().join("password.txt"), ..Circumstances::default() }
+    let password_file = simulation::directory().join("password.txt");
+    // Syncs cost no real time here, and a reduction must not change the servers' settings.
+    Circumstances { password, password_file, has_sync_faults: true, ..Circumstances::default() }
 }
 
 /// The seed is public, so the password does not come from it.

@@ -313,6 +313,7 @@ impl Node {
         // A signal can interrupt a sync on its way to the keeper, which it can't on a real disk.
         let last_lines = tail.to_string().to_lowercase();
         if self.recipe.has_sync_filter
+            && !recorder.is_simulated()
             && ["interrupted system call", "eintr"].iter().any(|text| last_lines.contains(text))
         {
             return recorder

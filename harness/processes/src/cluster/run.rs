@@ -125,6 +125,7 @@ fn open_hosts(definition: &Definition, spec: &RunSpec, recorder: &Rc<Recorder>) 
     if spec.is_harsh() {
         setups::run_all(definition, spec)?;
         let simulation = Simulation::start(spec, recorder, protected_directories(&definition.here))?;
+        simulation.let_syncs_keep_names(definition.sync_keeps_name);
         return Ok(Hosts::simulated(spec, &simulation)?);
     }
 

@@ -121,6 +121,10 @@ impl Simulation {
         self.supervisor.borrow_mut().write_file(path, content.as_bytes())
     }
 
+    pub fn let_syncs_keep_names(&self, keeps: bool) {
+        self.disks.borrow_mut().mirror.sync_keeps_name = keeps;
+    }
+
     pub fn has_carried_messages(&self) -> bool {
         self.hosts.borrow().has_carried_messages()
     }

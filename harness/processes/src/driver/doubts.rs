@@ -49,9 +49,13 @@ fn few_succeeded(execution: &Execution, downtimes: &Downtimes) -> Option<String>
     let counts = |operation: &Operation<'_>| {
         operation.invoked_at() < Some(execution.phases.healed) && !matches!(operation.function(), "cas" | "assign")
     };
-    let (reads, writes): (Vec<_>, Vec<_>) = execution.history.operations().filter(counts).partition(only_reads);
+    let (mut reads, writes): (Vec<_>, Vec<_>) = execution.history.operations().filter(counts).partition(only_reads);
     if reads.is_empty() && writes.is_empty() {
         return Some("no read or write was invoked before the faults ended: give the run more --time".to_owned());
+    }
+    // One outage can hit so few reads. Another doubt still demands that some read finds data.
+    if reads.len() < LEAST && !writes.is_empty() && execution.faults.iter().any(FaultRecord::took_effect) {
+        reads.clear();
     }
     [("reads", reads), ("writes", writes)].into_iter().find_map(|(kind, all)| {
         let ok = all.iter().filter(|operation| operation.outcome() == Outcome::Ok).count();

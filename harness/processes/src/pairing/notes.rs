@@ -46,7 +46,7 @@ pub fn unused_settings(spec: &RunSpec) -> Vec<&'static str> {
     let is_maelstrom = spec.origin.is_none();
 
     let settings = [
-        ("sync_ms", spec.sync_ms != [0, 0]),
+        ("sync_ms", spec.sync_ms != [0, 0] && !spec.is_harsh()),
         ("branch", spec.branch.is_some() && !spec.is_harsh()),
         ("healed", spec.nodes.iter().any(|node| !spec.healed.contains(node))),
         ("timeout_factor", spec.deployment.timeout_factor != 1 && spec.terms.is_none()),

@@ -21,7 +21,7 @@ use crate::cluster::keeper::protocol::{PowerCut, SyncFault};
 use mirror::{Covered, Mirror};
 
 pub struct Disks {
-    mirror: Mirror,
+    pub mirror: Mirror,
     /// The syncs that have begun and will succeed.
     pending: Vec<Pending>,
     openers: BTreeMap<FileId, Openers>,

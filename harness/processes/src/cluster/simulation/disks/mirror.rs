@@ -19,6 +19,7 @@ pub struct Mirror {
     /// The latest name of each file.
     names: BTreeMap<FileId, Name>,
     pub changed_nodes: BTreeSet<usize>,
+    pub sync_keeps_name: bool,
 }
 
 /// A path within the directory of a node.
@@ -44,6 +45,7 @@ impl Mirror {
             inodes: BTreeMap::new(),
             names: BTreeMap::new(),
             changed_nodes: BTreeSet::new(),
+            sync_keeps_name: false,
         }
     }
 
@@ -142,9 +144,11 @@ impl Mirror {
         }
 
         self.disks[*node].with_files(|files| match scope {
-            Scope::Names if succeeded => files.persist_names(|name| name.parent() == Some(path)),
-            Scope::Disk if succeeded => files.persist_names(|_| true),
-            _ => {}
+            _ if !succeeded => {}
+            Scope::Data(_) if self.sync_keeps_name => files.persist_names(|name| name == path),
+            Scope::Data(_) => {}
+            Scope::Names => files.persist_names(|name| name.parent() == Some(path)),
+            Scope::Disk => files.persist_names(|_| true),
         });
     }
 
