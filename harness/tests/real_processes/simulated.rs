@@ -2,6 +2,8 @@
 
 #![cfg(target_arch = "x86_64")]
 
+mod disks;
+
 use std::fs;
 use std::process::Command;
 
@@ -57,7 +59,7 @@ fn sockets_behave_as_those_of_the_real_kernel() {
 fn an_unsupported_call_leaves_the_run_undecided() {
     let project = server_with("import ctypes; ctypes.CDLL(None).ptrace(0, 0, 0, 0)");
     project.expect(&format!("{RUN} --seed 0"), 3, "the system call ptrace");
-    project.expect(&format!("{RUN} --faults power-loss"), 2, "power-loss is not simulated");
+    project.expect(&format!("{RUN} --faults rot"), 2, "rot is not simulated");
 }
 
 #[test]
@@ -67,4 +69,31 @@ fn a_group_has_only_the_faults_of_the_chosen_time() {
     project.expect(&format!("{RUN} --seed 0 --faults clock"), 0, "made the same system calls");
     project.expect("run --system store/store.toml --time 2s --faults clock-freeze", 2, "needs --simulate");
     project.expect("run --system store/store.toml --time 2s --seed 0 --faults pause,network", 0, "every claim held");
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn the_starter_is_simulated() {
+    let project = Project::empty();
+    project.expect("new store", 0, "store/store.toml");
+    project.expect("run --system store/store.toml --seed 0 --time 2s --clients 2", 0, "made the same system calls");
+}
+
+/// The starter, whose server reports a false condition. Like some SDKs, it truncates the file and writes a line in pieces.
+fn asserting(kind: &str) -> Project {
+    let assertion = serde_json::json!({"antithesis_assert": {
+        "assert_type": kind, "message": "the log is sorted", "hit": true, "must_hit": true, "condition": false,
+        "location": {"file": "log.go", "begin_line": 12},
+    }});
+    let file = "open(os.environ['ANTITHESIS_SDK_LOCAL_OUTPUT'], 'wb', 0)";
+    server_with(&format!("{file}.write(b'{assertion}'); {file}.write(b'\\n')"))
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn assertions_fail_a_run_or_name_a_state() {
+    let run = format!("{RUN} --seed 0 --faults none");
+    asserting("always").expect(&run, 1, "on n1, the assertion failed at log.go:12");
+    asserting("sometimes").expect(&run, 0, "no run reached “the log is sorted”");
+    asserting("usually").expect(&run, 3, "was not understood");
 }

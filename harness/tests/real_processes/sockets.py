@@ -86,6 +86,11 @@ def datagrams():
         other.sendto(message, one.getsockname())
     show("datagrams", lambda: [one.recv(3), one.recvfrom(9)[0]])
 
+    ip_pktinfo = 8
+    one.setsockopt(socket.IPPROTO_IP, ip_pktinfo, 1)
+    other.sendto(b"third", one.getsockname())
+    show("destination", lambda: one.recvmsg(9, 64)[:3])
+
 
 for probe in (streams, resets, edges, backpressure, inheritance, datagrams):
     probe()

@@ -14,6 +14,7 @@ pub const TESTS: &[(&str, fn())] = named! {
     large_input_arrives files_bear_the_date_of_their_host hosts_wake_each_other programs_can_be_stopped
     the_real_machine_is_untouched endless_loops_are_named a_frozen_clock_pauses_no_thread refused_overlays_are_listed
     a_message_can_end_a_turn a_kill_can_come_between_a_truncation_and_its_write only_essential_options_end_a_run
+    a_restored_tree_keeps_its_inodes_links_and_modes a_preallocated_file_takes_no_memory
 };
 
 fn shell(run: &mut Run, host: usize, script: &str) -> ProgramId {
@@ -170,10 +171,32 @@ fn a_kill_can_come_between_a_truncation_and_its_write() {
     assert_eq!(output_of(&mut run, 0, "wc -c < file"), "saving\n0\n");
 }
 
+fn a_restored_tree_keeps_its_inodes_links_and_modes() {
+    const SHOW: &str = "cd n1; stat -c '%n %a %h %s' * d/*; stat -c %i d d/kept; cat soft gone";
+
+    let mut run = Run::new(1);
+    let directory = std::path::Path::new(shakedown_supervisor::DIRECTORY).join("n1");
+    output_of(
+        &mut run,
+        0,
+        "cd n1; mkdir d; echo a > d/kept; ln d/kept hard; ln -s hard soft; echo b > gone; chmod 400 gone",
+    );
+    let before = output_of(&mut run, 0, SHOW);
+    let tree = run.supervisor.scan(&directory).expect("the files can be read");
+
+    output_of(&mut run, 0, "cd n1; mv d e; echo c >> hard; rm -f gone soft; mkdir gone");
+    run.supervisor.restore(&directory, tree).expect("the files can be written");
+    assert_eq!(output_of(&mut run, 0, SHOW), before);
+}
+
+fn a_preallocated_file_takes_no_memory() {
+    assert_eq!(output_of(&mut Run::new(1), 0, "fallocate -l 1G file; stat -c '%s %b' file"), "1073741824 0\n");
+}
+
 fn only_essential_options_end_a_run() {
     let mut run = Run::new(1);
     let program = run.spawn(0, &[&own_path(), PROBE_FLAG, "socket_options"]);
 
     let error = run.finish(program).expect_err("the run ends");
-    assert!(error.contains("the socket option IP_PKTINFO, which `kernel-"), "{error}");
+    assert!(error.contains("the socket option IP_TRANSPARENT, which `kernel-"), "{error}");
 }

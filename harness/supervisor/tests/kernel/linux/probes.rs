@@ -343,5 +343,5 @@ unsafe fn socket_options() {
     assert_eq!(set(IPPROTO_IP, IP_RECVERR, 1), 0);
     assert_eq!(set(IPPROTO_UDP, UDP_GRO, 1), -1);
     assert_eq!(set(IPPROTO_IP, IP_TRANSPARENT, 0), 0);
-    set(IPPROTO_IP, IP_PKTINFO, 1);
+    set(IPPROTO_IP, IP_TRANSPARENT, 1);
 }
