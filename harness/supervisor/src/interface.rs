@@ -13,7 +13,7 @@ use crate::files::{FileChange, Intent, SyncCall, SyncReply};
 /// A directory in memory that all hosts share. It begins with one directory for each host, under the host's name.
 pub const DIRECTORY: &str = "/run/shakedown";
 
-/// A directory whose files stay empty: each line that a program writes there becomes an [`Event::Reported`].
+/// A directory whose files stay empty: each write there becomes an [`Event::Reported`].
 pub const REPORTS: &str = "/run/shakedown-reports";
 
 /// The settings of one run.
@@ -113,8 +113,8 @@ pub enum Event {
     Closed { program: ProgramId, stream: Stream },
     /// A program ended, after all that it wrote. An error is "exit status 3", "signal 9", or why it did not start.
     Ended { program: ProgramId, result: Result<(), String> },
-    /// A process wrote a line to a file in [`REPORTS`].
-    Reported { line: Vec<u8> },
+    /// A process wrote to a file in [`REPORTS`].
+    Reported { process: i32, bytes: Vec<u8> },
     /// A thread was preempted before a system call.
     Preempted { nth: u32, program: String, call: &'static str },
 }

@@ -193,7 +193,7 @@ impl Simulation {
                 Event::Wrote { program, stream, bytes } => pipes.write(program, stream, &bytes),
                 Event::Closed { program, stream } => pipes.close(program, stream),
                 Event::Ended { program, result } => pipes.end(program, result),
-                Event::Reported { line } => self.read_assertion(&line, &slot.name),
+                Event::Reported { process, bytes } => self.read_assertions(process, &bytes, &slot.name),
                 Event::Preempted { nth, program, call } => {
                     if let Some(listed) = hosts.record_preemption(host, nth, &program, call) {
                         self.recorder.emit(host, listed.event, listed.fields);
@@ -204,10 +204,10 @@ impl Simulation {
         Ok(())
     }
 
-    fn read_assertion(&self, line: &[u8], host: &str) {
-        match self.assertions.borrow_mut().read(line, host, self.recorder.now()) {
-            Ok(violation) => self.recorder.findings.borrow_mut().extend(violation),
-            Err(reason) => self.recorder.give_up(reason),
+    fn read_assertions(&self, process: i32, bytes: &[u8], host: &str) {
+        match self.assertions.borrow_mut().read(process, bytes, host, self.recorder.now()) {
+            Ok(violations) => self.recorder.findings.borrow_mut().extend(violations),
+            Err(error) => self.recorder.give_up(format!("on {host}, {error}")),
         }
     }
 

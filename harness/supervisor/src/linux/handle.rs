@@ -200,7 +200,7 @@ impl fmt::Debug for Supervisor {
 fn event_of(notice: Notice) -> Event {
     match notice {
         Notice::Wrote(program, stream, bytes) => Event::Wrote { program, stream, bytes },
-        Notice::Reported(line) => Event::Reported { line },
+        Notice::Reported(process, bytes) => Event::Reported { process, bytes },
         Notice::Closed(program, stream) => Event::Closed { program, stream },
         Notice::Ended(program, result) => Event::Ended { program, result },
         Notice::Preempted { nth, program, call } => Event::Preempted { nth, program, call: table::name(call) },

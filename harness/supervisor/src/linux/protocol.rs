@@ -86,7 +86,7 @@ pub enum Report {
 #[derive(Serialize, Deserialize)]
 pub enum Notice {
     Wrote(ProgramId, Stream, #[serde(with = "bytes")] Vec<u8>),
-    Reported(Vec<u8>),
+    Reported(i32, Vec<u8>),
     Closed(ProgramId, Stream),
     Ended(ProgramId, Result<(), String>),
     Preempted { nth: u32, program: String, call: i64 },

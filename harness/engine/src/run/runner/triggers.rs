@@ -16,7 +16,7 @@ use crate::simulation::chance::mix;
 use crate::simulation::host::Host;
 use crate::simulation::network::boundaries::{self, Boundary, Crossing, Detail, guess_kind};
 
-/// Further kinds of a boundary are ignored. In a protocol that seems to have more, most never occur again.
+/// Further kinds of messages are ignored. In a protocol that seems to have more, most never occur again.
 const MOST_KINDS: usize = 32;
 
 pub(super) struct Triggers {
@@ -61,7 +61,7 @@ impl Triggers {
 
     fn learn(&mut self, boundary: Boundary, kind: u64) {
         if self.seen.contains(&(boundary, kind))
-            || self.seen.iter().filter(|(of, _)| *of == boundary).count() == MOST_KINDS
+            || boundary != Boundary::Disk && self.seen.iter().filter(|(of, _)| *of == boundary).count() == MOST_KINDS
         {
             return;
         }

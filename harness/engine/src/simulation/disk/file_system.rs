@@ -47,6 +47,8 @@ pub struct FileSystem {
     durable: BTreeMap<PathBuf, Inode>,
     /// The changes of names since their directories were synced. Each is atomic, such as both halves of a rename.
     unsynced: Vec<Vec<(PathBuf, Option<Inode>)>>,
+    /// The number of such changes so far.
+    renames: usize,
     /// The paths of real files and directories that were copied to this disk.
     imported: BTreeSet<PathBuf>,
     /// The number of files so far.
@@ -61,7 +63,7 @@ impl Default for FileSystem {
         let leaves = [absolute("."), absolute(std::env::temp_dir())];
         let directories = leaves.iter().flat_map(|leaf| leaf.ancestors()).map(Path::to_owned).collect();
         let (files, durable, unsynced, imported) = Default::default();
-        FileSystem { directories, files, durable, unsynced, imported, created: 0, log: None }
+        FileSystem { directories, files, durable, unsynced, renames: 0, imported, created: 0, log: None }
     }
 }
 
@@ -266,15 +268,21 @@ impl FileSystem {
     /// Makes the names in a directory durable.
     pub fn sync_directory(&mut self, path: &Path) {
         let path = absolute(path);
-        self.persist_names(|name| name.parent() == Some(&path));
+        self.persist_names(self.renames, |name| name.parent() == Some(&path));
     }
 
-    /// Makes the changes of some names durable.
-    pub fn persist_names(&mut self, is_concerned: impl Fn(&Path) -> bool) {
+    /// The changes of names that a sync covers if it starts now.
+    pub fn renames(&self) -> usize {
+        self.renames
+    }
+
+    /// Makes the changes of some names durable, of the first `renames`.
+    pub fn persist_names(&mut self, renames: usize, is_concerned: impl Fn(&Path) -> bool) {
         // Earlier changes elsewhere are kept too, as in a journal. Otherwise a file that was moved twice could appear
         // in two places.
         let concerns = |change: &Vec<(PathBuf, _)>| change.iter().any(|(name, _)| is_concerned(name));
-        let until = self.unsynced.iter().rposition(concerns).map_or(0, |last| last + 1);
+        let covered = self.unsynced.len().saturating_sub(self.renames - renames);
+        let until = self.unsynced[..covered].iter().rposition(concerns).map_or(0, |last| last + 1);
         for change in self.unsynced.drain(..until) {
             set_names(&mut self.durable, change);
         }
@@ -314,7 +322,7 @@ impl FileSystem {
         let Some(path) = in_order(&self.files).last().map(|(path, _)| path.clone()) else { return false };
         self.files.remove(&path);
         // Otherwise a power loss could restore the file under the name that it had before a rename.
-        self.persist_names(|name| name == path);
+        self.persist_names(self.renames, |name| name == path);
         self.durable.remove(&path);
         true
     }
@@ -325,6 +333,7 @@ impl FileSystem {
             self.log_names(&names, false);
             set_names(&mut self.files, names.clone());
             self.unsynced.push(names);
+            self.renames += 1;
         }
     }
 

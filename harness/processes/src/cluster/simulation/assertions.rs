@@ -79,29 +79,45 @@ pub struct Assertions {
     /// The number of times that each state was reported as reached.
     pub reach: BTreeMap<String, u64>,
     broken: BTreeSet<String>,
+    /// The beginning of the next line of each process.
+    unfinished: BTreeMap<i32, Vec<u8>>,
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("a line in {VARIABLE} was not understood ({cause}): {line}")]
+pub struct Malformed {
+    cause: serde_json::Error,
+    line: String,
 }
 
 impl Assertions {
-    /// Returns the first violation of each assertion.
-    pub fn read(&mut self, line: &[u8], host: &str, at: u64) -> Result<Option<Finding>, String> {
-        let line = String::from_utf8_lossy(line);
-        if line.trim().is_empty() {
-            return Ok(None);
+    /// Takes the bytes of one write. Returns the first violation of each assertion.
+    pub fn read(&mut self, process: i32, bytes: &[u8], host: &str, at: u64) -> Result<Vec<Finding>, Malformed> {
+        let mut violations = Vec::new();
+        for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
+            let mut line = self.unfinished.remove(&process).unwrap_or_default();
+            line.extend(piece);
+
+            let text = String::from_utf8_lossy(&line);
+            match serde_json::from_str(&text) {
+                Ok(Line { antithesis_assert: Some(assertion) }) => violations.extend(self.judge(&assertion, host, at)),
+                Ok(_) => {}
+                Err(_) if text.trim().is_empty() => {}
+                Err(error) if error.is_eof() && !text.ends_with('\n') => _ = self.unfinished.insert(process, line),
+                Err(cause) => return Err(Malformed { cause, line: shortened(text.trim()) }),
+            }
         }
+        Ok(violations)
+    }
 
-        let Line { antithesis_assert } = serde_json::from_str(&line).map_err(|error| {
-            format!("on {host}, a line in {VARIABLE} was not understood ({error}): {}", shortened(line.trim()))
-        })?;
-        let Some(assertion) = antithesis_assert else { return Ok(None) };
-
+    fn judge(&mut self, assertion: &Assertion, host: &str, at: u64) -> Option<Finding> {
         let message = shortened(&assertion.message);
         if assertion.must_hit {
             *self.reach.entry(message.clone()).or_default() += u64::from(assertion.is_reached());
         }
 
-        let Some(kind) = assertion.violation() else { return Ok(None) };
-        let name = interned(&format!("{kind}: {message}"));
-        Ok(self.broken.insert(message).then(|| Finding { name, claim: None, sentence: assertion.sentence(host), at }))
+        let name = interned(&format!("{}: {message}", assertion.violation()?));
+        self.broken.insert(message).then(|| Finding { name, claim: None, sentence: assertion.sentence(host), at })
     }
 }
 
@@ -133,7 +149,8 @@ mod tests {
             ("reachability", [false, true, true], Some("unreachable: m"), None),
         ] {
             let mut assertions = Assertions::default();
-            let finding = assertions.read(&line(kind, flags), "n1", 0).unwrap();
+            let finding =
+                line(kind, flags).iter().find_map(|byte| assertions.read(1, &[*byte], "n1", 0).unwrap().pop());
             assert_eq!(finding.map(|finding| finding.name), failure, "{kind} {flags:?}");
             assert_eq!(assertions.reach.get("m").copied(), reached, "{kind} {flags:?}");
         }
@@ -146,7 +163,8 @@ mod tests {
             let mut damaged = line("always", [true, true, false]);
             let at = chance.random_range(r#"{"antithesis_assert""#.len()..damaged.len());
             damaged[at] = chance.random();
-            assert_ne!(Assertions::default().read(&damaged, "n1", 0), Ok(None));
+            damaged.push(b'\n');
+            assert!(!Assertions::default().read(1, &damaged, "n1", 0).is_ok_and(|found| found.is_empty()));
         }
     }
 }

@@ -48,8 +48,10 @@ impl Environment {
         let mut env = INHERITED.clone();
         env.retain(|name, _| !unset.contains(name));
         env.insert("PWD".to_owned(), directory.display().to_string());
-        env.insert(assertions::VARIABLE.to_owned(), format!("{REPORTS}/assertions.jsonl"));
         env.extend(program.env.clone());
+        if program.env.get(assertions::VARIABLE).is_none_or(|file| file != "/dev/null") {
+            env.insert(assertions::VARIABLE.to_owned(), format!("{REPORTS}/assertions.jsonl"));
+        }
         Command { words: words.clone(), env, directory: directory.clone() }
     }
 

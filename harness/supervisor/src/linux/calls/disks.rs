@@ -2,7 +2,7 @@
 
 pub mod syncs;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -30,6 +30,8 @@ pub struct Disks {
     is_mirrored: bool,
     mapped: BTreeSet<FileId>,
     full_hosts: BTreeSet<usize>,
+    /// The length up to which `fallocate` has reserved room.
+    reserved: BTreeMap<FileId, usize>,
 }
 
 impl Disks {
@@ -41,24 +43,30 @@ impl Disks {
             is_mirrored: setup.mirrors_files,
             mapped: BTreeSet::new(),
             full_hosts: BTreeSet::new(),
+            reserved: BTreeMap::new(),
         })
     }
 
-    pub fn hold(&self, file: &Stat) -> bool {
+    pub fn holds(&self, file: &Stat) -> bool {
         file.st_dev == self.device
     }
 
-    fn mirror(&self, file: &Stat) -> bool {
-        self.is_mirrored && self.hold(file)
+    fn mirrors(&self, file: &Stat) -> bool {
+        self.is_mirrored && self.holds(file)
     }
 
     pub fn fill(&mut self, host: usize, is_full: bool) {
-        _ = if is_full { self.full_hosts.insert(host) } else { self.full_hosts.remove(&host) };
+        if is_full {
+            self.full_hosts.insert(host);
+        } else {
+            self.full_hosts.remove(&host);
+        }
     }
 
     /// Checks that the file of the call's first argument may reach this length.
     pub fn check_room(&self, call: &Call, file: &Stat, length: usize) -> Result<(), Errno> {
-        if self.full_hosts.is_empty() || length <= (file.st_size as usize).next_multiple_of(PAGE) {
+        let reserved = self.reserved.get(&file.st_ino).copied().unwrap_or(0);
+        if self.full_hosts.is_empty() || length <= reserved.max(file.st_size as usize).next_multiple_of(PAGE) {
             return Ok(());
         }
 
@@ -67,14 +75,19 @@ impl Disks {
         if is_full { Err(Errno::NOSPC) } else { Ok(()) }
     }
 
+    pub fn reserve(&mut self, file: &Stat, length: usize) {
+        let reserved = self.reserved.entry(file.st_ino).or_default();
+        *reserved = length.max(*reserved);
+    }
+
     pub fn note_mapping(&mut self, file: &Stat) {
-        if self.hold(file) {
+        if self.holds(file) {
             self.mapped.insert(file.st_ino);
         }
     }
 
     pub fn note_length(&mut self, file: &Stat) {
-        if self.mirror(file) {
+        if self.mirrors(file) {
             self.changes.push(FileChange::Resize { file: file.st_ino, length: file.st_size as usize });
         }
     }
@@ -82,7 +95,7 @@ impl Disks {
     /// Reports the pages of a range whose new content no call has shown.
     pub fn reread(&mut self, path: &Path, range: Range<usize>) -> Result<(), Failure> {
         let file = rustix::fs::stat(path)?;
-        if self.mirror(&file) {
+        if self.mirrors(&file) {
             let range = range.start / PAGE * PAGE..range.end.next_multiple_of(PAGE);
             let data = trees::read(path, range.clone()).context("reading a changed file")?;
             self.changes.push(FileChange::Reread { file: file.st_ino, range, data });
@@ -113,7 +126,8 @@ fn names_at(places: &[PathBuf]) -> Result<Vec<Name>, Error> {
 }
 
 fn opener(call: &Call) -> Opener {
-    Opener { process: call.process.0, descriptor: call.int(0) }
+    let descriptor = if matches!(call.number, SYS_msync | SYS_sync) { -1 } else { call.int(0) };
+    Opener { process: call.process.0, descriptor }
 }
 
 /// Performs a call that may change the names at these paths, and those below them.
@@ -146,14 +160,14 @@ pub fn write(tracer: &mut Tracer, call: &mut Call, target: &Descriptor, message:
 
     // `O_SYNC` includes this bit.
     let is_synchronous = flags & O_DSYNC != 0;
-    if !is_synchronous && !tracer.disks.mirror(file) {
+    if !is_synchronous && !tracer.disks.mirrors(file) {
         return Ok(Outcome::Pass);
     }
 
     let length = tracer.perform(call)? as usize;
     let path = call.thread.descriptor_path(call.int(0));
     match message {
-        Some(message) if tracer.disks.mirror(file) => {
+        Some(message) if tracer.disks.mirrors(file) => {
             let extent = Extent { at, bytes: message.gather(0, length)? };
             tracer.disks.changes.push(FileChange::Write { file: file.st_ino, opener: opener(call), extent });
         }

@@ -140,11 +140,11 @@ pub fn allocate(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let end = start.saturating_add(length);
     let mode = call.int(1);
 
-    if tracer.disks.hold(&file) && length > 0 && matches!(mode, 0 | FALLOC_FL_KEEP_SIZE) {
+    if tracer.disks.holds(&file) && length > 0 && matches!(mode, 0 | FALLOC_FL_KEEP_SIZE) {
         tracer.disks.check_room(call, &file, end as usize)?;
         let least = if mode == 0 { end } else { 0 };
         call.replace(SYS_ftruncate, &[descriptor, least.max(file.st_size as u64)]);
-        return resize(tracer, call);
+        return resize(tracer, call).inspect(|_| tracer.disks.reserve(&file, end as usize));
     }
 
     let outcome = resize(tracer, call)?;

@@ -117,15 +117,7 @@ fn send_real(tracer: &mut Tracer, call: &mut Call, descriptor: Descriptor, messa
 }
 
 fn report(tracer: &mut Tracer, call: &Call, message: &Message) -> Handled {
-    for piece in message.gather(0, usize::MAX)?.split_inclusive(|byte| *byte == b'\n') {
-        let report = &mut tracer.process(call.process).report;
-        report.extend(piece);
-
-        if piece.ends_with(b"\n") {
-            let line = std::mem::take(report);
-            tracer.hosts[call.host].notices.push(Notice::Reported(line));
-        }
-    }
+    tracer.hosts[call.host].notices.push(Notice::Reported(call.process.0, message.gather(0, usize::MAX)?));
     Ok(Outcome::Return(message.length() as i64))
 }
 
@@ -169,7 +161,9 @@ pub fn send_file(tracer: &mut Tracer, call: &mut Call) -> Handled {
             let outcome = traffic::send_file(tracer, call, target, &source);
             keep_partial_result(call, outcome)
         }
-        None if target.kind() == FileType::RegularFile => disks::write(tracer, call, &target, None),
+        None if target.kind() == FileType::RegularFile && target.status.st_dev != tracer.inodes.reports_device => {
+            disks::write(tracer, call, &target, None)
+        }
         // An attempt would give up before its first byte. Programs fall back to `write`.
         None => Err(Errno::INVAL.into()),
     }

@@ -34,8 +34,6 @@ pub struct Process {
     /// The word that is cleared when the main thread exits.
     pub tid_address: u64,
     pub cpu_time: Nanos,
-    /// The beginning of its next line in [`REPORTS`](crate::REPORTS).
-    pub report: Vec<u8>,
     pidfd: OwnedFd,
 }
 
@@ -56,7 +54,6 @@ impl Process {
             parent_death_signal: 0,
             tid_address: 0,
             cpu_time: 0,
-            report: Vec::new(),
             pidfd,
         })
     }

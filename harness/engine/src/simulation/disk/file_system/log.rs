@@ -1,5 +1,6 @@
 //! Records the changes of files in words, for the explanation of a failure.
 
+use std::borrow::Cow;
 use std::path::{Path, PathBuf};
 
 use super::inode::Content;
@@ -56,9 +57,9 @@ impl FileSystem {
     }
 
     /// The name for the log. An open file may have been renamed.
-    pub(crate) fn present_name(&self, inode: &Inode, opened_at: &Path) -> PathBuf {
+    pub(crate) fn present_name<'a>(&self, inode: &Inode, opened_at: &'a Path) -> Cow<'a, Path> {
         let mut names = self.log.iter().flat_map(|_| &self.files);
-        names.find(|(_, other)| other.is(inode)).map_or(opened_at, |(name, _)| name).to_owned()
+        names.find(|(_, other)| other.is(inode)).map_or(opened_at.into(), |(name, _)| name.clone().into())
     }
 
     pub fn log_write(&mut self, path: &Path, bytes: &[u8]) {
@@ -103,8 +104,9 @@ pub(super) fn losses(path: &Path, before: &Pages, content: &Content) -> Vec<Logg
     }
 
     let pages = before.differences(after, 0..before.len()).into_iter();
-    let parts: Vec<_> = pages.flat_map(|at| lost_parts(before.page(at), after.page(at))).take(KEPT_BYTES).collect();
-    if parts.is_empty() { Vec::new() } else { vec![lost(&parts.concat())] }
+    let parts = pages.flat_map(|at| lost_parts(before.page(at), after.page(at)));
+    let bytes: Vec<u8> = parts.flatten().take(KEPT_BYTES).collect();
+    if bytes.is_empty() { Vec::new() } else { vec![lost(&bytes)] }
 }
 
 /// The parts of a file that a power loss has changed. Binary data is compared eight bytes at a time, because the zeros of

@@ -35,6 +35,7 @@ pub struct Covered {
     scope: Scope,
     /// Each file with the number of its changes when the sync began.
     files: Vec<(Inode, u64)>,
+    renames: usize,
 }
 
 impl Mirror {
@@ -95,6 +96,22 @@ impl Mirror {
             self.changed_nodes.insert(node);
         }
         self.names.extend(before.iter().chain(after).map(|name| (name.file, name.clone())));
+
+        if after.len() < before.len() {
+            before
+                .iter()
+                .filter(|old| after.iter().all(|new| new.file != old.file))
+                .for_each(|old| self.release(old.file));
+        }
+    }
+
+    /// Forgets a file without a name. Its disk keeps it until the removal is durable.
+    fn release(&mut self, file: FileId) {
+        let inode = self.inode(file);
+        let has_name = |files: &mut FileSystem| files.names().values().any(|other| other.is(&inode));
+        if !self.disks.iter().any(|disk| disk.with_files(has_name)) {
+            self.inodes.remove(&file);
+        }
     }
 
     fn write(&mut self, file: FileId, at: usize, bytes: &[u8]) {
@@ -113,7 +130,11 @@ impl Mirror {
 
     /// Takes each page of a range that differs from the real file for a write.
     fn update(&mut self, file: FileId, range: Range<usize>, real: &Pages) {
-        let changed = self.inode(file).content().bytes.differences(real, range);
+        let inode = self.inode(file);
+        let mut changed = inode.content().bytes.differences(real, range.clone());
+        // The program may have stored the same bytes again.
+        changed.extend(inode.content().failed_pages().filter(|at| range.contains(at)));
+
         for at in changed {
             self.write(file, at, real.page(at));
         }
@@ -134,10 +155,11 @@ impl Mirror {
             Scope::Disk => self.disks[node].with_files(|files| files.files().cloned().collect()),
         };
         let files = inodes.iter().map(|inode| (inode.clone(), inode.content().changes())).collect();
-        Covered { node, path, scope: call.scope.clone(), files }
+        let renames = self.disks[node].with_files(|files| files.renames());
+        Covered { node, path, scope: call.scope.clone(), files, renames }
     }
 
-    pub fn end_sync(&self, Covered { node, path, scope, files }: &Covered, succeeded: bool) {
+    pub fn end_sync(&self, Covered { node, path, scope, files, renames }: &Covered, succeeded: bool) {
         let range = if let Scope::Data(range) = scope { range } else { &Scope::WHOLE };
         for (inode, until) in files {
             inode.content().end_sync_of(range.clone(), *until, succeeded);
@@ -145,10 +167,10 @@ impl Mirror {
 
         self.disks[*node].with_files(|files| match scope {
             _ if !succeeded => {}
-            Scope::Data(_) if self.sync_keeps_name => files.persist_names(|name| name == path),
+            Scope::Data(_) if self.sync_keeps_name => files.persist_names(*renames, |name| name == path),
             Scope::Data(_) => {}
-            Scope::Names => files.persist_names(|name| name.parent() == Some(path)),
-            Scope::Disk => files.persist_names(|_| true),
+            Scope::Names => files.persist_names(*renames, |name| name == path || name.parent() == Some(path)),
+            Scope::Disk => files.persist_names(*renames, |_| true),
         });
     }
 

@@ -1,13 +1,14 @@
 //! The calls that make files durable. The kernel syncs nothing: the simulation decides their duration and their result.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use libc::{EIO, SYS_sync};
 use rustix::fs::FileType;
 use rustix::io::Errno;
 
 use super::{names_at, opener};
+use crate::DIRECTORY;
 use crate::files::{Scope, SyncCall, SyncReply};
 use crate::linux::Context;
 use crate::linux::calls::status::Inode;
@@ -56,21 +57,36 @@ pub fn of_mappings(tracer: &mut Tracer, call: &mut Call) -> Handled {
         if start >= end {
             continue;
         }
-        let Ok(file) = rustix::fs::stat(mapping.path) else { continue };
+        let Some(path) = path_of(tracer, &mapping)? else { continue };
 
         // `mprotect` may have made it writable.
-        tracer.disks.note_mapping(&file);
+        tracer.disks.note_mapping(&rustix::fs::stat(&path)?);
         let [start, end] = [start, end].map(|at| (at - mapping.addresses.start + mapping.offset) as usize);
-        let reply = begin(tracer, call, Path::new(mapping.path), Scope::Data(start..end))?;
+        let reply = begin(tracer, call, &path, Scope::Data(start..end))?;
         all = SyncReply { turns: all.turns.max(reply.turns), fails: all.fails || reply.fails };
     }
     Ok(outcome(all, 0))
 }
 
+/// A file may have lost the name under which it was mapped, and have another.
+fn path_of(tracer: &Tracer, mapping: &Mapping<'_>) -> Result<Option<PathBuf>, Failure> {
+    let path = Path::new(mapping.path);
+    if path.exists() {
+        return Ok(Some(path.to_owned()));
+    }
+    if !path.starts_with(DIRECTORY) {
+        return Ok(None);
+    }
+
+    let mut names = names_at(&tracer.disks.directories)?.into_iter();
+    Ok(names.find(|name| name.file == mapping.inode).map(|name| name.path))
+}
+
 /// The path may be that of a descriptor.
 pub(super) fn begin(tracer: &mut Tracer, call: &Call, path: &Path, scope: Scope) -> Result<SyncReply, Failure> {
     let file = rustix::fs::stat(path)?;
-    if !tracer.disks.hold(&file) && file.st_nlink == 0 {
+    let keeps_no_data = file.st_nlink == 0 || file.st_dev == tracer.inodes.reports_device;
+    if keeps_no_data && !tracer.disks.holds(&file) {
         return Ok(SyncReply::default());
     }
 

@@ -68,7 +68,11 @@ pub fn set(tracer: &mut Tracer, call: &mut Call) -> Handled {
         | (IPPROTO_IPV6, IPV6_ADD_MEMBERSHIP) => Err(tracer.unsupported(call.thread, "multicast")),
         (level @ IPPROTO_IP, IP_PKTINFO) | (level @ IPPROTO_IPV6, IPV6_RECVPKTINFO) => {
             let levels = &mut tracer.network.socket(id).destination_levels;
-            _ = if turns_off(call)? { levels.remove(&level) } else { levels.insert(level) };
+            if turns_off(call)? {
+                levels.remove(&level);
+            } else {
+                levels.insert(level);
+            }
             Ok(Outcome::Return(0))
         }
         (level, name) if StoredOptions::supports(level, name) => {

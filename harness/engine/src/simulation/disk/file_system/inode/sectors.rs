@@ -37,6 +37,11 @@ impl Content {
         }
     }
 
+    /// The offsets of the pages whose sync has failed.
+    pub fn failed_pages(&self) -> impl Iterator<Item = usize> {
+        self.failed.iter().map(|failed| failed.start - failed.start % PAGE)
+    }
+
     /// Like [`Content::end_sync`], for the pages that overlap a range.
     pub fn end_sync_of(&mut self, range: Range<usize>, until: u64, succeeded: bool) {
         let pages = range.start / PAGE..range.end.div_ceil(PAGE);
@@ -61,18 +66,24 @@ impl Content {
         let mut lost = 0;
         // A sector that has missed one write has missed the later ones too.
         let mut outdated = BTreeSet::new();
+        // After a lost extension, a write would give the file a length that it never had.
+        let mut may_grow = true;
 
         for (_, change) in self.unsynced.drain(..) {
             match change {
                 Change::Length(length) if chance.random_bool(rate) => self.durable.resize(length),
                 // The writes after a truncation go to new blocks, so they are lost with it.
                 Change::Length(length) if length < self.durable.len() => rate = 0.0,
-                Change::Length(_) => {}
+                Change::Length(_) => may_grow = false,
                 Change::Write { at, bytes } => {
                     for part in aligned(at..at + bytes.len(), SECTOR) {
                         let sector = part.start / SECTOR;
                         // A file grows only by data that has reached the disk.
-                        if part.start <= self.durable.len() && !outdated.contains(&sector) && chance.random_bool(rate) {
+                        let needed_length = if may_grow { part.start } else { part.end };
+                        if needed_length <= self.durable.len()
+                            && !outdated.contains(&sector)
+                            && chance.random_bool(rate)
+                        {
                             self.durable.write(part.start, &bytes[part.start - at..part.end - at]);
                         } else {
                             outdated.insert(sector);
@@ -125,6 +136,15 @@ mod tests {
             file.write_pages(0, &[2]);
         });
         assert_eq!(found, [vec![1, 1], vec![], vec![2]].into());
+    }
+
+    #[test]
+    fn an_extended_file_has_its_old_length_or_its_new_one() {
+        let found = outcomes(0, |file| {
+            file.set_length(2, Duration::ZERO);
+            file.write_pages(0, &[2]);
+        });
+        assert_eq!(found, [vec![], vec![0, 0], vec![2, 0]].into());
     }
 
     #[test]
