@@ -6,7 +6,7 @@ mod repetition;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use cpu_time::ThreadTime;
 use shakedown_checkers::parallel;
@@ -98,14 +98,21 @@ impl Campaign<'_> {
         mut finished: impl FnMut(JudgedRun, Option<WriteError>),
     ) {
         let is_interrupted = || self.interrupted.load(Ordering::Relaxed);
-        let waiting = jobs.iter().take_while(|_| !is_interrupted());
+        // Jobs begin in order, so a further one would be discarded. A run of programs takes seconds.
+        let found = AtomicUsize::new(0);
+        let has_enough = || self.stop_after.is_some_and(|enough| found.load(Ordering::Relaxed) >= enough.max(1));
+        let waiting = jobs.iter().take_while(|_| !is_interrupted() && !has_enough());
         let mut examples = Examples::default();
         let mut failures = 0;
 
         parallel::for_each(
             self.threads,
             waiting,
-            |job| (job, self.one(job, job.seed == jobs[0].seed, traces)),
+            |job| {
+                let judged = self.one(job, job.seed == jobs[0].seed, traces);
+                found.fetch_add(usize::from(judged.record.effect() == VerdictWord::Invalid), Ordering::Relaxed);
+                (job, judged)
+            },
             |(job, mut judged)| {
                 let is_aborted = judged.record.abort_reason().is_some();
                 let keep = examples.admit(&judged.record) || job.keep || is_aborted;

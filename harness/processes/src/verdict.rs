@@ -74,7 +74,10 @@ pub fn conclude(plan: Plan, spec: &RunSpec, mut record: RunRecord, ran: Ran) -> 
 
     // The requests of other operations would crowd the messages and logs of the servers out of the diagram.
     let proof = record.anomalies.first().map_or(&[][..], |anomaly| &anomaly.operations);
-    traffic.messages.retain(|message| message.operation.is_none_or(|operation| proof.contains(&operation)));
+    if !proof.is_empty() || !spec.is_harsh() {
+        traffic.messages.retain(|message| message.operation.is_none_or(|operation| proof.contains(&operation)));
+    }
+
     let mut judged = JudgedRun { plan, record, execution };
     judged.explain_with(&traffic);
     judged

@@ -141,6 +141,13 @@ impl<'a> Servers<'a> {
         for stage in 0..roles.len() {
             try_join_all(roles.iter().filter(|role| role.stage == stage).map(|role| self.start_role(role))).await?;
         }
+
+        // A power loss that takes the prepared tables hides all other losses, so some seeds have an older installation.
+        let is_prepared = |node: &Rc<Node>| !node.recipe.prepare.is_empty() || node.recipe.migrate.is_some();
+        if self.spec.seed.is_multiple_of(2) && self.nodes.iter().any(is_prepared) {
+            try_join_all(self.nodes.iter().map(|node| node.host.ask(&Order::Settle))).await?;
+        }
+
         self.nodes.iter().for_each(|node| _ = spawn_local(Rc::clone(node).watch_role()));
         Ok(())
     }

@@ -296,7 +296,7 @@ impl ProgramHosts {
         execution.hash = digest.finish(&execution.history, self.fabric.digest.digest());
 
         let mut tap = self.fabric.tap.take().unwrap_or_default();
-        tap.ended = self.step;
+        tap.ended = self.step.saturating_sub(1);
         Wiretap { tap, passages, began }
     }
 }
