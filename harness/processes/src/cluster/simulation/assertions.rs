@@ -3,8 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use serde_json::Value as Json;
+use serde_json::value::RawValue;
 use shakedown_engine::run::runner::Finding;
 use shakedown_workloads::interned;
 
@@ -26,10 +27,22 @@ struct Assertion {
     /// False if the line only declares the assertion.
     hit: bool,
     must_hit: bool,
+    #[serde(deserialize_with = "truth")]
     condition: bool,
     location: Option<Location>,
-    #[serde(default)]
-    details: Json,
+    details: Option<Box<RawValue>>,
+}
+
+/// The SDK for Python passes on any value as the condition.
+fn truth<'a, D: Deserializer<'a>>(deserializer: D) -> Result<bool, D::Error> {
+    Ok(match Json::deserialize(deserializer)? {
+        Json::Null => false,
+        Json::Bool(truth) => truth,
+        Json::Number(number) => number.as_f64() != Some(0.0),
+        Json::String(text) => !text.is_empty(),
+        Json::Array(items) => !items.is_empty(),
+        Json::Object(fields) => !fields.is_empty(),
+    })
 }
 
 #[derive(Clone, Copy, Deserialize)]
@@ -67,8 +80,8 @@ impl Assertion {
         if let Some(Location { file, begin_line }) = self.location.as_ref().filter(|place| !place.file.is_empty()) {
             sentence += &format!(" at {}:{begin_line}", shortened(file));
         }
-        if !self.details.is_null() && self.details.as_object().is_none_or(|fields| !fields.is_empty()) {
-            sentence += &format!(", with {}", shortened(&self.details.to_string()));
+        if let Some(details) = self.details.as_ref().filter(|details| details.get() != "{}") {
+            sentence += &format!(", with {}", shortened(details.get()));
         }
         sentence
     }

@@ -243,7 +243,11 @@ impl shakedown_machine::Socket for Descriptor {
                 let Some(datagram) = datagrams.next(peek) else { return Poll::Pending };
                 boundaries::datagram(Boundary::Receive, &datagram.bytes);
                 let length = io::Read::read(&mut &datagram.bytes[..], into)?;
-                Poll::Ready(Ok((length, Some(datagram.route.from.address))))
+                let sender = datagram.route.from.address;
+                if socket.program.is_some() {
+                    datagrams.question = datagram.cause.map(|cause| (sender, cause));
+                }
+                Poll::Ready(Ok((length, Some(sender))))
             }
             Role::Unconnected | Role::Listener(_) => Poll::Ready(Err(ErrorKind::NotConnected.into())),
         })?
@@ -251,16 +255,18 @@ impl shakedown_machine::Socket for Descriptor {
 
     fn poll_send(&self, _: &mut Context<'_>, bytes: &[u8], to: Option<SocketAddr>) -> Poll<io::Result<usize>> {
         self.change(|kernel, socket| {
-            let Role::Datagrams(Datagrams { peer, .. }) = socket.role else {
+            let Role::Datagrams(Datagrams { peer, question, .. }) = socket.role else {
                 boundaries::stream(Boundary::Send, bytes);
                 return kernel.write(socket, bytes);
             };
 
             boundaries::datagram(Boundary::Send, bytes);
             let route = kernel.route(self.0, socket, to.or(peer).ok_or(ErrorKind::NotConnected)?)?;
+            let operation = socket.program.and_then(|program| kernel.operations.get(&program).copied());
+            let question = question.filter(|(sender, _)| *sender == route.to.address).map(|(_, cause)| cause);
             kernel.outbox.push(Packet {
                 bytes: bytes.to_vec(),
-                cause: spans::current(None),
+                cause: spans::current(operation.or(question)),
                 ..Packet::new(route, Kind::Datagram)
             });
             Poll::Ready(Ok(bytes.len()))

@@ -73,6 +73,8 @@ impl Role {
 #[derive(Default)]
 pub struct Datagrams {
     pub peer: Option<SocketAddr>,
+    /// For a program: the sender and the cause of the datagram that it has read last.
+    pub question: Option<(SocketAddr, SpanContext)>,
     unread: VecDeque<Packet>,
     unread_bytes: usize,
 }

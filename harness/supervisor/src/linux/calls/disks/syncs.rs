@@ -33,6 +33,10 @@ pub fn of_file(tracer: &mut Tracer, call: &mut Call) -> Handled {
 }
 
 pub fn of_disk(tracer: &mut Tracer, call: &mut Call) -> Handled {
+    if call.number != SYS_sync && !tracer.disks.holds(&tracer.descriptor(call, call.int(0))?.status) {
+        return Ok(Outcome::Return(0));
+    }
+
     let directory = tracer.disks.directories[call.host].clone();
     for name in names_at(std::slice::from_ref(&directory))? {
         if tracer.disks.mapped.contains(&name.file) {
