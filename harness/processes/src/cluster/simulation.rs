@@ -10,6 +10,7 @@ mod disks;
 mod environment;
 mod host;
 mod pipes;
+mod shims;
 mod world;
 
 use std::any::Any;

@@ -5,11 +5,46 @@ use crate::definition::{check_name, position};
 /// The languages in which a client can be written out.
 pub const LANGUAGES: [&str; 3] = ["python", "go", "javascript"];
 
-/// For each language: the extension, the words that run a file, the client and the server.
-const TEMPLATES: [[&str; 4]; 3] = [
-    ["py", r#""python3""#, include_str!("../../templates/client.py"), include_str!("../../templates/server.py")],
-    ["go", r#""go", "run""#, include_str!("../../templates/client.go"), include_str!("../../templates/server.go")],
-    ["js", r#""node""#, include_str!("../../templates/client.js"), include_str!("../../templates/server.js")],
+struct Template {
+    extension: &'static str,
+    /// The words that run `@PROGRAM@`.
+    start: &'static str,
+    setup: &'static str,
+    client: &'static str,
+    server: &'static str,
+}
+
+const NO_SETUP: &str = r#"# setup = [["my-store", "init", "{dir}"]]"#;
+
+/// `go run` would link a program at each of its starts.
+const GO_SETUP: &str = r#"setup = [
+    ["go", "build", "-o", "{here}/.build/server", "{here}/server.go"],
+    ["go", "build", "-o", "{here}/.build/client", "{here}/client.go"],
+]"#;
+
+/// In the order of [`LANGUAGES`].
+const TEMPLATES: [Template; 3] = [
+    Template {
+        extension: "py",
+        start: r#""python3", "{here}/@PROGRAM@.py""#,
+        setup: NO_SETUP,
+        client: include_str!("../../templates/client.py"),
+        server: include_str!("../../templates/server.py"),
+    },
+    Template {
+        extension: "go",
+        start: r#""{here}/.build/@PROGRAM@""#,
+        setup: GO_SETUP,
+        client: include_str!("../../templates/client.go"),
+        server: include_str!("../../templates/server.go"),
+    },
+    Template {
+        extension: "js",
+        start: r#""node", "{here}/@PROGRAM@.js""#,
+        setup: NO_SETUP,
+        client: include_str!("../../templates/client.js"),
+        server: include_str!("../../templates/server.js"),
+    },
 ];
 
 /// The names and contents of the files, the system file first.
@@ -18,14 +53,14 @@ const TEMPLATES: [[&str; 4]; 3] = [
 /// If the name or the language is invalid.
 pub fn starter_files(name: &str, language: &str) -> Result<[(String, String); 3], String> {
     check_name(name)?;
-    let [extension, runs, client, server] = TEMPLATES[position("language", language, &LANGUAGES)?];
-    let command = |program| format!(r#"{runs}, "{{here}}/{program}.{extension}""#);
-    let system = include_str!("../../templates/system.toml");
+    let Template { extension, start, setup, client, server } = TEMPLATES[position("language", language, &LANGUAGES)?];
+    let system = include_str!("../../templates/system.toml")
+        .replace("@SERVER@", &start.replace("@PROGRAM@", "server"))
+        .replace("@CLIENT@", &start.replace("@PROGRAM@", "client"))
+        .replace("@SETUP@", setup);
+
     Ok([
-        (
-            format!("{name}.toml"),
-            system.replace("@SERVER@", &command("server")).replace("@CLIENT@", &command("client")),
-        ),
+        (format!("{name}.toml"), system),
         (format!("client.{extension}"), client.to_owned()),
         (format!("server.{extension}"), server.to_owned()),
     ])

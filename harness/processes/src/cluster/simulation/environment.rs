@@ -9,7 +9,7 @@ use std::{env, io};
 use shakedown_supervisor::{Command, REPORTS};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
-use super::assertions;
+use super::{assertions, shims};
 use crate::cluster::keeper::protocol::Program;
 
 /// These variables differ between terminals and between jobs of CI, so programs do not inherit them. Even the length of
@@ -42,7 +42,12 @@ pub struct Environment {
 
 impl Environment {
     pub fn command(&mut self, program: &Program) -> Command {
-        let Program { words, directory, unset, .. } = program;
+        let Program { directory, unset, .. } = program;
+        let mut words = program.words.clone();
+        // With a variable such as `PYENV_VERSION`, only the shim knows the program.
+        if !program.env.keys().any(|name| name.ends_with("_VERSION")) {
+            words[0] = shims::resolve(&words[0], directory);
+        }
         self.named.extend(words.iter().map(|word| directory.join(word)));
 
         let mut env = INHERITED.clone();
@@ -52,7 +57,7 @@ impl Environment {
         if program.env.get(assertions::VARIABLE).is_none_or(|file| file != "/dev/null") {
             env.insert(assertions::VARIABLE.to_owned(), format!("{REPORTS}/assertions.jsonl"));
         }
-        Command { words: words.clone(), env, directory: directory.clone() }
+        Command { words, env, directory: directory.clone() }
     }
 
     /// A line for the machine, one for the variables, and one for each file. Variables may be secrets, so they share a hash.
