@@ -221,7 +221,7 @@ fn find(values: Placeholders<'_>, names: &str) -> Result<String, String> {
         |name: &str| find_program(&if name.contains('/') { definition.here.join(name) } else { name.into() });
     let found = names.split('|').find_map(installed).map(Ok).or_else(|| included::client(names));
     // The setup may still build it.
-    let is_in_project = !names.contains(['|', ' ']) && Path::new(names).starts_with(&definition.here);
+    let is_in_project = !names.contains('|') && Path::new(names).starts_with(&definition.here);
     if found.is_none() && is_in_project && !values.role().is_included && values.role().keys(0).setup.is_some() {
         return Ok(names.to_owned());
     }
