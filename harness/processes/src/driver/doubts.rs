@@ -53,8 +53,9 @@ fn few_succeeded(execution: &Execution, downtimes: &Downtimes) -> Option<String>
     if reads.is_empty() && writes.is_empty() {
         return Some("no read or write was invoked before the faults ended: give the run more --time".to_owned());
     }
-    // One outage can hit so few reads. Another doubt still demands that some read finds data.
-    if reads.len() < LEAST && !writes.is_empty() && execution.faults.iter().any(FaultRecord::took_effect) {
+    // One outage can cover all of a few reads. `ineffective` still demands that some read finds data.
+    let is_in_outage = |read: &Operation<'_>| read.invoked_at().is_some_and(|at| downtimes.contain(at));
+    if reads.len() < LEAST && !writes.is_empty() && reads.iter().all(is_in_outage) {
         reads.clear();
     }
     [("reads", reads), ("writes", writes)].into_iter().find_map(|(kind, all)| {
