@@ -10,7 +10,7 @@ use crate::check::figures_of;
 use crate::set::WRITES_KEPT;
 use crate::txn::{Found, Next, Program, Step};
 use crate::workload::nodes_read_last;
-use crate::{Check, FinalRead, Invocation, Workload};
+use crate::{Check, FinalRead, Invocation, Workload, final_state};
 
 /// The promise of stores whose transactions are atomic and read consistent snapshots.
 pub const TOTALS_CONSTANT: Rule = Rule {
@@ -207,7 +207,7 @@ impl Workload for Bank {
         checks.extend([
             Check::question(Level::StrictSerializable, linearizable.clone()),
             Check::question(Level::Linearizable, linearizable.clone()),
-            Check::question(WRITES_KEPT, linearizable).in_the_last_look(),
+            final_state::explained_by(linearizable),
         ]);
         checks
     }
@@ -248,7 +248,7 @@ impl Bank {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Outcome::Ok;
+    use crate::Outcome::{Info, Ok};
     use crate::testing::{Judged, distinct_final_reads, planned, round_trips_through_json};
 
     #[test]
@@ -275,6 +275,20 @@ mod tests {
         let read = BankOperation::Read { accounts: 2 };
         assert_eq!(read.next(&[Found::Nothing, Found::Nothing]), Next::Abort(NOT_OPEN));
         assert_eq!(read.next(&[Found::Number(1), Found::Nothing]), Next::Commit, "a partial opening is reported");
+    }
+
+    #[test]
+    fn earlier_reads_show_which_of_many_unknown_transfers_took_effect() {
+        let bank = Bank { accounts: 2, balance: 1_000 };
+        let transfer = |amount| BankOperation::Transfer { from: 0, to: 1, amount };
+        let read = |moved: i64| (0, BankOperation::Read { accounts: 2 }, Ok(vec![1_000 - moved, 1_000 + moved]));
+        let unknown = |process, amount| (process, transfer(amount), Info("timed out".to_owned()));
+
+        let mut operations = vec![(0, bank.setup()[0], Ok(Vec::new()))];
+        operations.extend((1..=3).flat_map(|nth| [unknown(nth, 1), read(nth as i64)]));
+        operations.extend((4..50).map(|process| unknown(process, 10)));
+        operations.push(read(3));
+        assert!(Judged::of(&bank, &operations).broken().is_empty());
     }
 
     #[test]

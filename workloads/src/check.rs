@@ -91,7 +91,7 @@ impl Check {
     }
 
     /// Replaces the judge with one derived from it.
-    fn map_judge<J>(self, by: impl FnOnce(Judge) -> J) -> Check
+    pub(crate) fn map_judge<J>(self, by: impl FnOnce(Judge) -> J) -> Check
     where
         J: Fn(&History, &Budget) -> Verdict + Send + Sync + 'static,
     {

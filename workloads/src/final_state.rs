@@ -6,7 +6,9 @@
 //! and the check is weaker.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
+use shakedown_checkers::history::EventPosition;
 use shakedown_checkers::{
     Anomaly, Budget, Consistency, History, Level, ModelName, Operation, Outcome, Question, Subject, Undecided, Value,
     Verdict, read_rounds,
@@ -33,7 +35,7 @@ pub fn judge_each_answer(judge: &Judge, history: &History, budget: &Budget, earl
     let Some(round) = read_rounds::last(history) else {
         return unknown_verdict("the run ended before the final reads");
     };
-    let answers = distinct_answers(history.operations().filter(|operation| round.contains(&operation.invoked())));
+    let answers = distinct_answers(history, &round);
 
     let mut verdict = Verdict::Valid;
     for turn in 0..answers.values().map(Vec::len).max().unwrap_or(1) {
@@ -55,10 +57,32 @@ pub fn judge_each_answer(judge: &Judge, history: &History, budget: &Budget, earl
     verdict
 }
 
+/// Checks that some order of the writes explains the final reads. `question` asks for an order of all operations.
+///
+/// The earlier reads show which writes of unknown outcome took effect. So if the search gives up without them, an order
+/// that explains them too may still be easy to find.
+pub fn explained_by(question: Question) -> Check {
+    Check::question(WRITES_KEPT, question).map_judge(|judge| {
+        move |history: &History, budget: &Budget| {
+            let verdict = judge_each_answer(&judge, history, budget, EarlierReads::Hidden);
+            let gave_up = matches!(verdict, Verdict::Unknown(_)) && has_final_answer(history);
+            if gave_up && judge(history, budget) == Verdict::Valid { Verdict::Valid } else { verdict }
+        }
+    })
+}
+
+fn has_final_answer(history: &History) -> bool {
+    read_rounds::last(history).is_some_and(|round| !distinct_answers(history, &round).is_empty())
+}
+
 /// For each key, the last successful read with each result. Later reads come first.
-fn distinct_answers<'a>(round: impl Iterator<Item = Operation<'a>>) -> BTreeMap<Option<&'a Value>, Vec<Operation<'a>>> {
+fn distinct_answers<'a>(
+    history: &'a History,
+    round: &Range<EventPosition>,
+) -> BTreeMap<Option<&'a Value>, Vec<Operation<'a>>> {
     let mut answers: BTreeMap<Option<&Value>, Vec<Operation<'_>>> = BTreeMap::new();
-    for read in round.filter(|operation| is_read(operation) && operation.outcome() == Outcome::Ok) {
+    let in_round = history.operations().filter(|operation| round.contains(&operation.invoked()));
+    for read in in_round.filter(|operation| is_read(operation) && operation.outcome() == Outcome::Ok) {
         let of_key = answers.entry(read.key()).or_default();
         of_key.retain(|other| other.result_id() != read.result_id());
         of_key.insert(0, read);
@@ -66,10 +90,9 @@ fn distinct_answers<'a>(round: impl Iterator<Item = Operation<'a>>) -> BTreeMap<
     answers
 }
 
-/// Checks that some order of the writes explains the final reads.
+/// [`explained_by`] for objects of a model.
 pub fn explained_by_some_order(model: ModelName) -> Check {
-    let linearizable = Question::new(Subject::Objects(model), Consistency::Level(Level::Linearizable));
-    Check::question(WRITES_KEPT, linearizable).in_the_last_look()
+    explained_by(Question::new(Subject::Objects(model), Consistency::Level(Level::Linearizable)))
 }
 
 /// Checks acknowledged writes in stores that may repeat them. `is_consistent` receives the argument of a write and the result
