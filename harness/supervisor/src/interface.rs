@@ -117,6 +117,8 @@ pub enum Event {
     Reported { process: i32, bytes: Vec<u8> },
     /// A thread was preempted before a system call.
     Preempted { nth: u32, program: String, call: &'static str },
+    /// A call that is not simulated failed, in the hope that the program has a fallback.
+    Refused { call: &'static str },
 }
 
 /// The result of running one host.

@@ -16,6 +16,11 @@ pub trait Host {
     /// Starts a program.
     fn run(self: Rc<Self>, program: &Program) -> io::Result<Running>;
 
+    /// A system call that the simulation has refused, and whose failure may have ended a program.
+    fn refused_call(&self) -> Option<&'static str> {
+        None
+    }
+
     /// Like [`Host::query`], for an order that returns no text.
     fn ask(&self, order: &Order) -> Local<'static, Reply> {
         let answer = self.query(order);

@@ -298,9 +298,10 @@ impl Node {
         self.kill(false);
         if recorder.began.get().is_none() {
             return recorder.abort(format!(
-                "{} did not start{}, or did not stay in the foreground: {end}{tail}",
+                "{} did not start{}, or did not stay in the foreground: {end}{tail}{}",
                 self.name(),
-                self.as_user()
+                self.as_user(),
+                self.refusal().map(|refusal| format!("\n{refusal}")).unwrap_or_default()
             ));
         }
         recorder.emit_text(self.position, "stopped", "message", end);
@@ -310,6 +311,10 @@ impl Node {
         }
 
         let sentence = format!("{} exited: {end}: {}", self.name(), tail.last());
+        if let Some(refusal) = self.refusal() {
+            return recorder.give_up(format!("{sentence}. {refusal}"));
+        }
+
         // A signal can interrupt a sync on its way to the keeper, which it can't on a real disk.
         let last_lines = tail.to_string().to_lowercase();
         if self.recipe.has_sync_filter
@@ -320,6 +325,11 @@ impl Node {
                 .abort(format!("{sentence}. Faults of syncs need a server that repeats a sync after EINTR"));
         }
         recorder.findings.borrow_mut().push(Finding { name: "failure", claim: None, sentence, at: recorder.now() });
+    }
+
+    fn refusal(&self) -> Option<String> {
+        let call = self.host.refused_call()?;
+        Some(format!("The simulation had refused its system call {call}. If it needs that, use --simulate=false"))
     }
 
     /// Tells the nemesis of an exit. Returns true if a fault or the policy for restarts allows it.

@@ -10,6 +10,7 @@ mod disks;
 mod environment;
 mod host;
 mod pipes;
+mod refusals;
 mod shims;
 mod world;
 
@@ -38,6 +39,7 @@ use disks::Disks;
 use environment::Environment;
 use host::SimulatedHost;
 use pipes::Pipes;
+use refusals::Refusals;
 use world::OfHost;
 
 pub use environment::protected_directories;
@@ -70,13 +72,15 @@ pub struct Simulation {
     has_failed: Cell<bool>,
 }
 
-/// Decides when a host gets its next turn.
+/// The state of a host between its turns.
+#[derive(Default)]
 struct Slot {
     name: String,
     is_paused: Cell<bool>,
     /// The uptime of its next timer.
     due: Cell<Option<Duration>>,
     signal: Arc<Signal>,
+    refusals: RefCell<Refusals>,
 }
 
 /// Set by an order for a host, and by a change of its sockets.
@@ -100,13 +104,12 @@ impl Simulation {
         let supervisor = Supervisor::start(&Setup { seed: spec.seed, hosts, overlays: protected, mirrors_files })?;
         let hosts = ProgramHosts::new(spec);
 
-        let slot = |name| Slot { name, is_paused: Cell::new(false), due: Cell::new(None), signal: Arc::default() };
         Ok(Rc::new(Simulation {
             recorder: Rc::clone(recorder),
             supervisor: RefCell::new(supervisor),
             disks: RefCell::new(Disks::new(&spec.nodes, &hosts.disks)),
             hosts: RefCell::new(hosts),
-            slots: names.into_iter().map(slot).collect(),
+            slots: names.into_iter().map(|name| Slot { name, ..Slot::default() }).collect(),
             pipes: RefCell::default(),
             environment: RefCell::default(),
             assertions: RefCell::default(),
@@ -195,6 +198,7 @@ impl Simulation {
                 Event::Closed { program, stream } => pipes.close(program, stream),
                 Event::Ended { program, result } => pipes.end(program, result),
                 Event::Reported { process, bytes } => self.read_assertions(process, &bytes, &slot.name),
+                Event::Refused { call } => slot.refusals.borrow_mut().note(call, self.time_under_load()),
                 Event::Preempted { nth, program, call } => {
                     if let Some(listed) = hosts.record_preemption(host, nth, &program, call) {
                         self.recorder.emit(host, listed.event, listed.fields);
@@ -203,6 +207,10 @@ impl Simulation {
             }
         }
         Ok(())
+    }
+
+    fn time_under_load(&self) -> Option<Duration> {
+        self.recorder.began.get().map(|_| Duration::from_nanos(self.recorder.now()))
     }
 
     fn read_assertions(&self, process: i32, bytes: &[u8], host: &str) {

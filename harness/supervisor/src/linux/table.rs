@@ -157,8 +157,11 @@ pub static TABLE: &[Row] = table! {
     Handled(machine::getcpu) => SYS_getcpu;
     Handled(machine::affinity) => SYS_sched_getaffinity;
 
-    // Programs expect kernels or files without these, and fall back to other calls.
-    Fixed(ENOSYS) => SYS_rseq SYS_clone3 SYS_openat2 SYS_epoll_pwait2 SYS_preadv2 SYS_pwritev2 SYS_copy_file_range
+    // The C library does without these.
+    Fixed(ENOSYS) => SYS_rseq SYS_clone3;
+
+    // Most programs expect kernels or files without these, and fall back to other calls.
+    Handled(machine::refuse::<ENOSYS>) => SYS_openat2 SYS_epoll_pwait2 SYS_preadv2 SYS_pwritev2 SYS_copy_file_range
         SYS_io_uring_setup SYS_io_uring_enter SYS_io_uring_register SYS_io_setup SYS_io_destroy SYS_io_submit
         SYS_io_cancel SYS_io_getevents SYS_io_pgetevents SYS_futex_waitv SYS_futex_wake SYS_futex_wait SYS_futex_requeue
         SYS_mbind SYS_get_mempolicy SYS_set_mempolicy SYS_set_mempolicy_home_node SYS_migrate_pages SYS_move_pages
@@ -167,7 +170,7 @@ pub static TABLE: &[Row] = table! {
         SYS_process_madvise SYS_process_mrelease SYS_cachestat SYS_fchmodat2 SYS_map_shadow_stack SYS_statmount
         SYS_listmount SYS_lsm_get_self_attr SYS_lsm_set_self_attr SYS_lsm_list_modules SYS_mseal SYS_setxattrat
         SYS_getxattrat SYS_listxattrat SYS_removexattrat SYS_file_getattr SYS_file_setattr SYS_sched_rr_get_interval;
-    Fixed(EINVAL) => SYS_splice SYS_tee SYS_vmsplice;
+    Handled(machine::refuse::<EINVAL>) => SYS_splice SYS_tee SYS_vmsplice;
 
     // Linux has removed these, or never had them.
     Fixed(ENOSYS) => SYS_uselib SYS_ustat SYS_sysfs SYS__sysctl SYS_nfsservctl SYS_getpmsg SYS_putpmsg SYS_afs_syscall

@@ -57,3 +57,9 @@ fn syncs_are_slow_or_fail_and_disks_fill_up() {
         assert!(project.read(&format!("{}/servers/n1.log", project.run())).contains(error), "{fault}");
     }
 }
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn an_exit_after_a_refused_call_is_not_judged() {
+    durable().expect(&format!("{RUN} --mode copy --seed 0"), 3, "copy_file_range");
+}

@@ -43,6 +43,8 @@ def log():
             os.fsync(other)
         elif MODE == "whole-disk":
             os.sync()
+        elif MODE == "copy":
+            os.copy_file_range(file, other, WIDTH, 0)
         elif MODE != "dsync":
             os.fdatasync(file)
 

@@ -85,6 +85,10 @@ impl Host for SimulatedHost {
         });
         Ok(Running { input: Box::new(Input { host: self, program }), output, errors, ended })
     }
+
+    fn refused_call(&self) -> Option<&'static str> {
+        self.simulation.slots[self.position].refusals.borrow().suspect(self.simulation.time_under_load())
+    }
 }
 
 /// Kills a program when it is dropped.

@@ -7,6 +7,7 @@ use std::mem::offset_of;
 use rustix::io::Errno;
 
 use super::{Call, Handled, Outcome};
+use crate::linux::protocol::Notice;
 use crate::linux::tracer::Tracer;
 use crate::linux::tracer::clock::{MICROSECOND, MILLISECOND, Nanos, SECOND};
 
@@ -66,4 +67,10 @@ pub fn affinity(_: &mut Tracer, call: &mut Call) -> Handled {
 
     call.thread.write_words(set, [1])?;
     Ok(Outcome::Return(size_of::<u64>() as i64))
+}
+
+/// Fails a call that would work on a real machine, and reports that.
+pub fn refuse<const ERROR: i32>(tracer: &mut Tracer, call: &mut Call) -> Handled {
+    tracer.hosts[call.host].notices.push(Notice::Refused { call: call.number });
+    Ok(Outcome::Return(-i64::from(ERROR)))
 }

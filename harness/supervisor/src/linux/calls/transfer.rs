@@ -6,7 +6,7 @@ use libc::*;
 use rustix::fs::{FileType, SeekFrom};
 use rustix::io::Errno;
 
-use super::machine::{MOST_RANDOM_BYTES, proc_files};
+use super::machine::{MOST_RANDOM_BYTES, proc_files, refuse};
 use super::network::{traffic, unix};
 use super::{Call, Descriptor, Failure, Handled, Outcome, Restart, blocking, disks, timers};
 use crate::linux::protocol::Notice;
@@ -165,6 +165,6 @@ pub fn send_file(tracer: &mut Tracer, call: &mut Call) -> Handled {
             disks::write(tracer, call, &target, None)
         }
         // An attempt would give up before its first byte. Programs fall back to `write`.
-        None => Err(Errno::INVAL.into()),
+        None => refuse::<EINVAL>(tracer, call),
     }
 }

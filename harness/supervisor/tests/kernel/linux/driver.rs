@@ -127,7 +127,7 @@ impl Run {
             match event {
                 Event::Wrote { bytes, .. } => self.output += &String::from_utf8_lossy(&bytes),
                 Event::Ended { program, result } => _ = self.results.insert(program, result),
-                Event::Closed { .. } | Event::Reported { .. } | Event::Preempted { .. } => {}
+                Event::Closed { .. } | Event::Reported { .. } | Event::Preempted { .. } | Event::Refused { .. } => {}
             }
         }
         Ok(())
