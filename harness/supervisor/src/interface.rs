@@ -118,7 +118,7 @@ pub enum Event {
     /// A thread was preempted before a system call.
     Preempted { nth: u32, program: String, call: &'static str },
     /// A call that is not simulated failed, in the hope that the program has a fallback.
-    Refused { call: &'static str },
+    Refused { program: String, call: &'static str },
 }
 
 /// The result of running one host.

@@ -350,12 +350,14 @@ impl Node {
 
         let restarts =
             self.recipe.restart == Restart::Always || self.recipe.restart == Restart::OnFailure && exit.is_failure;
-        if restarts {
-            nemesis.restart_after(self.position, RESTART_MS);
-            self.must_come_back.set(true);
-            self.recorder.restarts.update(|restarts| restarts + 1);
+        if !restarts || self.host.refused_call().is_some() {
+            return false;
         }
-        restarts
+
+        nemesis.restart_after(self.position, RESTART_MS);
+        self.must_come_back.set(true);
+        self.recorder.restarts.update(|restarts| restarts + 1);
+        true
     }
 
     async fn probe(&self, probe: &Probe) -> Reply {

@@ -198,7 +198,9 @@ impl Simulation {
                 Event::Closed { program, stream } => pipes.close(program, stream),
                 Event::Ended { program, result } => pipes.end(program, result),
                 Event::Reported { process, bytes } => self.read_assertions(process, &bytes, &slot.name),
-                Event::Refused { call } => slot.refusals.borrow_mut().note(call, self.time_under_load()),
+                Event::Refused { program, call } => {
+                    slot.refusals.borrow_mut().note(program, call, self.time_under_load())
+                }
                 Event::Preempted { nth, program, call } => {
                     if let Some(listed) = hosts.record_preemption(host, nth, &program, call) {
                         self.recorder.emit(host, listed.event, listed.fields);

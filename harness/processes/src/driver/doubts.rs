@@ -54,7 +54,9 @@ fn few_succeeded(execution: &Execution, downtimes: &Downtimes) -> Option<String>
         return Some("no read or write was invoked before the faults ended: give the run more --time".to_owned());
     }
     // One outage can cover all of a few reads. `ineffective` still demands that some read finds data.
-    let is_in_outage = |read: &Operation<'_>| read.invoked_at().is_some_and(|at| downtimes.contain(at));
+    let is_in_outage = |read: &Operation<'_>| {
+        [read.invoked_at(), read.completed_at()].into_iter().flatten().any(|at| downtimes.contain(at))
+    };
     if reads.len() < LEAST && !writes.is_empty() && reads.iter().all(is_in_outage) {
         reads.clear();
     }

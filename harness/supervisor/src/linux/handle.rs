@@ -201,7 +201,7 @@ fn event_of(notice: Notice) -> Event {
     match notice {
         Notice::Wrote(program, stream, bytes) => Event::Wrote { program, stream, bytes },
         Notice::Reported(process, bytes) => Event::Reported { process, bytes },
-        Notice::Refused { call } => Event::Refused { call: table::name(call) },
+        Notice::Refused { program, call } => Event::Refused { program, call: table::name(call) },
         Notice::Closed(program, stream) => Event::Closed { program, stream },
         Notice::Ended(program, result) => Event::Ended { program, result },
         Notice::Preempted { nth, program, call } => Event::Preempted { nth, program, call: table::name(call) },

@@ -90,7 +90,7 @@ pub enum Notice {
     Closed(ProgramId, Stream),
     Ended(ProgramId, Result<(), String>),
     Preempted { nth: u32, program: String, call: i64 },
-    Refused { call: i64 },
+    Refused { program: String, call: i64 },
 }
 
 #[derive(Serialize, Deserialize)]

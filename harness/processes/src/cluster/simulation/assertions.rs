@@ -39,6 +39,9 @@ fn truth<'a, D: Deserializer<'a>>(deserializer: D) -> Result<bool, D::Error> {
         Json::Null => false,
         Json::Bool(truth) => truth,
         Json::Number(number) => number.as_f64() != Some(0.0),
+        Json::String(text) if text == "0" || text.eq_ignore_ascii_case("false") => {
+            return Err(serde::de::Error::custom(format!("the condition {text:?} is a string")));
+        }
         Json::String(text) => !text.is_empty(),
         Json::Array(items) => !items.is_empty(),
         Json::Object(fields) => !fields.is_empty(),

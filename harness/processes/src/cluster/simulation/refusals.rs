@@ -1,7 +1,7 @@
 //! Tells whether a program may have ended because the simulation refused one of its calls.
 //!
 //! Runtimes probe for calls such as `io_uring_setup` at every start. So only the first refusal of a call is suspect: a
-//! host that has outlived it has a fallback.
+//! program that has outlived it has a fallback.
 
 use std::time::Duration;
 
@@ -13,15 +13,16 @@ const SUSPECT: Duration = Duration::from_secs(1);
 pub struct Refusals(Vec<Refusal>);
 
 struct Refusal {
+    program: String,
     call: &'static str,
     /// The time since the load began. `None` before that.
     at: Option<Duration>,
 }
 
 impl Refusals {
-    pub fn note(&mut self, call: &'static str, at: Option<Duration>) {
-        if self.0.iter().all(|refusal| refusal.call != call) {
-            self.0.push(Refusal { call, at });
+    pub fn note(&mut self, program: String, call: &'static str, at: Option<Duration>) {
+        if self.0.iter().all(|refusal| refusal.program != program || refusal.call != call) {
+            self.0.push(Refusal { program, call, at });
         }
     }
 
@@ -47,12 +48,13 @@ mod tests {
         let at = |ms| Some(Duration::from_millis(ms));
         let mut refusals = Refusals::default();
 
-        refusals.note("io_uring_setup", None);
+        refusals.note("node".to_owned(), "io_uring_setup", None);
         assert_eq!(refusals.suspect(None), Some("io_uring_setup"));
-        refusals.note("io_uring_setup", at(100));
+        refusals.note("node".to_owned(), "io_uring_setup", at(100));
         assert_eq!(refusals.suspect(at(100)), None);
 
-        refusals.note("splice", at(200));
+        refusals.note("cp".to_owned(), "splice", None);
+        refusals.note("node".to_owned(), "splice", at(200));
         assert_eq!(refusals.suspect(at(300)), Some("splice"));
         assert_eq!(refusals.suspect(at(1_200)), None);
     }

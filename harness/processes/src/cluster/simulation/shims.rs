@@ -1,4 +1,4 @@
-//! Skips the shims of version managers, such as pyenv, rbenv and asdf. A shim starts dozens of shells, which would take
+//! Skips the shims of version managers, such as pyenv and asdf. A shim starts dozens of shells, which would take
 //! most of a simulated run.
 
 use std::collections::BTreeMap;
@@ -19,6 +19,11 @@ pub fn resolve(program: &str, directory: &Path) -> String {
 fn ask_manager(program: &Path, directory: &Path) -> Option<String> {
     let root = program.parent().filter(|folder| folder.ends_with("shims"))?.parent()?;
     let manager = root.file_name()?.to_str()?.strip_prefix('.')?;
+    // Its shim chooses a version by the folder of the script.
+    if manager == "rbenv" {
+        return None;
+    }
+
     // The directory of a node exists only in the simulation.
     let directory = directory.ancestors().find(|directory| directory.is_dir())?;
 

@@ -80,6 +80,11 @@ impl Disks {
         *reserved = length.max(*reserved);
     }
 
+    /// A truncation frees the reserved room.
+    pub fn note_truncation(&mut self, file: &Stat) {
+        self.reserved.remove(&file.st_ino);
+    }
+
     pub fn note_mapping(&mut self, file: &Stat) {
         if self.holds(file) {
             self.mapped.insert(file.st_ino);

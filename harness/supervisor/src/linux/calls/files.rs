@@ -156,6 +156,9 @@ fn modify_length(tracer: &mut Tracer, call: &Call, path: &Path) -> Result<(), Er
     let file = rustix::fs::stat(path)?;
     tracer.inodes.modify(Inode::of(&file), call.clock.date());
     tracer.disks.note_length(&file);
+    if call.number != SYS_fallocate {
+        tracer.disks.note_truncation(&file);
+    }
     Ok(())
 }
 

@@ -71,6 +71,7 @@ pub fn affinity(_: &mut Tracer, call: &mut Call) -> Handled {
 
 /// Fails a call that would work on a real machine, and reports that.
 pub fn refuse<const ERROR: i32>(tracer: &mut Tracer, call: &mut Call) -> Handled {
-    tracer.hosts[call.host].notices.push(Notice::Refused { call: call.number });
+    let program = tracer.program_name(call.thread).to_owned();
+    tracer.hosts[call.host].notices.push(Notice::Refused { program, call: call.number });
     Ok(Outcome::Return(-i64::from(ERROR)))
 }

@@ -65,6 +65,11 @@ impl Inode {
         Arc::ptr_eq(&self.0, &other.0)
     }
 
+    /// True if it has another handle, such as a name that a power loss may bring back.
+    pub fn is_shared(&self) -> bool {
+        Arc::strong_count(&self.0) > 1
+    }
+
     pub fn content(&self) -> MutexGuard<'_, Content> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -1,6 +1,6 @@
 //! Keeps a copy of the real files on the simulated disks. Directories and links are files without content there.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -18,6 +18,8 @@ pub struct Mirror {
     inodes: BTreeMap<FileId, Inode>,
     /// The latest name of each file.
     names: BTreeMap<FileId, Name>,
+    /// In the order in which they lost their last name.
+    unnamed: VecDeque<FileId>,
     pub changed_nodes: BTreeSet<usize>,
     pub sync_keeps_name: bool,
 }
@@ -45,6 +47,7 @@ impl Mirror {
             directories: nodes.iter().map(|name| directory().join(name)).collect(),
             inodes: BTreeMap::new(),
             names: BTreeMap::new(),
+            unnamed: VecDeque::new(),
             changed_nodes: BTreeSet::new(),
             sync_keeps_name: false,
         }
@@ -105,11 +108,15 @@ impl Mirror {
         }
     }
 
-    /// Forgets a file without a name. Its disk keeps it until the removal is durable.
+    /// Forgets the files without a name, once their removal is durable. Until then, their writes and syncs count.
     fn release(&mut self, file: FileId) {
         let inode = self.inode(file);
         let has_name = |files: &mut FileSystem| files.names().values().any(|other| other.is(&inode));
         if !self.disks.iter().any(|disk| disk.with_files(has_name)) {
+            self.unnamed.push_back(file);
+        }
+
+        while let Some(file) = self.unnamed.pop_front_if(|file| !self.inodes.get(file).is_some_and(Inode::is_shared)) {
             self.inodes.remove(&file);
         }
     }
