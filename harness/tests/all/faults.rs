@@ -59,6 +59,20 @@ fn took_effect(record: &FaultRecord) -> bool {
 }
 
 #[test]
+fn a_fault_ends_when_the_history_says_so() {
+    let raft_kv = raft_kv();
+    let plan = quiet(&*raft_kv, "log", 3);
+    // Healing ends the longer one.
+    for lasts_ms in [50, 5_000] {
+        let faults = vec![fault(0, "partition", &plan.nodes, &[], 100, lasts_ms)];
+        let judged = run(&*raft_kv, plan.clone(), faults);
+
+        let stop = judged.execution.history.nemesis().iter().find(|event| event.function == "stop-partition").unwrap();
+        assert_eq!(judged.record.applied_faults[0].ended, stop.time);
+    }
+}
+
+#[test]
 #[ignore = "long"]
 fn each_fault_takes_effect_and_ends_and_raft_kv_keeps_its_claims() {
     let raft_kv = raft_kv();

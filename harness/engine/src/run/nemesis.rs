@@ -381,6 +381,16 @@ impl Nemesis {
         actions
     }
 
+    /// Heals between two steps of a simulation. History and trace still have the time of the earlier step, so the
+    /// faults end at that time too.
+    pub(crate) fn heal_before(&mut self, step: u64, healed: &[String]) -> Vec<Action> {
+        let actions = self.heal(healed, step);
+        for fault in self.faults.iter_mut().filter(|fault| fault.ended == Some(step)) {
+            fault.ended = Some(step.saturating_sub(1));
+        }
+        actions
+    }
+
     /// Records a crash that no fault requested. The process stays down until its node is healed.
     pub fn died(&mut self, node: Host) {
         self.down[node] += 1;

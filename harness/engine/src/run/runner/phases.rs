@@ -71,7 +71,7 @@ impl Run {
             self.advance_until(end, |run| run.nemesis.end_of_grace().is_none()).await;
         }
 
-        let actions = self.nemesis.heal(&limits.healed, self.step);
+        let actions = self.nemesis.heal_before(self.step, &limits.healed);
         self.perform(actions);
         self.set_chosen_faults(false);
         let healed = self.time();
