@@ -142,6 +142,9 @@ impl Regressions {
         for unread in &self.unfit {
             warn(format_args!("note: the rates in {} were not checked", unread.file));
         }
+        for note in self.files.iter().filter_map(|file| file.unchecked_rates(runs.weighted())) {
+            warn(format_args!("{note}"));
+        }
         for jump in self.files.iter().filter_map(|file| file.jump(runs.weighted())) {
             results.retain(|result| result.file != jump.file || result.finding.is_some());
             results.push(jump);

@@ -68,7 +68,12 @@ impl Regressions {
     }
 
     pub fn check_rates(&self, test: &ErasedTest<'_>, summary: &Summary) -> Result<(), TestFailure> {
-        let jump = self.files.iter().find_map(|file| file.jump(summary.runs.iter().map(|run| (run, 1))));
+        let runs = || summary.runs.iter().map(|run| (run, 1));
+        for note in self.files.iter().filter_map(|file| file.unchecked_rates(runs())) {
+            _ = writeln!(io::stderr(), "{}: {note}", test.name);
+        }
+
+        let jump = self.files.iter().find_map(|file| file.jump(runs()));
         match jump.zip(summary.runs.iter().find(|run| run.is_accepted())) {
             Some((jump, run)) => Err(TestFailure::new(test.kind_of(run), jump.line()).of(run)),
             None => Ok(()),

@@ -113,6 +113,10 @@ fn an_accepted_failure_passes_until_something_new_appears() {
     project.edit(|kept| kept["accepted"]["rates"]["kv"] = json!({"failed": 0, "runs": 1_000_000}));
     assert!(project.expect(1, &format!("{BROKEN} --seeds 12")).contains("was accepted at 0 of"));
 
+    assert!(!output.contains("has no `rates`"), "{output}");
+    project.edit(|kept| kept["accepted"]["rates"] = json!({}));
+    assert!(project.expect(0, &format!("{BROKEN} --seeds 12")).contains("has no `rates`"));
+
     // The kept failure passes, as after its fix, so the same anomalies now count as another bug.
     project.edit(|kept| {
         kept.clone_from(&accepted);

@@ -29,7 +29,7 @@ pub struct Acceptance {
 impl Acceptance {
     /// True if the run leads with a listed anomaly. A tally knows no more of all its runs.
     fn counts(&self, run: &RunRecord) -> bool {
-        let Some(first) = run.anomalies.first().filter(|_| run.verdict == VerdictWord::Invalid) else { return false };
+        let (VerdictWord::Invalid, Some(first)) = (run.verdict, run.anomalies.first()) else { return false };
         self.anomalies.iter().any(|listed| listed.breaks == first.breaks && listed.name.as_ref() == Some(&first.name))
     }
 
@@ -66,6 +66,23 @@ impl KeptFile {
         // A variant can meet another bug, and only a rate would reveal that.
         let mut plans = variants.filter(|(nth, _)| *nth == 0 || !accepted.rates.is_empty());
         plans.all(|(_, plan)| repeats(pairing, &plan) && !pairing.run(plan.sealed()).is_ok_and(has_it))
+    }
+
+    /// Returns a note if runs have the accepted anomalies, but no rate to be compared with.
+    pub fn unchecked_rates<'r>(&self, runs: impl Iterator<Item = (&'r RunRecord, usize)>) -> Option<String> {
+        let accepted = self.failure.accepted.as_ref()?;
+        let mut rates = accepted.rates_in(&self.failure.plan, runs);
+        rates.retain(|setup, now| now.has_failures() && !accepted.rates.contains_key(setup));
+        if rates.is_empty() {
+            return None;
+        }
+
+        let found: Vec<String> = rates.iter().map(|(setup, now)| format!("{now} of {setup}")).collect();
+        Some(format!(
+            "note: {} accepts {}, but has no `rates` for them, so a new bug with the same anomaly would go unnoticed",
+            self.path.display(),
+            found.join(" and ")
+        ))
     }
 
     /// Returns a failure if the accepted anomalies have become far more frequent.

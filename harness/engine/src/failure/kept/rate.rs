@@ -20,6 +20,10 @@ impl Rate {
         self.failed += if have_failed { runs as u32 } else { 0 };
     }
 
+    pub fn has_failures(self) -> bool {
+        self.failed > 0
+    }
+
     pub fn is_possible(self) -> bool {
         self.failed <= self.runs
     }
