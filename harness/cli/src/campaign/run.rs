@@ -90,13 +90,13 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
         (0, _) => request.regressions.run(&request.wanted, kept::effort(threads(arguments)), destination.out),
         _ => Vec::new(),
     };
-    let kept_in = destination.out.filter(|_| !destination.is_closer_look);
-    kept_in.map_or(Ok(()), |out| kept::store(&kept, &of, out))?;
+    let campaign_out = if destination.is_closer_look { None } else { destination.out };
+    campaign_out.map_or(Ok(()), |out| kept::store(&kept, &of, out))?;
 
     let Finished { runs, planned, took, unwritten, findings, is_interrupted } =
         run_missing(arguments, json, begun, &request, &of, &mut destination)?;
     request.regressions.add_jumps(&runs, &mut kept);
-    kept_in.map_or(Ok(()), |out| kept::store(&kept, &of, out))?;
+    campaign_out.map_or(Ok(()), |out| kept::store(&kept, &of, out))?;
 
     let runs = runs.with_kept(kept);
     let out = destination.out;
@@ -118,7 +118,7 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
         planned,
         interrupted: is_interrupted,
         took,
-        out: out.filter(|_| !destination.is_closer_look),
+        out: campaign_out,
         again: Again { command: command(), options: options(&request.wanted) },
         marks: &request.marks,
         against: request.against.as_ref(),

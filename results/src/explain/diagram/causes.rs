@@ -107,14 +107,14 @@ impl<'a> Walk<'_, 'a> {
         let is_own = |item: &usize| self.items[*item].line().map(|line| &*line.node) == scene.detected_on;
         compared = compared.into_iter().filter(is_own).take(2).collect();
         compared.extend(first);
+
         // Only its first step tells what an entry or a transaction is, and only its last one how it was left.
         let on_topic = self.latest(|item| item.is_on_topic && item.kind() != Kind::Sync && scene.trigger.is_some());
-        compared.extend(
-            on_topic
-                .last()
-                .into_iter()
-                .chain(on_topic.first().filter(|_| scene.trigger.is_some_and(|line| line.time < scene.end))),
-        );
+        compared.extend(on_topic.last());
+        if scene.trigger.is_some_and(|line| line.time < scene.end) {
+            compared.extend(on_topic.first());
+        }
+
         // A former leader need not have heard of its successor.
         let mut takeover = self.latest(|item| item.line().is_some_and(|line| is_takeover(scene, line)));
         takeover.truncate(usize::from(takeover.len() > 1));

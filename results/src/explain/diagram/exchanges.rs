@@ -22,8 +22,10 @@ pub fn collect<'a>(scene: &'a Scene<'a>) -> Vec<Item<'a>> {
     let mut believed = HashMap::new();
     let answers = roles::answers(scene.trace);
     for (position, message) in messages.iter().enumerate() {
-        let is_content = !message.is_overhead && !message.is_duplicate;
-        let Some(proof) = scene.proof(message.operation).filter(|_| is_content) else { continue };
+        if message.is_overhead || message.is_duplicate {
+            continue;
+        }
+        let Some(proof) = scene.proof(message.operation) else { continue };
         let delay = proof.to.zip(message.arrived).and_then(|(to, arrived)| to.checked_sub(arrived));
         // A client that asks a node again has not taken its earlier response as the result.
         if message.from == CLIENTS && answers.get(&proof.index).is_some_and(|answer| answer.node == message.to) {
