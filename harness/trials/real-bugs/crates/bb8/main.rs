@@ -1,6 +1,6 @@
 //! bb8 0.9.1, a connection pool. Promise: `retry_connection`, on by default, makes the pool "automatically retry connection
-//! creation", and `Pool::get` waits up to `connection_timeout`. So a request does not time out while the database can be
-//! reached. A second task of the service measures that.
+//! creation" until `connection_timeout` has expired. The test expects more than that: no request times out while the
+//! database can be reached. A second task of the service measures that.
 //!
 //! Options: `load` sends 50 requests per second, which must succeed again within two seconds after the faults.
 use std::sync::{Arc, Mutex};

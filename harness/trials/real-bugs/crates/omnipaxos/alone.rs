@@ -1,4 +1,5 @@
-//! omnipaxos 0.2.4 without Shakedown: a `PrepareReq` that arrives a second time, later, stops the cluster for good.
+//! omnipaxos 0.2.4 without Shakedown: a late duplicate of a `PrepareReq` stalls its follower. With one from each
+//! follower, the cluster decides nothing more.
 use omnipaxos::macros::Entry;
 use omnipaxos::messages::Message;
 use omnipaxos::{ClusterConfig, OmniPaxos, ServerConfig};

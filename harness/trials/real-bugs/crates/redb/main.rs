@@ -1,6 +1,7 @@
 //! redb 5.0.1, an embedded store. Promise: "Commits with this durability level are guaranteed to be persistent as soon as
 //! `WriteTransaction::commit` returns" (`Durability::Immediate`, the default), "even in the event of power failure"
-//! (docs/design.md). The program serves a database to clients, and its node loses power.
+//! (docs/design.md). The program serves a database to clients, and its node loses power. It creates the directory
+//! `data` itself, without a sync, so a lost database does not show that redb breaks its promise.
 //!
 //! Options: `synced` syncs the directory after the database was created.
 use std::sync::Arc;
