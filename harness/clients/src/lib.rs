@@ -1,4 +1,4 @@
-//! The client's side of Shakedown's JSON-lines protocol (`docs/processes/system-files.md`). A binary implements [`Driver`]
+//! The client's side of Shakedown's JSON-lines protocol (`docs/reference/programs.md`). A binary implements [`Driver`]
 //! for its server; this library adds the timeout, reconnects, and tells `fail` from `info`.
 
 use std::fmt::Display;
