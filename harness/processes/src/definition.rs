@@ -193,6 +193,9 @@ impl Definition {
         let (source, file) = (origin.system.clone(), Path::new(&origin.system));
         let text = match included {
             Some((_, text)) => (*text).to_owned(),
+            None if file.is_dir() => {
+                return Err(format!("{source} is a directory: name the system file, which ends in .toml"));
+            }
             None => std::fs::read_to_string(file).map_err(|error| format!("{source}: {error}"))?,
         };
         let text = text.trim_start_matches('\u{feff}');

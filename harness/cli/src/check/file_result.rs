@@ -157,7 +157,8 @@ impl FileResult {
         let verdict = self.checked.verdict();
         let mut lines = vec![reading::headline(&self.checked.reading, &self.file, verdict.word())];
         if let (Some(guessed), Some(model)) = (self.checked.guessed, self.checked.model) {
-            lines.push(format!("  checked as {model}, {} ({guessed})", self.checked.consistency.name()));
+            let level = if self.is_fingerprint() { "at every level" } else { self.checked.consistency.name() };
+            lines.push(format!("  checked as {model}, {level} ({guessed})"));
         }
         lines.extend(reading::lines(&self.checked.reading));
         lines.extend(

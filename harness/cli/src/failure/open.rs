@@ -47,7 +47,9 @@ pub(crate) fn open(OpenArguments { run, out }: &OpenArguments) -> Result<Status,
 fn start_browser(page: &Path) -> io::Result<()> {
     let chosen = env::var("BROWSER").unwrap_or_default();
     let words = if Path::new(&chosen).is_file() { vec![&*chosen] } else { chosen.split_whitespace().collect() };
-    let [program, options @ ..] = &words[..] else { return open::that_detached(page) };
+    let [program, options @ ..] = &words[..] else {
+        return open::that_detached(page).map_err(|_| io::Error::other("the default one is missing or has failed"));
+    };
 
     Command::new(program)
         .args(options)
