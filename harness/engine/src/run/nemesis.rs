@@ -84,6 +84,7 @@ struct ActiveFault {
     seen: u32,
     began: Option<u64>,
     ended: Option<u64>,
+    ended_between_steps: bool,
     /// The effect, while it lasts.
     effect: Option<Impact>,
     /// The nodes that are down, suspended, or have a faulty clock or disk because of this fault.
@@ -109,6 +110,7 @@ impl ActiveFault {
             seen: 0,
             began: None,
             ended: None,
+            ended_between_steps: false,
             effect: None,
             held: Vec::new(),
             gave_up: Vec::new(),
@@ -382,11 +384,11 @@ impl Nemesis {
     }
 
     /// Heals between two steps of a simulation. History and trace still have the time of the earlier step, so the
-    /// faults end at that time too.
+    /// records of the faults get that time too.
     pub(crate) fn heal_before(&mut self, step: u64, healed: &[String]) -> Vec<Action> {
         let actions = self.heal(healed, step);
-        for fault in self.faults.iter_mut().filter(|fault| fault.ended == Some(step)) {
-            fault.ended = Some(step.saturating_sub(1));
+        for fault in &mut self.faults {
+            fault.ended_between_steps = fault.ended == Some(step);
         }
         actions
     }
@@ -453,7 +455,7 @@ impl Nemesis {
                 description: fault.description.clone(),
                 targets: fault.targets.clone(),
                 began: nanoseconds(fault.began),
-                ended: nanoseconds(fault.ended),
+                ended: nanoseconds(fault.ended.map(|ended| ended - u64::from(fault.ended_between_steps))),
                 effects: fault.effects.clone(),
                 operations: 0,
             })

@@ -157,5 +157,7 @@ impl Search<'_> {
 
 /// The better story has the lower rank.
 fn rank(plan: &RunSpec, passes: usize) -> impl Ord + use<> {
-    (passes.max(TOLERATED_PASSES + 1), plan.faults.len(), passes.max(TOLERATED_PASSES), plan.operations())
+    let surplus_passes = passes.saturating_sub(TOLERATED_PASSES);
+    // A single surplus pass weighs less than a fault.
+    (surplus_passes.saturating_sub(1), plan.faults.len(), surplus_passes, plan.operations())
 }
