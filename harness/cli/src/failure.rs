@@ -1,5 +1,6 @@
 //! The subcommands that work on a stored run, and the kept failures that each campaign repeats.
 
+pub(crate) mod acceptances;
 pub(crate) mod keep;
 pub(crate) mod kept;
 pub(crate) mod latest;

@@ -8,14 +8,15 @@ use clap::Args;
 use shakedown_engine::campaign::{self, KEPT_PER_CAUSE, cause};
 use shakedown_results::page::index::{Again, render_incomplete};
 use shakedown_results::store::directory;
-use shakedown_results::store::journal::{INDEX, Journal, JournalError, Lock, write_whole};
+use shakedown_results::store::journal::{INDEX, JOURNAL, Journal, JournalError, Lock, write_whole};
+use shakedown_results::store::owned::Folder;
 use shakedown_results::{RunRecord, Tally, VerdictWord};
 
 use super::against::EarlierCampaign;
 use super::ending::Ending;
 use super::run::take_over;
-use crate::failure::kept;
 use crate::failure::stored::found;
+use crate::failure::{acceptances, kept};
 use crate::output::{CliError, Status, command, warn, warn_if_unlinked};
 
 #[derive(Args)]
@@ -55,14 +56,16 @@ pub(crate) fn merge(arguments: &MergeArguments, json: bool) -> Result<Status, Cl
         }
     }
 
-    let (campaign, runs) = match Journal::merge(&parts) {
-        Err(gap @ (JournalError::NoPart { .. } | JournalError::Missing { .. })) if !parts.is_empty() => {
+    let (campaign, runs) = match (Journal::merge(&parts), absent) {
+        (Err(gap @ (JournalError::NoPart { .. } | JournalError::Missing { .. })), absent) if !parts.is_empty() => {
             let missing = absent.unwrap_or(gap.to_string());
             write_incomplete(&parts, &missing, &arguments.out)?;
             return Err(CliError(missing));
         }
-        merged => absent.map_or_else(|| Ok(merged?), |absent| Err(CliError(absent)))?,
+        (_, Some(absent)) => return Err(CliError(absent)),
+        (merged, None) => merged?,
     };
+    let accepted = acceptances::of_shards(&parts)?;
 
     let _root = directory::prepare(&arguments.out)?;
     let lock = Lock::take(&arguments.out)?;
@@ -79,9 +82,11 @@ pub(crate) fn merge(arguments: &MergeArguments, json: bool) -> Result<Status, Cl
 
     write_whole(&arguments.out, &campaign, &runs)?;
     kept::store(&kept, &campaign, &arguments.out)?;
+    acceptances::store(&accepted, &arguments.out)?;
+
     let planned = (campaign.seeds[1] - campaign.seeds[0]) as usize * campaign.subjects.len();
     let runs = Tally::from_iter(found(runs, &campaign, &arguments.out));
-    kept::Regressions::read(None)?.add_jumps(&runs, &mut kept);
+    acceptances::add_jumps(&accepted, &runs, &mut kept);
 
     let runs = runs.with_kept(kept);
     let ending = Ending {
@@ -113,6 +118,7 @@ fn write_incomplete(parts: &[Journal], missing: &str, out: &Path) -> Result<(), 
     let lock = Lock::take(out)?;
     if !is_among(parts, out) {
         take_over(&lock, false)?;
+        set_aside_earlier_campaign(out)?;
     }
 
     let smaller = copy_runs(parts, &runs, out)?;
@@ -122,6 +128,20 @@ fn write_incomplete(parts: &[Journal], missing: &str, out: &Path) -> Result<(), 
     let again = Again { command: command(), options: " …".to_owned() };
     directory::write_file(out, INDEX, &render_incomplete(&runs, &smaller, &again, missing))?;
     warn(format_args!("note: {} shows the runs that there are", out.join(INDEX).display()));
+    Ok(())
+}
+
+/// Its files stay, because the directory may hold a shard that the user forgot to name.
+fn set_aside_earlier_campaign(out: &Path) -> Result<(), CliError> {
+    if Journal::campaign_of(out).is_none() {
+        return Ok(());
+    }
+
+    let mut folder = Folder::lock(out)?;
+    for name in [JOURNAL, kept::RESULTS, acceptances::FILE].into_iter().filter(|name| out.join(name).exists()) {
+        let aside = folder.set_aside(name, "old")?;
+        warn(format_args!("note: {name} of the earlier campaign is now {}", aside.display()));
+    }
     Ok(())
 }
 

@@ -38,7 +38,7 @@ use crate::failure::stored::stored_reduction;
 use super::against::EarlierCampaign;
 use super::ending::{Ending, link_to_index, next_steps};
 use crate::failure::kept::{self, Regressions};
-use crate::failure::latest;
+use crate::failure::{acceptances, latest};
 use crate::options::durations::wall_time;
 use crate::options::list::excluded_faults;
 use crate::options::selection::{ScenarioArguments, Selected, wanted};
@@ -91,12 +91,14 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
         _ => Vec::new(),
     };
     let campaign_out = if destination.is_closer_look { None } else { destination.out };
-    campaign_out.map_or(Ok(()), |out| kept::store(&kept, &of, out))?;
+    if let Some(out) = campaign_out {
+        kept::store(&kept, &of, out)?;
+        acceptances::store(&request.regressions.in_force, out)?;
+    }
 
     let Finished { runs, planned, took, unwritten, findings, is_interrupted } =
         run_missing(arguments, json, begun, &request, &of, &mut destination)?;
-    request.regressions.add_jumps(&runs, &mut kept);
-    campaign_out.map_or(Ok(()), |out| kept::store(&kept, &of, out))?;
+    acceptances::add_jumps(&request.regressions.in_force, &runs, &mut kept);
 
     let runs = runs.with_kept(kept);
     let out = destination.out;
@@ -263,7 +265,8 @@ fn run_missing(
     };
     let mut in_order = jobs.iter();
     let is_over = run_until(end, &campaign, &jobs, |mut judged, mut error| {
-        if let (Some(job), Some(out), None) = (in_order.next(), out, arguments.keep) {
+        let job = in_order.next();
+        if let (Some(job), Some(out), None) = (job, out, arguments.keep) {
             error = error.or_else(|| examples.keep(&mut judged, job.pairing, out).err());
         }
         reporter.take(&judged, error);

@@ -10,10 +10,10 @@ use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::run::reproduce::Effort;
 use shakedown_processes::Programs;
+use shakedown_results::plural;
 use shakedown_results::record::kept::KeptResult;
 use shakedown_results::store::directory;
 use shakedown_results::store::journal::{CampaignRecord, Journal};
-use shakedown_results::{RunRecord, Tally, plural};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::replay::pairing_of;
@@ -22,7 +22,7 @@ use crate::options::selection::Selected;
 use crate::output::{CliError, program, warn};
 
 /// The file in the directory of a campaign.
-const RESULTS: &str = "kept-results.json";
+pub(crate) const RESULTS: &str = "kept-results.json";
 /// The end of the build of a divided campaign whose first shard must have that file.
 const WITH_RESULTS: &str = "-kept";
 /// The number of smaller plans to try for a failure.
@@ -131,24 +131,6 @@ impl Regressions {
             }
             !has_lapsed
         });
-    }
-
-    /// Fails each accepted file whose anomalies have become far more frequent.
-    pub fn add_jumps(&self, runs: &Tally, results: &mut Vec<KeptResult>) {
-        if runs.count(RunRecord::is_accepted) == 0 {
-            return;
-        }
-
-        for unread in &self.unfit {
-            warn(format_args!("note: the rates in {} were not checked", unread.file));
-        }
-        for note in self.files.iter().filter_map(|file| file.unchecked_rates(runs.weighted())) {
-            warn(format_args!("{note}"));
-        }
-        for jump in self.files.iter().filter_map(|file| file.jump(runs.weighted())) {
-            results.retain(|result| result.file != jump.file || result.finding.is_some());
-            results.push(jump);
-        }
     }
 }
 

@@ -113,9 +113,16 @@ fn an_accepted_failure_passes_until_something_new_appears() {
     project.edit(|kept| kept["accepted"]["rates"]["kv"] = json!({"failed": 0, "runs": 1_000_000}));
     assert!(project.expect(1, &format!("{BROKEN} --seeds 12")).contains("was accepted at 0 of"));
 
-    assert!(!output.contains("has no `rates`"), "{output}");
+    // The machine that merges has only the shards.
+    let elsewhere = folder();
+    let shard = project.folder.path().join("results/runs");
+    let merged = shakedown(elsewhere.path(), &["merge", shard.to_str().unwrap()]);
+    assert_eq!(merged.status.code(), Some(1));
+    assert!(text(&merged.stdout).contains("was accepted at 0 of"));
+
     project.edit(|kept| kept["accepted"]["rates"] = json!({}));
-    assert!(project.expect(0, &format!("{BROKEN} --seeds 12")).contains("has no `rates`"));
+    project.expect(0, &format!("{BROKEN} --seeds 12"));
+    assert!(text(&shakedown(elsewhere.path(), &["merge", shard.to_str().unwrap()]).stderr).contains("has no `rates`"));
 
     // The kept failure passes, as after its fix, so the same anomalies now count as another bug.
     project.edit(|kept| {

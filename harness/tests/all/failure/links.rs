@@ -174,7 +174,9 @@ fn a_merge_with_a_missing_shard_has_a_page_that_links_to_allowed_anomalies() {
     let junit = read(folder.path().join("part/junit.xml"));
     assert_eq!(["name=\"seed 1 (", "name=\"seed 1\""].map(|name| junit.matches(name).count()), [2, 1]);
 
+    assert_eq!(run("run quorum-cache/abd --workload registers --seeds 1 --out whole"), Some(0));
     assert_eq!(run("merge part --out whole"), Some(2));
+    assert_eq!(run("merge whole --out again"), Some(2), "the earlier campaign must not pass for this one");
     let page = read(folder.path().join("whole/index.html"));
     assert!(page.contains("<title>Incomplete") && page.contains("allowed=linearizable"));
     assert!(!folder.path().join("whole/summary.json").exists());

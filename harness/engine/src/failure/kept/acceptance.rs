@@ -21,7 +21,7 @@ pub struct Acceptance {
     pub reason: String,
     /// A run is accepted only if it has no other anomaly.
     pub(super) anomalies: Vec<Symptom>,
-    /// The ordinary runs that failed so at the time of the acceptance, by [`setup`].
+    /// The ordinary runs that failed in this way at the time of the acceptance, by [`setup`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) rates: BTreeMap<String, Rate>,
 }
@@ -88,10 +88,10 @@ impl KeptFile {
     /// Returns a failure if the accepted anomalies have become far more frequent.
     pub fn jump<'r>(&self, runs: impl Iterator<Item = (&'r RunRecord, usize)>) -> Option<KeptResult> {
         let accepted = self.failure.accepted.as_ref()?;
-        accepted.rates_in(&self.failure.plan, runs).into_iter().find_map(|(workload, now)| {
-            let before = accepted.rates.get(&workload).filter(|before| now.is_far_above(**before))?;
+        accepted.rates_in(&self.failure.plan, runs).into_iter().find_map(|(setup, now)| {
+            let before = accepted.rates.get(&setup).filter(|before| now.is_far_above(**before))?;
             let advice = "That may be a new bug. If it is not, correct `rates` in the file";
-            let sentence = format!("was accepted at {before} of {workload}, but now {now} fail so. {advice}");
+            let sentence = format!("was accepted at {before} of {setup}, but now {now} fail in this way. {advice}");
             Some(result(&self.path, KeptStatus::Failed, sentence))
         })
     }

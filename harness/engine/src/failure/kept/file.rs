@@ -5,7 +5,7 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use shakedown_results::{plural, visible};
 use thiserror::Error;
 
@@ -15,7 +15,7 @@ use crate::run::catalogue::break_lines;
 /// The usual folder, below the current directory.
 pub const FOLDER: &str = "shakedown-regressions";
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct KeptFile {
     pub path: PathBuf,
     pub failure: KeptFailure,
