@@ -7,6 +7,7 @@ use std::path::Path;
 use shakedown::catalogue::JudgedRun;
 use shakedown::explain::investigate;
 use shakedown::plan::Plan;
+use shakedown::prelude::Scenario;
 
 use crate::defect_search::serving;
 
@@ -45,4 +46,17 @@ fn a_violation_has_the_events_that_prove_it_as_data() {
     assert_eq!(cause.title, "Atomic commitment violated");
     assert_eq!(cause.trigger.as_ref().map(|event| &*event.event), Some("decided"));
     assert!(cause.evidence.iter().any(|event| event.node == "n1" && event.event == "ended"));
+}
+
+#[test]
+#[ignore = "long"]
+fn a_broken_rule_of_breakers_points_at_its_attempts() {
+    let pairing = serving("service-tiers", "requests");
+    let scenario =
+        Scenario { defect: Some("half-open-floods".to_owned()), ..Scenario::new("service-tiers", "circuit-breaker") };
+    let mut run = pairing.run(pairing.draw(&scenario, 0).unwrap()).unwrap();
+    investigate(&*pairing, &mut run, 1);
+
+    let cause = &run.explanation().unwrap().cause;
+    assert_eq!(Vec::from_iter(cause.evidence.iter().map(|line| &*line.event)), ["attempt"; 4]);
 }

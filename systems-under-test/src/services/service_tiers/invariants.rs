@@ -12,7 +12,7 @@ use shakedown_checkers::requests::{
     Attempt, AttemptOutcome, BREAKER_OPENS, BreakerOptions, DEADLINE_KEPT, Judgement, RETRIES_BOUNDED, RetryOptions,
     breaker_opens, deadline_kept, retries_bounded,
 };
-use shakedown_checkers::{Claim, Rule, Verdict};
+use shakedown_checkers::{Anomaly, Claim, Rule, Verdict};
 
 use crate::system::{Invariant, Observation, Violation};
 
@@ -27,11 +27,12 @@ pub fn of(policy: Policy) -> Vec<Box<dyn Invariant>> {
     let rules: [(bool, Rule, Judge); 4] = [
         (true, RETRIES_BOUNDED, bounds_retries),
         (policy.has_breaker, BREAKER_OPENS, opens_breakers),
-        (policy.has_deadlines, DEADLINE_KEPT, |log| Judged::of(deadline_kept(&log.attempts))),
+        (policy.has_deadlines, DEADLINE_KEPT, keeps_deadlines),
         (policy.pause != Pause::None, RETRIES_SPREAD, spreads_retries),
     ];
     let rules = rules.into_iter().filter(|(applies, ..)| *applies).map(|(_, rule, judge)| {
-        Box::new(OfAttempts { rule, judge, log: Rc::clone(&log), judged: 0, is_exercised: false }) as Box<dyn Invariant>
+        Box::new(OfAttempts { rule, judge, log: Rc::clone(&log), judged: 0, is_exercised: false, evidence: Vec::new() })
+            as Box<dyn Invariant>
     });
     let collector = Box::new(Collector(Rc::clone(&log))) as Box<dyn Invariant>;
     let canary = Box::<CanaryWithdrawn>::default() as Box<dyn Invariant>;
@@ -46,16 +47,21 @@ enum Judged {
     /// The run had nothing that the rule is about, such as failures that open a breaker.
     NotExercised,
     Undecided,
-    Broken(String),
+    /// `evidence` is empty if only a statistic shows the violation.
+    Broken {
+        sentence: String,
+        evidence: Vec<usize>,
+    },
 }
 
 impl Judged {
-    fn of(judgement: Judgement) -> Judged {
+    fn of(judgement: Judgement, evidence: impl FnOnce(&Anomaly) -> Vec<usize>) -> Judged {
         match judgement.verdict {
             Verdict::Valid => Judged::Held,
             Verdict::Unknown(_) => Judged::NotExercised,
             Verdict::Invalid(anomalies) => {
-                Judged::Broken(anomalies.into_iter().next().map(|anomaly| anomaly.sentence).unwrap_or_default())
+                let first = anomalies.into_iter().next().unwrap_or_default();
+                Judged::Broken { evidence: evidence(&first), sentence: first.sentence }
             }
         }
     }
@@ -74,7 +80,7 @@ fn bounds_retries(log: &Log) -> Judged {
     // all attempts of a charge counted together, they would exceed the budget of the service, which sends the database
     // little else.
     let own = log.by_process().zip(0..).map(|(attempt, request)| Attempt { request, ..attempt });
-    Judged::of(retries_bounded(&own.collect::<Vec<_>>(), &options))
+    Judged::of(retries_bounded(&own.collect::<Vec<_>>(), &options), |_| Vec::new())
 }
 
 fn opens_breakers(log: &Log) -> Judged {
@@ -85,17 +91,36 @@ fn opens_breakers(log: &Log) -> Judged {
         probes: breaker::PROBES,
         closes_within: Duration::from_secs(1),
     };
-    let of_nodes = log.by_process().filter(|attempt| !is_of_client(attempt));
-    let judgement = breaker_opens(&of_nodes.collect::<Vec<_>>(), &options);
+    let (of_nodes, positions): (Vec<Attempt>, Vec<&Positions>) =
+        log.by_process().zip(&log.positions).filter(|(attempt, _)| !is_of_client(attempt)).unzip();
+    let judgement = breaker_opens(&of_nodes, &options);
+
     // A checker that lost track of a breaker's state has counted nothing.
-    if judgement.figures.is_empty() { Judged::Undecided } else { Judged::of(judgement) }
+    if judgement.figures.is_empty() {
+        return Judged::Undecided;
+    }
+    Judged::of(judgement, |anomaly| anomaly.proof.iter().map(|id| positions[id.0 as usize].start).collect())
+}
+
+fn keeps_deadlines(log: &Log) -> Judged {
+    Judged::of(deadline_kept(&log.attempts), |anomaly| {
+        let positions = anomaly.proof.iter().map(|id| &log.positions[id.0 as usize]);
+        let mut evidence: Vec<usize> = positions.clone().map(|of| of.start).collect();
+        if anomaly.name == "dead-work" {
+            evidence.extend(positions.filter_map(|of| of.work_began));
+        }
+        evidence
+    })
 }
 
 fn spreads_retries(log: &Log) -> Judged {
     let spread = spread::judge(&log.attempts);
     let (retries, most) = spread.worst;
     match spread.is_in_step() {
-        true => Judged::Broken(format!("{most} of {retries} requests that failed together were retried together")),
+        true => Judged::Broken {
+            sentence: format!("{most} of {retries} requests that failed together were retried together"),
+            evidence: Vec::new(),
+        },
         false if spread.moments == 0 => Judged::NotExercised,
         false => Judged::Held,
     }
@@ -106,10 +131,17 @@ fn is_of_client(attempt: &Attempt) -> bool {
     attempt.caller.starts_with("client")
 }
 
+/// The places of an attempt's events in the trace.
+struct Positions {
+    start: usize,
+    work_began: Option<usize>,
+}
+
 /// The attempts of a run, and measurements.
 #[derive(Default)]
 struct Log {
     attempts: Vec<Attempt>,
+    positions: Vec<Positions>,
     /// The process that made each attempt, such as `n1` and, after a restart, `n1 (process 2)`.
     processes: Vec<Arc<str>>,
     /// The current process of each node.
@@ -153,6 +185,7 @@ impl Log {
                     self.by_number.insert(attempt, self.attempts.len());
                 }
                 self.processes.push(Arc::clone(self.current.get(&caller).unwrap_or(&caller)));
+                self.positions.push(Positions { start: seen.position(), work_began: None });
                 // Without a number, the attempt was refused at once.
                 let is_sent = number("attempt").is_some();
                 self.attempts.push(Attempt {
@@ -182,6 +215,7 @@ impl Log {
                 self.waits.extend(number("waited"));
                 let Some(index) = known() else { return };
                 self.attempts[index].work_began.get_or_insert(seen.at());
+                self.positions[index].work_began.get_or_insert(seen.position());
             }
             _ => {}
         }
@@ -238,6 +272,7 @@ struct OfAttempts {
     /// The number of attempts.
     judged: u64,
     is_exercised: bool,
+    evidence: Vec<usize>,
 }
 
 impl Invariant for OfAttempts {
@@ -262,7 +297,14 @@ impl Invariant for OfAttempts {
         let judged = (self.judge)(&log);
         self.judged = if matches!(judged, Judged::Undecided) { 0 } else { log.attempts.len() as u64 };
         self.is_exercised = !matches!(judged, Judged::NotExercised);
-        if let Judged::Broken(sentence) = judged { Err(Violation(sentence)) } else { Ok(()) }
+
+        let Judged::Broken { sentence, evidence } = judged else { return Ok(()) };
+        self.evidence = evidence;
+        Err(Violation(sentence))
+    }
+
+    fn evidence(&self) -> Vec<usize> {
+        self.evidence.clone()
     }
 
     fn is_exercised(&self) -> bool {
