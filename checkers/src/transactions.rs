@@ -150,7 +150,8 @@ impl Analysis {
 
 /// The anomaly that reports that no transaction depends on another, so that there can be no cycles. It is only a hint
 /// and rules out no level.
-pub(crate) const NO_DEPENDENCY: &str = "empty-transaction-graph";
+#[doc(hidden)]
+pub const NO_DEPENDENCY: &str = "empty-transaction-graph";
 
 /// Decides whether a history of transactions satisfies a level.
 ///

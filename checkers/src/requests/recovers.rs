@@ -228,7 +228,7 @@ impl After<'_> {
         }
         let (percent, before) = (100.0 * self.goodput() / usual.goodput(), per_second(usual.goodput()));
         let sentence = format!(
-            "goodput stayed at {percent:.0} % of the {before} requests/s before the trigger for {lasted} after it had ended"
+            "goodput averaged {percent:.0} % of the {before} requests/s before the trigger for {lasted} after it had ended"
         );
         Judgement::invalid("metastable-failure", self.proof(within), sentence)
     }
@@ -318,7 +318,7 @@ mod tests {
         assert_eq!(name(&never), "metastable-failure");
         assert_eq!(
             never.sentence,
-            "goodput stayed at 0 % of the 100 requests/s before the trigger for 9.0 s after it had ended"
+            "goodput averaged 0 % of the 100 requests/s before the trigger for 9.0 s after it had ended"
         );
     }
 

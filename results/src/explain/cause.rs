@@ -94,9 +94,10 @@ impl Explanation {
         sentences
     }
 
-    /// Example: `fails under 7 of 10 other timings`.
+    /// Example: `fails in this way under 7 of 10 other timings`.
     pub(crate) fn steadiness(&self) -> Option<String> {
-        self.timings.map(|Timings { failed, tried }| format!("fails under {failed} of {tried} other timings"))
+        self.timings
+            .map(|Timings { failed, tried }| format!("fails in this way under {failed} of {tried} other timings"))
     }
 
     /// A sentence for each value that the diagram follows.

@@ -69,7 +69,7 @@ const DESCRIPTIONS: &[(&str, &str)] = &[
     (SHORT_WRITE, "tried to write {bytes|byte}, but the socket's buffer took only {written|byte}"),
     ("wiped", "lost its disk"),
     ("installed", "got version {version}, for its next start"),
-    ("collects", "began {transaction} as coordinator"),
+    ("collects", "began to commit {transaction}"),
     ("voted", "voted {vote} on {transaction}"),
     ("decided", "decided on {transaction}: {outcome}"),
     ("ended", "ended {transaction}: {outcome}"),

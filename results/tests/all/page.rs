@@ -356,12 +356,12 @@ fn a_service_that_stays_overloaded_says_so_first() {
     record.figures.insert("goodput-before".to_owned(), 500);
     let overload = &mut record.anomalies[0];
     (overload.name, overload.breaks) = ("metastable-failure".to_owned(), "recovers".to_owned());
-    overload.sentence = "goodput stayed at 2 % of the 500 requests/s".to_owned();
+    overload.sentence = "goodput averaged 2 % of the 500 requests/s".to_owned();
     overload.explanation = ExplanationRecord::default();
     let claimed = Fixture { record, history, trace, messages, plan };
     let page = claimed.html();
     let first = first_screen(&page);
-    assert!(first.contains("<h1 id=\"verdict\"><bdi>Metastable failure: goodput stayed at 2 % of"), "{first}");
+    assert!(first.contains("<h1 id=\"verdict\"><bdi>Metastable failure: goodput averaged 2 % of"), "{first}");
     assert!(first.contains("The service under load") && first.contains("answers/s"), "{first}");
 
     let mut allowed = claimed;

@@ -9,6 +9,7 @@ mod versions;
 mod worth;
 
 use shakedown_checkers::sorting::SharedSort;
+use shakedown_checkers::transactions::NO_DEPENDENCY;
 use shakedown_checkers::{
     Anomaly, Budget, Claim, Consistency, Fingerprint, History, Level, Operation, Question, Undecided, Verdict, check,
 };
@@ -164,7 +165,8 @@ fn anomalies(judged: &Judgement, mode: &ModeInfo, execution: &Execution) -> Vec<
     // The earliest anomaly is closest to the cause.
     anomalies.shared_sort_by_key(|anomaly| {
         let is_precursor = PRECURSORS.contains(&&*anomaly.name);
-        (!anomaly.claimed, is_precursor, anomaly.at, anomaly.operations.len())
+        let is_hint = anomaly.name == NO_DEPENDENCY;
+        (!anomaly.claimed, is_hint, is_precursor, anomaly.at, anomaly.operations.len())
     });
     anomalies
 }

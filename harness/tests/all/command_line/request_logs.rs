@@ -29,7 +29,7 @@ fn an_access_log_shows_whether_a_service_recovered() {
     assert!(recovered.contains("isolated          not judged: no request has a `class`"), "{recovered}");
     let (status, storm) = check("storm.log", &trigger);
     assert_eq!(status, Some(1), "{storm}");
-    assert!(storm.contains("goodput stayed at 0 % of the 100 requests/s before the trigger"), "{storm}");
+    assert!(storm.contains("goodput averaged 0 % of the 100 requests/s before the trigger"), "{storm}");
     assert!(storm.contains("line 2501 "), "the first request that should have succeeded: {storm}");
     let (_, json) = check("storm.log", &["--trigger", "10s..20s", "--format", "json"]);
     let json: serde_json::Value = serde_json::from_str(&json).unwrap();

@@ -14,7 +14,7 @@ pub fn sentences(record: &RunRecord, experiments: &[Experiment], control: Option
     }
     if let Some(Timings { failed, tried }) = control.filter(|control| !control.can_show_causes()) {
         return vec![format!(
-            "No fault is shown to be a cause, because other latencies alone end the failure in {} of {tried} runs",
+            "No fault is shown to be a cause, because other latencies alone end or change the failure in {} of {tried} runs",
             tried - failed
         )];
     }

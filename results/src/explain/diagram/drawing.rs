@@ -10,7 +10,7 @@ use shakedown_checkers::sorting::SharedSort;
 
 use super::statements::{self, Table};
 use super::view::View;
-use super::{Arrow, Condition, Delivery, Kind, Row};
+use super::{Arrow, Condition, Delivery, Kind, Lane, Row};
 use crate::text::{seconds, visible};
 use columns::{Columns, Heading};
 use label::Label;
@@ -167,10 +167,12 @@ fn bands(view: &View<'_>, columns: &Columns<'_>) -> Vec<Shape> {
 fn lifelines(view: &View<'_>, columns: &Columns<'_>) -> Vec<Shape> {
     let mut shapes = Vec::new();
     for (x, lane) in columns.all() {
-        let condition = |row: &Row| lane.and_then(|lane| lane.state_at(row.at)).map(|state| state.condition);
+        let conditions: Vec<Option<Condition>> =
+            (0..view.rows.len()).map(|position| condition_in(lane?, &view.rows[position..])).collect();
+
         let mut position = 0;
-        for stretch in view.rows.chunk_by(|one, other| condition(one) == condition(other)) {
-            let class = match condition(stretch[0]) {
+        for stretch in conditions.chunk_by(PartialEq::eq) {
+            let class = match stretch[0] {
                 Some(Condition::Leading) => "life leads",
                 Some(Condition::Down) => "life halted",
                 Some(Condition::Running) | None => "life",
@@ -180,6 +182,15 @@ fn lifelines(view: &View<'_>, columns: &Columns<'_>) -> Vec<Shape> {
         }
     }
     shapes
+}
+
+/// The condition of a node in the first of these rows. A later fault of the same millisecond has not hit it yet.
+fn condition_in(lane: &Lane, rows: &[&Row]) -> Option<Condition> {
+    let (row, later) = rows.split_first()?;
+    let mut simultaneous = later.iter().take_while(|later| later.at == row.at);
+    let precedes_fault = simultaneous.any(|later| later.kind == Kind::Fault && later.lanes.contains(&lane.name));
+    let time = if precedes_fault { row.at.saturating_sub(1) } else { row.at };
+    Some(lane.state_at(time)?.condition)
 }
 
 fn shapes(row: &Row, columns: &Columns<'_>, top: i32) -> Vec<Shape> {

@@ -6,7 +6,7 @@ use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{Operation, Outcome, Value};
 
 use super::items::{Item, Source};
-use super::scene::{Actor, Scene};
+use super::scene::{Actor, CLIENTS, Scene};
 use super::values::{Values, content_of};
 use super::{Arrow, Condition, Delivery, Diagram, Kind, LONG, Lane, LaneState, Row, statements, trails};
 use crate::explain::events;
@@ -83,11 +83,22 @@ pub fn row(scene: &Scene<'_>, item: &Item<'_>, transactions: &[Transaction<'_>])
             None => row.lanes.push(place.actor.name()),
         }
     }
-    if let (Some(proof), Kind::Message | Kind::Invocation | Kind::Completion) = (scene.proof(item.operation), row.kind)
-    {
+    if let Some(proof) = scene.proof(certain_operation(item)) {
         row.letter.clone_from(&proof.letter);
     }
     row
+}
+
+/// A message between nodes has the operation of the one that its sender read last. That guides the search for causes,
+/// but is wrong if the sender handles several at once.
+fn certain_operation(item: &Item<'_>) -> Option<u64> {
+    match item.source {
+        Source::Invocation(..) | Source::Completion(..) => item.operation,
+        Source::Message(message) if message.from == CLIENTS || message.to == CLIENTS || message.session.is_some() => {
+            item.operation
+        }
+        _ => None,
+    }
 }
 
 /// The parts of a row that depend on its kind.
@@ -131,7 +142,10 @@ fn content(scene: &Scene<'_>, item: &Item<'_>, transactions: &[Transaction<'_>])
             ..of_operation(proof, completion_words(proof), response)
         },
         Source::Failure => {
-            let title = text::anomaly_words(&scene.anomaly.name);
+            let mut title = text::anomaly_words(&scene.anomaly.name);
+            if item.at >= scene.record.phases.ended {
+                title += " (judged at the end)";
+            }
             at(item.code, Row { title, is_wrong: true, ..plain(scene.anomaly.sentence.clone()) })
         }
     }

@@ -14,7 +14,7 @@ const EVENTS: &[(&str, &str)] = &[
     ("hint-stored", "kept a write for {home}, which it could not reach"),
     ("hint-replayed", "delivered a write that it had kept for {home}"),
     ("hint-expired", "gave up a write that it had kept for {home}"),
-    ("replica-repaired", "got another value of key {key} by a repair"),
+    ("replica-repaired", "changed its copy of key {key} in a repair"),
     ("write-identified", "gave a write of key {key} the identifier {actor}/{nth}"),
 ];
 
