@@ -105,7 +105,7 @@ fn judge_object<'a>(object: &Object<'a>, options: &Options, findings: &mut Findi
     findings.count("lost", lost.len());
     if let Some((first, add)) = lost.first().and_then(|adds| Some((adds, kept(adds)?))) {
         let sentence = format!(
-            "process {} had added {} {}, but the last read{name}, by process {} {}, does not show it{}",
+            "process {} had added {} {}, but a later read{name}, by process {} {}, does not show it{}",
             add.client(),
             first.element,
             add.ended(),
@@ -141,7 +141,7 @@ fn judge_removed<'a>(
     findings.count("resurrected", back.len());
     if let Some((element, proof @ [.., remove])) = back.first().map(|(element, proof)| (element, proof.as_slice())) {
         let sentence = format!(
-            "process {} had removed {element} {}, but the last read{name}, by process {} {}, shows it{}",
+            "process {} had removed {element} {}, but a later read{name}, by process {} {}, shows it{}",
             remove.client(),
             remove.ended(),
             read.client(),

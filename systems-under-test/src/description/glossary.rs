@@ -7,7 +7,7 @@ pub const DISK: &[(&str, &str)] = &[
     ("recovered-from-disk", "found entries up to {entries} on its disk"),
     ("recovered-from-disk", "found {records|record} on its disk"),
     ("torn-record-found", "dropped a record on its disk as only partly written"),
-    ("corruption-found", "found damaged data on its disk"),
+    ("corruption-found", "read damaged data from its disk"),
 ];
 
 /// Events of a replicated log, and of reads from it.
@@ -19,10 +19,10 @@ pub const LOG: &[(&str, &str)] = &[
     ("snapshot-taken", "took a snapshot up to entry {index}"),
     ("snapshot-sent", "chose to send a snapshot to {to}"),
     ("read-begun", "received a read"),
-    ("read-confirmed", "answered a read from the state after entry {index}"),
+    ("read-confirmed", "allowed a read of the state after entry {index}"),
     // The field `value` is only a checksum for lists, and some systems have none.
     ("read-locally", "answered a read of key {key} from its own copy[, after entry {index}]"),
-    ("retry-answered-from-session", "answered a repeated request without applying it again"),
+    ("retry-answered-from-session", "skipped a request that it had already applied"),
     ("request-refused", "refused a request, because too many were waiting"),
     ("applied", "applied entry {index}[ to key {key}]"),
 ];
@@ -32,7 +32,7 @@ pub const ELECTIONS: &[(&str, &str)] = &[
     ("voted", "voted for {candidate}[ in term {term}]"),
     ("votes-for", "chose {candidate} for its vote[ in term {term}]"),
     ("elected", "won the election of term {term}"),
-    ("leader-stepped-down", "stepped down as leader of term {term}"),
+    ("leader-stepped-down", "stepped down as leader[ of term {term}]"),
 ];
 
 pub const CATCH_UP: Meaning =

@@ -6,8 +6,8 @@ use crate::description::glossary::{DISK, LOG, LOG_INVARIANTS};
 
 const EVENTS: &[(&str, &str)] = &[
     ("lock-asked", "asked for the lock"),
-    ("lock-granted", "gave the lock to {holder}, with token {token}"),
-    ("lock-released", "released the lock of {holder}, as {by} had asked"),
+    ("lock-granted", "granted the request of {holder} for the lock, with token {token}"),
+    ("lock-released", "withdrew its grant to {holder}, as {by} had asked"),
     ("token-accepted", "accepted an access of {holder} with token {token}"),
     ("token-refused", "refused an access of {holder} with token {token}"),
     ("fenced", "cut {holder} off from the data"),

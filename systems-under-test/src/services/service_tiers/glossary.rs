@@ -5,12 +5,12 @@ use shakedown_system::{Glossary, Meaning};
 use super::causes;
 
 const EVENTS: &[(&str, &str)] = &[
-    ("attempt", "sent a request to {callee}[, attempt {number}]"),
+    ("attempt", "tried to call {callee}[, attempt {number}]"),
     ("attempt-ended", "ended its request: {outcome}"),
     ("work-began", "began to work on a request"),
     ("restarted-by-health-check", "was restarted, because it did not answer a health check, and lost {lost|request}"),
     ("breaker-opened", "stopped sending requests for a while (its breaker opened)"),
-    ("cache-miss", "did not find the key in its cache"),
+    ("cache-miss", "had no valid value for the key in its cache"),
     ("charged", "charged account {object}"),
 ];
 

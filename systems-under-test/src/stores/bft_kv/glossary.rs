@@ -9,13 +9,13 @@ const EVENTS: &[(&str, &str)] = &[
     ("executed", "applied batch {sequence}[ of view {view}]"),
     ("answer-believed", "believed an answer that {answers|node} had given, of {needed} needed"),
     ("forgery-refused", "refused a request that no client had signed"),
-    ("view-change", "began view {view}[, with batches up to {end}]"),
+    ("view-change", "asked for view {view}[, with batches up to {end}]"),
     ("view-entered", "entered view {view}[, with batches up to {end}]"),
 ];
 
 const INVARIANTS: &[Meaning] = &[
     Meaning::new("agreement", "Agreement violated", "the data of the nodes can now differ"),
-    Meaning::new("commits-kept", "Lost writes", "writes that the nodes had agreed on are lost"),
+    Meaning::new("commits-kept", "Committed batch dropped", "requests that the nodes had agreed on are lost"),
     Meaning::new("validity", "Invented request", "the data contains something that nobody asked for"),
 ];
 

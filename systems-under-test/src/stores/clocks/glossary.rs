@@ -5,7 +5,8 @@ use shakedown_system::{Glossary, Meaning};
 use crate::description::glossary::DISK;
 
 const EVENTS: &[(&str, &str)] = &[
-    ("write-stamped", "received a write of key {key} from a client"),
+    ("write-stamped", "reported its stamp for a write of key {key}"),
+    ("recovered-from-disk", "found {writes|write} on its disk"),
     ("stamp-refused", "refused a write whose client knew a stamp too far ahead"),
 ];
 
@@ -18,7 +19,7 @@ const INVARIANTS: &[Meaning] = &[
     ),
     Meaning::new(
         "near-time",
-        "Clock far ahead",
+        "Stamp far ahead of the clock",
         "other nodes follow this clock, and all stamps move away from the real time",
     ),
 ];

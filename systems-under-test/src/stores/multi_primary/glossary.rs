@@ -6,7 +6,7 @@ use crate::description::glossary::{DISK, LOG, LOG_INVARIANTS};
 
 const EVENTS: &[(&str, &str)] = &[
     ("write-stamped", "gave a write of key {key} the timestamp {time_}; the value before it had {replaced}"),
-    ("write-stamped", "received a write of key {key} from a client"),
+    ("write-stamped", "reported its stamp for a write of key {key}"),
     ("write-applied-again", "applied a write of key {key} again, which its data already included"),
     ("write-applied", "applied a write of key {key}"),
 ];

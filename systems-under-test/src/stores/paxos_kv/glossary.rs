@@ -7,7 +7,7 @@ use crate::description::glossary::{DISK, ELECTIONS, LOG, LOG_INVARIANTS};
 const EVENTS: &[(&str, &str)] = &[
     ("members-changed", "learned of new members: {voters}"),
     ("proposed", "proposed a value for entry {index} in term {term}"),
-    ("value-adopted", "took over the value of entry {index} that others had reported"),
+    ("value-adopted", "kept the value of an earlier term for entry {index}"),
     ("gap-filled", "filled entry {index}, for which nobody reported a value"),
 ];
 

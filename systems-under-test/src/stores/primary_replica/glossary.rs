@@ -5,9 +5,9 @@ use shakedown_system::{Glossary, Meaning};
 use crate::description::glossary::{DISK, LOG, LOG_INVARIANTS};
 
 const EVENTS: &[(&str, &str)] = &[
-    ("promoted", "won the election of term {term}"),
-    ("deposed", "stepped down in term {term}"),
-    ("write-acknowledged", "acknowledged the write in entry {index}[ to the client, as primary of term {term}]"),
+    ("promoted", "was made primary of term {term}"),
+    ("deposed", "stepped down on learning of term {term}"),
+    ("write-acknowledged", "acknowledged the write in entry {index}[ of term {term}] to the client"),
     ("epoch-began", "began term {term}"),
 ];
 

@@ -6,12 +6,12 @@ use crate::description::glossary::{CATCH_UP, DISK};
 
 const EVENTS: &[(&str, &str)] = &[
     ("cache-hit", "answered a read of key {key} from its cache"),
-    ("cache-miss", "did not find the key in its cache"),
-    ("cache-emptied", "lost the content of its cache"),
+    ("cache-miss", "had no valid value for the key in its cache"),
+    ("cache-emptied", "emptied its cache"),
     ("invalidated-during-read", "was told that a value had changed while it read that value for its cache"),
     ("stored", "stored version {version} of key {key}"),
     ("tombstone-collected", "discarded its record of the delete of key {key}"),
-    ("hint-stored", "kept a write for {home}, which it could not reach"),
+    ("hint-stored", "kept a write to deliver it to {home} later"),
     ("hint-replayed", "delivered a write that it had kept for {home}"),
     ("hint-expired", "gave up a write that it had kept for {home}"),
     ("replica-repaired", "changed its copy of key {key} in a repair"),

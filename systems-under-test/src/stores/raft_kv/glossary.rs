@@ -7,9 +7,9 @@ use crate::description::glossary::{DISK, ELECTIONS, LOG, LOG_INVARIANTS};
 const EVENTS: &[(&str, &str)] = &[
     ("leadership-handed-over", "told {to} to take over in term {term}"),
     ("learner-promoted", "made {learner} a voter"),
-    ("configuration-changed", "learned of new members: {voters}"),
+    ("configuration-changed", "proposed a configuration with the voters {voters}"),
     ("configuration-truncated", "removed a change of the members with the entries of its log from {from} on"),
-    ("older-term-on-majority", "saw an entry of an older term on a majority of disks, which does not commit it yet"),
+    ("older-term-on-majority", "saw an entry of an older term on a majority of disks"),
     ("sessions-expired", "removed {count|old session} of clients"),
     ("feature-used", "used a feature of its new version"),
 ];

@@ -8,10 +8,10 @@ const EVENTS: &[(&str, &str)] = &[
     ("all-voted", "had all votes on {transaction}"),
     ("learnt-from-peer", "learned from another node how {transaction} had ended"),
     ("recovered-ended", "found on its disk that {transaction} had ended with {outcome}"),
-    ("took-over", "took over {transaction} from its coordinator"),
+    ("took-over", "began a ballot to end {transaction}"),
     ("gave-way", "aborted a transaction, to avoid a deadlock with an older one"),
     ("came-after-end", "received steps of a transaction that had already ended"),
-    ("began-after-end", "took locks for {transaction}, which had already ended"),
+    ("began-after-end", "reopened {transaction}, which had already ended"),
     ("lock-broken", "gave away the lock of key {key}, which {prepared} still needed"),
     ("spent", ""),
 ];

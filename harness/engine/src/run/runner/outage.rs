@@ -16,7 +16,7 @@ impl Run {
                 format!("other requests succeed, but {operation} got no answer, or only slow failures,")
             }
             _ if self.shared.has_read_all() => {
-                format!("{waiting} of {} could read, but completed no write", plural(self.clients, "client"))
+                format!("{waiting} of {} completed reads, but no write", plural(self.clients, "client"))
             }
             _ => format!("{waiting} of {} completed no request", plural(self.clients, "client")),
         };
@@ -37,7 +37,7 @@ impl Run {
         )
     }
 
-    /// For example, `n1 leader in term 3`.
+    /// For example, `n1 leader as of term 3`.
     fn describe_node(&self, host: usize) -> String {
         let name = &self.nodes[host];
         if self.nemesis.is_down(host) {
@@ -50,7 +50,7 @@ impl Run {
 
         for word in ["term", "epoch"] {
             if let Some(number) = last.and_then(|event| event.number(word)) {
-                return format!("{name} {role} in {word} {number}");
+                return format!("{name} {role} as of {word} {number}");
             }
         }
         format!("{name} {role}")

@@ -31,7 +31,7 @@ impl Invariant for CurrentReads {
                 let needed = self.pending.of(seen.node()).remove(&read).unwrap_or(0);
                 if index < needed {
                     return Err(Violation(format!(
-                        "{} answered a read at index {index} of the log, although index {needed} had been applied before the read arrived",
+                        "{} allowed a read at index {index} of the log, although index {needed} had been applied before the read arrived",
                         seen.node()
                     )));
                 }
