@@ -4,7 +4,7 @@
 use std::cell::{Cell, RefCell};
 use std::hash::{BuildHasher, RandomState};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -194,6 +194,36 @@ fn waiting_for_a_lock_of_the_whole_program_keeps_the_turn() {
     waiting.join().expect("it ends").expect("the receiver exists");
     drop(simulating);
     other.thread.join().expect("it ends");
+}
+
+#[test]
+fn losing_such_a_lock_to_a_third_thread_keeps_the_turn() {
+    // The futex of a `Mutex`, whose waiter is woken but finds it taken again.
+    const CONTENDED: u32 = 2;
+    static LOCK: AtomicU32 = AtomicU32::new(CONTENDED);
+    // SAFETY: the address is that of a living atomic, and no timeout is given.
+    let futex = |operation: i32, value: u32| unsafe {
+        libc::syscall(libc::SYS_futex, &raw const LOCK, operation, value, 0_usize)
+    };
+
+    let other = thread::spawn(move || {
+        while futex(libc::FUTEX_WAKE, 1) == 0 {
+            thread::sleep(Duration::from_millis(1));
+        }
+        thread::sleep(Duration::from_millis(5));
+        LOCK.store(0, Ordering::SeqCst);
+        futex(libc::FUTEX_WAKE, 1);
+    });
+
+    let simulating = simulate(&ANSWERS);
+    let (send, turns) = mpsc::channel();
+    let waiting = thread::spawn(move || send.send(()));
+    futex(libc::FUTEX_WAIT, CONTENDED);
+    assert!(turns.try_recv().is_err(), "the other thread had a turn");
+
+    waiting.join().expect("it ends").expect("the receiver exists");
+    drop(simulating);
+    other.join().expect("it ends");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::backtrace::Backtrace;
 use std::cell::{Cell, RefCell};
 use std::ffi::{c_int, c_long, c_void};
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -60,12 +61,7 @@ pub fn futex(address: c_long, operation: c_int, value: u32, timeout: *const libc
     if timeout.is_null() {
         // Another simulation may hold a lock that the whole program shares. That must not change the turns.
         let time = if is_shared(address, value) { &LONG } else { &SHORT };
-        let operation = libc::FUTEX_WAIT | (operation & libc::FUTEX_PRIVATE_FLAG);
-        let arguments =
-            [address as c_long, c_long::from(operation), c_long::from(value), &raw const *time as c_long, 0, 0];
-        // SAFETY: the caller provides the address.
-        unsafe { real_syscall(libc::SYS_futex, arguments) };
-        if value_at(address) != value {
+        if changes_in_real_time(address, operation, value, time) {
             return Some(0);
         }
     }
@@ -92,6 +88,25 @@ pub fn futex(address: c_long, operation: c_int, value: u32, timeout: *const libc
     match value_at(address) == value {
         true => fail(libc::ETIMEDOUT),
         false => Some(0),
+    }
+}
+
+/// Waits for a futex without giving up the turn. Returns false if nobody has touched it for this time.
+fn changes_in_real_time(address: usize, operation: c_int, value: u32, time: &libc::timespec) -> bool {
+    let operation = libc::FUTEX_WAIT | (operation & libc::FUTEX_PRIVATE_FLAG);
+    let arguments = [address as c_long, c_long::from(operation), c_long::from(value), &raw const *time as c_long, 0, 0];
+    loop {
+        // SAFETY: the caller of `futex` provides the address.
+        let is_woken = unsafe { real_syscall(libc::SYS_futex, arguments) } == 0;
+        if value_at(address) != value {
+            return true;
+        }
+
+        // A lock has its former value again if a third thread was quicker to take it.
+        let was_released = is_woken || io::Error::last_os_error().raw_os_error() == Some(libc::EAGAIN);
+        if !was_released {
+            return false;
+        }
     }
 }
 
