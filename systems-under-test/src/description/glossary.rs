@@ -41,15 +41,15 @@ pub const CATCH_UP: Meaning =
 
 /// Invariants of replicated logs.
 pub const LOG_INVARIANTS: &[Meaning] = &[
-    Meaning::new("election-safety", "Two leaders", "both accept writes, and those of one of them are lost")
+    Meaning::new("election-safety", "Two leaders", "both can accept writes, and those of one of them can be lost")
         .with_rule("a term may have only one leader"),
     Meaning::new(
         "leader-completeness",
         "Leader without committed data",
-        "a new leader replaces the logs of the others by its own, so the missing writes are lost",
+        "a new leader can replace the logs of the others by its own, and so lose committed writes",
     )
     .with_rule("a new leader must have all committed entries"),
-    Meaning::new("log-matching", "Logs differ", "from there on, these nodes can apply different changes")
+    Meaning::new("log-matching", "Logs differ", "from there on, nodes can apply different changes")
         .with_rule("two logs with the same entry must agree on everything before it"),
     Meaning::new(
         "persistent-state",
@@ -57,11 +57,20 @@ pub const LOG_INVARIANTS: &[Meaning] = &[
         "others count on what a node has acknowledged, also after its restart",
     )
     .with_rule("a restarted node must have its vote and all entries that it acknowledged"),
-    Meaning::new("current-reads", "Stale read", "the client misses writes that had been acknowledged before it asked")
-        .with_rule("a read must wait for all entries applied before it arrived"),
-    Meaning::new("state-machine-safety", "Different changes applied", "the data of the nodes can now differ")
-        .with_rule("all nodes must apply the same entries in the same order"),
-    Meaning::new("applies-in-order", "Entry left out", "the entry that was left out is missing on this node only"),
-    Meaning::new("prefix-reads", "Read of a wrong state", "the client saw a state that never existed"),
+    Meaning::new(
+        "current-reads",
+        "Stale read",
+        "the client can miss writes that had been acknowledged before it asked",
+    )
+    .with_rule("a read must wait for all entries applied before it arrived"),
+    Meaning::new(
+        "state-machine-safety",
+        "Committed entries differ or were removed",
+        "the data of the nodes can now differ",
+    )
+    .with_rule("all nodes must keep committed entries, and apply them in the same order with the same effects"),
+    Meaning::new("applies-in-order", "Entry applied out of order", "this node can miss a change, or apply one twice")
+        .with_rule("a node must apply each entry once, in the order of its log"),
+    Meaning::new("prefix-reads", "Read of a wrong state", "a client can see a state that never existed"),
     CATCH_UP,
 ];

@@ -101,13 +101,13 @@ defects! {
     FenceLies, "fence-lies" in "stonith", 2:
         "the fencing device reports success although it has failed" ("ClusterLabs, Configure Multiple Fencing Devices: only one of a node's two power supplies is cut off");
     BothShoot, "both-shoot" in "stonith", 1:
-        "a silent holder and the node that wants its lock cut each other off" ("Red Hat Cluster with a fencing device in each node: fence death");
+        "fencing a holder also cuts off the node that wants its lock" ("Red Hat Cluster with a fencing device in each node: fence death");
     DeposedRevokes, "deposed-revokes" in "redlock", 3:
         "a voter that has missed the renewals of a lease revokes it at all voters" ("etcd-io/etcd#12528, #15247");
     MinorityKeepsLock, "minority-keeps-lock" in "redlock", 2:
         "a holder that cannot renew its lease keeps the lock until it hears of another holder" ("Redis Sentinel, aphyr.com 283");
     RejoinsWhileAsking, "rejoins-while-asking" in "stonith", 5:
-        "a process that was cut off wins the lock under its old identity, and works under its new one" ("found in this system");
+        "a process that takes a new identity does not withdraw its pending claim" ("found in this system");
 }
 
 /// The lock and its resource in one mode, optionally with a planted defect.

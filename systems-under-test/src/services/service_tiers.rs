@@ -74,15 +74,15 @@ defects! {
     HalfOpenFloods, "half-open-floods" in "circuit-breaker", 1:
         "a half-open breaker lets everything through" ("nodeshift/opossum#119; dmexe/failsafe-rs 1.3");
     OldestFirst, "oldest-first" in "load-shedding", 1:
-        "the queue is served first in, first out, so that only requests without a caller are answered" ("Maurer, Fail at Scale, 2015");
+        "a slow queue still serves its oldest request first, and drops none for its age" ("Maurer, Fail at Scale, 2015");
     BusyRestarted, "busy-restarted" in "no-retry", 2:
         "a health check waits in the queue of a busy node, which is then restarted" ("Google SRE book, chapter 22: health checks");
     EmptyCaches, "empty-caches" in "no-retry", 2:
-        "restarted nodes begin with an empty cache, and the database cannot serve what they miss" ("Slack, 22 February 2022");
+        "a restarted node does not restore its cache" ("Slack, 22 February 2022");
     BacklogReturns, "backlog-returns" in "deadlines", 1:
-        "work that has expired is queued again, so that recovery collapses under its own backlog" ("AWS DynamoDB and EC2, 20 October 2025");
+        "expired work is queued again with a new deadline instead of being dropped" ("AWS DynamoDB and EC2, 20 October 2025");
     ChargesAgain, "charges-again" in "retry", 1:
-        "each attempt has an idempotency key of its own, so that a retry charges twice" ("Stripe, Designing robust and predictable APIs with idempotency, 2017");
+        "each attempt has an idempotency key of its own, so that a retry can charge twice" ("Stripe, Designing robust and predictable APIs with idempotency, 2017");
     FileOverLimit, "file-over-limit" in "no-retry", 1:
         "the new version generates a file with repeated rows, which exceeds a hard limit when it is loaded" ("Cloudflare, 18 November 2025");
     CanaryAveraged, "canary-averaged" in "no-retry", 2:

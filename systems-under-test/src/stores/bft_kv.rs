@@ -68,7 +68,7 @@ defects! {
     VotesInMemory, "votes-in-memory" in "ordered", 3:
         "a restarted node has forgotten its votes" ("ArkEcosystem/mainsail#1449; bnb-chain/bsc#2598");
     DigestIgnored, "digest-ignored" in "ordered", 3:
-        "votes count even if they are for another batch, which a contradictory primary has proposed" ("hyperledger/fabric-x-orderer#1035");
+        "votes of the same view count even if they are for another batch" ("hyperledger/fabric-x-orderer#1035");
     FewAnswersToWrites, "few-answers-to-writes" in "direct-reads", 4:
         "a write is reported after f + 1 equal answers, although reads are not ordered" ("bft-smart/library#91; Berger et al., SRDS 2021");
     AnswersCountedByName, "answers-counted-by-name" in "ordered", 2:

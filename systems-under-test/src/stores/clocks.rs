@@ -52,7 +52,7 @@ defects! {
     EntryForgotten, "entry-forgotten" in "vector", 2:
         "a restarted node counts its events from the beginning again" ("basho/riak_kv#679");
     BoundMissing, "bound-missing" in "hybrid", 3:
-        "one clock that is far ahead takes all others along" ("NodeDB-Lab/nodedb#264");
+        "a node accepts stamps however far ahead of its clock they are" ("NodeDB-Lab/nodedb#264");
     GossipInStep, "gossip-in-step" in "wall", 3:
         "all nodes repeat their values to the same node in turn, so a large cluster converges slowly" ("Demers et al., PODC 1987; found in this system");
 }

@@ -61,7 +61,7 @@ defects! {
     OneSideWins, "one-side-wins" in "lww", 2:
         "of a concurrent write and delete, each node keeps the one that arrives last" ("EDB Postgres Distributed: update/delete conflicts");
     StampIgnoresSeen, "stamp-ignores-seen" in "lww", 2:
-        "a write takes its stamp from the clock alone, and loses to an older one if the clock was set back" ("endpointservices/mps3#37");
+        "a write takes its stamp from the clock alone, even if the node has seen a later stamp" ("endpointservices/mps3#37");
     DeltaReplayed, "delta-replayed" in "crdt", 3:
         "increments are logged as deltas, and a restarted node adds some of them again" ("Cassandra up to 2.0: DataStax, 20 May 2014");
     DependencyIgnored, "dependency-ignored" in "causal", 2:
@@ -69,7 +69,7 @@ defects! {
     ReadsNotCertified, "reads-not-certified" in "certify", 1:
         "a transaction is checked only against writes that were applied after it ended, not after it began" ("Jepsen: MariaDB Galera Cluster 12.1.2; galera#336");
     HalfCheckpointKept, "half-checkpoint-kept" in "crdt", 5:
-        "recovery uses a checkpoint that a power loss has cut short, and forgets writes that other nodes still lack" ("Pillai et al., OSDI 2014; found in this system");
+        "recovery uses a checkpoint that was only partly written" ("Pillai et al., OSDI 2014; found in this system");
 }
 
 /// The way in which concurrent writes are resolved.

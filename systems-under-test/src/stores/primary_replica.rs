@@ -66,7 +66,7 @@ pub use crate::stores::store::client::PORT;
 
 defects! {
     OldPrimaryUnfenced, "old-primary-unfenced" in "async", 1:
-        "a primary goes on acknowledging writes after its lease has ended, while another one leads" ("GitHub, 21 October 2018; aphyr.com 283");
+        "a primary keeps answering after its lease has ended" ("GitHub, 21 October 2018; aphyr.com 283");
     LagUnlimited, "lag-unlimited" in "async", 2:
         "a replica becomes primary however many writes it lacks" ("patroni/patroni#1411: up to 1 MB by default");
     CancelledWaitIsOk, "cancelled-wait-is-ok" in "sync", 2:
@@ -74,7 +74,7 @@ defects! {
     AppliesOutOfOrder, "applies-out-of-order" in "replica-reads", 2:
         "replicas show writes in another order than the primary" ("Jepsen: Amazon RDS for PostgreSQL 17.4");
     LastReplicaUnclean, "last-replica-unclean" in "sync", 4:
-        "the last node that is up loses writes in a power failure, then leads, and others remove theirs" ("Kafka, KIP-966");
+        "nodes acknowledge writes before they are synced, so a power loss can take writes that others count on" ("Kafka, KIP-966");
     ArbiterCountsAsCopy, "arbiter-counts-as-copy" in "quorum-epoch", 2:
         "the witness counts as a copy of every write, although it stores no data" ("MongoDB with a primary, a secondary and an arbiter: w=majority needs nodes with data");
     ProgressKept, "progress-kept-after-rollback" in "quorum-epoch", 5:

@@ -54,7 +54,7 @@ pub enum Course {
 
 defects! {
     CompensatesEmpty, "compensates-empty" in "backward", 2:
-        "a step is compensated before its command arrives, and then done all the same" ("Seata 1.5.1 (empty compensation, suspension)");
+        "compensating a step that was not done leaves no record, so a late command can still do it" ("Seata 1.5.1 (empty compensation, suspension)");
     FailedCompensationCounts, "failed-compensation-counts" in "backward", 1:
         "a failed compensation counts as done" ("eventuate-tram/eventuate-tram-sagas#75");
 }

@@ -20,19 +20,19 @@ const INVARIANTS: &[Meaning] = &[
     Meaning::new(
         "successor-waits",
         "Two holders of a lock",
-        "two nodes work with the same data at once, and can overwrite each other's changes",
+        "two nodes can work with the same data at once, and overwrite each other's changes",
     ),
     Meaning::new(
         "one-holder",
         "Two holders of a lock",
-        "two nodes work with the same data at once, and can overwrite each other's changes",
+        "two nodes can work with the same data at once, and overwrite each other's changes",
     ),
     Meaning::new("fenced", "Former holder not stopped", "a former holder can overwrite what its successor has done"),
     Meaning::new("tokens-grow", "Token did not grow", "the data cannot tell a former holder from the current one"),
     Meaning::new(
         "one-side-lives",
-        "Both sides cut off",
-        "until one of the two has restarted, no node can use the data",
+        "Node cut off without holding the lock",
+        "both sides can be cut off from the data, until one rejoins under a new identity",
     ),
 ];
 

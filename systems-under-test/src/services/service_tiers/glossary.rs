@@ -5,7 +5,8 @@ use shakedown_system::{Glossary, Meaning};
 use super::causes;
 
 const EVENTS: &[(&str, &str)] = &[
-    ("attempt", "tried to call {callee}[, attempt {number}]"),
+    // Also a call that the node refused itself, and never sent.
+    ("attempt", "wanted to call {callee}[, attempt {number}]"),
     ("attempt-ended", "ended its request: {outcome}"),
     ("work-began", "began to work on a request"),
     ("restarted-by-health-check", "was restarted, because it did not answer a health check, and lost {lost|request}"),
@@ -15,24 +16,28 @@ const EVENTS: &[(&str, &str)] = &[
 ];
 
 const INVARIANTS: &[Meaning] = &[
-    Meaning::new("retries-spread", "Retries all at once", "the service gets the same burst of requests again"),
-    Meaning::new("retries-bounded", "Too many retries", "the repeated requests keep an overloaded service overloaded"),
+    Meaning::new("retries-spread", "Retries all at once", "the service can get the same burst of requests again"),
+    Meaning::new(
+        "retries-bounded",
+        "Too many retries",
+        "the repeated requests can keep an overloaded service overloaded",
+    ),
     Meaning::new(
         "breaker-opens",
-        "Circuit breaker let too much through",
-        "a service that is about to recover is overloaded again",
-    ),
+        "Circuit breaker in the wrong state",
+        "a failing service can get too many requests, or a recovered one none",
+    )
+    .with_rule("a breaker must open after repeated failures, and let a limited number of probes through after a pause"),
     Meaning::new(
         "canary-withdrawn",
-        "Bad release kept in use",
-        "clients get errors from a version that was already known to fail",
+        "Too many requests to a new release",
+        "a bad release can fail more requests than necessary",
+    )
+    .with_rule(
+        "while old nodes serve, a new version may get only a small share of the requests, and none after ten failures",
     ),
-    Meaning::new(
-        "deadline-kept",
-        "Work after its deadline",
-        "the work is useless, because nobody waits for it any more",
-    ),
-    Meaning::new("charged-once", "Charged twice", "the client pays more than once"),
+    Meaning::new("deadline-kept", "Deadline ignored", "nodes can spend time on work that nobody waits for any more"),
+    Meaning::new("charged-once", "Not charged exactly once", "a client can pay more or less than it owes"),
 ];
 
 pub(super) fn glossary() -> Glossary {

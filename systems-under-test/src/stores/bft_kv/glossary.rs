@@ -5,6 +5,8 @@ use shakedown_system::{Glossary, Meaning};
 use crate::description::glossary::{DISK, LOG, LOG_INVARIANTS};
 
 const EVENTS: &[(&str, &str)] = &[
+    // A node that has only asked for a view already has its number, and counts as a backup.
+    ("role", "counted as {role}, with its view number at {term}"),
     ("prepared", "agreed to batch {sequence}"),
     ("executed", "applied batch {sequence}[ of view {view}]"),
     ("answer-believed", "believed an answer that {answers|node} had given, of {needed} needed"),
@@ -15,8 +17,8 @@ const EVENTS: &[(&str, &str)] = &[
 
 const INVARIANTS: &[Meaning] = &[
     Meaning::new("agreement", "Agreement violated", "the data of the nodes can now differ"),
-    Meaning::new("commits-kept", "Committed batch dropped", "requests that the nodes had agreed on are lost"),
-    Meaning::new("validity", "Invented request", "the data contains something that nobody asked for"),
+    Meaning::new("commits-kept", "Committed batch dropped", "requests that the nodes had agreed on can be lost"),
+    Meaning::new("validity", "Invented request", "the data can contain something that nobody asked for"),
 ];
 
 pub(super) fn glossary() -> Glossary {

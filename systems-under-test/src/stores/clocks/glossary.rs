@@ -11,16 +11,20 @@ const EVENTS: &[(&str, &str)] = &[
 ];
 
 const INVARIANTS: &[Meaning] = &[
-    Meaning::new("causes-first", "Effect before its cause", "the stamps no longer tell which write came first"),
+    Meaning::new(
+        "causes-first",
+        "Effect not stamped after its cause",
+        "a write can lose to an older one that it should replace",
+    ),
     Meaning::new(
         "concurrency-shown",
         "False order of events",
-        "the stamps claim an order that does not exist, so one of the two writes is dropped as old",
+        "the stamps claim an order that does not exist, so a concurrent write can be dropped as old",
     ),
     Meaning::new(
         "near-time",
         "Stamp far ahead of the clock",
-        "other nodes follow this clock, and all stamps move away from the real time",
+        "other nodes can follow this stamp, and move away from their own clocks too",
     ),
 ];
 

@@ -5,7 +5,7 @@ use shakedown_system::{Glossary, Meaning};
 use crate::description::glossary::{DISK, LOG, LOG_INVARIANTS};
 
 const EVENTS: &[(&str, &str)] = &[
-    ("write-stamped", "gave a write of key {key} the timestamp {time_}; the value before it had {replaced}"),
+    ("write-stamped", "gave a write of key {key} the timestamp {time_}, which had to exceed {replaced}"),
     ("write-stamped", "reported its stamp for a write of key {key}"),
     ("write-applied-again", "applied a write of key {key} again, which its data already included"),
     ("write-applied", "applied a write of key {key}"),
@@ -15,8 +15,8 @@ const INVARIANTS: &[Meaning] = &[
     Meaning::new("strong-convergence", "Replicas differ", "clients can now get different answers from different nodes"),
     Meaning::new(
         "later-writes-win",
-        "Newer write lost",
-        "the client was told that its write succeeded, but others drop it",
+        "Newer write without a later stamp",
+        "nodes can drop the write, even if its client is told that it succeeded",
     ),
 ];
 

@@ -89,7 +89,7 @@ impl Invariant for LaterWritesWin {
         }
         let than = if time == replaced { "the same as".to_owned() } else { format!("older than {replaced},") };
         Err(Violation(format!(
-            "{} gave a new write of key {key} the timestamp {time}, {than} that of the value it replaced. It must be later, or other nodes keep the old value",
+            "{} gave a new write of key {key} the timestamp {time}, {than} that of the value it replaced. It must be later, or other nodes can keep the old value",
             seen.node()
         )))
     }

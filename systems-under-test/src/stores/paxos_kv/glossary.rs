@@ -6,6 +6,7 @@ use crate::description::glossary::{DISK, ELECTIONS, LOG, LOG_INVARIANTS};
 
 const EVENTS: &[(&str, &str)] = &[
     ("members-changed", "learned of new members: {voters}"),
+    ("voted", "promised to reject terms before {term}, which is a term of {candidate}"),
     ("proposed", "proposed a value for entry {index} in term {term}"),
     ("value-adopted", "kept the value of an earlier term for entry {index}"),
     ("gap-filled", "filled entry {index}, for which nobody reported a value"),

@@ -126,7 +126,7 @@ impl Invariant for Agreement {
                 self.choose(slot, ballot)
             }
             ("applied", None) => {
-                Err(Violation(format!("{node} applied a value for slot {slot} that no majority had accepted")))
+                Err(Violation(format!("{node} applied a value for slot {slot} that had not been chosen")))
             }
             ("applied", Some((value, _))) if value != digest => {
                 Err(Violation(format!("{node} applied another value for slot {slot} than the chosen one")))

@@ -12,27 +12,15 @@ const EVENTS: &[(&str, &str)] = &[
 ];
 
 const INVARIANTS: &[Meaning] = &[
-    Meaning::new(
-        "one-primary",
-        "Two primaries",
-        "clients were told that writes had succeeded, but the new primary lacks them",
-    ),
-    Meaning::new(
-        "loss-bounded",
-        "Lost writes",
-        "clients were told that writes had succeeded, but the new primary lacks them",
-    ),
+    Meaning::new("one-primary", "Two primaries", "the new primary can lack writes that the old one acknowledges"),
+    Meaning::new("loss-bounded", "Lost writes", "writes that were acknowledged to clients can be missing from now on"),
     Meaning::new(
         "copied-writes-kept",
         "Lost writes",
-        "clients were told that writes had succeeded, but the new primary lacks them",
+        "writes that were acknowledged to clients can be missing from now on",
     ),
-    Meaning::new(
-        "shown-writes-kept",
-        "Lost writes",
-        "clients were told that writes had succeeded, but the new primary lacks them",
-    ),
-    Meaning::new("writes-kept", "Lost writes", "clients had been told that the lost writes had succeeded"),
+    Meaning::new("shown-writes-kept", "Lost writes", "a value that a client has read can disappear"),
+    Meaning::new("writes-kept", "Lost writes", "writes that were acknowledged to clients can be missing from now on"),
 ];
 
 pub(super) fn glossary() -> Glossary {

@@ -165,7 +165,11 @@ impl Losses {
                 ("were older than the last lease", if old > limit { old } else { 0 })
             }
             None if self.policy.falls_back => (
-                "had been acknowledged outside a fallback",
+                if self.rule == SHOWN_KEPT {
+                    "had become readable outside a fallback"
+                } else {
+                    "had been acknowledged outside a fallback"
+                },
                 lost.iter().filter(|write| !write.was_alone).count() as u64,
             ),
             None => ("had been acknowledged", lost.len() as u64),

@@ -30,11 +30,11 @@ defects! {
     RingViewsDisjoint, "ring-views-disjoint" in "abd", 3:
         "a new ring takes effect at once, so that its quorums may not intersect those of the old one" ("scylladb#5251, #7243");
     HintOutlivesTombstone, "hint-outlives-tombstone" in "abd", 4:
-        "a hint is delivered after the tombstone that deletes its value was collected" ("scylladb#23712; basho/riak_kv#1094");
+        "hints never expire, and do not keep a newer tombstone from being collected" ("scylladb#23712; basho/riak_kv#1094");
     AckOfLostDisk, "ack-of-lost-disk" in "abd", 5:
         "a replica's acknowledgement counts although it has lost its disk since" ("Attiya, Bar-Noy & Dolev 1995: a new replica");
     LateStoreRevives, "late-store-revives" in "abd", 4:
-        "a message sent before a delete is accepted after the tombstone was collected" ("scylladb#28132: the propagation delay of repair");
+        "a node accepts messages from an earlier epoch of their sender, which can be older than a collected tombstone" ("scylladb#28132: the propagation delay of repair");
     ActorCounterReused, "actor-counter-reused" in "dvv-siblings", 4:
         "a machine that has lost its disk reuses the identifiers of earlier writes" ("basho/riak_kv#679");
     ActorIdsCollide, "actor-ids-collide" in "dvv-siblings", 4:

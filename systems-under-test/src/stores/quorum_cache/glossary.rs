@@ -15,24 +15,24 @@ const EVENTS: &[(&str, &str)] = &[
     ("hint-replayed", "delivered a write that it had kept for {home}"),
     ("hint-expired", "gave up a write that it had kept for {home}"),
     ("replica-repaired", "changed its copy of key {key} in a repair"),
-    ("write-identified", "gave a write of key {key} the identifier {actor}/{nth}"),
+    ("write-identified", "gave a write of key {key} the number {nth} of writer {actor} (nodes count from 0)"),
 ];
 
 const INVARIANTS: &[Meaning] = &[
     CATCH_UP,
     Meaning::new(
         "stable-answers",
-        "Answered too early",
+        "Value on too few replicas",
         "a later read can ask replicas that do not have the new value",
     )
-    .with_rule("a write must be on a quorum of the replicas before it is acknowledged or read"),
+    .with_rule("a write must be on a quorum of the replicas before it is acknowledged or read, and stay on one"),
     Meaning::new(
         "deletions-kept",
         "Deleted value came back",
-        "clients can read it again, and it spreads to the other replicas",
+        "clients can read it again, and it can spread to the other replicas",
     )
-    .with_rule("a replica must not store a value again that it has seen deleted"),
-    Meaning::new("cache-coherence", "Stale cache", "clients keep getting the old value from this cache")
+    .with_rule("a replica must not store a version older than a tombstone that it has collected"),
+    Meaning::new("cache-coherence", "Stale cache", "clients can keep getting the old value from this cache")
         .with_rule("a cache must not keep a value that was invalidated while it was read"),
 ];
 

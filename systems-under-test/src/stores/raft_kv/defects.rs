@@ -34,7 +34,7 @@ macro_rules! defects_of_parts {
 
 defects_of_parts! {
     NoClientSessions = store::NoClientSessions, "no-client-sessions" in "log", 1:
-        "a retried write is applied twice" ("etcd#14890; cockroachdb/cockroach#10023");
+        "nodes do not recognise retries, and execute them again" ("etcd#14890; cockroachdb/cockroach#10023");
     MaybeReportedAsFail, "maybe-reported-as-fail" in "log", 1:
         "a deposed leader answers `fail` for an entry that may still commit" ("Jepsen: Aerospike 3.99.0.3");
     AckBeforeSync, "ack-before-sync" in "log", 2:
@@ -64,7 +64,7 @@ defects_of_parts! {
     AppendAfterTorn = journal::AppendsAfterTorn, "append-after-torn" in "log", 3:
         "recovery stops at a torn record, but later records are appended after it" ("pmcfadin/cqlite#1418");
     AppendTruncatesAlways = raft::AppendTruncatesAlways, "append-truncates-always" in "log", 4:
-        "a delayed append truncates entries that match" ("ktoso/akka-raft#66");
+        "an append truncates the log after its own entries, even if nothing conflicts" ("ktoso/akka-raft#66");
     VoteNotPersisted = raft::VoteNotPersisted, "vote-not-persisted" in "log", 4:
         "the vote is not written to disk" ("rule of thesis §3.8; datatechnology/cornerstone#65");
     VoteClearedOnStepDown = raft::VoteClearedOnStepDown, "vote-cleared-on-step-down" in "log", 4:
@@ -80,11 +80,11 @@ defects_of_parts! {
     LeaseOnOldTime = raft::LeaseOnOldTime, "lease-on-old-time" in "lease", 4:
         "a lease is checked at the time of the last message, not at the time of the read" ("rule of thesis §6.4.1");
     ReadIdsReused, "read-ids-reused" in "read-index", 4:
-        "read ids restart at 1 in every process, so that a response to an earlier process is accepted" ("rule of thesis §6.4");
+        "read ids restart at 1 in every process, so that a response to an earlier process can be accepted" ("rule of thesis §6.4");
     MatchFromHeartbeat = raft::MatchFromHeartbeat, "match-from-heartbeat" in "log", 4:
         "a follower answers a heartbeat with the end of its log, and the leader assumes that it matches" ("apache/ratis#1519");
     SnapshotCutsTail = raft::SnapshotCutsTail, "snapshot-cuts-tail" in "log", 4:
-        "a delayed snapshot discards newer entries" ("etcd#1763; camunda/camunda#6092");
+        "a follower replaces its log with a snapshot even if it has already committed that far" ("etcd#1763; camunda/camunda#6092");
     SnapshotKeepsConflict = raft::SnapshotKeepsConflict, "snapshot-keeps-conflict" in "log", 4:
         "a log that conflicts with a snapshot is kept after it" ("databendlabs/openraft#559; hashicorp/raft#704");
     SessionsNotInSnapshot = store::SessionsNotInSnapshot, "sessions-not-in-snapshot" in "log", 4:
@@ -110,19 +110,19 @@ defects_of_parts! {
     ConfigSurvivesTruncation = raft::ConfigSurvivesTruncation, "config-survives-truncation" in "log", 5:
         "a membership change stays in force after it was truncated from the log" ("camunda/camunda#57393");
     FlagReused, "flag-reused" in "log", 2:
-        "a new feature reuses a retired flag, and one server that was not upgraded runs the old code" ("Knight Capital, 1 August 2012");
+        "a feature that reuses a retired operation's number is switched on without waiting for the last node" ("Knight Capital, 1 August 2012");
     FieldDropped, "field-dropped" in "log", 1:
         "a leader uses a new field as soon as it is upgraded, and old nodes drop it" ("protocolbuffers/protobuf#272");
     SnapshotTooNew, "snapshot-too-new" in "log", 2:
         "an upgraded node takes snapshots in a format that old nodes cannot read" ("scylladb/scylladb#20299");
     CheckBehindNoFlag, "check-behind-no-flag" in "log", 1:
-        "new code is behind no flag, and replicated data with a blank field crashes all upgraded nodes" ("Google Cloud, 12 June 2025 (Service Control)");
+        "a new check runs before its flag is on, and panics on a blank field" ("Google Cloud, 12 June 2025 (Service Control)");
     RollbackNotRefused, "rollback-not-refused" in "log", 3:
         "a node that is rolled back after the new features were used does not refuse its files" ("warned of in hashicorp/raft#139");
     PromotionsForgotten = raft::PromotionsForgotten, "promotions-forgotten" in "log", 4:
         "the new version reads the members from a place that the old one did not update, so that promoted members are learners again" ("etcd#19557");
     OldSnapshotTrusted, "old-snapshot-trusted" in "log", 4:
-        "the new version corrects the list of members in its own files, but an old member's snapshot brings the error back" ("etcd#20793");
+        "the new version does not correct a received snapshot of the old format, which lists promoted members as learners" ("etcd#20793");
 }
 
 /// The defects that are newer than [`Bug`], which is released and gains no variant.
@@ -141,7 +141,7 @@ pub(super) const ADDED: &[Defect<AddedBug>] = &[
         bug: AddedBug::LateJoin,
         info: DefectInfo {
             name: "late-join",
-            wrong: "a late request for admission from a lost machine shuts out the one that replaced it",
+            wrong: "a leader accepts a request for admission from an older incarnation than the listed one",
             source: "found in this system",
             mode: "log",
             difficulty: 5,

@@ -129,7 +129,7 @@ impl Invariant for LogMatching {
             return Ok(());
         }
         Err(Violation(format!(
-            "the logs of {first} and {} both contain an entry of term {term} at index {index}, but differ before it",
+            "the logs of {first} and {} both contain an entry of term {term} at index {index}, but differ at or before it",
             seen.node()
         )))
     }

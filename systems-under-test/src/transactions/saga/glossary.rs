@@ -11,8 +11,11 @@ const EVENTS: &[(&str, &str)] = &[
     ("turned-back", "began to undo order {order}"),
 ];
 
-const INVARIANTS: &[Meaning] =
-    &[Meaning::new("sagas-whole", "Incomplete saga", "the order is neither done nor cancelled")];
+const INVARIANTS: &[Meaning] = &[Meaning::new(
+    "sagas-whole",
+    "Saga not done or undone correctly",
+    "an order can end with missing, repeated or unwanted effects",
+)];
 
 pub(super) fn glossary() -> Glossary {
     Glossary::default().events(EVENTS).events(DISK).invariants(INVARIANTS)

@@ -17,9 +17,9 @@ defects! {
     ErrorTakenAsAck, "error-taken-as-ack" in "presumed-abort", 3:
         "any reply to a commit counts as its acknowledgement" ("SERVER-106075");
     PreparedReaped, "prepared-reaped" in "presumed-abort", 3:
-        "a cleanup task drops old prepared transactions, and their commits are acknowledged without effect" ("SERVER-105751");
+        "a shard drops a prepared transaction and its locks after 500 ms without a decision" ("SERVER-105751");
     LatePrepareLocks, "late-prepare-locks" in "presumed-abort", 3:
-        "steps that arrive after the abort take locks that are never released" ("KIP-890; Seata 1.5.1");
+        "steps that arrive after a transaction has ended reopen it, and take locks that are never released" ("KIP-890; Seata 1.5.1");
     LocksLostInRecovery, "locks-lost-in-recovery" in "presumed-abort", 3:
         "recovery restores prepared transactions without their locks" ("rule of R*");
     ForgetsBeforeAllAcks, "forgets-before-all-acks" in "presumed-abort", 4:
@@ -29,7 +29,7 @@ defects! {
     ResolverRacesCommit, "resolver-races-commit" in "raft-coordinator", 4:
         "a coordinator commits although the transaction was aborted after a timeout" ("scalar-labs/scalardb#2135; pingcap/tidb#33641");
     ResolverLeavesNoMark, "resolver-leaves-no-mark" in "presumed-abort-cooperative", 5:
-        "a shard reports an abort to a peer without recording it, and votes yes later" ("review of pingcap/tidb#18467");
+        "a shard that has not voted reports an abort to a peer, but keeps the transaction open" ("review of pingcap/tidb#18467");
     StepsOutliveRestart, "steps-outlive-restart" in "presumed-abort", 4:
         "results from before a shard's restart are used, although their locks are gone" ("ydb-platform/ydb#18234");
     CommittedReprepared, "committed-reprepared" in "presumed-abort", 5:

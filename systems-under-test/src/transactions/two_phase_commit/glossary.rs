@@ -19,12 +19,7 @@ const EVENTS: &[(&str, &str)] = &[
 const INVARIANTS: &[Meaning] = &[
     Meaning::new("locks-kept", "Lock released too early", "another transaction can read or change the data in between")
         .with_rule("a lock must be held until its transaction has ended"),
-    Meaning::new(
-        "atomic-commitment",
-        "Atomic commitment violated",
-        "a transaction takes effect only in part, or keeps its locks for ever",
-    )
-    .with_rule("all participants of a transaction must end it, and in the same way"),
+    Meaning::new("atomic-commitment", "Atomic commitment violated", "a transaction can take effect only in part, abort without need, or keep its locks for ever").with_rule("all participants must end a transaction in the same way: commit only if all voted yes, abort only for a reason"),
 ];
 
 pub(super) fn glossary() -> Glossary {
