@@ -33,9 +33,7 @@ const INVARIANTS: &[Meaning] = &[
         "Too many requests to a new release",
         "a bad release can fail more requests than necessary",
     )
-    .with_rule(
-        "while old nodes serve, a new version may get only a small share of the requests, and none after ten failures",
-    ),
+    .with_rule("while old nodes serve, a new version may get only a few of the requests, and none after ten failures"),
     Meaning::new("deadline-kept", "Deadline ignored", "nodes can spend time on work that nobody waits for any more"),
     Meaning::new("charged-once", "Not charged exactly once", "a client can pay more or less than it owes"),
 ];

@@ -15,10 +15,26 @@ const EVENTS: &[(&str, &str)] = &[
 ];
 
 const INVARIANTS: &[Meaning] = &[
-    Meaning::new("votes", "Wrong election", "a term can have two leaders, none, or one that lacks committed entries").with_rule("a leader needs a majority; a node must remember its one vote a term, and compare logs correctly"),
-    Meaning::new("leader-append-only", "Leader removed entries", "a leader that removes entries can lose writes that it has accepted"),
-    Meaning::new("commitment", "Unsafe commit or membership", "what is decided without the right majority can be undone by another leader").with_rule("nodes must follow the members in their log; commits and member changes need an entry of the leader's term on a majority"),
-    Meaning::new("features-known", "New feature used too early", "nodes of the older version can ignore or misread what they get"),
+    Meaning::new("votes", "Wrong election", "a term can have two leaders, none, or one that lacks committed entries")
+        .with_rule("a leader needs a majority; a node must remember its one vote a term, and compare logs correctly"),
+    Meaning::new(
+        "leader-append-only",
+        "Leader removed entries",
+        "a leader that removes entries can lose writes that it has accepted",
+    ),
+    Meaning::new(
+        "commitment",
+        "Unsafe commit or membership",
+        "what is decided without the right majority can be undone by another leader",
+    )
+    .with_rule(
+        "a node must use its log's members; a commit or change needs an entry of the current term on a majority",
+    ),
+    Meaning::new(
+        "features-known",
+        "New feature used too early",
+        "nodes of the older version can ignore or misread what they get",
+    ),
 ];
 
 pub(super) fn glossary() -> Glossary {

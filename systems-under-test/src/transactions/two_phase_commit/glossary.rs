@@ -19,7 +19,12 @@ const EVENTS: &[(&str, &str)] = &[
 const INVARIANTS: &[Meaning] = &[
     Meaning::new("locks-kept", "Lock released too early", "another transaction can read or change the data in between")
         .with_rule("a lock must be held until its transaction has ended"),
-    Meaning::new("atomic-commitment", "Atomic commitment violated", "a transaction can take effect only in part, abort without need, or keep its locks for ever").with_rule("all participants must end a transaction in the same way: commit only if all voted yes, abort only for a reason"),
+    Meaning::new(
+        "atomic-commitment",
+        "Atomic commitment violated",
+        "a transaction can take effect only in part, abort without need, or keep its locks for ever",
+    )
+    .with_rule("all participants must decide, and alike: commit only if all voted yes, abort only for a reason"),
 ];
 
 pub(super) fn glossary() -> Glossary {
