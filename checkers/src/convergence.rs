@@ -151,7 +151,7 @@ impl<'a> Object<'a> {
         }
         if let Some(garbage) = self.reads.iter().find(|read| !is_possible(read)) {
             let sentence = format!(
-                "after healing, {place} holds {}, which nobody had written",
+                "after healing, {place} holds {}, which no write with the outcome ok or info explains",
                 history.value(garbage.result_id())
             );
             return Ok(Some(anomaly("garbage-read", &[*garbage], sentence)));

@@ -206,7 +206,8 @@ fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, question: Optio
     let witnesses = analysis.witnesses();
     let first = witnesses.first();
     let (drawn, drawn_left_out) = Drawn::all(&analysis.scene(), &witnesses);
-    let (keys, all_keys) = keys::rows(history, first);
+    // Requests have their keys inside their values, so the table would count only the final reads.
+    let (keys, all_keys) = if record.has_open_load() { (Vec::new(), 0) } else { keys::rows(history, first) };
     let has_latency = !is_untimed && !history.is_empty();
 
     Report {

@@ -296,8 +296,8 @@ impl ShrunkRecord {
         match self.faults[1] + self.operations[1] {
             0 => "",
             _ if !self.is_minimal => "; fewer may be enough",
-            1 => "; removing it makes this failure disappear",
-            _ => "; removing any one of them makes this failure disappear",
+            1 => "; under this timing, removing it makes this failure disappear",
+            _ => "; under this timing, removing any one of them makes this failure disappear",
         }
     }
 

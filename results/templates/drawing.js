@@ -498,7 +498,7 @@ class Drawing {
       this.decades.forEach((decade, n) => pen.fillText(`${Number(`1e${decade + 3}`)} ms`, GUTTER - 4, layout.latencyTop + (n ? 4 : LATENCY - 4)));
     }
     if (layout.lane >= 12) run.laneNames.forEach((text, n) => name(text, layout.laneTop + (n + 0.5) * layout.lane, c.ink));
-    if (run.values.has(this.valued)) name(this.valued ? `key ${this.valued}` : "value", layout.valueTop + 0.5 * NODE, c.ink);
+    if (run.values.has(this.valued)) name(this.valued ? `model, key ${this.valued}` : "model's value", layout.valueTop + 0.5 * NODE, c.ink);
     run.nodes.forEach((node, n) => name(node.name, layout.nodeTop + (n + 0.5) * NODE, c.ink));
   }
 
@@ -536,6 +536,6 @@ class Drawing {
     const logs = node?.logs.filter((log) => Math.abs(this.x(log.at) - x) <= 2) ?? [];
     if (logs.length) return logs.slice(-8).map((log) => log.text).join("\n");
     const band = node?.bands.find((candidate) => candidate.from <= time && time < candidate.to);
-    return band ? `${band.state}${band.epoch ? ` of ${band.epoch}` : ""} · ${span(band.from, band.to)}` : "";
+    return band ? `${band.state}${band.epoch ? `, ${band.epoch}` : ""} · ${span(band.from, band.to)}` : "";
   }
 }

@@ -54,7 +54,7 @@ function valuesOf(run, key, selected) {
   const title = document.createElement("h3"), note = document.createElement("p"), table = document.createElement("table");
   title.textContent = key ? `Key ${key} after each operation` : "The value after each operation";
   note.className = "note";
-  note.textContent = "The operations are in an order that their times allow."
+  note.textContent = "The operations are in an order that their times allow. The values are the model's, and no node need have held them."
     + (values.illegal.size ? " ✗ marks a result that no such order of the earlier operations allows." : "")
     + (near >= 0 || values.rows.length > MOST ? ` Showing ${Math.min(to, values.rows.length) - from} of ${values.rows.length}.` : "");
   const head = table.createTHead().insertRow();

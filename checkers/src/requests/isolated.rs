@@ -101,12 +101,15 @@ pub fn isolated(attempts: &[Attempt], options: &IsolationOptions) -> Judgement {
             _ => format!("no {protected} request began while {saturated} was saturated"),
         });
     }
+    let otherwise = match usual.all {
+        0 => "; with no undisturbed time to compare, all are expected to".to_owned(),
+        all => format!(", and {:.1} % of {all} in undisturbed times", 100.0 * usual.share()),
+    };
     let sentence = format!(
-        "{:.1} % of {} {protected} requests succeeded while {saturated} was saturated for {}, otherwise {:.1} %",
+        "{:.1} % of {} {protected} requests succeeded while {saturated} was saturated for {}{otherwise}",
         100.0 * pressed.share(),
         pressed.all,
         seconds(windows * window),
-        100.0 * usual.share(),
     );
     // Rounded down, so that one failure among a few requests proves nothing.
     let required = (f64::from(options.percent) / 100.0 * usual.share() * pressed.all as f64).floor();
@@ -149,7 +152,7 @@ mod tests {
         assert_eq!(name(&judged), "not-isolated");
         assert_eq!(
             judged.sentence,
-            "75.0 % of 100 critical requests succeeded while batch was saturated for 1.0 s, otherwise 100.0 %"
+            "75.0 % of 100 critical requests succeeded while batch was saturated for 1.0 s, and 100.0 % of 900 in undisturbed times"
         );
     }
 

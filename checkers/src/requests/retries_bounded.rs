@@ -124,7 +124,7 @@ pub fn retries_bounded(attempts: &[Attempt], options: &RetryOptions) -> Judgemen
             };
             let proof = most_retried(attempts, worst, |attempt| callers[&*attempt.caller].tier == number);
             let sentence = format!(
-                "{name} sent {} retries for {} new requests within {}; the budget is {} per 100 requests, and {} more",
+                "{name} sent {} retries for {} new requests within {}; the check allows {} per 100 requests, and {} more",
                 worst.retries,
                 worst.requests,
                 seconds(attempts[worst.to].start - attempts[worst.from].start),
@@ -213,7 +213,7 @@ mod tests {
         let judged = retries_bounded(&log(3, 3), &RetryOptions { percent: 200, ..RetryOptions::default() });
         assert_eq!(
             judged.sentence,
-            "service sent 800 retries for 100 new requests within 990 ms; the budget is 200 per 100 requests, and 10 more"
+            "service sent 800 retries for 100 new requests within 990 ms; the check allows 200 per 100 requests, and 10 more"
         );
         assert_eq!(judged.verdict.anomalies()[0].proof.len(), 9);
     }

@@ -77,9 +77,15 @@ impl Band<'_> {
         version + &self.state.word()
     }
 
+    /// Only an exclusive role ends with its epoch. Other nodes can go on to the next one without a report.
+    pub fn epoch_words(&self) -> Option<String> {
+        let is_exclusive = matches!(self.state, State::Holds(_) | State::HoldsStill(_));
+        self.epoch.map(|epoch| if is_exclusive { epoch.to_string() } else { format!("as of {epoch}") })
+    }
+
     /// Example: `v2 leader, term 3`.
     pub fn words(&self) -> String {
-        let epoch = self.epoch.map(|epoch| format!(", {epoch}")).unwrap_or_default();
+        let epoch = self.epoch_words().map(|epoch| format!(", {epoch}")).unwrap_or_default();
         self.word() + &epoch
     }
 }

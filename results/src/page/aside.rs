@@ -193,10 +193,10 @@ fn regions(record: &RunRecord, plan: &Json) -> Option<Fact> {
 
 fn recovery(record: &RunRecord) -> Fact {
     let after = match record.phases.recovered {
+        _ if !record.recovered => "no".to_owned(),
         _ if record.anomalies.iter().any(|anomaly| anomaly.name == "metastable-failure") => {
             "only after the load had ended".to_owned()
         }
-        _ if !record.recovered => "no".to_owned(),
         Some(recovered) => {
             format!("within {} s after the faults ended", seconds(recovered.saturating_sub(record.phases.healed)))
         }
@@ -215,7 +215,7 @@ fn claims(record: &RunRecord, explanation: Option<&Explanation>) -> Vec<Claim> {
             summary: visible(&claim.summary),
             class: if was_broken(claim) { VerdictWord::Invalid } else { claim.verdict }.as_str(),
             verdict: match claim.verdict {
-                VerdictWord::Valid if was_broken(claim) => "✗ broken before shrinking",
+                VerdictWord::Valid if was_broken(claim) => "✗ failed before shrinking",
                 VerdictWord::Valid => "✓ held",
                 VerdictWord::Unknown if record.unexercised().any(|idle| idle == claim.claim) => "– not exercised",
                 VerdictWord::Unknown => "? undecided",
@@ -237,14 +237,14 @@ fn claims_note(record: &RunRecord, explanation: Option<&Explanation>) -> Option<
     let have_others_held = held > 0 && held + broken.len() == record.claims.len();
     match &broken[..] {
         _ if explanation.is_some_and(|explanation| explanation.has_lost_harm(record)) => {
-            Some("Clients saw harm in the original run. The shrunk run shows only the violation inside the system.")
+            Some("Clients saw harm in the original run that the shrunk run does not show.")
         }
         [] if held > 0 => Some(match record.anomalies.iter().find(|anomaly| anomaly.claimed)?.name.as_str() {
             "no-recovery" => {
-                "Invalid all the same: after the faults, a request never succeeded. All answers were right."
+                "Invalid all the same: at the end, a request did not succeed in time. All answers were right."
             }
             "panic" | "failure" => "Invalid all the same: a node crashed. What clients were told was right.",
-            _ => "Invalid all the same: the failure is inside the system, and no result of this run shows it.",
+            _ => "Invalid all the same: a check inside the system failed.",
         }),
         [_, ..] if broken.iter().all(|claim| is_at_risk(record, &claim.claim)) => {
             Some("At risk: an invariant that protects this guarantee was broken, but no result of this run shows it.")
@@ -286,9 +286,10 @@ fn others(analysis: &Analysis<'_>) -> Vec<Other> {
     let is_failing = |anomaly: &AnomalyRecord| failing.is_some_and(|first| std::ptr::eq(first, anomaly));
     for anomaly in record.anomalies.iter().filter(|anomaly| !is_failing(anomaly) && !is_counted(anomaly)) {
         let (name, breaks) = (both_names(anomaly, history), visible(&anomaly.breaks));
-        let is_repeated = failing.is_some_and(|first| first.sentence == anomaly.sentence);
+        let is_repeated =
+            failing.is_some_and(|first| first.sentence == anomaly.sentence) && !anomaly.operations.is_empty();
         let sentence = match is_repeated {
-            true => "in the same operations as above".to_owned(),
+            true => "in the same operations as the main failure".to_owned(),
             false => shortened(&anomaly.sentence, 400),
         };
         let same = others.iter_mut().find(|other| other.sentence == sentence && other.claimed == anomaly.claimed);

@@ -22,7 +22,11 @@ impl<'a> Circumstances<'a> {
         let began = || record.applied_faults.iter().filter(|fault| fault.began.is_some());
         // Those of a reduced plan belong to the failure even if they had ended.
         if record.is_reduced() {
-            let title = if record.is_minimal() { "Faults that the failure needs" } else { "Remaining faults" };
+            let title = if record.is_minimal() {
+                "Faults that the failure needs under this timing"
+            } else {
+                "Remaining faults"
+            };
             return Circumstances::new(title, began().collect(), "None: it also happens without any fault.");
         }
         let active = witness.faults(&record.applied_faults);

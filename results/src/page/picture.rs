@@ -102,7 +102,7 @@ fn witness_chart(scene: &Scene<'_>, witness: &Witness, zones: &[ZoneRecord], edg
         canvas.moment(at);
     }
     let title = match (proofs.is_empty(), edges.is_empty()) {
-        (true, _) => "The cluster at the time of the anomaly",
+        (true, _) => "The cluster when the anomaly was found",
         (false, true) => "Operations that prove the anomaly",
         (false, false) => "Operations that prove the anomaly, with ordering constraints",
     };
@@ -121,16 +121,16 @@ pub fn of_run(scene: &Scene<'_>, history: &History) -> String {
     let axis = Axis::new(0.0, end.max(1_000_000) as f64);
     let faults: Vec<&FaultRecord> = record.applied_faults.iter().filter(|fault| fault.began.is_some()).collect();
     let mut canvas = Canvas::begin(axis, scene, &faults);
-    if !record.nodes.is_empty() {
+    if !record.nodes.is_empty() && !faults.is_empty() {
         canvas.mark("phase", record.phases.healed, "healed", "end");
     }
-    if let Some(recovered) = record.phases.recovered {
+    if let Some(recovered) = record.phases.recovered.filter(|_| !faults.is_empty()) {
         canvas.mark("phase", recovered, "recovered", "start");
     }
     canvas.y += 16.0;
     if let Some(last) = last_answer(history).filter(|_| !record.recovered) {
         canvas.strips_end = canvas.y;
-        let text = format!("last answer {}", seconds(last));
+        let text = format!("{} {}", labels::LAST_ANSWER, seconds(last));
         let has_room = canvas.axis.x(last) > LEFT + CHARACTER * text.len() as f64;
         canvas.mark("moment", last, &text, if has_room { "end" } else { "start" });
         canvas.y += 20.0;

@@ -163,7 +163,7 @@ fn summary(analysis: &Analysis<'_>, witness: Option<&Witness>) -> String {
         grouped(info as u64),
         counted(record.applied_faults.len() as u64, "fault"),
     );
-    if let Some(witness) = witness {
+    if let Some(witness) = witness.filter(|witness| !witness.proofs.is_empty()) {
         words.push_str(&format!(" The anomaly lies between {} and {} s.", seconds(witness.from), seconds(witness.to)));
     }
     words
@@ -363,7 +363,7 @@ fn nodes(analysis: &Analysis<'_>, unit: u64) -> Vec<NodeBands> {
             bands: bands
                 .iter()
                 .map(|band| {
-                    let epoch = band.epoch.map(|epoch| epoch.to_string());
+                    let epoch = band.epoch_words();
                     (band.from / unit, band.to / unit, band.state.class(), band.word(), epoch)
                 })
                 .collect(),
@@ -373,7 +373,7 @@ fn nodes(analysis: &Analysis<'_>, unit: u64) -> Vec<NodeBands> {
 
 fn phases(record: &RunRecord, unit: u64) -> Vec<(u64, &'static str)> {
     let phases = &record.phases;
-    if record.nodes.is_empty() {
+    if record.nodes.is_empty() || record.applied_faults.iter().all(|fault| fault.began.is_none()) {
         return Vec::new();
     }
     let mut marks = vec![(phases.healed / unit, "healed")];

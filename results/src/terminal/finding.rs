@@ -58,7 +58,12 @@ pub fn explained_finding(
         lines.extend(record.mixed_versions.iter().flat_map(|mixed| labelled("Version", &mixed.describe(), 1)));
     }
     if let (Some(needs), Some(shrunk)) = (record.needs(), &record.shrunk) {
-        let doubt = if shrunk.is_minimal { "" } else { shrunk.minimality() };
+        let timings = explanation.and_then(|explanation| explanation.timings);
+        let doubt = match timings {
+            _ if !shrunk.is_minimal => shrunk.minimality(),
+            Some(timings) if !timings.can_show_causes() => ", under this timing",
+            _ => "",
+        };
         lines.extend(labelled("Needs", &(needs + doubt), 2));
     }
     lines.extend(explanation.and_then(Explanation::steadiness).iter().flat_map(|words| labelled("Timing", words, 1)));

@@ -137,7 +137,7 @@ fn a_panic_is_shown_with_its_time_faults_and_trace() {
         "raft-kv in mode log: a node panicked",
         "index 41 is out of range (log.rs:88)",
         "Faults around 2.107 s",
-        "Events leading up to it",
+        "Events before it",
         "truncate-below-commit (planted)",
         "class=\"moment\"",
     ] {

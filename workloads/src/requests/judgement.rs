@@ -86,7 +86,16 @@ pub(super) fn judge_recovery(history: &History, within: Duration) -> Judgement {
         let verdict = Verdict::Unknown(Undecided { reason: reason.clone() });
         return Judgement { verdict, sentence: reason, figures: Vec::new() };
     };
-    load.with_operation_ids(recovers(&load.attempts, &RecoveryOptions { within, ..RecoveryOptions::after(trigger) }))
+
+    let mut judgement = recovers(&load.attempts, &RecoveryOptions { within, ..RecoveryOptions::after(trigger) });
+    if let Verdict::Invalid(anomalies) = &mut judgement.verdict
+        && history.nemesis().iter().any(|note| &*note.function == "start-upgrade")
+    {
+        for anomaly in anomalies {
+            anomaly.sentence += "; the end of an upgrade does not undo it";
+        }
+    }
+    load.with_operation_ids(judgement)
 }
 
 /// Checks that requests of one class are not affected by an overload of another.

@@ -274,7 +274,7 @@ pub(crate) fn pairing_of(plan: &Plan, file: &Path, programs: &Programs) -> Resul
         systems.dedup();
         let CliError(problem) = unknown("system", &plan.system, &systems);
         return Err(CliError(format!(
-            "if this is a run of a Rust test, use the command that the test printed. Here, {problem}"
+            "{problem}\nTo replay a run of a Rust test, use the command that the test printed."
         )));
     }
 

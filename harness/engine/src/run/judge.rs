@@ -157,6 +157,9 @@ fn anomalies(judged: &Judgement, mode: &ModeInfo, execution: &Execution) -> Vec<
         anomalies.extend(verdict.anomalies().iter().map(|anomaly| proved(anomaly, broken.name(), claimed, history)));
     }
 
+    // The checker adds this remark as Elle does, but it breaks nothing.
+    anomalies.retain(|anomaly| anomaly.name != NO_DEPENDENCY);
+
     if let Some(Overdue { claims, words }) = &execution.overdue {
         let is_overdue = |anomaly: &&mut AnomalyRecord| claims.iter().any(|claim| claim.name() == anomaly.breaks);
         anomalies.iter_mut().filter(is_overdue).for_each(|anomaly| anomaly.sentence += &format!(" ({words})"));
@@ -165,8 +168,7 @@ fn anomalies(judged: &Judgement, mode: &ModeInfo, execution: &Execution) -> Vec<
     // The earliest anomaly is closest to the cause.
     anomalies.shared_sort_by_key(|anomaly| {
         let is_precursor = PRECURSORS.contains(&&*anomaly.name);
-        let is_hint = anomaly.name == NO_DEPENDENCY;
-        (!anomaly.claimed, is_hint, is_precursor, anomaly.at, anomaly.operations.len())
+        (!anomaly.claimed, is_precursor, anomaly.at, anomaly.operations.len())
     });
     anomalies
 }

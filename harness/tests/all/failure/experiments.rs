@@ -8,6 +8,7 @@ use shakedown::checkers::parallel;
 use shakedown::plan::{Plan, Step};
 use shakedown::shrink::{Effort, Failure, shrink};
 use shakedown::{experiments, explain};
+use shakedown_checkers::transactions::NO_DEPENDENCY;
 use shakedown_results::VerdictWord;
 use shakedown_results::explain::explanation::{Change, Experiment, Explanation, Trial};
 
@@ -38,6 +39,10 @@ fn check(kept: &Kept, all: &[Box<dyn Pairing>]) -> Result<Option<bool>, String> 
     }
     let (failing, explanation) = investigated(pairing, plan, 1);
     let failure = Failure::with_harm(&failing).ok_or("the plan does not fail")?;
+    if failing.record.anomalies.iter().any(|anomaly| anomaly.name == NO_DEPENDENCY) {
+        return Err("a remark of the checker counts as an anomaly".to_owned());
+    }
+
     let exact = |one: &Experiment| Experiment { fails_retimed: false, ..one.clone() };
     if !explanation.experiments.iter().map(exact).eq(kept.experiments.iter().map(exact)) {
         return Err(format!("the experiments are now {:?}", explanation.experiments));

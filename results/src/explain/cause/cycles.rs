@@ -37,10 +37,7 @@ pub fn sentence(anomaly: &AnomalyRecord) -> Option<String> {
     }
     if others.len() >= CYCLE {
         let count = edges.len();
-        return Some(format!(
-            "no order of {count} transactions explains what they read: for example, {}",
-            relation(missed)
-        ));
+        return Some(format!("no order of {count} transactions is legal: for example, {}", relation(missed)));
     }
     let others: Vec<String> = others.iter().map(|edge| relation(edge)).collect();
     Some(format!("{}, although {}", relation(missed), others.join(" and ")))

@@ -16,9 +16,9 @@ impl Run {
                 format!("other requests succeed, but {operation} got no answer, or only slow failures,")
             }
             _ if self.shared.has_read_all() => {
-                format!("{waiting} of {} completed reads, but no write", plural(self.clients, "client"))
+                format!("{waiting} of {} could read, but could not write", plural(self.clients, "client"))
             }
-            _ => format!("{waiting} of {} completed no request", plural(self.clients, "client")),
+            _ => format!("{waiting} of {} had a request that did not succeed", plural(self.clients, "client")),
         };
 
         let seconds = recovery_ms as f64 / 1000.0;
