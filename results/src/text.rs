@@ -172,6 +172,8 @@ pub fn fields(fields: &Map<String, Json>) -> String {
 
 /// Formats an effect of a fault: `1 process stopped`, `paused for 813 ms`.
 fn effect(name: &str, count: u64) -> String {
+    // This key of the records also counts commands that timed out, which may have taken effect.
+    let name = if name == "commands refused" { "commands unconfirmed" } else { name };
     let stored = visible(&name.replace('_', " "));
     let Measure { name, unit, .. } = Measure::of_effect(&stored);
     let number = grouped(count);

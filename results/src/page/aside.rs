@@ -193,10 +193,10 @@ fn regions(record: &RunRecord, plan: &Json) -> Option<Fact> {
 
 fn recovery(record: &RunRecord) -> Fact {
     let after = match record.phases.recovered {
-        _ if !record.recovered => "no".to_owned(),
-        _ if record.anomalies.iter().any(|anomaly| anomaly.name == "metastable-failure") => {
+        Some(_) if record.anomalies.iter().any(|anomaly| anomaly.name == "metastable-failure") => {
             "only after the load had ended".to_owned()
         }
+        _ if !record.recovered => "no".to_owned(),
         Some(recovered) => {
             format!("within {} s after the faults ended", seconds(recovered.saturating_sub(record.phases.healed)))
         }

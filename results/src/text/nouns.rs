@@ -32,10 +32,10 @@ pub fn fault_noun(kind: &str) -> String {
         "churn" => "client churn",
         "burst" => "load burst",
         "pause-clients" => "client pause",
-        "transfer" => "leadership transfer",
+        "transfer" => "request to transfer the leadership",
         "compact" => "compaction",
-        "remove" => "node removal",
-        "reconfigure" => "membership change",
+        "remove" => "request to remove a node",
+        "reconfigure" => "request to change the members",
         "empty-cache" => "cache flush",
         "flag" => "feature flag change",
 

@@ -88,11 +88,13 @@ pub(super) fn judge_recovery(history: &History, within: Duration) -> Judgement {
     };
 
     let mut judgement = recovers(&load.attempts, &RecoveryOptions { within, ..RecoveryOptions::after(trigger) });
+    let has_note = |function: &str| history.nemesis().iter().any(|note| &*note.function == function);
     if let Verdict::Invalid(anomalies) = &mut judgement.verdict
-        && history.nemesis().iter().any(|note| &*note.function == "start-upgrade")
+        && has_note("start-upgrade")
+        && !has_note("start-rollback")
     {
         for anomaly in anomalies {
-            anomaly.sentence += "; the end of an upgrade does not undo it";
+            anomaly.sentence += "; upgraded nodes kept their new version";
         }
     }
     load.with_operation_ids(judgement)

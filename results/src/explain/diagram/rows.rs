@@ -127,7 +127,10 @@ fn content(scene: &Scene<'_>, item: &Item<'_>, transactions: &[Transaction<'_>])
         }
         Source::Log(line) => at(line.text("source"), Row { whole: content_of(line), ..plain(log_words(line)) }),
         Source::Fault(fault) => {
-            Row { title: fault.kind.clone(), until: fault.ended, ..plain(fault.description.clone()) }
+            // The cluster carries these out later, or never.
+            let is_request = matches!(&*fault.kind, "remove" | "reconfigure" | "transfer");
+            let text = fault.description.clone() + if is_request { ", requested" } else { "" };
+            Row { title: fault.kind.clone(), until: fault.ended, ..plain(text) }
         }
         Source::Invocation(proof, request) => of_operation(
             proof,

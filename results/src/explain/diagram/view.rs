@@ -99,7 +99,8 @@ impl Row {
         if let (Some(read), Some([_, arrived])) = (self.read, self.transit)
             && read.saturating_sub(arrived) >= LONG_QUEUE
         {
-            parts.push(format!("read at {}", seconds(read)));
+            let by = if self.arrows.len() > 1 { " by one" } else { "" };
+            parts.push(format!("read{by} at {}", seconds(read)));
         }
 
         let shown = (self.lanes.len() + self.arrows.len()).max(1) as u64;

@@ -28,7 +28,8 @@ impl Invariant for Agreement {
         if *first == batch {
             return Ok(());
         }
-        Err(Violation(format!("{node} and {} executed different batches with number {sequence}", seen.node())))
+        let nodes = if node == seen.node() { node.clone() } else { format!("{node} and {}", seen.node()) };
+        Err(Violation(format!("{nodes} executed different batches with number {sequence}")))
     }
 }
 

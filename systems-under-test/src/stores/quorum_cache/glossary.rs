@@ -15,6 +15,7 @@ const EVENTS: &[(&str, &str)] = &[
     ("hint-replayed", "delivered a write that it had kept for {home}"),
     ("hint-expired", "gave up a write that it had kept for {home}"),
     ("replica-repaired", "changed its copy of key {key} in a repair"),
+    ("replica-caught-up", "changed its copy of key {key} after a comparison with another replica"),
     ("write-identified", "gave a write of key {key} the number {nth} of writer {actor} (nodes count from 0)"),
 ];
 

@@ -28,7 +28,7 @@ static LONG: libc::timespec = libc::timespec { tv_sec: 0, tv_nsec: 200_000_000 }
 const PARKED_BY_STD: u32 = u32::MAX;
 
 /// A turn ends at this number of yields. A lock of parking_lot yields up to seven times for itself, and up to seven times for
-/// each queue of waiting threads. All simulations share the queues, so these yields must not end a turn.
+/// each try at a queue of waiting threads. All simulations share the queues, so these yields must not end a turn.
 pub const YIELDS: u32 = 64;
 
 thread_local! {
