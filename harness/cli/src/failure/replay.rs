@@ -273,9 +273,7 @@ pub(crate) fn pairing_of(plan: &Plan, file: &Path, programs: &Programs) -> Resul
         let mut systems: Vec<&str> = others.iter().map(|pairing| pairing.system().name.as_str()).collect();
         systems.dedup();
         let CliError(problem) = unknown("system", &plan.system, &systems);
-        return Err(CliError(format!(
-            "{problem}\nTo replay a run of a Rust test, use the command that the test printed."
-        )));
+        return Err(CliError(format!("{problem} (for a run of a Rust test, use the command that the test printed)")));
     }
 
     let workloads: Vec<&str> = served.iter().map(|pairing| pairing.workload()).collect();
