@@ -39,10 +39,6 @@ fn check(kept: &Kept, all: &[Box<dyn Pairing>]) -> Result<Option<bool>, String> 
     }
     let (failing, explanation) = investigated(pairing, plan, 1);
     let failure = Failure::with_harm(&failing).ok_or("the plan does not fail")?;
-    if failing.record.anomalies.iter().any(|anomaly| anomaly.name == NO_DEPENDENCY) {
-        return Err("a remark of the checker counts as an anomaly".to_owned());
-    }
-
     let exact = |one: &Experiment| Experiment { fails_retimed: false, ..one.clone() };
     if !explanation.experiments.iter().map(exact).eq(kept.experiments.iter().map(exact)) {
         return Err(format!("the experiments are now {:?}", explanation.experiments));
@@ -102,6 +98,15 @@ fn the_explanation_does_not_depend_on_the_number_of_threads() {
         assert!(one.nearest.is_some() && one.timings.is_some(), "{defect}");
         assert_eq!(one, three);
     }
+}
+
+#[test]
+fn an_empty_dependency_graph_is_not_an_anomaly() {
+    let plan: Plan = serde_json::from_str(include_str!("experiments/no-dependencies.json")).expect("it is a plan");
+    let run = serving(&plan.system, &plan.workload).run(plan).expect("the plan is valid");
+
+    assert_eq!(run.record.verdict, VerdictWord::Invalid);
+    assert!(run.record.anomalies.iter().all(|anomaly| anomaly.name != NO_DEPENDENCY));
 }
 
 #[test]
