@@ -102,7 +102,7 @@ pub fn isolated(attempts: &[Attempt], options: &IsolationOptions) -> Judgement {
         });
     }
     let otherwise = match usual.all {
-        0 => "; with no undisturbed time to compare, all are expected to".to_owned(),
+        0 => "; there was no undisturbed period, so the baseline is 100 %".to_owned(),
         all => format!(", and {:.1} % of {all} in undisturbed times", 100.0 * usual.share()),
     };
     let sentence = format!(

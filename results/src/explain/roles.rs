@@ -77,7 +77,7 @@ impl Band<'_> {
         version + &self.state.word()
     }
 
-    /// Only an exclusive role ends with its epoch. Other nodes can go on to the next one without a report.
+    /// Returns `term 3` for a leader, and `as of term 3` for other nodes, which may not report a later term.
     pub fn epoch_words(&self) -> Option<String> {
         let is_exclusive = matches!(self.state, State::Holds(_) | State::HoldsStill(_));
         self.epoch.map(|epoch| if is_exclusive { epoch.to_string() } else { format!("as of {epoch}") })

@@ -75,6 +75,8 @@ pub struct Other {
     pub name: String,
     pub breaks: String,
     pub claimed: bool,
+    /// True if only an invariant that protects the guarantee was broken.
+    pub is_risk: bool,
     pub sentence: String,
     pub indices: Vec<u64>,
     pub more: usize,
@@ -305,6 +307,7 @@ fn others(analysis: &Analysis<'_>) -> Vec<Other> {
             name,
             breaks,
             claimed: anomaly.claimed,
+            is_risk: is_at_risk(record, &anomaly.breaks),
             sentence,
             indices: anomaly.operations.iter().copied().take(INDICES).collect(),
             more: anomaly.operations.len().saturating_sub(INDICES),

@@ -121,11 +121,13 @@ pub fn of_run(scene: &Scene<'_>, history: &History) -> String {
     let axis = Axis::new(0.0, end.max(1_000_000) as f64);
     let faults: Vec<&FaultRecord> = record.applied_faults.iter().filter(|fault| fault.began.is_some()).collect();
     let mut canvas = Canvas::begin(axis, scene, &faults);
-    if !record.nodes.is_empty() && !faults.is_empty() {
-        canvas.mark("phase", record.phases.healed, "healed", "end");
-    }
-    if let Some(recovered) = record.phases.recovered.filter(|_| !faults.is_empty()) {
-        canvas.mark("phase", recovered, "recovered", "start");
+    if !faults.is_empty() {
+        if !record.nodes.is_empty() {
+            canvas.mark("phase", record.phases.healed, "healed", "end");
+        }
+        if let Some(recovered) = record.phases.recovered {
+            canvas.mark("phase", recovered, "recovered", "start");
+        }
     }
     canvas.y += 16.0;
     if let Some(last) = last_answer(history).filter(|_| !record.recovered) {

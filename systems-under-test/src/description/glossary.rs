@@ -59,7 +59,7 @@ pub const LOG_INVARIANTS: &[Meaning] = &[
     .with_rule("a restarted node must have its vote and all entries that it acknowledged"),
     Meaning::new(
         "current-reads",
-        "Stale read",
+        "Read allowed too early",
         "the client can miss writes that had been acknowledged before it asked",
     )
     .with_rule("a read must wait for all entries applied before it arrived"),

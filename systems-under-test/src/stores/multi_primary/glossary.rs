@@ -13,11 +13,7 @@ const EVENTS: &[(&str, &str)] = &[
 
 const INVARIANTS: &[Meaning] = &[
     Meaning::new("strong-convergence", "Replicas differ", "clients can now get different answers from different nodes"),
-    Meaning::new(
-        "later-writes-win",
-        "Newer write without a later stamp",
-        "nodes can drop the write, even if its client is told that it succeeded",
-    ),
+    Meaning::new("later-writes-win", "Newer write without a later stamp", "an acknowledged write can be lost"),
 ];
 
 pub(super) fn glossary() -> Glossary {

@@ -7,7 +7,7 @@ use crate::description::glossary::{DISK, ELECTIONS, LOG, LOG_INVARIANTS};
 const EVENTS: &[(&str, &str)] = &[
     ("leadership-handed-over", "told {to} to take over in term {term}"),
     ("learner-promoted", "made {learner} a voter"),
-    ("log-found-behind", "took a candidate's log, up to entry {its_end}, for older than its own"),
+    ("log-found-behind", "judged a candidate's log (last entry {its_end}) to be older than its own"),
     ("configuration-changed", "proposed a step of a membership change; voters after this step: {voters}"),
     ("configuration-truncated", "removed a change of the members with the entries of its log from {from} on"),
     ("older-term-on-majority", "saw an entry of an older term on a majority of disks"),
