@@ -29,7 +29,10 @@ mod worth;
 pub fn shakedown(folder: &Path, arguments: &[&str]) -> Output {
     // Without this variable of cargo, the printed commands are those of an installed program.
     let mut command = Command::new(env!("CARGO_BIN_EXE_shakedown"));
-    command.args(arguments).current_dir(folder).env_remove("CARGO_MANIFEST_DIR").output().unwrap()
+    command.env_remove("CARGO_MANIFEST_DIR");
+    // The tests of `init` name a repository that does not exist, for which cargo would wait ten seconds.
+    command.env("CARGO_NET_RETRY", "0");
+    command.args(arguments).current_dir(folder).output().unwrap()
 }
 
 fn text(bytes: &[u8]) -> &str {

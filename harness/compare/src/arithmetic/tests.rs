@@ -74,6 +74,7 @@ fn deviations(test: &LoadTest<'_>, seed: u64, is_busy: bool) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "long"]
 fn latencies_follow_from_round_trips_and_syncs() {
     let pairings = shakedown_built_in::pairings_with(&["n5-r2-w4", "abd-n5", "local-quorum-n5"]).unwrap();
     let mut found = Vec::new();

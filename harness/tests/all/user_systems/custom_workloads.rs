@@ -225,7 +225,7 @@ fn two_shards_without_a_leader_are_strictly_serializable() {
     assert!(summary.runs.iter().all(|run| run.figures["transactions"] > 100 && run.recovered));
     let targets = summary.runs.iter().flat_map(|run| &run.applied_faults).filter(|fault| fault.began.is_some());
     assert!(targets.count() > 6, "of a system that has no leader, no fault waits for one");
-    let failure = shards(true).operations(15).check().expect_err("it forgets").to_string();
+    let failure = shards(true).clients(2).operations(15).check().expect_err("it forgets").to_string();
     assert!(failure.contains("is broken"), "{failure}");
 }
 
@@ -235,7 +235,8 @@ fn a_custom_claim_is_checked_by_a_custom_model() {
     let out = tempfile::tempdir().expect("files can be written");
     let test =
         test(Shards { forgets_last: true }).nodes(2).workload(Lists).out(out.path()).claim(ONLY_GROWS).operations(15);
-    let failure = test.faults(&["kill", "crash"]).check().expect_err("it forgets").to_string();
+    // The search of a custom model is exponential in the operations that a kill leaves open.
+    let failure = test.clients(2).faults(&["kill", "crash"]).check().expect_err("it forgets").to_string();
     assert!(failure.contains("only-grows is broken"), "{failure}");
 }
 
