@@ -20,6 +20,10 @@ pub trait Observation {
     fn position(&self) -> usize {
         0
     }
+    /// The number of nodes in the run, including those that have reported nothing, if it is known.
+    fn cluster_size(&self) -> Option<usize> {
+        None
+    }
 }
 
 /// A property of a system that is checked at every event.

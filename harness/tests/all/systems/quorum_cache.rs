@@ -216,6 +216,22 @@ fn late_messages_are_ignored() {
     }
 }
 
+#[test]
+fn the_first_write_of_a_run_needs_its_quorum_too() {
+    let pairing = serving(NAME, "registers");
+    let defect = Some("hints-count-in-strict".to_owned());
+    let scenario = Scenario { defect, nodes: Some(3), ..Scenario::new(NAME, "hints-extra") };
+    let mut plan = pairing.draw(&scenario, 0).expect("the plan is valid");
+
+    let sides = vec![names(&["n1"]), names(&["n2"]), names(&["n3"])];
+    plan.faults = vec![at(0, 0, 1_000, FaultKind::Partition(Partition { sides }))];
+    let write = Step { after_ms: 5, operation: json!({"f": "write", "key": 0, "value": 1}) };
+    plan.clients = vec![ClientPlan { operations: vec![write] }];
+
+    let anomalies = pairing.run(plan).expect("the plan is valid").record.anomalies;
+    assert!(anomalies.iter().any(|anomaly| anomaly.sentence.contains("only 1 of 3 replicas")), "{anomalies:?}");
+}
+
 /// A write asks the next replica for its stamp before the handover, and gets too old a stamp if that answer counts later.
 #[test]
 fn an_answer_counts_only_in_its_own_ring() {

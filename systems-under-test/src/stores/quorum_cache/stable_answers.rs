@@ -16,6 +16,7 @@ pub struct StableAnswers {
     writes: usize,
     /// True if reads are atomic.
     reads: bool,
+    /// The nodes that have stored something: a lower bound for a cluster of unknown size.
     nodes: BTreeSet<String>,
     /// The smallest number of members that the ring has had. A ring of two has only two copies.
     members: usize,
@@ -50,14 +51,15 @@ impl StableAnswers {
         StableAnswers { members: copies, ..self }
     }
 
-    fn copies(&self) -> usize {
-        self.nodes.len().min(self.members)
+    fn copies(&self, seen: &dyn Observation) -> usize {
+        seen.cluster_size().unwrap_or(self.nodes.len()).min(self.members)
     }
 
     /// Checks the acknowledged writes once a node has restored the data of its lost disk. If a write counted the copy
     /// on that disk, another replica still has it, and the node has restored it from there.
-    fn check_restored(&self, node: &str) -> Result<(), Violation> {
-        let needed = self.writes.min(self.copies());
+    fn check_restored(&self, seen: &dyn Observation) -> Result<(), Violation> {
+        let node = seen.node();
+        let needed = self.writes.min(self.copies(seen));
         for (key, version) in &self.acknowledged {
             let holders =
                 self.on_disk.get(key).map_or(0, |on_disk| on_disk.values().filter(|held| *held >= version).count());
@@ -89,12 +91,12 @@ impl Invariant for StableAnswers {
             }
             "refilled" => {
                 self.restoring.remove(seen.node());
-                return self.check_restored(seen.node());
+                return self.check_restored(seen);
             }
             _ => {}
         }
         let (Some(key), Some(version)) = (seen.number("key"), seen.number("version")) else { return Ok(()) };
-        let copies = self.copies();
+        let copies = self.copies(seen);
         let stored = self.stored.entry(key).or_default();
         if seen.event() == "stored" {
             if !self.nodes.contains(seen.node()) {

@@ -129,6 +129,10 @@ impl Observation for Observed<'_> {
         self.event.text(field)
     }
 
+    fn cluster_size(&self) -> Option<usize> {
+        Some(self.nodes.len())
+    }
+
     fn position(&self) -> usize {
         self.position
     }
