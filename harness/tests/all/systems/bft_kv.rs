@@ -21,6 +21,14 @@ fn pinned(system: &'static str, mode: &str, nodes: u32, faults: Vec<Fault>) -> P
     Pinned { pairing: serving(system, "kv"), scenario, lost: None, faults }
 }
 
+#[test]
+fn a_message_of_a_twin_to_the_other_side_counts_as_lost() {
+    let lost = |fault| pinned(NAME, "ordered", 4, vec![fault]).run(None, 0).record.messages.lost;
+
+    assert_eq!(lost(twin(&["n1"], &[], &[])), 0);
+    assert!(lost(twin(&["n1"], &["n3"], &["n4"])) > 0);
+}
+
 /// Two nodes of four can give each side of a split cluster a quorum. So can one node of three, if a majority is enough.
 #[test]
 #[ignore = "long"]

@@ -282,6 +282,11 @@ impl Fabric {
         }
     }
 
+    /// Records that a message was due, but no process of its receiver is linked to the sender.
+    pub fn count_loss(&mut self) {
+        self.counts.lost += 1;
+    }
+
     fn in_order(&mut self, direction: usize, due: u64, carriage: Carriage) -> Due {
         let last = &mut self.streams[direction];
         *last = due.max(*last + u64::from(carriage == Carriage::StreamEnd));

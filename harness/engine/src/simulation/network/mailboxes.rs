@@ -256,16 +256,24 @@ impl Mailboxes {
         }
 
         in_flight.deliver_until(step + 1, |datagram| {
-            fabric.deliver(rules, datagram.message, step);
             if let Some((udp, number)) = udp.as_mut().zip(datagram.on_link) {
                 udp.in_transit.insert(number, Transit::Arrives);
             }
             let (host, number) = datagram.to;
+            let mut is_bound = false;
             let mut port = |is_second| {
                 let process = Instance { host, is_second };
-                ports.get(&(process, number)).filter(|_| rules.are_linked(datagram.from.0, process))
+                let port = ports.get(&(process, number))?;
+                is_bound = true;
+                rules.are_linked(datagram.from.0, process).then_some(port)
             };
             let (first, second) = (port(false), if *has_twins { port(true) } else { None });
+            if is_bound && first.or(second).is_none() {
+                fabric.count_loss();
+                return;
+            }
+
+            fabric.deliver(rules, datagram.message, step);
             if let Some(second) = second {
                 lock(second).receive(datagram.clone());
             }
