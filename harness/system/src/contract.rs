@@ -59,7 +59,7 @@ pub type Failure = Box<dyn Error>;
 /// | event | emitted by | effect |
 /// | --- | --- | --- |
 /// | `tracing::info!(event = "role", role = "leader", term = 3)` | a node whose role changes; `term` (or `epoch`) orders successive holders | lanes in the report; faults target the holder of a role listed in [`Properties::roles`] |
-/// | `tracing::info!(event = "answered", node = "n2", role = "leader", term = 3)` | a client that gets a response | the report names the node that answered each operation of a proof |
+/// | `tracing::info!(event = "answered", node = "n2", role = "leader", term = 3)` | a client, for the response that completes its operation | the report names the node that answered each operation of a proof |
 /// | any name in [`Properties::moments`] and [`Properties::frequent_moments`] | a node | faults can be triggered by it |
 /// | any name in [`Properties::marks`] | a node | counted in every run, to show which code paths were exercised |
 ///

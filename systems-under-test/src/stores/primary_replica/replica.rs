@@ -373,13 +373,8 @@ impl Replica {
 
     fn apply(&mut self, out: &mut Vec<Output>) {
         while self.applied < self.commit {
-            let (answer, change) = self.apply_next();
+            let (answer, change) = self.apply_next(out);
             let index = self.applied;
-            let (epoch, chain) = self.entry_at(index);
-            out.push(Output::Tell(ReplicaEvent::Applied(index, epoch, chain, change)));
-            if self.late.as_ref().is_some_and(|(late, _)| *late == index) {
-                out.push(Output::Tell(ReplicaEvent::DefectBit));
-            }
             let Some((client, request)) = self.waiting.remove(&index) else { continue };
             let answer = answer.unwrap_or(StoreAnswer::Redirect(None));
             self.answers.push_back(clients::Answer { index, client, request, answer, is_write: change.is_some() });
@@ -387,22 +382,31 @@ impl Replica {
     }
 
     /// Applies the next entry. Returns the answer for its client, and the changed key with a digest of its value.
-    fn apply_next(&mut self) -> (Option<StoreAnswer>, Option<(u32, i64)>) {
+    fn apply_next(&mut self, out: &mut Vec<Output>) -> (Option<StoreAnswer>, Option<(u32, i64)>) {
         self.applied += 1;
-        if let Some((_, late)) = self.late.take_if(|(index, _)| *index + 1 < self.applied) {
-            self.machine.apply(0, &late, 0);
+        if let Some((index, late)) = self.late.take_if(|(index, _)| *index + 1 < self.applied) {
+            let change = self.machine.apply(0, &late, 0).change;
+            self.tell_applied(index, change, out);
         }
         let Some(Entry { term, payload: Payload::Command(command) }) = self.log.get(self.applied) else {
+            self.tell_applied(self.applied, None, out);
             return (None, None);
         };
         if let Some((command, change)) = self.swapped(command) {
             self.late = Some((self.applied, command));
+            out.push(Output::Tell(ReplicaEvent::DefectBit));
             return (None, Some(change));
         }
         // A session is identified by the epoch and index of its entry. The index alone could repeat that of a session
         // that a failover lost.
         let applied = self.machine.apply(term << 32 | self.applied, command, 0);
+        self.tell_applied(self.applied, applied.change, out);
         (applied.answer, applied.change)
+    }
+
+    fn tell_applied(&self, index: Index, change: Option<(u32, i64)>, out: &mut Vec<Output>) {
+        let (epoch, chain) = self.entry_at(index);
+        out.push(Output::Tell(ReplicaEvent::Applied(index, epoch, chain, change)));
     }
 
     /// With a planted defect, a replica applies the last two writes of a batch in the wrong order, and a read between

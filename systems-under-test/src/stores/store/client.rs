@@ -135,7 +135,10 @@ impl<P: StorePacket, T: Trust<P>> StoreClient<P, T> {
         };
         match self.asker.ask_nodes(&questions, timeout, accept).await {
             Some((reply, step)) => {
-                reply.iter().for_each(|reply| self.report_answer(reply));
+                // Other replies only open a session, or send the client elsewhere.
+                if let (Some(reply), Step::Done(_)) = (&reply, &step) {
+                    self.report_answer(reply);
+                }
                 step
             }
             None => self.time_out(),

@@ -10,14 +10,21 @@ pub(super) fn mixture(anomalies: &[AnomalyRecord], execution: &Execution, nodes:
     let at = anomalies.iter().find(|anomaly| anomaly.claimed)?.at.unwrap_or(u64::MAX);
     let mut versions = vec![1; nodes.len()];
     let mut mixed: Option<MixedVersions> = None;
-    for event in execution.installations().filter(|event| event.time <= at) {
-        let (Some(version), Some(number)) = (versions.get_mut(event.host), event.number("version")) else { continue };
-        *version = number as u32;
+
+    let installations: Vec<_> = execution.installations().filter(|event| event.time <= at).collect();
+    for simultaneous in installations.chunk_by(|one, next| one.time == next.time) {
+        for event in simultaneous {
+            if let (Some(version), Some(number)) = (versions.get_mut(event.host), event.number("version")) {
+                *version = number as u32;
+            }
+        }
+
+        let time = simultaneous[0].time;
         if versions.iter().any(|version| *version != versions[0]) {
             let versions = nodes.iter().cloned().zip(versions.iter().copied()).collect();
-            mixed = Some(MixedVersions { versions, from: event.time, until: None });
+            mixed = Some(MixedVersions { versions, from: time, until: None });
         } else if let Some(mixed) = &mut mixed {
-            mixed.until.get_or_insert(event.time);
+            mixed.until.get_or_insert(time);
         }
     }
     mixed

@@ -80,11 +80,13 @@ impl Replica {
         self.durable = self.durable.min(from - 1);
         self.commit = self.commit.min(from - 1);
         self.checkpoint.take_if(|(index, _)| *index >= from);
+        self.late.take_if(|(index, _)| *index >= from);
         if self.applied >= from {
             self.machine = self.base.clone();
             self.applied = self.log.base().index;
             while self.applied < from - 1 {
-                self.apply_next();
+                // Observers have seen these entries already.
+                self.apply_next(&mut Vec::new());
             }
         }
     }
