@@ -30,6 +30,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::record::versions::MixedVersions;
+use crate::text::grouped;
 
 /// The schema of [`RunRecord`].
 pub const RUN_SCHEMA: &str = "shakedown/run/1";
@@ -306,7 +307,7 @@ impl ShrunkRecord {
         let of = |[before, left]: [usize; 2], what: &str| match (before, left) {
             (_, 0) => format!("no {what}s"),
             (before, left) if before <= left => format!("{left} {what}{}", if left == 1 { "" } else { "s" }),
-            (before, left) => format!("{left} of {} {what}s", crate::text::grouped(before as u64)),
+            (before, left) => format!("{} of {} {what}s", grouped(left as u64), grouped(before as u64)),
         };
         let nodes =
             if self.nodes[0] == self.nodes[1] { String::new() } else { format!(", on {}", of(self.nodes, "node")) };

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::user_requests::{UserRequest, ends_are_known, user_requests};
-use super::{Attempt, AttemptOutcome, Judgement, Trigger, nanoseconds, seconds};
+use super::{Attempt, AttemptOutcome, Judgement, Trigger, nanoseconds};
 
 /// Options of [`isolated`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -106,10 +106,9 @@ pub fn isolated(attempts: &[Attempt], options: &IsolationOptions) -> Judgement {
         all => format!(", and {:.1} % of {all} in undisturbed times", 100.0 * usual.share()),
     };
     let sentence = format!(
-        "{:.1} % of {} {protected} requests succeeded while {saturated} was saturated for {}{otherwise}",
+        "{:.1} % of {} {protected} requests succeeded while {saturated} was saturated (not counting outages){otherwise}",
         100.0 * pressed.share(),
         pressed.all,
-        seconds(windows * window),
     );
     // Rounded down, so that one failure among a few requests proves nothing.
     let required = (f64::from(options.percent) / 100.0 * usual.share() * pressed.all as f64).floor();
@@ -152,7 +151,7 @@ mod tests {
         assert_eq!(name(&judged), "not-isolated");
         assert_eq!(
             judged.sentence,
-            "75.0 % of 100 critical requests succeeded while batch was saturated for 1.0 s, and 100.0 % of 900 in undisturbed times"
+            "75.0 % of 100 critical requests succeeded while batch was saturated (not counting outages), and 100.0 % of 900 in undisturbed times"
         );
     }
 

@@ -40,7 +40,7 @@ impl Aside {
             facts: timing.into_iter().chain(facts).chain(regions(record, plan)).collect(),
             claims: claims(record, analysis.explanation),
             claims_note: claims_note(record, analysis.explanation),
-            fingerprint: record.fingerprint.iter().map(|level| visible(level)).collect(),
+            fingerprint: fingerprint(record),
             above: above(record),
             others: others(analysis),
         }
@@ -196,7 +196,7 @@ fn regions(record: &RunRecord, plan: &Json) -> Option<Fact> {
 fn recovery(record: &RunRecord) -> Fact {
     let after = match record.phases.recovered {
         Some(_) if record.anomalies.iter().any(|anomaly| anomaly.name == "metastable-failure") => {
-            "only after the load had ended".to_owned()
+            "not while the load lasted".to_owned()
         }
         _ if !record.recovered => "no".to_owned(),
         Some(recovered) => {
@@ -261,6 +261,15 @@ fn claims_note(record: &RunRecord, explanation: Option<&Explanation>) -> Option<
 fn is_at_risk(record: &RunRecord, claim: &str) -> bool {
     let mut broken = record.anomalies.iter().filter(|anomaly| anomaly.claimed && anomaly.breaks == claim).peekable();
     broken.peek().is_some() && broken.all(|anomaly| is_precaution(record, anomaly))
+}
+
+/// A history can satisfy a level although it shows too little to decide the claim.
+fn fingerprint(record: &RunRecord) -> Vec<String> {
+    let words = |level: &String| {
+        let is_open = record.claims.iter().any(|claim| claim.claim == *level && claim.verdict == VerdictWord::Unknown);
+        visible(level) + if is_open { " (only as far as the history goes)" } else { "" }
+    };
+    record.fingerprint.iter().map(words).collect()
 }
 
 fn above(record: &RunRecord) -> Vec<Above> {

@@ -2,7 +2,7 @@
 //! knowledge of the other nodes was.
 //!
 //! ```text
-//!   n1  ──●────────────────────░░░░░░░░░░░░░░░░░░░░░      n2 could not know about these events on n1
+//!   n1  ──●────────────────────░░░░░░░░░░░░░░░░░░░░░      no node had told n2 of these events on n1
 //!          ╲                                       ╎
 //!   n2  ────●──────────────────────────────────────A      when it answered A
 //! ```
@@ -101,7 +101,7 @@ impl<'a> Knowledge<'a> {
         });
         let unknown: Vec<String> = unknown.collect();
         format!(
-            "When {} answered {} at {} s, it could not know about {}: no message from then had reached it, directly or through other nodes.",
+            "When {} answered {} at {} s, no chain of messages between nodes had brought it news of {}.",
             visible(self.node),
             self.letter,
             seconds(self.at),

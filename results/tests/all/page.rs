@@ -244,7 +244,7 @@ fn a_client_with_a_new_process_number_keeps_its_lane() {
 #[test]
 fn a_failure_shows_what_the_answering_node_could_not_know() {
     let html = fixtures::invalid().html();
-    let known = "When n1 answered C at 1.203 s, it could not know about the last 573 ms on n2 or the last 573 ms on n3: no message from then had reached it, directly or through other nodes.";
+    let known = "When n1 answered C at 1.203 s, no chain of messages between nodes had brought it news of the last 573 ms on n2 or the last 573 ms on n3.";
     assert!(first_screen(&html).contains(known));
     assert!(unpacked(&html, "steps").contains("did not arrive"));
 }

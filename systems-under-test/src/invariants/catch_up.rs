@@ -142,7 +142,7 @@ impl Invariant for CatchUp {
         let Some(Lag { behind, ahead, missed }) = self.lag() else { return Ok(()) };
 
         Err(Violation(format!(
-            "{} did not catch up after healing: it ended at index {} of the log, but {} had applied index {}",
+            "{} did not catch up after healing: its applied index was {} at the end, but {} had applied index {} earlier",
             behind.name,
             behind.applied(),
             ahead.name,

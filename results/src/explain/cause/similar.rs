@@ -7,6 +7,7 @@ use crate::record::trace::TraceLine;
 /// Returns the `count` events up to `last` that are most similar to it, in order of time.
 pub fn leading_to<'a>(trace: &'a [TraceLine], last: &TraceLine, count: usize) -> Vec<&'a TraceLine> {
     let trace = &trace[..trace.partition_point(|line| line.time <= last.time)];
+    let trace = trace.iter().rposition(|line| line == last).map_or(trace, |position| &trace[..=position]);
     let shared = |line: &TraceLine| {
         let fields = last.fields.iter().map(|(name, value)| line.fields.get(name) == Some(value));
         [line.event == last.event, line.node == last.node].into_iter().chain(fields).collect::<Vec<bool>>()
@@ -48,5 +49,6 @@ mod tests {
         trace.push(line(90, "n3", "voted", json!({"term": 1, "candidate": "n1"})));
         trace.push(line(90, "n2", "appended", json!({"term": 1, "index": 90})));
         assert_eq!(leading_to(&trace, &trace[89], 2), [&trace[0], &trace[89]]);
+        assert_eq!(leading_to(&trace, &trace[89], 100).last(), Some(&&trace[89]));
     }
 }

@@ -146,7 +146,7 @@ fn content(scene: &Scene<'_>, item: &Item<'_>, transactions: &[Transaction<'_>])
         },
         Source::Failure => {
             let mut title = text::anomaly_words(&scene.anomaly.name);
-            if item.at >= scene.record.phases.ended {
+            if item.at.max(scene.anomaly.at.unwrap_or(0)) >= scene.record.phases.ended {
                 title += " (judged at the end)";
             }
             at(item.code, Row { title, is_wrong: true, ..plain(scene.anomaly.sentence.clone()) })

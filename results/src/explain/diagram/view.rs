@@ -105,7 +105,7 @@ impl Row {
 
         let shown = (self.lanes.len() + self.arrows.len()).max(1) as u64;
         let count = (self.count > shown).then(|| match self.is_mixed {
-            true => format!("{} more of its kind", grouped(self.count - shown)),
+            true => format!("with {} similar", grouped(self.count - shown)),
             false => format!("×{}", grouped(self.count)),
         });
         let until = self.until.filter(|until| *until > self.at).map(|until| format!("until {}", seconds(until)));

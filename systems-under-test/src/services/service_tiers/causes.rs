@@ -30,7 +30,7 @@ fn restarts(run: &FailedRun<'_>) -> Option<String> {
     let lost: u64 = restarts.iter().filter_map(|seen| seen.number("lost")).sum();
     (restarts.len() > 1).then(|| {
         let (nodes, times) = (nodes.join(" and "), restarts.len());
-        format!("After the faults, health checks restarted {nodes} {times} times, which lost {lost} waiting requests")
+        format!("Under load after the faults, health checks restarted {nodes} {times} times, which lost {lost} waiting requests")
     })
 }
 
@@ -53,7 +53,7 @@ fn useless_work(run: &FailedRun<'_>) -> Option<String> {
     let (node, (useless, begun)) = work.into_iter().max_by_key(|(_, (useless, _))| *useless)?;
     (100 * useless >= USELESS * begun).then(|| {
         format!(
-            "After the faults, {node} began {begun} requests, of which their callers had already given up {useless}"
+            "Under load after the faults, {node} began {begun} requests, of which their callers had already given up {useless}"
         )
     })
 }
@@ -89,6 +89,8 @@ fn open_breaker(run: &FailedRun<'_>) -> Option<String> {
         events(run, "attempt", run.healed..u64::MAX).filter(|seen| seen.node() == opened.node()).collect();
     (!calls.is_empty() && calls.iter().all(|call| call.number("attempt").is_none())).then(|| {
         let (node, at) = (opened.node(), opened.at() as f64 / 1e9);
-        format!("{node} opened its circuit breaker at {at:.3} s. After the faults, it refused every call itself, and sent none")
+        format!(
+            "{node} opened its circuit breaker at {at:.3} s. After healing, it refused every call itself, and sent none"
+        )
     })
 }
