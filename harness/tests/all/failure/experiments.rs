@@ -8,7 +8,8 @@ use shakedown::checkers::parallel;
 use shakedown::plan::{Plan, Step};
 use shakedown::shrink::{Effort, Failure, shrink};
 use shakedown::{experiments, explain};
-use shakedown_checkers::transactions::NO_DEPENDENCY;
+use shakedown_checkers::transactions::{self, NO_DEPENDENCY, Options, Workload};
+use shakedown_checkers::{Budget, Level};
 use shakedown_results::VerdictWord;
 use shakedown_results::explain::explanation::{Change, Experiment, Explanation, Trial};
 
@@ -104,6 +105,17 @@ fn the_explanation_does_not_depend_on_the_number_of_threads() {
 fn an_empty_dependency_graph_is_not_an_anomaly() {
     let plan: Plan = serde_json::from_str(include_str!("experiments/no-dependencies.json")).expect("it is a plan");
     let run = serving(&plan.system, &plan.workload).run(plan).expect("the plan is valid");
+
+    let history = &run.execution.history;
+    let verdict = transactions::check(
+        history,
+        Workload::RwRegister,
+        Level::Serializable,
+        &Options::default(),
+        &Budget::default(),
+    )
+    .expect("it has transactions");
+    assert!(verdict.anomalies().iter().any(|anomaly| anomaly.name == NO_DEPENDENCY), "the plan is stale: {verdict:?}");
 
     assert_eq!(run.record.verdict, VerdictWord::Invalid);
     assert!(run.record.anomalies.iter().all(|anomaly| anomaly.name != NO_DEPENDENCY));
