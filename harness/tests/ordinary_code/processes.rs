@@ -5,6 +5,8 @@ use std::io::Write;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::mpsc;
+use std::{fmt, thread};
 
 use shakedown::prelude::*;
 use tokio::signal::unix::{SignalKind, signal};
@@ -47,6 +49,37 @@ fn a_supervisor_starts_a_process_again_but_excuses_no_panic() {
     );
     let in_thread = |_| async { Ok(tokio::task::spawn_blocking(|| panic!("a bug")).await?) };
     assert!(report(starting(in_thread).restarts(true).check()).contains("n1 panicked: a bug"));
+}
+
+#[test]
+fn a_thread_keeps_its_turn_while_its_panic_waits_to_be_printed() {
+    let (locks, is_locked) = mpsc::channel();
+    let (panics, is_panicking) = mpsc::channel();
+
+    // All threads of a test share its captured output, which is locked while a value is formatted.
+    let slow_text = fmt::from_fn(move |_| {
+        locks.send(()).unwrap();
+        _ = is_panicking.recv_timeout(Duration::from_secs(30));
+        thread::sleep(Duration::from_millis(500));
+        Ok(())
+    });
+    let printer = thread::spawn(move || eprint!("{slow_text}"));
+    is_locked.recv().unwrap();
+
+    let start = move |_| {
+        let panics = panics.clone();
+        async move {
+            let worker = thread::spawn(move || {
+                _ = panics.send(());
+                panic!("a bug");
+            });
+            sleep(MOMENT).await;
+            assert!(worker.is_finished(), "the node ran during the panic");
+            Ok(())
+        }
+    };
+    completing(start).mild().run();
+    printer.join().unwrap();
 }
 
 #[test]

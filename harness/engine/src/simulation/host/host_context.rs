@@ -377,7 +377,7 @@ fn catch_panics() {
                 // A blocking task of a killed process may panic over the files that it can't write any more.
                 if !message.contains(KILLED) {
                     process::report(Report::Panic(message, place));
-                    before(panicked);
+                    in_one_turn(|| before(panicked));
                 }
                 return;
             }
@@ -398,6 +398,13 @@ fn catch_panics() {
             PANIC.set(Some((message, place)));
         }));
     });
+}
+
+/// Prints a panic without letting the simulation continue. Otherwise, a thread that waits for the output could end with its
+/// node while it holds the lock of the panic hook, for which the test program then waits forever at its end.
+fn in_one_turn(print: impl FnOnce()) {
+    let is_simulated = shakedown_machine::shared().is_some();
+    if is_simulated { shakedown_machine::unsimulated(print) } else { print() }
 }
 
 /// The file name of a path. Directories differ between machines.
