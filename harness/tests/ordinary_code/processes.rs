@@ -56,7 +56,8 @@ fn a_thread_keeps_its_turn_while_its_panic_waits_to_be_printed() {
     let (locks, is_locked) = mpsc::channel();
     let (panics, is_panicking) = mpsc::channel();
 
-    // All threads of a test share its captured output, which is locked while a value is formatted.
+    // All threads of a test share its captured output, which is locked while a value is formatted. With `--nocapture`,
+    // the panic does not wait.
     let slow_text = fmt::from_fn(move |_| {
         locks.send(()).unwrap();
         _ = is_panicking.recv_timeout(Duration::from_secs(30));
