@@ -403,6 +403,7 @@ fn catch_panics() {
 /// Prints a panic without letting the simulation continue. Otherwise, a thread that waits for the output could end with its
 /// node while it holds the lock of the panic hook, for which the test program then waits forever at its end.
 fn in_one_turn(print: impl FnOnce()) {
+    // `unsimulated` needs thread-local values, which a thread that is ending may already have dropped.
     let is_simulated = shakedown_machine::shared().is_some();
     if is_simulated { shakedown_machine::unsimulated(print) } else { print() }
 }
