@@ -282,7 +282,15 @@ impl CoordinatedOperation {
 
     /// Handles the acknowledgement of a replica, or of a fallback node on behalf of `home`.
     pub fn stored(&mut self, from: NodeId, home: Option<NodeId>, out: &mut Vec<Step>) {
-        let Phase::Store { holders, .. } = &mut self.phase else { return };
+        let Phase::Store { holders, stand_ins, .. } = &mut self.phase else { return };
+        match home {
+            // The replica was only slow, so its fallback node is free for another one.
+            None => stand_ins.retain(|_, represented| *represented != from),
+            // A node that was freed may count for another replica by now.
+            Some(home) if stand_ins.get(&from) != Some(&home) => return,
+            Some(_) => {}
+        }
+
         holders.insert(home.unwrap_or(from));
         self.check_stored(out);
     }

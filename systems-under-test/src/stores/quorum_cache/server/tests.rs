@@ -212,6 +212,26 @@ fn a_fallback_node_counts_for_one_replica_only() {
 }
 
 #[test]
+fn a_fallback_node_moves_from_a_slow_replica_to_a_silent_one() {
+    for (slow, silent) in [(0, 1), (1, 0)] {
+        let mut cluster = Cluster::new(3, "sloppy");
+        let replicas = cluster.servers[0].replicas(7);
+        let fallback = replicas.others[0];
+        let [slow, silent] = [slow, silent].map(|at| replicas.groups[0][at]);
+        cluster.cut(&[fallback], &[silent]);
+
+        let number = cluster.request(fallback, 7, cluster.put(fallback, Some(5)));
+        let delayed = std::mem::take(&mut cluster.under_way);
+        cluster.cut(&[fallback], &[slow]);
+        cluster.run(60);
+        assert!(cluster.replies.is_empty(), "only the fallback node has a copy");
+
+        cluster.under_way.extend(delayed);
+        assert_eq!(cluster.answer(number), CellAnswer::Done(None));
+    }
+}
+
+#[test]
 fn a_tombstone_is_kept_while_a_node_is_unavailable() {
     let mut cluster = Cluster::new(3, "abd");
     cluster.write(0, 7, 1);
