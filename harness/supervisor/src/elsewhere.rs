@@ -24,6 +24,11 @@ impl Supervisor {
         Err(Error::Failed(OBSTACLE.to_owned()))
     }
 
+    #[doc(hidden)]
+    pub fn trial() -> Result<(), Error> {
+        Err(Error::Unsupported("this platform".to_owned()))
+    }
+
     pub fn unprotected(&self) -> &[PathBuf] {
         match self.0 {}
     }

@@ -134,7 +134,7 @@ pub struct Turn {
 /// The reason why a run can't continue.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum Error {
-    /// A program did something that is not simulated. The text is a noun phrase.
+    /// A program did something that is not simulated, or this machine allows no supervisor. The text is a noun phrase.
     #[error("the simulation does not support {0}")]
     Unsupported(String),
     /// The supervisor itself failed.

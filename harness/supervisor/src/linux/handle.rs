@@ -24,16 +24,10 @@ pub fn obstacle() -> Option<&'static str> {
 }
 
 fn find_obstacle() -> Option<String> {
-    let hosts = vec![("trial".to_owned(), Ipv4Addr::new(10, 0, 0, 1))];
-    let setup = Setup { seed: 0, hosts, overlays: Vec::new(), mirrors_files: false };
-    let command = Command { words: vec!["/".to_owned()], env: [].into(), directory: "/".into() };
-
-    // Without a turn, the child is traced and filtered, but never executes its command.
-    let trial = Supervisor::start(&setup).and_then(|mut supervisor| {
-        supervisor.spawn(0, &command);
-        supervisor.ask(Order::TakeJournal)
-    });
-    trial.err().map(|(Error::Failed(reason) | Error::Unsupported(reason))| reason)
+    match Supervisor::trial().err()? {
+        Error::Unsupported(machine) => Some(format!("this is {machine}")),
+        failure @ Error::Failed(_) => Some(failure.to_string()),
+    }
 }
 
 /// The programs of one run. Dropping it kills them, and removes their files.
@@ -61,6 +55,19 @@ impl Supervisor {
             programs: 0,
             unprotected,
         })
+    }
+
+    /// Starts a supervisor and a program. Only missing rights and an old kernel are [`Error::Unsupported`].
+    #[doc(hidden)]
+    pub fn trial() -> Result<(), Error> {
+        let hosts = vec![("trial".to_owned(), Ipv4Addr::new(10, 0, 0, 1))];
+        let setup = Setup { seed: 0, hosts, overlays: Vec::new(), mirrors_files: false };
+        let command = Command { words: vec!["/".to_owned()], env: [].into(), directory: "/".into() };
+
+        // Without a turn, the child is traced and filtered, but never executes its command.
+        let mut supervisor = Supervisor::start(&setup)?;
+        supervisor.spawn(0, &command);
+        supervisor.ask(Order::TakeJournal).map(drop)
     }
 
     /// The existing directories of [`Setup::overlays`] that got no overlay, as canonical paths. Writes to them are real.

@@ -13,8 +13,8 @@ use rustix::net::{AddressFamily, SocketType};
 use rustix::process::{Resource, Rlimit};
 use shakedown_machine::Namespaces;
 
-use super::Context;
 use super::sys::process;
+use super::{Context, Privileged};
 use crate::{DIRECTORY, Error, REPORTS, Setup};
 
 /// The supervisor's own files.
@@ -42,13 +42,13 @@ pub struct Sandbox {
 /// Returns in the first process of new namespaces.
 pub fn enter(setup: &Setup) -> Result<Sandbox, Error> {
     check_kernel()?;
-    let namespaces = Namespaces::enter("supervisor").context(NO_NAMESPACES)?;
+    let namespaces = Namespaces::enter("supervisor").privileged("entering namespaces", NO_NAMESPACES)?;
 
-    process::disable_address_randomization().context(NO_PERSONALITY)?;
-    process::check_seccomp().context(NO_SECCOMP)?;
+    process::disable_address_randomization().privileged("disabling address randomization", NO_PERSONALITY)?;
+    process::check_seccomp().privileged("checking seccomp", NO_SECCOMP)?;
     configure_process().context("configuring the supervisor process")?;
 
-    mount_system(&namespaces).context(NO_MOUNTS)?;
+    mount_system(&namespaces).privileged("mounting the file systems", NO_MOUNTS)?;
     add_hosts(&namespaces, setup).context("creating the files of the hosts")?;
     let unprotected = mount_overlays(&namespaces, &setup.overlays);
     Ok(Sandbox { namespaces, unprotected })
@@ -61,7 +61,7 @@ fn check_kernel() -> Result<(), Error> {
 
     if version[..] < OLDEST_KERNEL[..] {
         let [major, minor] = OLDEST_KERNEL;
-        return Err(Error::Failed(format!("that needs Linux {major}.{minor} or later, and this is {release}")));
+        return Err(Error::Unsupported(format!("Linux {release}, which is older than {major}.{minor}")));
     }
     Ok(())
 }

@@ -27,7 +27,7 @@ use super::calls::network::Network;
 use super::calls::status::Inodes;
 use super::protocol::{Channel, MARKER, Order, Report};
 use super::sys::tracee::{self, Tid};
-use super::{Context, sandbox, sys, table, trees};
+use super::{Context, Privileged, sandbox, sys, table, trees};
 use crate::{Error, Journal, ProgramId, Setup};
 use host::Host;
 use instructions::Cpu;
@@ -111,7 +111,7 @@ impl Tracer {
             preempts: false,
             programs: BTreeMap::new(),
             early_children: BTreeSet::new(),
-            cpu: Cpu::new().context("prctl(PR_SET_TSC) is not allowed")?,
+            cpu: Cpu::new().privileged("trapping the CPU's counter", "prctl(PR_SET_TSC) is not allowed")?,
             filter: table::filter(),
         };
 

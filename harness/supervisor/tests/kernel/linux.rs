@@ -11,9 +11,11 @@ mod orders;
 mod probes;
 mod sink;
 
+use std::cell::LazyCell;
 use std::process::Command;
 
 use driver::Run;
+use shakedown_supervisor::{Error, Supervisor};
 
 const PROBE_FLAG: &str = "--probe";
 
@@ -23,15 +25,21 @@ pub fn main() {
         return probes::run(&arguments[1]);
     }
 
+    let trial = LazyCell::new(Supervisor::trial);
     let names = probes::COMPARED.iter().map(|(name, _)| *name).chain(orders::TESTS.iter().map(|(name, _)| *name));
     for name in names.filter(|name| is_selected(name, &arguments)) {
         if arguments.iter().any(|argument| argument == "--list") {
             println!("{name}: test");
-        } else if let Some(obstacle) = shakedown_supervisor::obstacle() {
-            println!("test {name} ... ignored, programs can't be simulated here: {obstacle}");
-        } else {
-            run_test(name);
-            println!("test {name} ... ok");
+            continue;
+        }
+
+        match &*trial {
+            Ok(()) => {
+                run_test(name);
+                println!("test {name} ... ok");
+            }
+            Err(denial @ Error::Unsupported(_)) => println!("test {name} ... ignored, {denial}"),
+            Err(failure @ Error::Failed(_)) => panic!("{failure}"),
         }
     }
 }

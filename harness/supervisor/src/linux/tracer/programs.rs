@@ -13,12 +13,12 @@ use rustix::buffer::spare_capacity;
 use super::Tracer;
 use super::host::Source;
 use super::thread::Process;
-use crate::linux::Context;
 use crate::linux::calls::Failure;
 use crate::linux::protocol::Notice;
 use crate::linux::sys::descriptors::is_ready;
 use crate::linux::sys::process::Launch;
 use crate::linux::sys::tracee::{self, Tid};
+use crate::linux::{Context, Privileged};
 use crate::{Command, Error, ProgramId, Stream};
 
 /// The size of the stack decides where libraries are mapped. A core limit of 1 also stops dumps into a pipe.
@@ -50,10 +50,11 @@ impl Tracer {
 
         let program = self.fork(id, host, &command).context("starting a program")?;
         let child = program.group;
-        child.seize().context(NO_PTRACE)?;
+        child.seize().privileged("tracing a program", NO_PTRACE)?;
 
-        let process = Process::new(child, host, id, self.name_index(Path::new(&program.path))).context(NO_PIDFD)?;
-        process.duplicate(0).context(NO_PIDFD)?;
+        let process = Process::new(child, host, id, self.name_index(Path::new(&program.path)))
+            .privileged("opening a process", NO_PIDFD)?;
+        process.duplicate(0).privileged("copying a descriptor", NO_PIDFD)?;
 
         self.programs.insert(id, program);
         self.processes.insert(child, process);

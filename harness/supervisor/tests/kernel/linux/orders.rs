@@ -11,6 +11,7 @@ use super::{PROBE_FLAG, own_path};
 
 pub const TESTS: &[(&str, fn())] = named! {
     the_seed_decides_all_that_a_program_sees an_unsupported_call_is_named a_failed_start_is_explained
+    a_supervisor_that_cannot_start_fails_its_tests
     large_input_arrives files_bear_the_date_of_their_host hosts_wake_each_other programs_can_be_stopped
     the_real_machine_is_untouched endless_loops_are_named a_frozen_clock_pauses_no_thread refused_overlays_are_listed
     a_message_can_end_a_turn a_kill_can_come_between_a_truncation_and_its_write only_essential_options_end_a_run
@@ -50,6 +51,15 @@ fn an_unsupported_call_is_named() {
 
     let error = run.finish(program).expect_err("the run ends");
     assert!(error.contains("the system call bpf, which `kernel-"), "{error}");
+}
+
+fn a_supervisor_that_cannot_start_fails_its_tests() {
+    // The loader needs one descriptor, and the channel to the supervisor two.
+    let script = r#"exec 3>&-; ulimit -n 4; exec "$0" a_failed_start_is_explained"#;
+    let output = std::process::Command::new("/bin/sh").args(["-c", script, &own_path()]).output().expect("it starts");
+
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success() && errors.contains("the supervisor failed"), "{output:?}");
 }
 
 fn a_failed_start_is_explained() {
