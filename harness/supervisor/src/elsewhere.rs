@@ -3,6 +3,7 @@
 
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
+use std::process::ExitStatus;
 use std::task::Waker;
 
 use crate::files::Listed;
@@ -82,6 +83,11 @@ impl Supervisor {
     }
 
     pub fn run(&mut self, _: usize, _: Clocks, _: &dyn World, _: &Waker) -> Result<Turn, Error> {
+        match self.0 {}
+    }
+
+    #[doc(hidden)]
+    pub fn take_status(&mut self, _: ProgramId) -> Option<ExitStatus> {
         match self.0 {}
     }
 

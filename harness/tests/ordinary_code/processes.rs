@@ -52,6 +52,27 @@ fn a_supervisor_starts_a_process_again_but_excuses_no_panic() {
 }
 
 #[test]
+fn a_full_disk_excuses_its_error_but_no_panic_of_a_thread() {
+    let writer = |panics: bool| {
+        let serve = move |_| async move {
+            let mut file = File::create("log")?;
+            loop {
+                let written = file.write_all(b"entry");
+                if written.is_err() && panics {
+                    tokio::task::spawn_blocking(|| panic!("a bug")).await?;
+                }
+                written?;
+                sleep(MOMENT).await;
+            }
+        };
+        starting(serve).faults(&["full"]).seeds(0..4)
+    };
+
+    writer(false).run();
+    assert!(report(writer(true).check()).contains("n1 panicked: a bug"));
+}
+
+#[test]
 fn a_thread_keeps_its_turn_while_its_panic_waits_to_be_printed() {
     let (locks, is_locked) = mpsc::channel();
     let (panics, is_panicking) = mpsc::channel();

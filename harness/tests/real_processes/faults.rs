@@ -34,7 +34,7 @@ fn the_starters_in_other_languages_pass() {
 #[ignore = "needs Python"]
 fn kill_pause_and_sigterm_work_with_and_without_namespaces() {
     for namespaces in ["on", "off"] {
-        let handler = "import sys, signal\nsignal.signal(signal.SIGTERM, lambda *_: sys.exit('goodbye'))";
+        let handler = "import sys, signal\nsignal.signal(signal.SIGTERM, lambda *_: sys.exit(print('goodbye')))";
         let mut project = Project::new("python").edit(SERVER, "import sys", handler);
         project.namespaces = namespaces;
         assert!(under(&project, "kill").contains("Connection refused"));

@@ -7,6 +7,7 @@ mod application;
 mod background;
 mod broken_stores;
 mod disks;
+mod exits;
 mod faults;
 mod included;
 mod maelstrom;

@@ -66,7 +66,7 @@ fn broken(record: &RunRecord, subject: &str) -> String {
     let words = anomaly_words(&anomaly.name);
     match anomaly.name.as_str() {
         "panic" => format!("{subject}: a node panicked"),
-        "failure" => format!("{subject}: a node exited, and no fault had stopped it"),
+        "failure" => format!("{subject}: a node exited, and no fault explains it"),
         "no-recovery" => format!("{subject} {}", no_recovery(record)),
         _ if record.claims.iter().any(|claim| claim.claim == anomaly.name) => {
             format!("{subject} {promises} {}; {}", visible(&anomaly.name), negation(&anomaly.name))

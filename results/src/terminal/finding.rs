@@ -151,8 +151,8 @@ pub fn what_failed(record: &RunRecord) -> String {
     let is_claim = record.claims.iter().any(|claim| claim.claim == anomaly.name);
     match &*anomaly.name {
         "panic" => format!("panic: a node of {subject} panicked{planted}"),
-        "failure" if record.has_programs() => format!("exit: a server of {subject} ended, and no fault had stopped it"),
-        "failure" => format!("exit: a node of {subject} ended, and no fault had stopped it{planted}"),
+        "failure" if record.has_programs() => format!("exit: a server of {subject} ended, and no fault explains it"),
+        "failure" => format!("exit: a node of {subject} ended, and no fault explains it{planted}"),
         "no-recovery" => format!("no recovery: {subject} {}{planted}", no_recovery(record)),
         _ if is_claim => format!("{subject} {}{planted}", broken(&anomaly.name)),
         _ if anomaly.breaks == anomaly.name || is_precaution(record, anomaly) => {

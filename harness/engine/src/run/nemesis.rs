@@ -16,6 +16,8 @@ use crate::simulation::host::Host;
 
 mod action;
 mod effects;
+#[doc(hidden)]
+pub mod excuses;
 mod held;
 mod hits;
 mod links;
@@ -409,10 +411,23 @@ impl Nemesis {
             self.restart_after(node, 0);
             return true;
         }
+
+        let Some(at) = self.disk_fault_on(node, is_disk_error) else { return false };
+        let fault = &mut self.faults[at];
+        if fault.ended.is_none() {
+            fault.gave_up.push(node);
+        } else if !fault.spec.kind().has(Tag::Instant) {
+            self.restart_after(node, 0);
+        }
+        true
+    }
+
+    /// The position of a disk fault whose effects a process may meet now.
+    fn disk_fault_on(&self, node: Host, is_disk_error: bool) -> Option<usize> {
         let now = self.now;
         // A paused process sees the error only when it continues.
         let resumed = if is_disk_error { self.resumed[node] } else { 0 };
-        let explains = |fault: &&mut ActiveFault| {
+        let explains = |fault: &ActiveFault| {
             let Impact::Disk { fault: what, .. } = fault.spec.fault.begin(&self.cluster) else { return false };
             let until = fault.ended.map(|ended| ended.max(resumed) + AFTERMATH_MS * self.timeout_factor);
             fault.disk_effects_on.contains(&node)
@@ -422,13 +437,7 @@ impl Nemesis {
                     DiskFault::LyingSync | DiskFault::Misread(_) | DiskFault::Rot(_) | DiskFault::LostEntry => true,
                 }
         };
-        let Some(fault) = self.faults.iter_mut().find(explains) else { return false };
-        if fault.ended.is_none() {
-            fault.gave_up.push(node);
-        } else if !fault.spec.kind().has(Tag::Instant) {
-            self.restart_after(node, 0);
-        }
-        true
+        self.faults.iter().position(explains)
     }
 
     /// Counts an effect of a disk fault on a node.

@@ -20,7 +20,7 @@ use shakedown_system::Local;
 use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::host::{Host, Input, Running};
+use super::host::{Ended, Failed, Host, Input, Running};
 use super::keeper::protocol::{Order, Program, Reply};
 use super::output::{LONGEST_LINE, Lines, Tail, shortened};
 use crate::driver::{Recorder, until};
@@ -293,7 +293,7 @@ async fn sleep_unpaused(time: Duration, pauses: &Cell<u32>) {
 struct ClientProcess {
     input: Input,
     output: Lines,
-    ended: Local<'static, Reply>,
+    ended: Local<'static, Ended>,
     tail: Rc<RefCell<Tail>>,
     last_id: u64,
     started: Instant,
@@ -311,7 +311,7 @@ impl ClientProcess {
             _ = self.input.write_all(format!("{request}\n").as_bytes()).await;
             match self.output.next().await {
                 Some(line) => Ok(line),
-                None => Err((&mut self.ended).await.err().unwrap_or_else(|| "exit status 0".to_owned())),
+                None => Err((&mut self.ended).await.err().unwrap_or(Failed::Status(0))),
             }
         };
         let answered = tokio::select! {

@@ -1,7 +1,9 @@
 //! A machine on which the run starts programs, in real or in simulated time.
 
-use std::io;
+use std::os::unix::process::ExitStatusExt;
+use std::process::ExitStatus;
 use std::rc::Rc;
+use std::{fmt, io};
 
 use shakedown_system::Local;
 use tokio::io::AsyncWrite;
@@ -40,5 +42,38 @@ pub struct Running {
     pub input: Input,
     pub output: Lines,
     pub errors: Lines,
-    pub ended: Local<'static, Reply>,
+    pub ended: Local<'static, Ended>,
 }
+
+pub type Ended = Result<(), Failed>;
+
+/// The end of a program that did not exit with 0.
+#[derive(Debug)]
+pub enum Failed {
+    Status(i32),
+    Signal(i32),
+    /// It did not start, or its host is gone.
+    Other(String),
+}
+
+impl Failed {
+    pub fn unless_success(status: ExitStatus) -> Ended {
+        match status.code() {
+            Some(0) => Ok(()),
+            Some(code) => Err(Failed::Status(code)),
+            None => Err(Failed::Signal(status.signal().unwrap_or_default())),
+        }
+    }
+}
+
+impl fmt::Display for Failed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Failed::Status(status) => write!(f, "exit status {status}"),
+            Failed::Signal(signal) => write!(f, "signal {signal}"),
+            Failed::Other(reason) => f.write_str(reason),
+        }
+    }
+}
+
+impl std::error::Error for Failed {}

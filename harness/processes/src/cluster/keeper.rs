@@ -5,11 +5,11 @@
 
 mod damage;
 mod power;
+mod programs;
 pub mod protocol;
 mod segments;
 mod syncs;
 
-use std::collections::BTreeMap;
 use std::io::{self, BufRead};
 use std::net::TcpStream;
 use std::os::fd::AsFd;
@@ -22,12 +22,13 @@ use std::sync::mpsc;
 use std::time::Duration;
 use std::{env, fs, thread};
 
-use rustix::process::{Pid, Signal, WaitOptions, WaitStatus, kill_process_group, wait};
+use rustix::process::{Pid, Signal, WaitOptions, wait};
 use shakedown_machine::Namespaces;
 use signal_hook::iterator::Signals;
 
 use super::router::MTU;
 use crate::process_tree;
+use programs::Programs;
 use protocol::{ARGUMENT, Answer, Order, Program, Site};
 use segments::Segments;
 use syncs::Syncs;
@@ -111,8 +112,7 @@ struct Keeper {
     site: Site,
     namespaces: Option<Namespaces>,
     replies: UnixStream,
-    /// The process of each order that runs a program.
-    children: BTreeMap<u64, Pid>,
+    programs: Programs,
     /// The usual size of the disk, while it is full.
     capacity: Option<u64>,
     is_paused: bool,
@@ -137,7 +137,7 @@ impl Keeper {
             site,
             namespaces,
             replies,
-            children: BTreeMap::new(),
+            programs: Programs::default(),
             capacity: None,
             has_data: None,
             is_paused: false,
@@ -148,18 +148,19 @@ impl Keeper {
         let any = |found| if found { Ok(()) } else { Err(io::Error::other("the host has no process")) };
         let done = match order {
             Order::Run(program) => match self.spawn(&program) {
-                Ok(child) => return self.children.extend([(id, child)]),
+                Ok(child) => return self.programs.add(id, child),
                 Err(error) if error.kind() == io::ErrorKind::PermissionDenied && self.site.user.is_some() => {
                     Err(io::Error::other(format!("the node runs as `nobody`, who may not run {}", program.words[0])))
                 }
                 Err(error) => Err(error),
             },
-            Order::Cancel(id) => {
-                any(self.children.get(&id).is_some_and(|child| kill_process_group(*child, Signal::KILL).is_ok()))
-            }
+            Order::Cancel(id) => any(self.programs.kill(id)),
             Order::Pause => any(self.pause(true)),
             Order::Resume => any(self.pause(false)),
-            Order::Terminate => any(self.signal_all(Signal::TERM)),
+            Order::Terminate => {
+                self.programs.expect_sigterm();
+                any(self.signal_all(Signal::TERM))
+            }
             Order::Kill => any(self.kill_all()),
             Order::Wipe => empty(&self.site.directory),
             Order::Write(name, content) => self.write(&name, &content),
@@ -224,8 +225,11 @@ impl Keeper {
     fn reap(&mut self, options: WaitOptions) {
         while let Ok(Some((pid, status))) = wait(options) {
             self.segments.iter_mut().for_each(|segments| segments.processes.push(pid.as_raw_pid()));
-            let ended = self.children.extract_if(.., |_, child| *child == pid).next();
-            ended.into_iter().for_each(|(id, _)| self.reply(id, reply_for(status)));
+            self.programs.note_death(pid, status);
+        }
+
+        for (id, status) in self.programs.take_ended() {
+            self.reply(id, Answer::Ok(status.as_raw().to_string()));
         }
     }
 
@@ -265,12 +269,4 @@ fn empty(directory: &Path) -> io::Result<()> {
         fs::remove_dir(entry.path())?;
     }
     Ok(())
-}
-
-fn reply_for(status: WaitStatus) -> Answer {
-    match status.exit_status() {
-        Some(0) => Ok(String::new()),
-        Some(status) => Err(format!("exit status {status}")),
-        None => Err(format!("signal {}", status.terminating_signal().unwrap_or_default())),
-    }
 }

@@ -6,9 +6,9 @@ use std::io::{self, BufRead, BufReader};
 use std::net::{Ipv4Addr, Shutdown};
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::UnixStream;
-use std::os::unix::process::CommandExt;
+use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::Path;
-use std::process::{Child, Command};
+use std::process::{Child, Command, ExitStatus};
 use std::rc::Rc;
 use std::sync::{LazyLock, mpsc};
 use std::{env, thread};
@@ -17,7 +17,7 @@ use shakedown_system::Local;
 use tokio::net::unix::pipe;
 use tokio::sync::oneshot;
 
-use super::host::{Host, Running};
+use super::host::{Failed, Host, Running};
 use super::keeper::protocol::{self, ARGUMENT, Answer, Order, Program, Site};
 use super::output::Lines;
 
@@ -108,11 +108,12 @@ impl Host for KeptHost {
     fn run(self: Rc<Self>, program: &Program) -> io::Result<Running> {
         let ((its_input, input), (output, its_output), (errors, its_errors)) = (io::pipe()?, io::pipe()?, io::pipe()?);
         protocol::send_files(&self.files, &[its_input.as_fd(), its_output.as_fd(), its_errors.as_fd()])?;
-        let ended = self.ask(&Order::Run(program.clone()));
+        let ended = self.query(&Order::Run(program.clone()));
         let guard = Guard { host: Rc::clone(&self), order: self.last_order.get() };
         let ended = Box::pin(async move {
             let _guard = guard;
-            ended.await
+            let status = ended.await.map_err(Failed::Other)?;
+            Failed::unless_success(ExitStatus::from_raw(status.parse().expect("the keeper is this program")))
         });
         Ok(Running {
             input: Box::new(pipe::Sender::from_owned_fd(input.into())?),

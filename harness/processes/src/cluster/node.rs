@@ -1,5 +1,6 @@
 //! The life of a real node: its setup, its processes and their output, and the probes for readiness and leadership.
 
+mod exits;
 mod steps;
 
 use std::cell::{Cell, RefCell};
@@ -7,21 +8,19 @@ use std::convert::Infallible;
 use std::rc::Rc;
 use std::time::{Duration, SystemTime};
 
-use rustix::process::Signal;
 use shakedown_engine::run::clients::Phase;
-use shakedown_engine::run::runner::Finding;
 use shakedown_engine::stand_ins::migrations::Script;
 use tokio::task::{JoinHandle, JoinSet, spawn_local};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::archive;
 use super::evidence::Log;
-use super::host::{Host, Running};
+use super::host::{Ended, Failed, Host, Running};
 use super::keeper::protocol::{Order, Program, Reply};
 use super::output::{Tail, shortened};
 use super::recipe::{Probe, Recipe};
-use crate::definition::Restart;
 use crate::driver::{Recorder, until};
+use exits::{Exit, Symptoms};
 pub use steps::Step;
 use steps::Steps;
 
@@ -29,8 +28,6 @@ use steps::Steps;
 const MOST_LINES: usize = 20_000;
 const PROBE_LIMIT: Duration = Duration::from_secs(10);
 const LEADER_INTERVAL: Duration = Duration::from_millis(300);
-/// The time from an exit to the next start, in milliseconds.
-const RESTART_MS: u64 = 100;
 
 pub struct Node {
     pub position: usize,
@@ -49,21 +46,6 @@ pub struct Node {
     pub must_come_back: Cell<bool>,
 }
 
-/// The end of a server that no fault has killed.
-struct Exit {
-    description: String,
-    is_failure: bool,
-}
-
-impl Exit {
-    /// No server refuses damaged files in this way on purpose.
-    fn is_memory_error(&self) -> bool {
-        [Signal::SEGV, Signal::BUS]
-            .iter()
-            .any(|signal| self.description.ends_with(&format!("(signal {})", signal.as_raw())))
-    }
-}
-
 #[derive(Default)]
 struct State {
     /// The task that runs the setup and the servers.
@@ -78,6 +60,7 @@ struct State {
     is_leader: bool,
     lines: usize,
     tail: Tail,
+    symptoms: Symptoms,
 }
 
 impl Node {
@@ -115,7 +98,7 @@ impl Node {
                 exit = node.live() => exit,
                 never = node.watch_restart() => match never {},
             };
-            node.exited(&exit.unwrap_or_else(|description| Exit { description, is_failure: true }));
+            node.exited(&exit.unwrap_or_else(|description| node.exit_of_setup(description)));
         });
         self.state.borrow_mut().incarnation = Some(incarnation);
     }
@@ -156,8 +139,10 @@ impl Node {
     }
 
     pub fn terminate(&self) {
-        self.state.borrow_mut().is_terminating = true;
         self.host.tell(&Order::Terminate);
+
+        let mut state = self.state.borrow_mut();
+        state.is_terminating = state.incarnation.is_some();
     }
 
     pub fn pause(&self, is_paused: bool) {
@@ -182,8 +167,7 @@ impl Node {
             let node = Rc::clone(self);
             servers.spawn_local(async move {
                 let ended = node.run(&program, true, |line| node.log(line)).await;
-                let how = ended.as_ref().err().map_or("exit status 0", String::as_str);
-                Exit { description: format!("`{}` ended ({how})", program.name()), is_failure: ended.is_err() }
+                node.exit_of_server(&program, ended)
             });
         }
         self.state.replace_with(|state| State {
@@ -192,9 +176,17 @@ impl Node {
             has_logged_ready: false,
             ..std::mem::take(state)
         });
-        let first = servers.join_next().await.and_then(Result::ok).ok_or("it has no server")?;
-        while self.state.borrow().is_terminating && servers.join_next().await.is_some() {}
-        Ok(first)
+
+        // After SIGTERM, each server must end cleanly.
+        let mut exit = servers.join_next().await.and_then(Result::ok).ok_or("it has no server")?;
+        while self.state.borrow().is_terminating && exit.is_clean() {
+            match servers.join_next().await {
+                Some(Ok(next)) if !next.is_clean() => exit = next,
+                Some(_) => {}
+                None => break,
+            }
+        }
+        Ok(exit)
     }
 
     async fn set_up(&self) -> Reply {
@@ -232,18 +224,18 @@ impl Node {
         };
 
         let ended = timeout_at(deadline, self.run(program, false, take)).await;
-        let ended = ended.unwrap_or(Err("it still runs after `ready_ms`".to_owned()));
+        let ended = ended.unwrap_or(Err(Failed::Other("it still runs after `ready_ms`".to_owned())));
         ended.map_err(|how| format!("failed{} ({how}){}", self.as_user(), tail.borrow()))
     }
 
     /// Runs a program to its end, and passes on each line of its output. Some servers end when their input does, so
     /// only others get an empty one.
-    async fn run(&self, program: &Program, is_server: bool, take: impl Fn(&str)) -> Reply {
+    async fn run(&self, program: &Program, is_server: bool, take: impl Fn(&str)) -> Ended {
         let started = Rc::clone(&self.host)
             .run(program)
             .map_err(|error| format!("`{}` can't be started: {error}", program.name()));
         let Running { input, output, errors, mut ended } =
-            started.inspect_err(|error| self.recorder.abort(error.clone()))?;
+            started.inspect_err(|error| self.recorder.abort(error.clone())).map_err(Failed::Other)?;
         let _input = is_server.then_some(input);
         if self.state.borrow().is_paused {
             self.host.tell(&Order::Pause);
@@ -255,7 +247,9 @@ impl Node {
             reply = &mut ended => reply,
         };
         // A child of the program may keep the pipes open. After SIGTERM, that may be the server behind a wrapper script.
-        let patience = if self.state.borrow().is_terminating { Duration::MAX } else { Duration::from_millis(100) };
+        // A failure must be reported before the grace period ends.
+        let waits = self.state.borrow().is_terminating && (!is_server || self.is_clean(&reply));
+        let patience = if waits { Duration::MAX } else { Duration::from_millis(100) };
         _ = timeout(patience, reading).await;
         reply
     }
@@ -276,88 +270,13 @@ impl Node {
         let mut state = self.state.borrow_mut();
         state.has_logged_ready |= matches!(&self.recipe.ready, Probe::Log(text) if line.contains(text));
         state.tail.push(line);
+        state.symptoms.push(line);
         state.lines += 1;
         match state.lines {
             ..MOST_LINES => self.recorder.emit_text(self.position, "log", "message", state.tail.last()),
             MOST_LINES => self.recorder.emit_text(self.position, "log", "message", "(further lines are left out)"),
             _ => {}
         }
-    }
-
-    /// Handles the end of a node that no fault has killed.
-    fn exited(&self, exit: &Exit) {
-        let end = &exit.description;
-        self.mark(end);
-        // A server may give up a disk that hangs.
-        if self.state.borrow().is_losing_power {
-            return;
-        }
-
-        let (recorder, tail) = (&self.recorder, std::mem::take(&mut self.state.borrow_mut().tail));
-        let has_failed_syncs = self.state.borrow().has_failed_syncs;
-        self.kill(false);
-        if recorder.began.get().is_none() {
-            return recorder.abort(format!(
-                "{} did not start{}, or did not stay in the foreground: {end}{tail}{}",
-                self.name(),
-                self.as_user(),
-                self.refusal().map(|refusal| format!("\n{refusal}")).unwrap_or_default()
-            ));
-        }
-        recorder.emit_text(self.position, "stopped", "message", end);
-        if self.excuses_exit(exit, has_failed_syncs) {
-            recorder.downtimes.borrow_mut().begin(self.position, recorder.now());
-            return;
-        }
-
-        let sentence = format!("{} exited: {end}: {}", self.name(), tail.last());
-        if let Some(refusal) = self.refusal() {
-            return recorder.give_up(format!("{sentence}. {refusal}"));
-        }
-
-        // A signal can interrupt a sync on its way to the keeper, which it can't on a real disk.
-        let last_lines = tail.to_string().to_lowercase();
-        if self.recipe.has_sync_filter
-            && !recorder.is_simulated()
-            && ["interrupted system call", "eintr"].iter().any(|text| last_lines.contains(text))
-        {
-            return recorder
-                .abort(format!("{sentence}. Faults of syncs need a server that repeats a sync after EINTR"));
-        }
-        recorder.findings.borrow_mut().push(Finding { name: "failure", claim: None, sentence, at: recorder.now() });
-    }
-
-    fn refusal(&self) -> Option<String> {
-        let call = self.host.refused_call()?;
-        Some(format!("The simulation had refused its system call {call}. If it needs that, use --simulate=false"))
-    }
-
-    /// Tells the nemesis of an exit. Returns true if a fault or the policy for restarts allows it.
-    fn excuses_exit(&self, exit: &Exit, has_failed_syncs: bool) -> bool {
-        let mut nemesis = self.recorder.nemesis.borrow_mut();
-        if self.recorder.error.get().is_some()
-            || nemesis.leave_grace(self.position, RESTART_MS)
-            || nemesis.gave_up(self.position, true)
-            || self.is_damaged.get() && !exit.is_memory_error()
-        {
-            return true;
-        }
-
-        if has_failed_syncs {
-            nemesis.restart_after(self.position, RESTART_MS);
-            return true;
-        }
-
-        let restarts =
-            self.recipe.restart == Restart::Always || self.recipe.restart == Restart::OnFailure && exit.is_failure;
-        if !restarts || self.host.refused_call().is_some() {
-            return false;
-        }
-
-        nemesis.restart_after(self.position, RESTART_MS);
-        self.must_come_back.set(true);
-        self.recorder.restarts.update(|restarts| restarts + 1);
-        true
     }
 
     async fn probe(&self, probe: &Probe) -> Reply {
@@ -374,8 +293,10 @@ impl Node {
                     has_printed.update(|before| before || line.contains(text));
                     last.set(format!(": {}", shortened(line)));
                 };
-                let ended =
-                    timeout(PROBE_LIMIT, self.run(program, false, take)).await.unwrap_or(Err("it hangs".to_owned()));
+                let ended = match timeout(PROBE_LIMIT, self.run(program, false, take)).await {
+                    Ok(ended) => ended.map_err(|failed| failed.to_string()),
+                    Err(_) => Err("it hangs".to_owned()),
+                };
                 let ended = ended.and_then(|()| require(has_printed.get(), format!("it does not print {text:?}")));
                 ended.map_err(|how| format!("`{}` fails ({how}){}", program.name(), last.take()))
             }

@@ -30,8 +30,8 @@ use shakedown_engine::run::nemesis::Action;
 use shakedown_engine::run::runner::{ProgramHosts, SystemCalls, host_names};
 use shakedown_supervisor::{Clocks, Event, Journal, Setup, Supervisor};
 
-use super::Host;
 use super::evidence::Evidence;
+use super::host::{Failed, Host};
 use crate::driver::{Error, Recorder};
 use crate::verdict::{Ran, Simulated};
 use assertions::Assertions;
@@ -196,7 +196,10 @@ impl Simulation {
             match event {
                 Event::Wrote { program, stream, bytes } => pipes.write(program, stream, &bytes),
                 Event::Closed { program, stream } => pipes.close(program, stream),
-                Event::Ended { program, result } => pipes.end(program, result),
+                Event::Ended { program, result } => {
+                    let status = self.supervisor.borrow_mut().take_status(program);
+                    pipes.end(program, status.map_or(result.map_err(Failed::Other), Failed::unless_success));
+                }
                 Event::Reported { process, bytes } => self.read_assertions(process, &bytes, &slot.name),
                 Event::Refused { program, call } => {
                     slot.refusals.borrow_mut().note(program, call, self.time_under_load())

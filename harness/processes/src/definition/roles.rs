@@ -24,6 +24,8 @@ pub struct Node {
     pub env: Option<Table>,
     pub version: Option<Words>,
     pub restart: Option<Restart>,
+    /// Further statuses that mean a clean shutdown.
+    pub exits_after_sigterm: Option<Vec<u8>>,
     pub prepare: Option<Vec<Words>>,
     /// The command that runs the file `migration.sql`.
     pub migrate: Option<Words>,
@@ -69,6 +71,7 @@ impl Node {
             env: self.env.or(usual.env),
             version: self.version.or(usual.version),
             restart: self.restart.or(usual.restart),
+            exits_after_sigterm: self.exits_after_sigterm.or(usual.exits_after_sigterm),
             prepare: self.prepare.or(usual.prepare),
             migrate: self.migrate.or(usual.migrate),
             ..self

@@ -3,9 +3,12 @@
 mod connection;
 mod sockets;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::Ipv4Addr;
+use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
+use std::process::ExitStatus;
 use std::sync::OnceLock;
 use std::task::Waker;
 
@@ -37,6 +40,7 @@ pub struct Supervisor {
     orders: Vec<Order>,
     sockets: Sockets,
     programs: u32,
+    statuses: BTreeMap<ProgramId, ExitStatus>,
     unprotected: Vec<PathBuf>,
 }
 
@@ -53,6 +57,7 @@ impl Supervisor {
             orders: Vec::new(),
             sockets: Sockets::new(setup.hosts.len()),
             programs: 0,
+            statuses: BTreeMap::new(),
             unprotected,
         })
     }
@@ -105,7 +110,8 @@ impl Supervisor {
         self.orders.push(Order::KillHost(host));
     }
 
-    /// Sends SIGTERM to all processes of a host.
+    /// Sends SIGTERM to all processes of a host. If the first process of a program dies of it, the program ends with the
+    /// first of its orphans that fails in another way, or else when none is left.
     pub fn terminate_host(&mut self, host: usize) {
         self.orders.push(Order::TerminateHost(host));
     }
@@ -174,11 +180,26 @@ impl Supervisor {
                     for woken in woken_hosts {
                         self.sockets.wake(woken);
                     }
+                    self.keep_statuses(&notices);
                     return Ok(Turn { events: notices.into_iter().map(event_of).collect(), next });
                 }
                 _ => return Err(Error::Failed("a turn ended without a result".to_owned())),
             };
         }
+    }
+
+    fn keep_statuses(&mut self, notices: &[Notice]) {
+        for notice in notices {
+            if let Notice::Ended { program, status: Some(status), .. } = *notice {
+                self.statuses.insert(program, ExitStatus::from_raw(status));
+            }
+        }
+    }
+
+    /// Takes the status of a program after its [`Event::Ended`]. `None` if it did not start.
+    #[doc(hidden)]
+    pub fn take_status(&mut self, program: ProgramId) -> Option<ExitStatus> {
+        self.statuses.remove(&program)
     }
 
     /// Takes the record of all calls, at the end of the run. If the supervisor process has died, the record is lost,
@@ -210,7 +231,7 @@ fn event_of(notice: Notice) -> Event {
         Notice::Reported(process, bytes) => Event::Reported { process, bytes },
         Notice::Refused { program, call } => Event::Refused { program, call: table::name(call) },
         Notice::Closed(program, stream) => Event::Closed { program, stream },
-        Notice::Ended(program, result) => Event::Ended { program, result },
+        Notice::Ended { program, result, .. } => Event::Ended { program, result },
         Notice::Preempted { nth, program, call } => Event::Preempted { nth, program, call: table::name(call) },
     }
 }

@@ -88,7 +88,7 @@ pub enum Notice {
     Wrote(ProgramId, Stream, #[serde(with = "bytes")] Vec<u8>),
     Reported(i32, Vec<u8>),
     Closed(ProgramId, Stream),
-    Ended(ProgramId, Result<(), String>),
+    Ended { program: ProgramId, result: Result<(), String>, status: Option<i32> },
     Preempted { nth: u32, program: String, call: i64 },
     Refused { program: String, call: i64 },
 }

@@ -142,11 +142,7 @@ impl Tracer {
             Order::BeginPreemptions => self.preempts = true,
             Order::Kill(program) => self.kill_program(program)?,
             Order::KillHost(host) => self.kill_host(host)?,
-            Order::TerminateHost(host) => {
-                for process in self.processes_of(host) {
-                    self.signal_process(process, libc::SIGTERM)?;
-                }
-            }
+            Order::TerminateHost(host) => self.terminate_host(host)?,
             Order::WriteFile(path, bytes) => {
                 trees::write_file(&path, &bytes).context(&format!("writing {}", path.display()))?
             }

@@ -50,6 +50,10 @@ impl Nemesis {
         actions.push(Action::Start { node });
     }
 
+    pub(super) fn is_rolled_back(&self, node: Host) -> bool {
+        self.installed[node].before_rollback.is_some()
+    }
+
     /// Returns true if the exited process had been rolled back, and then reinstalls the newer version as an operator
     /// would. Such an exit means that the old version refuses to run on the newer version's files, or in a cluster with
     /// it.

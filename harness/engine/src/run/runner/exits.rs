@@ -2,18 +2,15 @@
 
 use super::{ExitFacts, Finding, MILLISECOND, Run, host_name};
 use crate::run::clients::Phase;
+use crate::run::nemesis::excuses::{CLEAN_STATUSES, Death, RESTART_MS};
 use crate::simulation::disk;
 use crate::simulation::host::host_context::FieldValue;
 use crate::simulation::host::process::Report;
 use crate::simulation::host::{Exit, Host, ProcessExit};
 use crate::stand_ins::UNSUPPORTED;
 
-/// The time after which a supervisor starts a process again, in milliseconds. It is systemd's default.
-const RESTART_MS: u64 = 100;
 /// A process that exits within this time after its start has not started at all.
 const START_MS: u64 = 50;
-/// The conventional status after SIGTERM: 128 and the number of the signal.
-const TERMINATED: i32 = 143;
 
 impl Run {
     /// Handles what the processes reported in this step, and those that exited in it.
@@ -36,7 +33,7 @@ impl Run {
                         .cloned();
                     exits.retain(|exit| exit.host != host);
                     let message = format!("it called exit({status})");
-                    let how = if [0, TERMINATED].contains(&status) { Exit::Success } else { Exit::Failure };
+                    let how = if CLEAN_STATUSES.contains(&status) { Exit::Success } else { Exit::Failure };
                     let exit = ProcessExit { time: self.time(), host, how, message, place: None };
                     exits.push(first.unwrap_or(exit));
                     has_exited.push(host);
@@ -48,22 +45,12 @@ impl Run {
 
     fn exited(&mut self, exit: ProcessExit) {
         let is_node = exit.host < self.nodes.len();
-        let was_asked = is_node && self.nemesis.leave_grace(exit.host, RESTART_MS);
-        // An exit that would be excused may be the result of a panic in a thread, which is not.
-        let panic = self.thread_panics.remove(&exit.host).filter(|_| was_asked || exit.host < self.supervised);
-        let exit = panic.filter(|_| exit.how != Exit::Panic).unwrap_or(exit);
-        // A process may refuse to continue with a faulty disk. A panic counts as such a refusal only if its message
-        // names an error of the disk.
-        let is_disk_error = disk::is_refusal(&exit.message);
-        let is_excused = match exit.how {
-            _ if !is_node => false,
-            how if was_asked => how == Exit::Success || how == Exit::Failure && exit.host < self.supervised,
-            Exit::Panic if !is_disk_error => {
-                self.nemesis.died(exit.host);
-                false
-            }
-            how => self.nemesis.gave_up(exit.host, is_disk_error) || how != Exit::Panic && self.supervise(&exit),
+        let exit = match self.thread_panics.remove(&exit.host) {
+            Some(panic) if is_node && self.may_hide_panic(&exit) => panic,
+            _ => exit,
         };
+
+        let is_excused = is_node && self.record_exit(&exit);
         if !is_excused {
             let what = if exit.how == Exit::Panic { "panicked" } else { "exited" };
             let sentence = format!("{} {what}: {}", host_name(&self.nodes, exit.host), exit.message);
@@ -74,6 +61,28 @@ impl Run {
             self.stop(exit.host, false);
             let how = ("how", FieldValue::Text(exit.how.name().to_owned()));
             self.emit(exit.host, "stopped", vec![how, ("message", FieldValue::Text(exit.message))]);
+        }
+    }
+
+    /// An exit that would be excused may be the result of a panic in a thread, which is not.
+    fn may_hide_panic(&self, exit: &ProcessExit) -> bool {
+        let node = exit.host;
+        let death = death_of(exit);
+        let may_end = self.nemesis.is_in_grace(node) || node < self.supervised;
+        exit.how != Exit::Panic && (may_end || death != Death::PossibleDiskError && self.nemesis.excuses(node, death))
+    }
+
+    /// Tells the nemesis of a node's exit. Returns true if a fault or the node's supervisor allows it.
+    fn record_exit(&mut self, exit: &ProcessExit) -> bool {
+        let was_asked = self.nemesis.is_in_grace(exit.host);
+        if self.nemesis.record_death(exit.host, death_of(exit)) {
+            return true;
+        }
+
+        match exit.how {
+            Exit::Panic => false,
+            _ if was_asked => exit.host < self.supervised,
+            _ => self.supervise(exit),
         }
     }
 
@@ -98,5 +107,14 @@ impl Run {
             let what = "SIGTERM: no node has a handler for it; listen with tokio::signal::unix::signal";
             self.emit(to, UNSUPPORTED, vec![("what", FieldValue::Text(what.to_owned()))]);
         }
+    }
+}
+
+fn death_of(exit: &ProcessExit) -> Death {
+    match exit.how {
+        Exit::Success => Death::Clean,
+        _ if disk::is_refusal(&exit.message) => Death::PossibleDiskError,
+        Exit::Failure => Death::Error,
+        Exit::Panic => Death::Panic,
     }
 }

@@ -68,7 +68,7 @@ impl Program {
 /// A keeper carries out its orders one after the other.
 #[derive(Serialize, Deserialize)]
 pub enum Order {
-    /// Starts a program with the three files that were sent before. The reply comes when it ends.
+    /// Starts a program with the three files that were sent before. When it ends, the answer is its wait status.
     Run(Program),
     /// Kills the program of the order with this number.
     Cancel(u64),

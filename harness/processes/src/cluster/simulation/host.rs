@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll};
 
+use rustix::process::Signal;
 use shakedown_engine::simulation::host::host_context::current_operation;
 use shakedown_supervisor::{ProgramId, Supervisor};
 use shakedown_system::Local;
@@ -12,7 +13,7 @@ use tokio::io::AsyncWrite;
 
 use super::Simulation;
 use super::pipes::Receivers;
-use crate::cluster::host::{Host, Running};
+use crate::cluster::host::{Failed, Host, Running};
 use crate::cluster::keeper::protocol::{Answer, Order, Program};
 use crate::driver::Error;
 
@@ -81,7 +82,7 @@ impl Host for SimulatedHost {
         let guard = Guard { host: Rc::clone(&self), program };
         let ended = Box::pin(async move {
             let _guard = guard;
-            exit.await.unwrap_or_else(|_| Err("signal 9".to_owned()))
+            exit.await.unwrap_or(Err(Failed::Signal(Signal::KILL.as_raw())))
         });
         Ok(Running { input: Box::new(Input { host: self, program }), output, errors, ended })
     }

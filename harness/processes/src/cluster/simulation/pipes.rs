@@ -8,7 +8,7 @@ use shakedown_supervisor::{ProgramId, Stream};
 use tokio::io::{AsyncWrite, DuplexStream, duplex};
 use tokio::sync::oneshot;
 
-use crate::cluster::keeper::protocol::Reply;
+use crate::cluster::host::Ended;
 use crate::cluster::output::{LONGEST_LINE, Lines};
 
 /// Further unread output is dropped. Only a client that floods its output between two requests has that much.
@@ -21,13 +21,13 @@ struct Senders {
     host: usize,
     /// By [`Stream`].
     streams: [Option<DuplexStream>; 2],
-    exit: Option<oneshot::Sender<Reply>>,
+    exit: Option<oneshot::Sender<Ended>>,
 }
 
 pub struct Receivers {
     pub output: Lines,
     pub errors: Lines,
-    pub exit: oneshot::Receiver<Reply>,
+    pub exit: oneshot::Receiver<Ended>,
 }
 
 impl Pipes {
@@ -53,7 +53,7 @@ impl Pipes {
         }
     }
 
-    pub fn end(&mut self, program: ProgramId, result: Reply) {
+    pub fn end(&mut self, program: ProgramId, result: Ended) {
         if let Some(exit) = self.0.get_mut(&program).and_then(|senders| senders.exit.take()) {
             _ = exit.send(result);
         }

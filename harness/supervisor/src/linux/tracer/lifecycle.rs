@@ -196,9 +196,7 @@ impl Tracer {
         if let Some(parent) = process.parent {
             self.notify_process(parent, SIGCHLD);
         }
-        if self.programs.get(&process.program).is_some_and(|program| program.group == id) {
-            self.report_end(process.program, process.has_executed, status);
-        }
+        self.note_death_in_program(id, &process, status);
 
         for other in self.processes_of(process.host) {
             let Some(orphan) = self.processes.get_mut(&other).filter(|other| other.parent == Some(id)) else {

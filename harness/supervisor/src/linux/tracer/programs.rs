@@ -40,6 +40,17 @@ pub struct Program {
     queued_input: VecDeque<u8>,
     is_input_complete: bool,
     outputs: Vec<(Stream, OwnedFd)>,
+    stage: Stage,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Stage {
+    Running,
+    /// Its host got SIGTERM.
+    Terminating,
+    /// Its first process has died of that signal, as a wrapper script does. The server may be among the orphans.
+    Orphaned,
+    Ended,
 }
 
 impl Tracer {
@@ -101,6 +112,7 @@ impl Tracer {
             queued_input: VecDeque::new(),
             is_input_complete: false,
             outputs: vec![(Stream::Output, output), (Stream::Errors, errors)],
+            stage: Stage::Running,
         })
     }
 
@@ -148,9 +160,49 @@ impl Tracer {
         Ok(())
     }
 
-    pub(super) fn report_end(&mut self, id: ProgramId, has_executed: bool, status: i32) {
+    pub(super) fn terminate_host(&mut self, host: usize) -> Result<(), Error> {
+        for program in self.programs.values_mut() {
+            if program.host == host && program.stage == Stage::Running {
+                program.stage = Stage::Terminating;
+            }
+        }
+
+        for process in self.processes_of(host) {
+            self.signal_process(process, libc::SIGTERM)?;
+        }
+        Ok(())
+    }
+
+    /// Reports the end of a program, if the death of this process decides it.
+    pub(super) fn note_death_in_program(&mut self, id: Tid, process: &Process, status: i32) {
+        let Some(program) = self.programs.get_mut(&process.program) else { return };
+        let signal = WIFSIGNALED(status).then(|| WTERMSIG(status));
+        let is_sigterm = signal == Some(libc::SIGTERM);
+        // SIGPIPE follows from SIGTERM too, if that has ended the `tee` behind a server.
+        let is_own_failure = status != 0 && !is_sigterm && signal != Some(libc::SIGPIPE);
+        let is_orphan = process.parent.is_none_or(|parent| !self.processes.contains_key(&parent));
+        let has_others = self.processes.values().any(|other| other.program == process.program);
+
+        match program.stage {
+            Stage::Terminating if program.group == id && is_sigterm && has_others => program.stage = Stage::Orphaned,
+            // A server may get its turn before the wrapper has had one to die in.
+            Stage::Terminating
+                if is_own_failure && process.parent == Some(program.group) && dies_of_sigterm(program.group) =>
+            {
+                self.report_end(process.program, true, status)
+            }
+            Stage::Ended => {}
+            Stage::Orphaned if is_orphan && is_own_failure => self.report_end(process.program, true, status),
+            Stage::Orphaned if !has_others => self.report_end(process.program, true, libc::SIGTERM),
+            _ if program.group == id => self.report_end(process.program, process.has_executed, status),
+            _ => {}
+        }
+    }
+
+    fn report_end(&mut self, id: ProgramId, has_executed: bool, status: i32) {
         self.serve_pipes(id);
         let Some(program) = self.programs.get_mut(&id) else { return };
+        program.stage = Stage::Ended;
 
         // Without events, `poll` reports only that no reader is left.
         program.input.take_if(|pipe| is_ready(pipe, 0));
@@ -161,8 +213,15 @@ impl Tracer {
             code if has_executed => Err(format!("exit status {code}")),
             error => Err(format!("can't start {}: {}", program.path, io::Error::from_raw_os_error(error))),
         };
-        self.hosts[program.host].notices.push(Notice::Ended(id, result));
+        let status = (has_executed || WIFSIGNALED(status)).then_some(status);
+        self.hosts[program.host].notices.push(Notice::Ended { program: id, result, status });
     }
+}
+
+fn dies_of_sigterm(process: Tid) -> bool {
+    let lacks_it =
+        |set| process.proc_number("status", set, 16).is_some_and(|set| set & (1 << (libc::SIGTERM - 1)) == 0);
+    ["SigBlk:", "SigIgn:", "SigCgt:"].into_iter().all(lacks_it)
 }
 
 impl Program {

@@ -1,0 +1,62 @@
+//! A fault excuses only the death that it inflicts, in real and in simulated time.
+
+use super::project::{Project, RUN};
+
+const SERVER: &str = "store/server.py";
+const SYSTEM: &str = "store/store.toml";
+const HELD: &str = "every guarantee held";
+
+/// The starter, whose server evaluates this expression on SIGTERM.
+fn on_sigterm(reaction: &str) -> Project {
+    let handler = format!("import signal\nsignal.signal(signal.SIGTERM, lambda *_: {reaction})\nlock = ");
+    Project::new("python").edit(SERVER, "lock = ", &handler)
+}
+
+fn with_key(project: Project, key: &str) -> Project {
+    project.edit(SYSTEM, "[node]", &format!("[node]\n{key}"))
+}
+
+#[track_caller]
+fn expect_under(project: &Project, fault: &str, status: i32, part: &str) {
+    let run = format!("{RUN} --faults {fault} --keep none");
+    project.expect(&run, status, part);
+    if cfg!(target_arch = "x86_64") {
+        project.expect(&format!("{run} --simulate"), status, part);
+    }
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn an_error_after_sigterm_fails_unless_the_file_allows_it() {
+    let project = on_sigterm("os._exit(7)");
+    expect_under(&project, "graceful-stop", 1, "exits_after_sigterm = [7]");
+    expect_under(&with_key(project, "exits_after_sigterm = [7]"), "graceful-stop", 0, HELD);
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn a_sidecar_must_end_cleanly_too() {
+    let sidecar = r#"sidecars = [["sh", "-c", "trap 'sleep 0.05; exit 5' TERM; sleep 999 & wait"]]"#;
+    expect_under(&with_key(Project::new("python"), sidecar), "graceful-stop", 1, "`sh` ended (exit status 5)");
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn a_server_is_judged_behind_its_wrapper() {
+    let wrapped =
+        |reaction| on_sigterm(reaction).edit(SYSTEM, "start = [", r#"start = ["sh", "-c", '"$@"; :', "sh", "#);
+    expect_under(&wrapped("os._exit(7)"), "graceful-stop", 1, "(exit status 7)");
+    expect_under(&wrapped("os._exit(143)"), "graceful-stop", 0, HELD);
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn a_full_disk_excuses_no_segfault() {
+    let write = r#"Path("next").write_text(values[-1])"#;
+    let project = Project::new("python").edit(
+        SERVER,
+        write,
+        &format!("try: {write}\n    except OSError: os.kill(os.getpid(), 11)"),
+    );
+    expect_under(&project, "full", 1, "(signal 11)");
+}
