@@ -21,6 +21,7 @@
 //! decided.
 
 mod admission;
+mod failed_writes;
 mod first;
 mod initial_by_key;
 mod last_reads;
@@ -30,6 +31,7 @@ mod spec;
 mod stale_reads;
 mod subject;
 mod subset;
+mod ties;
 mod unconfirmed;
 
 use thiserror::Error;
@@ -213,7 +215,7 @@ impl Fingerprint {
         question: &QuestionSpec,
         budget: &Budget,
     ) -> Result<(), DoesNotFit> {
-        self.add(Level::Linearizable, (model.check)(history, question.initial.as_ref(), *budget)?);
+        self.add(Level::Linearizable, refused::linearizable(history, model, question.initial.as_ref(), budget)?);
         let asked = if let Consistency::Level(level) = question.consistency { level } else { Level::Sequential };
         if asked != Level::Linearizable && !self.holds(asked) {
             let reason = "registers with versions can only be checked for linearizability".to_owned();

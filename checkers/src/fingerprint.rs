@@ -14,6 +14,7 @@
 //! real-time order. [`check`](mod@crate::check) describes the method.
 
 use crate::History;
+use crate::check::Consistency;
 use crate::levels::{self, Level};
 use crate::sorting::SharedSort;
 use crate::transactions::Analysis;
@@ -54,6 +55,25 @@ impl Fingerprint {
 
     pub(crate) fn verdict_mut(&mut self, level: Level) -> Option<&mut Verdict> {
         self.decided.iter_mut().find(|(decided, _)| *decided == level).map(|(_, verdict)| verdict)
+    }
+
+    /// Withdraws the passes that need the order of sessions, if a client has none. Unless the question is about another
+    /// level, that includes the real-time levels, because they imply those of sessions.
+    pub(crate) fn require_sessions(&mut self, history: &History, asked: Consistency) {
+        if history.overlap().is_none() || matches!(asked, Consistency::Level(level) if !level.is_about_sessions()) {
+            return;
+        }
+
+        if let Consistency::Level(level) = asked
+            && self.verdict(level).is_none()
+        {
+            self.add(level, self.judged(level));
+        }
+        for (level, verdict) in &mut self.decided {
+            if level.is_about_sessions() || level.is_about_real_time() {
+                verdict.require_sessions(history);
+            }
+        }
     }
 
     /// The verdict on a level, derived from related levels where necessary.

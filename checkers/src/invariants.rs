@@ -405,7 +405,7 @@ impl Invariant {
         }
     }
 
-    fn needs_real_time(self, options: &Options) -> bool {
+    pub(crate) fn needs_real_time(self, options: &Options) -> bool {
         match self {
             Invariant::LongFork | Invariant::UniqueIds | Invariant::Kafka => false,
             Invariant::Bank | Invariant::Monotonic => options.linearizable,

@@ -182,6 +182,11 @@ impl Level {
         )
     }
 
+    /// True if the level is defined by the order of each session, and not by real time.
+    pub(crate) fn is_about_sessions(self) -> bool {
+        self >= StrongSessionReadUncommitted && self != Eventual && !self.is_about_real_time()
+    }
+
     /// True if every history that satisfies this level also satisfies `other`.
     pub fn implies(self, other: Level) -> bool {
         self == other || self.row().3.iter().any(|below| below.implies(other))

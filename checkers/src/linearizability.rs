@@ -10,6 +10,7 @@
 //! *When to use it:* sequential consistency allows the late read of `p2` above, as long as each process sees its own
 //! operations in order. Linearizability also holds between processes that communicate outside of the system. It is
 //! local: a history is linearizable exactly when each of its objects is, so objects are checked one by one.
+//! Only ties of coarse clocks need a search across objects (`tied.rs`).
 //!
 //! *Outcomes:* `ok` operations must be placed. `info` operations may be placed anywhere after their invocation, or
 //! nowhere. `fail` operations did not happen.
@@ -53,6 +54,7 @@ mod sources;
 mod stale;
 mod stores;
 mod strings;
+mod tied;
 mod timeline;
 mod versions;
 mod visited;
@@ -79,6 +81,7 @@ pub(crate) use external::check_external;
 pub use pruning::settled;
 pub(crate) use sentence::{had_done, not_restored};
 pub(crate) use stores::check_any_store;
+pub(crate) use tied::undecided as undecided_ties;
 
 /// Decides whether a history is linearizable under a built-in model.
 ///
@@ -210,6 +213,9 @@ impl Finding {
 /// Decides objects of one kind.
 trait Judge: Sync {
     fn judge(&self, history: &History, object: &Object, budget: &Budget) -> Finding;
+
+    /// Passes the calls and the automata of all objects to [`tied::check`].
+    fn judge_tied(&self, history: &History, objects: &[Object], budget: &Budget) -> Verdict;
 }
 
 /// Below this number of operations, starting threads costs more than it saves.
@@ -222,6 +228,20 @@ const MORE_EACH_ROUND: u64 = 32;
 /// The most objects that are judged at once. Each gets an equal share of the memory budget.
 const SHARES: u64 = 16;
 
+fn check_objects(history: &History, objects: Vec<Object>, judge: &dyn Judge, budget: &Budget) -> Verdict {
+    if !history.has_ties() {
+        return check_each(history, objects, judge, budget);
+    }
+
+    // Positions alone show most violations. Without the order of processes, a long search is in vain.
+    let linear = FIRST_ROUND + 4 * (history.len() / objects.len().max(1)) as u64;
+    let short = Budget { configurations: budget.configurations.min(linear), ..*budget };
+    match check_each(history, objects.clone(), judge, &short) {
+        violation @ Verdict::Invalid(_) => violation,
+        Verdict::Valid | Verdict::Unknown(_) => judge.judge_tied(history, &objects, budget),
+    }
+}
+
 /// Checks all objects in rounds. Every remaining object gets a small budget before any gets a large one, and each round
 /// begins with the objects that have the fewest operations. The first round with a violation ends the check.
 ///
@@ -230,7 +250,7 @@ const SHARES: u64 = 16;
 /// object that needs more than its share of the memory is judged alone at the end.
 ///
 /// *Cost:* for an object that needs all rounds, the earlier ones add about a thirtieth to the last.
-fn check_objects(history: &History, mut objects: Vec<Object>, judge: &dyn Judge, budget: &Budget) -> Verdict {
+fn check_each(history: &History, mut objects: Vec<Object>, judge: &dyn Judge, budget: &Budget) -> Verdict {
     let most = if history.len() < WORTH_THREADS { 1 } else { budget.threads.unwrap_or_else(parallel::cores) };
     let threads = most.clamp(1, SHARES as usize);
     objects.shared_sort_by_key(|object| object.operations.len());
@@ -324,6 +344,11 @@ impl Judge for &dyn Calls {
             }
             Found::GaveUp { deepest, spent } => Finding::Undecided { deepest, spent },
         }
+    }
+
+    fn judge_tied(&self, history: &History, objects: &[Object], budget: &Budget) -> Verdict {
+        let parts = objects.iter().map(|object| (self.calls_of(history, object), self.automaton()));
+        tied::check(history, parts.collect(), budget)
     }
 }
 

@@ -32,6 +32,14 @@ impl Verdict {
         }
     }
 
+    /// A pass of a session's guarantee does not stand if the calls of a client have no order.
+    pub(crate) fn require_sessions(&mut self, history: &History) {
+        if let (Verdict::Valid, Some(overlap)) = (&self, history.overlap()) {
+            *self =
+                Verdict::Unknown(Undecided { reason: format!("{overlap}, so the order of its session is unknown") });
+        }
+    }
+
     /// The verdict as one word: `valid`, `invalid` or `unknown`.
     pub fn word(&self) -> &'static str {
         match self {

@@ -61,6 +61,17 @@ impl History {
         self.unjudged = unjudged;
     }
 
+    /// Names two calls of one client that have no order. The processes are then only parts of its session.
+    #[doc(hidden)]
+    pub fn overlap(&self) -> Option<&str> {
+        self.overlap.as_deref()
+    }
+
+    #[doc(hidden)]
+    pub fn set_overlap(&mut self, overlap: Option<String>) {
+        self.overlap = overlap;
+    }
+
     /// The value that a missing key reads as, if the user has declared it.
     #[doc(hidden)]
     pub fn missing(&self) -> Option<&crate::Value> {

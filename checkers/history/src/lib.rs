@@ -56,6 +56,7 @@ pub mod internal {
     pub use crate::json::{AValue, write_value};
     pub use crate::nodes::NodeNumber;
     pub use crate::packed::{OpenList, pack, pack_int, pack_item, pack_text};
+    pub use crate::reorder::TieOrder;
     pub use crate::shell::quoted;
     pub use crate::store::{
         STORE_ANSWERS, STORE_CONDITIONS, STORE_FUNCTIONS, StoreFunction, is_acknowledgement, is_zero, store_words,
@@ -145,6 +146,8 @@ pub struct History {
     completions_alone: bool,
     /// True if transactions committed in the order of their completions.
     has_commit_order: bool,
+    has_ties: bool,
+    overlap: Option<String>,
     notes: Vec<String>,
     /// Names of clients, by process number.
     names: BTreeMap<u32, Box<str>>,
@@ -322,6 +325,8 @@ impl History {
             numbers: self.numbers.clone(),
             completions_alone: self.completions_alone,
             has_commit_order: self.has_commit_order,
+            has_ties: self.has_ties,
+            overlap: self.overlap.clone(),
             notes: self.notes.clone(),
             names: self.names.clone(),
             beginning: self.beginning,

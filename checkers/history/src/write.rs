@@ -17,6 +17,8 @@ use super::{EventPosition, EventType, History, NEVER, NemesisEvent, Operation, O
 /// own transactions), all events have their positions as indices. A history without invocations is written as
 /// completions only, and operations that never completed have no completion line. Reading the lines yields the same
 /// history, except that gaps between positions, as left by [`History::restricted_to`], are closed.
+/// If several processes end one operation and begin the next in the same tick of the source, no order of lines can say
+/// so, and all but one continue as new processes.
 ///
 /// Keys of JSON objects are always text. A key of a [`Value::Map`] that is not text is therefore written as the JSON of
 /// that key, and so is text that could be mistaken for such JSON: `{"0":10}` is EDN's `{0 10}`, `{"\"0\"":10}` its
@@ -28,6 +30,10 @@ use super::{EventPosition, EventType, History, NEVER, NemesisEvent, Operation, O
 /// # Errors
 /// If writing to `out` fails.
 pub fn write_json_lines(history: &History, out: &mut impl Write) -> io::Result<()> {
+    if history.has_ties() {
+        return write_json_lines(&history.split_at_ties(), out);
+    }
+
     let mut completions: Vec<(EventPosition, OperationId)> = (history.operations())
         .filter(|operation| operation.completed() != NEVER)
         .map(|operation| (operation.completed(), operation.id()))

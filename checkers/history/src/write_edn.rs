@@ -16,6 +16,10 @@ use super::{EventPosition, EventType, History, NEVER, Operation, Outcome, Value}
 /// # Errors
 /// If writing to `out` fails.
 pub fn write_edn(history: &History, out: &mut impl Write) -> io::Result<()> {
+    if history.has_ties() {
+        return write_edn(&history.split_at_ties(), out);
+    }
+
     let mut lines: Vec<(EventPosition, String)> = Vec::with_capacity(2 * history.len());
     for operation in history.operations() {
         if history.has_real_time() {

@@ -23,7 +23,9 @@ use crate::sorting::SharedSort;
 use crate::verdict::{Anomaly, Budget, Verdict};
 
 use super::subset::Subset;
-use super::{Answer, Consistency, Question, QuestionSpec, SubjectSpec, initial_by_key, refused, stale_reads};
+use super::{
+    Answer, Consistency, Question, QuestionSpec, SubjectSpec, failed_writes, initial_by_key, refused, stale_reads,
+};
 
 /// An operation that no legal order explains.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -80,6 +82,21 @@ fn put_earliest_first(verdict: Option<&mut Verdict>, history: &History, question
     }
     // Anomalies without operations come last.
     anomalies.shared_sort_by_key(|anomaly| (anomaly.proof.is_empty(), anomaly.end(history)));
+
+    // For plain registers and transactions, an aborted read is an anomaly with a name of its own.
+    let names_aborted_reads = match question.subject {
+        _ if question.external.is_some() => false,
+        SubjectSpec::Objects(model) => model.is_register() && !question.has_versions(history),
+        SubjectSpec::Transactions(_) => true,
+        SubjectSpec::Invariant(_) => false,
+    };
+    if !names_aborted_reads
+        && let Some(first) = anomalies.first_mut()
+        && !first.proof.is_empty()
+    {
+        let wrong = history.operation(blamed_operation(history, first));
+        failed_writes::add(first, wrong, question, budget);
+    }
 }
 
 /// A stale answer of a store is found without a search, so a hard prefix must not delay the verdict.

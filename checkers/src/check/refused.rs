@@ -10,6 +10,7 @@ use crate::model::{Call, Model, ModelKind, ModelMismatch, ModelSpec, VersionedRe
 use crate::verdict::{Budget, Verdict};
 
 use super::subset::Subset;
+use super::ties;
 
 pub(super) fn is_refused(operation: Operation<'_>) -> bool {
     operation.outcome() == Outcome::Ok
@@ -27,6 +28,15 @@ pub(super) fn without(history: &History) -> Option<Subset> {
 
 /// Checks objects for linearizability; for registers, including the observation of each refused `cas`.
 pub(super) fn linearizable(
+    history: &History,
+    model: &ModelSpec,
+    initial: Option<&Value>,
+    budget: &Budget,
+) -> Result<Verdict, ModelMismatch> {
+    ties::linearizable(history, budget, &|history, budget| with_refusals(history, model, initial, budget))
+}
+
+fn with_refusals(
     history: &History,
     model: &ModelSpec,
     initial: Option<&Value>,

@@ -6,11 +6,12 @@ use std::sync::Arc;
 use thiserror::Error;
 
 use crate::history::{EventPosition, Value};
+use crate::invariants::Invariant;
 use crate::model::{External, ModelKind, ModelName, VersionedRegister};
 use crate::transactions::{self, Workload};
 use crate::{Budget, Fingerprint, History, Level, Verdict, invariants, linearizability};
 
-use super::{Answer, Consistency, DoesNotFit, Question, SubjectSpec, admission, initial_by_key};
+use super::{Answer, Consistency, DoesNotFit, Question, SubjectSpec, admission, initial_by_key, ties};
 
 /// A decoded [`Question`].
 #[derive(Clone, Debug)]
@@ -121,10 +122,15 @@ impl QuestionSpec {
         let mut known = Fingerprint::default();
         match (self.subject, self.consistency) {
             _ if let Some(model) = &self.external => {
-                known.add(Level::Linearizable, linearizability::check_external(history, model, *budget)?);
+                let check =
+                    |history: &History, budget: &Budget| linearizability::check_external(history, model, *budget);
+                known.add(Level::Linearizable, ties::linearizable(history, budget, &check)?);
             }
             (SubjectSpec::Invariant(invariant), _) => {
-                let report = invariants::judge(history, invariant, &self.invariants)?;
+                let mut report = ties::invariant(history, invariant, &self.invariants, budget)?;
+                if matches!(invariant, Invariant::Monotonic | Invariant::Kafka) {
+                    report.verdict.require_sessions(history);
+                }
                 return Ok(Answer {
                     figures: report.figures,
                     undecided: report.undecided,
@@ -139,6 +145,7 @@ impl QuestionSpec {
             (SubjectSpec::Transactions(workload), _) => known.add_transactions(history, workload, self, budget)?,
         }
 
+        known.require_sessions(history, self.consistency);
         let verdict = match self.consistency {
             Consistency::Level(level) => known.judged(level),
             Consistency::Invariant | Consistency::Fingerprint => known.overall(),
@@ -164,7 +171,9 @@ impl QuestionSpec {
             .map_err(DoesNotFit::from)?
             .unless_dropped(history);
         let mut fingerprint = Fingerprint::default();
-        fingerprint.add(level, verdict.clone());
+        fingerprint.add(level, verdict);
+        fingerprint.require_sessions(history, self.consistency);
+        let verdict = fingerprint.judged(level);
         Ok(Answer { fingerprint, ..Answer::of(verdict) })
     }
 

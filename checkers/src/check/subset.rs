@@ -1,7 +1,9 @@
 //! Checks a subset of a history's operations, and translates the verdict back to the whole history.
 
+use shakedown_history::internal::TieOrder;
+
 use crate::History;
-use crate::history::OperationId;
+use crate::history::{EventPosition, NEVER, OperationId};
 use crate::verdict::{Anomaly, Edge, PartialOrder, Verdict, Zone};
 
 /// A subset of a history's operations, as a history of their own.
@@ -9,13 +11,32 @@ pub(super) struct Subset {
     pub history: History,
     /// The identifier in the whole history of each operation in the subset.
     ids: Vec<OperationId>,
+    /// The position in the whole history of each event. Empty if the events have kept their positions.
+    positions: Vec<EventPosition>,
 }
 
 impl Subset {
     pub fn of(history: &History, keeps: impl Fn(OperationId) -> bool) -> Subset {
         let ids: Vec<OperationId> =
             history.operations().map(|operation| operation.id()).filter(|id| keeps(*id)).collect();
-        Subset { history: history.restricted_to(keeps), ids }
+        Subset { history: history.restricted_to(keeps), ids, positions: Vec::new() }
+    }
+
+    /// All operations, with their events in another order.
+    pub fn without_ties(whole: &History, order: TieOrder<'_>) -> Subset {
+        let (history, ids) = whole.without_ties(order);
+        let mut positions = Vec::from_iter(0..whole.event_count());
+        for (moved, id) in history.operations().zip(&ids) {
+            positions[moved.invoked() as usize] = whole.operation(*id).invoked();
+            if moved.completed() != NEVER {
+                positions[moved.completed() as usize] = whole.operation(*id).completed();
+            }
+        }
+        Subset { history, ids, positions }
+    }
+
+    fn position(&self, event: Option<EventPosition>) -> Option<EventPosition> {
+        event.map(|event| self.positions.get(event as usize).copied().unwrap_or(event))
     }
 
     /// Translates an operation of the subset to the whole history.
@@ -37,7 +58,12 @@ impl Subset {
         let id = |id| self.id(id);
         let ids = |ids: Vec<OperationId>| ids.into_iter().map(id).collect::<Vec<_>>();
         let edge = |edge: Edge| Edge { from: id(edge.from), to: id(edge.to), ..edge };
-        let zone = |zone: Zone| Zone { operations: ids(zone.operations), ..zone };
+        let zone = |zone: Zone| Zone {
+            operations: ids(zone.operations),
+            from: self.position(zone.from),
+            to: self.position(zone.to),
+            ..zone
+        };
         let order = |order: PartialOrder| PartialOrder {
             taken: ids(order.taken),
             refused: order.refused.into_iter().map(|(refused, why)| (id(refused), why)).collect(),
@@ -49,6 +75,7 @@ impl Subset {
             edges: anomaly.edges.into_iter().map(edge).collect(),
             zones: anomaly.zones.map(|zones| zones.map(zone)),
             orders: anomaly.orders.into_iter().map(order).collect(),
+            impossible_by: self.position(anomaly.impossible_by),
             ..anomaly
         }
     }

@@ -29,7 +29,7 @@ mod unordered_search;
 use crate::History;
 use crate::history::OperationId;
 use crate::model::ModelName;
-use crate::verdict::{Anomaly, Budget};
+use crate::verdict::{Anomaly, Budget, Verdict};
 
 use elements::STACK;
 
@@ -65,6 +65,10 @@ impl Judge for Containers<'_> {
             }
             None => self.calls.judge(history, object, budget),
         }
+    }
+
+    fn judge_tied(&self, history: &History, objects: &[Object], budget: &Budget) -> Verdict {
+        self.calls.judge_tied(history, objects, budget)
     }
 }
 

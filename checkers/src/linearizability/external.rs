@@ -6,11 +6,11 @@ use crate::History;
 use crate::model::{External, Limit, ModelMismatch};
 use crate::verdict::{Budget, Verdict};
 
-use super::automaton::{Automaton, Class, State};
+use super::automaton::{Automaton, Call, Class, State};
 use super::dead_end::{self, Focused};
 use super::object::Object;
 use super::search::Spent;
-use super::{Finding, Judge, check_objects};
+use super::{Finding, Judge, check_objects, tied};
 
 pub(crate) fn check_external(history: &History, model: &External, budget: Budget) -> Result<Verdict, ModelMismatch> {
     if let Some(problem) = ModelMismatch::without_real_time(history) {
@@ -40,14 +40,32 @@ struct Remote<'a> {
     has_choices: bool,
 }
 
+impl Remote<'_> {
+    fn calls(&self, history: &History, object: &Object) -> Vec<Call> {
+        object.calls(history, self.classes, |class| self.model.answers().is_read_only(class))
+    }
+}
+
 impl Judge for Remote<'_> {
     fn judge(&self, history: &History, object: &Object, budget: &Budget) -> Finding {
-        let calls = object.calls(history, self.classes, |class| self.model.answers().is_read_only(class));
+        let calls = self.calls(history, object);
 
         self.model.answers().limit_to(Some(*budget));
         let finding = dead_end::judge(history, &calls, &mut self.clone(), budget);
         self.model.answers().limit_to(None);
         finding
+    }
+
+    fn judge_tied(&self, history: &History, objects: &[Object], budget: &Budget) -> Verdict {
+        let parts = objects.iter().map(|object| (self.calls(history, object), Box::new(*self) as _)).collect();
+
+        self.model.answers().limit_to(Some(*budget));
+        let verdict = match tied::check(history, parts, budget) {
+            Verdict::Invalid(_) if self.spent().is_some() => tied::undecided(),
+            verdict => verdict,
+        };
+        self.model.answers().limit_to(None);
+        verdict
     }
 }
 

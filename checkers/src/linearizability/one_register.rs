@@ -7,7 +7,7 @@
 
 use crate::History;
 use crate::history::{EventPosition, NEVER, OperationId};
-use crate::verdict::{Anomaly, Budget, Zone};
+use crate::verdict::{Anomaly, Budget, Verdict, Zone};
 
 use super::automaton::{Automaton, State};
 use super::case::Case;
@@ -17,7 +17,7 @@ use super::registers::{Register, Registers};
 use super::search::{Found, Spent, search};
 use super::sources::{Sources, separate};
 use super::zones::{Clash, Zones};
-use super::{Finding, Judge, sentence, zones};
+use super::{Finding, Judge, sentence, tied, zones};
 
 /// A proof of at most this many operations is clear without its zones.
 const PLAIN: usize = 2;
@@ -31,6 +31,12 @@ impl Judge for Registers<'_> {
             Decision::Illegal(violation) => Finding::Illegal(vec![case.explain_first(violation)]),
             Decision::Undecided { deepest, spent } => Finding::Undecided { deepest, spent },
         }
+    }
+
+    fn judge_tied(&self, history: &History, objects: &[Object], budget: &Budget) -> Verdict {
+        let registers: Vec<_> = objects.iter().map(|object| self.register(object)).collect();
+        let parts = registers.iter().map(Register::calls).map(|(calls, automaton)| (calls, Box::new(automaton) as _));
+        tied::check(history, parts.collect(), budget)
     }
 }
 

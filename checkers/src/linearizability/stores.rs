@@ -13,7 +13,7 @@ use super::dead_end::{self, Focused};
 use super::object::Object;
 use super::search::{Found, search};
 use super::stale::first_stale;
-use super::{FIRST_ROUND, Finding, Judge, check_objects};
+use super::{FIRST_ROUND, Finding, Judge, check_objects, tied};
 
 fn check_store(history: &History, store: &Store, budget: Budget) -> Result<Verdict, ModelMismatch> {
     if let Some(problem) = ModelMismatch::without_real_time(history) {
@@ -76,23 +76,41 @@ struct Compiled<'a> {
     observers: Vec<bool>,
 }
 
+impl Compiled<'_> {
+    fn states(&self) -> States<'_> {
+        let states = IndexSet::from_iter([self.store.first.clone()]);
+        States { compiled: self, states, steps: FxHashMap::default(), heap: 0 }
+    }
+
+    fn trace(&self, call: &Call) -> Trace {
+        if call.must { Trace::Direct } else { self.traces[call.operation.row()] }
+    }
+
+    fn calls(&self, history: &History, object: &Object) -> Vec<Call> {
+        let mut calls = object.calls(history, &self.classes, |class| self.observers[class as usize]);
+        calls.retain(|call| self.trace(call) > Trace::None);
+        calls
+    }
+}
+
 impl Judge for Compiled<'_> {
     fn judge(&self, history: &History, object: &Object, budget: &Budget) -> Finding {
-        let states = IndexSet::from_iter([self.store.first.clone()]);
-        let mut states = States { compiled: self, states, steps: FxHashMap::default(), heap: 0 };
-
-        let trace = |call: &Call| if call.must { Trace::Direct } else { self.traces[call.operation.row()] };
-        let mut calls = object.calls(history, &self.classes, |class| states.observes(class));
-        calls.retain(|call| trace(call) > Trace::None);
+        let mut states = self.states();
+        let calls = self.calls(history, object);
 
         // Each write without an answer can double the search, and most of those that nobody read are not needed.
-        let likely: Vec<Call> = calls.iter().copied().filter(|call| trace(call) == Trace::Direct).collect();
+        let likely: Vec<Call> = calls.iter().copied().filter(|call| self.trace(call) == Trace::Direct).collect();
         if likely.len() < calls.len()
             && search(&likely, &[0], &mut states as &mut dyn Automaton, budget).found == Found::Order
         {
             return Finding::Legal;
         }
         dead_end::judge(history, &calls, &mut states, budget)
+    }
+
+    fn judge_tied(&self, history: &History, objects: &[Object], budget: &Budget) -> Verdict {
+        let parts = objects.iter().map(|object| (self.calls(history, object), Box::new(self.states()) as _));
+        tied::check(history, parts.collect(), budget)
     }
 }
 

@@ -33,14 +33,14 @@ mod words;
 use crate::History;
 use crate::history::{EventPosition, NEVER, OperationId, Outcome, Value, ValueId};
 use crate::model::{ModelMismatch, StringKv};
-use crate::verdict::Budget;
+use crate::verdict::{Budget, Verdict};
 
 use super::automaton::Automaton;
 use super::case::Case;
 use super::explain::Suspects;
 use super::object::Object;
 use super::search::{Found, search};
-use super::{Finding, Judge};
+use super::{Finding, Judge, tied};
 
 use blocks::{Blocks, Judgement};
 use pieces::Pieces;
@@ -73,6 +73,12 @@ impl Judge for Strings {
             }
             Judgement::Undecided => string.search(object, budget),
         }
+    }
+
+    fn judge_tied(&self, history: &History, objects: &[Object], budget: &Budget) -> Verdict {
+        let strings: Vec<_> = objects.iter().map(|object| GrowingString::of(history, object)).collect();
+        let parts = strings.iter().map(Prefixes::of).map(|(calls, automaton)| (calls, Box::new(automaton) as _));
+        tied::check(history, parts.collect(), budget)
     }
 }
 

@@ -49,6 +49,10 @@ pub(super) fn in_real_time(
         }
         newest.push_back((position, at));
     }
+
+    if history.has_ties() {
+        in_sessions(history, rows, pairs);
+    }
     Ok(())
 }
 

@@ -56,6 +56,15 @@ pub(super) fn real_time(history: &History, took_effect: &[bool], mut nodes: u32)
         edges.push(Dependency { from: row, to: now, kind: Kind::RealTime, key: NONE });
         (instant, is_fresh) = (Some(now), true);
     }
+
+    if history.has_ties() {
+        let (ties, all_nodes) = process(history, took_effect, nodes);
+        let in_time = |edge: Dependency| {
+            if edge.kind == Kind::Process { Dependency { kind: Kind::RealTime, ..edge } } else { edge }
+        };
+        edges.extend(ties.into_iter().map(in_time));
+        nodes = all_nodes;
+    }
     (edges, nodes)
 }
 

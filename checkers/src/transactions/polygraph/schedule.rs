@@ -204,7 +204,7 @@ impl<'a> Schedule<'a> {
         if time == Time::Real {
             schedule.bound_times(took_effect);
         }
-        if time == Time::Sessions {
+        if time == Time::Sessions || time == Time::Real && history.has_ties() {
             schedule.before = sessions(history, took_effect);
         }
         schedule
