@@ -12,12 +12,12 @@ use shakedown_history::internal::{StoreFunction, is_acknowledgement, is_zero};
 use shakedown_history::{History, Operation, Outcome, Value};
 
 use super::plain::Parts;
-use super::store_answers::{has_condition, is_always_conditional};
+use super::store_answers::{has_condition, is_always_conditional, usual_meaning};
 use crate::account::Account;
 use crate::formats::column::has_result;
-use crate::formats::detail::{APPLIED, EXISTED, PREVIOUS, RESULT, map_of};
-use crate::mapping::{MARK, Mapping, Omitted, is_packed};
-use crate::question::{IGNORED, OMITTED, OpenQuestion, ZERO};
+use crate::formats::detail::{APPLIED, Detail, EXISTED, PREVIOUS, RESULT, map_of, truth_in};
+use crate::mapping::{MARK, Mapping, Omitted, Slot, is_packed};
+use crate::question::{IGNORED, OK_OR_NIL, OMITTED, OpenQuestion, ZERO};
 use crate::renaming::Renaming;
 
 pub(super) fn of_omitted_parts(history: History, account: &mut Account, renaming: &Renaming) -> History {
@@ -153,10 +153,43 @@ impl Omitted {
     }
 }
 
-/// True if, under a mapping, the result of a write says that it was applied.
-fn says_applied(operation: Operation<'_>, renaming: &Renaming) -> bool {
-    renaming.mapping().is_some_and(|mapping| matches!(mapping.result_of(operation.function()), None | Some("applied")))
-        && answer_of(operation).get("result") == Some(&Value::Bool(true))
+/// True if an answer already states a part under another name, given what its result means.
+fn is_recorded(detail: Detail, operation: Operation<'_>, mapping: &Mapping, account: &Account) -> bool {
+    let function = operation.function();
+    let usual = StoreFunction::named(function).map(usual_meaning).filter(|usual| *usual != RESULT.name());
+    let declared = mapping.result_of(function);
+    let meaning = declared.or(usual).unwrap_or(APPLIED.name());
+
+    let Some(result) = recorded_result(operation, account) else {
+        let part = if meaning == OK_OR_NIL { APPLIED.name() } else { meaning };
+        return detail == RESULT && part != "value" && answer_of(operation).get(part).is_some();
+    };
+    let is_blank = is_zero(&result) && is_acknowledgement(&result);
+    match (meaning, detail) {
+        (_, RESULT) | ("previous", PREVIOUS) | (OK_OR_NIL, APPLIED) => true,
+        ("applied", APPLIED) | ("existed", EXISTED) if truth_in(&result).is_some() => true,
+        (_, APPLIED) if declared.is_none() && result == Value::Bool(true) => true,
+        // A refused write has no further parts.
+        ("applied", _) if truth_in(&result) == Some(false) => true,
+        (OK_OR_NIL, _) => is_zero(&result),
+        // These results imply the flag, unless it has a field of its own that was left out.
+        ("applied" | "previous", APPLIED) | ("existed" | "previous", EXISTED) => {
+            !mapping.fills(Slot::Detail(detail)) && (!is_blank || meaning == "previous")
+        }
+        _ => false,
+    }
+}
+
+/// The result of a write. The completion of an event may have it in the place of the argument.
+fn recorded_result(operation: Operation<'_>, account: &Account) -> Option<Value> {
+    if let Some(parts) = Parts::of(operation.history(), operation.result_id()) {
+        return parts.get(RESULT.name()).cloned();
+    }
+
+    let result = operation.result();
+    let asked = Parts::of(operation.history(), operation.argument_id()).unwrap_or_default();
+    let is_echo = account.draft.has_whole_operations || result == asked.get("value").unwrap_or(operation.argument());
+    (!is_echo && *result != Value::Nil).then(|| result.clone())
 }
 
 fn with_defaults(history: History, defaults: &[Omitted], account: &Account, renaming: &Renaming) -> History {
@@ -166,7 +199,9 @@ fn with_defaults(history: History, defaults: &[Omitted], account: &Account, rena
 
     history.rewritten(|operation| {
         let lacking = defaults.iter().filter(|default| default.applies_to(operation));
-        let lacking = lacking.filter(|default| default.detail != APPLIED || !says_applied(operation, renaming));
+        let lacking = lacking.filter(|default| {
+            renaming.mapping().is_none_or(|mapping| !is_recorded(default.detail, operation, mapping, account))
+        });
         let mut parts: Vec<_> = lacking.map(|one| (Value::text(one.detail.name()), one.value.clone())).collect();
 
         let result = match operation.result() {

@@ -391,6 +391,19 @@ struct Returned<'a> {
     is_explicit: bool,
 }
 
+/// The meaning of a result for which a mapping declares none.
+pub(super) fn usual_meaning(function: StoreFunction) -> &'static str {
+    use StoreFunction::{Append, Batch, Cas, Decrement, Delete, Increment, PutIfAbsent, Swap};
+    match function {
+        Swap => "previous",
+        Cas | PutIfAbsent => "applied",
+        Delete => "existed",
+        Increment | Decrement | Append | Batch => "value",
+        // The model refuses it.
+        _ => RESULT.name(),
+    }
+}
+
 /// The name for the results of a function. `None` if they say nothing.
 fn meaning<'a>(
     name: &str,
@@ -406,14 +419,7 @@ fn meaning<'a>(
 
     let function = StoreFunction::named(name)?;
     if renaming.mapping().is_some() {
-        return Some(match function {
-            Swap => "previous",
-            Cas | PutIfAbsent => "applied",
-            Delete => "existed",
-            Increment | Decrement | Append | Batch => "value",
-            // The model refuses it.
-            _ => RESULT.name(),
-        });
+        return Some(usual_meaning(function));
     }
 
     let all = |holds: &dyn Fn(&Returned<'_>) -> bool| results.iter().all(holds);
