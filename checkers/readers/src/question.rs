@@ -25,6 +25,7 @@ pub struct OpenQuestion {
     pub for_invalid: Stake,
     /// For a field: the keys of the operations that have it.
     objects: Option<Objects>,
+    pub(crate) may_hold_all_answers: bool,
 }
 
 /// A question about an argument or a result that most models of objects do not use.
@@ -93,6 +94,7 @@ impl OpenQuestion {
             for_valid: Stake::None,
             for_invalid: Stake::Tried,
             objects: None,
+            may_hold_all_answers: false,
         }
     }
 
@@ -126,6 +128,11 @@ impl OpenQuestion {
     /// False for a field that was ignored, such as the name of a host.
     pub fn is_about_answer(&self) -> bool {
         self.assumed != IGNORED || self.subject == OMITTED || self.is_about_result()
+    }
+
+    /// True for an ignored field of reads, if no read has another answer.
+    pub fn may_hold_all_answers(&self) -> bool {
+        self.may_hold_all_answers
     }
 
     /// True if the subject is what a function takes.

@@ -122,10 +122,12 @@ impl<'q> Settlement<'q> {
             printable(outcome.trim_start_matches(&format!("{}: ", file.display())))
         ));
         let option = printable(&option(&confirmation)).into_owned();
-        lines.push(match self.confirmed {
-            Some(other) => format!("Check these answers, because with them it reads as {}: {option}", other.word()),
-            None => format!("If it was read correctly: {option}"),
-        });
+        if !self.open.iter().any(|(question, _)| question.may_hold_all_answers()) {
+            lines.push(match self.confirmed {
+                Some(other) => format!("Check these answers, because with them it reads as {}: {option}", other.word()),
+                None => format!("If it was read correctly: {option}"),
+            });
+        }
         lines.push("To say what each field means: --propose prints a mapping, and --mapping FILE obeys it".to_owned());
         CheckError::new(ErrorKind::NotUnderstood, lines.join(ITEM))
     }

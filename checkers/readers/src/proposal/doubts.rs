@@ -8,6 +8,7 @@ use shakedown_history::internal::StoreFunction;
 use shakedown_history::{EventType, History, Value};
 
 use super::survey::{Kind, Standing, Survey, UnusedField};
+use crate::formats::column::has_result;
 use crate::question::{IGNORED, KEY_PART, NO_ANSWER, OpenQuestion, Stake};
 use crate::renaming::{Renaming, Target};
 use crate::words::{Answer, is_descriptive, is_no_answer, names_cost, names_route, truth_of};
@@ -94,7 +95,14 @@ impl UnusedField {
             }
             _ => return None,
         };
-        Some(self.asking(&sign, others, renaming).at_stake(Stake::Open, for_invalid))
+
+        let mut question = self.asking(&sign, others, renaming).at_stake(Stake::Open, for_invalid);
+        question.may_hold_all_answers = !totals.have_read_value
+            && self
+                .kinds
+                .iter()
+                .any(|kind| kind.filled > 0 && kind.event_type == EventType::Ok && has_result(&kind.function));
+        Some(question)
     }
 
     fn asking(&self, sign: &str, others: &[&'static str], renaming: &Renaming) -> OpenQuestion {
