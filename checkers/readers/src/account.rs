@@ -37,6 +37,8 @@ pub struct Account {
     pub doubt: Option<String>,
     /// True if a followed file was replaced, so that the file no longer has all records.
     pub was_rotated: bool,
+    pub(crate) has_overlapping_client: bool,
+    pub(crate) has_skipped_all_reads: bool,
     pub(crate) first_noise: Option<(Place, String)>,
     first_unreadable: Option<(String, Place, String)>,
     pub(crate) ignored: Vec<Ignored>,
@@ -121,6 +123,18 @@ impl Account {
     #[doc(hidden)]
     pub fn beyond_plain(&self) -> &BeyondPlain {
         &self.beyond_plain
+    }
+
+    /// True if the source names its clients, and answered calls of one overlap.
+    #[doc(hidden)]
+    pub fn has_overlapping_client(&self) -> bool {
+        self.has_overlapping_client
+    }
+
+    /// True if the rules of a mapping have left no read.
+    #[doc(hidden)]
+    pub fn has_skipped_all_reads(&self) -> bool {
+        self.has_skipped_all_reads
     }
 
     /// The fields that may change the verdict, the likely ones first.

@@ -93,6 +93,10 @@ pub(crate) struct Assembly {
     /// True if some value was text without a type, as in a table.
     has_bare_values: bool,
     has_times_of_day: bool,
+    /// True if events with equal times were added in an order that the source does not state.
+    has_arbitrary_ties: bool,
+    /// See [`History::overlap`].
+    overlap: Option<String>,
     /// The interned functions of the current batch.
     functions: Vec<Option<ValueId>>,
     /// The numbers of the nodes of the current batch.
@@ -147,6 +151,8 @@ impl Assembly {
             account: Account::default(),
             has_gaps: false,
             has_times_of_day: false,
+            has_arbitrary_ties: false,
+            overlap: None,
             has_indices: None,
             has_bare_values: false,
             functions: Vec::new(),
@@ -179,10 +185,14 @@ impl Assembly {
         self.has_bare_values |= converted.has_bare_values;
 
         let records = self.account.records;
-        converted.timeline.in_batches(&mut |batch| {
+        let sessions = converted.timeline.in_batches(&mut |batch| {
             self.add(batch, whole.origin, &|line| Place { line, column: 1 })?;
             whole.fits(self.bytes())
         })?;
+        self.has_arbitrary_ties |= sessions.have_ties;
+        self.account.has_overlapping_client |= converted.names_clients && sessions.overlap.is_some();
+        self.overlap = self.overlap.take().or(sessions.overlap);
+
         self.account.records = records;
         self.account.proposer = self.renaming.is_proposing.then(|| Box::new(converted.decoder.proposer));
         Ok(())
@@ -198,7 +208,9 @@ impl Assembly {
     /// Adds the events of several files in their common order.
     pub fn join(&mut self) -> Result<(), WrongInFile> {
         if let Order::Joined(joined) = std::mem::replace(&mut self.order, Order::Lines) {
+            let is_by_client = joined.has_one_process_per_file();
             let (events, has_indices) = joined.into_order()?;
+            self.has_arbitrary_ties |= !has_indices && (is_by_client || self.account.draft.has_whole_operations);
             self.has_indices = Some(has_indices);
             let moments = events.first().zip(events.last()).filter(|_| self.has_times_of_day && !has_indices);
             if let Some((_, (file, last))) =
@@ -261,6 +273,10 @@ impl Assembly {
     /// The first event whose time contradicts the order of the lines, unless indices give the order.
     pub fn late_event(&self) -> Option<Place> {
         self.clock.late.filter(|_| self.has_indices != Some(true))
+    }
+
+    pub fn has_touching_calls(&self) -> bool {
+        self.clock.has_touching_calls
     }
 
     /// The memory used so far, in bytes.

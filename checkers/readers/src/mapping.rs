@@ -13,8 +13,10 @@ mod parse;
 mod print;
 mod slot;
 mod tree;
+mod usage;
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 use rustc_hash::FxHashSet;
 use shakedown_history::Value;
@@ -29,6 +31,7 @@ pub use parse::MappingError;
 pub(crate) use print::quoted;
 pub(crate) use slot::{Phase, Slot};
 pub(crate) use tree::{Node, NodeId, ROOT, Tree};
+pub(crate) use usage::Usage;
 
 /// The meaning of the records in a file, as its author declares it. With a mapping, a reader guesses nothing: a field that
 /// the mapping does not name is an error.
@@ -75,6 +78,8 @@ pub struct Mapping {
     pub(crate) is_declared: bool,
     /// The paths in all rules, and the objects around them.
     pub(crate) paths: FxHashSet<String>,
+    /// The paths that the user has taken or tested, without those that the format adds.
+    pub(crate) declared_paths: BTreeSet<String>,
     /// The outermost names of which a record has at least one.
     pub(crate) signs: Vec<String>,
 }

@@ -6,7 +6,7 @@ use std::time::Instant;
 use super::checked::VerdictKind;
 use super::operation_counts::{self, OperationCounts};
 use super::questions::{Names, Settlement};
-use super::{CheckError, Checked, Request, doubts};
+use super::{CheckError, Checked, ErrorKind, Request, doubts};
 use crate::check::values_exceed;
 use crate::history::{Account, OpenQuestion, ReadError, Reader};
 use crate::transactions::Workload;
@@ -100,6 +100,16 @@ impl<'a> Check<'a> {
             Err(error) => return Err(error.into()),
         };
 
+        if let Some(overlap) = history.overlap()
+            && account.has_overlapping_client()
+            && self.request.options.strict
+        {
+            let error = CheckError::new(ErrorKind::NotUnderstood, overlap).in_file(self.file);
+            return Err(error.with_advice(
+                "--strict refuses that: check the unit of the times, or give each thread its own client",
+            ));
+        }
+
         let (request, history) = self.request.fitted(history, &mut account);
         questions.extend(request.questions(&account));
 
@@ -110,6 +120,13 @@ impl<'a> Check<'a> {
         };
         if let Some(question) = &checked.question {
             request.add_unused_parts(questions, &account, &checked.history, question);
+        }
+        if account.has_skipped_all_reads()
+            && checked.kind() == VerdictKind::Valid
+            && request.options.at_least != Some(0)
+        {
+            let reason = "the mapping skips records, and no read is left: nothing was observed that could be wrong";
+            checked.answer = Answer::undecided(reason.to_owned());
         }
         checked.reading.account = Some(account);
         Ok(checked)

@@ -25,6 +25,9 @@ pub(crate) struct Clock {
     pub late: Option<Place>,
     /// True if such a step was too far for a logger's delay, as if files of several clients were concatenated.
     pub is_far_back: bool,
+    /// True if an invocation has the time of the last completion before it.
+    pub has_touching_calls: bool,
+    last_completion: Option<u64>,
     /// The process of the last event, if that is a late invocation.
     awaited: Option<u32>,
     /// True if a late event is not an invocation directly before its completion, or if some event has no time.
@@ -40,6 +43,12 @@ impl Clock {
     pub fn record(&mut self, time: Option<u64>, process: u32, event_type: EventType, place: impl Fn() -> Place) {
         self.is_disordered |= time.is_none();
         let Some(time) = time else { return };
+        if event_type == EventType::Invoke {
+            self.has_touching_calls |= self.last_completion == Some(time);
+        } else {
+            self.last_completion = Some(time);
+        }
+
         let (first, least, latest) = self.range.get_or_insert((time, time, time));
         self.is_disordered |= self.awaited.take().is_some_and(|awaited| awaited != process);
         if time >= *latest {

@@ -43,7 +43,7 @@ impl Assembly {
         if shows_late_invocations {
             history.columns_mut().notes.push(LATE_INVOCATIONS.to_owned());
         }
-        if shows_late_invocations || order == Some(EventOrder::Times) {
+        if shows_late_invocations || order == Some(EventOrder::Times) || self.has_arbitrary_ties {
             history = history.in_order_of_times();
         }
         if late.is_some() || order == Some(EventOrder::Times) {
@@ -120,6 +120,10 @@ impl Assembly {
         }
         *columns.has_commit_order = account.draft.tool == Some(Tool::Chronos);
         columns.notes.extend(self.notes());
+        if let (Some(overlap), true) = (&self.overlap, account.has_overlapping_client) {
+            columns.notes.push(format!("{overlap}: such calls are judged as those of different clients"));
+        }
+        history.set_overlap(self.overlap.clone());
 
         if self.may_spell_numbers && !is_verbatim && declared.is_none_or(|mapping| mapping.numbers_as_text) {
             let notes = history.notes().len();

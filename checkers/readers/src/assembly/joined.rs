@@ -49,6 +49,17 @@ impl Joined {
         self.files.iter().map(|events| events.capacity() * size_of::<JoinedEvent>()).sum()
     }
 
+    /// True if the lines say nothing about the order of different processes.
+    pub fn has_one_process_per_file(&self) -> bool {
+        self.files.iter().all(|events| {
+            let mut processes = events.iter().filter_map(|event| match &event.parsed {
+                ParsedEvent::Client(client, _) => Some(client.process),
+                ParsedEvent::Nemesis(_) => None,
+            });
+            processes.next().is_none_or(|first| processes.all(|process| process == first))
+        })
+    }
+
     /// Merges all events into one order, each with the number of its file. The flag is true if indices gave the order.
     pub fn into_order(mut self) -> Result<(Vec<(usize, CollectedEvent)>, bool), WrongInFile> {
         let mut indices = FxHashSet::default();

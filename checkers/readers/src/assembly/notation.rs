@@ -17,6 +17,7 @@ use super::plain::Lowering;
 use super::results::Results;
 use super::{arguments, defaults, store_answers, unjudged};
 use crate::account::Account;
+use crate::formats::column::has_result;
 use crate::mapping::Tool;
 use crate::question::{IGNORED, OpenQuestion, Stake};
 use crate::renaming::{Renaming, Target};
@@ -36,6 +37,10 @@ pub(crate) struct Draft {
 /// Writes a draft for the target of the reader, and completes the account.
 pub(super) fn conclude(draft: History, account: &mut Account, renaming: &Renaming) -> History {
     let mut history = defaults::of_omitted_parts(draft, account, renaming);
+    if let Some(mapping) = renaming.mapping() {
+        history.columns_mut().notes.extend(account.survey.usage.notes(mapping));
+    }
+
     if renaming.target == Target::Store {
         history = for_store(history, account, renaming);
     } else if account.draft.has_packed_values {
@@ -53,6 +58,11 @@ pub(super) fn conclude(draft: History, account: &mut Account, renaming: &Renamin
     account.survey.conclude(&history, &totals, renaming);
     if let Some(mapping) = renaming.mapping() {
         mapping.ignored().for_each(|path| account.survey.list(path, 0));
+
+        let usage = &account.survey.usage;
+        let has_reads = totals.functions.keys().any(|function| has_result(function));
+        account.has_skipped_all_reads =
+            !has_reads && (usage.has_skipped_read || usage.has_skipped && !totals.have_answers);
     }
     if let (Some(line), true) = (account.survey.statuses.first_unstated, account.survey.statuses.has_stated) {
         let doubt =

@@ -11,6 +11,7 @@
 
 mod halves;
 mod pairs;
+mod sessions;
 mod timeline;
 mod times;
 
@@ -43,6 +44,7 @@ pub(crate) struct Converted {
     pub time: Option<Box<str>>,
     pub tool: Option<Tool>,
     pub has_bare_values: bool,
+    pub names_clients: bool,
     pub decoder: Decoder,
 }
 
@@ -64,6 +66,7 @@ struct Calls {
     written_time: Option<Box<str>>,
     tool: Option<Tool>,
     has_bare_values: bool,
+    names_clients: bool,
     /// The first line that marks one of etcd's requests without an answer as one that took effect.
     first_persisted: Option<u32>,
     bytes: usize,
@@ -109,6 +112,7 @@ pub(crate) fn events(
         time: calls.written_time,
         tool: calls.tool,
         has_bare_values: calls.has_bare_values,
+        names_clients: calls.names_clients,
         decoder: records.decoder,
     })
 }
@@ -233,6 +237,7 @@ impl Calls {
         }
         self.tool = mapping.tool;
         self.has_bare_values |= decoded.has_bare_values;
+        self.names_clients |= decoded.process.is_some();
 
         let client = decoded.process.take().map_or("0".into(), |found| found.cell.into_word().into());
         let function = self.functions.iter().position(|name| *name == decoded.function).unwrap_or_else(|| {

@@ -43,6 +43,10 @@ impl Decoder {
     /// Accounts for a record once it was decoded and used, or refused.
     pub fn conclude<T>(&mut self, used: Result<T, Rejection>, tree: &mut Tree<'_>, at: usize) -> Result<T, Rejection> {
         tree.ignored_by_wildcards().for_each(|path| self.proposer.survey.list(&path, at));
+        if let Some(mapping) = &self.declared {
+            self.proposer.survey.usage.record(mapping, tree, matches!(used, Err(Rejection::Other)));
+        }
+
         match used {
             Err(Rejection::Wrong(problem)) if self.declared.is_none() => Err(self.proposer.rejection(problem, tree)),
             used => used,

@@ -38,6 +38,14 @@ impl Mapping {
             if !chosen.passes(rule) {
                 continue;
             }
+            // A rule that only fills slots takes effect when a slot accepts its content.
+            if rule.skip
+                || !rule.ignore.is_empty()
+                || !rule.padding.is_empty()
+                || rule.take.is_empty() && rule.set.is_empty()
+            {
+                chosen.tree.effective_rules.insert(position);
+            }
             if rule.skip {
                 return Err(Rejection::Other);
             }
@@ -108,7 +116,7 @@ impl<'a, 'r: 'a> Chosen<'a, '_, 'r> {
         }
         for (slot, json) in &rule.set {
             let found = Found { path: slot.name(), cell: Cell::Json(json), unit: mapping.unit };
-            self.offer(Entry { slot: *slot, part: None, node: None, found });
+            self.offer(Entry { slot: *slot, part: None, node: None, found }, position);
         }
     }
 
@@ -121,17 +129,18 @@ impl<'a, 'r: 'a> Chosen<'a, '_, 'r> {
 
             let unit = if take.slot.is_time() { mapping.unit_of(path) } else { None };
             let found = Found { path, cell: self.tree[node].cell.clone(), unit };
-            self.offer(Entry { slot: take.slot, part: take.part.as_deref(), node: Some(node), found });
+            self.offer(Entry { slot: take.slot, part: take.part.as_deref(), node: Some(node), found }, position);
         }
     }
 
     /// The first content of a slot stays. An empty field gives way to another field, and as an outcome or a function also
     /// to a constant.
-    fn offer(&mut self, new: Entry<'a>) {
+    fn offer(&mut self, new: Entry<'a>, position: usize) {
         let is_rival = |old: &&mut Entry<'a>| old.slot == new.slot && old.part == new.part;
         let rival = if self.has(new.slot) { self.entries.iter_mut().find(is_rival) } else { None };
         let Some(old) = rival else {
             self.slots |= new.slot.bit();
+            self.tree.effective_rules.insert(position);
             return self.entries.push(new);
         };
 
@@ -139,6 +148,7 @@ impl<'a, 'r: 'a> Chosen<'a, '_, 'r> {
         let may_replace = new.node.is_some() || !is_nil_a_value;
         if old.node.is_some() && old.found.cell.is_empty() && !new.found.cell.is_empty() && may_replace {
             *old = new;
+            self.tree.effective_rules.insert(position);
         }
     }
 

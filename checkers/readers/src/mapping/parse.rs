@@ -95,6 +95,7 @@ impl Mapping {
             mapping.add(entry)?;
         }
 
+        mapping.declared_paths = mapping.all_rules().flat_map(Rule::used_paths).cloned().collect();
         mapping.add_fields_of_tool();
         entries.iter().try_for_each(|entry| mapping.refuse_idle(entry))?;
         if !mapping.fills(Slot::Function) && !mapping.fills(Slot::Input) {

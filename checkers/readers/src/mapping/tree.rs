@@ -7,6 +7,7 @@ use std::ops::Range;
 use shakedown_history::Value;
 use shakedown_history::internal::NESTING;
 
+use super::usage::RuleSet;
 use super::{Slot, WHOLE};
 use crate::formats::detail::map_of;
 use crate::records::{Cell, Named};
@@ -23,6 +24,7 @@ const WILDCARD: usize = NO_RULE - 1;
 
 pub(crate) struct Tree<'r> {
     nodes: Vec<Node<'r>>,
+    pub(super) effective_rules: RuleSet,
 }
 
 pub(crate) struct Node<'r> {
@@ -81,7 +83,7 @@ impl<'r> Tree<'r> {
             nodes.push(Node::new(field.old.as_ref().unwrap_or(&field.name).clone(), field.cell.clone(), ROOT));
         }
         nodes[ROOT].children = Some(1..nodes.len());
-        Tree { nodes }
+        Tree { nodes, effective_rules: RuleSet::default() }
     }
 
     #[inline]

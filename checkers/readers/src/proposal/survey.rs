@@ -6,6 +6,7 @@ use rustc_hash::FxBuildHasher;
 use shakedown_history::{EventType, Item};
 
 use super::statuses::Statuses;
+use crate::mapping::Usage;
 use crate::question::OpenQuestion;
 use crate::words::is_same;
 
@@ -64,6 +65,7 @@ pub(crate) struct Survey {
     /// The questions that arise if a word is a value of the history, or if it is none.
     pub(super) of_words: Vec<(String, bool, OpenQuestion)>,
     pub statuses: Statuses,
+    pub usage: Usage,
 }
 
 #[derive(Clone, Debug)]
@@ -214,6 +216,7 @@ impl Survey {
     /// Takes over what the survey of the next piece of text has found. `line` converts its offsets.
     pub fn merge(&mut self, next: Survey, line: &dyn Fn(usize) -> usize) {
         self.statuses.merge(next.statuses, line);
+        self.usage.merge(next.usage);
         next.questions.into_iter().for_each(|question| self.ask(line(question.line), question));
         next.of_store.into_iter().for_each(|question| self.ask_for_store(line(question.line), question));
         for (word, is_written, question) in next.of_words {

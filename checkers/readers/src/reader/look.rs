@@ -56,6 +56,12 @@ impl<'a> SoFar<'a> {
         self.assembly.late_event().is_some() || self.assembly.awaits_events()
     }
 
+    /// True if the lines order two calls whose times only touch.
+    #[doc(hidden)]
+    pub fn has_touching_calls(&self) -> bool {
+        self.assembly.has_touching_calls()
+    }
+
     /// The current history, without removed operations. *Cost:* linear in its size.
     pub fn history(&self) -> History {
         self.assembly.so_far().0

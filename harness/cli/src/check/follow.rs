@@ -86,6 +86,9 @@ impl Following<'_> {
         if so_far.is_out_of_order() && self.growing.reader().order != Some(EventOrder::Lines) {
             return Next::GoOn;
         }
+        if so_far.has_touching_calls() && self.growing.reader().order == Some(EventOrder::Times) {
+            return Next::GoOn;
+        }
 
         let events = so_far.events();
         // Limits repeated judging to a tenth of the time, in case the writer pauses often.

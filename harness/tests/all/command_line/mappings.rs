@@ -1,6 +1,8 @@
 //! Tests `check --mapping` and `--propose`: examples, and properties of seeded histories in several layouts.
 
+mod effects;
 mod layouts;
+mod ties;
 
 use std::path::Path;
 

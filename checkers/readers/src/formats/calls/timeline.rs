@@ -2,9 +2,9 @@
 
 use std::mem::take;
 
-use rustc_hash::FxHashSet;
 use shakedown_history::{EventType, ReadError, Value};
 
+use super::sessions::Sessions;
 use crate::formats::batch::{Batch, BatchedEvent, ParsedProcess};
 use crate::mapping::is_packed;
 
@@ -38,36 +38,34 @@ pub(super) struct Operation {
 
 impl Timeline {
     /// Passes the events to `add`, which clears the batch. They have the lines of their records in the place of offsets.
-    pub fn in_batches(mut self, add: &mut dyn FnMut(&mut Batch) -> Result<(), ReadError>) -> Result<(), ReadError> {
-        // An operation that is called at the moment another returns overlaps with it.
-        let mut moments: Vec<(u64, bool, u32)> = Vec::with_capacity(2 * self.calls.len());
+    /// If the sessions have ties, that order is stricter than the times, and the history must be ordered by time again.
+    pub fn in_batches(
+        mut self,
+        add: &mut dyn FnMut(&mut Batch) -> Result<(), ReadError>,
+    ) -> Result<Sessions, ReadError> {
+        let sessions = Sessions::of(&mut self.calls, &self.functions);
+
+        // Within a tick, calls have even ranks and returns odd ones, so that operations overlap if they touch.
+        let mut moments: Vec<(u64, u32, u32)> = Vec::with_capacity(2 * self.calls.len());
         for (at, call) in (0..).zip(&self.calls) {
-            moments.push((call.start, false, at));
-            moments.extend(call.end.map(|end| (end, true, at)));
+            let rank = 2 * sessions.ties_before[at as usize];
+            moments.push((call.start, rank, at));
+            moments.extend(call.end.map(|end| (end, if end == call.start { rank + 1 } else { 1 }, at)));
         }
         moments.sort_unstable();
 
-        let mut busy = FxHashSet::default();
-        let mut splits = 1;
         let mut batch = Batch::default();
         for chunk in moments.chunks(BATCH) {
-            for &(time, is_return, at) in chunk {
+            for &(time, rank, at) in chunk {
                 let call = &mut self.calls[at as usize];
-                if is_return {
-                    busy.remove(&call.client);
-                } else if !busy.insert(call.client.clone()) {
-                    // A client with several open operations is split into several processes.
-                    splits += 1;
-                    call.client = format!("{}/{splits}", call.client).into();
-                }
-
+                let is_return = rank % 2 == 1;
                 let event = call.event(is_return, &self.functions[call.function], &mut batch);
                 batch.has_packed_values |= is_packed(batch.lists.item(event.value));
                 batch.events.push(BatchedEvent { time: self.has_times.then_some(time), ..event });
             }
             add(&mut batch)?;
         }
-        Ok(())
+        Ok(sessions)
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value as Json, json};
 
 pub struct Operation {
-    id: usize,
+    client: usize,
     function: &'static str,
     key: &'static str,
     value: Option<u64>,
@@ -20,10 +20,12 @@ pub struct Operation {
     pub is_falsified: bool,
 }
 
-/// Each operation takes effect at its start.
+/// Each operation takes effect at its start. With odd seeds, the clock is so coarse that many calls touch.
 pub fn operations(seed: u64) -> Vec<Operation> {
     let mut rng = fastrand::Rng::with_seed(seed);
     let mut store = BTreeMap::new();
+    let mut free_from: Vec<u64> = Vec::new();
+    let mut start = 10;
     let operation = |id: usize| {
         let function = rng.choice(["get", "get", "put", "put", "delete"]).unwrap();
         let key = rng.choice(["x", "y"]).unwrap();
@@ -45,9 +47,17 @@ pub fn operations(seed: u64) -> Vec<Operation> {
             _ => "done",
         };
         let result = held.filter(|_| function == "get" && ending == "done");
-        let start = 10 * (id as u64 + 1);
-        let end = start + rng.choice([3, 3, 14, 25]).unwrap();
-        Operation { id, function, key, value, expected, ending, result, start, end, is_falsified }
+
+        let (pauses, lengths) =
+            if seed.is_multiple_of(2) { ([10; 3], [3, 3, 14, 25]) } else { ([0, 0, 1], [0, 0, 1, 1]) };
+        start += rng.choice(pauses).unwrap();
+        let end = start + rng.choice(lengths).unwrap();
+
+        let client =
+            (rng.usize(0..2)..).find(|client| free_from.get(*client).is_none_or(|time| *time <= start)).unwrap();
+        free_from.resize(free_from.len().max(client + 1), 0);
+        free_from[client] = end;
+        Operation { client, function, key, value, expected, ending, result, start, end, is_falsified }
     };
     (0..16).map(operation).collect()
 }
@@ -81,7 +91,7 @@ take = { if_value = "guard" }
 fn flat(operations: &[Operation]) -> String {
     lines(operations.iter().map(|one| {
         json!({
-            "id": one.id, "did": one.function, "item": one.key, "sent": one.value, "guard": one.expected,
+            "id": one.client, "did": one.function, "item": one.key, "sent": one.value, "guard": one.expected,
             "got": one.result, "how": one.ending, "t0": one.start, "t1": one.end,
         })
     }))
@@ -90,9 +100,9 @@ fn flat(operations: &[Operation]) -> String {
 fn table(operations: &[Operation]) -> String {
     let cell = |number: Option<u64>| number.map(|number| number.to_string()).unwrap_or_default();
     let rows = operations.iter().map(
-        |Operation { id, function, key, value, expected, ending, result, start, end, .. }| {
+        |Operation { client, function, key, value, expected, ending, result, start, end, .. }| {
             format!(
-                "{id},{function},{key},{},{},{},{ending},{start},{end}\n",
+                "{client},{function},{key},{},{},{},{ending},{start},{end}\n",
                 cell(*value),
                 cell(*expected),
                 cell(*result)
@@ -128,13 +138,14 @@ fn tagged(operations: &[Operation]) -> String {
             None if one.function == "get" && one.ending == "done" => json!({"type": "nil"}),
             None => json!({"type": one.ending}),
         };
-        json!({"id": one.id, "args": arguments, "reply": reply, "span": {"from": one.start, "took": one.end - one.start}})
+        json!({"id": one.client, "args": arguments, "reply": reply, "span": {"from": one.start, "took": one.end - one.start}})
     }))
 }
 
 const ENUMS: &str = r#"
 schema = "shakedown/mapping/1"
 take = { process = "task", time = "at" }
+order = "time"
 outcomes = { not-applied = "refused", info = "lost" }
 
 [[rule]]
@@ -152,7 +163,7 @@ take = { type = "step.Err" }
 "#;
 
 fn enums(operations: &[Operation]) -> String {
-    let mut events = BTreeMap::new();
+    let mut events = Vec::new();
     for one in operations {
         let mut call = json!({"op": one.function, "key": one.key, "new": one.value});
         if let Some(expected) = one.expected {
@@ -160,8 +171,9 @@ fn enums(operations: &[Operation]) -> String {
         }
         let answer = if one.ending == "done" { json!({"Ok": one.result}) } else { json!({"Err": one.ending}) };
 
-        events.insert(one.start, json!({"task": one.id, "at": one.start, "step": {"Begin": call}}));
-        events.insert(one.end, json!({"task": one.id, "at": one.end, "step": answer}));
+        events.push(json!({"task": one.client, "at": one.start, "step": {"Begin": call}}));
+        events.push(json!({"task": one.client, "at": one.end, "step": answer}));
     }
-    lines(events.into_values())
+    events.sort_by_key(|event| event["at"].as_u64());
+    lines(events.into_iter())
 }

@@ -1,0 +1,139 @@
+//! Puts the calls of each client into a sequence. A call that has no place in it gets a process of its own.
+
+use rustc_hash::FxHashMap;
+use shakedown_history::EventType;
+
+use super::timeline::Call;
+use crate::formats::column::has_result;
+
+/// Recorders write this end, or a later one, for a call that never returned.
+const END_OF_TIME: u64 = i64::MAX as u64;
+
+#[derive(Default)]
+pub(crate) struct Sessions {
+    /// True if a call begins in the tick in which the previous one of its process ends.
+    pub have_ties: bool,
+    /// Names two answered calls of one client that have no order.
+    pub overlap: Option<String>,
+    /// For each call: the number of ties before its invocation, in its process and tick.
+    pub(super) ties_before: Vec<u32>,
+    splits: u32,
+}
+
+impl Sessions {
+    pub(super) fn of(calls: &mut [Call], functions: &[String]) -> Sessions {
+        // Porcupine has no unknown outcome, so its users let such a write return after everything else.
+        let last_end = calls.iter().filter_map(|call| call.end).max();
+        let is_answered = |call: &Call| {
+            is_ok(call)
+                && call.end < Some(END_OF_TIME)
+                && (call.end != last_end || call.end == Some(call.start) || has_result(&functions[call.function]))
+        };
+
+        let mut sessions = Sessions { ties_before: vec![0; calls.len()], ..Sessions::default() };
+        for mut own in by_client(calls) {
+            let in_lines = own.iter().map(|at| &calls[*at]);
+            let are_all_in_order = in_lines.clone().is_sorted_by_key(certain_span);
+            let lines_have_order = in_lines.filter(|call| is_answered(call)).is_sorted_by_key(span);
+            // In doubt, a call of unknown outcome comes first in its tick, which rules out no order.
+            own.sort_by_key(|at| (certain_span(&calls[*at]), are_all_in_order || !is_unknown(&calls[*at])));
+
+            let successes = own.iter().map(|at| &calls[*at]).filter(|call| is_ok(call));
+            let mut pairs = successes.clone().zip(successes.skip(1)).filter(|(one, _)| is_answered(one));
+            let overlap = pairs.find_map(|(one, next)| overlap(one, next, lines_have_order));
+            if overlap.is_some() {
+                sessions.split_concurrent(calls, &own);
+            } else {
+                sessions.chain(calls, &own, &is_answered);
+            }
+            sessions.overlap = sessions.overlap.take().or(overlap);
+        }
+        sessions
+    }
+
+    /// For a client that waits for each answer, unless it gives up.
+    fn chain(&mut self, calls: &mut [Call], own: &[usize], is_answered: &dyn Fn(&Call) -> bool) {
+        let mut sequence: Vec<usize> = Vec::with_capacity(own.len());
+        for &at in own {
+            let start = calls[at].start;
+            if let Some(open) = sequence.last().map(|last| &mut calls[*last]).filter(|last| span(last).1 > start) {
+                if is_answered(open) {
+                    self.split(&mut calls[at]);
+                    continue;
+                }
+                if is_unknown(open) {
+                    // It may still take effect after this end.
+                    open.end = Some(start);
+                    open.operation.outcome = EventType::Info;
+                } else {
+                    self.split(open);
+                    sequence.pop();
+                }
+            }
+
+            if let Some(&last) = sequence.last().filter(|last| calls[**last].end == Some(start)) {
+                self.have_ties = true;
+                self.ties_before[at] = 1 + if calls[last].start == start { self.ties_before[last] } else { 0 };
+            }
+            sequence.push(at);
+        }
+    }
+
+    /// For a client with several calls at once. Two of its calls that only touch may be concurrent too.
+    fn split_concurrent(&mut self, calls: &mut [Call], own: &[usize]) {
+        let mut busy_until = None;
+        for &at in own {
+            let (start, end) = span(&calls[at]);
+            if busy_until >= Some(start) {
+                self.split(&mut calls[at]);
+            } else {
+                busy_until = Some(end);
+            }
+        }
+    }
+
+    fn split(&mut self, call: &mut Call) {
+        self.splits += 1;
+        call.client = format!("{}/{}", call.client, self.splits + 1).into();
+    }
+}
+
+fn span(call: &Call) -> (u64, u64) {
+    (call.start, call.end.unwrap_or(u64::MAX))
+}
+
+/// A client may have given up on a call at once, whatever its end says.
+fn certain_span(call: &Call) -> (u64, u64) {
+    if is_unknown(call) { (call.start, call.start) } else { span(call) }
+}
+
+fn is_ok(call: &Call) -> bool {
+    call.end.is_some() && call.operation.outcome == EventType::Ok
+}
+
+fn is_unknown(call: &Call) -> bool {
+    call.end.is_none() || call.operation.outcome == EventType::Info
+}
+
+fn by_client(calls: &[Call]) -> Vec<Vec<usize>> {
+    let mut clients: FxHashMap<&str, Vec<usize>> = FxHashMap::default();
+    for (at, call) in calls.iter().enumerate() {
+        clients.entry(&call.client).or_default().push(at);
+    }
+
+    let mut clients: Vec<_> = clients.into_values().collect();
+    clients.sort_unstable();
+    clients
+}
+
+/// Only their lines can order calls that begin and end in the same tick.
+fn overlap(one: &Call, next: &Call, lines_have_order: bool) -> Option<String> {
+    let problem = if span(one).1 > next.start {
+        "overlap, although both were answered"
+    } else if span(one) == span(next) && !lines_have_order {
+        "have the same times, and its lines are not in the order of time"
+    } else {
+        return None;
+    };
+    Some(format!("the calls of client {} in lines {} and {} {problem}", one.client.escape_debug(), one.line, next.line))
+}
