@@ -28,15 +28,25 @@ pub fn descendants() -> Vec<i32> {
     family.split_off(1)
 }
 
+/// These processes and their descendants, without those that only wait to be reaped. Needs Linux.
+pub fn living_with_descendants(ancestors: impl Iterator<Item = Pid>) -> Vec<Pid> {
+    let mut family = ancestors.map(Pid::as_raw_pid).collect();
+    add_descendants(&mut family);
+
+    family.retain(|pid| !has_all_threads_in(*pid, &['Z', 'X']));
+    family.into_iter().filter_map(Pid::from_raw).collect()
+}
+
 /// True if every thread of every descendant has stopped or ended. Needs Linux.
 pub fn stand_still() -> bool {
-    let mut threads =
-        descendants().into_iter().flat_map(|pid| std::fs::read_dir(format!("/proc/{pid}/task"))).flatten();
+    descendants().into_iter().all(|pid| has_all_threads_in(pid, &['T', 't', 'Z', 'X']))
+}
+
+fn has_all_threads_in(pid: i32, states: &[char]) -> bool {
+    let mut threads = std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten();
     threads.all(|thread| {
         let status = thread.and_then(|thread| std::fs::read(thread.path().join("stat"))).unwrap_or_default();
-        String::from_utf8_lossy(&status)
-            .rsplit_once(") ")
-            .is_none_or(|(_, state)| state.starts_with(['T', 't', 'Z', 'X']))
+        String::from_utf8_lossy(&status).rsplit_once(") ").is_none_or(|(_, state)| state.starts_with(states))
     })
 }
 

@@ -54,6 +54,11 @@ impl Supervisor {
         match self.0 {}
     }
 
+    #[doc(hidden)]
+    pub fn watch_orphans(&mut self, _: usize, _: Vec<i32>) {
+        match self.0 {}
+    }
+
     pub fn terminate_host(&mut self, _: usize) {
         match self.0 {}
     }

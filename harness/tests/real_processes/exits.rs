@@ -16,6 +16,10 @@ fn with_key(project: Project, key: &str) -> Project {
     project.edit(SYSTEM, "[node]", &format!("[node]\n{key}"))
 }
 
+fn wrapped(project: Project, script: &str) -> Project {
+    project.edit(SYSTEM, "start = [", &format!(r#"start = ["sh", "-c", '{script}', "sh", "#))
+}
+
 #[track_caller]
 fn expect_under(project: &Project, fault: &str, status: i32, part: &str) {
     let run = format!("{RUN} --faults {fault} --keep none");
@@ -43,10 +47,21 @@ fn a_sidecar_must_end_cleanly_too() {
 #[test]
 #[ignore = "needs Python and namespaces"]
 fn a_server_is_judged_behind_its_wrapper() {
-    let wrapped =
-        |reaction| on_sigterm(reaction).edit(SYSTEM, "start = [", r#"start = ["sh", "-c", '"$@"; :', "sh", "#);
-    expect_under(&wrapped("os._exit(7)"), "graceful-stop", 1, "(exit status 7)");
-    expect_under(&wrapped("os._exit(143)"), "graceful-stop", 0, HELD);
+    // The server has a process group of its own, and the allowed status of a helper comes first.
+    let script = r#"(trap "exit 5" TERM; sleep 999 & wait) & setsid "$@"; :"#;
+    let ending_with = |status| {
+        let project = on_sigterm(&format!("__import__('time').sleep(0.05) or os._exit({status})"));
+        with_key(wrapped(project, script), "exits_after_sigterm = [5]")
+    };
+
+    expect_under(&ending_with(7), "graceful-stop", 1, "(exit status 7)");
+    expect_under(&ending_with(143), "graceful-stop", 0, HELD);
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn a_child_that_failed_before_sigterm_is_not_blamed() {
+    expect_under(&wrapped(Project::new("python"), r#"false & exec "$@""#), "graceful-stop", 0, HELD);
 }
 
 #[test]

@@ -47,6 +47,9 @@ pub struct Running {
 
 pub type Ended = Result<(), Failed>;
 
+/// A shell adds this to the number of the signal that has ended its command.
+pub const SIGNALLED: i32 = 128;
+
 /// The end of a program that did not exit with 0.
 #[derive(Debug)]
 pub enum Failed {

@@ -157,8 +157,8 @@ impl Keeper {
             Order::Cancel(id) => any(self.programs.kill(id)),
             Order::Pause => any(self.pause(true)),
             Order::Resume => any(self.pause(false)),
-            Order::Terminate => {
-                self.programs.expect_sigterm();
+            Order::Terminate(harmless) => {
+                self.programs.expect_sigterm(&harmless);
                 any(self.signal_all(Signal::TERM))
             }
             Order::Kill => any(self.kill_all()),

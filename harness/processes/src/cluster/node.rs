@@ -139,7 +139,7 @@ impl Node {
     }
 
     pub fn terminate(&self) {
-        self.host.tell(&Order::Terminate);
+        self.host.tell(&Order::Terminate(self.statuses_after_sigterm()));
 
         let mut state = self.state.borrow_mut();
         state.is_terminating = state.incarnation.is_some();

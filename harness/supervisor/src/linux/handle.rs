@@ -110,8 +110,14 @@ impl Supervisor {
         self.orders.push(Order::KillHost(host));
     }
 
-    /// Sends SIGTERM to all processes of a host. If the first process of a program dies of it, the program ends with the
-    /// first of its orphans that fails in another way, or else when none is left.
+    /// Lets the running programs of a host outlive a first process that dies of SIGTERM. Such a program ends with the
+    /// first of its orphans whose status in a shell is not `harmless`, or else when none is left.
+    #[doc(hidden)]
+    pub fn watch_orphans(&mut self, host: usize, harmless: Vec<i32>) {
+        self.orders.push(Order::WatchOrphans(host, harmless));
+    }
+
+    /// Sends SIGTERM to all processes of a host.
     pub fn terminate_host(&mut self, host: usize) {
         self.orders.push(Order::TerminateHost(host));
     }

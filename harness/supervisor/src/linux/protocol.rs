@@ -36,6 +36,7 @@ pub enum Order {
     BeginPreemptions,
     Kill(ProgramId),
     KillHost(usize),
+    WatchOrphans(usize, Vec<i32>),
     TerminateHost(usize),
     FillDisk { host: usize, is_full: bool },
 

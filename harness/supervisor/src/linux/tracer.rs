@@ -142,7 +142,12 @@ impl Tracer {
             Order::BeginPreemptions => self.preempts = true,
             Order::Kill(program) => self.kill_program(program)?,
             Order::KillHost(host) => self.kill_host(host)?,
-            Order::TerminateHost(host) => self.terminate_host(host)?,
+            Order::WatchOrphans(host, harmless) => self.watch_orphans(host, &harmless),
+            Order::TerminateHost(host) => {
+                for process in self.processes_of(host) {
+                    self.signal_process(process, libc::SIGTERM)?;
+                }
+            }
             Order::WriteFile(path, bytes) => {
                 trees::write_file(&path, &bytes).context(&format!("writing {}", path.display()))?
             }

@@ -1,12 +1,13 @@
 //! The running programs of a keeper. Each is a process group, and usually ends with its first process.
 //!
 //! A wrapper script dies of SIGTERM at once, while its server still shuts down. Such a program ends with the first of
-//! its orphans that fails in another way, or else when none is left.
+//! its orphans whose status is not harmless, or else when none is left.
 
 use std::collections::BTreeMap;
 
 use rustix::process::{Pid, Signal, WaitStatus, getpgid, kill_process_group, test_kill_process};
 
+use crate::cluster::host::SIGNALLED;
 use crate::process_tree;
 
 /// By the numbers of their orders.
@@ -17,13 +18,18 @@ struct Group {
     leader: Pid,
     /// The processes that got SIGTERM.
     terminated: Vec<Pid>,
+    /// The statuses with which they may end.
+    harmless: Vec<i32>,
     status: Option<WaitStatus>,
     failure_of_orphan: Option<WaitStatus>,
 }
 
 impl Programs {
     pub fn add(&mut self, id: u64, leader: Pid) {
-        self.0.insert(id, Group { leader, terminated: Vec::new(), status: None, failure_of_orphan: None });
+        self.0.insert(
+            id,
+            Group { leader, terminated: Vec::new(), harmless: Vec::new(), status: None, failure_of_orphan: None },
+        );
     }
 
     /// Returns false if the program has ended.
@@ -31,16 +37,18 @@ impl Programs {
         self.0.get(&id).is_some_and(|group| kill_process_group(group.leader, Signal::KILL).is_ok())
     }
 
-    /// Notes the members of each group, which can't be looked up after they are reaped. Only Linux lets the keeper
+    /// Notes the processes of each program, which can't be looked up after they are reaped. Only Linux lets the keeper
     /// reap orphans.
-    pub fn expect_sigterm(&mut self) {
+    pub fn expect_sigterm(&mut self, harmless: &[i32]) {
         if !cfg!(target_os = "linux") {
             return;
         }
 
         let all: Vec<Pid> = process_tree::descendants().into_iter().filter_map(Pid::from_raw).collect();
         for group in self.0.values_mut() {
-            group.terminated = all.iter().copied().filter(|pid| getpgid(Some(*pid)) == Ok(group.leader)).collect();
+            let members = all.iter().copied().filter(|pid| getpgid(Some(*pid)) == Ok(group.leader));
+            group.terminated = process_tree::living_with_descendants(members);
+            group.harmless = harmless.to_vec();
         }
     }
 
@@ -48,7 +56,7 @@ impl Programs {
         for group in self.0.values_mut() {
             if pid == group.leader {
                 group.status = Some(status);
-            } else if group.terminated.contains(&pid) && is_own_failure(status) {
+            } else if group.terminated.contains(&pid) && !group.harmless.contains(&as_in_shell(status)) {
                 group.failure_of_orphan.get_or_insert(status);
             }
         }
@@ -73,9 +81,8 @@ impl Group {
     }
 }
 
-/// SIGPIPE follows from SIGTERM too, if that has ended the `tee` behind a server.
-fn is_own_failure(status: WaitStatus) -> bool {
-    status.exit_status() != Some(0) && !is_sigterm(status) && status.terminating_signal() != Some(Signal::PIPE.as_raw())
+fn as_in_shell(status: WaitStatus) -> i32 {
+    status.exit_status().unwrap_or_else(|| SIGNALLED + status.terminating_signal().unwrap_or_default())
 }
 
 fn is_sigterm(status: WaitStatus) -> bool {

@@ -74,7 +74,8 @@ pub enum Order {
     Cancel(u64),
     Pause,
     Resume,
-    Terminate,
+    /// Sends SIGTERM to all processes. Holds the statuses, as a shell reports them, with which they may end.
+    Terminate(Vec<i32>),
     /// Kills all processes, and waits until they are gone.
     Kill,
     /// Empties the directory.

@@ -6,13 +6,11 @@ use shakedown_engine::run::nemesis::excuses::{CLEAN_STATUSES, Death, Excuse, RES
 use shakedown_engine::run::runner::Finding;
 
 use super::{Node, State};
-use crate::cluster::host::{Ended, Failed};
+use crate::cluster::host::{Ended, Failed, SIGNALLED};
 use crate::cluster::keeper::protocol::Program;
 use crate::cluster::output::{Tail, shortened};
 use crate::definition::Restart;
 
-/// A shell adds this to the number of the signal that has ended its command.
-const SIGNALLED: i32 = 128;
 /// The statuses after a panic of Go, of Rust, and of either if it aborts.
 const PANIC_STATUSES: [i32; 3] = [2, 101, SIGNALLED + Signal::ABORT.as_raw()];
 /// The words of C, Go and SQLite for ENOSPC and EIO. The first letters vary in case.
@@ -73,10 +71,15 @@ fn status_of(ended: &Ended) -> Option<i32> {
 }
 
 impl Node {
+    /// SIGPIPE follows from SIGTERM too, if that has ended the `tee` behind a server.
+    pub(super) fn statuses_after_sigterm(&self) -> Vec<i32> {
+        [&CLEAN_STATUSES[..], &[SIGNALLED + Signal::PIPE.as_raw()], &self.recipe.exits_after_sigterm].concat()
+    }
+
     pub(super) fn is_clean(&self, ended: &Ended) -> bool {
         let Some(status) = status_of(ended) else { return false };
         CLEAN_STATUSES.contains(&status)
-            || self.state.borrow().is_terminating && self.recipe.exits_after_sigterm.contains(&status)
+            || self.state.borrow().is_terminating && self.statuses_after_sigterm().contains(&status)
     }
 
     pub(super) fn exit_of_server(&self, program: &Program, ended: Ended) -> Exit {
@@ -84,7 +87,9 @@ impl Node {
         let status = status_of(&ended);
         let death = if self.is_clean(&ended) { Death::Clean } else { symptoms.death(status) };
 
-        let description = format!("`{}` ended ({})", program.name(), ended.err().unwrap_or(Failed::Status(0)));
+        let may_be_orphan = self.state.borrow().is_terminating && death != Death::Clean;
+        let which = if may_be_orphan { "a process of " } else { "" };
+        let description = format!("{which}`{}` ended ({})", program.name(), ended.err().unwrap_or(Failed::Status(0)));
         Exit { description, status, death, panic: symptoms.fatal_panic(status).cloned() }
     }
 
@@ -193,7 +198,11 @@ impl Node {
                 .abort(format!("{sentence}. Faults of syncs need a server that repeats a sync after EINTR"));
         }
 
-        if got_sigterm && let Some(status) = exit.status {
+        let may_be_deliberate = exit.death == Death::PossibleDiskError && exit.panic.is_none();
+        if got_sigterm
+            && may_be_deliberate
+            && let Some(status) = exit.status
+        {
             sentence +=
                 &format!(". If that is a clean shutdown, set `exits_after_sigterm = [{status}]` beside its `start`");
         }

@@ -35,7 +35,10 @@ impl SimulatedHost {
         match order {
             Order::Pause => slot.is_paused.set(true),
             Order::Resume => slot.is_paused.set(false),
-            Order::Terminate => self.order(|supervisor| supervisor.terminate_host(position)),
+            Order::Terminate(harmless) => self.order(|supervisor| {
+                supervisor.watch_orphans(position, harmless.clone());
+                supervisor.terminate_host(position);
+            }),
             Order::Kill => {
                 simulation.hosts.borrow_mut().stop(position);
                 self.order(|supervisor| supervisor.kill_host(position));

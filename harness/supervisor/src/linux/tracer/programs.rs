@@ -41,6 +41,8 @@ pub struct Program {
     is_input_complete: bool,
     outputs: Vec<(Stream, OwnedFd)>,
     stage: Stage,
+    /// The statuses with which its orphans may end after SIGTERM.
+    harmless: Vec<i32>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -113,6 +115,7 @@ impl Tracer {
             is_input_complete: false,
             outputs: vec![(Stream::Output, output), (Stream::Errors, errors)],
             stage: Stage::Running,
+            harmless: Vec::new(),
         })
     }
 
@@ -160,26 +163,21 @@ impl Tracer {
         Ok(())
     }
 
-    pub(super) fn terminate_host(&mut self, host: usize) -> Result<(), Error> {
+    pub(super) fn watch_orphans(&mut self, host: usize, harmless: &[i32]) {
         for program in self.programs.values_mut() {
             if program.host == host && program.stage == Stage::Running {
                 program.stage = Stage::Terminating;
+                program.harmless = harmless.to_vec();
             }
         }
-
-        for process in self.processes_of(host) {
-            self.signal_process(process, libc::SIGTERM)?;
-        }
-        Ok(())
     }
 
     /// Reports the end of a program, if the death of this process decides it.
     pub(super) fn note_death_in_program(&mut self, id: Tid, process: &Process, status: i32) {
         let Some(program) = self.programs.get_mut(&process.program) else { return };
-        let signal = WIFSIGNALED(status).then(|| WTERMSIG(status));
-        let is_sigterm = signal == Some(libc::SIGTERM);
-        // SIGPIPE follows from SIGTERM too, if that has ended the `tee` behind a server.
-        let is_own_failure = status != 0 && !is_sigterm && signal != Some(libc::SIGPIPE);
+        let is_sigterm = WIFSIGNALED(status) && WTERMSIG(status) == libc::SIGTERM;
+        let as_in_shell = if WIFSIGNALED(status) { 128 + WTERMSIG(status) } else { WEXITSTATUS(status) };
+        let is_own_failure = !program.harmless.contains(&as_in_shell);
         let is_orphan = process.parent.is_none_or(|parent| !self.processes.contains_key(&parent));
         let has_others = self.processes.values().any(|other| other.program == process.program);
 
