@@ -382,7 +382,7 @@ pub struct ExplanationRecord {
     pub orders: Vec<OrderRecord>,
     /// The position of the first completion up to which the history has no legal order, if known.
     pub impossible_by: Option<u32>,
-    /// True if the search for a smaller proof ran out of time, so that this one may contain more operations than
+    /// True if the search for a smaller proof did not finish, so that this one may contain more operations than
     /// necessary.
     pub unreduced: bool,
 }

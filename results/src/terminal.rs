@@ -191,7 +191,7 @@ pub fn named_anomaly(history: &History, anomaly: &Anomaly, common: Option<&str>)
     let is_told = |why: &String| !anomaly.orders.is_empty() || anomaly.edges.iter().any(|edge| edge.reason == *why);
     lines.extend(anomaly.why.iter().filter(|why| !is_told(why)).map(|why| wrapped(&clipped(why, 240))));
     if anomaly.unreduced {
-        lines.push("    the search for a smaller proof ran out of time, so fewer operations may be enough".to_owned());
+        lines.push("    this proof was not fully reduced, so fewer operations may be enough".to_owned());
     }
     if anomaly.orders.len() > ORDERS {
         lines.push(format!("    and {}; --format json lists all", more(anomaly.orders.len() - ORDERS, "order")));

@@ -174,9 +174,14 @@ fn arrange(tick: &mut [TimedEvent], order: TieOrder<'_>) -> usize {
     let tied: Vec<_> = tick.chunk_by_mut(|one, next| one.process == next.process).filter(has_tie).collect();
     let processes: Vec<u32> = tied.iter().filter_map(|own| own[0].process).collect();
 
+    let selected = match order {
+        TieOrder::OfOne(select) if processes.len() > 1 => select(&processes),
+        _ => processes.first().copied(),
+    };
+
     for own in tied {
         match order {
-            TieOrder::OfOne(select) => spread(own, processes.len() == 1 || select(&processes) == own[0].process, 0),
+            TieOrder::OfOne(_) => spread(own, own[0].process == selected, 0),
             TieOrder::Interleaved(seed) => spread(own, true, seed(own[0].time)),
         }
     }

@@ -97,6 +97,7 @@ pub(crate) struct Assembly {
     has_arbitrary_ties: bool,
     /// See [`History::overlap`].
     overlap: Option<String>,
+    session_notes: Vec<String>,
     /// The interned functions of the current batch.
     functions: Vec<Option<ValueId>>,
     /// The numbers of the nodes of the current batch.
@@ -153,6 +154,7 @@ impl Assembly {
             has_times_of_day: false,
             has_arbitrary_ties: false,
             overlap: None,
+            session_notes: Vec::new(),
             has_indices: None,
             has_bare_values: false,
             functions: Vec::new(),
@@ -189,6 +191,7 @@ impl Assembly {
             self.add(batch, whole.origin, &|line| Place { line, column: 1 })?;
             whole.fits(self.bytes())
         })?;
+        self.session_notes.extend(sessions.assumptions(converted.names_clients));
         self.has_arbitrary_ties |= sessions.have_ties;
         self.account.has_overlapping_client |= converted.names_clients && sessions.overlap.is_some();
         self.overlap = self.overlap.take().or(sessions.overlap);

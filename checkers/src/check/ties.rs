@@ -6,7 +6,7 @@
 //!   the ties of all, interleaved           more constraints    a pass stands
 //! ```
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::time::Instant;
 
@@ -113,22 +113,27 @@ fn with_better_proof<E>(history: &History, anomalies: Vec<Anomaly>, check: Check
     Ok(Verdict::Invalid(anomalies))
 }
 
-/// Keeps the ties of the first process in each tick, then those of the second, and so on, while the history passes.
+/// Checks until each process has had all its ties at once. Processes that never tie in the same tick share a check.
 fn of_each_process<E>(history: &History, budget: &Budget, check: Checker<'_, E>) -> Result<Verdict, E> {
-    let most = Cell::new(1);
-    for nth in (0..).take_while(|nth| *nth < most.get()) {
+    let mut waiting: BTreeSet<u32> = history.operations().map(|operation| operation.process()).collect();
+    while !waiting.is_empty() {
         if is_late(budget) {
             return Ok(linearizability::undecided_ties());
         }
 
+        let displaced = RefCell::new(BTreeSet::new());
         let select = |processes: &[u32]| {
-            most.set(processes.len().max(most.get()));
-            Some(processes[nth % processes.len()])
+            let mut displaced = displaced.borrow_mut();
+            let rivals = processes.iter().copied().filter(|process| waiting.contains(process));
+            let selected = rivals.clone().find(|process| !displaced.contains(process));
+            displaced.extend(rivals.filter(|process| Some(*process) != selected));
+            selected
         };
         let verdict = bound(history, TieOrder::OfOne(&select), check)?;
         if verdict != Verdict::Valid {
             return Ok(verdict);
         }
+        waiting = displaced.take();
     }
     Ok(Verdict::Valid)
 }

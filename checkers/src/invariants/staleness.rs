@@ -113,6 +113,12 @@ pub(super) fn judge(history: &History, options: &Options, mut findings: Findings
             counted(all.reads.len(), "read")
         ));
     }
+    let has_bound = options.max_versions.or(options.max_nanoseconds).is_some();
+    if all.unwritten > 0 && (has_bound || all.reads.is_empty()) {
+        let reads = counted(all.unwritten, "read");
+        findings.undecided = Some(format!("{reads} returned a value that no write explains, so its age is unknown"));
+    }
+
     let staleness = all.staleness();
     let stale = staleness.versions.samples().iter().filter(|versions| **versions > 0).count();
     findings.judged += staleness.versions.samples().len();

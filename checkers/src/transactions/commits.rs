@@ -80,6 +80,11 @@ pub fn check_by_commits(
     if !history.has_real_time() {
         return unknown("the history has no invocations, so the snapshots are unknown".to_owned());
     }
+    if history.has_ties() {
+        let reason = "several clients commit and begin again in the same tick, so the order of commits is unknown";
+        return unknown(reason.to_owned());
+    }
+
     let micro = MicroOperations::read(history, workload, initial)?;
     let mut commits = Commits {
         history,

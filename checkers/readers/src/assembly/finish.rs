@@ -120,8 +120,11 @@ impl Assembly {
         }
         *columns.has_commit_order = account.draft.tool == Some(Tool::Chronos);
         columns.notes.extend(self.notes());
+        columns.notes.extend(self.session_notes.iter().cloned());
         if let (Some(overlap), true) = (&self.overlap, account.has_overlapping_client) {
-            columns.notes.push(format!("{overlap}: such calls are judged as those of different clients"));
+            columns
+                .notes
+                .push(format!("{overlap}: its calls that overlap or touch are judged as those of different clients"));
         }
         history.set_overlap(self.overlap.clone());
 

@@ -17,7 +17,6 @@ use super::plain::Lowering;
 use super::results::Results;
 use super::{arguments, defaults, store_answers, unjudged};
 use crate::account::Account;
-use crate::formats::column::has_result;
 use crate::mapping::Tool;
 use crate::question::{IGNORED, OpenQuestion, Stake};
 use crate::renaming::{Renaming, Target};
@@ -58,11 +57,7 @@ pub(super) fn conclude(draft: History, account: &mut Account, renaming: &Renamin
     account.survey.conclude(&history, &totals, renaming);
     if let Some(mapping) = renaming.mapping() {
         mapping.ignored().for_each(|path| account.survey.list(path, 0));
-
-        let usage = &account.survey.usage;
-        let has_reads = totals.functions.keys().any(|function| has_result(function));
-        account.has_skipped_all_reads =
-            !has_reads && (usage.has_skipped_read || usage.has_skipped && !totals.have_answers);
+        account.has_skipped_all_reads = account.survey.usage.has_skipped_all_reads(&history, totals.have_answers);
     }
     if let (Some(line), true) = (account.survey.statuses.first_unstated, account.survey.statuses.has_stated) {
         let doubt =

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use shakedown_history::internal::StoreFunction;
+use shakedown_history::{History, Item, Operation};
 
 use super::{Mapping, Slot, Tree};
-use crate::formats::column::needs_answer;
+use crate::formats::column::{has_result, needs_answer};
 use crate::problem::quoted;
 
 /// Positions of rules. Those beyond its bits always count as members.
@@ -31,8 +32,8 @@ pub(crate) struct Usage {
     /// `None` before the first record.
     unseen_paths: Option<BTreeSet<String>>,
     effective_rules: RuleSet,
-    pub has_skipped: bool,
-    pub has_skipped_read: bool,
+    has_skipped: bool,
+    has_skipped_read: bool,
 }
 
 impl Usage {
@@ -61,6 +62,15 @@ impl Usage {
         self.has_skipped_read |= next.has_skipped_read;
     }
 
+    /// `has_answers` is true if some operation returns a result, as a `cas` does. Such a history needs no reads.
+    pub fn has_skipped_all_reads(&self, history: &History, has_answers: bool) -> bool {
+        let reads = |operation: Operation<'_>| has_result(operation.function()) && !is_blind_transaction(operation);
+        if !self.has_skipped || history.operations().any(reads) {
+            return false;
+        }
+        self.has_skipped_read || !has_answers || history.operations().all(is_blind_transaction)
+    }
+
     pub fn notes(&self, mapping: &Mapping) -> Vec<String> {
         let mut notes = Vec::new();
         let Some(paths) = &self.unseen_paths else { return notes };
@@ -75,5 +85,19 @@ impl Usage {
             notes.push(format!("{rules} {} of the mapping never took effect", numbers.join(", ")));
         }
         notes
+    }
+}
+
+fn is_blind_transaction(operation: Operation<'_>) -> bool {
+    let is_write = |step: Item<'_>| match step {
+        Item::List(parts) => matches!(parts.iter().next(), Some(Item::Text("w" | "write" | "append" | "send"))),
+        _ => false,
+    };
+    let value = [operation.result_id(), operation.argument_id()].map(|id| operation.history().item(id));
+    match value {
+        [Item::List(steps), _] | [Item::Nil, Item::List(steps)] => {
+            operation.function() == "txn" && steps.iter().all(is_write)
+        }
+        _ => false,
     }
 }

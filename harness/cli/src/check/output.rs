@@ -7,11 +7,12 @@ use clap::{Args, ValueEnum};
 use shakedown_checkers::check::QuestionSpec;
 use shakedown_checkers::history::{write_edn, write_json_lines};
 use shakedown_checkers::{Checked, History};
+use shakedown_history::internal::TieOrder;
 use shakedown_results::store::owned::write_named;
 use shakedown_results::visible;
 
 use super::reduction;
-use crate::output::CliError;
+use crate::output::{CliError, warn};
 
 #[derive(Args)]
 pub(crate) struct OutputArguments {
@@ -69,6 +70,12 @@ impl OutputArguments {
     /// Converts the whole history, if requested.
     pub fn converted(&self, history: &History, question: &QuestionSpec) -> Result<Option<String>, CliError> {
         let Some(format) = self.format.filter(|_| self.reduce.is_none()) else { return Ok(None) };
+        if history.has_ties() {
+            warn(
+                "warning: several clients end one call and begin the next in the same tick, which events cannot \
+                 express. They continue as new processes, so the converted history may get another verdict",
+            );
+        }
         Ok(Some(written(history, question, format)?.trim_end().to_owned()))
     }
 
@@ -84,7 +91,12 @@ impl OutputArguments {
             Ok(again) => again.verdict().anomalies().to_vec(),
             Err(_) => Vec::new(),
         };
-        let part = reduction::proving(&checked.history, anomaly, anomalies_of);
+        let mut part = reduction::proving(&checked.history, anomaly, anomalies_of);
+        if part.has_ties() {
+            // Events need one order in each tick. Every order that keeps all ties has the violation.
+            (part, _) = part.without_ties(TieOrder::Interleaved(&|_| 0));
+        }
+
         let text = written(&part, question, self.format_of(out))?;
         write_named(out, text.as_bytes()).map_err(|error| CliError(format!("--reduce {error}")))?;
         Ok(Some(format!("the {} operations that prove the violation are in {}", part.len(), out.display())))

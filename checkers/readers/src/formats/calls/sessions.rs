@@ -18,6 +18,8 @@ pub(crate) struct Sessions {
     /// For each call: the number of ties before its invocation, in its process and tick.
     pub(super) ties_before: Vec<u32>,
     splits: u32,
+    /// The line of an `ok` write that counts as unanswered, because its client continues before the file's latest end.
+    presumed_timeout: Option<u32>,
 }
 
 impl Sessions {
@@ -51,6 +53,21 @@ impl Sessions {
         sessions
     }
 
+    /// Notes on what the source leaves open.
+    pub fn assumptions(&self, names_clients: bool) -> Vec<String> {
+        let mut notes = Vec::new();
+        if self.have_ties && !names_clients {
+            notes.push("no call names its client, so calls that touch are judged in order, as one client's".to_owned());
+        }
+        if names_clients && let Some(line) = self.presumed_timeout {
+            notes.push(format!(
+                "the write in line {line} overlaps its client's next call, and has the latest end in the file: it is \
+                 taken for a timeout"
+            ));
+        }
+        notes
+    }
+
     /// For a client that waits for each answer, unless it gives up.
     fn chain(&mut self, calls: &mut [Call], own: &[usize], is_answered: &dyn Fn(&Call) -> bool) {
         let mut sequence: Vec<usize> = Vec::with_capacity(own.len());
@@ -66,6 +83,9 @@ impl Sessions {
                     open.end = Some(start);
                     open.operation.outcome = EventType::Info;
                 } else {
+                    if is_ok(open) && open.end < Some(END_OF_TIME) {
+                        self.presumed_timeout.get_or_insert(open.line);
+                    }
                     self.split(open);
                     sequence.pop();
                 }

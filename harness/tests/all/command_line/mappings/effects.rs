@@ -74,3 +74,23 @@ fn no_hint_ignores_every_answer() {
     let message = text(&output.stderr);
     assert!(message.contains("`zq`") && !message.contains("zq=ignored"), "{message}");
 }
+
+#[test]
+fn transactions_whose_reads_were_all_skipped_do_not_pass() {
+    let mapping = r#"
+schema = "shakedown/mapping/1"
+take = { f = "f", value = "steps", start = "at", end = "at" }
+rule = [{ when = { at = 3 }, skip = true }]
+"#;
+    let record = |at: u32, step: &str| format!("{{\"f\":\"txn\",\"at\":{at},\"steps\":[[\"{step}\",0,1]]}}\n");
+    let status = |records: &[String]| command(mapping, &records.concat(), &[]).0;
+
+    assert_eq!(status(&[record(1, "w"), record(3, "r")]), 3);
+    assert_eq!(status(&[record(1, "w"), record(2, "r"), record(3, "r")]), 0);
+}
+
+#[test]
+fn a_read_of_a_failed_write_is_within_no_bound_of_staleness() {
+    let rows = "0,write,k,1,ok,1,2 0,read,k,1,ok,3,4 0,write,k,7,fail,5,6 0,read,k,7,ok,7,8";
+    assert_eq!(check_rows(rows, &["--model", "staleness", "--max-versions", "0"]).0, 3);
+}

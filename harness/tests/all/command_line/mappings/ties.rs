@@ -218,3 +218,30 @@ fn a_session_continues_after_a_write_without_an_answer() {
         assert_eq!([rows("1"), rows("2"), rows("")].map(|rows| check_rows(&rows, &flags).0), [0, 0, 1], "{ending}");
     }
 }
+
+#[test]
+fn a_reduced_file_keeps_a_violation_of_ties() {
+    let folder = folder();
+    let rows = "0,write,x,1,ok,1,2 1,write,y,1,ok,1,2 0,read,y,,ok,2,3 1,read,x,,ok,2,3";
+    check_rows(rows, &["--reduce", folder.path().join("proof.jsonl").to_str().unwrap()]);
+    assert_eq!(shakedown(folder.path(), &["check", "proof.jsonl"]).status.code(), Some(1));
+}
+
+#[test]
+fn an_invariant_sees_all_ties_of_a_client_at_once() {
+    // Client 1 shares its first tie with a lower client, and its second with a higher one.
+    let rows = "1,write,x,1,ok,1,2 1,write,x,2,ok,2,3 1,read,x,1,ok,3,4 \
+                0,write,y,3,ok,1,2 0,write,y,4,ok,2,5 2,write,z,5,ok,1,3 2,write,z,6,ok,3,5";
+    assert_eq!(check_rows(rows, &["--model", "staleness", "--max-versions", "0"]).0, 1);
+}
+
+#[test]
+fn ties_of_several_clients_give_no_order_of_commits() {
+    let history = r#"{"who":0,"f":"txn","value":[["w","y",1]],"how":"ok","t0":1,"t1":2}
+{"who":1,"f":"txn","value":[["w","x",1]],"how":"ok","t0":1,"t1":2}
+{"who":0,"f":"txn","value":[["w","z",1]],"how":"ok","t0":2,"t1":3}
+{"who":1,"f":"txn","value":[["r","x",1]],"how":"ok","t0":2,"t1":3}
+"#;
+    let (status, output) = command(MAPPING, history, &["--order-by", "commit", "--consistency", "snapshot-isolation"]);
+    assert_eq!(status, 3, "{output}");
+}
