@@ -78,13 +78,13 @@ fn lost(writes: &Writes, execution: &Execution) -> Option<usize> {
 impl Sample {
     pub fn of(judged: &JudgedRun, test: &LoadTest<'_>) -> Sample {
         let JudgedRun { plan, record, execution } = judged;
-        let deployment = judged.spec().deployment;
-        let minority = minority(plan, &deployment);
+        let deployment = &judged.spec().deployment;
+        let minority = minority(plan, deployment);
         // The reads of orders return no values.
         let writes = (test.load.requests != Requests::Orders).then(|| Writes::of(&execution.history));
         let leader = leader(judged, test);
         let position = plan.nodes.iter().position(|node| Some(node.as_str()) == leader);
-        let arithmetic = Arithmetic::of(test, &deployment, &plan.nodes, position.unwrap_or(0));
+        let arithmetic = Arithmetic::of(test, deployment, &plan.nodes, position.unwrap_or(0));
 
         let request = |operation| {
             let request = Request::of(operation)?;

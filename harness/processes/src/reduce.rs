@@ -123,7 +123,7 @@ impl Search<'_> {
     /// Runs each plan once, and repeats those that fail until one does so often enough.
     fn first_confirmed(&mut self, plans: &[&RunSpec]) -> Result<Option<JudgedRun>, RunError> {
         for run in self.failures(plans)? {
-            if self.repeat(&run.spec(), self.needed)?.is_some() {
+            if self.repeat(run.spec(), self.needed)?.is_some() {
                 return Ok(Some(run));
             }
         }
@@ -133,7 +133,7 @@ impl Search<'_> {
     /// Among many plans, some are accepted by luck, so the result must prove itself in new runs.
     fn smallest_reliable(&mut self, accepted: &[JudgedRun]) -> Result<Option<Measured>, RunError> {
         for run in accepted.iter().rev() {
-            if let Some(measured) = self.repeat(&run.spec(), self.needed)? {
+            if let Some(measured) = self.repeat(run.spec(), self.needed)? {
                 return Ok(Some(measured));
             }
         }
@@ -150,7 +150,7 @@ impl Search<'_> {
             if self.effort.is_interrupted() {
                 break;
             }
-            let mut plan = best.run.spec();
+            let mut plan = best.run.spec().clone();
             plan.remove_fault(fault.id);
             let mut failures = self.repeat(&plan, 0)?.map_or(0, |without| without.failures);
             let mut all = times;

@@ -163,7 +163,7 @@ fn warn_of_lucky_timing(pairing: &dyn Pairing, judged: &JudgedRun) {
     let was_reduced = judged.plan.name.ends_with(&reduced_name(""));
     if judged.record.verdict == VerdictWord::Valid
         && was_reduced
-        && let Some(failing) = fails_nearby(pairing, &judged.spec(), parallel::cores())
+        && let Some(failing) = fails_nearby(pairing, judged.spec(), parallel::cores())
     {
         print("but the plan STILL FAILS with another timing:");
         print(headline(&failing.record));

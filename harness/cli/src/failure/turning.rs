@@ -40,7 +40,7 @@ pub fn turning_point(pairing: &dyn Pairing, failing: &JudgedRun, threads: usize)
     let seeds: Vec<u64> = (1..=VARIANTS as u64).collect();
     let fork = |at_ms: u64| {
         let fails = |seed: &u64| {
-            let plan = variant(&plan, &times, Branch { at_ms, seed: *seed });
+            let plan = variant(plan, &times, Branch { at_ms, seed: *seed });
             pairing.run(plan.encode()).is_ok_and(|judged| failure.is_in(&judged))
         };
         let failed = parallel::map_until(threads, &seeds, fails, |_| false).into_iter().filter(|fails| *fails).count();

@@ -67,7 +67,7 @@ pub fn run(pairing: &dyn Pairing, failing: &JudgedRun, traffic: &Traffic, thread
         return Results::default();
     };
 
-    let plan = &failing.spec();
+    let plan = failing.spec();
     let mut bench = Bench { pairing, failing, failure, threads, timings: Vec::new() };
     let timings = bench.count_timings(plan);
 
@@ -129,7 +129,7 @@ impl Bench<'_> {
         let plan = run.spec();
         experiment.result = result(&self.failure, &run);
         experiment.fails_retimed =
-            experiment.result != Trial::Failed && self.timings.iter().any(|nth| self.fails(&plan, *nth));
+            experiment.result != Trial::Failed && self.timings.iter().any(|nth| self.fails(plan, *nth));
         let passes = experiment.result == Trial::Passed && !experiment.fails_retimed;
         (experiment, passes.then_some(run.plan))
     }

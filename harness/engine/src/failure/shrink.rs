@@ -58,7 +58,7 @@ pub fn shrink_and_report(
     report: &dyn Fn(usize),
 ) -> Option<JudgedRun> {
     let name = failing.record.run.clone();
-    let whole = failing.spec();
+    let whole = failing.spec().clone();
     let faults = failing.record.applied_faults.clone();
     let original = Original::of(&failing.record);
 
@@ -180,7 +180,7 @@ impl<'a> Search<'a> {
     ) -> Option<Search<'a>> {
         let failure = Failure::with_harm(&failing)?;
         let inside = failure.without_harm();
-        let plan = failing.spec();
+        let plan = failing.spec().clone();
         let whole = plan.clone();
         let quiet_ms = plan.quiet_ms;
 
@@ -302,7 +302,7 @@ impl<'a> Search<'a> {
     }
 
     fn accept(&mut self, run: JudgedRun) {
-        self.plan = run.spec();
+        self.plan = run.spec().clone();
         self.best = run;
     }
 

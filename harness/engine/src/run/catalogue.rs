@@ -148,10 +148,19 @@ pub struct JudgedRun {
 }
 
 impl JudgedRun {
-    /// The typed form of the plan.
+    /// The typed form of the plan. Most runs never need it, so the first call decodes it. Later edits of `plan` are not seen.
     #[doc(hidden)]
-    pub fn spec(&self) -> RunSpec {
-        RunSpec::decode(&self.plan).expect("the plan has been run")
+    pub fn spec(&self) -> &RunSpec {
+        self.execution.spec.get_or_init(|| Arc::new(RunSpec::decode(&self.plan).expect("the plan has been run")))
+    }
+
+    /// Gives the run and its plan another name.
+    #[doc(hidden)]
+    pub fn renamed(mut self, name: String) -> JudgedRun {
+        self.plan = Plan { name: name.clone(), ..self.plan }.sealed();
+        self.record.run = name;
+        self.execution.spec.take();
+        self
     }
 
     /// The text that the terminal shows for a failing run. `program` is the command that calls Shakedown.
@@ -433,6 +442,7 @@ where
         execution.observe(&spec, self.source.build(&spec.mode, spec.defect.as_deref()).invariants());
 
         let record = self.record(&spec, &plan.content_hash(), &subject, &mut execution);
+        execution.spec = Arc::new(spec).into();
         Ok(JudgedRun { plan, record, execution })
     }
 }

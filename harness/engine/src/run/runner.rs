@@ -508,6 +508,7 @@ impl Run {
             limits: self.size_limits.changed.take(),
             skipped_ms: self.skipped,
             explanation: None,
+            spec: Default::default(),
         }
     }
 }

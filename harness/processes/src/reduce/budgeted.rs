@@ -287,8 +287,7 @@ impl Search<'_> {
         let mut run = self.best;
         run.add_facts(facts);
         if run.plan.name != self.name {
-            run.plan = Plan { name: self.name.clone(), ..run.plan }.sealed();
-            run.record.run = self.name;
+            run = run.renamed(self.name);
         }
 
         if !self.effort.is_interrupted() {

@@ -107,7 +107,7 @@ impl<'a> Cuts<'a> {
 /// The plan of a run, with the times that its waits and triggers gave the faults. It waits for no write, since cuts
 /// remove writes.
 fn as_run(run: &JudgedRun) -> RunSpec {
-    let mut plan = run.spec();
+    let mut plan = run.spec().clone();
     if plan.waits.is_none() && plan.search.triggers.is_empty() {
         return plan;
     }

@@ -10,7 +10,7 @@ use crate::run::runner::MILLISECOND;
 
 /// Returns the changed plan, or `None` if the run lacks the part that the change names.
 pub fn apply(failing: &JudgedRun, change: &Change) -> Option<Plan> {
-    let mut plan = failing.spec();
+    let mut plan = failing.spec().clone();
     let place = |id: &u32| failing.plan.faults.iter().position(|fault| fault.id == *id);
     match change {
         Change::Without { fault } => drop(plan.faults.remove(place(fault)?)),
@@ -35,7 +35,7 @@ pub fn replay(pairing: &dyn Pairing, failing: &JudgedRun, change: &Change) -> Op
         return Some(run);
     }
 
-    let mut plan = run.spec();
+    let mut plan = run.spec().clone();
     if plan.wait_until(failing.record.phases.healed / MILLISECOND) { pairing.run(plan.sealed()).ok() } else { None }
 }
 

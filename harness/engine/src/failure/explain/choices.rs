@@ -40,7 +40,7 @@ fn awaits(pairing: &dyn Pairing, failing: &JudgedRun, traffic: &Traffic, nth: us
     let (position, place) = place_of(choice, failing, traffic)?;
 
     let first = choice.after.checked_sub(1).and_then(|after| {
-        let mut plan = failing.spec();
+        let mut plan = failing.spec().clone();
         plan.edit_harsh(|harsh| {
             harsh.choices.iter_mut().filter(|one| *one == choice).for_each(|one| one.after = after)
         });
@@ -94,7 +94,7 @@ fn condition(kind: ChoiceKind) -> &'static str {
 }
 
 fn passes_without(kind: ChoiceKind, pairing: &dyn Pairing, failing: &JudgedRun) -> bool {
-    let mut plan = failing.spec();
+    let mut plan = failing.spec().clone();
     plan.edit_harsh(|harsh| {
         harsh.chances.retain(|chance| chance.kind != kind);
         harsh.choices.retain(|choice| choice.kind != kind);

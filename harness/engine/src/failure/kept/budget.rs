@@ -24,7 +24,7 @@ impl Keeper<'_> {
     /// The plan whose variants fail more often for the same work gets three quarters of it.
     pub(super) fn within_budget(&self, reduced: &JudgedRun, original: Option<JudgedRun>) -> KeptFailure {
         let budget = ORDINARY_RUNS * self.ordinary_work();
-        let early = self.failing(RunSpec { quiet_ms: 0, ..reduced.spec() });
+        let early = self.failing(RunSpec { quiet_ms: 0, ..reduced.spec().clone() });
         let small = early.as_ref().unwrap_or(reduced);
         let kept =
             KeptFailure { runs: affordable(small, budget), ends_early: early.is_some(), ..KeptFailure::of(reduced) };
@@ -47,7 +47,7 @@ impl Keeper<'_> {
     fn failures(&self, run: &JudgedRun, budget: u64) -> usize {
         let plan = run.spec();
         let numbers = Vec::from_iter(1..=u64::from(affordable(run, budget)));
-        let fails = |nth: &u64| self.failing(variant(self.pairing, &plan, *nth)).is_some();
+        let fails = |nth: &u64| self.failing(variant(self.pairing, plan, *nth)).is_some();
         parallel::map_until(self.effort.threads, &numbers, fails, |_| false).into_iter().filter(|fails| *fails).count()
     }
 

@@ -83,11 +83,11 @@ impl Keeper<'_> {
         }
 
         let problem = "neither this plan nor a similar one fails. Keep a failure before you fix it";
-        fails_nearby(self.pairing, &run.spec(), self.effort.threads).ok_or_else(|| KeptError::new(file, problem))
+        fails_nearby(self.pairing, run.spec(), self.effort.threads).ok_or_else(|| KeptError::new(file, problem))
     }
 
     fn kept_failure(&self, failing: &JudgedRun, original: Option<Plan>) -> KeptFailure {
-        if !repeats(self.pairing, &failing.spec()) {
+        if !repeats(self.pairing, failing.spec()) {
             return KeptFailure::of(failing);
         }
         if self.pairing.is_real() {

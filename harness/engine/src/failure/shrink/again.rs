@@ -60,7 +60,7 @@ impl Search<'_> {
 
         let is_larger = self.plan.faults.len() > first.plan.faults.len()
             || is_cut_short && self.plan.operations() > first.plan.operations();
-        if !is_larger && rank(&self.plan, now) < rank(&first.spec(), passes) {
+        if !is_larger && rank(&self.plan, now) < rank(first.spec(), passes) {
             return Some(now);
         }
         self.accept(first);
@@ -80,7 +80,7 @@ impl Search<'_> {
             }
         }
 
-        if self.plan != steady.spec() && !self.is_large() && self.passes() > passes.saturating_add(TOLERATED_PASSES) {
+        if self.plan != *steady.spec() && !self.is_large() && self.passes() > passes.saturating_add(TOLERATED_PASSES) {
             self.accept(steady);
             self.has_spare_parts = true;
         }

@@ -247,7 +247,7 @@ fn skip(plan: &mut RunSpec, times: &[Vec<Invoked>], from_ms: u64, skipped_ms: u6
 
 /// The plan of a run without what began after this time.
 pub(crate) fn until(run: &JudgedRun, at_ms: u64) -> RunSpec {
-    let mut plan = RunSpec { stop_ms: at_ms + 1, ..run.spec() };
+    let mut plan = RunSpec { stop_ms: at_ms + 1, ..run.spec().clone() };
     plan.faults.retain(|fault| match fault.begins {
         Moment::At { at_ms: begins } => begins <= at_ms,
         Moment::On { .. } => true,
@@ -280,7 +280,7 @@ fn mentions(fault: &FaultSpec, node: &String) -> bool {
 
 /// The plan of a run without the planned operation that has this index in the history.
 pub(crate) fn without_operation(run: &JudgedRun, index: u64) -> Option<RunSpec> {
-    let mut plan = run.spec();
+    let mut plan = run.spec().clone();
     let times = invocations(run);
     let is_it = |client: usize, nth: usize| times[client].get(nth).is_some_and(|invoked| invoked.index == index);
     keep_operations(&mut plan, &times, begun_ms(run), |client, nth| !is_it(client, nth));

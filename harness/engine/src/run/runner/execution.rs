@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::io;
 use std::panic::RefUnwindSafe;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use shakedown_checkers::history::EventPosition;
 use shakedown_checkers::{Claim, History, Verdict};
@@ -95,6 +95,8 @@ pub struct Execution {
     /// The idle time that was not simulated step by step.
     pub(crate) skipped_ms: u64,
     pub(crate) explanation: Option<Box<Explanation>>,
+    /// The decoded plan. It belongs to the `JudgedRun`, which is released and cannot gain a field.
+    pub(crate) spec: OnceLock<Arc<RunSpec>>,
 }
 
 /// The events that are still in memory, in order. They include all `role`, `stopped` and `installed` events of the run.
@@ -143,6 +145,7 @@ impl Execution {
             limits: BTreeMap::new(),
             skipped_ms: 0,
             explanation: None,
+            spec: OnceLock::new(),
         }
     }
 
