@@ -1,8 +1,8 @@
 //! The size of the randomised tests.
 
-/// `cargo long-tests` runs the tests of `tests/all` at their full size, so `cargo test` only takes a sample.
+/// `cargo long-tests` runs these tests at their full size, so `cargo test` only takes a sample.
 fn is_sample() -> bool {
-    env!("CARGO_CRATE_NAME") == "all" && std::env::args().all(|argument| !argument.ends_with("-ignored"))
+    std::env::args().all(|argument| !argument.ends_with("-ignored"))
 }
 
 /// The number of histories for one test: `SHAKEDOWN_HISTORIES`, or else the test's own default.

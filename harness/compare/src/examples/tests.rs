@@ -11,7 +11,7 @@ use super::search::{Effort, FAULTS};
 use super::*;
 use crate::guarantees::{BOUND_MS, Guarantees, STALENESS_BOUNDED};
 
-const RENEW: &str = "SHAKEDOWN_RENEW=1 cargo test --release -p shakedown-compare kept_plans -- --include-ignored";
+const RENEW: &str = "SHAKEDOWN_RENEW=1 cargo long-tests kept_plans";
 
 const THOROUGH: Effort = Effort { faults: FAULTS.len(), plans: 24, reductions: 600 };
 
@@ -67,7 +67,9 @@ fn renewed(trial: &Trial<'_>, row: &ModeRecord, stored: &[Kept], new: &[Kept]) -
 #[test]
 #[ignore = "searches for minutes if SHAKEDOWN_RENEW is set"]
 fn kept_plans_are_renewed_on_request() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/examples/kept.jsonl");
+    // The path of this file is relative to the workspace, and two packages compile it.
+    let mut places = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().map(|folder| folder.join(file!()));
+    let path = places.find(|place| place.exists()).unwrap().with_file_name("kept.jsonl");
     let before = fs::read_to_string(&path).unwrap();
     let stored: Vec<Kept> = before.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let (pairings, asked) = (pairings(), std::env::var("SHAKEDOWN_RENEW").unwrap_or_default());
