@@ -1,4 +1,4 @@
-# Runs the slow stages even if their subjects are unchanged, and tries newer compilers.
+# Runs the stages that plain `.ci/run` leaves to `--all`, and tries newer compilers.
 name: weekly
 on:
   schedule:
@@ -13,7 +13,7 @@ jobs:
       matrix:
         include:
           - { rust: 1.95.0, stages: trials clone }
-          - { rust: 1.95.0, stages: platforms packages versions release }
+          - { rust: 1.95.0, stages: platforms versions release }
           - { rust: stable, stages: clone servers long }
           - { rust: beta, stages: clone servers long }
     runs-on: ubuntu-latest
