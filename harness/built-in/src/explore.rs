@@ -1,50 +1,22 @@
-//! Tries every order of events in a small cluster, up to a bound: `shakedown explore`.
-//!
-//! ```text
-//!   Explored (a system as pure steps) ──► world    a cluster with its messages and clients; one move at a time
-//!                                           │
-//!                                         moves    the next events that are worth trying
-//!                                         search   breadth-first by disturbances; merges states by a 128-bit hash;
-//!                                           │      judges each distinct history whenever a client gets an answer
-//!                                         scope    combinations of disturbances that can be searched completely
-//!
-//!   story, plan   a counterexample in words, and as a plan
-//! ```
-//!
-//! Random runs repeat the frequent orders. A violation that needs three events in an exact order is found here, or
-//! excluded up to the bound. The search does not use turmoil, and these rules keep it small:
-//!
-//! - A message that is not delayed takes no time. A delayed message arrives at any later moment or never, so loss and
-//!   delay are one case.
-//! - A crash during a step is a crash before it, or after it with its messages lost.
-//! - The first client of a node may do anything, a later one only reads, and the last operation is a read.
-//! - Only one node loses its disk, though it may do so repeatedly.
-//! - Claims about the end of a run, such as `eventual`, are not judged.
+//! Explores the built-in systems with `shakedown-explorer`, and replays a counterexample in the simulation.
 
-mod course;
-mod moves;
-mod past;
 mod plan;
-pub mod scope;
-pub mod search;
-mod story;
-pub mod world;
 
 use shakedown_checkers::Claim;
 use shakedown_engine::run::catalogue::{JudgedRun, pair_in};
 use shakedown_engine::run::runner::MILLISECOND;
 use shakedown_engine::search::Scenario;
+use shakedown_explorer::scope::{SCOPES, Scope};
+use shakedown_explorer::search::{Coverage, Found};
+use shakedown_explorer::systems::{Searched, beginning};
 use shakedown_results::VerdictWord;
-use shakedown_system::explored::Explored;
 use shakedown_system::{ModeInfo, System, SystemInfo, SystemWithModes};
 use shakedown_systems::{
     BftKv, Clocks, LockService, MultiPrimary, PaxosKv, PrimaryReplica, QuorumCache, RaftKv, Sagas, TwoPhaseCommit,
 };
 use shakedown_workloads::Invoke;
 
-use scope::{SCOPES, Scope, Variant};
-use search::{Coverage, Found, Judges, await_first_commit, begun, falling_behind, search, warm_up};
-use world::{Move, World};
+pub use shakedown_explorer::{scope, search, world};
 
 /// A system that can be explored.
 pub trait Explorer: Sync {
@@ -87,7 +59,7 @@ pub fn explorers() -> Vec<Box<dyn Explorer>> {
 
 fn explorer<F>(explores: fn(&ModeInfo) -> bool) -> Box<dyn Explorer>
 where
-    F: SystemWithModes + Explored,
+    F: SystemWithModes + Searched,
     F::Workload: Send + Sync,
     <F as System>::Client: Invoke<F::Workload>,
 {
@@ -99,7 +71,7 @@ const RUNS: u64 = 60;
 
 impl<F> OfFamily<F>
 where
-    F: SystemWithModes + Explored,
+    F: SystemWithModes + Searched,
 {
     fn system_in(mode: &str, defect: Option<&str>) -> (F, &'static [Claim]) {
         let mode = F::MODES.iter().find(|known| known.name == mode).unwrap_or(&F::MODES[0]);
@@ -111,27 +83,11 @@ where
         let least = self.info.mode(mode).map_or(0, |mode| mode.least_nodes as u8);
         Scope { nodes: scope.nodes.max(least), ..*scope }
     }
-
-    fn beginning(system: &F, scope: &Scope, Variant { seed, slow, .. }: Variant) -> World<F> {
-        let mut world = World::new(system, scope.nodes, 2 * scope.nodes, seed);
-        if scope.bounds.has_absent_node {
-            world.make(system, Move::Isolate(scope.nodes - 1));
-            await_first_commit(system, &mut world);
-        } else {
-            warm_up(system, &mut world);
-        }
-
-        let mut world = begun(system, world, 1);
-        if let Some((slow, bound)) = slow {
-            world.drift(slow, bound);
-        }
-        world
-    }
 }
 
 impl<F> Explorer for OfFamily<F>
 where
-    F: SystemWithModes + Explored,
+    F: SystemWithModes + Searched,
     F::Workload: Send + Sync,
     <F as System>::Client: Invoke<F::Workload>,
 {
@@ -145,25 +101,7 @@ where
 
     fn explore(&self, mode: &str, defect: Option<&str>, scope: &Scope, states: usize) -> Coverage {
         let (system, claims) = Self::system_in(mode, defect);
-        let scope = &self.sized(mode, scope);
-        let mut judges = Judges::new(&system.workload(), claims);
-        let mut all = Coverage { is_complete: true, ..Coverage::default() };
-        for variant in scope.variants(system.properties().drift_bound) {
-            let world = Self::beginning(&system, scope, variant);
-            let left = states.saturating_sub(all.worlds);
-            let prelude = variant.lagging.map(|node| falling_behind(&system, world.clone(), node)).unwrap_or_default();
-            let mut one =
-                search(&system, (&world, &prelude), scope.bounds, &mut judges, (scope.nodes, scope.clients), left);
-            if let Some(found) = &mut one.found {
-                found.variant = variant;
-            }
-            let is_over = one.found.is_some() || !one.is_complete;
-            all.add(one);
-            if is_over {
-                break;
-            }
-        }
-        all
+        system.search(claims, &self.sized(mode, scope), states)
     }
 
     fn replay(&self, mode: &str, defect: Option<&str>, scope: &Scope, found: &Found) -> Option<JudgedRun> {
@@ -183,7 +121,7 @@ where
             plan::write_first(&system, &mut plan).ok()?;
             let first = pairing.run(plan.clone().sealed()).ok()?;
             let ended = first.execution.history.operations().next()?.completed_at()? / MILLISECOND;
-            plan::write(&system, Self::beginning(&system, scope, found.variant), found, ended, &mut plan).ok()?;
+            plan::write(&system, beginning(&system, scope, found.variant), found, ended, &mut plan).ok()?;
             let run = pairing.run(plan.sealed()).ok()?;
             (run.record.verdict == VerdictWord::Invalid).then_some(run)
         })

@@ -201,7 +201,8 @@ impl Definition {
         let text = text.trim_start_matches('\u{feff}');
         let mut definition: Definition = toml::from_str(text).map_err(|error| {
             let before = text.bytes().take(error.span().map_or(0, |span| span.start));
-            let hint = if error.message().ends_with("expected a sequence") { r#", such as ["a", "b"] or [1, 2]"# } else { "" };
+            let hint =
+                if error.message().ends_with("expected a sequence") { r#", such as ["a", "b"] or [1, 2]"# } else { "" };
             format!("{source}:{}: {}{hint}", before.filter(|byte| *byte == b'\n').count() + 1, error.message())
         })?;
         if definition.name.is_empty() {

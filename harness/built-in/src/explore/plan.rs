@@ -7,10 +7,9 @@ use shakedown_engine::faults::{
     CLIENTS, ClockDrift, ClockJump, Crash, FaultKind, Kill, LateMessage, Partition, Pause, Transfer, Wipe,
 };
 use shakedown_engine::plan::{ClientPlan, Fault, LASTING_MS, Moment, Plan, Step};
+use shakedown_explorer::search::Found;
+use shakedown_explorer::world::{Activity, InFlight, Move, World};
 use shakedown_system::explored::{Explored, Party};
-
-use super::search::Found;
-use super::world::{Activity, InFlight, Move, World};
 
 /// The time of the first move, after the election of a leader.
 const BEGINS_MS: u64 = 800;

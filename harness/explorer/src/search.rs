@@ -8,11 +8,11 @@ use shakedown_checkers::{Budget, Claim, Consistency, Level, Question, Verdict, c
 use shakedown_system::explored::Explored;
 use shakedown_workloads::{Check, Workload};
 
-use super::moves::moves;
-pub use super::scope::Bounds;
-use super::scope::Variant;
-use super::story;
-use super::world::{Move, World};
+use crate::moves::moves;
+pub use crate::scope::Bounds;
+use crate::scope::Variant;
+use crate::story;
+use crate::world::{Move, World};
 
 /// A counterexample.
 #[derive(Debug)]

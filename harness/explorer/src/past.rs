@@ -5,7 +5,7 @@ use std::rc::Rc;
 use shakedown_checkers::history::{Event, EventType, History, HistoryBuilder, Process};
 use shakedown_workloads::Invocation;
 
-use super::world::hash_of;
+use crate::world::hash_of;
 
 #[derive(Clone, Default)]
 pub struct Past(Option<Rc<Link>>);

@@ -6,7 +6,7 @@ use shakedown_system::explored::{Explored, Party};
 
 use shakedown_workloads::{Invocation, Workload};
 
-use super::world::{InFlight, Move, World};
+use crate::world::{InFlight, Move, World};
 
 fn name(party: Party) -> String {
     match party {

@@ -10,9 +10,9 @@ use shakedown_system::explored::{Begin, Clocks, Ended, Explored, Input, Messages
 use shakedown_workloads::{Outcome, Workload};
 use xxhash_rust::xxh3::Xxh3;
 
-use super::course::Course;
-pub use super::moves::Move;
-use super::past::Past;
+use crate::course::Course;
+pub use crate::moves::Move;
+use crate::past::Past;
 
 /// The clock change of [`Move::SetClocks`].
 const AHEAD: Duration = Duration::from_secs(5);
@@ -117,7 +117,7 @@ impl<M> InFlight<M> {
     }
 }
 
-pub(super) fn hash_of(value: &impl Hash) -> u64 {
+pub(crate) fn hash_of(value: &impl Hash) -> u64 {
     let mut hasher = Xxh3::new();
     value.hash(&mut hasher);
     hasher.finish()

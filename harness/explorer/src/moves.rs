@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use shakedown_system::explored::{Explored, Party};
 
-use super::scope::Bounds;
-use super::world::{Activity, World};
+use crate::scope::Bounds;
+use crate::world::{Activity, World};
 
 /// A possible next event. A message is given by its index among the messages in flight, or among the delayed ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
