@@ -278,8 +278,8 @@ impl Assembly {
         self.clock.late.filter(|_| self.has_indices != Some(true))
     }
 
-    pub fn has_touching_calls(&self) -> bool {
-        self.clock.has_touching_calls
+    pub fn calls_may_touch(&self) -> bool {
+        self.clock.calls_may_touch()
     }
 
     /// The memory used so far, in bytes.

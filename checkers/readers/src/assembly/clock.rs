@@ -26,7 +26,7 @@ pub(crate) struct Clock {
     /// True if such a step was too far for a logger's delay, as if files of several clients were concatenated.
     pub is_far_back: bool,
     /// True if an invocation has the time of the last completion before it.
-    pub has_touching_calls: bool,
+    has_touching_calls: bool,
     last_completion: Option<u64>,
     /// The process of the last event, if that is a late invocation.
     awaited: Option<u32>,
@@ -63,8 +63,14 @@ impl Clock {
         self.awaited = Some(process);
     }
 
+    /// True if two calls touch, or would if the next event had the latest time.
+    pub fn calls_may_touch(&self) -> bool {
+        self.has_touching_calls || self.range.is_some_and(|(_, _, latest)| self.last_completion == Some(latest))
+    }
+
     pub fn change_times(&mut self, change: fn(u64) -> u64) {
         self.range = self.range.map(|(first, least, latest)| (change(first), change(least), change(latest)));
+        self.last_completion = self.last_completion.map(change);
     }
 
     /// True if clients wrote both events of an operation when it had ended. Lines and times then agree, but only the

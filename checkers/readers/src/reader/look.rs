@@ -56,10 +56,10 @@ impl<'a> SoFar<'a> {
         self.assembly.late_event().is_some() || self.assembly.awaits_events()
     }
 
-    /// True if the lines order two calls whose times only touch.
+    /// True if the lines order two calls whose times only touch, or the next line may do so.
     #[doc(hidden)]
-    pub fn has_touching_calls(&self) -> bool {
-        self.assembly.has_touching_calls()
+    pub fn calls_may_touch(&self) -> bool {
+        self.assembly.calls_may_touch()
     }
 
     /// The current history, without removed operations. *Cost:* linear in its size.

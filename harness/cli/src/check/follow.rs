@@ -86,7 +86,7 @@ impl Following<'_> {
         if so_far.is_out_of_order() && self.growing.reader().order != Some(EventOrder::Lines) {
             return Next::GoOn;
         }
-        if so_far.has_touching_calls() && self.growing.reader().order == Some(EventOrder::Times) {
+        if so_far.calls_may_touch() && self.growing.reader().order == Some(EventOrder::Times) {
             return Next::GoOn;
         }
 

@@ -346,11 +346,21 @@ fn has_read(process: u32, offset: usize) -> bool {
 
 /// Follows a file that grows after its beginning was read. Returns the exit status and the result.
 fn follow_growing(file: &std::path::Path, beginning: &str, rest: &str) -> (i32, serde_json::Value) {
+    follow_growing_with(&[], file, beginning, rest)
+}
+
+fn follow_growing_with(
+    flags: &[&str],
+    file: &std::path::Path,
+    beginning: &str,
+    rest: &str,
+) -> (i32, serde_json::Value) {
     for idle in [1, 4, 16, 64] {
         fs::write(file, beginning).unwrap();
         let begun = std::time::Instant::now();
         let mut follower = Command::new(env!("CARGO_BIN_EXE_shakedown"))
             .args(["check", "--follow", "--idle", &idle.to_string(), "--format", "json"])
+            .args(flags)
             .arg(file)
             .stdout(std::process::Stdio::piped())
             .spawn()
@@ -381,6 +391,20 @@ fn following_continues_after_a_call_that_never_returns() {
     assert!(result["seconds"].as_f64() >= Some(1.0), "it must wait for --idle: {result}");
     let (status, result) = follow_growing(&folder.path().join("log"), beginning, "0,c,invoke,read,\n0,c,ok,read,3\n");
     assert_eq!(status, 1, "{result}");
+}
+
+#[test]
+fn a_followed_call_may_touch_one_that_is_written_later() {
+    let folder = tempfile::tempdir().unwrap();
+    let status = |beginning: &str, rest: &str| {
+        let beginning = format!("client,type,op,value,time\n{beginning}\n").replace(' ', "\n");
+        let rest = format!("{rest}\n").replace(' ', "\n");
+        follow_growing_with(&["--order-by", "time"], &folder.path().join("log"), &beginning, &rest).0
+    };
+
+    assert_eq!(status("0,invoke,read,,1 0,ok,read,1,5", "1,invoke,write,1,5 1,ok,write,1,6"), 0);
+    let seen = "0,invoke,write,1,1 1,invoke,read,,2 2,invoke,read,,3 0,ok,write,1,5 1,ok,read,1,5 2,ok,read,1,5";
+    assert_eq!(status(seen, "1,invoke,read,,5 1,ok,read,,6"), 1);
 }
 
 #[test]
