@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use shakedown_history::internal::StoreFunction;
-use shakedown_history::{History, Item, Operation};
+use shakedown_history::{History, Item, Operation, Outcome};
 
 use super::{Mapping, Slot, Tree};
 use crate::formats::column::{has_result, needs_answer};
@@ -64,11 +64,15 @@ impl Usage {
 
     /// `has_answers` is true if some operation returns a result, as a `cas` does. Such a history needs no reads.
     pub fn has_skipped_all_reads(&self, history: &History, has_answers: bool) -> bool {
+        let answered = || history.operations().filter(|operation| operation.outcome() == Outcome::Ok);
         let reads = |operation: Operation<'_>| has_result(operation.function()) && !is_blind_transaction(operation);
-        if !self.has_skipped || history.operations().any(reads) {
+        if !self.has_skipped || answered().any(reads) {
             return false;
         }
-        self.has_skipped_read || !has_answers || history.operations().all(is_blind_transaction)
+
+        // The function of a transaction does not tell whether a skipped one has read.
+        let has_only_blind_transactions = answered().all(is_blind_transaction);
+        self.has_skipped_read || !has_answers || has_only_blind_transactions
     }
 
     pub fn notes(&self, mapping: &Mapping) -> Vec<String> {

@@ -79,14 +79,16 @@ fn no_hint_ignores_every_answer() {
 fn transactions_whose_reads_were_all_skipped_do_not_pass() {
     let mapping = r#"
 schema = "shakedown/mapping/1"
-take = { f = "f", value = "steps", start = "at", end = "at" }
+take = { f = "f", value = "steps", start = "at", end = "at", outcome = "how" }
 rule = [{ when = { at = 3 }, skip = true }]
 "#;
-    let record = |at: u32, step: &str| format!("{{\"f\":\"txn\",\"at\":{at},\"steps\":[[\"{step}\",0,1]]}}\n");
+    let record =
+        |at: u32, step: &str| format!("{{\"f\":\"txn\",\"how\":\"ok\",\"at\":{at},\"steps\":[[\"{step}\",0,1]]}}\n");
     let status = |records: &[String]| command(mapping, &records.concat(), &[]).0;
 
     assert_eq!(status(&[record(1, "w"), record(3, "r")]), 3);
     assert_eq!(status(&[record(1, "w"), record(2, "r"), record(3, "r")]), 0);
+    assert_eq!(status(&[record(1, "w"), record(2, "r").replace("ok", "fail"), record(3, "r")]), 3);
 }
 
 #[test]
