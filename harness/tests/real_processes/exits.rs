@@ -75,3 +75,17 @@ fn a_full_disk_excuses_no_segfault() {
     );
     expect_under(&project, "full", 1, "(signal 11)");
 }
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn a_server_is_judged_behind_two_wrappers() {
+    let project = wrapped(wrapped(on_sigterm("os._exit(7)"), r#""$@"; :"#), r#""$@"; :"#);
+    expect_under(&project, "graceful-stop", 1, "(exit status 7)");
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn a_policy_for_restarts_excuses_no_crash_after_sigterm() {
+    let project = with_key(on_sigterm("os.kill(os.getpid(), 11)"), r#"restart = "on-failure""#);
+    expect_under(&project, "graceful-stop", 1, "(signal 11)");
+}

@@ -148,7 +148,7 @@ pub struct JudgedRun {
 }
 
 impl JudgedRun {
-    /// The typed form of the plan. Most runs never need it, so the first call decodes it. Later edits of `plan` are not seen.
+    /// The typed form of the plan. It is decoded at most once, so later edits of `plan` are not seen.
     #[doc(hidden)]
     pub fn spec(&self) -> &RunSpec {
         self.execution.spec.get_or_init(|| Arc::new(RunSpec::decode(&self.plan).expect("the plan has been run")))

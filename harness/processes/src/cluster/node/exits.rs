@@ -14,7 +14,7 @@ use crate::definition::Restart;
 /// The statuses after a panic of Go, of Rust, and of either if it aborts.
 const PANIC_STATUSES: [i32; 3] = [2, 101, SIGNALLED + Signal::ABORT.as_raw()];
 /// The words of C, Go and SQLite for ENOSPC and EIO. The first letters vary in case.
-const DISK_ERRORS: [&str; 6] = ["o space left", "nput/output error", "I/O error", "disk is full", "ENOSPC", "fsync"];
+const DISK_ERRORS: [&str; 5] = ["o space left", "nput/output error", "I/O error", "disk is full", "ENOSPC"];
 
 pub struct Exit {
     description: String,
@@ -147,13 +147,16 @@ impl Node {
             Restart::OnFailure => exit.status != Some(0),
             Restart::Always => true,
         };
-        restarts && self.host.refused_call().is_none()
+        let is_bug = matches!(exit.death, Death::Panic | Death::BusError | Death::Crash);
+        let breaks_on_sigterm = is_bug && self.state.borrow().is_terminating;
+        restarts && !breaks_on_sigterm && self.host.refused_call().is_none()
     }
 
     /// Stops the node, and arranges its next start. Returns true if a fault or the policy for restarts allows the exit.
     fn record_exit(&self, exit: &Exit) -> bool {
         let recorder = &self.recorder;
         let excuse = self.excuse_for(exit);
+        let is_allowed = self.policy_allows(exit);
         self.kill(false);
         recorder.emit_text(self.position, "stopped", "message", &exit.description);
 
@@ -163,7 +166,7 @@ impl Node {
         let needs_restart = match excuse {
             _ if is_handled => false,
             Some(excuse) => excuse != Excuse::DamagedFiles,
-            None if self.policy_allows(exit) => {
+            None if is_allowed => {
                 self.must_come_back.set(true);
                 recorder.restarts.update(|restarts| restarts + 1);
                 true
@@ -223,6 +226,7 @@ mod tests {
     fn the_status_and_the_log_tell_the_kind_of_a_death() {
         for (status, line, death) in [
             (2, "panic: close of nil channel", Death::Panic),
+            (2, "panic: nil map, with fsync=true", Death::Panic),
             (101, "thread 'main' panicked at src/main.rs:2:5:", Death::Panic),
             (2, "panic: write wal: no space left on device", Death::PossibleDiskError),
             (1, "thread 'worker' panicked at src/main.rs:2:5:", Death::PossibleDiskError),

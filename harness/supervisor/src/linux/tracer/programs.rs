@@ -176,23 +176,23 @@ impl Tracer {
     pub(super) fn note_death_in_program(&mut self, id: Tid, process: &Process, status: i32) {
         let Some(program) = self.programs.get_mut(&process.program) else { return };
         let is_sigterm = WIFSIGNALED(status) && WTERMSIG(status) == libc::SIGTERM;
-        let as_in_shell = if WIFSIGNALED(status) { 128 + WTERMSIG(status) } else { WEXITSTATUS(status) };
-        let is_own_failure = !program.harmless.contains(&as_in_shell);
-        let is_orphan = process.parent.is_none_or(|parent| !self.processes.contains_key(&parent));
         let has_others = self.processes.values().any(|other| other.program == process.program);
 
+        // A server may get its turn before its wrappers have had theirs to die in.
+        let living_parent = process.parent.filter(|parent| self.processes.contains_key(parent));
+        let is_failed_orphan =
+            || !program.harmless.contains(&as_in_shell(status)) && living_parent.is_none_or(dies_of_sigterm);
+
         match program.stage {
-            Stage::Terminating if program.group == id && is_sigterm && has_others => program.stage = Stage::Orphaned,
-            // A server may get its turn before the wrapper has had one to die in.
-            Stage::Terminating
-                if is_own_failure && process.parent == Some(program.group) && dies_of_sigterm(program.group) =>
-            {
+            Stage::Terminating if id == program.group && is_sigterm && has_others => program.stage = Stage::Orphaned,
+            Stage::Running | Stage::Terminating if id == program.group => {
+                self.report_end(process.program, process.has_executed, status)
+            }
+            Stage::Terminating if dies_of_sigterm(program.group) && is_failed_orphan() => {
                 self.report_end(process.program, true, status)
             }
-            Stage::Ended => {}
-            Stage::Orphaned if is_orphan && is_own_failure => self.report_end(process.program, true, status),
+            Stage::Orphaned if is_failed_orphan() => self.report_end(process.program, true, status),
             Stage::Orphaned if !has_others => self.report_end(process.program, true, libc::SIGTERM),
-            _ if program.group == id => self.report_end(process.program, process.has_executed, status),
             _ => {}
         }
     }
@@ -214,6 +214,13 @@ impl Tracer {
         let status = (has_executed || WIFSIGNALED(status)).then_some(status);
         self.hosts[program.host].notices.push(Notice::Ended { program: id, result, status });
     }
+}
+
+/// A status of `wait`, as a shell reports it.
+fn as_in_shell(status: i32) -> i32 {
+    const SIGNALLED: i32 = 128;
+
+    if WIFSIGNALED(status) { SIGNALLED + WTERMSIG(status) } else { WEXITSTATUS(status) }
 }
 
 fn dies_of_sigterm(process: Tid) -> bool {
