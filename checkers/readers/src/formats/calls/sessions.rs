@@ -24,6 +24,11 @@ pub(crate) struct Sessions {
 
 impl Sessions {
     pub(super) fn of(calls: &mut [Call], functions: &[String]) -> Sessions {
+        let mut sessions = Sessions { ties_before: vec![0; calls.len()], ..Sessions::default() };
+        if are_apart(calls) {
+            return sessions;
+        }
+
         // Porcupine has no unknown outcome, so its users let such a write return after everything else.
         let last_end = calls.iter().filter_map(|call| call.end).max();
         let is_answered = |call: &Call| {
@@ -32,7 +37,6 @@ impl Sessions {
                 && (call.end != last_end || call.end == Some(call.start) || has_result(&functions[call.function]))
         };
 
-        let mut sessions = Sessions { ties_before: vec![0; calls.len()], ..Sessions::default() };
         for mut own in by_client(calls) {
             let in_lines = own.iter().map(|at| &calls[*at]);
             let are_all_in_order = in_lines.clone().is_sorted_by_key(certain_span);
@@ -133,6 +137,12 @@ fn is_ok(call: &Call) -> bool {
 
 fn is_unknown(call: &Call) -> bool {
     call.end.is_none() || call.operation.outcome == EventType::Info
+}
+
+/// True if each call begins after the end of its client's previous line, as in most files with a fine clock.
+fn are_apart(calls: &[Call]) -> bool {
+    let mut ends: FxHashMap<&str, u64> = FxHashMap::default();
+    calls.iter().all(|call| ends.insert(&call.client, span(call).1).is_none_or(|previous| previous < call.start))
 }
 
 fn by_client(calls: &[Call]) -> Vec<Vec<usize>> {
