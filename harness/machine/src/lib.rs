@@ -38,6 +38,9 @@ pub mod kernel;
 mod namespaces;
 mod process;
 mod quick_start;
+#[doc(hidden)]
+#[allow(missing_docs, reason = "only the packages of Shakedown use it")]
+pub mod rights;
 mod sockets;
 #[cfg(unix)]
 #[cfg_attr(
@@ -67,7 +70,7 @@ pub use apart::apart;
 pub use files::{Access, Change, File, Files, Metadata};
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(shakedown_no_interception)))]
 #[doc(hidden)]
-pub use linux::{StoredOptions, error_number};
+pub use linux::{OptionPolicy, StoredOptions, error_number};
 #[cfg(unix)]
 #[doc(hidden)]
 pub use namespaces::Namespaces;

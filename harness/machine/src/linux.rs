@@ -33,7 +33,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 pub use errno::number as error_number;
 pub use process::{send_sigterm, start_process};
-pub use sockets::{StoredOptions, close_in_order};
+pub use sockets::{OptionPolicy, StoredOptions, close_in_order};
 pub use threads::{
     on_thread_ready, reset_thread_clocks, run_others, share, shared, suspend_threads, take_turns, threads_due_in,
     unsimulated,

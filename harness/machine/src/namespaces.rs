@@ -8,6 +8,8 @@ use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
+use crate::rights::{Denied, Right};
+
 /// The id under which root appears inside, because some servers refuse root.
 const NOBODY: u32 = 65_534;
 
@@ -23,24 +25,35 @@ impl Namespaces {
     /// Creates namespaces for users, processes, mounts, the network, IPC and the host name. It returns in a child
     /// process; the caller's process only waits for that child.
     pub fn enter(host_name: &str) -> io::Result<Namespaces> {
+        Namespaces::try_enter(host_name).map_err(|denied| denied.error)
+    }
+
+    /// Like [`Namespaces::enter`], and names the right that is missing.
+    pub fn try_enter(host_name: &str) -> Result<Namespaces, Denied> {
         use libc::{CLONE_NEWIPC, CLONE_NEWNET, CLONE_NEWNS, CLONE_NEWPID, CLONE_NEWUSER, CLONE_NEWUTS};
         // SAFETY: these calls take no pointers.
         let ids = unsafe {
             let ids = [("uid_map", libc::geteuid()), ("gid_map", libc::getegid())];
             check(libc::unshare(
                 CLONE_NEWUSER | CLONE_NEWPID | CLONE_NEWNS | CLONE_NEWNET | CLONE_NEWIPC | CLONE_NEWUTS,
-            ))?;
+            ))
+            .map_err(Right::UserNamespaces.denied())?;
             ids
         };
-        fs::write("/proc/self/setgroups", "deny")?;
+
+        let mapping = Right::Privileges("mapping the user's id").denied();
+        fs::write("/proc/self/setgroups", "deny").map_err(&mapping)?;
         for (map, id) in ids {
-            fs::write(format!("/proc/self/{map}"), format!("{} {id} 1", if id == 0 { NOBODY } else { id }))?;
+            fs::write(format!("/proc/self/{map}"), format!("{} {id} 1", if id == 0 { NOBODY } else { id }))
+                .map_err(&mapping)?;
         }
+
         // SAFETY: the name has the given length. `CLONE_NEWUSER` fails in a process with several threads, so the child
         // of this one may run any code. `waitpid` accepts a null pointer.
         unsafe {
-            check(libc::sethostname(host_name.as_ptr().cast(), host_name.len()))?;
-            if let child @ 1.. = check(libc::fork())? {
+            check(libc::sethostname(host_name.as_ptr().cast(), host_name.len()))
+                .map_err(Right::Privileges("the system call sethostname").denied())?;
+            if let child @ 1.. = check(libc::fork()).map_err(Right::Call("clone").denied())? {
                 libc::waitpid(child, std::ptr::null_mut(), 0);
                 libc::_exit(0);
             }

@@ -7,12 +7,18 @@ use std::net::Ipv4Addr;
 use std::os::fd::OwnedFd;
 use std::path::Path;
 
+use crate::rights::{Denied, Right};
+
 #[derive(Debug)]
 pub struct Namespaces(std::convert::Infallible);
 
 impl Namespaces {
     pub fn enter(_: &str) -> io::Result<Namespaces> {
         Err(io::ErrorKind::Unsupported.into())
+    }
+
+    pub fn try_enter(host_name: &str) -> Result<Namespaces, Denied> {
+        Namespaces::enter(host_name).map_err(Right::UserNamespaces.denied())
     }
 
     pub fn signal_all(&self, _: i32) -> bool {

@@ -11,6 +11,7 @@
 
 mod addresses;
 mod archive;
+mod certificates;
 mod clients;
 mod clock;
 mod evidence;
@@ -26,7 +27,7 @@ mod servers;
 mod setups;
 pub mod simulation;
 
-pub use evidence::Evidence;
+pub use evidence::{Evidence, keep_open_logs};
 pub use host::{Host, Input, Running};
 pub use keeper::protocol::{Order, Program, Site};
 pub use keeper::serve_if_keeper;

@@ -59,8 +59,11 @@ pub struct Definition {
     overlap: bool,
     pub(crate) keep_data: bool,
     simulate: bool,
-    /// True if the sync of a simulated file also makes its name durable.
-    pub(crate) sync_keeps_name: bool,
+    /// Whether the sync of a simulated file also makes its name durable. New plans assume so; those of earlier releases
+    /// do not.
+    pub(crate) sync_keeps_name: Option<bool>,
+    /// Folders, relative to the file, whose files outlive a simulated run.
+    pub(crate) keep_folders: Vec<PathBuf>,
     /// The value of `--simulate`, which overrides the file.
     #[serde(skip)]
     simulate_option: Option<bool>,
@@ -111,7 +114,8 @@ impl Default for Definition {
             overlap: false,
             keep_data: false,
             simulate: false,
-            sync_keeps_name: false,
+            sync_keeps_name: None,
+            keep_folders: Vec::new(),
             simulate_option: None,
             node: None,
             follower: None,
@@ -262,6 +266,12 @@ impl Definition {
         }
     }
 
+    /// The real paths of `keep_folders`.
+    pub(crate) fn kept_folders(&self) -> Vec<PathBuf> {
+        let here = |folder: &Path| self.here.join(folder.strip_prefix("{here}").unwrap_or(folder));
+        self.keep_folders.iter().map(|folder| here(folder)).collect()
+    }
+
     pub(crate) fn overlaps(&self, mode: &str) -> bool {
         self.mode(mode).and_then(|mode| mode.overlap).unwrap_or(self.overlap)
     }
@@ -298,6 +308,20 @@ impl Definition {
         stated.chain(self.rules.iter().flat_map(Rules::claims).map(Ok)).collect()
     }
 
+    fn validate_kept_folders(&self) -> Result<(), String> {
+        let resolved = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
+
+        for folder in self.kept_folders() {
+            let problem = match folder.strip_prefix(&self.here).unwrap_or(&folder) {
+                own if own.to_string_lossy().contains('{') => "has a placeholder other than {here}",
+                _ if resolved(&self.here).starts_with(resolved(&folder)) => "begins empty, and would hide this file",
+                _ => continue,
+            };
+            return Err(format!("{} in `keep_folders` {problem}", folder.display()));
+        }
+        Ok(())
+    }
+
     fn validate(&self) -> Result<(), String> {
         let required = [
             (self.workloads.is_empty(), r#"`workloads`, such as workloads = ["kv"]"#),
@@ -311,6 +335,7 @@ impl Definition {
         check_name(&self.name)?;
         self.rules.iter().try_for_each(Rules::validate)?;
         self.validate_commands()?;
+        self.validate_kept_folders()?;
 
         let times = [
             ("fault_ms", 10, self.fault_ms),

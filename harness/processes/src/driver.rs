@@ -8,6 +8,7 @@ mod downtimes;
 mod ending;
 mod monitor;
 mod recorder;
+mod slow_start;
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -68,6 +69,16 @@ pub trait Nodes {
         None
     }
 
+    /// Names something that the simulation has refused, and that may keep a node from serving.
+    fn suspect_gap(&self) -> Option<String> {
+        None
+    }
+
+    /// A line on all that the simulation has refused or stubbed on one node, after a line break. It may be empty.
+    fn gaps(&self) -> String {
+        String::new()
+    }
+
     /// Waits until all nodes are ready after the faults.
     fn await_ready(&self) -> Local<'_, Result<(), Error>>;
 
@@ -106,6 +117,7 @@ impl Driver<'_> {
         // Without a setup, the clients must not run before the next phase.
         let clients = tasks.into_iter().map(|task| self.spawn(task)).collect();
         if self.clients.has_setup() {
+            self.recorder.await_start("the first operation of the workload".to_owned());
             self.await_setup().await?;
         }
 
@@ -127,6 +139,7 @@ impl Driver<'_> {
         finished.await.map_err(|_| {
             let error = shared.last_error.take().unwrap_or_default();
             format!("the first operation of the workload did not succeed within `ready_ms`: {}", visible(&error))
+                + &self.nodes.gaps()
         })
     }
 

@@ -44,7 +44,7 @@ mod verdict;
 mod workloads;
 
 #[doc(hidden)]
-pub use cluster::check_simulation;
+pub use cluster::{check_simulation, keep_open_logs};
 pub use cluster::{missing_namespaces, serve_if_keeper};
 #[doc(hidden)]
 pub use consent::{ProgramError, Programs, is_real};
@@ -59,4 +59,4 @@ pub use protocol::dialogue::Dialogue;
 pub use protocol::own_model::own_model;
 pub use reduce::repeat::{Repeated, repeat, shrink};
 #[doc(hidden)]
-pub use verdict::{REFUSALS, RESTARTS};
+pub use verdict::{OUT_OF_REACH, REFUSALS, RESTARTS};

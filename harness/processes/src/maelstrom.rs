@@ -31,7 +31,7 @@ use std::path::PathBuf;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 use shakedown_engine::faults::{Kind, Runner};
-use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::plan::spec::{DiskSpec, RunSpec};
 use shakedown_engine::plan::{Plan, PlanError};
 use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::run::judge::judge_by;
@@ -154,7 +154,7 @@ impl Maelstrom {
         plan.faults = faults::draw(options, &plan);
 
         if self.is_simulated {
-            programs::simulate(&mut plan);
+            programs::simulate(&mut plan, DiskSpec::USUAL);
         }
         plan.sealed()
     }

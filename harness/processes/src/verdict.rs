@@ -21,6 +21,9 @@ pub const RESTARTS: &str = "real-restarts";
 /// The figure that counts the nodes which have refused their damaged files.
 pub const REFUSALS: &str = "real-refusals";
 
+/// The prefix of a figure that names a file which a node has changed, and which its power loss could not reach.
+pub const OUT_OF_REACH: &str = "real-out-of-reach:";
+
 /// The event of a fault that begins right before the `call` of a program.
 pub const STRUCK: &str = "met-fault-before";
 

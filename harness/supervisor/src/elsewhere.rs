@@ -5,9 +5,10 @@ use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 use std::task::Waker;
+use std::time::Duration;
 
-use crate::files::Listed;
-use crate::{Clocks, Command, Error, Journal, ProgramId, Setup, Turn, World};
+use crate::files::{FileChange, Layer, Listed};
+use crate::{Boot, Clocks, Command, Error, Journal, Machines, ProgramId, Setup, Turn, World};
 
 const OBSTACLE: &str = "that needs Linux with glibc on x86-64";
 
@@ -23,6 +24,11 @@ pub struct Supervisor(Infallible);
 impl Supervisor {
     pub fn start(_: &Setup) -> Result<Supervisor, Error> {
         Err(Error::Failed(OBSTACLE.to_owned()))
+    }
+
+    #[doc(hidden)]
+    pub fn start_with(setup: &Setup, _: &Machines) -> Result<Supervisor, Error> {
+        Supervisor::start(setup)
     }
 
     #[doc(hidden)]
@@ -84,6 +90,31 @@ impl Supervisor {
     }
 
     pub fn restore(&mut self, _: &Path, _: Vec<Listed>) -> Result<(), Error> {
+        match self.0 {}
+    }
+
+    #[doc(hidden)]
+    pub fn write_back(&mut self, _: usize) -> Result<Vec<FileChange>, Error> {
+        match self.0 {}
+    }
+
+    #[doc(hidden)]
+    pub fn reboot(&mut self, _: usize, _: Boot, _: Duration) {
+        match self.0 {}
+    }
+
+    #[doc(hidden)]
+    pub fn layer(&mut self, _: usize) -> Result<Layer, Error> {
+        match self.0 {}
+    }
+
+    #[doc(hidden)]
+    pub fn take_shared_changes(&mut self, _: usize) -> Result<Vec<PathBuf>, Error> {
+        match self.0 {}
+    }
+
+    #[doc(hidden)]
+    pub fn keep(&mut self, _: &str) -> Result<(), Error> {
         match self.0 {}
     }
 

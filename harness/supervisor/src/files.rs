@@ -1,9 +1,12 @@
 //! The files below [`DIRECTORY`](crate::DIRECTORY), as the supervisor describes them. They are the page cache, and the
 //! simulation decides what is durable.
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
+use std::fs;
+use std::io::{self, ErrorKind};
 use std::ops::Range;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
@@ -50,6 +53,16 @@ pub struct Data {
 pub struct Listed {
     pub name: Name,
     pub data: Option<Data>,
+}
+
+/// The differences between the files that a host sees and the real ones, as the upper layer of an overlay has them.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Layer {
+    /// The paths are those that the host sees.
+    pub(crate) entries: Vec<Listed>,
+    /// The directories that hide the entries of the real ones.
+    pub(crate) opaque: BTreeSet<FileId>,
 }
 
 /// A descriptor of a process.
@@ -119,6 +132,22 @@ pub struct SyncReply {
     pub turns: u64,
     /// True if the call then fails with `EIO`.
     pub fails: bool,
+}
+
+/// Creates the first of `name`, `name-2` and so on that does not exist.
+#[doc(hidden)]
+pub fn create_numbered(parent: &Path, name: &str) -> io::Result<PathBuf> {
+    fs::create_dir_all(parent)?;
+
+    let name = name.replace('/', "-");
+    let mut folder = parent.join(&name);
+    for number in 2.. {
+        match fs::create_dir(&folder) {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => folder = parent.join(format!("{name}-{number}")),
+            created => return created.map(|()| folder),
+        }
+    }
+    unreachable!("some number is free")
 }
 
 /// Copies a vector at once. serde would visit each byte.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use shakedown_machine::Socket;
 
-use crate::files::{FileChange, Intent, SyncCall, SyncReply};
+use crate::files::{FileChange, Intent, Layer, SyncCall, SyncReply};
 
 /// A directory in memory that all hosts share. It begins with one directory for each host, under the host's name.
 pub const DIRECTORY: &str = "/run/shakedown";
@@ -23,10 +23,56 @@ pub struct Setup {
     pub seed: u64,
     /// The name and address of each host.
     pub hosts: Vec<(String, Ipv4Addr)>,
-    /// Real directories whose changes vanish with the run, where the kernel permits that. They may nest or be missing.
+    /// Directories whose changes all hosts see. Elsewhere, a host sees only its own. No change reaches the real files.
+    /// The directories may nest or be missing.
     pub overlays: Vec<PathBuf>,
     /// True if the simulation wants all changes and contents of the files below [`DIRECTORY`].
     pub mirrors_files: bool,
+}
+
+/// The settings of a run that [`Setup`] has no field for.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Machines {
+    /// The number of CPUs that each host shows. Further hosts show one.
+    pub cpus: Vec<usize>,
+    /// The changes of the real files with which all hosts begin.
+    pub layer: Layer,
+    /// Directories whose changes are real.
+    pub real: Vec<PathBuf>,
+    /// Directories that begin empty, and that all hosts share. See [`Supervisor::keep`](crate::Supervisor::keep).
+    pub kept: Vec<PathBuf>,
+    /// True if a full disk takes the part of a write that fits into the last page of its file.
+    pub takes_partial_writes: bool,
+}
+
+/// The files outside [`DIRECTORY`] with which a host boots.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub enum Boot {
+    /// Those at the start of the run.
+    Fresh,
+    /// Those of its last [write-back](crate::Supervisor::write_back) or `sync`.
+    Saved,
+}
+
+/// Something that Linux does, and that a program did not get.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Gap {
+    pub program: String,
+    /// A noun phrase.
+    pub what: String,
+    pub kind: GapKind,
+}
+
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum GapKind {
+    /// The program got an error.
+    Refused,
+    /// The call succeeded without its effect, or with made-up values.
+    Stubbed,
 }
 
 /// A program to start.
@@ -92,6 +138,10 @@ pub trait World {
     fn sync(&self, _call: SyncCall) -> SyncReply {
         SyncReply::default()
     }
+
+    /// Called once for each gap of a host, at the end of its turn.
+    #[doc(hidden)]
+    fn note_gap(&self, _gap: Gap) {}
 }
 
 /// An output of a program.

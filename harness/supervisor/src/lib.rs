@@ -18,6 +18,8 @@ use linux as platform;
 #[path = "elsewhere.rs"]
 mod platform;
 
+#[doc(hidden)]
+pub use interface::{Boot, Gap, GapKind, Machines};
 pub use interface::{Clocks, Command, DIRECTORY, Error, Event, ProgramId, REPORTS, Setup, Stream, Turn, World};
 pub use journal::Journal;
 pub use platform::{Supervisor, obstacle, serve_if_supervisor};

@@ -2,6 +2,7 @@
 
 mod calls;
 mod handle;
+mod owners;
 mod protocol;
 mod sandbox;
 #[allow(unsafe_code)]
@@ -14,6 +15,8 @@ pub use handle::{Supervisor, obstacle};
 pub use tracer::serve_if_supervisor;
 
 use std::io;
+
+use shakedown_machine::rights::{Denied, Right};
 
 use crate::Error;
 
@@ -28,21 +31,21 @@ impl<T, E: std::fmt::Display> Context<T> for Result<T, E> {
     }
 }
 
-/// Like [`Context`], for a step that a machine may forbid. `denial` says what is not allowed, and how to allow it.
+/// Like [`Context`], for a step that needs a right which a machine may withhold.
 trait Privileged<T> {
-    fn privileged(self, step: &str, denial: &str) -> Result<T, Error>;
+    fn needing(self, right: Right) -> Result<T, Error>;
 }
 
 impl<T, E: Into<io::Error>> Privileged<T> for Result<T, E> {
-    fn privileged(self, step: &str, denial: &str) -> Result<T, Error> {
-        // Containers also deny calls with ENOSYS, and `user.max_user_namespaces = 0` denies with ENOSPC.
-        const DENIALS: [i32; 4] = [libc::EPERM, libc::EACCES, libc::ENOSYS, libc::ENOSPC];
+    fn needing(self, right: Right) -> Result<T, Error> {
+        self.map_err(|error| error_of(Denied { right, error: error.into() }))
+    }
+}
 
-        match self.map_err(Into::<io::Error>::into) {
-            Err(error) if error.raw_os_error().is_some_and(|code| DENIALS.contains(&code)) => {
-                Err(Error::Unsupported(format!("a machine where {denial}: {error}")))
-            }
-            other => other.context(step),
-        }
+fn error_of(denied: Denied) -> Error {
+    if denied.is_policy() {
+        Error::Unsupported(format!("a machine where {denied}"))
+    } else {
+        Error::Failed(format!("{}: {}", denied.right, denied.error))
     }
 }

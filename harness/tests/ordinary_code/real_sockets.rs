@@ -160,12 +160,13 @@ fn datagrams_are_cut_and_limited_as_real_ones() {
 
 #[test]
 fn other_options_are_refused_by_name() {
-    let corks = starting(|_| async {
+    let binds_freely = starting(|_| async {
         let [stream, _] = connected().await;
-        assert_eq!(SockRef::from(&stream).set_tcp_cork(true).unwrap_err().kind(), ErrorKind::Unsupported);
+        SockRef::from(&stream).set_tcp_cork(true).expect("it is only a hint");
+        assert_eq!(SockRef::from(&stream).set_freebind_v4(true).unwrap_err().kind(), ErrorKind::Unsupported);
         Ok(())
     });
 
-    let report = report(corks.check());
-    assert!(report.contains("on n1, the socket option TCP_CORK"), "{report}");
+    let report = report(binds_freely.check());
+    assert!(report.contains("on n1, the socket option IP_FREEBIND"), "{report}");
 }

@@ -3,6 +3,7 @@
 #![cfg(target_arch = "x86_64")]
 
 mod disks;
+mod machines;
 
 use std::fs;
 use std::process::Command;

@@ -92,5 +92,20 @@ def datagrams():
     show("destination", lambda: one.recvmsg(9, 64)[:3])
 
 
-for probe in (streams, resets, edges, backpressure, inheritance, datagrams):
+def states():
+    listener = socket.create_server((HOME, 0))
+    client, server = connected()
+    datagram = socket.socket(type=socket.SOCK_DGRAM)
+    datagram.bind((HOME, 0))
+
+    for end in listener, client:
+        print("info", end.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 1))
+    for end, table in (listener, "tcp"), (server, "tcp"), (datagram, "udp"):
+        inode = os.readlink(f"/proc/self/fd/{end.fileno()}").strip("socket:[]")
+        with open(f"/proc/net/{table}") as rows:
+            row = next(row for row in map(str.split, rows) if row[9] == inode)
+        print(table, row[1] == f"0100007F:{end.getsockname()[1]:04X}", row[3])
+
+
+for probe in (streams, resets, edges, backpressure, inheritance, datagrams, states):
     probe()

@@ -243,7 +243,7 @@ fn run_missing(
         Some(0) => Vec::new(),
         _ => missing_jobs(arguments, &subjects, request.seeds.clone(), request.shard, &known),
     };
-    handle_interrupts();
+    handle_interrupts(out);
     let campaign = Campaign {
         out,
         threads: threads(arguments),
@@ -396,16 +396,19 @@ fn exploration(RunRecord { system, mode, defect, .. }: &RunRecord) -> Option<Str
 }
 
 /// Stops the campaign at the first interrupt, and the process at the second.
-fn handle_interrupts() {
-    on_interrupt(|| {
+fn handle_interrupts(out: Option<&Path>) {
+    let out = out.map(Path::to_owned);
+    on_interrupt(move || {
         if INTERRUPTED.swap(true, Ordering::SeqCst) {
             std::process::exit(STATUS_OF_INTERRUPT);
         }
         // Runs that take longer are repeated by `--resume`. The journal holds all finished ones.
-        std::thread::spawn(|| {
+        let out = out.clone();
+        std::thread::spawn(move || {
             std::thread::sleep(GRACE_PERIOD);
             if !RUNS_ENDED.load(Ordering::SeqCst) {
                 warn("interrupted; --resume continues with the remaining runs");
+                out.as_deref().into_iter().for_each(real::keep_logs_of_open_runs);
                 for finding in &*FOUND.lock().unwrap_or_else(PoisonError::into_inner) {
                     print(finding);
                 }

@@ -11,7 +11,9 @@ use shakedown_engine::plan::Plan;
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::search::Scenario;
-use shakedown_processes::{Definition, INCLUDED, Origin, Programs, REFUSALS, RESTARTS, missing_namespaces};
+use shakedown_processes::{
+    Definition, INCLUDED, OUT_OF_REACH, Origin, Programs, REFUSALS, RESTARTS, keep_open_logs, missing_namespaces,
+};
 use shakedown_results::record::worth::Worth;
 use shakedown_results::store::directory;
 use shakedown_results::terminal::wrapped;
@@ -186,6 +188,7 @@ pub(crate) fn notes(runs: &Tally) -> Vec<String> {
         lines.extend(reasons_for_undecided(runs));
         lines.extend(final_state(runs));
         lines.extend(exits(runs));
+        lines.extend(out_of_reach(runs));
         lines.extend(repetition(runs.iter().map(|(run, _)| *run)));
         let worst = runs.iter().rev().map(|(run, _)| *run).max_by_key(|run| run.verdict);
         lines.extend(worst.and_then(logs));
@@ -233,6 +236,29 @@ pub(crate) fn repetition<'a>(runs: impl Iterator<Item = &'a RunRecord> + Clone) 
 pub(crate) fn logs(run: &RunRecord) -> Option<String> {
     let folder = Path::new(run.directory.as_ref()?).join("servers");
     (run.verdict != VerdictWord::Valid && folder.is_dir()).then(|| format!("Logs    {}", folder.display()))
+}
+
+/// Saves the logs of the servers whose runs an interrupt ends.
+pub(crate) fn keep_logs_of_open_runs(out: &Path) {
+    match keep_open_logs(out) {
+        Ok(folders) => folders.iter().for_each(|folder| warn(format_args!("Logs    {}", folder.display()))),
+        Err(error) => warn(format_args!("warning: the logs of the unfinished runs were not kept: {error}")),
+    }
+}
+
+/// A line on the files that nodes changed, and that their power losses could not reach.
+fn out_of_reach(runs: &[(&RunRecord, usize)]) -> Option<String> {
+    const SHOWN: usize = 3;
+
+    let figures = runs.iter().flat_map(|(run, _)| run.figures.keys());
+    let files: BTreeSet<&str> = figures.filter_map(|figure| figure.strip_prefix(OUT_OF_REACH)).collect();
+    if files.is_empty() {
+        return None;
+    }
+
+    let shown = Vec::from_iter(files.iter().take(SHOWN).map(|file| visible(file))).join(", ");
+    let others = if files.len() > SHOWN { " and others" } else { "" };
+    Some(format!("Shared  no power loss reaches {shown}{others}: keep data in {{dir}}"))
 }
 
 /// Lines on the exits that did not fail a run.

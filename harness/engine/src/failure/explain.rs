@@ -52,7 +52,17 @@ pub fn investigate(pairing: &dyn Pairing, failing: &mut JudgedRun, threads: usiz
     if failing.spec().harsh().is_some() {
         failing.add_facts(choices::facts(pairing, failing, &traffic));
         failing.add_facts(Vec::from_iter(waits::fact(&failing.record, &traffic)));
+        failing.add_facts(Vec::from_iter(need_for_strict_disk(pairing, failing)));
     }
+}
+
+/// Says so if a failure needs a disk on which a synced file may lose its name.
+#[doc(hidden)]
+pub fn need_for_strict_disk(pairing: &dyn Pairing, failing: &JudgedRun) -> Option<String> {
+    let usual = pairing.run(failing.spec().with_names_kept()?.encode()).ok()?;
+    let sentence = "The failure needs `sync_keeps_name` to be false: the run passes if a synced file keeps its name, as on \
+                    ext4 and XFS";
+    (usual.record.verdict == VerdictWord::Valid).then(|| sentence.to_owned())
 }
 
 impl JudgedRun {

@@ -17,7 +17,7 @@ use serde_json::Value as Json;
 use super::{Branch, ClientPlan, Deployment, EqualTerms, PlanError, SearchSetting, ServerBuild, Slowdown, Step};
 use crate::faults::{HALVES, Need};
 
-pub use engine::{Details, EngineSpec, Harsh};
+pub use engine::{Details, DiskSpec, EngineSpec, Harsh};
 pub use fault::FaultSpec;
 pub use origin::Origin;
 pub use waits::Waits;
@@ -101,6 +101,12 @@ impl RunSpec {
     /// True if the plan asks for the harsh simulation. Without it, programs run in real time.
     pub fn is_harsh(&self) -> bool {
         self.harsh().is_some()
+    }
+
+    /// The same plan on the usual disk, if this one has asked for a disk on which a synced file may lose its name.
+    pub fn with_names_kept(&self) -> Option<RunSpec> {
+        let is_strict = self.harsh()?.disk.is_some_and(|disk| !disk.sync_keeps_name);
+        is_strict.then(|| self.edited(|plan| plan.edit_harsh(|harsh| harsh.disk = Some(DiskSpec::USUAL))))
     }
 
     /// The clients that probe the recovery.

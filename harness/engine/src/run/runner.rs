@@ -222,6 +222,8 @@ struct Run {
     skipped: u64,
     /// True once the hosts have run in the current step.
     has_stepped: bool,
+    /// The number of times that the disks have written old changes back.
+    write_backs: u64,
     /// The events that have not been moved to `trace_file`.
     trace: Vec<TraceEvent>,
     trace_file: Option<TraceFile>,
@@ -293,6 +295,7 @@ impl Run {
             step: 0,
             skipped: 0,
             has_stepped: false,
+            write_backs: 0,
             trace: Vec::new(),
             trace_file: None,
             traces: options.traces.map(|directory| (directory.to_owned(), spec.name.clone())),
@@ -318,6 +321,7 @@ impl Run {
     /// Simulates one millisecond.
     async fn advance(&mut self) {
         self.recording.set_time(self.step * MILLISECOND);
+        self.write_back();
         let mut due =
             if self.shared.phase.get() == Phase::Setup { Vec::new() } else { self.nemesis.advance(self.step) };
         if !self.may_split(&due) {

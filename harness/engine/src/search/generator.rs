@@ -45,6 +45,7 @@ pub struct Profile {
     pub(crate) has_invariants: bool,
     pub(crate) has_fixed_addresses: bool,
     pub(crate) fails_accepts: bool,
+    pub(crate) sync_may_lose_name: bool,
     /// See [`EndingSpec::repeats`](crate::plan::spec::EndingSpec::repeats).
     pub(crate) repeatable: Vec<String>,
     /// The switches of a built-in system.

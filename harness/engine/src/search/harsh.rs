@@ -22,7 +22,7 @@ use shakedown_system::Recovery;
 use super::{Generator, OPERATIONS_PER_SECOND, Scenario};
 use crate::faults::{AnyFault, CLIENTS, Draw, Focus, Kind, Partition};
 use crate::plan::LASTING_MS;
-use crate::plan::spec::{EngineSpec, Harsh, RunSpec};
+use crate::plan::spec::{DiskSpec, EngineSpec, Harsh, RunSpec};
 use crate::simulation::chance::Seed;
 use crate::simulation::network::kernel::LONGEST_TIMEOUT_MS;
 use crate::simulation::scheduling::choices::{Chance, ChoiceKind};
@@ -85,6 +85,7 @@ impl Generator<'_> {
         let seed = Seed(plan.seed).below("harsh");
         let mut harsh = Harsh { chances: self.chances(style, &mut seed.stream("chances")), ..Harsh::default() };
         harsh.chances.extend(self.chances_of_results(plan, &mut seed.stream("results")));
+        harsh.disk = Some(DiskSpec { sync_keeps_name: !self.profile.sync_may_lose_name });
         if !self.has_open_load {
             harsh.not_before_ms = waves(plan, &self.scenario, style, &mut seed.stream("waves"));
         }

@@ -5,7 +5,7 @@ use rand::RngExt;
 
 use super::pick;
 use crate::faults::{Kind, Runner};
-use crate::plan::spec::{EngineSpec, Harsh, RunSpec};
+use crate::plan::spec::{DiskSpec, EngineSpec, Harsh, RunSpec};
 use crate::plan::{Moment, Trigger};
 use crate::simulation::chance::Seed;
 use crate::simulation::network::boundaries::Boundary;
@@ -16,6 +16,8 @@ pub const PATIENCE_MS: u64 = 300;
 const BOUNDARIES: [Boundary; 5] = [Boundary::Send, Boundary::Send, Boundary::Receive, Boundary::Disk, Boundary::Disk];
 const MOST_PERCENT: u8 = 10;
 const LONGEST_WAIT_MS: u16 = 8;
+/// Runtimes start a worker for each CPU, and more workers make a run dearer.
+const CPUS: [u8; 4] = [1, 2, 2, 4];
 
 /// True if the simulation has this fault for the programs of a system file.
 pub fn is_simulated(kind: Kind) -> bool {
@@ -31,16 +33,20 @@ pub fn strikes_at_boundaries(plan: &RunSpec) -> bool {
     plan.seed % 4 >= 2 && plan.stop_ms >= 3 * PATIENCE_MS
 }
 
-pub fn simulate(plan: &mut RunSpec) {
+pub fn simulate(plan: &mut RunSpec, disk: DiskSpec) {
     let random = &mut Seed(plan.seed).stream("programs");
+    let cpus = pick(&CPUS, &mut Seed(plan.seed).stream("cpus"));
+    let mut harsh = Harsh { cpus: Some(cpus), disk: Some(disk), ..Harsh::default() };
 
     // Some plans lack preemptions, because these can also hide a bug.
-    let mut harsh = Harsh::default();
     if random.random_ratio(3, 4) {
         let percent = pick(&[1, 3, MOST_PERCENT], random);
         let wait_ms = [0, pick(&[0, 2, LONGEST_WAIT_MS], random)];
         harsh.chances.push(Chance { kind: ChoiceKind::Preemption, percent, after: None, wait_ms });
     }
+    // A hang would move a power loss away from its boundary.
+    harsh.hangs_before_power_loss =
+        plan.faults.iter().any(|fault| fault.kind() == Kind::PowerLoss) && !strikes_at_boundaries(plan);
     plan.engine = EngineSpec::Harsh(harsh);
     plan.sync_ms = [1, pick(&[1, 3, 8], random)];
 

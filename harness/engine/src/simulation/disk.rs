@@ -18,7 +18,8 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 use crate::simulation::chance::{Seed, mix};
 
 use super::host::KILLED;
-use crate::simulation::disk::file_system::{FileSystem, Inode, shown};
+use crate::plan::spec::DiskSpec;
+use crate::simulation::disk::file_system::{Appends, FileSystem, Inode, shown};
 use crate::simulation::host::time;
 use crate::simulation::trace::chronicle::next_order;
 use crate::simulation::trace::spans;
@@ -34,7 +35,13 @@ pub struct SimulatedDisk {
     sync_ms: [u64; 2],
     /// The clients have a disk only to keep their `std::fs` from the real one.
     pub is_of_clients: bool,
+    /// `None` in the mild simulation, and for the plans of earlier releases.
+    pub spec: Option<DiskSpec>,
 }
+
+/// The time between two calls of [`SimulatedDisk::write_back`]. Linux writes data back after 30 s, and XFS may take as long
+/// again to commit the new length.
+pub const WRITE_BACK_MS: u64 = 30_000;
 
 struct State {
     files: BTreeMap<String, File>,
@@ -86,6 +93,13 @@ impl State {
     }
 }
 
+/// The changes of a file, and of all names, when its sync began.
+#[derive(Clone, Copy)]
+struct Covered {
+    changes: u64,
+    renames: usize,
+}
+
 struct ActiveFault {
     id: u32,
     what: DiskFault,
@@ -113,7 +127,7 @@ impl SimulatedDisk {
             taken_syncs: 0,
             boundaries: None,
         };
-        SimulatedDisk { state: Mutex::new(state), sync_ms, is_of_clients: false }
+        SimulatedDisk { state: Mutex::new(state), sync_ms, is_of_clients: false, spec: None }
     }
 
     /// Copies the files to a disk without faults.
@@ -137,7 +151,7 @@ impl SimulatedDisk {
             taken_syncs: 0,
             boundaries: None,
         };
-        SimulatedDisk { state: Mutex::new(copy), sync_ms: self.sync_ms, is_of_clients: false }
+        SimulatedDisk { state: Mutex::new(copy), sync_ms: self.sync_ms, is_of_clients: false, spec: self.spec }
     }
 
     /// Makes the names of the oldest new files durable, as a file system does whenever it commits its own journal.
@@ -184,7 +198,19 @@ impl SimulatedDisk {
             file.content.append(&mut file.cut);
             file.durable = file.content.len();
         }
-        lost + file_system.lose_power(chance)
+        let appends = if self.spec.is_some() { Appends::MayLeaveZeros } else { Appends::Ordered };
+        lost + file_system.lose_power(appends, chance)
+    }
+
+    /// Makes the changes durable that were made before the last call.
+    pub fn write_back(&self) {
+        if self.spec.is_some() {
+            self.with_files(FileSystem::write_back);
+        }
+    }
+
+    pub fn sync_keeps_name(&self) -> bool {
+        self.spec.is_some_and(|spec| spec.sync_keeps_name)
     }
 
     /// Replaces the disk by an empty one. Returns the number of lost bytes.
@@ -307,10 +333,10 @@ impl SimulatedDisk {
     /// # Errors
     /// If the disk fails.
     pub async fn sync_file(&self, inode: &Inode, path: &Path) -> io::Result<()> {
-        let until = inode.content().changes();
+        let covered = self.cover(inode);
         let path = &self.with_files(|files| files.present_name(inode, path));
         let persisted = self.synchronise(Some(path)).await;
-        end_sync(inode, until, persisted)
+        self.end_sync(inode, covered, persisted)
     }
 
     /// The blocking version of [`SimulatedDisk::sync_file`].
@@ -318,11 +344,32 @@ impl SimulatedDisk {
     /// # Errors
     /// If the disk fails.
     pub fn sync_file_blocking(&self, inode: &Inode, path: &Path) -> io::Result<()> {
-        let until = inode.content().changes();
+        let covered = self.cover(inode);
         let path = &self.with_files(|files| files.present_name(inode, path));
         let persisted = self.synchronise_blocking(path);
         self.check_process()?;
-        end_sync(inode, until, persisted)
+        self.end_sync(inode, covered, persisted)
+    }
+
+    fn cover(&self, inode: &Inode) -> Covered {
+        let changes = inode.content().changes();
+        Covered { changes, renames: self.with_files(|files| files.renames()) }
+    }
+
+    fn end_sync(&self, inode: &Inode, covered: Covered, persisted: io::Result<bool>) -> io::Result<()> {
+        match persisted {
+            Ok(true) => inode.content().end_sync(covered.changes, true),
+            Ok(false) => return Ok(()),
+            Err(error) => {
+                inode.content().end_sync(covered.changes, false);
+                return Err(error);
+            }
+        }
+
+        if self.sync_keeps_name() {
+            self.with_files(|files| files.persist_names_of(covered.renames, inode));
+        }
+        Ok(())
     }
 
     /// Makes the names in a directory durable.
@@ -461,18 +508,6 @@ const OF_SYSTEM: [&str; 2] = ["No space left on device", "Input/output error"];
 /// True if a panic message contains one of these errors, as `unwrap` prints it.
 pub fn is_refusal(message: &str) -> bool {
     [FULL, FAILED].iter().chain(&OF_SYSTEM).any(|error| message.contains(error))
-}
-
-fn end_sync(inode: &Inode, until: u64, persisted: io::Result<bool>) -> io::Result<()> {
-    match persisted {
-        Ok(true) => inode.content().end_sync(until, true),
-        Ok(false) => {}
-        Err(error) => {
-            inode.content().end_sync(until, false);
-            return Err(error);
-        }
-    }
-    Ok(())
 }
 
 #[cfg(test)]

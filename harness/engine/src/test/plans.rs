@@ -87,6 +87,7 @@ impl Adapter for Plans<'_> {
             has_invariants: self.service.has_invariants,
             has_fixed_addresses: self.service.has_fixed_addresses,
             fails_accepts: self.service.fails_accepts,
+            sync_may_lose_name: self.service.sync_may_lose_name,
             repeatable: self.repeatable.get().cloned().unwrap_or_default(),
             schedules: self.schedules,
             usage: *self.usage(),

@@ -26,6 +26,7 @@ pub struct Service {
     pub is_mild: bool,
     pub has_fixed_addresses: bool,
     pub fails_accepts: bool,
+    pub sync_may_lose_name: bool,
     pub requires_flags: bool,
     /// The kinds of faults, if the test restricts them.
     pub kinds: Option<Vec<&'static str>>,
@@ -108,6 +109,13 @@ impl<S, W> Test<S, W> {
     /// default, because it ends every server that has `listener.accept().await?`.
     pub fn failing_accepts(mut self) -> Test<S, W> {
         self.service.fails_accepts = true;
+        self
+    }
+
+    /// Sets whether the sync of a file also makes its name durable, as on ext4 and XFS. That is the default. POSIX does not
+    /// promise it, so with `false` a new file needs a sync of its directory.
+    pub fn sync_keeps_name(mut self, keeps: bool) -> Test<S, W> {
+        self.service.sync_may_lose_name = !keeps;
         self
     }
 

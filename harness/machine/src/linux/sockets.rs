@@ -50,7 +50,7 @@ pub use addresses::getaddrinfo;
 pub use calls::socket;
 pub use events::{epoll_wait, report_signal};
 pub use messages::sendmsg;
-pub use options::StoredOptions;
+pub use options::{OptionPolicy, StoredOptions};
 
 /// The first descriptor of a simulated socket.
 pub const FIRST: c_int = 0x6000_0000;

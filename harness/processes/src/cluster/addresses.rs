@@ -7,6 +7,7 @@ use std::os::fd::OwnedFd;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, chown};
 use std::path::Path;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use shakedown_engine::faults::{Kind, Need};
@@ -32,6 +33,8 @@ pub struct Hosts {
     pub links: Vec<OwnedFd>,
     /// `None` in real time.
     pub simulation: Option<Rc<Simulation>>,
+    /// See [`Recipe::files_of_setup`](super::recipe::Recipe::files_of_setup). Empty in real time.
+    pub files_of_setups: Vec<Option<Arc<[u8]>>>,
     _reservations: Vec<UdpSocket>,
     /// It is dropped last, when no process writes to it any more.
     _scratch: Option<Scratch>,
@@ -99,6 +102,7 @@ impl Hosts {
             all,
             links,
             simulation: None,
+            files_of_setups: Vec::new(),
             _reservations: reservations,
             _scratch: Some(scratch),
         })
@@ -115,6 +119,7 @@ impl Hosts {
             circumstances,
             links: Vec::new(),
             simulation: Some(Rc::clone(simulation)),
+            files_of_setups: Vec::new(),
             _reservations: Vec::new(),
             _scratch: None,
         })

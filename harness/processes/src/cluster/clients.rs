@@ -141,7 +141,10 @@ impl ClientPool {
         let (nodes, timeout_ms) = (&self.recorder.nodes, self.timeout.as_millis() as u64);
         let serving: Vec<&String> = self.programs.keys().map(|at| &nodes[*at]).collect();
         let init = json!({"type": "init", "node_id": nodes[node], "node_ids": serving, "timeout_ms": timeout_ms});
-        process.exchange(&init, START_LIMIT, &mut |reply| bodies::check_type(&init, reply)).await?;
+        process
+            .exchange(&init, START_LIMIT, &mut |reply| bodies::check_type(&init, reply))
+            .await
+            .map_err(|error| error + &self.hosts[host].gaps())?;
         Ok(process)
     }
 
@@ -199,8 +202,9 @@ impl ClientPool {
     async fn perform(&self, client: u32, node: usize, request: &Json, accept: Accept<'_>) -> Result<Json, NoReply> {
         let mut process = self.process(client, node).await?;
         let sent = self.recorder.now();
-        let reply =
-            process.exchange(request, self.timeout + PATIENCE, accept).await.map_err(|error| self.abort(error))?;
+        let host = &self.hosts[client as usize % self.hosts.len()];
+        let reply = process.exchange(request, self.timeout + PATIENCE, accept).await;
+        let reply = reply.map_err(|error| self.abort(error + &host.gaps()))?;
 
         let took = Duration::from_nanos(self.recorder.now() - sent);
         if !self.reconnects && self.may_answer_late(request, &reply, took) {

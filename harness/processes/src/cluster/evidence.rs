@@ -2,10 +2,12 @@
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use shakedown_engine::stand_ins::installed::Scratch;
 use shakedown_history::internal::quoted;
+use shakedown_supervisor::files::create_numbered;
 
 use super::keeper::protocol::Program;
 use super::recipe::Recipe;
@@ -16,15 +18,49 @@ const MOST_LOG_BYTES: usize = 256 << 20;
 
 pub struct Evidence {
     pub folder: Arc<Scratch>,
+    _open: Open,
+}
+
+/// The name of each run that is under way, with its folder.
+static OPEN: Mutex<Vec<(String, PathBuf)>> = Mutex::new(Vec::new());
+
+fn open_runs() -> MutexGuard<'static, Vec<(String, PathBuf)>> {
+    OPEN.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Lists a folder as open while it exists.
+struct Open(PathBuf);
+
+impl Drop for Open {
+    fn drop(&mut self) {
+        open_runs().retain(|(_, folder)| *folder != self.0);
+    }
+}
+
+/// Copies the files of the runs that are under way into new folders of `out`, and returns those.
+pub fn keep_open_logs(out: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut copies = Vec::new();
+    for (run, folder) in open_runs().iter() {
+        let copy = create_numbered(&out.join("interrupted"), run)?;
+        for entry in fs::read_dir(folder)? {
+            let entry = entry?;
+            fs::copy(entry.path(), copy.join(entry.file_name()))?;
+        }
+        copies.push(copy);
+    }
+    Ok(copies)
 }
 
 impl Evidence {
     pub fn empty() -> io::Result<Evidence> {
-        Ok(Evidence { folder: Arc::new(Scratch::new(None)?) })
+        let folder = Arc::new(Scratch::new(None)?);
+        Ok(Evidence { _open: Open(folder.path().to_owned()), folder })
     }
 
-    pub fn new(definition: &Definition) -> io::Result<Evidence> {
+    pub fn new(definition: &Definition, run: &str) -> io::Result<Evidence> {
         let evidence = Evidence::empty()?;
+        open_runs().push((run.to_owned(), evidence.folder.path().to_owned()));
+
         // With the ending .toml, a plan could name this copy as its system file.
         fs::write(evidence.folder.path().join("system-file.txt"), &definition.text)?;
 
@@ -57,7 +93,7 @@ impl Evidence {
         recipe.files.iter().try_for_each(|(file, content)| writeln!(out, "# file {file}\n{content}"))?;
         out.flush()?;
 
-        Ok(Log { file: BufWriter::new(self.file(&format!("{name}.log"))?), bytes: 0 })
+        Ok(Log { file: self.file(&format!("{name}.log"))?, bytes: 0 })
     }
 }
 
@@ -68,7 +104,8 @@ fn command_line(program: &Program) -> String {
 
 /// The output of a node, across its restarts.
 pub struct Log {
-    file: BufWriter<File>,
+    /// It has no buffer, so that an interrupt finds all lines.
+    file: File,
     bytes: usize,
 }
 
@@ -81,6 +118,6 @@ impl Log {
         self.bytes += line.len() + 1;
         let line = if self.bytes > MOST_LOG_BYTES { "[shakedown] further lines are left out" } else { line };
         // The verdict does not depend on the log.
-        _ = writeln!(self.file, "{line}");
+        _ = self.file.write_all(format!("{line}\n").as_bytes());
     }
 }

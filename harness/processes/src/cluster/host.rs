@@ -18,9 +18,14 @@ pub trait Host {
     /// Starts a program.
     fn run(self: Rc<Self>, program: &Program) -> io::Result<Running>;
 
-    /// A system call that the simulation has refused, and whose failure may have ended a program.
-    fn refused_call(&self) -> Option<&'static str> {
+    /// Something that the simulation has refused, and that may explain a symptom of this host's programs.
+    fn suspect_gap(&self, _symptom: Symptom) -> Option<String> {
         None
+    }
+
+    /// A line that names what the simulation has refused or stubbed here, after a line break. It is empty without any.
+    fn gaps(&self) -> String {
+        String::new()
     }
 
     /// Like [`Host::query`], for an order that returns no text.
@@ -33,6 +38,12 @@ pub trait Host {
     fn tell(&self, order: &Order) {
         drop(self.query(order));
     }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Symptom {
+    Exit,
+    Hang,
 }
 
 pub type Input = Box<dyn AsyncWrite + Unpin>;

@@ -24,6 +24,7 @@ use std::{env, fs, thread};
 
 use rustix::process::{Pid, Signal, WaitOptions, wait};
 use shakedown_machine::Namespaces;
+use shakedown_machine::rights::{Denied, Right};
 use signal_hook::iterator::Signals;
 
 use super::router::MTU;
@@ -80,19 +81,22 @@ fn serve() -> io::Result<()> {
 
 /// Enters new namespaces, and sends their link to the run. An error says what is missing, and how to allow it.
 fn isolate(site: &Site, hosts: &Path) -> Result<Namespaces, String> {
-    let namespaces = Namespaces::enter(&site.name).map_err(|error| match error.kind() {
-        io::ErrorKind::Unsupported => "this system has none; use Linux, for example in a virtual machine".to_owned(),
-        _ => format!(
-            "they are forbidden: {error}. On Ubuntu, run `sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`; \
-             a container needs `--privileged`"
-        ),
+    let namespaces = Namespaces::try_enter(&site.name).map_err(|denied| match denied.error.raw_os_error() {
+        None => "this system has none; use Linux, for example in a virtual machine".to_owned(),
+        Some(_) => denied.to_string(),
     })?;
     let link = namespaces.open_link(site.address, MTU as i32).map_err(|error| {
-        format!("/dev/net/tun can't be used: {error}. Run `sudo modprobe tun; sudo chmod 666 /dev/net/tun`")
+        format!(
+            "/dev/net/tun can't be used: {error}. Run `sudo modprobe tun; sudo chmod 666 /dev/net/tun`; a container \
+             needs `--device /dev/net/tun`"
+        )
     })?;
+
+    namespaces
+        .bind(hosts, Path::new("/etc/hosts"))
+        .map_err(|error| Denied { right: Right::Mounts, error }.to_string())?;
+    namespaces.mount("proc", Path::new("/proc")).map_err(|error| Denied { right: Right::Proc, error }.to_string())?;
     let prepare = || {
-        namespaces.mount("proc", Path::new("/proc"))?;
-        namespaces.bind(hosts, Path::new("/etc/hosts"))?;
         // A killed server would leave its shared memory there.
         if !site.directory.starts_with("/dev/shm") {
             namespaces.mount("tmpfs", Path::new("/dev/shm"))?;
@@ -104,7 +108,7 @@ fn isolate(site: &Site, hosts: &Path) -> Result<Namespaces, String> {
         }
         protocol::send_files(io::stdout(), &[link.as_fd()])
     };
-    prepare().map_err(|error| format!("mounting fails in them: {error}. A container needs `--privileged`"))?;
+    prepare().map_err(|error| format!("mounting fails in them: {error}"))?;
     Ok(namespaces)
 }
 

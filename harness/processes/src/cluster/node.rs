@@ -44,6 +44,8 @@ pub struct Node {
     is_damaged: Cell<bool>,
     /// True after a power loss or an allowed exit. It is then a failure if the node does not get ready.
     pub must_come_back: Cell<bool>,
+    /// True once the run is over.
+    is_dismissed: Cell<bool>,
 }
 
 #[derive(Default)]
@@ -77,6 +79,7 @@ impl Node {
             set_up_at: Cell::new(SystemTime::now()),
             is_damaged: Cell::new(false),
             must_come_back: Cell::new(false),
+            is_dismissed: Cell::new(false),
         })
     }
 
@@ -143,6 +146,18 @@ impl Node {
 
         let mut state = self.state.borrow_mut();
         state.is_terminating = state.incarnation.is_some();
+    }
+
+    /// Ends the servers with SIGTERM after the run, when their exits are no longer judged.
+    pub async fn shut_down(&self) {
+        self.pause(false);
+        self.terminate();
+
+        let incarnation = self.state.borrow_mut().incarnation.take();
+        self.is_dismissed.set(true);
+        if let Some(incarnation) = incarnation {
+            _ = incarnation.await;
+        }
     }
 
     pub fn pause(&self, is_paused: bool) {
@@ -225,7 +240,7 @@ impl Node {
 
         let ended = timeout_at(deadline, self.run(program, false, take)).await;
         let ended = ended.unwrap_or(Err(Failed::Other("it still runs after `ready_ms`".to_owned())));
-        ended.map_err(|how| format!("failed{} ({how}){}", self.as_user(), tail.borrow()))
+        ended.map_err(|how| format!("failed{} ({how}){}{}", self.as_user(), tail.borrow(), self.host.gaps()))
     }
 
     /// Runs a program to its end, and passes on each line of its output. Some servers end when their input does, so
@@ -313,9 +328,10 @@ impl Node {
             let Err(reason) = self.probe(&self.recipe.ready).await else { return Ok(()) };
             if Instant::now() > deadline {
                 return Err(format!(
-                    "{} is not ready within `ready_ms`: {reason}{}",
+                    "{} is not ready within `ready_ms`: {reason}{}{}",
                     self.name(),
-                    self.state.borrow().tail
+                    self.state.borrow().tail,
+                    self.host.gaps()
                 ));
             }
             sleep(probe_interval(began)).await;

@@ -1,6 +1,7 @@
 //! Runs a plan on the servers of a system file, and keeps only the effects that its faults really had.
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -9,11 +10,12 @@ use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::clients::{Repeatable, Shared};
 use shakedown_results::FaultRecord;
 
-use super::addresses::Hosts;
+use super::addresses::{Hosts, simulated_addresses, simulated_circumstances};
 use super::evidence::Evidence;
+use super::recipe::Recipe;
 use super::servers::{Misled, Servers};
-use super::simulation::{Simulation, protected_directories};
-use super::{missing_namespaces, recipe, setups};
+use super::simulation::{Simulation, Surroundings};
+use super::{certificates, missing_namespaces, recipe, setups};
 use crate::definition::Definition;
 use crate::definition::terms::Terms;
 use crate::driver::{Driver, Error, Recorder, doubts, on_own_thread};
@@ -100,7 +102,7 @@ fn drive(
     recorder: &Rc<Recorder>,
 ) -> Result<Driven, Error> {
     recipe::check(definition, spec, &spec.faults.iter().map(|fault| fault.kind()).collect::<Vec<_>>())?;
-    let evidence = Evidence::new(definition)?;
+    let evidence = Evidence::new(definition, &spec.name)?;
     let mut hosts = open_hosts(definition, spec, recorder)?;
     let simulation = hosts.simulation.clone();
 
@@ -108,6 +110,12 @@ fn drive(
         let servers = Servers::new(definition, spec, recorder, &mut hosts, &evidence, terms.has_faketime)?;
         if let Err(error) = (Driver { spec, recorder, nodes: &servers, clients, terms }).run().await {
             recorder.abort(error.to_string());
+        }
+        if let Some(simulation) = &simulation
+            && !definition.keep_folders.is_empty()
+        {
+            servers.shut_down().await;
+            simulation.keep_files(&spec.name)?;
         }
         if definition.keep_data {
             servers.keep_data().await?;
@@ -123,10 +131,7 @@ fn drive(
 
 fn open_hosts(definition: &Definition, spec: &RunSpec, recorder: &Rc<Recorder>) -> Result<Hosts, Error> {
     if spec.is_harsh() {
-        setups::run_all(definition, spec)?;
-        let simulation = Simulation::start(spec, recorder, protected_directories(&definition.here))?;
-        simulation.let_syncs_keep_names(definition.sync_keeps_name);
-        return Ok(Hosts::simulated(spec, &simulation)?);
+        return simulate_hosts(definition, spec, recorder);
     }
 
     let has_distances = spec.latency_ms[1] > 0 || !spec.deployment.rtt_ms.is_empty();
@@ -134,4 +139,27 @@ fn open_hosts(definition: &Definition, spec: &RunSpec, recorder: &Rc<Recorder>) 
         Some(reason) if has_distances => Err(format!("latencies and regions need namespaces, but {reason}").into()),
         _ => Ok(Hosts::open(spec, definition)?),
     }
+}
+
+fn simulate_hosts(definition: &Definition, spec: &RunSpec, recorder: &Rc<Recorder>) -> Result<Hosts, Error> {
+    let nodes = &simulated_addresses(spec)[..spec.nodes.len()];
+    let recipes = Recipe::of_all(definition, &spec.mode, nodes, &simulated_circumstances())?;
+    let earliest_date = certificates::valid_from(&definition.here, &recipes);
+    let setups = setups::run_all(&definition.here, &spec.nodes, &recipes, earliest_date);
+
+    let kept = definition.kept_folders();
+    for folder in &kept {
+        fs::create_dir_all(folder).map_err(|error| format!("{} in `keep_folders`: {error}", folder.display()))?;
+    }
+
+    let layer = setups.layer.clone();
+    let surroundings = Surroundings { kept, layer, earliest_date, ..Surroundings::of_run(&definition.here) };
+    let simulation = Simulation::start(spec, recorder, surroundings)?;
+    if definition.sync_keeps_name == Some(true) {
+        simulation.let_syncs_keep_names();
+    }
+
+    let mut hosts = Hosts::simulated(spec, &simulation)?;
+    hosts.files_of_setups.clone_from(&setups.archives);
+    Ok(hosts)
 }

@@ -6,30 +6,33 @@ use std::io::Write;
 use std::rc::Rc;
 use std::time::Duration;
 
-use futures_util::future::try_join_all;
+use futures_util::future::{join_all, try_join_all};
 use shakedown_engine::faults::AnyFault;
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::nemesis::Action;
 use shakedown_engine::run::runner::MILLISECOND;
 use shakedown_system::Local;
 use tokio::task::{JoinSet, spawn_local};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::addresses::Hosts;
+use super::archive;
 use super::clients::ClientPool;
 use super::clock::Clock;
 use super::evidence::Evidence;
+use super::host::Symptom;
 use super::keeper::protocol::{Order, SyncFault};
 use super::node::{Node, Step};
 use super::recipe::Recipe;
 use super::router::Router;
 use super::simulation::Simulation;
-use super::{archive, setups};
 use crate::definition::{Definition, Role};
 use crate::driver::{Error, Nodes, Recorder};
 use crate::protocol::session::Transport;
 
 const SYNCS_FAILED: &str = "syncs failed";
+/// The time in which servers may write their files after the run.
+const SHUTDOWN_LIMIT: Duration = Duration::from_secs(5);
 
 /// The nodes that have read a wrong clock, each with the time at which that clock was set again.
 pub type Misled = Vec<(usize, u64)>;
@@ -97,9 +100,7 @@ impl<'a> Servers<'a> {
 
         let mut nodes = Vec::new();
         for (at, mut recipe) in recipes.into_iter().enumerate() {
-            if hosts.simulation.is_some() {
-                recipe.files_of_setup = setups::files_after(&recipe.setup, at, &spec.nodes);
-            }
+            recipe.files_of_setup = hosts.files_of_setups.get(at).cloned().flatten();
             let log = evidence.add_node(&spec.nodes[at], &recipe)?;
             nodes.push(Node::new(at, Rc::clone(&hosts.all[at]), recipe, Rc::clone(recorder), log));
         }
@@ -121,6 +122,11 @@ impl<'a> Servers<'a> {
             network,
             pool,
         })
+    }
+
+    /// Sends SIGTERM and waits, because programs write their coverage when they exit.
+    pub async fn shut_down(&self) {
+        _ = timeout(SHUTDOWN_LIMIT, join_all(self.nodes.iter().map(|node| node.shut_down()))).await;
     }
 
     /// Ends the nodes, and packs their directories.
@@ -154,6 +160,7 @@ impl<'a> Servers<'a> {
 
     async fn start_role(&self, role: &Role) -> Result<(), Error> {
         let all = &self.nodes[role.among(self.nodes.len())];
+        self.recorder.await_start(format!("the command `version` on {}", all[0].name()));
         let version = all[0].version().await;
         write!(self.evidence.versions()?, "\n# {}: {}\n{version}", all[0].name(), all[0].recipe.servers[0].words[0])?;
 
@@ -162,14 +169,18 @@ impl<'a> Servers<'a> {
         for nodes in [first, followers] {
             nodes.iter().for_each(Node::start);
             for node in nodes {
+                self.recorder.await_start(format!("{} to get ready", node.name()));
                 node.ready(deadline).await?;
             }
         }
+
+        self.recorder.await_start(format!("`prepare` on {}", all[0].name()));
         Ok(all[0].prepare(&role.migrations, deadline).await?)
     }
 
     async fn start_client_programs(&self) -> Result<(), Error> {
         // One client goes first, so that a program which compiles at its start does so only once.
+        self.recorder.await_start("the clients to answer `init`".to_owned());
         self.pool.prepare(0).await?;
 
         let mut others = JoinSet::new();
@@ -307,6 +318,14 @@ impl Nodes for Servers<'_> {
     fn excuse_for_outage(&self) -> Option<String> {
         let damaged = self.nodes.iter().find(|node| node.has_refused())?;
         Some(format!("{} refused to run on its damaged files", damaged.name()))
+    }
+
+    fn suspect_gap(&self) -> Option<String> {
+        self.nodes.iter().find_map(|node| node.suspicion(Symptom::Hang))
+    }
+
+    fn gaps(&self) -> String {
+        self.nodes.iter().map(|node| node.host.gaps()).find(|gaps| !gaps.is_empty()).unwrap_or_default()
     }
 
     fn await_ready(&self) -> Local<'_, Result<(), Error>> {

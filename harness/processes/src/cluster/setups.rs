@@ -1,74 +1,80 @@
 //! Runs the `setup` of a simulated node once for all seeds, in a simulation of its own. Each run unpacks the result.
 
+use std::path::Path;
 use std::rc::Rc;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use shakedown_engine::plan::spec::{EngineSpec, Harsh, RunSpec};
 use shakedown_engine::run::clients::Shared;
+use shakedown_supervisor::files::Layer;
 use tokio::time::timeout;
 
-use super::addresses::{Hosts, simulated_addresses, simulated_circumstances};
+use super::addresses::Hosts;
 use super::archive;
 use super::host::{Host, Running};
 use super::keeper::protocol::Program;
 use super::recipe::Recipe;
-use super::simulation::Simulation;
-use crate::definition::Definition;
+use super::simulation::{Simulation, Surroundings};
 use crate::driver::{Error, Recorder, on_own_thread};
 
 /// A setup that takes longer in simulated time probably waits for another node.
 const LIMIT: Duration = Duration::from_secs(5);
 
-struct Known {
-    setup: Vec<Program>,
-    files: Option<Arc<[u8]>>,
+/// The result of the setups of all nodes.
+pub struct Outcome {
+    /// For each node, an archive of its directory. `None` if it has no setup, or one that fails without the other nodes
+    /// or sends them anything: that belongs into each run.
+    pub archives: Vec<Option<Arc<[u8]>>>,
+    /// Their changes outside those directories, which every host sees.
+    pub layer: Layer,
 }
 
 /// Must precede the simulation of the run, because an overlay need not show later changes of its folder.
-pub fn run_all(definition: &Definition, spec: &RunSpec) -> Result<(), String> {
-    let nodes = &simulated_addresses(spec)[..spec.nodes.len()];
-    for (node, recipe) in Recipe::of_all(definition, &spec.mode, nodes, &simulated_circumstances())?.iter().enumerate()
-    {
-        files_after(&recipe.setup, node, &spec.nodes);
-    }
-    Ok(())
-}
+pub fn run_all(project: &Path, nodes: &[String], recipes: &[Recipe], date: Duration) -> Arc<Outcome> {
+    type Setups = Vec<Vec<Program>>;
+    static KNOWN: Mutex<Vec<(Setups, Arc<Outcome>)>> = Mutex::new(Vec::new());
 
-/// An archive of the node's directory after its setup. Returns `None` if the setup fails without the other nodes, or
-/// sends them anything: it then belongs into each run.
-pub fn files_after(setup: &[Program], node: usize, nodes: &[String]) -> Option<Arc<[u8]>> {
-    static KNOWN: Mutex<Vec<Known>> = Mutex::new(Vec::new());
-
-    if setup.is_empty() {
-        return None;
-    }
-
+    let setups: Setups = recipes.iter().map(|recipe| recipe.setup.clone()).collect();
     let mut all = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(known) = all.iter().find(|known| known.setup == setup) {
-        return known.files.clone();
+    if let Some((_, outcome)) = all.iter().find(|(known, _)| *known == setups) {
+        return Arc::clone(outcome);
     }
 
-    let files = on_own_thread(|| run_alone(setup, node, nodes).ok());
-    all.push(Known { setup: setup.to_vec(), files: files.clone() });
-    files
+    let mut outcome = Outcome { archives: vec![None; nodes.len()], layer: Layer::default() };
+    for (node, setup) in setups.iter().enumerate().filter(|(_, setup)| !setup.is_empty()) {
+        let surroundings =
+            Surroundings { layer: outcome.layer.clone(), earliest_date: date, ..Surroundings::of_setup(project) };
+        if let Some((archive, layer)) = on_own_thread(|| run_alone(setup, node, nodes, surroundings).ok()) {
+            outcome.archives[node] = Some(archive.into());
+            outcome.layer = layer;
+        }
+    }
+
+    let outcome = Arc::new(outcome);
+    all.push((setups, Arc::clone(&outcome)));
+    outcome
 }
 
-/// No directory is protected, so that the setup can build programs and fill caches.
-fn run_alone(setup: &[Program], node: usize, nodes: &[String]) -> Result<Arc<[u8]>, Error> {
+fn run_alone(
+    setup: &[Program],
+    node: usize,
+    nodes: &[String],
+    surroundings: Surroundings,
+) -> Result<(Vec<u8>, Layer), Error> {
     let spec = RunSpec { engine: EngineSpec::Harsh(Harsh::default()), ..RunSpec::new(0, nodes.to_vec()) };
     let recorder = Rc::new(Recorder::new(&spec, Shared::new(0, 0)));
-    let simulation = Simulation::start(&spec, &recorder, Vec::new())?;
+    let simulation = Simulation::start(&spec, &recorder, surroundings)?;
     let hosts = Hosts::simulated(&spec, &simulation)?;
 
-    let files = simulation.block_on(async { timeout(LIMIT, run_and_pack(setup, &hosts.all[node])).await })???;
+    let archive = simulation.block_on(async { timeout(LIMIT, run_and_pack(setup, &hosts.all[node])).await })???;
     if simulation.has_carried_messages() {
         return Err("the setup needs other nodes".into());
     }
     if !recorder.findings.borrow().is_empty() || recorder.error.get().is_some() {
         return Err("each run must report the assertions of the setup".into());
     }
-    Ok(files.into())
+    Ok((archive, simulation.layer(node)?))
 }
 
 async fn run_and_pack(setup: &[Program], host: &Rc<dyn Host>) -> Result<Vec<u8>, Error> {

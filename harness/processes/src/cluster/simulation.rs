@@ -8,16 +8,17 @@
 mod assertions;
 mod disks;
 mod environment;
+mod gaps;
 mod host;
 mod pipes;
-mod refusals;
 mod shims;
+mod surroundings;
 mod world;
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
 use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,21 +29,26 @@ use shakedown_engine::faults::Kind;
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::nemesis::Action;
 use shakedown_engine::run::runner::{ProgramHosts, SystemCalls, host_names};
-use shakedown_supervisor::{Clocks, Event, Journal, Setup, Supervisor};
+use shakedown_supervisor::files::Layer;
+use shakedown_supervisor::{Clocks, Event, Journal, Machines, Setup, Supervisor};
+use shakedown_workloads::interned;
 
 use super::evidence::Evidence;
 use super::host::{Failed, Host};
 use crate::driver::{Error, Recorder};
-use crate::verdict::{Ran, Simulated};
+use crate::verdict::{OUT_OF_REACH, Ran, Simulated};
 use assertions::Assertions;
 use disks::Disks;
 use environment::Environment;
+use gaps::Gaps;
 use host::SimulatedHost;
 use pipes::Pipes;
-use refusals::Refusals;
 use world::OfHost;
 
-pub use environment::protected_directories;
+pub use surroundings::Surroundings;
+
+/// The number of files that a record names as out of reach.
+const MOST_NAMED: usize = 8;
 
 /// Checks that this machine can simulate programs.
 pub fn check() -> Result<(), String> {
@@ -69,6 +75,8 @@ pub struct Simulation {
     pipes: RefCell<Pipes>,
     environment: RefCell<Environment>,
     assertions: RefCell<Assertions>,
+    /// The start, unless it is the usual one.
+    moved_date: Option<Duration>,
     has_failed: Cell<bool>,
 }
 
@@ -80,7 +88,7 @@ struct Slot {
     /// The uptime of its next timer.
     due: Cell<Option<Duration>>,
     signal: Arc<Signal>,
-    refusals: RefCell<Refusals>,
+    gaps: RefCell<Gaps>,
 }
 
 /// Set by an order for a host, and by a change of its sockets.
@@ -94,15 +102,25 @@ impl Wake for Signal {
 }
 
 impl Simulation {
-    /// What the programs change in the `protected` directories ends with the run.
-    pub fn start(spec: &RunSpec, recorder: &Rc<Recorder>, protected: Vec<PathBuf>) -> Result<Rc<Simulation>, Error> {
+    pub fn start(spec: &RunSpec, recorder: &Rc<Recorder>, surroundings: Surroundings) -> Result<Rc<Simulation>, Error> {
         check()?;
+        let Surroundings { shared, real, kept, layer, earliest_date } = surroundings;
+        let harsh = spec.harsh().expect("the plan asks for the simulation");
 
         let names: Vec<String> = host_names(spec).iter().map(|name| name.to_string()).collect();
-        let hosts = names.iter().cloned().zip((0..).map(ProgramHosts::address)).collect();
-        let mirrors_files = spec.faults.iter().any(|fault| fault.kind() == Kind::PowerLoss);
-        let supervisor = Supervisor::start(&Setup { seed: spec.seed, hosts, overlays: protected, mirrors_files })?;
-        let hosts = ProgramHosts::new(spec);
+        let setup = Setup {
+            seed: spec.seed,
+            hosts: names.iter().cloned().zip((0..).map(ProgramHosts::address)).collect(),
+            overlays: shared,
+            mirrors_files: spec.faults.iter().any(|fault| fault.kind() == Kind::PowerLoss),
+        };
+        let cpus = vec![harsh.cpus.unwrap_or(1).into(); spec.nodes.len()];
+        let machines = Machines { cpus, layer, real, kept, takes_partial_writes: harsh.disk.is_some() };
+        let supervisor = Supervisor::start_with(&setup, &machines)?;
+
+        let mut hosts = ProgramHosts::new(spec);
+        let moved_date = (earliest_date > hosts.start_date).then_some(earliest_date);
+        hosts.start_date = moved_date.unwrap_or(hosts.start_date);
 
         Ok(Rc::new(Simulation {
             recorder: Rc::clone(recorder),
@@ -113,6 +131,7 @@ impl Simulation {
             pipes: RefCell::default(),
             environment: RefCell::default(),
             assertions: RefCell::default(),
+            moved_date,
             has_failed: Cell::new(false),
         }))
     }
@@ -125,8 +144,21 @@ impl Simulation {
         self.supervisor.borrow_mut().write_file(path, content.as_bytes())
     }
 
-    pub fn let_syncs_keep_names(&self, keeps: bool) {
-        self.disks.borrow_mut().mirror.sync_keeps_name = keeps;
+    pub fn let_syncs_keep_names(&self) {
+        self.disks.borrow_mut().mirror.sync_keeps_name = true;
+    }
+
+    /// The changes of a host outside its data directory and the shared ones.
+    pub fn layer(&self, host: usize) -> Result<Layer, shakedown_supervisor::Error> {
+        self.supervisor.borrow_mut().layer(host)
+    }
+
+    /// Copies the files of each kept directory into a new folder of the real one.
+    pub fn keep_files(&self, run: &str) -> Result<(), shakedown_supervisor::Error> {
+        if self.has_failed.get() {
+            return Ok(());
+        }
+        self.supervisor.borrow_mut().keep(run)
     }
 
     pub fn has_carried_messages(&self) -> bool {
@@ -158,12 +190,10 @@ impl Simulation {
             self.pipes.take();
             return;
         }
-        if self.recorder.began.get().is_some() && self.hosts.borrow_mut().begin_load() {
-            self.supervisor.borrow_mut().begin_preemptions();
-            self.disks.borrow_mut().begin_load();
+        if let Err(error) = self.begin_step() {
+            return self.fail(0, error);
         }
 
-        self.disks.borrow_mut().begin_step();
         for host in 0..self.slots.len() {
             if self.has_work(host)
                 && let Err(error) = self.take_turn(host)
@@ -172,6 +202,22 @@ impl Simulation {
             }
         }
         self.hosts.borrow_mut().end_step(&mut self.recorder.nemesis.borrow_mut());
+    }
+
+    fn begin_step(&self) -> Result<(), shakedown_supervisor::Error> {
+        let supervisor = &mut *self.supervisor.borrow_mut();
+        let mut hosts = self.hosts.borrow_mut();
+        let mut disks = self.disks.borrow_mut();
+
+        if self.recorder.began.get().is_some() && hosts.begin_load() {
+            supervisor.begin_preemptions();
+            disks.begin_load(supervisor)?;
+        }
+        if hosts.is_write_back_due() {
+            disks.write_back(supervisor)?;
+        }
+        disks.begin_step();
+        Ok(())
     }
 
     fn has_work(&self, host: usize) -> bool {
@@ -201,9 +247,8 @@ impl Simulation {
                     pipes.end(program, status.map_or(result.map_err(Failed::Other), Failed::unless_success));
                 }
                 Event::Reported { process, bytes } => self.read_assertions(process, &bytes, &slot.name),
-                Event::Refused { program, call } => {
-                    slot.refusals.borrow_mut().note(program, call, self.time_under_load())
-                }
+                // It is among the gaps too.
+                Event::Refused { .. } => {}
                 Event::Preempted { nth, program, call } => {
                     if let Some(listed) = hosts.record_preemption(host, nth, &program, call) {
                         self.recorder.emit(host, listed.event, listed.fields);
@@ -240,11 +285,19 @@ impl Simulation {
     pub fn record_in(&self, ran: &mut Ran, evidence: &Evidence) {
         let journal = self.supervisor.borrow_mut().journal();
         let mut description = self.environment.borrow().describe(journal.executables());
-        for directory in self.supervisor.borrow().unprotected() {
-            description += &format!("changes in {} outlast the run\n", directory.display());
+        if let Some(date) = self.moved_date {
+            description += &format!("a certificate has moved the start to {} s after 1970\n", date.as_secs());
         }
-        // The verdict does not depend on this file.
-        _ = evidence.file("environment.txt").and_then(|mut file| file.write_all(description.as_bytes()));
+        let gaps: String =
+            self.slots.iter().map(|slot| String::from_iter(slot.gaps.borrow().lines(&slot.name))).collect();
+
+        // The verdict does not depend on these files.
+        for (name, text) in [("environment.txt", &description), (gaps::FILE, &gaps)] {
+            _ = evidence.file(name).and_then(|mut file| file.write_all(text.as_bytes()));
+        }
+        for file in self.disks.borrow().out_of_reach.iter().take(MOST_NAMED) {
+            ran.execution.figures.extend([(interned(&format!("{OUT_OF_REACH}{}", file.display())), 1)]);
+        }
 
         let environment = xxhash_rust::xxh3::xxh3_64(description.as_bytes()) as u32;
         let wiretap = self.hosts.borrow_mut().finish(&mut ran.execution);

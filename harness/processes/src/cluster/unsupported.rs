@@ -16,6 +16,11 @@ const REFUSAL: &str = "runs of real processes need Linux or macOS";
 /// Does nothing on this platform.
 pub fn serve_if_keeper() {}
 
+/// There are no logs on this platform.
+pub fn keep_open_logs(_: &std::path::Path) -> std::io::Result<Vec<std::path::PathBuf>> {
+    Ok(Vec::new())
+}
+
 /// The reason why nodes get no namespaces.
 pub fn missing_namespaces() -> Option<&'static str> {
     Some(REFUSAL)

@@ -88,7 +88,7 @@ impl Driver<'_> {
         if let Some(problem) =
             unread.map(|unread| format!("for {limit:?} after the faults, {unread}")).or(steps.problem)
         {
-            return Err(self.outage(problem));
+            return Err(self.outage(problem + &self.nodes.gaps()));
         }
         if self.clients.has_open_work() {
             let waited = Duration::from_millis(longest_rest_ms.max(convergence_ms));
@@ -113,6 +113,7 @@ impl Driver<'_> {
         self.recorder.phases.borrow_mut().recovered = None;
 
         let (claim, sentence) = match self.terms.recovery {
+            _ if let Some(suspicion) = self.nodes.suspect_gap() => return format!("{problem}. {suspicion}").into(),
             Recovery::Claimed => (Some(Claim::Rule(RECOVERS)), problem.clone()),
             _ if let Some(excuse) = self.nodes.excuse_for_outage() => return format!("{excuse}; {problem}").into(),
             Recovery::Expected if self.nodes.has_lost_node() => (None, problem.clone()),

@@ -25,6 +25,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 use super::downtimes::Downtimes;
 use super::monitor::Monitor;
+use super::slow_start::SlowStart;
 use crate::verdict::Ran;
 use crate::verdict::overload::{AssumedLoad, Load};
 
@@ -60,6 +61,8 @@ pub struct Recorder {
     /// The nodes that have refused their damaged files.
     pub refusals: Cell<u64>,
     pub downtimes: RefCell<Downtimes>,
+    /// In real time, only a disk that hangs can lose data.
+    pub hangs_before_power_loss: bool,
     pub(super) assumed_load: Cell<Option<AssumedLoad>>,
     client_count: u32,
     launched: Instant,
@@ -68,6 +71,7 @@ pub struct Recorder {
     /// The time at which a fault last began or ended, or a role changed.
     changed_at: Cell<u64>,
     monitor: Cell<Option<Monitor>>,
+    start: RefCell<SlowStart>,
 }
 
 impl Recorder {
@@ -95,12 +99,14 @@ impl Recorder {
             restarts: Cell::new(0),
             refusals: Cell::new(0),
             downtimes: RefCell::default(),
+            hangs_before_power_loss: spec.harsh().is_none_or(|harsh| harsh.hangs_before_power_loss),
             assumed_load: Cell::new(None),
             client_count: spec.clients.len() as u32,
             launched,
             simulated: spec.is_harsh().then(Cell::default),
             changed_at: Cell::new(0),
             monitor: Cell::new((!spec.is_harsh()).then(|| Monitor::start(launched.into_std()))),
+            start: RefCell::new(SlowStart::new(&spec.name)),
         }
     }
 
@@ -195,6 +201,11 @@ impl Recorder {
         }
     }
 
+    /// Names what the start of the run waits for from now on.
+    pub fn await_start(&self, awaited: String) {
+        self.start.borrow_mut().awaited = awaited;
+    }
+
     /// Starts the clock.
     pub fn begin(&self) {
         _ = self.began.set(self.since_launch());
@@ -213,6 +224,9 @@ impl Recorder {
                 }
                 actions.into_iter().filter_map(|action| self.record(action)).for_each(&perform);
                 self.step.update(|step| step + 1);
+            }
+            if self.began.get().is_none() {
+                self.start.borrow_mut().remind(self.simulated.as_ref().map(Cell::get));
             }
             each_tick();
             ticks.tick().await;

@@ -26,7 +26,7 @@ use super::options::Options;
 use super::program::{self, Launch};
 use super::store::NET_FIGURES;
 use super::transport::MessageTransport;
-use crate::cluster::simulation::{self, Simulation, protected_directories};
+use crate::cluster::simulation::{self, Simulation, Surroundings};
 use crate::cluster::{Evidence, Host, KeptHost, Program, Site};
 use crate::definition::terms::Terms;
 use crate::driver::{Driver, Error, Nodes, Recorder, on_own_thread, until};
@@ -161,7 +161,7 @@ impl Place {
         }
 
         let project = options.bin.parent().unwrap_or(&options.bin);
-        Simulation::start(spec, recorder, protected_directories(project)).map(Place::Simulated)
+        Simulation::start(spec, recorder, Surroundings::of_run(project)).map(Place::Simulated)
     }
 
     /// Returns the host of a node, and its directory.

@@ -5,7 +5,7 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, RngExt};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_engine::faults::{AnyFault, Draw, Focus, Group, Kind, Need, largest_minority};
-use shakedown_engine::plan::spec::{FaultSpec, RunSpec, Waits};
+use shakedown_engine::plan::spec::{DiskSpec, FaultSpec, RunSpec, Waits};
 use shakedown_engine::plan::{ClientPlan, Moment};
 use shakedown_engine::search::{Scenario, programs};
 use shakedown_engine::simulation::chance::Seed;
@@ -131,7 +131,7 @@ fn simulate(plan: &mut RunSpec, definition: &Definition) {
     if plan.workload == OWN {
         plan.ending.late_ms = definition.converge_ms.unwrap_or(LATE_MS);
     }
-    programs::simulate(plan);
+    programs::simulate(plan, DiskSpec { sync_keeps_name: definition.sync_keeps_name.unwrap_or(true) });
 }
 
 /// Real answers take far less time than simulated ones, so the pauses alone must add up to the whole load.

@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use shakedown_checkers::{Value, parallel};
+use shakedown_engine::failure::explain::need_for_strict_disk;
 use shakedown_engine::failure::shrink::Failure;
 use shakedown_engine::plan::spec::{Harsh, RunSpec};
 use shakedown_engine::plan::{Moment, Plan};
@@ -95,6 +96,7 @@ impl Search<'_> {
         self.cut_after_proof();
         self.keep_keys_of_proof();
         self.try_edit(|plan| plan.ending.late_ms = 0);
+        self.try_edit(|plan| plan.edit_harsh(|harsh| harsh.hangs_before_power_loss = false));
         self.try_edit(|plan| plan.edit_harsh(|harsh| harsh.chances.clear()));
 
         loop {
@@ -273,7 +275,9 @@ impl Search<'_> {
             let fault = format!("the {} ({description})", fault_noun(kind));
             without.push((fault, plan.edited(|plan| plan.remove_fault(*id))));
         }
-        let undisturbed = plan.edited(|plan| plan.edit_harsh(|harsh| *harsh = Harsh::default()));
+        let undisturbed = plan.edited(|plan| {
+            plan.edit_harsh(|harsh| *harsh = Harsh { chances: Vec::new(), choices: Vec::new(), ..harsh.clone() })
+        });
         without
             .push((format!("its {} of threads", plural(self.best.execution.choices.len(), "preemption")), undisturbed));
 
@@ -291,6 +295,7 @@ impl Search<'_> {
         }
 
         if !self.effort.is_interrupted() {
+            run.add_facts(Vec::from_iter(need_for_strict_disk(self.pairing, &run)));
             run.verify_repetition(self.pairing, false);
         }
         run

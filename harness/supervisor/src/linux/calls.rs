@@ -1,6 +1,8 @@
 //! The handlers of system calls. A handler never waits: it names what the thread waits for, and runs again afterwards.
 #![allow(non_upper_case_globals, reason = "patterns name system calls as the crate libc does")]
 
+pub mod aio;
+pub mod arguments;
 pub mod blocking;
 pub mod clocks;
 pub mod disks;
@@ -162,6 +164,12 @@ impl Call {
         self.kernel_result.is_some()
     }
 
+    pub fn kernel_error(&self) -> Option<Errno> {
+        self.kernel_result
+            .filter(|result| (-4095..0).contains(result))
+            .map(|result| Errno::from_raw_os_error(-result as i32))
+    }
+
     /// Overrules the result of the kernel, or skips the call if it was not performed.
     pub fn set_result(&self, result: i64) -> Result<(), Errno> {
         if self.kernel_result == Some(result) && self.replacement.is_none() {
@@ -175,6 +183,8 @@ impl Call {
 
 /// The supervisor's duplicate of a program's descriptor.
 pub struct Descriptor {
+    /// Its number in the program.
+    pub number: i32,
     pub file: OwnedFd,
     pub status: Stat,
 }
@@ -182,6 +192,11 @@ pub struct Descriptor {
 impl Descriptor {
     pub fn kind(&self) -> FileType {
         FileType::from_raw_mode(self.status.st_mode)
+    }
+
+    /// The path under which the supervisor can open the file again.
+    pub fn path(&self) -> PathBuf {
+        super::sandbox::views::path_of(&self.file).into()
     }
 
     pub fn is_blocking(&self) -> bool {
@@ -192,7 +207,7 @@ impl Descriptor {
 impl Tracer {
     pub fn descriptor(&self, call: &Call, number: i32) -> Result<Descriptor, Errno> {
         let file = self.processes[&call.process].duplicate(number)?;
-        Ok(Descriptor { status: rustix::fs::fstat(&file)?, file })
+        Ok(Descriptor { number, status: rustix::fs::fstat(&file)?, file })
     }
 
     /// Lets the kernel perform a call that does not wait.

@@ -11,11 +11,12 @@ use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 use std::sync::OnceLock;
 use std::task::Waker;
+use std::time::Duration;
 
-use super::protocol::{Notice, Order, PREEMPTION_WINDOW, Report};
-use super::{Context, table};
-use crate::files::{Intent, Listed};
-use crate::{Clocks, Command, Error, Event, Journal, ProgramId, Setup, Turn, World};
+use super::protocol::{Notice, Order, PREEMPTION_WINDOW, Report, Start};
+use super::{Context, owners, table};
+use crate::files::{FileChange, Intent, Layer, Listed};
+use crate::{Boot, Clocks, Command, Error, Event, Journal, Machines, ProgramId, Setup, Turn, World};
 use connection::Connection;
 use sockets::Sockets;
 
@@ -41,16 +42,20 @@ pub struct Supervisor {
     sockets: Sockets,
     programs: u32,
     statuses: BTreeMap<ProgramId, ExitStatus>,
-    unprotected: Vec<PathBuf>,
 }
 
 impl Supervisor {
     /// Starts the supervisor process, and pins this thread to its CPU.
     pub fn start(setup: &Setup) -> Result<Supervisor, Error> {
+        Supervisor::start_with(setup, &Machines::default())
+    }
+
+    #[doc(hidden)]
+    pub fn start_with(setup: &Setup, machines: &Machines) -> Result<Supervisor, Error> {
+        let start =
+            Start { setup: setup.clone(), machines: machines.clone(), adopted: owners::adopted(&setup.overlays) };
         let mut connection = Connection::open().context("the supervisor process can't start")?;
-        let Report::Started { unprotected } = connection.exchange(setup)? else {
-            return Err(Error::Failed("the start was not confirmed".to_owned()));
-        };
+        connection.exchange(&start)?;
 
         Ok(Supervisor {
             connection,
@@ -58,7 +63,6 @@ impl Supervisor {
             sockets: Sockets::new(setup.hosts.len()),
             programs: 0,
             statuses: BTreeMap::new(),
-            unprotected,
         })
     }
 
@@ -75,9 +79,9 @@ impl Supervisor {
         supervisor.ask(Order::TakeJournal).map(drop)
     }
 
-    /// The existing directories of [`Setup::overlays`] that got no overlay, as canonical paths. Writes to them are real.
+    /// The directories in which writes are real. There are none: a directory without an overlay is read-only.
     pub fn unprotected(&self) -> &[PathBuf] {
-        &self.unprotected
+        &[]
     }
 
     /// Starts a program in a process group of its own. It first runs in the host's next turn.
@@ -156,6 +160,48 @@ impl Supervisor {
         self.ask(Order::Restore(directory.to_owned(), tree)).map(drop)
     }
 
+    /// Saves the files of a host outside [`DIRECTORY`](crate::DIRECTORY) for its next boot. Returns the changes
+    /// within it that were made through mappings.
+    #[doc(hidden)]
+    pub fn write_back(&mut self, host: usize) -> Result<Vec<FileChange>, Error> {
+        match self.ask(Order::WriteBack(host))? {
+            Report::Changes(changes) => Ok(changes),
+            _ => Err(Error::Failed("a write-back ended without a result".to_owned())),
+        }
+    }
+
+    /// Gives a host without processes a new boot id, and empties its `/run`, `/dev/shm` and System V objects. Its
+    /// later turns may have an uptime that is lower by `lost_uptime`.
+    #[doc(hidden)]
+    pub fn reboot(&mut self, host: usize, boot: Boot, lost_uptime: Duration) {
+        self.orders.push(Order::Reboot { host, boot, lost_uptime });
+    }
+
+    /// The changes of the files that only this host sees.
+    #[doc(hidden)]
+    pub fn layer(&mut self, host: usize) -> Result<Layer, Error> {
+        match self.ask(Order::ReadLayer(host))? {
+            Report::Layer(layer) => Ok(layer),
+            _ => Err(Error::Failed("a layer was not sent".to_owned())),
+        }
+    }
+
+    /// If files are mirrored: those in [`Setup::overlays`] that a host has changed since the last call, or has ever
+    /// mapped for writing.
+    #[doc(hidden)]
+    pub fn take_shared_changes(&mut self, host: usize) -> Result<Vec<PathBuf>, Error> {
+        match self.ask(Order::TakeSharedChanges(host))? {
+            Report::Paths(paths) => Ok(paths),
+            _ => Err(Error::Failed("the changed files were not sent".to_owned())),
+        }
+    }
+
+    /// Copies the files in each of [`Machines::kept`] to a new folder of the real one, whose name begins with `name`.
+    #[doc(hidden)]
+    pub fn keep(&mut self, name: &str) -> Result<(), Error> {
+        self.ask(Order::Keep(name.to_owned())).map(drop)
+    }
+
     /// Runs the threads of a host until all wait beyond this millisecond, or have used it up. The waker is called when
     /// the host needs a turn before [`Turn::next`]. Call it at most once for each host and millisecond.
     pub fn run(&mut self, host: usize, clocks: Clocks, world: &dyn World, waker: &Waker) -> Result<Turn, Error> {
@@ -180,7 +226,8 @@ impl Supervisor {
                     changes.into_iter().for_each(|change| world.mirror(change));
                     self.connection.exchange(&world.sync(call))?
                 }
-                Report::Turn { notices, changes, next, closed, woken_hosts } => {
+                Report::Turn { notices, gaps, changes, next, closed, woken_hosts } => {
+                    gaps.into_iter().for_each(|gap| world.note_gap(gap));
                     changes.into_iter().for_each(|change| world.mirror(change));
                     self.sockets.close(&closed);
                     for woken in woken_hosts {

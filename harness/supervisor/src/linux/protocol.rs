@@ -17,8 +17,8 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::sys::descriptors;
-use crate::files::{FileChange, Listed, SyncCall, bytes};
-use crate::{Clocks, Command, Error, Journal, ProgramId, Stream};
+use crate::files::{FileChange, Layer, Listed, SyncCall, bytes};
+use crate::{Boot, Clocks, Command, Error, Gap, Journal, Machines, ProgramId, Setup, Stream};
 
 /// The first argument of a supervisor process.
 pub const MARKER: &str = "--shakedown-supervisor";
@@ -27,6 +27,15 @@ pub const MARKER: &str = "--shakedown-supervisor";
 pub const PREEMPTION_WINDOW: u32 = 512;
 
 pub type SocketId = u32;
+
+/// The first message.
+#[derive(Serialize, Deserialize)]
+pub struct Start {
+    pub setup: Setup,
+    pub machines: Machines,
+    /// See [`owners`](super::owners).
+    pub adopted: Vec<PathBuf>,
+}
 
 #[derive(Serialize, Deserialize)]
 pub enum Order {
@@ -39,27 +48,33 @@ pub enum Order {
     WatchOrphans(usize, Vec<i32>),
     TerminateHost(usize),
     FillDisk { host: usize, is_full: bool },
+    Reboot { host: usize, boot: Boot, lost_uptime: Duration },
 
     // Each of these ends its batch, and is answered.
     WriteFile(PathBuf, Vec<u8>),
     EmptyDirectory(PathBuf),
     Scan(PathBuf),
     Restore(PathBuf, Vec<Listed>),
+    WriteBack(usize),
+    ReadLayer(usize),
+    TakeSharedChanges(usize),
+    Keep(String),
     Run { host: usize, clocks: Clocks, changes: Vec<(SocketId, Readiness)>, watches_files: bool },
     TakeJournal,
 }
 
 #[derive(Serialize, Deserialize)]
 pub enum Report {
-    Started {
-        unprotected: Vec<PathBuf>,
-    },
     Done,
     Failed(Error),
     Journal(Journal),
     Tree(Vec<Listed>),
+    Layer(Layer),
+    Changes(Vec<FileChange>),
+    Paths(Vec<PathBuf>),
     Turn {
         notices: Vec<Notice>,
+        gaps: Vec<Gap>,
         changes: Vec<FileChange>,
         next: Option<Duration>,
         closed: Vec<SocketId>,

@@ -6,10 +6,11 @@ use std::sync::LazyLock;
 
 use libc::*;
 
+use super::calls::arguments::typed;
 use super::calls::disks::syncs;
 use super::calls::network::{connections, options};
 use super::calls::{
-    Handler, blocking, clocks, files, futex, machine, polling, processes, signals, status, timers, transfer,
+    Handler, aio, blocking, clocks, files, futex, machine, polling, processes, signals, status, timers, transfer,
 };
 use Class::{Fixed, Handled, HandledIf, Kernel, Preemptible, Unsupported};
 use Test::{HasBit, IsOneOf, LacksBit};
@@ -19,7 +20,7 @@ pub use filter::filter;
 pub enum Class {
     /// The kernel performs the call, and the thread does not stop.
     Kernel,
-    /// The call does nothing, and returns this error, or 0.
+    /// The call does nothing, and returns this error, as on many real machines.
     Fixed(i32),
     Handled(Handler),
     /// Handled, and a preemption point: another thread could interfere with the call.
@@ -58,8 +59,8 @@ pub static TABLE: &[Row] = table! {
     Kernel => SYS_brk SYS_mprotect SYS_munmap SYS_mremap SYS_madvise SYS_mincore SYS_mlock SYS_mlock2
         SYS_munlock SYS_mlockall SYS_munlockall SYS_membarrier SYS_memfd_create SYS_remap_file_pages SYS_pkey_alloc
         SYS_pkey_free SYS_pkey_mprotect SYS_process_vm_readv SYS_process_vm_writev;
-    HandledIf(3, LacksBit(MAP_ANONYMOUS), files::map) => SYS_mmap;
-    HandledIf(2, HasBit(MS_SYNC), syncs::of_mappings) => SYS_msync;
+    HandledIf(3, LacksBit(MAP_ANONYMOUS), typed!(files::map)) => SYS_mmap;
+    HandledIf(2, HasBit(MS_SYNC), typed!(syncs::of_mappings)) => SYS_msync;
 
     // Descriptors
     Kernel => SYS_close SYS_close_range SYS_dup SYS_dup2 SYS_dup3 SYS_pipe SYS_pipe2 SYS_socketpair SYS_lseek
@@ -80,16 +81,24 @@ pub static TABLE: &[Row] = table! {
     Preemptible(files::change_names) => SYS_rename SYS_renameat SYS_renameat2 SYS_link SYS_linkat SYS_unlink
         SYS_unlinkat SYS_rmdir;
     Preemptible(files::resize) => SYS_truncate SYS_ftruncate;
-    Preemptible(files::allocate) => SYS_fallocate;
-    Preemptible(syncs::of_file) => SYS_fsync SYS_fdatasync;
-    Handled(syncs::of_disk) => SYS_sync SYS_syncfs;
+    Preemptible(typed!(files::allocate)) => SYS_fallocate;
+    Preemptible(typed!(syncs::of_file)) => SYS_fsync SYS_fdatasync;
+    Handled(syncs::of_all_disks) => SYS_sync;
+    Handled(typed!(syncs::of_disk)) => SYS_syncfs;
     // It flushes neither metadata nor the cache of the disk, so it makes nothing durable.
-    Fixed(0) => SYS_sync_file_range;
+    Handled(machine::ignore) => SYS_sync_file_range;
     Handled(files::set_times) => SYS_utime SYS_utimes SYS_futimesat SYS_utimensat;
     Handled(files::watch) => SYS_inotify_add_watch;
     Handled(status::stat) => SYS_stat SYS_lstat SYS_fstat SYS_newfstatat;
     Handled(status::statx) => SYS_statx;
     Handled(status::statfs) => SYS_statfs SYS_fstatfs;
+
+    // Linux AIO. Like the kernel, it can't cancel a request for a file.
+    Handled(typed!(aio::set_up)) => SYS_io_setup;
+    Handled(typed!(aio::destroy)) => SYS_io_destroy;
+    Preemptible(typed!(aio::submit)) => SYS_io_submit;
+    Handled(typed!(aio::take_events)) => SYS_io_getevents;
+    Fixed(EINVAL) => SYS_io_cancel;
 
     // Locks and System V
     Kernel => SYS_set_robust_list SYS_get_robust_list SYS_shmget SYS_shmat SYS_shmdt SYS_shmctl SYS_semget SYS_semctl
@@ -99,27 +108,29 @@ pub static TABLE: &[Row] = table! {
     HandledIf(1, IsOneOf(LOCK_COMMANDS), blocking::lock_range) => SYS_fcntl;
 
     // Sockets
-    Handled(connections::socket) => SYS_socket;
+    Handled(typed!(connections::socket)) => SYS_socket;
     Handled(connections::bind) => SYS_bind;
     Handled(connections::listen) => SYS_listen;
     Preemptible(connections::connect) => SYS_connect;
     Preemptible(connections::accept) => SYS_accept SYS_accept4;
     Preemptible(connections::shut_down) => SYS_shutdown;
     Handled(connections::name) => SYS_getsockname SYS_getpeername;
-    Handled(options::set) => SYS_setsockopt;
-    Handled(options::get) => SYS_getsockopt;
-    HandledIf(1, IsOneOf(SOCKET_REQUESTS), options::control) => SYS_ioctl;
+    Handled(typed!(options::set)) => SYS_setsockopt;
+    Handled(typed!(options::get)) => SYS_getsockopt;
+    HandledIf(1, IsOneOf(SOCKET_REQUESTS), typed!(options::control)) => SYS_ioctl;
 
     // Time
     Handled(clocks::clock_gettime) => SYS_clock_gettime;
     Handled(clocks::gettimeofday) => SYS_gettimeofday;
     Handled(clocks::time) => SYS_time;
     Kernel => SYS_clock_getres;
+    Handled(typed!(clocks::adjust)) => SYS_adjtimex;
+    Handled(typed!(clocks::adjust_clock)) => SYS_clock_adjtime;
     Handled(clocks::sleep) => SYS_nanosleep SYS_clock_nanosleep;
     Handled(clocks::yield_now) => SYS_sched_yield;
     Handled(timers::alarm) => SYS_alarm;
-    Handled(timers::interval_timer) => SYS_getitimer SYS_setitimer;
-    Handled(timers::create) => SYS_timer_create;
+    Handled(typed!(timers::interval_timer)) => SYS_getitimer SYS_setitimer;
+    Handled(typed!(timers::create)) => SYS_timer_create;
     Handled(timers::posix_timer) => SYS_timer_settime SYS_timer_gettime SYS_timer_getoverrun SYS_timer_delete;
     Handled(timers::create_file) => SYS_timerfd_create;
     Handled(timers::file_timer) => SYS_timerfd_settime SYS_timerfd_gettime;
@@ -136,7 +147,7 @@ pub static TABLE: &[Row] = table! {
     Handled(processes::exit_process) => SYS_exit_group;
     Handled(processes::wait) => SYS_wait4 SYS_waitid;
     Handled(processes::set_tid_address) => SYS_set_tid_address;
-    HandledIf(0, IsOneOf(&[PR_SET_PDEATHSIG, PR_SET_TSC, PR_SET_SECCOMP]), processes::control) => SYS_prctl;
+    HandledIf(0, IsOneOf(&[PR_SET_PDEATHSIG, PR_SET_TSC, PR_SET_SECCOMP]), typed!(processes::control)) => SYS_prctl;
 
     // Signals
     Kernel => SYS_rt_sigaction SYS_rt_sigprocmask SYS_rt_sigpending SYS_rt_sigreturn SYS_sigaltstack SYS_restart_syscall;
@@ -148,22 +159,22 @@ pub static TABLE: &[Row] = table! {
     // The machine
     Kernel => SYS_uname SYS_getpriority SYS_ioprio_get SYS_sched_getparam SYS_sched_getscheduler SYS_sched_getattr
         SYS_sched_get_priority_max SYS_sched_get_priority_min;
-    Fixed(0) => SYS_sched_setaffinity SYS_sched_setparam SYS_sched_setscheduler SYS_sched_setattr SYS_setpriority
-        SYS_ioprio_set;
+    Handled(machine::ignore) => SYS_sched_setaffinity SYS_sched_setparam SYS_sched_setscheduler SYS_sched_setattr
+        SYS_setpriority SYS_ioprio_set;
     Handled(machine::getrandom) => SYS_getrandom;
     Handled(machine::getrusage) => SYS_getrusage;
     Handled(machine::times) => SYS_times;
     Handled(machine::sysinfo) => SYS_sysinfo;
     Handled(machine::getcpu) => SYS_getcpu;
-    Handled(machine::affinity) => SYS_sched_getaffinity;
+    Handled(typed!(machine::affinity)) => SYS_sched_getaffinity;
 
     // The C library does without these.
     Fixed(ENOSYS) => SYS_rseq SYS_clone3;
 
     // Most programs expect kernels or files without these, and fall back to other calls.
     Handled(machine::refuse::<ENOSYS>) => SYS_openat2 SYS_epoll_pwait2 SYS_preadv2 SYS_pwritev2 SYS_copy_file_range
-        SYS_io_uring_setup SYS_io_uring_enter SYS_io_uring_register SYS_io_setup SYS_io_destroy SYS_io_submit
-        SYS_io_cancel SYS_io_getevents SYS_io_pgetevents SYS_futex_waitv SYS_futex_wake SYS_futex_wait SYS_futex_requeue
+        SYS_io_uring_setup SYS_io_uring_enter SYS_io_uring_register SYS_io_pgetevents
+        SYS_futex_waitv SYS_futex_wake SYS_futex_wait SYS_futex_requeue
         SYS_mbind SYS_get_mempolicy SYS_set_mempolicy SYS_set_mempolicy_home_node SYS_migrate_pages SYS_move_pages
         SYS_userfaultfd SYS_perf_event_open SYS_seccomp SYS_landlock_create_ruleset SYS_landlock_add_rule
         SYS_landlock_restrict_self SYS_add_key SYS_request_key SYS_keyctl SYS_name_to_handle_at SYS_memfd_secret
@@ -184,7 +195,7 @@ pub static TABLE: &[Row] = table! {
     Unsupported => SYS_ptrace SYS_bpf SYS_unshare SYS_setns SYS_chroot SYS_pivot_root SYS_mount SYS_umount2
         SYS_mount_setattr SYS_move_mount SYS_open_tree SYS_open_tree_attr SYS_fsopen SYS_fsconfig SYS_fsmount SYS_fspick
         SYS_fanotify_init SYS_fanotify_mark SYS_mq_open SYS_mq_unlink SYS_mq_timedsend SYS_mq_timedreceive SYS_mq_notify
-        SYS_mq_getsetattr SYS_adjtimex SYS_clock_adjtime;
+        SYS_mq_getsetattr;
 };
 
 macro_rules! numbers {

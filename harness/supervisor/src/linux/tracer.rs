@@ -1,9 +1,9 @@
 //! The supervisor process: its state, and the loop that serves the handle. It has one thread, and at most one thread
 //! of the programs runs at any time.
 
-mod busy;
 pub mod clock;
 mod dispatch;
+mod gaps;
 pub mod host;
 mod instructions;
 mod lifecycle;
@@ -14,21 +14,24 @@ mod scheduler;
 mod spins;
 mod stops;
 pub mod thread;
+mod watchdog;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::os::fd::AsFd;
 
 use rustix::io::Errno;
+use shakedown_machine::rights::Right;
 
 use super::calls::disks::{self, Disks};
 use super::calls::futex::Waiter;
 use super::calls::network::Network;
 use super::calls::status::Inodes;
-use super::protocol::{Channel, MARKER, Order, Report};
+use super::protocol::{Channel, MARKER, Order, Report, Start};
+use super::sandbox::views::Views;
 use super::sys::tracee::{self, Tid};
 use super::{Context, Privileged, sandbox, sys, table, trees};
-use crate::{Error, Journal, ProgramId, Setup};
+use crate::{Boot, Error, Journal, ProgramId};
 use host::Host;
 use instructions::Cpu;
 use programs::Program;
@@ -41,6 +44,7 @@ pub struct Tracer {
     pub threads: BTreeMap<Tid, Box<Thread>>,
     /// In the order of their arrival.
     pub futex_waiters: Vec<Waiter>,
+    pub views: Views,
     pub network: Network,
     pub inodes: Inodes,
     pub disks: Disks,
@@ -71,23 +75,24 @@ fn open_channel() -> io::Result<Channel> {
 
 fn serve() -> io::Result<()> {
     let mut channel = open_channel()?;
-    let setup = channel.receive()?;
-
-    let started = sandbox::enter(&setup).and_then(|sandbox| Ok((sandbox, Tracer::new(&setup)?)));
-    let (sandbox, mut tracer) = match started {
-        Ok(started) => started,
+    let mut tracer = match Tracer::new(channel.receive()?) {
+        Ok(tracer) => tracer,
         Err(error) => return channel.send(&Report::Failed(error)),
     };
-    _ = tracer.serve_orders(Report::Started { unprotected: sandbox.unprotected });
+    _ = tracer.serve_orders();
 
     // The kernel would kill them too, but would not add their CPU time to that of our children.
-    sandbox.namespaces.signal_all(libc::SIGKILL);
+    tracer.views.namespaces().signal_all(libc::SIGKILL);
     while tracee::wait(None) != Err(Errno::CHILD) {}
     Ok(())
 }
 
 impl Tracer {
-    fn new(setup: &Setup) -> Result<Tracer, Error> {
+    fn new(start: Start) -> Result<Tracer, Error> {
+        let setup = &start.setup.clone();
+        let takes_partial_writes = start.machines.takes_partial_writes;
+        let views = sandbox::enter(start)?;
+
         let hosts = setup.hosts.iter().map(|(name, address)| Host::new(name, *address, setup.seed));
         let journal = Journal {
             hosts: setup.hosts.iter().map(|(name, _)| name.clone()).collect(),
@@ -95,15 +100,16 @@ impl Tracer {
             ..Journal::default()
         };
 
-        let tracer = Tracer {
+        let mut tracer = Tracer {
             channel: open_channel().context("opening the channel")?,
             hosts: hosts.collect::<io::Result<_>>().context("creating the namespaces of a host")?,
             processes: BTreeMap::new(),
             threads: BTreeMap::new(),
             futex_waiters: Vec::new(),
+            views,
             network: Network::new().context("creating the socket for doorbells")?,
             inodes: Inodes::new().context("examining the file systems")?,
-            disks: Disks::new(setup).context("examining the directory of the hosts")?,
+            disks: Disks::new(setup, takes_partial_writes).context("examining the directory of the hosts")?,
             journal,
             hosts_interact: false,
             ends_turn: false,
@@ -111,16 +117,20 @@ impl Tracer {
             preempts: false,
             programs: BTreeMap::new(),
             early_children: BTreeSet::new(),
-            cpu: Cpu::new().privileged("trapping the CPU's counter", "prctl(PR_SET_TSC) is not allowed")?,
+            cpu: Cpu::new().needing(Right::Call("prctl"))?,
             filter: table::filter(),
         };
 
-        sys::process::start_ticks(stops::TICK_MICROS).context("starting the watchdog")?;
+        for host in 0..tracer.hosts.len() {
+            tracer.views.boot(host, Boot::Fresh).context("creating the view of a host")?;
+        }
+        sys::process::start_ticks(watchdog::TICK_MICROS).context("starting the watchdog")?;
         Ok(tracer)
     }
 
     /// Returns once the handle is gone. After an error, only the journal can still be taken.
-    fn serve_orders(&mut self, mut report: Report) -> io::Result<()> {
+    fn serve_orders(&mut self) -> io::Result<()> {
+        let mut report = Report::Done;
         loop {
             self.channel.send(&report)?;
 
@@ -135,6 +145,10 @@ impl Tracer {
     }
 
     fn obey(&mut self, order: Order) -> Result<Report, Error> {
+        if let Some(host) = host_of_paths(&order) {
+            self.views.enter(host).context("entering the view of a host")?;
+        }
+
         match order {
             Order::Spawn { program, host, command } => self.spawn(program, host, command)?,
             Order::WriteInput(program, bytes) => self.write_input(program, &bytes),
@@ -157,6 +171,14 @@ impl Tracer {
             Order::FillDisk { host, is_full } => self.disks.fill(host, is_full),
             Order::Scan(path) => return disks::scan(self, &path).map(Report::Tree).context("reading a host's files"),
             Order::Restore(path, tree) => trees::restore(&path, &tree).context("restoring a host's files")?,
+            Order::WriteBack(host) => return disks::write_back(self, host).map(Report::Changes),
+            Order::Reboot { host, boot, lost_uptime } => {
+                self.views.boot(host, boot).context("creating the view of a host")?;
+                self.hosts[host].reboot(lost_uptime).context("rebooting a host")?;
+            }
+            Order::ReadLayer(host) => return self.views.read_layer(host).map(Report::Layer).context("reading a layer"),
+            Order::TakeSharedChanges(host) => return Ok(Report::Paths(self.hosts[host].shared_files.take_changed())),
+            Order::Keep(name) => self.views.keep(&name).context("copying the files to keep")?,
             Order::Run { host, clocks, changes, watches_files } => {
                 self.watches_files = watches_files;
                 self.network.apply(&changes);
@@ -187,5 +209,15 @@ impl Tracer {
     pub fn program_name(&self, thread: Tid) -> &str {
         let process = self.threads.get(&thread).and_then(|thread| self.processes.get(&thread.process));
         process.map_or("?", |process| &self.journal.program_names[usize::from(process.name)])
+    }
+}
+
+/// The host in whose view an order uses paths. All views agree on the directories of the hosts.
+fn host_of_paths(order: &Order) -> Option<usize> {
+    match *order {
+        Order::Spawn { host, .. } | Order::Run { host, .. } | Order::WriteBack(host) => Some(host),
+        Order::TakeSharedChanges(host) => Some(host),
+        Order::WriteFile(..) | Order::EmptyDirectory(_) | Order::Scan(_) | Order::Restore(..) => Some(0),
+        _ => None,
     }
 }

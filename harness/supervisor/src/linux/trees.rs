@@ -112,7 +112,7 @@ pub fn restore(directory: &Path, tree: &[Listed]) -> io::Result<()> {
     fs::remove_dir_all(aside)
 }
 
-fn recreate(place: &Path, name: &Name) -> io::Result<()> {
+pub fn recreate(place: &Path, name: &Name) -> io::Result<()> {
     match FileType::from_raw_mode(name.mode) {
         FileType::Symlink => return symlink(name.target.as_ref().ok_or(ErrorKind::InvalidInput)?, place),
         FileType::Directory => fs::create_dir(place)?,
@@ -121,7 +121,7 @@ fn recreate(place: &Path, name: &Name) -> io::Result<()> {
     fs::set_permissions(place, Permissions::from_mode(name.mode))
 }
 
-fn rewrite(path: &Path, data: &Data) -> io::Result<()> {
+pub fn rewrite(path: &Path, data: &Data) -> io::Result<()> {
     let file = File::create(path)?;
     file.set_len(data.length as u64)?;
     data.extents.iter().try_for_each(|extent| file.write_all_at(&extent.bytes, extent.at as u64))

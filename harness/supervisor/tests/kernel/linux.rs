@@ -10,6 +10,7 @@ mod orders;
 #[allow(unsafe_code, unsafe_op_in_unsafe_fn)]
 mod probes;
 mod sink;
+mod views;
 
 use std::cell::LazyCell;
 use std::process::Command;
@@ -26,7 +27,7 @@ pub fn main() {
     }
 
     let trial = LazyCell::new(Supervisor::trial);
-    let names = probes::COMPARED.iter().map(|(name, _)| *name).chain(orders::TESTS.iter().map(|(name, _)| *name));
+    let names = probes::COMPARED.iter().map(|(name, _)| *name).chain(own_tests().map(|(name, _)| *name));
     for name in names.filter(|name| is_selected(name, &arguments)) {
         if arguments.iter().any(|argument| argument == "--list") {
             println!("{name}: test");
@@ -64,8 +65,12 @@ fn is_selected(name: &str, arguments: &[String]) -> bool {
     filters.is_empty() || filters.iter().any(|filter| name.contains(filter))
 }
 
+fn own_tests() -> impl Iterator<Item = &'static (&'static str, fn())> {
+    orders::TESTS.iter().chain(views::TESTS)
+}
+
 fn run_test(name: &str) {
-    match orders::TESTS.iter().find(|(known, _)| *known == name) {
+    match own_tests().find(|(known, _)| *known == name) {
         Some((_, test)) => test(),
         None => compare_with_kernel(name),
     }

@@ -17,7 +17,7 @@ fn durable() -> Project {
 #[ignore = "needs Python and namespaces"]
 fn every_way_to_sync_survives_a_power_loss() {
     let project = durable();
-    for mode in ["fsync", "dsync", "whole-disk", "rename", "mmap", "sqlite-full"] {
+    for mode in ["fsync", "dsync", "whole-disk", "rename", "mmap", "sqlite-full", "no-directory-sync"] {
         project.expect(&format!("{RUN} --mode {mode} --seeds 1..4"), 0, "made the same system calls");
     }
 }
@@ -26,7 +26,7 @@ fn every_way_to_sync_survives_a_power_loss() {
 #[ignore = "needs Python and namespaces"]
 fn every_missing_sync_loses_a_write() {
     let project = durable();
-    for mode in ["wrong-file", "no-directory-sync", "rename-unsynced", "mmap-wrong-range", "sqlite-normal"] {
+    for mode in ["wrong-file", "rename-unsynced", "mmap-wrong-range", "sqlite-normal", "in-memory", "elsewhere"] {
         project.expect(&format!("{RUN} --mode {mode} --seeds 12 --stop-after 1"), 1, "breaks writes-kept");
         project.expect("replay latest", 1, "byte for byte");
     }
@@ -34,15 +34,32 @@ fn every_missing_sync_loses_a_write() {
 
 #[test]
 #[ignore = "needs Python and namespaces"]
-fn a_file_can_assume_that_a_sync_keeps_the_name() {
-    let project = durable().edit("durable.toml", "nodes", "sync_keeps_name = true\nnodes");
-    project.expect(&format!("{RUN} --mode no-directory-sync --seeds 12"), 0, "every guarantee held");
+fn a_failure_that_needs_the_strict_disk_says_so() {
+    let project = durable().edit("durable.toml", "nodes", "sync_keeps_name = false\nnodes");
+    project.expect(&format!("{RUN} --mode no-directory-sync --seeds 12 --stop-after 1"), 1, "needs `sync_keeps_name`");
 }
 
 #[test]
 #[ignore = "needs Python and namespaces"]
-fn data_outside_the_disk_is_not_judged() {
-    durable().expect(&format!("{RUN} --mode outside --seed 0"), 3, "which is outside {dir}");
+fn data_that_no_power_loss_reaches_is_named() {
+    let project = durable();
+    project.expect(&format!("{RUN} --mode outside --seed 0"), 3, "which is outside {dir}");
+    project.expect(&format!("{RUN} --mode shared --seed 0"), 0, "no power loss reaches /tmp/log-of-durable");
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn an_append_can_leave_zeros_or_a_part_of_itself() {
+    let project = durable();
+    project.expect(&format!("{RUN} --mode minds-zeros --seeds 24 --stop-after 1 --keep none"), 1, "n1 exited");
+    project.expect(&format!("{RUN} --mode large --faults full --seeds 4 --stop-after 1 --keep none"), 1, "writes-kept");
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn old_data_is_written_back() {
+    let project = durable().edit("durable.toml", "nodes", "ready_ms = 90000\nnodes");
+    project.expect(&format!("{RUN} --mode old-id --seeds 1..4"), 0, "every guarantee held");
 }
 
 #[test]

@@ -10,10 +10,18 @@ import os
 import socket
 import sqlite3
 import sys
+import time
 
 ADDRESS = (sys.argv[1], int(sys.argv[2]))
 MODE = sys.argv[3]
-WIDTH = 16
+WIDTH = 5000 if MODE == "large" else 16
+LOGS = {
+    "outside": "/tmp/log-of-durable",
+    "shared": "/tmp/log-of-durable",
+    "elsewhere": "/var/tmp/log-of-durable",
+    "in-memory": "/dev/shm/log-of-durable",
+}
+UNSYNCED = ("shared", "elsewhere")
 
 
 def record(element):
@@ -32,9 +40,10 @@ def create(name, flags=0):
 
 
 def log():
-    name = "/tmp/log-of-durable" if MODE == "outside" else "log"
-    file = create(name, os.O_APPEND | (os.O_DSYNC if MODE == "dsync" else 0))
+    flags = os.O_APPEND | (os.O_DSYNC if MODE == "dsync" else 0)
+    file = create(LOGS.get(MODE, "log"), flags)
     other = create("other", os.O_DSYNC)
+    assert MODE != "minds-zeros" or b"\0" not in os.pread(file, 1 << 20, 0)
 
     def add(element):
         os.write(file, record(element))
@@ -45,6 +54,8 @@ def log():
             os.sync()
         elif MODE == "copy":
             os.copy_file_range(file, other, WIDTH, 0)
+        elif MODE in UNSYNCED:
+            os.write(other, b"x")
         elif MODE != "dsync":
             os.fdatasync(file)
 
@@ -95,6 +106,15 @@ def sqlite():
     ]
 
 
+def identify():
+    is_new = not os.path.exists("id")
+    file = os.open("id", os.O_CREAT | os.O_RDWR)
+    if is_new:
+        os.write(file, b"node")
+        time.sleep(65)
+    assert is_new or os.read(file, 9) == b"node"
+
+
 def serve(add, read):
     listener = socket.create_server(ADDRESS)
     while True:
@@ -126,6 +146,8 @@ if MODE == "client":
         )
 else:
     directory = os.open(".", os.O_RDONLY)
+    if MODE == "old-id":
+        identify()
     store = {"rename": snapshot, "mmap": mapping, "sqlite": sqlite}.get(
         MODE.split("-")[0], log
     )

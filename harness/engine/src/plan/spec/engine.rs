@@ -29,10 +29,34 @@ pub struct Harsh {
     /// True if a power loss closes connections as a kill does. A reduction tries this, to tell its two effects apart.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub closes_at_power_loss: bool,
+    /// True if the syncs of a program hang for a moment before each power loss, so that the loss meets a write under way.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub hangs_before_power_loss: bool,
     /// The earliest time of each client's first operation, of its second one, and so on.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub not_before_ms: Vec<u64>,
+    /// The number of CPUs that the programs of a node see. Without it, they see one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cpus: Option<u8>,
+    /// Earlier releases stored no such key. Their disks wrote nothing back, and left no zeros in an append.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub disk: Option<DiskSpec>,
 }
+
+/// A disk that behaves as ext4 and XFS do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct DiskSpec {
+    /// True if the sync of a file also makes its name durable. POSIX does not promise that.
+    pub sync_keeps_name: bool,
+}
+
+impl DiskSpec {
+    pub const USUAL: DiskSpec = DiskSpec { sync_keeps_name: true };
+}
+
+/// The mask of the CPUs is one word.
+const MOST_CPUS: u8 = 64;
 
 impl Harsh {
     pub fn validate(&self, nodes: &[String]) -> Result<(), PlanError> {
@@ -56,6 +80,9 @@ impl Harsh {
         }
         if self.not_before_ms.iter().any(|time| *time > LASTING_MS) {
             return invalid("not_before_ms".to_owned(), "expected at most 3600000 (an hour)");
+        }
+        if self.cpus.is_some_and(|cpus| !(1..=MOST_CPUS).contains(&cpus)) {
+            return invalid("cpus".to_owned(), &format!("expected 1 to {MOST_CPUS}"));
         }
         Ok(())
     }

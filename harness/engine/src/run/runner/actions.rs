@@ -7,6 +7,7 @@ use crate::faults::DiskLoss;
 use crate::run::clients::FaultCommand;
 use crate::run::nemesis::Action;
 use crate::simulation::chance::{Seed, mix};
+use crate::simulation::disk::WRITE_BACK_MS;
 use crate::simulation::host::Host;
 use crate::simulation::host::NOBODY;
 use crate::simulation::host::host_context::FieldValue;
@@ -129,6 +130,14 @@ impl Run {
         self.nemesis.count_effect(fault, "bytes lost", lost);
         self.emit(node, event, vec![("bytes", FieldValue::Number(lost))]);
         self.collect_syncs();
+    }
+
+    /// No file changes in the steps that are skipped, so their write-backs can follow each other here.
+    pub(super) fn write_back(&mut self) {
+        while self.write_backs < self.step / WRITE_BACK_MS {
+            self.machines.iter().for_each(|machine| machine.disk.write_back());
+            self.write_backs += 1;
+        }
     }
 
     pub(super) fn stop(&mut self, node: Host, sudden: bool) {

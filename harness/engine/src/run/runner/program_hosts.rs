@@ -20,7 +20,7 @@ use crate::plan::{Moment, Trigger};
 use crate::run::nemesis::{Action, Nemesis};
 use crate::search::programs::PATIENCE_MS;
 use crate::simulation::chance::{Seed, mix};
-use crate::simulation::disk::SimulatedDisk;
+use crate::simulation::disk::{SimulatedDisk, WRITE_BACK_MS};
 use crate::simulation::host::host_context::FieldValue;
 use crate::simulation::host::machine::START_DATE;
 use crate::simulation::host::{Host, NOBODY, current};
@@ -41,6 +41,10 @@ pub struct ProgramHosts {
     fabric: Fabric,
     chooser: Arc<Chooser>,
     clocks: Vec<Clock>,
+    /// The time since the Unix epoch at which the hosts start.
+    pub start_date: Duration,
+    /// The reading of each monotonic clock at its host's last reboot, in whole seconds.
+    booted_at: Vec<Duration>,
     /// The disks of the nodes.
     pub disks: Vec<Arc<SimulatedDisk>>,
     watches: RefCell<Vec<Watch>>,
@@ -119,6 +123,8 @@ impl ProgramHosts {
             fabric,
             chooser,
             clocks: names.iter().map(|name| clock_of(name, spec)).collect(),
+            start_date: START_DATE,
+            booted_at: vec![Duration::ZERO; names.len()],
             disks: hosts::disks(spec, &names[..nodes]),
             watches: RefCell::new(triggers.iter().map(|trigger| Watch::of(trigger, spec)).collect()),
             step: 0,
@@ -136,12 +142,24 @@ impl ProgramHosts {
     }
 
     pub fn uptime(&self, host: Host) -> Duration {
-        START_UPTIME + self.on(host, || self.clocks[host].monotonic())
+        START_UPTIME + self.on(host, || self.clocks[host].monotonic()) - self.booted_at[host]
+    }
+
+    /// Starts the uptime of a host again. Returns the time by which it goes back.
+    pub fn reboot(&mut self, host: Host) -> Duration {
+        let lost = Duration::from_secs((self.uptime(host) - START_UPTIME).as_secs());
+        self.booted_at[host] += lost;
+        lost
+    }
+
+    /// True in the steps in which the disks write old changes back.
+    pub fn is_write_back_due(&self) -> bool {
+        self.step.is_multiple_of(WRITE_BACK_MS)
     }
 
     /// The time since the Unix epoch.
     pub fn date(&self, host: Host) -> Duration {
-        START_DATE - HEADROOM + self.on(host, || self.clocks[host].now())
+        self.start_date - HEADROOM + self.on(host, || self.clocks[host].now())
     }
 
     pub fn socket(&self, host: Host, program: u32, is_stream: bool) -> Box<dyn Socket> {

@@ -16,7 +16,7 @@ use std::time::Duration;
 use rand::RngExt;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
-pub use inode::Inode;
+pub use inode::{Appends, Inode};
 use log::LoggedChange;
 pub use pages::Pages;
 
@@ -49,6 +49,8 @@ pub struct FileSystem {
     unsynced: Vec<Vec<(PathBuf, Option<Inode>)>>,
     /// The number of such changes so far.
     renames: usize,
+    /// That number at the last write-back.
+    old_renames: usize,
     /// The paths of real files and directories that were copied to this disk.
     imported: BTreeSet<PathBuf>,
     /// The number of files so far.
@@ -63,7 +65,17 @@ impl Default for FileSystem {
         let leaves = [absolute("."), absolute(std::env::temp_dir())];
         let directories = leaves.iter().flat_map(|leaf| leaf.ancestors()).map(Path::to_owned).collect();
         let (files, durable, unsynced, imported) = Default::default();
-        FileSystem { directories, files, durable, unsynced, renames: 0, imported, created: 0, log: None }
+        FileSystem {
+            directories,
+            files,
+            durable,
+            unsynced,
+            renames: 0,
+            old_renames: 0,
+            imported,
+            created: 0,
+            log: None,
+        }
     }
 }
 
@@ -278,18 +290,41 @@ impl FileSystem {
 
     /// Makes the changes of some names durable, of the first `renames`.
     pub fn persist_names(&mut self, renames: usize, is_concerned: impl Fn(&Path) -> bool) {
+        self.persist_changes(renames, |name, _| is_concerned(name));
+    }
+
+    /// Makes the changes durable that gave a file its names, of the first `renames`.
+    pub fn persist_names_of(&mut self, renames: usize, file: &Inode) {
+        self.persist_changes(renames, |_, inode| inode.is_some_and(|inode| inode.is(file)));
+    }
+
+    fn persist_changes(&mut self, renames: usize, is_concerned: impl Fn(&Path, Option<&Inode>) -> bool) {
         // Earlier changes elsewhere are kept too, as in a journal. Otherwise a file that was moved twice could appear
         // in two places.
-        let concerns = |change: &Vec<(PathBuf, _)>| change.iter().any(|(name, _)| is_concerned(name));
-        let covered = self.unsynced.len().saturating_sub(self.renames - renames);
+        let concerns = |change: &Vec<(PathBuf, Option<Inode>)>| {
+            change.iter().any(|(name, inode)| is_concerned(name, inode.as_ref()))
+        };
+        let covered = self.unsynced.len().saturating_sub(self.renames.saturating_sub(renames));
         let until = self.unsynced[..covered].iter().rposition(concerns).map_or(0, |last| last + 1);
         for change in self.unsynced.drain(..until) {
             set_names(&mut self.durable, change);
         }
     }
 
+    /// Makes all changes durable that were made before the last call.
+    pub fn write_back(&mut self) {
+        self.persist_names(self.old_renames, |_| true);
+        self.old_renames = self.renames;
+
+        // A file may have several names, or only one that a power loss would bring back.
+        let mut files: Vec<&Inode> = self.files.values().chain(self.durable.values()).collect();
+        files.sort_by_cached_key(|inode| inode.content().number);
+        files.dedup_by(|one, other| one.is(other));
+        files.iter().for_each(|inode| inode.content().write_back());
+    }
+
     /// Simulates a power loss. Returns the number of lost bytes.
-    pub fn lose_power(&mut self, chance: &mut Xoshiro256PlusPlus) -> u64 {
+    pub fn lose_power(&mut self, appends: Appends, chance: &mut Xoshiro256PlusPlus) -> u64 {
         let kept = if self.unsynced.is_empty() { 0 } else { chance.random_range(0..=self.unsynced.len()) };
         for change in self.unsynced.drain(..kept) {
             set_names(&mut self.durable, change);
@@ -303,7 +338,7 @@ impl FileSystem {
         self.files.clone_from(&self.durable);
         for (path, inode) in in_order(&self.files) {
             let before = self.log.is_some().then(|| inode.content().bytes.clone());
-            lost += inode.content().lose_power(chance);
+            lost += inode.content().lose_power(appends, chance);
             if let (Some(log), Some(before)) = (&mut self.log, before) {
                 log.extend(log::losses(path, &before, &inode.content()));
             }

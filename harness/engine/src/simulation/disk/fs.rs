@@ -1,7 +1,8 @@
 //! The files of a simulated node, with the functions and types of [`tokio::fs`]. [`blocking`] has those of [`std::fs`].
 //!
 //! Each node has a disk of its own, which survives restarts of the process. In a power loss, unsynced writes may be
-//! lost, torn or reordered, and a new, renamed or removed file may keep its old name until its directory is synced:
+//! lost, torn or reordered, and a file that was renamed or removed after its last sync may keep its old name until its
+//! directory is synced:
 //!
 //! ```no_run
 //! # use shakedown_engine as shakedown;

@@ -33,6 +33,7 @@ pub struct Open {
     /// True if its calls return `EAGAIN` instead of waiting.
     pub never_waits: AtomicBool,
     pub is_connecting: AtomicBool,
+    is_listening: AtomicBool,
     /// For a TCP listener without a kernel: the connections that are established, but not accepted yet.
     backlog: Mutex<Option<VecDeque<Accepted>>>,
     /// The reason why it could not connect, until it is asked for.
@@ -59,6 +60,7 @@ impl Open {
             unix: None,
             never_waits: AtomicBool::new(false),
             is_connecting: AtomicBool::new(false),
+            is_listening: AtomicBool::new(false),
             backlog: Mutex::default(),
             error: Mutex::default(),
             options: Mutex::default(),
@@ -107,6 +109,7 @@ impl Open {
         if let Some(kernel) = self.socket.kernel() {
             self.socket.listen()?;
             kernel.set_backlog(usize::try_from(length).map_or(BACKLOG, |length| length.min(BACKLOG)));
+            self.is_listening.store(true, Ordering::Relaxed);
             return Ok(());
         }
 
@@ -232,7 +235,9 @@ impl Open {
             (libc::SOL_SOCKET, libc::SO_TYPE, Some(kernel)) => {
                 Ok(bytes_of(if kernel.status().is_stream { libc::SOCK_STREAM } else { libc::SOCK_DGRAM }))
             }
-            (.., Some(_)) => lock(&self.options).get(level, name),
+            (.., Some(_)) => {
+                lock(&self.options).read(level, name, &*self.socket, self.is_listening.load(Ordering::Relaxed))
+            }
             (.., None) => Ok(Vec::new()),
         }
     }

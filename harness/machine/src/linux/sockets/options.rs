@@ -1,17 +1,82 @@
-//! The options of TCP and UDP sockets. Each is simulated, or changes nothing that a process could rely on, or is refused.
+//! The options of TCP and UDP sockets, for Rust tests and for the supervisor of programs.
 
 use std::collections::BTreeMap;
 use std::ffi::c_int;
 use std::io;
+use std::mem::offset_of;
 
 use libc::*;
 
 use super::super::errno::error;
 use super::unsupported;
+use crate::Socket;
 use crate::kernel::{Keepalive, Options};
 
 /// The default of `net.core.wmem_max` and `net.core.rmem_max`.
 const LARGEST_BUFFER: c_int = 212_992;
+
+const SEGMENT_SIZE: c_int = 1_448;
+
+/// The treatment of a socket option.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum OptionPolicy {
+    /// It has its effect, or changes nothing that a process could rely on.
+    Simulated,
+    /// It only tunes or describes a real network. It is stored, or has made-up values.
+    Stubbed,
+    /// It fails. Programs usually do without it.
+    Refused,
+    /// It is not simulated, and a program that turns it on relies on it.
+    Essential,
+}
+
+#[doc(hidden)]
+impl OptionPolicy {
+    pub fn of(level: c_int, name: c_int) -> OptionPolicy {
+        match (level, name) {
+            _ if is_hint(level, name) => OptionPolicy::Stubbed,
+            (IPPROTO_TCP, TCP_INFO) => OptionPolicy::Stubbed,
+            _ if Values::find(level, name).is_some() => OptionPolicy::Simulated,
+
+            (SOL_SOCKET, SO_BINDTODEVICE | SO_ATTACH_FILTER)
+            | (IPPROTO_TCP, TCP_MD5SIG | TCP_REPAIR)
+            | (IPPROTO_IP, IP_RECVORIGDSTADDR | IP_TRANSPARENT | IP_ADD_MEMBERSHIP | IP_ADD_SOURCE_MEMBERSHIP)
+            | (IPPROTO_IPV6, IPV6_RECVORIGDSTADDR | IPV6_TRANSPARENT | IPV6_ADD_MEMBERSHIP)
+            | (IPPROTO_IP | IPPROTO_IPV6, MCAST_JOIN_GROUP | MCAST_JOIN_SOURCE_GROUP) => OptionPolicy::Essential,
+            _ => OptionPolicy::Refused,
+        }
+    }
+
+    /// Names an option that is not simulated.
+    pub fn describe(level: c_int, name: c_int) -> String {
+        format!("the socket option {}", name_of(level, name))
+    }
+}
+
+fn is_hint(level: c_int, name: c_int) -> bool {
+    match level {
+        SOL_SOCKET => matches!(name, SO_OOBINLINE | SO_BUSY_POLL | SO_MARK | SO_DONTROUTE),
+        IPPROTO_TCP => {
+            matches!(name, TCP_CORK | TCP_DEFER_ACCEPT | TCP_MAXSEG | TCP_NOTSENT_LOWAT | TCP_LINGER2 | TCP_CONGESTION)
+        }
+        IPPROTO_IP => matches!(
+            name,
+            IP_RECVERR | IP_RECVTOS | IP_MTU_DISCOVER | IP_MULTICAST_ALL | IP_MULTICAST_TTL | IP_MULTICAST_LOOP
+        ),
+        IPPROTO_IPV6 => matches!(
+            name,
+            IPV6_RECVERR
+                | IPV6_RECVTCLASS
+                | IPV6_DONTFRAG
+                | IPV6_MTU_DISCOVER
+                | IPV6_MULTICAST_ALL
+                | IPV6_MULTICAST_HOPS
+                | IPV6_MULTICAST_LOOP
+        ),
+        _ => false,
+    }
+}
 
 /// The values that an option accepts.
 enum Values {
@@ -30,12 +95,15 @@ enum Values {
     },
     /// A structure of this size, with zeros by default.
     Structure(usize),
+    /// Any bytes.
+    Hint {
+        default: c_int,
+    },
 }
 
 impl Values {
     fn of(level: c_int, name: c_int) -> io::Result<Values> {
-        Values::find(level, name)
-            .ok_or_else(|| unsupported(&format!("the socket option {}", refused_name(level, name))))
+        Values::find(level, name).ok_or_else(|| unsupported(&OptionPolicy::describe(level, name)))
     }
 
     fn find(level: c_int, name: c_int) -> Option<Values> {
@@ -64,12 +132,14 @@ impl Values {
                 Values::Number { default: 64, least: 1, most: 255 }
             }
 
+            (IPPROTO_TCP, TCP_MAXSEG) => Values::Hint { default: SEGMENT_SIZE },
+            _ if is_hint(level, name) => Values::Hint { default: 0 },
             _ => return None,
         })
     }
 }
 
-fn refused_name(level: c_int, name: c_int) -> String {
+fn name_of(level: c_int, name: c_int) -> String {
     macro_rules! names {
         ($($level:ident: $($name:ident)*;)*) => {
             match (level, name) {
@@ -80,14 +150,16 @@ fn refused_name(level: c_int, name: c_int) -> String {
     }
 
     names! {
-        SOL_SOCKET: SO_ACCEPTCONN SO_BINDTODEVICE SO_BUSY_POLL SO_DOMAIN SO_DONTROUTE SO_MARK SO_OOBINLINE SO_PASSCRED
-            SO_PROTOCOL SO_RCVLOWAT SO_SNDLOWAT SO_TIMESTAMP;
+        SOL_SOCKET: SO_ACCEPTCONN SO_ATTACH_FILTER SO_BINDTODEVICE SO_BUSY_POLL SO_DOMAIN SO_DONTROUTE SO_MARK
+            SO_OOBINLINE SO_PASSCRED SO_PROTOCOL SO_RCVLOWAT SO_SNDLOWAT SO_TIMESTAMP;
         IPPROTO_TCP: TCP_CONGESTION TCP_CORK TCP_DEFER_ACCEPT TCP_FASTOPEN_CONNECT TCP_INFO TCP_LINGER2
-            TCP_MAXSEG TCP_NOTSENT_LOWAT TCP_THIN_LINEAR_TIMEOUTS TCP_WINDOW_CLAMP;
+            TCP_MAXSEG TCP_MD5SIG TCP_NOTSENT_LOWAT TCP_REPAIR TCP_THIN_LINEAR_TIMEOUTS TCP_WINDOW_CLAMP;
         IPPROTO_UDP: UDP_GRO UDP_SEGMENT;
-        IPPROTO_IP: IP_ADD_MEMBERSHIP IP_DROP_MEMBERSHIP IP_FREEBIND IP_MTU_DISCOVER IP_MULTICAST_IF
-            IP_MULTICAST_LOOP IP_MULTICAST_TTL IP_PKTINFO IP_RECVERR IP_RECVTOS IP_TRANSPARENT;
-        IPPROTO_IPV6: IPV6_ADD_MEMBERSHIP IPV6_MULTICAST_LOOP IPV6_RECVPKTINFO IPV6_RECVTCLASS;
+        IPPROTO_IP: IP_ADD_MEMBERSHIP IP_ADD_SOURCE_MEMBERSHIP IP_DROP_MEMBERSHIP IP_FREEBIND IP_MTU_DISCOVER
+            IP_MULTICAST_IF IP_MULTICAST_LOOP IP_MULTICAST_TTL IP_PKTINFO IP_RECVERR IP_RECVORIGDSTADDR IP_RECVTOS
+            IP_TRANSPARENT MCAST_JOIN_GROUP MCAST_JOIN_SOURCE_GROUP;
+        IPPROTO_IPV6: IPV6_ADD_MEMBERSHIP IPV6_MULTICAST_LOOP IPV6_RECVORIGDSTADDR IPV6_RECVPKTINFO IPV6_RECVTCLASS
+            IPV6_TRANSPARENT MCAST_JOIN_GROUP MCAST_JOIN_SOURCE_GROUP;
     }
 }
 
@@ -98,16 +170,17 @@ pub struct StoredOptions(BTreeMap<(c_int, c_int), Vec<u8>>);
 
 #[doc(hidden)]
 impl StoredOptions {
-    pub fn supports(level: c_int, name: c_int) -> bool {
-        Values::find(level, name).is_some()
-    }
-
     pub fn set(&mut self, level: c_int, name: c_int, value: &[u8]) -> io::Result<()> {
+        if (level, name) == (IPPROTO_TCP, TCP_INFO) {
+            return Err(error(ENOPROTOOPT));
+        }
+
         let stored = match (Values::of(level, name)?, number_in(value)) {
             (Values::Flag { .. }, Some(number)) => bytes_of((number != 0).into()),
             (Values::Number { least, most, .. }, Some(number)) if (least..=most).contains(&number) => bytes_of(number),
             (Values::Buffer { least, .. }, Some(size)) => bytes_of(least.max(2 * size.clamp(0, LARGEST_BUFFER))),
             (Values::Structure(size), _) if value.len() >= size => value[..size].to_vec(),
+            (Values::Hint { .. }, _) => value.to_vec(),
             _ => return Err(error(EINVAL)),
         };
 
@@ -115,14 +188,22 @@ impl StoredOptions {
         Ok(())
     }
 
-    pub fn get(&self, level: c_int, name: c_int) -> io::Result<Vec<u8>> {
+    /// The value that `getsockopt` returns for a socket with these options.
+    pub fn read(&self, level: c_int, name: c_int, socket: &dyn Socket, is_listening: bool) -> io::Result<Vec<u8>> {
+        match (level, name) {
+            (IPPROTO_TCP, TCP_INFO) => connection_info(socket, is_listening),
+            _ => self.get(level, name),
+        }
+    }
+
+    fn get(&self, level: c_int, name: c_int) -> io::Result<Vec<u8>> {
         if let Some(stored) = self.0.get(&(level, name)) {
             return Ok(stored.clone());
         }
 
         Ok(match Values::of(level, name)? {
             Values::Flag { default } => bytes_of(default.into()),
-            Values::Number { default, .. } => bytes_of(default),
+            Values::Number { default, .. } | Values::Hint { default } => bytes_of(default),
             Values::Buffer { default, .. } => bytes_of(default as c_int),
             Values::Structure(size) => vec![0; size],
         })
@@ -161,6 +242,40 @@ impl StoredOptions {
     fn fixed_buffer(&self, name: c_int) -> Option<usize> {
         number_in(self.0.get(&(SOL_SOCKET, name))?).map(|size| size as usize)
     }
+}
+
+/// A `tcp_info` with the true state. The other values are those of a new connection in a local network.
+fn connection_info(socket: &dyn Socket, is_listening: bool) -> io::Result<Vec<u8>> {
+    // From the kernel's `tcp_states.h`.
+    const ESTABLISHED: u8 = 1;
+    const CLOSE: u8 = 7;
+    const CLOSE_WAIT: u8 = 8;
+    const LISTEN: u8 = 10;
+
+    let status = socket.kernel().map(|kernel| kernel.status()).filter(|status| status.is_stream);
+    let status = status.ok_or_else(|| error(EOPNOTSUPP))?;
+    let mut info = vec![0; size_of::<tcp_info>()];
+    info[offset_of!(tcp_info, tcpi_state)] = match (status.is_read_closed, status.is_write_closed) {
+        _ if is_listening => LISTEN,
+        _ if socket.peer_address().is_err() => CLOSE,
+        (true, true) => CLOSE,
+        (true, false) => CLOSE_WAIT,
+        (false, _) => ESTABLISHED,
+    };
+
+    for (offset, value) in [
+        (offset_of!(tcp_info, tcpi_rto), 200_000),
+        (offset_of!(tcp_info, tcpi_snd_mss), SEGMENT_SIZE),
+        (offset_of!(tcp_info, tcpi_rcv_mss), SEGMENT_SIZE),
+        (offset_of!(tcp_info, tcpi_advmss), SEGMENT_SIZE),
+        (offset_of!(tcp_info, tcpi_pmtu), 1_500),
+        (offset_of!(tcp_info, tcpi_rtt), 2_000),
+        (offset_of!(tcp_info, tcpi_rttvar), 1_000),
+        (offset_of!(tcp_info, tcpi_snd_cwnd), 10),
+    ] {
+        info[offset..][..size_of::<c_int>()].copy_from_slice(&value.to_ne_bytes());
+    }
+    Ok(info)
 }
 
 fn number_in(value: &[u8]) -> Option<c_int> {

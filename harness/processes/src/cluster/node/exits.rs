@@ -6,7 +6,7 @@ use shakedown_engine::run::nemesis::excuses::{CLEAN_STATUSES, Death, Excuse, RES
 use shakedown_engine::run::runner::Finding;
 
 use super::{Node, State};
-use crate::cluster::host::{Ended, Failed, SIGNALLED};
+use crate::cluster::host::{Ended, Failed, SIGNALLED, Symptom};
 use crate::cluster::keeper::protocol::Program;
 use crate::cluster::output::{Tail, shortened};
 use crate::definition::Restart;
@@ -103,6 +103,9 @@ impl Node {
         let recorder = &self.recorder;
         let end = &exit.description;
         self.mark(end);
+        if self.is_dismissed.get() {
+            return;
+        }
 
         let tail = std::mem::take(&mut self.state.borrow_mut().tail);
         if recorder.began.get().is_none() {
@@ -111,7 +114,7 @@ impl Node {
                 "{} did not start{}, or did not stay in the foreground: {end}{tail}{}",
                 self.name(),
                 self.as_user(),
-                self.refusal().map(|refusal| format!("\n{refusal}")).unwrap_or_default()
+                self.host.gaps()
             ));
         }
 
@@ -149,7 +152,7 @@ impl Node {
         };
         let is_bug = matches!(exit.death, Death::Panic | Death::BusError | Death::Crash);
         let breaks_on_sigterm = is_bug && self.state.borrow().is_terminating;
-        restarts && !breaks_on_sigterm && self.host.refused_call().is_none()
+        restarts && !breaks_on_sigterm && self.host.suspect_gap(Symptom::Exit).is_none()
     }
 
     /// Stops the node, and arranges its next start. Returns true if a fault or the policy for restarts allows the exit.
@@ -187,8 +190,8 @@ impl Node {
         let when = if got_sigterm { " after SIGTERM" } else { "" };
         let reason = exit.panic.clone().unwrap_or_else(|| tail.last());
         let mut sentence = format!("{} exited{when}: {}: {reason}", self.name(), exit.description);
-        if let Some(refusal) = self.refusal() {
-            return recorder.give_up(format!("{sentence}. {refusal}"));
+        if let Some(suspicion) = self.suspicion(Symptom::Exit) {
+            return recorder.give_up(format!("{sentence}. {suspicion}"));
         }
 
         // A signal can interrupt a sync on its way to the keeper, which it can't on a real disk.
@@ -209,12 +212,14 @@ impl Node {
             sentence +=
                 &format!(". If that is a clean shutdown, set `exits_after_sigterm = [{status}]` beside its `start`");
         }
+        sentence += &self.host.gaps();
         recorder.findings.borrow_mut().push(Finding { name: "failure", claim: None, sentence, at: recorder.now() });
     }
 
-    fn refusal(&self) -> Option<String> {
-        let call = self.host.refused_call()?;
-        Some(format!("The simulation had refused its system call {call}. If it needs that, use --simulate=false"))
+    /// A sentence on the refusal that may explain a symptom.
+    pub fn suspicion(&self, symptom: Symptom) -> Option<String> {
+        let gap = self.host.suspect_gap(symptom)?;
+        Some(format!("On {}, the simulation had refused {gap}. If it needs that, use --simulate=false", self.name()))
     }
 }
 

@@ -114,7 +114,7 @@ impl Node {
     }
 
     async fn cut_power(&self) -> Result<PowerCut, String> {
-        if !self.recorder.is_simulated() {
+        if self.recorder.hangs_before_power_loss {
             if let Err(reason) = self.host.ask(&Order::HoldSyncs).await {
                 return Ok(PowerCut::OnlyKilled(reason));
             }

@@ -18,7 +18,11 @@ use shakedown_supervisor::files::{FileChange, FileId, Opener, Scope, SyncCall, S
 use shakedown_supervisor::{Error, Supervisor};
 
 use crate::cluster::keeper::protocol::{PowerCut, SyncFault};
+use crate::definition::HANG_MS;
 use mirror::{Covered, Mirror};
+
+/// The number of the fault under which syncs hang. No plan has so many.
+const HANG: u32 = u32::MAX;
 
 pub struct Disks {
     pub mirror: Mirror,
@@ -27,8 +31,11 @@ pub struct Disks {
     openers: BTreeMap<FileId, Openers>,
     /// The number of syncs that each fault has met on each node.
     effects: BTreeMap<(usize, u32), u64>,
-    /// For each host, a file outside the disks that it has synced during the load.
+    /// For each host, a file or directory outside the disks that it has synced during the load.
     outside: BTreeMap<usize, PathBuf>,
+    /// The files in shared directories that a node had changed during the load when it lost its power.
+    pub out_of_reach: BTreeSet<PathBuf>,
+    nodes: usize,
 }
 
 struct Pending {
@@ -52,12 +59,36 @@ impl Disks {
             openers: BTreeMap::new(),
             effects: BTreeMap::new(),
             outside: BTreeMap::new(),
+            out_of_reach: BTreeSet::new(),
+            nodes: nodes.len(),
         }
     }
 
-    pub fn begin_load(&mut self) {
+    /// All that is outside the disks counts as durable from now on.
+    pub fn begin_load(&mut self, supervisor: &mut Supervisor) -> Result<(), Error> {
+        for node in 0..self.nodes {
+            self.catch_up(node, supervisor)?;
+            supervisor.take_shared_changes(node)?;
+        }
+
         self.outside.clear();
         self.mirror.changed_nodes.clear();
+        Ok(())
+    }
+
+    /// Makes old changes durable, as the kernel does from time to time.
+    pub fn write_back(&mut self, supervisor: &mut Supervisor) -> Result<(), Error> {
+        for node in 0..self.nodes {
+            self.catch_up(node, supervisor)?;
+            self.mirror.disk(node).write_back();
+        }
+        Ok(())
+    }
+
+    /// Saves the files of a node outside its disk, and mirrors the stores through its mappings.
+    fn catch_up(&mut self, node: usize, supervisor: &mut Supervisor) -> Result<(), Error> {
+        supervisor.write_back(node)?.into_iter().for_each(|change| self.apply(change));
+        Ok(())
     }
 
     pub fn apply(&mut self, change: FileChange) {
@@ -69,7 +100,7 @@ impl Disks {
 
     pub fn begin_sync(&mut self, host: usize, call: SyncCall) -> SyncReply {
         let Some(place) = self.mirror.place_of(&call.path) else {
-            if matches!(call.scope, Scope::Data(_)) && !call.is_clean {
+            if call.scope != Scope::Disk && !call.is_clean {
                 self.outside.insert(host, call.path);
             }
             return SyncReply::default();
@@ -96,6 +127,11 @@ impl Disks {
         openers.all.insert(call.opener);
         reply.fails |= openers.uninformed.remove(&call.opener);
         reply
+    }
+
+    /// No sync that begins from now on ends before the power loss.
+    pub fn hold_syncs(&mut self, node: usize) {
+        self.disturb(node, HANG, Some(SyncFault { delay_ms: 2 * HANG_MS, failure: 0.0, seed: 0 }));
     }
 
     fn fail(&mut self, covered: &Covered, file: FileId) {
@@ -137,6 +173,11 @@ impl Disks {
 
     /// Makes the present files of a node durable.
     pub fn settle(&mut self, node: usize, supervisor: &mut Supervisor) -> Result<(), Error> {
+        self.catch_up(node, supervisor)?;
+        self.settle_disk(node, supervisor)
+    }
+
+    fn settle_disk(&mut self, node: usize, supervisor: &mut Supervisor) -> Result<(), Error> {
         self.pending.retain(|sync| sync.covered.node != node);
         let tree = supervisor.scan(self.mirror.directory(node))?;
         self.mirror.replace(node, tree);
@@ -145,6 +186,7 @@ impl Disks {
 
     /// The processes of the node must be gone.
     pub fn lose_power(&mut self, node: usize, supervisor: &mut Supervisor) -> Result<PowerCut, Error> {
+        self.disturb(node, HANG, None);
         let tree = supervisor.scan(self.mirror.directory(node))?;
         let survivors = match self.outside.get(&node) {
             Some(path) => Err(format!("it syncs {}, which is outside {{dir}}: keep the data there", path.display())),
@@ -158,7 +200,8 @@ impl Disks {
             }
             Err(reason) => PowerCut::OnlyKilled(reason),
         };
-        self.settle(node, supervisor)?;
+        self.settle_disk(node, supervisor)?;
+        self.out_of_reach.extend(supervisor.take_shared_changes(node)?);
         Ok(cut)
     }
 }

@@ -28,12 +28,6 @@ fn is_of_session(name: &str) -> bool {
     patterns.any(|pattern| pattern.strip_suffix('*').map_or(name == pattern, |start| name.starts_with(start)))
 }
 
-/// The places in which programs keep caches and temporary files. One run would find there what another has left.
-pub fn protected_directories(project: &Path) -> Vec<PathBuf> {
-    let usual = ["/tmp".into(), "/var/tmp".into(), env::temp_dir(), project.to_owned()];
-    usual.into_iter().chain(env::home_dir()).filter(|directory| directory.parent().is_some()).collect()
-}
-
 #[derive(Default)]
 pub struct Environment {
     /// The words of all commands, as paths. Some are scripts.

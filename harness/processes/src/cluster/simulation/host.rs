@@ -7,14 +7,14 @@ use std::task::{Context, Poll};
 
 use rustix::process::Signal;
 use shakedown_engine::simulation::host::host_context::current_operation;
-use shakedown_supervisor::{ProgramId, Supervisor};
+use shakedown_supervisor::{Boot, ProgramId, Supervisor};
 use shakedown_system::Local;
 use tokio::io::AsyncWrite;
 
 use super::Simulation;
 use super::pipes::Receivers;
-use crate::cluster::host::{Failed, Host, Running};
-use crate::cluster::keeper::protocol::{Answer, Order, Program};
+use crate::cluster::host::{Failed, Host, Running, Symptom};
+use crate::cluster::keeper::protocol::{Answer, Order, PowerCut, Program};
 use crate::driver::Error;
 
 pub struct SimulatedHost {
@@ -46,7 +46,12 @@ impl SimulatedHost {
                 // As with SIGSTOP, the pause ends with its processes.
                 slot.is_paused.set(false);
             }
-            Order::Wipe => self.order(|supervisor| supervisor.empty_directory(&directory))?,
+            Order::Wipe => {
+                self.order(|supervisor| supervisor.empty_directory(&directory))?;
+                if simulation.time_under_load().is_some() {
+                    self.reboot(Boot::Fresh)?;
+                }
+            }
             Order::Write(name, content) => simulation.write_file(&directory.join(name), content)?,
             Order::Connect(port) if simulation.hosts.borrow().is_listening(position, *port) => {}
             Order::Connect(_) => return Err(io::Error::from(io::ErrorKind::ConnectionRefused).into()),
@@ -55,6 +60,7 @@ impl SimulatedHost {
             Order::Syncs(fault, what) => {
                 return Ok(simulation.disks.borrow_mut().disturb(position, *fault, *what).to_string());
             }
+            Order::HoldSyncs => simulation.disks.borrow_mut().hold_syncs(position),
             Order::CutPower(_) => return self.cut_power(),
             _ => unreachable!("a simulated plan has no fault that needs this order"),
         }
@@ -66,7 +72,18 @@ impl SimulatedHost {
         self.obey(&Order::Kill)?;
 
         let cut = self.order(|supervisor| self.simulation.disks.borrow_mut().lose_power(self.position, supervisor))?;
+        if !matches!(cut, PowerCut::OnlyKilled(_)) {
+            self.reboot(Boot::Saved)?;
+        }
         Ok(serde_json::to_string(&cut)?)
+    }
+
+    fn reboot(&self, boot: Boot) -> Result<(), Error> {
+        self.obey(&Order::Kill)?;
+
+        let lost_uptime = self.simulation.hosts.borrow_mut().reboot(self.position);
+        self.order(|supervisor| supervisor.reboot(self.position, boot, lost_uptime));
+        Ok(())
     }
 }
 
@@ -90,8 +107,14 @@ impl Host for SimulatedHost {
         Ok(Running { input: Box::new(Input { host: self, program }), output, errors, ended })
     }
 
-    fn refused_call(&self) -> Option<&'static str> {
-        self.simulation.slots[self.position].refusals.borrow().suspect(self.simulation.time_under_load())
+    fn suspect_gap(&self, symptom: Symptom) -> Option<String> {
+        self.simulation.slots[self.position].gaps.borrow().suspect(symptom, self.simulation.time_under_load())
+    }
+
+    fn gaps(&self) -> String {
+        let slot = &self.simulation.slots[self.position];
+        let summary = slot.gaps.borrow().summary();
+        summary.map(|summary| format!("\nOn {}, the simulation {summary}", slot.name)).unwrap_or_default()
     }
 }
 

@@ -8,7 +8,7 @@ use shakedown_engine::run::runner::ProgramHosts;
 use shakedown_machine::Socket;
 use shakedown_results::visible;
 use shakedown_supervisor::files::{FileChange, Intent, SyncCall, SyncReply};
-use shakedown_supervisor::{ProgramId, World};
+use shakedown_supervisor::{Gap, ProgramId, World};
 
 use super::Simulation;
 use crate::verdict::STRUCK;
@@ -63,5 +63,9 @@ impl World for OfHost<'_> {
 
     fn sync(&self, call: SyncCall) -> SyncReply {
         self.simulation.disks.borrow_mut().begin_sync(self.host, call)
+    }
+
+    fn note_gap(&self, gap: Gap) {
+        self.simulation.slots[self.host].gaps.borrow_mut().note(gap, self.simulation.time_under_load());
     }
 }

@@ -1,7 +1,11 @@
 //! Reads the simulated clocks, and sleeps on them.
 
-use libc::*;
+use std::mem::offset_of;
 
+use libc::*;
+use rustix::io::Errno;
+
+use super::arguments::Address;
 use super::{Call, Handled, Outcome, Restart};
 use crate::linux::tracer::Tracer;
 use crate::linux::tracer::clock::{ClockKind, MICROSECOND, MILLISECOND, NANOSECOND, Nanos, SECOND};
@@ -40,6 +44,26 @@ pub fn time(_: &mut Tracer, call: &mut Call) -> Handled {
 
     call.thread.write_words(call.arguments[0], [seconds])?;
     Ok(Outcome::Return(seconds))
+}
+
+pub fn adjust_clock(tracer: &mut Tracer, call: &mut Call, _clock: i32, state: Address) -> Handled {
+    adjust(tracer, call, state)
+}
+
+/// Shows a synchronised clock without an error. As for any ordinary user, changing it is not permitted.
+pub fn adjust(tracer: &mut Tracer, call: &mut Call, state: Address) -> Handled {
+    const TICK_MICROS: i64 = 10_000;
+
+    let modes = call.thread.read_int(state)?;
+    if modes != 0 && modes as u32 != ADJ_OFFSET_SS_READ {
+        return Err(Errno::PERM.into());
+    }
+    tracer.note_stub(call, "the state of the clock in `adjtimex`".to_owned());
+
+    call.thread.clear(state, size_of::<timex>())?;
+    call.thread.write_time(state + offset_of!(timex, time) as u64, call.clock.date(), MICROSECOND)?;
+    call.thread.write_words(state + offset_of!(timex, tick) as u64, [TICK_MICROS])?;
+    Ok(Outcome::Return(TIME_OK.into()))
 }
 
 pub fn sleep(tracer: &mut Tracer, call: &mut Call) -> Handled {

@@ -1,23 +1,26 @@
 //! Reports the changes of the hosts' directories, so that the simulation can mirror them on its disks.
 
+mod shared_files;
 pub mod syncs;
+mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use libc::*;
 use rustix::fs::{FileType, Stat};
 use rustix::io::Errno;
 
 use super::status::Inode;
-use super::transfer::message::Message;
-use super::{Call, Descriptor, Failure, Handled, Outcome};
-use crate::files::{Data, Extent, FileChange, FileId, Listed, Name, Opener, Scope};
+use super::{Call, Descriptor, Failure};
+use crate::files::{Data, FileChange, FileId, Listed, Name, Opener, Scope};
+use crate::linux::sandbox::views::DISKS;
 use crate::linux::tracer::Tracer;
 use crate::linux::{Context, trees};
 use crate::{DIRECTORY, Error, Setup};
+pub use shared_files::{SharedFiles, Use, note_use};
+pub use writes::{Write, write};
 
 const PAGE: usize = 4_096;
 
@@ -28,6 +31,7 @@ pub struct Disks {
     /// The directory of each host.
     directories: Vec<PathBuf>,
     is_mirrored: bool,
+    takes_partial_writes: bool,
     mapped: BTreeSet<FileId>,
     full_hosts: BTreeSet<usize>,
     /// The length up to which `fallocate` has reserved room.
@@ -35,12 +39,13 @@ pub struct Disks {
 }
 
 impl Disks {
-    pub fn new(setup: &Setup) -> io::Result<Disks> {
+    pub fn new(setup: &Setup, takes_partial_writes: bool) -> io::Result<Disks> {
         Ok(Disks {
             changes: Vec::new(),
-            device: rustix::fs::stat(DIRECTORY)?.st_dev,
+            device: rustix::fs::stat(DISKS)?.st_dev,
             directories: setup.hosts.iter().map(|(name, _)| Path::new(DIRECTORY).join(name)).collect(),
             is_mirrored: setup.mirrors_files,
+            takes_partial_writes,
             mapped: BTreeSet::new(),
             full_hosts: BTreeSet::new(),
             reserved: BTreeMap::new(),
@@ -63,21 +68,28 @@ impl Disks {
         }
     }
 
-    /// Checks that the file of the call's first argument may reach this length.
-    pub fn check_room(&self, call: &Call, file: &Stat, length: usize) -> Result<(), Errno> {
-        let reserved = self.reserved.get(&file.st_ino).copied().unwrap_or(0);
-        if self.full_hosts.is_empty() || length <= reserved.max(file.st_size as usize).next_multiple_of(PAGE) {
-            return Ok(());
+    /// The length beyond which a file can't grow, if its disk is full.
+    fn limit_of(&self, file: &Descriptor) -> Option<usize> {
+        if self.full_hosts.is_empty() {
+            return None;
         }
 
-        let path = fs::read_link(call.thread.descriptor_path(call.int(0))).unwrap_or_default();
+        let path = fs::read_link(file.path()).ok()?;
         let is_full = self.full_hosts.iter().any(|host| path.starts_with(&self.directories[*host]));
-        if is_full { Err(Errno::NOSPC) } else { Ok(()) }
+        let reserved = self.reserved.get(&file.status.st_ino).copied().unwrap_or(0);
+        is_full.then(|| reserved.max(file.status.st_size as usize).next_multiple_of(PAGE))
+    }
+
+    /// Checks that a file may reach this length.
+    pub fn check_room(&self, file: &Descriptor, length: usize) -> Result<(), Errno> {
+        if self.limit_of(file).is_some_and(|limit| length > limit) { Err(Errno::NOSPC) } else { Ok(()) }
     }
 
     pub fn reserve(&mut self, file: &Stat, length: usize) {
-        let reserved = self.reserved.entry(file.st_ino).or_default();
-        *reserved = length.max(*reserved);
+        if self.holds(file) {
+            let reserved = self.reserved.entry(file.st_ino).or_default();
+            *reserved = length.max(*reserved);
+        }
     }
 
     /// A truncation frees the reserved room.
@@ -98,12 +110,26 @@ impl Disks {
     }
 
     /// Reports the pages of a range whose new content no call has shown.
-    pub fn reread(&mut self, path: &Path, range: Range<usize>) -> Result<(), Failure> {
-        let file = rustix::fs::stat(path)?;
+    pub fn reread(&mut self, path: &Path, range: Range<usize>) -> Result<(), Error> {
+        let file = rustix::fs::stat(path).context("examining a changed file")?;
         if self.mirrors(&file) {
             let range = range.start / PAGE * PAGE..range.end.next_multiple_of(PAGE);
             let data = trees::read(path, range.clone()).context("reading a changed file")?;
             self.changes.push(FileChange::Reread { file: file.st_ino, range, data });
+        }
+        Ok(())
+    }
+
+    /// Reports the files of a host that may have changed through mappings.
+    fn reread_mapped(&mut self, host: usize) -> Result<(), Error> {
+        if !self.is_mirrored || self.mapped.is_empty() {
+            return Ok(());
+        }
+
+        for name in names_at(&self.directories[host..=host])? {
+            if self.mapped.contains(&name.file) {
+                self.reread(&name.path, Scope::WHOLE)?;
+            }
         }
         Ok(())
     }
@@ -130,9 +156,9 @@ fn names_at(places: &[PathBuf]) -> Result<Vec<Name>, Error> {
     Ok(trees.context("listing changed names")?.concat())
 }
 
-fn opener(call: &Call) -> Opener {
-    let descriptor = if matches!(call.number, SYS_msync | SYS_sync) { -1 } else { call.int(0) };
-    Opener { process: call.process.0, descriptor }
+/// `None` for a call that names no descriptor.
+fn opener(call: &Call, file: Option<&Descriptor>) -> Opener {
+    Opener { process: call.process.0, descriptor: file.map_or(-1, |file| file.number) }
 }
 
 /// Performs a call that may change the names at these paths, and those below them.
@@ -149,41 +175,15 @@ pub fn change_names(tracer: &mut Tracer, call: &mut Call, paths: &[PathBuf]) -> 
     Ok(())
 }
 
-/// Handles a write to a regular file. `sendfile` has no message.
-pub fn write(tracer: &mut Tracer, call: &mut Call, target: &Descriptor, message: Option<&Message>) -> Handled {
-    let file = &target.status;
-    tracer.inodes.modify(Inode::of(file), call.clock.date());
+/// See [`Supervisor::write_back`](crate::Supervisor::write_back).
+pub fn write_back(tracer: &mut Tracer, host: usize) -> Result<Vec<FileChange>, Error> {
+    save_private_files(tracer, host)?;
+    tracer.disks.reread_mapped(host)?;
+    Ok(std::mem::take(&mut tracer.disks.changes))
+}
 
-    let flags = rustix::fs::fcntl_getfl(&target.file)?.bits() as i32;
-    let at = match call.number {
-        _ if flags & O_APPEND != 0 => file.st_size as usize,
-        SYS_pwrite64 | SYS_pwritev => call.arguments[3] as usize,
-        _ => rustix::fs::tell(&target.file).unwrap_or(0) as usize,
-    };
-    let most = message.map_or(call.arguments[3] as usize, Message::length);
-    tracer.disks.check_room(call, file, at.saturating_add(most))?;
-
-    // `O_SYNC` includes this bit.
-    let is_synchronous = flags & O_DSYNC != 0;
-    if !is_synchronous && !tracer.disks.mirrors(file) {
-        return Ok(Outcome::Pass);
-    }
-
-    let length = tracer.perform(call)? as usize;
-    let path = call.thread.descriptor_path(call.int(0));
-    match message {
-        Some(message) if tracer.disks.mirrors(file) => {
-            let extent = Extent { at, bytes: message.gather(0, length)? };
-            tracer.disks.changes.push(FileChange::Write { file: file.st_ino, opener: opener(call), extent });
-        }
-        _ => tracer.disks.reread(&path, at..at + length)?,
-    }
-
-    if !is_synchronous || length == 0 {
-        return Ok(Outcome::Return(length as i64));
-    }
-    let reply = syncs::begin(tracer, call, &path, Scope::Data(at..at + length))?;
-    Ok(syncs::outcome(reply, length as i64))
+fn save_private_files(tracer: &mut Tracer, host: usize) -> Result<(), Error> {
+    if tracer.disks.is_mirrored { tracer.views.save(host).context("saving a host's files") } else { Ok(()) }
 }
 
 /// See [`Supervisor::scan`](crate::Supervisor::scan).

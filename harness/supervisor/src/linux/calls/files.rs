@@ -1,13 +1,15 @@
 //! The calls that open and change files. The kernel performs them, and the supervisor notes their simulated time.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use libc::*;
-use rustix::fs::{FileType, Mode, OFlags};
+use rustix::fs::{FallocateFlags, FileType, Mode, OFlags};
 use rustix::io::Errno;
 
+use super::arguments::Address;
+use super::disks::Use;
 use super::status::Inode;
-use super::{Call, Handled, Outcome, Restart, disks};
+use super::{Call, Descriptor, Handled, Outcome, Restart, disks};
 use crate::linux::tracer::Tracer;
 use crate::linux::tracer::clock::{MICROSECOND, NANOSECOND, Nanos, SECOND};
 use crate::linux::tracer::thread::{Reason, Wait};
@@ -21,7 +23,7 @@ pub fn may_change(tracer: &Tracer, call: &Call) -> bool {
         }
         SYS_rename | SYS_renameat | SYS_renameat2 | SYS_link | SYS_linkat | SYS_symlink | SYS_symlinkat => true,
         SYS_unlink | SYS_unlinkat | SYS_mkdir | SYS_mkdirat | SYS_rmdir => true,
-        SYS_truncate | SYS_ftruncate | SYS_fallocate | SYS_fsync | SYS_fdatasync | SYS_msync => true,
+        SYS_truncate | SYS_ftruncate | SYS_fallocate | SYS_fsync | SYS_fdatasync | SYS_msync | SYS_io_submit => true,
         _ => false,
     }
 }
@@ -31,6 +33,20 @@ pub fn target(call: &Call) -> Option<(i32, String)> {
     let descriptor = i32::try_from(call.arguments[0]).ok()?;
     let path = std::fs::read_link(call.thread.descriptor_path(descriptor)).ok()?;
     Some((descriptor, path.file_name()?.to_string_lossy().into_owned()))
+}
+
+/// The file that a call opens or changes, as the program names it.
+pub fn subject(call: &Call) -> Option<PathBuf> {
+    let position = match call.number {
+        SYS_open | SYS_creat | SYS_mkdir | SYS_mknod | SYS_rmdir | SYS_unlink | SYS_rename | SYS_link => 0,
+        SYS_truncate | SYS_utime | SYS_utimes => 0,
+        SYS_openat | SYS_mkdirat | SYS_mknodat | SYS_unlinkat | SYS_renameat | SYS_renameat2 | SYS_linkat => 1,
+        SYS_symlink | SYS_utimensat => 1,
+        SYS_symlinkat => 2,
+        SYS_fallocate | SYS_ftruncate => return target(call).map(|(_, name)| name.into()),
+        _ => return None,
+    };
+    call.thread.read_path(call.arguments[position]).ok()
 }
 
 fn open_flags(call: &Call) -> i32 {
@@ -43,7 +59,7 @@ fn open_flags(call: &Call) -> i32 {
 
 pub fn open(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let flags = open_flags(call);
-    if flags & (O_CREAT | O_TRUNC) == 0 && !tracer.inodes.has_fifos {
+    if flags & (O_ACCMODE | O_CREAT | O_TRUNC) == O_RDONLY && !tracer.inodes.has_fifos {
         return Ok(Outcome::Pass);
     }
 
@@ -121,6 +137,9 @@ pub fn change_names(tracer: &mut Tracer, call: &mut Call) -> Handled {
 
     for path in paths {
         modify_parent(tracer, call, &path);
+        if let Ok(file) = rustix::fs::lstat(&path) {
+            disks::note_use(tracer, call, &path, &file, Use::Change);
+        }
     }
     Ok(Outcome::Return(0))
 }
@@ -133,22 +152,29 @@ pub fn resize(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(0))
 }
 
-/// The directories of the hosts are in memory, so an allocation there only sets the length.
-pub fn allocate(tracer: &mut Tracer, call: &mut Call) -> Handled {
-    let file = tracer.descriptor(call, call.int(0))?.status;
-    let [descriptor, _, start, length, ..] = call.arguments;
+/// Files are in memory. So an allocation on a disk only sets the length, and a zeroed range is a hole.
+pub fn allocate(tracer: &mut Tracer, call: &mut Call, file: Descriptor, mode: i32, start: u64, length: u64) -> Handled {
     let end = start.saturating_add(length);
-    let mode = call.int(1);
+    let is_zeroing = mode & !FALLOC_FL_KEEP_SIZE == FALLOC_FL_ZERO_RANGE;
+    let is_reserving = mode & !FALLOC_FL_KEEP_SIZE == 0 && tracer.disks.holds(&file.status) && length > 0;
 
-    if tracer.disks.holds(&file) && length > 0 && matches!(mode, 0 | FALLOC_FL_KEEP_SIZE) {
-        tracer.disks.check_room(call, &file, end as usize)?;
-        let least = if mode == 0 { end } else { 0 };
-        call.replace(SYS_ftruncate, &[descriptor, least.max(file.st_size as u64)]);
-        return resize(tracer, call).inspect(|_| tracer.disks.reserve(&file, end as usize));
+    if is_zeroing || is_reserving {
+        tracer.disks.check_room(&file, end as usize)?;
+        if is_zeroing {
+            rustix::fs::fallocate(&file.file, FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE, start, length)?;
+        }
+
+        let least = if mode & FALLOC_FL_KEEP_SIZE == 0 { end } else { 0 };
+        call.replace(SYS_ftruncate, &[file.number as u64, least.max(file.status.st_size as u64)]);
     }
 
     let outcome = resize(tracer, call)?;
-    tracer.disks.reread(&call.thread.descriptor_path(call.int(0)), start as usize..end as usize)?;
+    if is_zeroing || is_reserving {
+        tracer.disks.reserve(&file.status, end as usize);
+    }
+    if !is_reserving {
+        tracer.disks.reread(&file.path(), start as usize..end as usize)?;
+    }
     Ok(outcome)
 }
 
@@ -169,13 +195,21 @@ fn modify_parent(tracer: &mut Tracer, call: &mut Call, path: &Path) {
     }
 }
 
-pub fn map(tracer: &mut Tracer, call: &mut Call) -> Handled {
-    let path = call.thread.descriptor_path(call.int(4));
-    if call.int(2) & PROT_EXEC != 0 {
-        tracer.journal.executables.extend(std::fs::read_link(&path));
+pub fn map(
+    tracer: &mut Tracer,
+    call: &mut Call,
+    _hint: Address,
+    _length: u64,
+    protection: i32,
+    flags: i32,
+    file: Descriptor,
+) -> Handled {
+    if protection & PROT_EXEC != 0 {
+        tracer.journal.executables.extend(std::fs::read_link(file.path()));
     }
-    if call.int(2) & PROT_WRITE != 0 && call.int(3) & MAP_SHARED != 0 {
-        tracer.disks.note_mapping(&tracer.descriptor(call, call.int(4))?.status);
+    if protection & PROT_WRITE != 0 && flags & MAP_SHARED != 0 {
+        tracer.disks.note_mapping(&file.status);
+        disks::note_use(tracer, call, &file.path(), &file.status, Use::Mapping);
     }
     Ok(Outcome::Pass)
 }

@@ -1,4 +1,4 @@
-//! Describes the simulated machine: one idle CPU, fixed memory, and seeded random bytes.
+//! Describes the simulated machine: idle CPUs, fixed memory, and seeded random bytes.
 
 pub mod proc_files;
 
@@ -6,12 +6,14 @@ use std::mem::offset_of;
 
 use rustix::io::Errno;
 
+use super::arguments::Address;
 use super::{Call, Handled, Outcome};
 use crate::linux::protocol::Notice;
+use crate::linux::table;
 use crate::linux::tracer::Tracer;
 use crate::linux::tracer::clock::{MICROSECOND, MILLISECOND, Nanos, SECOND};
 
-const TOTAL_MEMORY: i64 = 4 << 30;
+pub const TOTAL_MEMORY: i64 = 4 << 30;
 const FREE_MEMORY: i64 = 3 << 30;
 
 /// The most random bytes that one call returns.
@@ -59,19 +61,28 @@ pub fn getcpu(_: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(0))
 }
 
-pub fn affinity(_: &mut Tracer, call: &mut Call) -> Handled {
-    let [_, room, set, ..] = call.arguments;
-    if room < size_of::<u64>() as u64 {
+pub fn affinity(tracer: &mut Tracer, call: &mut Call, _thread: i32, room: usize, set: Address) -> Handled {
+    if room < size_of::<u64>() {
         return Err(Errno::INVAL.into());
     }
 
-    call.thread.write_words(set, [1])?;
+    call.thread.write_words(set, [cpu_mask(tracer.views.cpus(call.host)) as i64])?;
     Ok(Outcome::Return(size_of::<u64>() as i64))
 }
 
-/// Fails a call that would work on a real machine, and reports that.
+fn cpu_mask(cpus: usize) -> u64 {
+    u64::MAX >> (u64::BITS as usize - cpus)
+}
+
+/// Fails a call that would work on a real machine.
 pub fn refuse<const ERROR: i32>(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let program = tracer.program_name(call.thread).to_owned();
     tracer.hosts[call.host].notices.push(Notice::Refused { program, call: call.number });
-    Ok(Outcome::Return(-i64::from(ERROR)))
+    Err(tracer.refuse(call, format!("the system call {}", table::name(call.number)), Errno::from_raw_os_error(ERROR)))
+}
+
+/// Lets a call succeed without its effect.
+pub fn ignore(tracer: &mut Tracer, call: &mut Call) -> Handled {
+    tracer.note_stub(call, format!("the system call {}", table::name(call.number)));
+    Ok(Outcome::Return(0))
 }

@@ -5,6 +5,7 @@ pub mod connections;
 mod destinations;
 mod doorbell;
 pub mod options;
+pub mod tables;
 pub mod traffic;
 pub mod unix;
 
@@ -15,6 +16,7 @@ use rustix::io::Errno;
 
 use super::status::Inode;
 use super::{Call, Descriptor, Failure};
+use crate::Error;
 use crate::linux::Context;
 use crate::linux::protocol::{Readiness, Report, SocketCall, SocketId, SocketOutput, SocketReply};
 use crate::linux::tracer::Tracer;
@@ -30,6 +32,7 @@ pub struct Network {
 }
 
 struct Socket {
+    host: usize,
     inode: Inode,
     is_v6: bool,
     role: Role,
@@ -97,12 +100,16 @@ fn ask(
     request: SocketCall,
 ) -> Result<SocketOutput, Failure> {
     let socket = tracer.network.socket_of(descriptor).ok_or(Errno::NOTSOCK)?;
-    let closed = std::mem::take(&mut tracer.hosts[call.host].closed_sockets);
-
-    tracer.channel.send(&Report::Socket { closed, socket, call: request }).context("passing on a socket call")?;
-    let reply: SocketReply = tracer.channel.receive().context("receiving the result of a socket call")?;
+    let reply = exchange(tracer, call.host, socket, request)?;
 
     tracer.ends_turn |= reply.ends_turn;
     tracer.network.socket(socket).doorbell.set(reply.readiness, &descriptor.file);
     Ok(reply.result.map_err(Errno::from_raw_os_error)?)
+}
+
+fn exchange(tracer: &mut Tracer, host: usize, socket: SocketId, call: SocketCall) -> Result<SocketReply, Error> {
+    let closed = std::mem::take(&mut tracer.hosts[host].closed_sockets);
+
+    tracer.channel.send(&Report::Socket { closed, socket, call }).context("passing on a socket call")?;
+    tracer.channel.receive().context("receiving the result of a socket call")
 }

@@ -52,12 +52,12 @@ pub fn wait(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(result))
 }
 
-pub fn control(tracer: &mut Tracer, call: &mut Call) -> Handled {
-    if call.int(0) != PR_SET_PDEATHSIG {
-        return Err(Errno::INVAL.into());
+pub fn control(tracer: &mut Tracer, call: &mut Call, option: i32, signal: i32) -> Handled {
+    match option {
+        PR_SET_TSC => return Err(tracer.refuse(call, "prctl(PR_SET_TSC)".to_owned(), Errno::INVAL)),
+        PR_SET_SECCOMP => return Err(tracer.refuse(call, "a seccomp filter".to_owned(), Errno::INVAL)),
+        // The kernel would send the signal without the scheduler's knowledge.
+        _ => tracer.process(call.process).parent_death_signal = signal,
     }
-
-    // The kernel would send the signal without the scheduler's knowledge.
-    tracer.process(call.process).parent_death_signal = call.int(1);
     Ok(Outcome::Return(0))
 }

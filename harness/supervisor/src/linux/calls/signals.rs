@@ -53,7 +53,7 @@ impl Tracer {
 
         let Some(wait) = self.hosts[state.host].waiting.get(&thread) else { return };
         let ends_wait = match wait.reason {
-            Reason::Call | Reason::Futex(_) | Reason::Stopped => true,
+            Reason::Call | Reason::Futex(_) | Reason::Completion | Reason::Stopped => true,
             Reason::Fifo(_) => !matches!(signal, SIGCHLD | SIGURG | SIGWINCH | SIGCONT),
             Reason::Preempted | Reason::Sync | Reason::Vfork | Reason::Exited => false,
         };

@@ -11,6 +11,7 @@ use std::time::Duration;
 use rustix::fs::{MemfdFlags, Stat, fstat};
 
 use super::{Call, Handled, Outcome};
+use crate::linux::sandbox::views::{DISKS, REPORTED};
 use crate::linux::tracer::Tracer;
 use crate::linux::tracer::clock::{Nanos, SECOND};
 
@@ -47,6 +48,7 @@ impl Times {
 pub struct Inodes {
     pub proc_device: u64,
     pub reports_device: u64,
+    pub disk_device: u64,
     /// True once a program has created a FIFO, so that `open` may wait.
     pub has_fifos: bool,
     /// The files that have changed since their last sync began.
@@ -70,7 +72,8 @@ impl Inodes {
 
         Ok(Inodes {
             proc_device: proc.st_dev,
-            reports_device: rustix::fs::stat(crate::REPORTS)?.st_dev,
+            reports_device: rustix::fs::stat(REPORTED)?.st_dev,
+            disk_device: rustix::fs::stat(DISKS)?.st_dev,
             has_fifos: false,
             dirty: BTreeSet::new(),
             volatile_devices: [proc, pipe, socket, memory].map(|status| status.st_dev),
@@ -109,11 +112,19 @@ impl Inodes {
         }
     }
 
-    fn shown_inode(&mut self, inode: Inode) -> Inode {
-        let device = libc::makedev(0, ordinal(&mut self.devices, inode.device) as u32);
-        let is_volatile = self.volatile_devices.contains(&inode.device);
+    fn shown_inode(&mut self, inode: Inode, mode: u32) -> Inode {
+        /// No file in memory has a number this high.
+        const FIRST_DIRECTORY: u64 = 1 << 40;
 
-        Inode { device, number: if is_volatile { ordinal(&mut self.numbers, inode) } else { inode.number } }
+        let number = if self.volatile_devices.contains(&inode.device) {
+            ordinal(&mut self.numbers, inode)
+        } else if mode & libc::S_IFMT == libc::S_IFDIR && inode.device != self.disk_device {
+            // Overlays number their directories from a counter of the whole machine.
+            FIRST_DIRECTORY + ordinal(&mut self.numbers, inode)
+        } else {
+            inode.number
+        };
+        Inode { device: libc::makedev(0, ordinal(&mut self.devices, inode.device) as u32), number }
     }
 }
 
@@ -152,11 +163,11 @@ pub fn stat(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let mut fields = Fields(call.thread.read(address, size_of::<Layout>())?);
 
     let real = Inode { device: fields.get(offset_of!(Layout, st_dev)), number: fields.get(offset_of!(Layout, st_ino)) };
-    let shown = tracer.inodes.shown_inode(real);
+    let mode = fields.get(offset_of!(Layout, st_mode)) as u32;
+    let shown = tracer.inodes.shown_inode(real, mode);
     fields.set(offset_of!(Layout, st_dev), shown.device);
     fields.set(offset_of!(Layout, st_ino), shown.number);
 
-    let mode = fields.get(offset_of!(Layout, st_mode)) as u32;
     let times = tracer.inodes.shown_times(real, mode, fields.time(offset_of!(Layout, st_mtime)));
     fields.set_time(offset_of!(Layout, st_atime), times.accessed);
     fields.set_time(offset_of!(Layout, st_mtime), times.modified);
@@ -176,12 +187,12 @@ pub fn statx(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let major_and_minor = fields.get(offset_of!(Layout, stx_dev_major));
     let device = libc::makedev(major_and_minor as u32, (major_and_minor >> 32) as u32);
     let real = Inode { device, number: fields.get(offset_of!(Layout, stx_ino)) };
-    let shown = tracer.inodes.shown_inode(real);
+    let mode = fields.get(offset_of!(Layout, stx_mode)) as u32;
+    let shown = tracer.inodes.shown_inode(real, mode);
     fields.set(offset_of!(Layout, stx_dev_major), u64::from(libc::minor(shown.device)) << 32);
     fields.set(offset_of!(Layout, stx_ino), shown.number);
     fields.set(offset_of!(Layout, stx_mnt_id), 1);
 
-    let mode = fields.get(offset_of!(Layout, stx_mode)) as u32;
     let times = tracer.inodes.shown_times(real, mode, fields.time(offset_of!(Layout, stx_mtime)));
     fields.set_time(offset_of!(Layout, stx_atime), times.accessed);
     fields.set_time(offset_of!(Layout, stx_mtime), times.modified);

@@ -6,6 +6,7 @@ use std::os::fd::OwnedFd;
 use libc::*;
 use rustix::io::Errno;
 
+use super::arguments::Address;
 use super::{Call, Descriptor, Handled, Outcome, blocking};
 use crate::Error;
 use crate::linux::sys::descriptors::{set_timer, timer_interval_seconds};
@@ -15,6 +16,8 @@ use crate::linux::tracer::clock::{Clock, ClockKind, Deadline, MICROSECOND, NANOS
 
 /// All timerfds share one inode. To tell them apart, each real one gets an interval of decades as its tag.
 const FIRST_TAG: u64 = 1 << 30;
+
+const CPU_TIMER: &str = "a timer of CPU time";
 
 #[derive(Default)]
 pub struct Timers {
@@ -190,8 +193,11 @@ pub fn alarm(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(seconds_left))
 }
 
-pub fn interval_timer(tracer: &mut Tracer, call: &mut Call) -> Handled {
-    let timer = tracer.hosts[call.host].timers.interval_timer(call.process, call.int(0));
+pub fn interval_timer(tracer: &mut Tracer, call: &mut Call, which: i32) -> Handled {
+    if which != ITIMER_REAL {
+        tracer.note_stub(call, CPU_TIMER.to_owned());
+    }
+    let timer = tracer.hosts[call.host].timers.interval_timer(call.process, which);
 
     match call.number {
         SYS_setitimer => timer.exchange(call, 1, MICROSECOND, false),
@@ -199,19 +205,24 @@ pub fn interval_timer(tracer: &mut Tracer, call: &mut Call) -> Handled {
     }
 }
 
-pub fn create(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub fn create(tracer: &mut Tracer, call: &mut Call, clock: i32, event: Address, result: Address) -> Handled {
+    let kind = ClockKind::of(clock)?;
+    if kind == ClockKind::CpuTime {
+        tracer.note_stub(call, CPU_TIMER.to_owned());
+    }
+
     let timers = &mut tracer.hosts[call.host].timers;
     let id = timers.next_id();
-    let timer = Timer::new(ClockKind::of(call.int(0))?, requested_action(call, id)?);
+    let timer = Timer::new(kind, requested_action(call, event, id)?);
 
-    call.thread.write_int(call.arguments[2], id as i32)?;
+    call.thread.write_int(result, id as i32)?;
     timers.all.insert(Key::Posix { process: call.process, id }, timer);
     Ok(Outcome::Return(0))
 }
 
 /// Reads the `sigevent` of `timer_create`.
-fn requested_action(call: &Call, id: u64) -> Result<Action, Errno> {
-    let [value, signal_and_method, thread] = match call.arguments[1] {
+fn requested_action(call: &Call, event: Address, id: u64) -> Result<Action, Errno> {
+    let [value, signal_and_method, thread] = match event {
         0 => [id, SIGALRM as u64, 0],
         address => call.thread.read_words(address)?,
     };

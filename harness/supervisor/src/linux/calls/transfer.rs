@@ -54,7 +54,7 @@ fn keep_partial_result(call: &Call, outcome: Handled) -> Handled {
 
 fn receive_real(tracer: &mut Tracer, call: &mut Call, descriptor: Descriptor, message: &Message) -> Handled {
     if descriptor.status.st_dev == tracer.inodes.proc_device
-        && let Some(text) = proc_files::contents(tracer, call)
+        && let Some(text) = proc_files::contents(tracer, call, &descriptor)
     {
         return read_text(call, &descriptor, message, text.as_bytes());
     }
@@ -112,8 +112,30 @@ fn send_real(tracer: &mut Tracer, call: &mut Call, descriptor: Descriptor, messa
         FileType::Fifo | FileType::Socket if call.number != SYS_sendmmsg => {
             transfer_all(tracer, call, descriptor, message, POLLOUT)
         }
+        FileType::CharacterDevice if is_terminal(&descriptor) => send_to_terminal(call, descriptor, message),
         _ => blocking::attempt_on(tracer, call, descriptor, POLLOUT),
     }
+}
+
+fn is_terminal(descriptor: &Descriptor) -> bool {
+    std::io::IsTerminal::is_terminal(&descriptor.file)
+}
+
+/// A terminal gives up an attempt before its first byte, so the supervisor writes in the place of the thread.
+fn send_to_terminal(call: &mut Call, terminal: Descriptor, message: &Message) -> Handled {
+    while call.progress.transferred < message.length() {
+        let bytes = message.gather(call.progress.transferred, PIPE_BUF)?;
+
+        rustix::io::ioctl_fionbio(&terminal.file, true)?;
+        let written = rustix::io::write(&terminal.file, &bytes);
+        rustix::io::ioctl_fionbio(&terminal.file, false)?;
+
+        match written {
+            Err(Errno::AGAIN) => return blocking::wait_for(call, terminal, POLLOUT),
+            written => call.progress.transferred += written?,
+        }
+    }
+    Ok(Outcome::Return(message.length() as i64))
 }
 
 fn report(tracer: &mut Tracer, call: &Call, message: &Message) -> Handled {

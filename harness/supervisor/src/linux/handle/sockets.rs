@@ -21,6 +21,7 @@ struct Open {
     host: usize,
     socket: Box<dyn Socket>,
     options: StoredOptions,
+    is_listening: bool,
 }
 
 /// The sockets of a host that changed since its last turn began.
@@ -82,7 +83,8 @@ impl Sockets {
 
     pub fn answer(&mut self, host: usize, id: SocketId, call: SocketCall, world: &dyn World) -> SocketReply {
         if let SocketCall::Open { program, is_stream } = call {
-            self.add(id, Open { host, socket: world.socket(program, is_stream), options: StoredOptions::default() });
+            let socket = world.socket(program, is_stream);
+            self.add(id, Open { host, socket, options: StoredOptions::default(), is_listening: false });
         }
 
         let is_transfer = matches!(call, SocketCall::Send { .. } | SocketCall::Receive { peek: false, .. });
@@ -110,11 +112,12 @@ impl Sockets {
             SocketCall::Listen { backlog } => {
                 open.socket.listen()?;
                 open.kernel().set_backlog(backlog);
+                open.is_listening = true;
             }
             SocketCall::Connect(to) => open.socket.connect(to)?,
             SocketCall::Accept { new } => {
                 let (socket, peer) = without_waiting(open.socket.poll_accept(context))?;
-                let accepted = Open { host: open.host, socket, options: open.options.clone() };
+                let accepted = Open { host: open.host, socket, options: open.options.clone(), is_listening: false };
                 output.address = Some(peer);
                 output.accepted = accepted.readiness();
                 self.add(new, accepted);
@@ -138,7 +141,9 @@ impl Sockets {
                 open.options.set(level, name, &value)?;
                 open.kernel().configure(open.options.effects());
             }
-            SocketCall::GetOption { level, name } => output.bytes = open.options.get(level, name)?,
+            SocketCall::GetOption { level, name } => {
+                output.bytes = open.options.read(level, name, &*open.socket, open.is_listening)?
+            }
         }
         Ok(output)
     }

@@ -15,6 +15,12 @@ pub fn unshare(namespaces: i32) -> Result<()> {
     unsafe { syscall(SYS_unshare, [(namespaces & !CLONE_FILES) as usize]) }.map(drop)
 }
 
+/// Entering a mount namespace also moves the process to the root of that.
+pub fn enter_namespace(namespace: &OwnedFd) -> Result<()> {
+    // SAFETY: the call takes no pointers.
+    unsafe { syscall(SYS_setns, [namespace.as_raw_fd() as usize]) }.map(drop)
+}
+
 /// Applies to all programs that this process starts.
 pub fn disable_address_randomization() -> Result<()> {
     // SAFETY: the call takes no pointers.
@@ -57,7 +63,7 @@ pub struct Launch<'a> {
     pub variables: Vec<CString>,
     pub directory: CString,
     pub stdio: [OwnedFd; 3],
-    pub namespaces: &'a [OwnedFd],
+    pub namespaces: [&'a OwnedFd; 3],
     pub limits: &'a [(u32, u64)],
     pub filter: &'a [sock_filter],
 }
@@ -84,13 +90,11 @@ impl Launch<'_> {
     unsafe fn enter(&self) -> Result<()> {
         rustix::io::read(&self.stdio[0], &mut [0])?;
         rustix::process::setpgid(None, None)?;
+        self.namespaces.into_iter().try_for_each(enter_namespace)?;
 
         // SAFETY: the directory is a C string, and each limit has the layout of an `rlimit`.
         unsafe {
             syscall(SYS_chdir, [self.directory.as_ptr() as usize])?;
-            for namespace in self.namespaces {
-                syscall(SYS_setns, [namespace.as_raw_fd() as usize])?;
-            }
 
             for (number, pipe) in self.stdio.iter().enumerate() {
                 syscall(SYS_dup2, [pipe.as_raw_fd() as usize, number])?;

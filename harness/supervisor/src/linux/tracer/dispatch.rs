@@ -9,6 +9,7 @@ use super::clock::{MICROSECOND, Nanos};
 use super::scheduler::Step;
 use super::spins::Halt;
 use super::thread::{Reason, Wait};
+use super::watchdog::Fruitless;
 use crate::Error;
 use crate::journal::Entry;
 use crate::linux::Context;
@@ -16,9 +17,6 @@ use crate::linux::calls::{Call, Failure, Outcome, Restart, files};
 use crate::linux::protocol::{Notice, PREEMPTION_WINDOW, Report};
 use crate::linux::sys::tracee::{Registers, Tid};
 use crate::linux::table::{self, Class};
-
-/// A handler that returns to a faulting instruction gets its signal forever.
-const MOST_SIGNALS_WITHOUT_CALL: u32 = 100_000;
 
 impl Tracer {
     /// A slice ends only before a new call or after a trapped instruction. So no other thread runs between a handler
@@ -50,7 +48,7 @@ impl Tracer {
     }
 
     fn receive_signal(&mut self, thread: Tid, signal: i32) -> Result<Step, Failure> {
-        self.count_signal(thread, signal)?;
+        self.count_fruitless_stop(thread, Fruitless::Signal(signal))?;
 
         // A handler ends the interrupted call. Without one, the call continues with its deadline.
         let state = self.thread(thread);
@@ -63,17 +61,6 @@ impl Tracer {
 
         state.signal = signal;
         Ok(Step::Continues)
-    }
-
-    fn count_signal(&mut self, thread: Tid, signal: i32) -> Result<(), Error> {
-        let state = self.thread(thread);
-        state.signals_since_call += 1;
-        if state.signals_since_call < MOST_SIGNALS_WITHOUT_CALL {
-            return Ok(());
-        }
-
-        let program = self.program_name(thread);
-        Err(Error::Unsupported(format!("a thread of `{program}` that gets signal {signal} in an endless loop")))
     }
 
     pub(super) fn read_call(&self, thread: Tid) -> Result<Call, Failure> {
@@ -133,10 +120,15 @@ impl Tracer {
             return Err(self.unsupported_call(&call).into());
         };
 
+        let transferred = call.progress.transferred;
         let outcome = match handler(self, &mut call) {
             Err(Failure::Errno(error)) => Outcome::Return(-i64::from(error.raw_os_error())),
             other => other?,
         };
+        self.note_error_of_view(&call);
+        if matches!(outcome, Outcome::Retry(_) | Outcome::Block(..)) && call.progress.transferred == transferred {
+            self.count_fruitless_stop(call.thread, Fruitless::Attempt { call: call.number })?;
+        }
 
         match outcome {
             Outcome::Pass => self.finish(&call, 0),
@@ -192,6 +184,7 @@ impl Tracer {
 
     fn finish(&mut self, call: &Call, result: i64) {
         self.thread(call.thread).finish_call(call.number);
+        self.hosts[call.host].busy_period.fruitless_stops = 0;
 
         let elapsed = call.clock.now() - self.hosts[call.host].first_uptime.unwrap_or(0);
         self.journal.entries.push(Entry {

@@ -9,10 +9,13 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::busy::BusyPeriod;
 use super::clock::{Clock, Nanos};
+use super::gaps::Gaps;
 use super::thread::Wait;
+use super::watchdog::BusyPeriod;
 use crate::ProgramId;
+use crate::linux::calls::aio::Contexts;
+use crate::linux::calls::disks::SharedFiles;
 use crate::linux::calls::timers::Timers;
 use crate::linux::protocol::{Notice, SocketId};
 use crate::linux::sandbox::HostNamespaces;
@@ -23,13 +26,18 @@ pub struct Host {
     pub address: Ipv4Addr,
     pub namespaces: HostNamespaces,
     pub clock: Clock,
+    /// The uptime of its first turn, as the present boot counts it.
     pub first_uptime: Option<Nanos>,
+    pub reboots: u32,
     pub ready: VecDeque<Tid>,
     pub waiting: BTreeMap<Tid, Wait>,
     /// True if a thread became ready since the last turn, and the handle does not know yet.
     pub needs_turn: bool,
-    pub busy_period: Option<BusyPeriod>,
+    pub busy_period: BusyPeriod,
     pub timers: Timers,
+    pub contexts: Contexts,
+    pub gaps: Gaps,
+    pub shared_files: SharedFiles,
     /// Watches our ends of the host's pipes and doorbells.
     pub epoll: Epoll,
     pub notices: Vec<Notice>,
@@ -51,11 +59,15 @@ impl Host {
             namespaces,
             clock: Clock::new()?,
             first_uptime: None,
+            reboots: 0,
             ready: VecDeque::new(),
             waiting: BTreeMap::new(),
             needs_turn: false,
-            busy_period: None,
+            busy_period: BusyPeriod::default(),
             timers: Timers::default(),
+            contexts: Contexts::default(),
+            gaps: Gaps::default(),
+            shared_files: SharedFiles::default(),
             epoll: Epoll::new()?,
             notices: Vec::new(),
             closed_sockets: Vec::new(),
@@ -65,6 +77,15 @@ impl Host {
         })
     }
 
+    /// The clock is a System V object too.
+    pub fn reboot(&mut self, lost_uptime: Duration) -> io::Result<()> {
+        self.namespaces.renew_objects()?;
+        self.clock = Clock::new()?;
+        self.first_uptime = self.first_uptime.map(|first| first - lost_uptime.as_nanos() as Nanos);
+        self.reboots += 1;
+        Ok(())
+    }
+
     pub fn random_bytes(&mut self, length: usize) -> Vec<u8> {
         let mut bytes = vec![0; length];
         self.random.fill_bytes(&mut bytes);
@@ -72,7 +93,7 @@ impl Host {
     }
 
     pub fn counts_turns(&self) -> bool {
-        self.waiting.values().any(|wait| wait.turns_left.is_some())
+        self.waiting.values().any(|wait| wait.turns_left.is_some()) || self.contexts.have_pending()
     }
 
     /// The uptime at which the first timer expires, or the first wait ends.

@@ -13,8 +13,9 @@ use crate::linux::calls::{Failure, futex};
 use crate::linux::sys::cpu::ARCH_SET_CPUID;
 use crate::linux::sys::tracee::{self, Registers, SYSCALL_INSTRUCTION, Tid};
 
-/// Where programs map the clock page. It lies far below their libraries.
-const VDSO_ADDRESS: u64 = 0x7e00_0000_0000;
+/// Where programs map the clock page. It lies far below their libraries, but within the range that ThreadSanitizer
+/// leaves to a program.
+const VDSO_ADDRESS: u64 = 0x7f00_0000_0000;
 
 const CODE_SEGMENT_64: u64 = 0x33;
 const WORD: u64 = 8;
@@ -75,6 +76,7 @@ impl Tracer {
         }
         self.add_thread(id, host, id);
         self.hosts[host].timers.remove_posix_timers(id);
+        self.hosts[host].contexts.remove_all(id);
         self.note_program(id);
 
         id.step_call()?;
@@ -189,6 +191,7 @@ impl Tracer {
     fn note_process_death(&mut self, id: Tid, status: i32) -> Result<(), Error> {
         let process = self.processes.remove(&id).expect("a main thread has a process");
         self.hosts[process.host].timers.remove_all(id);
+        self.hosts[process.host].contexts.remove_all(id);
 
         if let Some(waiting) = process.vfork_caller {
             self.wake(waiting);
@@ -240,7 +243,7 @@ impl Tracer {
         host.closed_sockets.clear();
         host.timers = Default::default();
         host.needs_turn = false;
-        host.busy_period = None;
+        host.busy_period = Default::default();
         Ok(())
     }
 }

@@ -9,6 +9,7 @@ use std::path::Path;
 
 use libc::*;
 use rustix::buffer::spare_capacity;
+use shakedown_machine::rights::Right;
 
 use super::Tracer;
 use super::host::Source;
@@ -26,10 +27,6 @@ const LIMITS: &[(u32, u64)] = &[(RLIMIT_STACK, 8 << 20), (RLIMIT_NOFILE, 65_536)
 
 /// Turns off `rdrand` and `rdseed` in OpenSSL, for CPUs that can't trap `cpuid`.
 const OPENSSL_MASK: &str = "~0x4000000000000000:~0x40000";
-
-const NO_PTRACE: &str = "ptrace is not allowed (set `kernel.yama.ptrace_scope` to 2 or less, and use no debugger; \
-    in Docker, use `--cap-add SYS_PTRACE`)";
-const NO_PIDFD: &str = "the system call pidfd_getfd is not allowed (in Docker, use `--cap-add SYS_PTRACE`)";
 
 pub struct Program {
     pub host: usize,
@@ -63,11 +60,11 @@ impl Tracer {
 
         let program = self.fork(id, host, &command).context("starting a program")?;
         let child = program.group;
-        child.seize().privileged("tracing a program", NO_PTRACE)?;
+        child.seize().needing(Right::Tracing)?;
 
         let process = Process::new(child, host, id, self.name_index(Path::new(&program.path)))
-            .privileged("opening a process", NO_PIDFD)?;
-        process.duplicate(0).privileged("copying a descriptor", NO_PIDFD)?;
+            .needing(Right::Call("pidfd_open"))?;
+        process.duplicate(0).needing(Right::Call("pidfd_getfd"))?;
 
         self.programs.insert(id, program);
         self.processes.insert(child, process);
@@ -100,7 +97,7 @@ impl Tracer {
             variables: variables.collect::<Result<_, _>>()?,
             directory: CString::new(command.directory.as_os_str().as_bytes())?,
             stdio: [their_input.into(), their_output.into(), their_errors.into()],
-            namespaces: &self.hosts[host].namespaces.files,
+            namespaces: self.hosts[host].namespaces.files(),
             limits: LIMITS,
             filter: &self.filter,
         };

@@ -6,7 +6,8 @@ use super::Tracer;
 use super::clock::{MICROSECOND, MILLISECOND, Nanos};
 use super::host::Source;
 use super::thread::{Reason, Wait};
-use crate::linux::calls::{Failure, timers};
+use super::watchdog::BusyPeriod;
+use crate::linux::calls::{Failure, aio, timers};
 use crate::linux::protocol::Report;
 use crate::linux::sys::descriptors::{interest, poll};
 use crate::linux::sys::tracee::Tid;
@@ -31,9 +32,11 @@ impl Tracer {
 
         let next = self.run_threads(host, start)?;
         let woken_hosts = self.find_woken_hosts(host);
+        self.check_files()?;
 
         Ok(Report::Turn {
             notices: std::mem::take(&mut self.hosts[host].notices),
+            gaps: self.hosts[host].gaps.take_new(),
             changes: std::mem::take(&mut self.disks.changes),
             next: next.map(|uptime| Duration::from_nanos(uptime as u64)),
             closed: std::mem::take(&mut self.hosts[host].closed_sockets),
@@ -46,6 +49,7 @@ impl Tracer {
             *turns_left -= 1;
         }
         self.wake_where(host, |wait| wait.turns_left == Some(0));
+        aio::count_turn(self, host);
     }
 
     /// Returns the uptime at which the host next has work. That is `start` if the work does not wait for the clock.
@@ -60,7 +64,7 @@ impl Tracer {
             self.wake_polled(host);
 
             while self.hosts[host].ready.is_empty() {
-                self.hosts[host].busy_period = None;
+                self.hosts[host].busy_period = BusyPeriod::default();
                 match self.hosts[host].next_deadline() {
                     Some(deadline) if deadline < end => clock.advance_to(deadline),
                     _ if self.hosts[host].counts_turns() => return Ok(Some(start)),

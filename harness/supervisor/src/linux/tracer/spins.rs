@@ -9,8 +9,9 @@ use xxhash_rust::xxh3::Xxh3;
 
 use super::Tracer;
 use super::clock::MILLISECOND;
-use super::stops::{Stop, Watchdog};
+use super::stops::Stop;
 use super::thread::Wait;
+use super::watchdog::Watch;
 use crate::linux::calls::Failure;
 use crate::linux::sys::tracee::{SYSCALL_INSTRUCTION, Tid};
 
@@ -46,17 +47,17 @@ impl Tracer {
     /// Runs the thread's own code. The stops that the watchdog causes are not reported.
     pub(super) fn run_until_halt(&mut self, thread: Tid) -> Result<Halt, Failure> {
         let pauses = std::mem::take(&mut self.thread(thread).spin_pauses);
-        let mut watchdog = if pauses < MOST_PAUSES { Watchdog::interrupting() } else { Watchdog::default() };
+        let mut watch = if pauses < MOST_PAUSES { Watch::interrupting() } else { Watch::default() };
 
         loop {
             thread.resume(self.thread(thread).signal)?;
-            let stop = self.await_stop_with(thread, &mut watchdog)?;
+            let stop = self.await_stop_with(thread, &mut watch)?;
             self.thread(thread).signal = 0;
 
             if stop.event != libc::PTRACE_EVENT_STOP {
                 return Ok(Halt::Stopped(stop));
             }
-            if !std::mem::take(&mut watchdog.has_interrupted) {
+            if !std::mem::take(&mut watch.has_interrupted) {
                 continue;
             }
 

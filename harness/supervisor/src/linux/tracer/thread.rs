@@ -77,7 +77,6 @@ pub struct Thread {
     pub ending: Option<Ending>,
     /// The number of times that the thread was paused in a loop since its last stop.
     pub spin_pauses: u32,
-    pub signals_since_call: u32,
     last_call: i64,
     repetitions: u32,
 }
@@ -93,7 +92,6 @@ impl Thread {
             is_signalled: false,
             ending: None,
             spin_pauses: 0,
-            signals_since_call: 0,
             last_call: 0,
             repetitions: 0,
         }
@@ -103,7 +101,6 @@ impl Thread {
         self.progress = Progress::default();
         self.repetitions = self.repetitions_of(number).saturating_add(1);
         self.last_call = number;
-        self.signals_since_call = 0;
     }
 
     /// How often it has just made this call, without another one in between.
@@ -149,6 +146,8 @@ pub enum Reason {
     Futex(Waiter),
     /// The other end of this FIFO is not open yet.
     Fifo(Inode),
+    /// Requests of Linux AIO have not ended yet.
+    Completion,
     Preempted,
     Sync,
     Vfork,

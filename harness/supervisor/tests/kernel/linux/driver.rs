@@ -1,14 +1,16 @@
 //! A minimal simulation with two hosts. Each message is discarded, and ends its turn.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Wake;
 use std::time::Duration;
 
 use shakedown_supervisor::files::Intent;
-use shakedown_supervisor::{Clocks, Command, DIRECTORY, Event, ProgramId, Setup, Supervisor, World};
+use shakedown_supervisor::{Clocks, Command, DIRECTORY, Event, Gap, Machines, ProgramId, Setup, Supervisor, World};
 
 use super::sink::Sink;
 
@@ -34,6 +36,7 @@ pub struct Preemptions {
     pub every: Option<u32>,
     /// The turn ends before this call changes a file.
     pub before: Option<&'static str>,
+    pub gaps: RefCell<Vec<Gap>>,
 }
 
 impl World for Preemptions {
@@ -53,6 +56,10 @@ impl World for Preemptions {
         self.before == Some(intent.call)
     }
 
+    fn note_gap(&self, gap: Gap) {
+        self.gaps.borrow_mut().push(gap);
+    }
+
     fn preemption(&self, nth: u32) -> Option<Duration> {
         nth.is_multiple_of(self.every?).then_some(Duration::from_micros(300))
     }
@@ -69,12 +76,16 @@ impl Wake for Flag {
 
 impl Run {
     pub fn new(seed: u64) -> Run {
+        Run::with(seed, Vec::new(), &Machines::default())
+    }
+
+    pub fn with(seed: u64, shared: Vec<PathBuf>, machines: &Machines) -> Run {
         let hosts = vec![("n1".to_owned(), Ipv4Addr::new(10, 0, 0, 1)), ("n2".to_owned(), Ipv4Addr::new(10, 0, 0, 2))];
-        let setup = Setup { seed, hosts, overlays: vec![env!("CARGO_TARGET_TMPDIR").into()], mirrors_files: true };
+        let setup = Setup { seed, hosts, overlays: shared, mirrors_files: true };
 
         Run {
-            supervisor: Supervisor::start(&setup).expect("the supervisor starts"),
-            world: Preemptions { every: None, before: None },
+            supervisor: Supervisor::start_with(&setup, machines).expect("the supervisor starts"),
+            world: Preemptions { every: None, before: None, gaps: RefCell::default() },
             output: String::new(),
             now: Duration::ZERO,
             frozen_at: Duration::MAX,

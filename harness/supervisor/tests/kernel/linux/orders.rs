@@ -4,7 +4,7 @@ use std::os::unix::net::UnixListener;
 use std::path::Path;
 use std::time::Duration;
 
-use shakedown_supervisor::{DIRECTORY, ProgramId, Setup, Supervisor};
+use shakedown_supervisor::{DIRECTORY, GapKind, ProgramId};
 
 use super::driver::Run;
 use super::{PROBE_FLAG, own_path};
@@ -13,7 +13,7 @@ pub const TESTS: &[(&str, fn())] = named! {
     the_seed_decides_all_that_a_program_sees an_unsupported_call_is_named a_failed_start_is_explained
     a_supervisor_that_cannot_start_fails_its_tests
     large_input_arrives files_bear_the_date_of_their_host hosts_wake_each_other programs_can_be_stopped
-    the_real_machine_is_untouched endless_loops_are_named a_frozen_clock_pauses_no_thread refused_overlays_are_listed
+    real_servers_are_out_of_reach endless_loops_are_named a_frozen_clock_pauses_no_thread gaps_are_recorded_once
     a_message_can_end_a_turn a_kill_can_come_between_a_truncation_and_its_write only_essential_options_end_a_run
     a_restored_tree_keeps_its_inodes_links_and_modes a_preallocated_file_takes_no_memory
 };
@@ -22,7 +22,7 @@ fn shell(run: &mut Run, host: usize, script: &str) -> ProgramId {
     run.spawn(host, &["/bin/sh", "-c", script])
 }
 
-fn output_of(run: &mut Run, host: usize, script: &str) -> String {
+pub fn output_of(run: &mut Run, host: usize, script: &str) -> String {
     let program = shell(run, host, script);
     assert_eq!(run.finish(program), Ok(()), "{}", run.output);
     std::mem::take(&mut run.output)
@@ -120,12 +120,8 @@ fn programs_can_be_stopped() {
     assert_eq!(output_of(&mut run, 0, "sleep 20"), "");
 }
 
-fn the_real_machine_is_untouched() {
-    let file = format!("{}/overlaid-{}", env!("CARGO_TARGET_TMPDIR"), std::process::id());
+fn real_servers_are_out_of_reach() {
     let mut run = Run::new(1);
-    assert_eq!(output_of(&mut run, 0, &format!("echo text >'{file}'; cat '{file}'")), "text\n");
-    assert!(!Path::new(&file).exists());
-
     let socket = format!("/tmp/shakedown-outside-{}", std::process::id());
     let _server = UnixListener::bind(&socket).expect("the path is free");
     let output = output_of(&mut run, 0, &format!("'{}' {PROBE_FLAG} connect_to_path {socket}", own_path()));
@@ -156,12 +152,13 @@ fn a_frozen_clock_pauses_no_thread() {
     }
 }
 
-fn refused_overlays_are_listed() {
-    let overlays = ["/proc", "/missing", "/proc", env!("CARGO_TARGET_TMPDIR")].map(Into::into).to_vec();
-    let supervisor =
-        Supervisor::start(&Setup { seed: 1, hosts: Vec::new(), overlays, mirrors_files: false }).expect("it starts");
+fn gaps_are_recorded_once() {
+    let mut run = Run::new(1);
+    output_of(&mut run, 0, "nice true; nice true; mkdir /sys/new || true");
 
-    assert_eq!(supervisor.unprotected(), [Path::new("/proc")]);
+    let gaps = run.world.gaps.take();
+    let count = |kind, what: &str| gaps.iter().filter(|gap| gap.kind == kind && gap.what.contains(what)).count();
+    assert_eq!([count(GapKind::Stubbed, "setpriority"), count(GapKind::Refused, "/sys/new")], [1, 1], "{gaps:?}");
 }
 
 fn a_message_can_end_a_turn() {

@@ -19,7 +19,7 @@ use libc::*;
 
 pub const COMPARED: &[(&str, unsafe fn())] = named! {
     timeouts interrupted_calls signal_masks timers futexes robust_mutex large_transfers children exec_from_thread
-    main_thread_exits_first locks_and_fifos spin_wait
+    main_thread_exits_first locks_and_fifos spin_wait asynchronous_io terminal zeroed_range clock_state
 };
 
 const OTHERS: &[(&str, unsafe fn())] = named! {
@@ -344,4 +344,62 @@ unsafe fn socket_options() {
     assert_eq!(set(IPPROTO_UDP, UDP_GRO, 1), -1);
     assert_eq!(set(IPPROTO_IP, IP_TRANSPARENT, 0), 0);
     set(IPPROTO_IP, IP_TRANSPARENT, 1);
+}
+
+unsafe fn asynchronous_io() {
+    const WRITE: u64 = 1;
+    const NOTIFIES: u64 = 1;
+
+    let file = File::options().read(true).write(true).create_new(true).open("aio").unwrap();
+    let counter = eventfd(0, 0);
+    let mut context = 0_u64;
+    show!(syscall(SYS_io_setup, 4, &raw mut context));
+
+    let mut buffer = *b"text";
+    for (operation, offset) in [(WRITE, 2), (0, 4), (0, 9)] {
+        let operation_and_file = operation | (file.as_raw_fd() as u64) << 32;
+        let notification = NOTIFIES | (counter as u64) << 32;
+        let request = [7, 0, operation_and_file, buffer.as_mut_ptr() as u64, 4, offset, 0, notification];
+        show!(syscall(SYS_io_submit, context, 1, [request.as_ptr()].as_ptr()));
+
+        let mut event = [0_i64; 4];
+        let mut ended = 0_u64;
+        show!(syscall(SYS_io_getevents, context, 1, 1, event.as_mut_ptr(), 0));
+        show!(read(counter, (&raw mut ended).cast(), 8));
+        println!("{} {} {ended} {buffer:?}", event[0], event[2]);
+    }
+
+    show!(syscall(SYS_io_getevents, context, 1, 1, [0_i64; 4].as_mut_ptr(), &MOMENT_SPEC));
+    show!(syscall(SYS_io_destroy, context));
+    show!(syscall(SYS_io_destroy, context));
+}
+
+/// The output is larger than the buffers of a terminal.
+unsafe fn terminal() {
+    use std::os::fd::FromRawFd;
+
+    let (mut controller, mut terminal) = (0, 0);
+    show!(openpty(&raw mut controller, &raw mut terminal, null_mut(), null(), null()));
+    let (mut controller, mut terminal) = (File::from_raw_fd(controller), File::from_raw_fd(terminal));
+
+    let reader = thread::spawn(move || controller.read_exact(&mut [0; 100_000]).map(|()| controller));
+    println!("{:?}", terminal.write(&[b'x'; 100_000]));
+    println!("{}", reader.join().unwrap().is_ok());
+}
+
+unsafe fn zeroed_range() {
+    fs::write("zeroed", [1; 6]).unwrap();
+    let file = File::options().write(true).open("zeroed").unwrap();
+
+    show!(fallocate(file.as_raw_fd(), FALLOC_FL_ZERO_RANGE | FALLOC_FL_KEEP_SIZE, 1, 2));
+    show!(fallocate(file.as_raw_fd(), FALLOC_FL_ZERO_RANGE, 5, 3));
+    println!("{:?}", fs::read("zeroed").unwrap());
+}
+
+unsafe fn clock_state() {
+    let mut state: timex = zeroed();
+    let is_read = adjtimex(&raw mut state) >= 0;
+
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs() as i64;
+    println!("{is_read} {}", (now - state.time.tv_sec).abs() < 60);
 }

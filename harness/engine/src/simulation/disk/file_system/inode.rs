@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use rand::RngExt;
+use rand::seq::IndexedRandom;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
 use super::pages::Pages;
@@ -34,9 +35,20 @@ pub struct Content {
     failed: Vec<Range<usize>>,
     /// Number of changes so far.
     changes: u64,
+    /// That number at the last write-back.
+    old_changes: u64,
     /// Simulated times.
     pub created: Duration,
     pub modified: Duration,
+}
+
+/// The fate of unsynced appends in a power loss.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Appends {
+    /// A file grows only by data that has reached the disk.
+    Ordered,
+    /// The length of some files reaches the disk before their data.
+    MayLeaveZeros,
 }
 
 #[derive(Debug)]
@@ -113,11 +125,25 @@ impl Content {
         }
     }
 
+    /// Makes the changes durable that were made before the last call.
+    pub(super) fn write_back(&mut self) {
+        while let Some((_, change)) = self.unsynced.pop_front_if(|(number, _)| *number < self.old_changes) {
+            change.apply(&mut self.durable);
+        }
+        self.old_changes = self.changes;
+    }
+
     /// Reverts the file to its durable content. Some unsynced changes may survive, the last ones in part. Returns the
     /// number of lost bytes.
-    pub(super) fn lose_power(&mut self, chance: &mut Xoshiro256PlusPlus) -> u64 {
+    pub(super) fn lose_power(&mut self, appends: Appends, chance: &mut Xoshiro256PlusPlus) -> u64 {
         // Each power loss has its own rate, so that sometimes nearly everything survives and sometimes nothing.
-        let rate = if self.unsynced.is_empty() { 0.0 } else { chance.random_range(0.0..1.0) };
+        let mut rate = if self.unsynced.is_empty() { 0.0 } else { chance.random_range(0.0..1.0) };
+        let is_length_first = appends == Appends::MayLeaveZeros && chance.random_ratio(2, 3);
+        if is_length_first && self.grow_before_data(chance) {
+            // A length is ahead only if the data is late, so less of that survives.
+            rate *= rate;
+        }
+
         let mut lost = if self.has_sectors { self.tear_sectors(rate, chance) } else { self.tear_bytes(rate, chance) };
 
         // The process may have written a part again after its sync failed.
@@ -125,6 +151,20 @@ impl Content {
         lost += self.failed.drain(..).flatten().filter(is_lost).count() as u64;
         self.bytes.clone_from(&self.durable);
         lost
+    }
+
+    /// Gives the durable file the length that it had after one of its appends. Those after a change of the length are
+    /// left to the fate of that change. Returns false if there is no such append.
+    fn grow_before_data(&mut self, chance: &mut Xoshiro256PlusPlus) -> bool {
+        let ends = self.unsynced.iter().map_while(|(_, change)| match change {
+            Change::Write { at, bytes } => Some(at + bytes.len()),
+            Change::Length(_) => None,
+        });
+        let lengths: Vec<usize> = ends.filter(|end| *end > self.durable.len()).collect();
+
+        let Some(length) = lengths.choose(chance) else { return false };
+        self.durable.resize(*length);
+        true
     }
 
     fn tear_bytes(&mut self, rate: f64, chance: &mut Xoshiro256PlusPlus) -> u64 {

@@ -39,7 +39,7 @@ fn a_replaced_file_is_old_or_new_after_a_power_loss_but_never_missing() {
         inode.content().end_sync(1, true);
         files.rename(Path::new("/config.new"), Path::new("/config")).unwrap();
         assert_eq!(read(&files, "/config").unwrap(), b"new");
-        files.lose_power(&mut Seed(seed).stream("power"));
+        files.lose_power(Appends::Ordered, &mut Seed(seed).stream("power"));
         seen.insert(read(&files, "/config").unwrap());
     }
     assert_eq!(seen, BTreeSet::from([b"old".to_vec(), b"new".to_vec()]));
@@ -54,7 +54,7 @@ fn unsynced_writes_may_be_lost_torn_or_reordered() {
         inode.content().write(0, b"BB", NOW);
         inode.content().write(2, b"CC", NOW);
         inode.content().write(4, b"dd", NOW);
-        files.lose_power(&mut Seed(seed).stream("power"));
+        files.lose_power(Appends::Ordered, &mut Seed(seed).stream("power"));
         seen.insert(String::from_utf8(read(&files, "/pages").unwrap()).unwrap());
     }
     for expected in ["aaaa", "BBaa", "aaCC", "BBCC", "BBCCdd", "BBCCd", "Baaa"] {
@@ -74,7 +74,7 @@ fn a_new_file_may_vanish_until_its_directory_is_synced() {
             if syncs {
                 files.sync_directory(Path::new("/data/store"));
             }
-            files.lose_power(&mut Seed(*seed).stream("power"));
+            files.lose_power(Appends::Ordered, &mut Seed(*seed).stream("power"));
             read(&files, "/data/store/log").is_none()
         };
         (0..40).filter(vanishes).count()
@@ -94,7 +94,7 @@ fn data_of_a_failed_sync_is_readable_until_the_power_fails() {
     let until = inode.content().changes();
     inode.content().end_sync(until, true);
     assert_eq!(read(&files, "/log").unwrap(), b"keptlostmore");
-    files.lose_power(&mut Seed(1).stream("power"));
+    files.lose_power(Appends::Ordered, &mut Seed(1).stream("power"));
     assert_eq!(read(&files, "/log").unwrap(), b"kept\0\0\0\0more");
 }
 
@@ -107,7 +107,7 @@ fn a_lost_file_never_returns_and_the_files_renamed_with_it_stay() {
         synced(&mut files, "/old/b", b"b");
         files.rename(Path::new("/old"), Path::new("/new")).unwrap();
         assert!(files.lose_last());
-        files.lose_power(&mut Seed(seed).stream("power"));
+        files.lose_power(Appends::Ordered, &mut Seed(seed).stream("power"));
         assert_eq!(files.files.keys().collect::<Vec<_>>(), [Path::new("/new/a")]);
     }
 }

@@ -21,6 +21,7 @@ pub struct Mirror {
     /// In the order in which they lost their last name.
     unnamed: VecDeque<FileId>,
     pub changed_nodes: BTreeSet<usize>,
+    /// True if the system file asks for that, whatever the plan says.
     pub sync_keeps_name: bool,
 }
 
@@ -172,9 +173,10 @@ impl Mirror {
             inode.content().end_sync_of(range.clone(), *until, succeeded);
         }
 
+        let keeps_name = self.sync_keeps_name || self.disks[*node].sync_keeps_name();
         self.disks[*node].with_files(|files| match scope {
             _ if !succeeded => {}
-            Scope::Data(_) if self.sync_keeps_name => files.persist_names(*renames, |name| name == path),
+            Scope::Data(_) if keeps_name => files.persist_names(*renames, |name| name == path),
             Scope::Data(_) => {}
             Scope::Names => files.persist_names(*renames, |name| name == path || name.parent() == Some(path)),
             Scope::Disk => files.persist_names(*renames, |_| true),

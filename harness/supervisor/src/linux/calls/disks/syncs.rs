@@ -3,55 +3,64 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use libc::{EIO, SYS_sync};
+use libc::EIO;
 use rustix::fs::FileType;
 use rustix::io::Errno;
 
-use super::{names_at, opener};
+use super::{names_at, opener, save_private_files};
 use crate::DIRECTORY;
-use crate::files::{Scope, SyncCall, SyncReply};
+use crate::files::{Opener, Scope, SyncCall, SyncReply};
 use crate::linux::Context;
+use crate::linux::calls::arguments::Address;
 use crate::linux::calls::status::Inode;
-use crate::linux::calls::{Call, Failure, Handled, Outcome};
+use crate::linux::calls::{Call, Descriptor, Failure, Handled, Outcome};
 use crate::linux::protocol::Report;
+use crate::linux::sandbox::views::Storage;
 use crate::linux::tracer::Tracer;
 use crate::linux::tracer::procfs::Mapping;
 use crate::linux::tracer::thread::{Reason, Wait};
 
-pub fn of_file(tracer: &mut Tracer, call: &mut Call) -> Handled {
-    let descriptor = tracer.descriptor(call, call.int(0))?;
-    if rustix::fs::fcntl_getfl(&descriptor.file)?.contains(rustix::fs::OFlags::PATH) {
+pub fn of_file(tracer: &mut Tracer, call: &mut Call, file: Descriptor) -> Handled {
+    Ok(outcome(begin_for_file(tracer, call, &file)?, 0))
+}
+
+pub fn begin_for_file(tracer: &mut Tracer, call: &Call, file: &Descriptor) -> Result<SyncReply, Failure> {
+    if rustix::fs::fcntl_getfl(&file.file)?.contains(rustix::fs::OFlags::PATH) {
         return Err(Errno::BADF.into());
     }
 
-    let scope = match descriptor.kind() {
+    let scope = match file.kind() {
         FileType::RegularFile => Scope::Data(Scope::WHOLE),
         FileType::Directory => Scope::Names,
         _ => return Err(Errno::INVAL.into()),
     };
-    Ok(outcome(begin(tracer, call, &call.thread.descriptor_path(call.int(0)), scope)?, 0))
+    begin(tracer, opener(call, Some(file)), &file.path(), scope)
 }
 
-pub fn of_disk(tracer: &mut Tracer, call: &mut Call) -> Handled {
-    if call.number != SYS_sync && !tracer.disks.holds(&tracer.descriptor(call, call.int(0))?.status) {
+pub fn of_all_disks(tracer: &mut Tracer, call: &mut Call) -> Handled {
+    save_private_files(tracer, call.host)?;
+
+    let reply = begin_for_disk(tracer, call, None)?;
+    Ok(outcome(SyncReply { fails: false, ..reply }, 0))
+}
+
+pub fn of_disk(tracer: &mut Tracer, call: &mut Call, file: Descriptor) -> Handled {
+    if !tracer.disks.holds(&file.status) {
+        save_private_files(tracer, call.host)?;
         return Ok(Outcome::Return(0));
     }
-
-    let directory = tracer.disks.directories[call.host].clone();
-    for name in names_at(std::slice::from_ref(&directory))? {
-        if tracer.disks.mapped.contains(&name.file) {
-            tracer.disks.reread(&name.path, Scope::WHOLE)?;
-        }
-    }
-
-    let mut reply = begin(tracer, call, &directory, Scope::Disk)?;
-    reply.fails &= call.number != SYS_sync;
-    Ok(outcome(reply, 0))
+    Ok(outcome(begin_for_disk(tracer, call, Some(&file))?, 0))
 }
 
-pub fn of_mappings(tracer: &mut Tracer, call: &mut Call) -> Handled {
+fn begin_for_disk(tracer: &mut Tracer, call: &Call, file: Option<&Descriptor>) -> Result<SyncReply, Failure> {
+    tracer.disks.reread_mapped(call.host)?;
+
+    let directory = tracer.disks.directories[call.host].clone();
+    begin(tracer, opener(call, file), &directory, Scope::Disk)
+}
+
+pub fn of_mappings(tracer: &mut Tracer, call: &mut Call, address: Address, length: u64) -> Handled {
     tracer.perform(call)?;
-    let [address, length, ..] = call.arguments;
     let maps = call.thread.proc_text("maps");
 
     let mut all = SyncReply::default();
@@ -66,7 +75,7 @@ pub fn of_mappings(tracer: &mut Tracer, call: &mut Call) -> Handled {
         // `mprotect` may have made it writable.
         tracer.disks.note_mapping(&rustix::fs::stat(&path)?);
         let [start, end] = [start, end].map(|at| (at - mapping.addresses.start + mapping.offset) as usize);
-        let reply = begin(tracer, call, &path, Scope::Data(start..end))?;
+        let reply = begin(tracer, opener(call, None), &path, Scope::Data(start..end))?;
         all = SyncReply { turns: all.turns.max(reply.turns), fails: all.fails || reply.fails };
     }
     Ok(outcome(all, 0))
@@ -87,9 +96,10 @@ fn path_of(tracer: &Tracer, mapping: &Mapping<'_>) -> Result<Option<PathBuf>, Fa
 }
 
 /// The path may be that of a descriptor.
-pub(super) fn begin(tracer: &mut Tracer, call: &Call, path: &Path, scope: Scope) -> Result<SyncReply, Failure> {
+pub(super) fn begin(tracer: &mut Tracer, opener: Opener, path: &Path, scope: Scope) -> Result<SyncReply, Failure> {
     let file = rustix::fs::stat(path)?;
-    let keeps_no_data = file.st_nlink == 0 || file.st_dev == tracer.inodes.reports_device;
+    let name = fs::read_link(path).unwrap_or_else(|_| path.to_owned());
+    let keeps_no_data = file.st_nlink == 0 || matches!(tracer.views.storage_of(&name), Storage::Memory | Storage::Kept);
     if keeps_no_data && !tracer.disks.holds(&file) {
         return Ok(SyncReply::default());
     }
@@ -103,18 +113,22 @@ pub(super) fn begin(tracer: &mut Tracer, call: &Call, path: &Path, scope: Scope)
         Scope::Data(_) | Scope::Disk => false,
     };
 
-    let path = fs::read_link(path).unwrap_or_else(|_| path.to_owned());
-    let call = SyncCall { path, file: file.st_ino, opener: opener(call), scope, is_clean };
+    let call = SyncCall { path: name, file: file.st_ino, opener, scope, is_clean };
     let changes = std::mem::take(&mut tracer.disks.changes);
     tracer.channel.send(&Report::Sync { changes, call }).context("passing on a sync")?;
     Ok(tracer.channel.receive().context("receiving the course of a sync")?)
 }
 
+/// The result of a call that includes a sync.
+pub fn result(sync: SyncReply, success: i64) -> i64 {
+    if sync.fails { -i64::from(EIO) } else { success }
+}
+
 /// The wait counts turns, because a disk does not follow the host's clock.
-pub(super) fn outcome(SyncReply { turns, fails }: SyncReply, success: i64) -> Outcome {
-    let result = if fails { -i64::from(EIO) } else { success };
-    if turns == 0 {
+pub(super) fn outcome(sync: SyncReply, success: i64) -> Outcome {
+    let result = result(sync, success);
+    if sync.turns == 0 {
         return Outcome::Return(result);
     }
-    Outcome::ReturnLater(result, Wait { turns_left: Some(turns), ..Wait::because(Reason::Sync) })
+    Outcome::ReturnLater(result, Wait { turns_left: Some(sync.turns), ..Wait::because(Reason::Sync) })
 }

@@ -16,18 +16,21 @@ const DESCRIPTOR_FLAGS: i32 = SOCK_NONBLOCK | SOCK_CLOEXEC;
 /// The default of `net.core.somaxconn`.
 const LONGEST_BACKLOG: usize = 4_096;
 
-pub fn socket(tracer: &mut Tracer, call: &mut Call) -> Handled {
-    let family = call.int(0);
-    let role = match (family, call.int(1) & !DESCRIPTOR_FLAGS, call.int(2)) {
+pub fn socket(tracer: &mut Tracer, call: &mut Call, family: i32, kind: i32, protocol: i32) -> Handled {
+    let role = match (family, kind & !DESCRIPTOR_FLAGS, protocol) {
         (AF_UNIX, ..) | (AF_NETLINK, _, NETLINK_ROUTE) => return Ok(Outcome::Pass),
         (AF_INET | AF_INET6, SOCK_STREAM, 0 | IPPROTO_TCP) => Role::Unconnected,
         (AF_INET | AF_INET6, SOCK_DGRAM, 0 | IPPROTO_UDP) => Role::Datagrams,
-        (AF_INET | AF_INET6 | AF_NETLINK, ..) => return Err(Errno::PROTONOSUPPORT.into()),
-        _ => return Err(Errno::AFNOSUPPORT.into()),
+        (_, kind, _) => {
+            let is_known = matches!(family, AF_INET | AF_INET6 | AF_NETLINK);
+            let error = if is_known { Errno::PROTONOSUPPORT } else { Errno::AFNOSUPPORT };
+            let what = format!("a socket of family {family}, type {kind} and protocol {protocol}");
+            return Err(tracer.refuse(call, what, error));
+        }
     };
 
     let id = next_id(tracer);
-    let new = NewSocket { id, role, is_v6: family == AF_INET6, flags: call.int(1), readiness: Readiness::default() };
+    let new = NewSocket { id, role, is_v6: family == AF_INET6, flags: kind, readiness: Readiness::default() };
     let number = new.install(tracer, call)?;
 
     let descriptor = tracer.descriptor(call, number)?;
@@ -65,7 +68,14 @@ impl NewSocket {
 
         let inode = Inode::of(&descriptor.status);
         tracer.network.by_inode.insert(inode, self.id);
-        let socket = Socket { inode, is_v6: self.is_v6, role: self.role, doorbell, destination_levels: [].into() };
+        let socket = Socket {
+            host: call.host,
+            inode,
+            is_v6: self.is_v6,
+            role: self.role,
+            doorbell,
+            destination_levels: [].into(),
+        };
         tracer.network.sockets.insert(self.id, socket);
         Ok(number)
     }

@@ -10,11 +10,15 @@
 use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixListener;
+use std::path::Path;
 
 use rustix::net::{self, RecvFlags, SendFlags, Shutdown, SocketAddrUnix};
 
 use crate::linux::protocol::Readiness;
-use crate::linux::sandbox::PRIVATE;
+use crate::linux::sandbox::views::{PARTS, open_path, path_of};
+
+/// The name of the socket to which programs connect their ends.
+pub const LISTENER: &str = "doorbells";
 
 /// More than a quarter of the smallest send buffer, from which on a Unix socket is not writable.
 const STUFFING: usize = 2_048;
@@ -22,13 +26,18 @@ const STUFFING: usize = 2_048;
 /// Connects the new Unix sockets of programs to the supervisor.
 pub struct Connector {
     listener: UnixListener,
+    /// No view has the file of the listener, so the address leads through this descriptor.
+    _file: OwnedFd,
     address: SocketAddrUnix,
 }
 
 impl Connector {
     pub fn new() -> io::Result<Connector> {
-        let path = format!("{PRIVATE}/doorbells");
-        Ok(Connector { listener: UnixListener::bind(&path)?, address: SocketAddrUnix::new(path)? })
+        let path = Path::new(PARTS).join(LISTENER);
+        let listener = UnixListener::bind(&path)?;
+
+        let file = open_path(&path)?;
+        Ok(Connector { listener, address: SocketAddrUnix::new(path_of(&file))?, _file: file })
     }
 
     pub fn connect(&self, theirs: &OwnedFd) -> rustix::io::Result<Doorbell> {

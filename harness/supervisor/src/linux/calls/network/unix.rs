@@ -9,7 +9,7 @@ use rustix::net::{SocketType, sockopt};
 
 use super::addresses;
 use crate::linux::calls::status::Inode;
-use crate::linux::calls::{Call, Descriptor, Handled, Outcome};
+use crate::linux::calls::{Call, Descriptor, Failure, Handled, Outcome};
 use crate::linux::tracer::Tracer;
 
 pub fn bind(tracer: &mut Tracer, call: &mut Call, address: &[u8]) -> Handled {
@@ -22,10 +22,14 @@ pub fn bind(tracer: &mut Tracer, call: &mut Call, address: &[u8]) -> Handled {
     Ok(Outcome::Return(0))
 }
 
-pub fn check_peer(tracer: &mut Tracer, call: &Call, address: &[u8]) -> Result<(), Errno> {
+pub fn check_peer(tracer: &mut Tracer, call: &Call, address: &[u8]) -> Result<(), Failure> {
     let Some(file) = file_of(call, address) else { return Ok(()) };
     if !tracer.network.unix_files.contains(&file) {
-        return Err(Errno::CONNREFUSED);
+        // One on a disk is left from before a power loss.
+        if file.device == tracer.inodes.disk_device {
+            return Err(Errno::CONNREFUSED.into());
+        }
+        return Err(tracer.refuse(call, "a Unix socket of the real machine".to_owned(), Errno::CONNREFUSED));
     }
 
     tracer.hosts_interact = true;

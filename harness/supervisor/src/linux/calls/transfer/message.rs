@@ -30,13 +30,10 @@ impl Message {
     pub fn of(call: &Call) -> Result<Message> {
         let thread = call.thread;
         let [_, address, length, flags, name, name_length] = call.arguments;
-        let buffers = vec![Buffer::new(address, length)];
-        let plain = Message { flags: 0, thread, buffers, name: Buffer::default(), header: None };
+        let plain = Message::of_buffer(thread, address, length);
 
         Ok(match call.number {
-            SYS_readv | SYS_writev | SYS_preadv | SYS_pwritev => {
-                Message { buffers: vector(thread, address, length)?, ..plain }
-            }
+            SYS_readv | SYS_writev | SYS_preadv | SYS_pwritev => Message::of_vector(thread, address, length)?,
             SYS_sendto | SYS_recvfrom => {
                 Message { flags: flags as i32, name: Buffer::name(name, name_length), ..plain }
             }
@@ -44,6 +41,14 @@ impl Message {
             SYS_sendmmsg | SYS_recvmmsg => Message::from_header(thread, address, call.int(3))?,
             _ => plain,
         })
+    }
+
+    pub fn of_buffer(thread: Tid, address: u64, length: u64) -> Message {
+        Message { flags: 0, thread, buffers: vec![Buffer::new(address, length)], name: Buffer::default(), header: None }
+    }
+
+    pub fn of_vector(thread: Tid, array: u64, count: u64) -> Result<Message> {
+        Ok(Message { buffers: vector(thread, array, count)?, ..Message::of_buffer(thread, 0, 0) })
     }
 
     fn from_header(thread: Tid, header: u64, flags: i32) -> Result<Message> {

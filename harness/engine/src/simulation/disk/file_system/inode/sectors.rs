@@ -101,14 +101,19 @@ impl Content {
 mod tests {
     use super::*;
     use crate::simulation::chance::Seed;
+    use crate::simulation::disk::file_system::Appends;
 
     /// The contents that power losses leave of a file of ones.
     fn outcomes(length: usize, change: impl Fn(&mut Content)) -> BTreeSet<Vec<u8>> {
+        outcomes_with(Appends::Ordered, length, change)
+    }
+
+    fn outcomes_with(appends: Appends, length: usize, change: impl Fn(&mut Content)) -> BTreeSet<Vec<u8>> {
         let outcome = |seed| {
             let inode = Inode::with_sectors(1, Pages::from(&vec![1; length][..]));
             let mut content = inode.content();
             change(&mut content);
-            content.lose_power(&mut Seed(seed).stream("loss"));
+            content.lose_power(appends, &mut Seed(seed).stream("loss"));
             content.bytes.to_vec()
         };
         (0..200).map(outcome).collect()
@@ -145,6 +150,24 @@ mod tests {
             file.write_pages(0, &[2]);
         });
         assert_eq!(found, [vec![], vec![0, 0], vec![2, 0]].into());
+    }
+
+    #[test]
+    fn an_append_may_leave_zeros_except_on_the_disk_of_a_stored_plan() {
+        let append = |file: &mut Content| file.write_pages(1, &[2]);
+        assert_eq!(outcomes(1, append), [vec![1], vec![1, 2]].into());
+        assert_eq!(outcomes_with(Appends::MayLeaveZeros, 1, append), [vec![1], vec![1, 0], vec![1, 2]].into());
+    }
+
+    #[test]
+    fn a_write_back_covers_the_changes_before_the_previous_one() {
+        let found = outcomes(2, |file| {
+            file.write_pages(0, &[2]);
+            file.write_back();
+            file.write_pages(1, &[3]);
+            file.write_back();
+        });
+        assert_eq!(found, [vec![2, 1], vec![2, 3]].into());
     }
 
     #[test]

@@ -1,0 +1,125 @@
+//! The record of all that the simulation has refused or stubbed on a host. It tells whether a program may have failed
+//! for that reason.
+//!
+//! Runtimes probe for calls such as `io_uring_setup` at every start. So only the first refusal of a kind is suspect: a
+//! program that has outlived it has a fallback.
+
+use std::time::Duration;
+
+use shakedown_results::visible;
+use shakedown_supervisor::{Gap, GapKind};
+
+use crate::cluster::host::Symptom;
+
+/// A program without a fallback ends within this time.
+const SUSPECT: Duration = Duration::from_secs(1);
+/// The number of gaps of each kind in a message.
+const SHOWN: usize = 4;
+
+/// The file of a run that has the whole record.
+pub const FILE: &str = "gaps.txt";
+
+/// In the order in which they were first met.
+#[derive(Default)]
+pub struct Gaps(Vec<Met>);
+
+struct Met {
+    gap: Gap,
+    /// The time since the load began. `None` before that.
+    at: Option<Duration>,
+}
+
+impl Gaps {
+    pub fn note(&mut self, gap: Gap, at: Option<Duration>) {
+        self.0.push(Met { gap, at });
+    }
+
+    /// The latest refusal for which the host has not yet shown a fallback.
+    pub fn suspect(&self, symptom: Symptom, now: Option<Duration>) -> Option<String> {
+        let latest = self.0.iter().rfind(|met| met.gap.kind == GapKind::Refused)?;
+        let is_suspect = match (latest.at, now) {
+            (_, None) => true,
+            // The host has become ready since.
+            (None, Some(_)) => false,
+            (Some(at), Some(now)) => symptom == Symptom::Hang || now < at + SUSPECT,
+        };
+        is_suspect.then(|| words(&latest.gap))
+    }
+
+    /// Names the latest gaps of each kind.
+    pub fn summary(&self) -> Option<String> {
+        let list = |kind| {
+            let all: Vec<&Gap> = self.0.iter().rev().map(|met| &met.gap).filter(|gap| gap.kind == kind).collect();
+            let mut shown: Vec<String> = all.iter().take(SHOWN).map(|gap| words(gap)).collect();
+            if all.len() > SHOWN {
+                shown.push(format!("{} more in {FILE}", all.len() - SHOWN));
+            }
+            (!all.is_empty()).then(|| format!("{} {}", verb(kind), shown.join(", ")))
+        };
+
+        [GapKind::Refused, GapKind::Stubbed]
+            .into_iter()
+            .filter_map(list)
+            .reduce(|one, other| format!("{one}; it {other}"))
+    }
+
+    /// A line for each gap.
+    pub fn lines(&self, host: &str) -> impl Iterator<Item = String> {
+        self.0.iter().map(move |Met { gap, at }| {
+            let time = at.map_or("start".to_owned(), |at| format!("{:.3} s", at.as_secs_f64()));
+            format!("{host}\t{time}\t{} {}\n", verb(gap.kind), words(gap))
+        })
+    }
+}
+
+fn verb(kind: GapKind) -> &'static str {
+    match kind {
+        GapKind::Refused => "refused",
+        GapKind::Stubbed => "stubbed",
+    }
+}
+
+fn words(gap: &Gap) -> String {
+    visible(&format!("{} for `{}`", gap.what, gap.program))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(ms: u64) -> Option<Duration> {
+        Some(Duration::from_millis(ms))
+    }
+
+    fn gap(what: &str, kind: GapKind) -> Gap {
+        Gap { program: "node".to_owned(), what: what.to_owned(), kind }
+    }
+
+    #[test]
+    fn only_a_refusal_that_no_start_has_outlived_is_suspect() {
+        let mut gaps = Gaps::default();
+
+        gaps.note(gap("io_uring_setup", GapKind::Refused), None);
+        assert_eq!(gaps.suspect(Symptom::Exit, None).unwrap(), "io_uring_setup for `node`");
+        assert_eq!(gaps.suspect(Symptom::Hang, at(100)), None);
+
+        gaps.note(gap("splice", GapKind::Refused), at(200));
+        gaps.note(gap("TCP_CORK", GapKind::Stubbed), at(1_100));
+        assert_eq!(gaps.suspect(Symptom::Exit, at(300)).unwrap(), "splice for `node`");
+        assert_eq!(gaps.suspect(Symptom::Exit, at(1_200)), None);
+        assert!(gaps.suspect(Symptom::Hang, at(60_000)).is_some());
+    }
+
+    #[test]
+    fn a_summary_has_the_latest_gaps_of_each_kind() {
+        let mut gaps = Gaps::default();
+        assert_eq!(gaps.summary(), None);
+
+        gaps.note(gap("a", GapKind::Stubbed), None);
+        ["b", "c", "d", "e", "f"].into_iter().for_each(|what| gaps.note(gap(what, GapKind::Refused), None));
+        assert_eq!(
+            gaps.summary().unwrap().replace(" for `node`", ""),
+            "refused f, e, d, c, 1 more in gaps.txt; it stubbed a"
+        );
+    }
+}

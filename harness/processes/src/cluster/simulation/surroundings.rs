@@ -1,0 +1,34 @@
+//! The parts of the real machine that a simulated run is set into.
+
+use std::env;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use shakedown_supervisor::files::Layer;
+
+#[derive(Default)]
+pub struct Surroundings {
+    /// The directories whose changes all hosts see.
+    pub shared: Vec<PathBuf>,
+    /// The directories whose changes are real.
+    pub real: Vec<PathBuf>,
+    /// The directories whose files are copied out after the run.
+    pub kept: Vec<PathBuf>,
+    /// The changes that the setups have made outside their data directories.
+    pub layer: Layer,
+    /// The run begins no earlier than this time since the Unix epoch.
+    pub earliest_date: Duration,
+}
+
+impl Surroundings {
+    /// As in real time, the hosts share the project and the temporary files.
+    pub fn of_run(project: &Path) -> Surroundings {
+        Surroundings { shared: vec!["/tmp".into(), env::temp_dir(), project.to_owned()], ..Surroundings::default() }
+    }
+
+    /// A setup builds programs in the project, and fills the caches of its compiler.
+    pub fn of_setup(project: &Path) -> Surroundings {
+        let caches = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).or_else(|| Some(env::home_dir()?.join(".cache")));
+        Surroundings { real: caches.into_iter().chain([project.to_owned()]).collect(), ..Surroundings::default() }
+    }
+}

@@ -1,0 +1,49 @@
+//! Follows the files that a host changes in the shared directories. No power loss reaches them, so they are named.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{FileType, Stat};
+
+use crate::linux::calls::Call;
+use crate::linux::sandbox::views::Storage;
+use crate::linux::tracer::Tracer;
+
+#[derive(Default)]
+pub struct SharedFiles {
+    changed: BTreeSet<PathBuf>,
+    mapped: BTreeSet<PathBuf>,
+}
+
+#[derive(Clone, Copy)]
+pub enum Use {
+    Change,
+    /// The file may change at any later time.
+    Mapping,
+}
+
+impl SharedFiles {
+    /// See [`Supervisor::take_shared_changes`](crate::Supervisor::take_shared_changes).
+    pub fn take_changed(&mut self) -> Vec<PathBuf> {
+        std::mem::take(&mut self.changed).union(&self.mapped).filter(|path| path.is_file()).cloned().collect()
+    }
+}
+
+/// The path may be that of a descriptor.
+pub fn note_use(tracer: &mut Tracer, call: &Call, path: &Path, file: &Stat, kind: Use) {
+    let is_regular = FileType::from_raw_mode(file.st_mode) == FileType::RegularFile;
+    if !tracer.disks.is_mirrored || tracer.disks.holds(file) || !is_regular {
+        return;
+    }
+
+    if let Ok(path) = fs::canonicalize(path)
+        && tracer.views.storage_of(&path) == Storage::Shared
+    {
+        let files = &mut tracer.hosts[call.host].shared_files;
+        match kind {
+            Use::Change => files.changed.insert(path),
+            Use::Mapping => files.mapped.insert(path),
+        };
+    }
+}

@@ -1,0 +1,183 @@
+//! Ends a run that makes no progress, or that outgrows its machine.
+//!
+//! | checked | a run ends if |
+//! | --- | --- |
+//! | at each stop | a host stops again and again without completing a call |
+//! | after each slice | a host never rests |
+//! | after each turn | the files are too large |
+//! | ten times in a real second | a thread computes or sleeps without a stop, or its host uses too much memory |
+
+use std::collections::BTreeMap;
+
+use super::Tracer;
+use super::clock::{Nanos, SECOND};
+use crate::Error;
+use crate::linux::calls::machine::TOTAL_MEMORY;
+use crate::linux::sandbox::views::MOST_BYTES;
+use crate::linux::sys::descriptors::is_ready;
+use crate::linux::sys::tracee::Tid;
+use crate::linux::table;
+
+pub const TICK_MICROS: u64 = 100_000;
+
+/// A loop of calls costs a million stops for each simulated second.
+const LONGEST_BUSY_SECONDS: i64 = 2;
+const MOST_FRUITLESS_STOPS: u32 = 100_000;
+
+const FIRST_INTERRUPT_CENTIS: u64 = 15;
+const LONGEST_SPIN_SECONDS: u64 = 10;
+/// A thread that waits for a CPU or a disk does not count as sleeping, so load can't reach this limit.
+const LONGEST_SLEEP_TICKS: u32 = 100;
+
+/// A period in which a host always had a ready thread.
+#[derive(Default)]
+pub struct BusyPeriod {
+    cpu_time: Nanos,
+    /// An index of the journal's entries.
+    first_entry: Option<usize>,
+    /// The stops since the host last completed a call.
+    pub fruitless_stops: u32,
+}
+
+/// A stop after which a thread is where it was before.
+pub enum Fruitless {
+    Signal(i32),
+    Attempt { call: i64 },
+}
+
+/// The state of the watchdog while it waits for one stop.
+#[derive(Default)]
+pub struct Watch {
+    pub has_interrupted: bool,
+    /// The CPU time after which the thread is next interrupted, to see whether it spins.
+    interrupt_centis: Option<u64>,
+    first_cpu_centis: Option<u64>,
+    sleeping_ticks: u32,
+}
+
+impl Watch {
+    pub fn interrupting() -> Watch {
+        Watch { interrupt_centis: Some(FIRST_INTERRUPT_CENTIS), ..Watch::default() }
+    }
+}
+
+impl Tracer {
+    pub(super) fn count_fruitless_stop(&mut self, thread: Tid, stop: Fruitless) -> Result<(), Error> {
+        let period = &mut self.hosts[self.threads[&thread].host].busy_period;
+        period.fruitless_stops += 1;
+        if period.fruitless_stops < MOST_FRUITLESS_STOPS {
+            return Ok(());
+        }
+
+        let activity = match stop {
+            Fruitless::Signal(signal) => format!("gets signal {signal}"),
+            Fruitless::Attempt { call } => format!("tries `{}`", table::name(call)),
+        };
+        Err(self.stuck(thread, &format!("{activity} in an endless loop")))
+    }
+
+    fn stuck(&self, thread: Tid, activity: &str) -> Error {
+        Error::Unsupported(format!("a thread of `{}` that {activity}", self.program_name(thread)))
+    }
+
+    /// Adds a slice of a thread to the busy period of its host.
+    pub(super) fn extend_busy_period(&mut self, host: usize, thread: Tid, cpu_time: Nanos) -> Result<(), Error> {
+        let period = &mut self.hosts[host].busy_period;
+        let first_entry = *period.first_entry.get_or_insert(self.journal.entries.len());
+        period.cpu_time += cpu_time;
+        if period.cpu_time < LONGEST_BUSY_SECONDS * SECOND {
+            return Ok(());
+        }
+
+        let activity = self
+            .describe_commonest_call(host, first_entry)
+            .unwrap_or_else(|| format!("`{}` made no system call", self.program_name(thread)));
+        Err(Error::Unsupported(format!("a busy loop of {LONGEST_BUSY_SECONDS} simulated seconds, in which {activity}")))
+    }
+
+    fn describe_commonest_call(&self, host: usize, first_entry: usize) -> Option<String> {
+        let mut counts = BTreeMap::new();
+        for entry in self.journal.entries.iter().skip(first_entry).filter(|entry| usize::from(entry.host) == host) {
+            *counts.entry((entry.program_name, entry.call)).or_insert(0_u32) += 1;
+        }
+
+        let ((program, call), _) = counts.into_iter().max_by_key(|(_, count)| *count)?;
+        let program = &self.journal.program_names[usize::from(program)];
+        Some(format!("`{program}` mostly called `{}`", table::name(call.into())))
+    }
+
+    pub(super) fn check_files(&self) -> Result<(), Error> {
+        if self.views.are_overfull() {
+            return Err(Error::Unsupported(format!("more than {} GiB of files", MOST_BYTES >> 30)));
+        }
+        Ok(())
+    }
+
+    /// Called at each tick while a thread runs.
+    pub(super) fn check_thread(&self, thread: Tid, watch: &mut Watch) -> Result<(), Error> {
+        if is_ready(self.channel.stream(), libc::POLLRDHUP) {
+            return Err(Error::Failed("the run has ended".to_owned()));
+        }
+
+        let (Some(state), Some(usage)) = (self.threads.get(&thread), Usage::of(thread)) else { return Ok(()) };
+        self.check_memory(state.host)?;
+
+        let first = *watch.first_cpu_centis.get_or_insert(usage.cpu_centis);
+        if usage.cpu_centis >= first + 100 * LONGEST_SPIN_SECONDS {
+            return Err(self.stuck(thread, &format!("made no system call for {LONGEST_SPIN_SECONDS} CPU seconds")));
+        }
+
+        if let Some(due) = &mut watch.interrupt_centis
+            && usage.cpu_centis >= first + *due
+        {
+            *due *= 2;
+            watch.has_interrupted = thread.interrupt().is_ok();
+        }
+
+        watch.sleeping_ticks = if usage.is_sleeping { watch.sleeping_ticks + 1 } else { 0 };
+        if watch.sleeping_ticks >= LONGEST_SLEEP_TICKS {
+            let number = thread.proc_text("syscall").split(' ').next().and_then(|number| number.parse().ok());
+            let call = table::name(number.unwrap_or(-1));
+            return Err(self.stuck(thread, &format!("waits for the real machine in {call}")));
+        }
+        Ok(())
+    }
+
+    /// Shared memory counts once, with the process that has touched most of it.
+    fn check_memory(&self, host: usize) -> Result<(), Error> {
+        let mut own_kib = 0;
+        let mut shared_kib = 0;
+        for process in self.processes_of(host) {
+            let status = process.proc_text("status");
+            own_kib += size_in_kib(&status, "RssAnon:");
+            shared_kib = size_in_kib(&status, "RssShmem:").max(shared_kib);
+        }
+
+        if own_kib + shared_kib > TOTAL_MEMORY >> 10 {
+            return Err(Error::Unsupported(format!("a host that uses more than {} GiB of memory", TOTAL_MEMORY >> 30)));
+        }
+        Ok(())
+    }
+}
+
+fn size_in_kib(status: &str, label: &str) -> i64 {
+    let size = status.lines().find_map(|line| line.strip_prefix(label)?.strip_suffix("kB"));
+    size.and_then(|size| size.trim().parse().ok()).unwrap_or(0)
+}
+
+struct Usage {
+    is_sleeping: bool,
+    cpu_centis: u64,
+}
+
+impl Usage {
+    fn of(thread: Tid) -> Option<Usage> {
+        let text = thread.proc_text("stat");
+        let mut fields = text.rsplit_once(") ")?.1.split(' ');
+
+        let is_sleeping = fields.next()? == "S";
+        let user: u64 = fields.nth(10)?.parse().ok()?;
+        let system: u64 = fields.next()?.parse().ok()?;
+        Some(Usage { is_sleeping, cpu_centis: user + system })
+    }
+}
