@@ -56,7 +56,7 @@ const CAMPAIGN: [&str; 2] = ["--for", "10m"];
 const RIGHTS_TO_SIMULATE: [&str; 3] = [
     "\nhostUsers: false",
     "\nsecurityContext:\n  procMount: Unmasked\n  seccompProfile: {type: Unconfined}\n  appArmorProfile: {type: Unconfined}",
-    "\n# --simulate needs namespaces. A job can't grant them: a runner with Docker needs `privileged = true`.",
+    "\n# --simulate needs namespaces. The runner's `security_opt` grants them: see \"Containers\" in the manual.",
 ];
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
