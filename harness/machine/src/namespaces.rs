@@ -41,7 +41,8 @@ impl Namespaces {
             ids
         };
 
-        let mapping = Right::Privileges("mapping the user's id").denied();
+        let [(_, user), _] = ids;
+        let mapping = if user == 0 { Right::MappingRoot } else { Right::Privileges("mapping the user's id") }.denied();
         fs::write("/proc/self/setgroups", "deny").map_err(&mapping)?;
         for (map, id) in ids {
             fs::write(format!("/proc/self/{map}"), format!("{} {id} 1", if id == 0 { NOBODY } else { id }))

@@ -12,6 +12,8 @@ pub enum Right {
     UserNamespaces,
     /// The privileges that a process has within its own user namespace.
     Privileges(&'static str),
+    /// Only root needs a capability to map its id.
+    MappingRoot,
     Mounts,
     Proc,
     Tracing,
@@ -34,6 +36,7 @@ impl Right {
         match self {
             Right::Call(_) => WITH_PROFILE.to_owned(),
             Right::UserNamespaces | Right::Privileges(_) => format!("{ON_UBUNTU}; {WITH_PROFILE}"),
+            Right::MappingRoot => format!("a container needs `--user` or `--cap-add SETFCAP`; {ON_UBUNTU}"),
             Right::Mounts => format!("{ON_UBUNTU}; {WITH_PROFILE}, and `--security-opt apparmor=unconfined`"),
             Right::Proc => {
                 "a container needs a /proc without masks: `--security-opt systempaths=unconfined` in Docker, \
@@ -53,6 +56,7 @@ impl fmt::Display for Right {
             Right::Call(name) => write!(formatter, "the system call {name}"),
             Right::UserNamespaces => formatter.write_str("the system call unshare for a user namespace"),
             Right::Privileges(step) => write!(formatter, "{step} in a user namespace"),
+            Right::MappingRoot => formatter.write_str("mapping root's id in a user namespace"),
             Right::Mounts => formatter.write_str("the system call mount in a user namespace"),
             Right::Proc => formatter.write_str("a new mount of /proc"),
             Right::Tracing => formatter.write_str("the system call ptrace"),
@@ -72,6 +76,9 @@ impl Denied {
 
 impl fmt::Display for Denied {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{} is not allowed: {} ({})", self.right, self.error, self.right.remedy())
+        // Only a seccomp profile makes a call look absent.
+        let is_filtered = self.error.kind() == io::ErrorKind::Unsupported;
+        let remedy = if is_filtered { WITH_PROFILE.to_owned() } else { self.right.remedy() };
+        write!(formatter, "{} is not allowed: {} ({remedy})", self.right, self.error)
     }
 }

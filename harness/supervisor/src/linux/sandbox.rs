@@ -33,6 +33,8 @@ pub fn enter(start: Start) -> Result<Views, Error> {
 
     process::disable_address_randomization().needing(Right::Call("personality"))?;
     process::check_seccomp().needing(Right::Call("seccomp"))?;
+    process::check_copying(libc::SYS_process_vm_readv).needing(Right::Call("process_vm_readv"))?;
+    process::check_copying(libc::SYS_process_vm_writev).needing(Right::Call("process_vm_writev"))?;
     configure_process().context("configuring the supervisor process")?;
 
     Views::new(namespaces, start)

@@ -34,6 +34,12 @@ pub fn check_seccomp() -> Result<()> {
     unsafe { syscall(SYS_seccomp, [SECCOMP_GET_ACTION_AVAIL as usize, 0, &raw const action as usize]) }.map(drop)
 }
 
+/// Fails if this call, which copies memory between processes, is not allowed.
+pub fn check_copying(call: c_long) -> Result<()> {
+    // SAFETY: with empty vectors, the call touches no memory.
+    unsafe { syscall(call, [0; 6]) }.map(drop)
+}
+
 /// Makes the blocking calls of this process fail with `EINTR` at regular intervals.
 pub fn start_ticks(interval_micros: u64) -> Result<()> {
     extern "C" fn ignore(_: c_int, _: *mut siginfo_t, _: *mut c_void) {}
