@@ -10,34 +10,38 @@ def send(stream: BufferedRWPair, *lines: str) -> None:
     stream.flush()
 
 
-def receive(stream: BufferedRWPair, *expected: str) -> str:
-    """Return the body of the next response, which is empty if it has none."""
+def receive(stream: BufferedRWPair, *expected: str) -> bytes:
+    """Return the body of the next response with its line end, or nothing if it has no body."""
     status, *numbers = stream.readline().decode().split()
     if status not in expected:
         raise ValueError(status)
     if status not in ("OK", "FOUND"):
-        return ""
+        return b""
 
-    body = stream.read(int(numbers[-1]))
-    if stream.read(2) != b"\r\n":
+    size = int(numbers[-1]) + 2
+    body = stream.read(size)
+    if len(body) < size:
         raise ValueError("truncated response")
-    return body.decode()
+    return body
 
 
 def read(stream: BufferedRWPair) -> list[int]:
     """No command lists the jobs, so peek at ascending ids until all are found."""
     send(stream, "stats-tube default")
-    count = int(receive(stream, "OK").partition("current-jobs-ready:")[2].split()[0])
+    count = int(receive(stream, "OK").partition(b"current-jobs-ready:")[2].split()[0])
 
-    elements: list[int] = []
+    jobs: list[bytes] = []
     first = 1
-    while len(elements) < count:
+    while len(jobs) < count:
         ids = range(first, first + count)
         send(stream, *(f"peek {job}" for job in ids))
         bodies = [receive(stream, "FOUND", "NOT_FOUND") for _ in ids]
-        elements += [int(body) for body in bodies if body]
+        jobs += [body for body in bodies if body]
         first = ids.stop
-    return elements
+
+    # The binlog has no checksum, so a torn put returns as a job that ends in zeros.
+    # Skipping it hides no loss: an acknowledged element would be missing from the read.
+    return [int(job) for job in jobs if job.endswith(b"\r\n")]
 
 
 def perform(request: Message) -> list[int] | None:

@@ -400,6 +400,7 @@ fn handle_interrupts(out: Option<&Path>) {
     let out = out.map(Path::to_owned);
     on_interrupt(move || {
         if INTERRUPTED.swap(true, Ordering::SeqCst) {
+            out.as_deref().into_iter().for_each(real::keep_logs_of_open_runs);
             std::process::exit(STATUS_OF_INTERRUPT);
         }
         // Runs that take longer are repeated by `--resume`. The journal holds all finished ones.

@@ -38,14 +38,15 @@ pub fn valid_from(project: &Path, recipes: &[Recipe]) -> Duration {
     *KNOWN.lock().unwrap_or_else(PoisonError::into_inner).entry(project.to_owned()).or_insert_with(search)
 }
 
-/// The absolute paths in the commands, variables and files of a node.
+/// The absolute paths in the commands, variables and files of a node. Anyone may put a file into a temporary folder.
 fn named_paths(recipe: &Recipe) -> Vec<PathBuf> {
     let programs = recipe.servers.iter().chain(&recipe.setup).chain(&recipe.client);
     let texts =
         programs.flat_map(|program| program.words.iter().chain(program.env.values())).chain(recipe.files.values());
 
     let words = texts.flat_map(|text| text.split(|c: char| c.is_whitespace() || "=:,;'\"".contains(c)));
-    words.filter(|word| word.starts_with('/')).map(PathBuf::from).collect()
+    let temporary = ["/tmp".into(), "/var/tmp".into(), std::env::temp_dir()];
+    words.map(PathBuf::from).filter(|path| path.is_absolute() && !temporary.contains(path)).collect()
 }
 
 fn collect(path: &Path, depth: usize, files: &mut Vec<PathBuf>) {

@@ -12,9 +12,11 @@ use std::sync::{Mutex, PoisonError};
 use rustix::fs::{Access, access};
 use rustix::process::{getegid, geteuid};
 
+use super::sandbox::views::slow_points;
+
 /// This reaches `/var/lib/NAME`. Searching all of `/usr` takes seconds.
 const DEPTH: usize = 3;
-const MOST_VISITED: usize = 4_000;
+const MOST_VISITED: usize = 1_000;
 const OF_KERNEL: [&str; 3] = ["/dev", "/proc", "/sys"];
 
 /// The directories that each layer has from the start: the shared ones, the home, and those near them or the root
@@ -33,7 +35,15 @@ pub fn adopted(shared: &[PathBuf]) -> Vec<PathBuf> {
     all
 }
 
+/// Each subdirectory has a budget of its own, so that a large one does not keep the search from the others.
 fn search(top: &Path) -> Vec<PathBuf> {
+    let mut skipped = slow_points().unwrap_or_default();
+    skipped.extend(OF_KERNEL.map(PathBuf::from));
+
+    subdirectories(top, &skipped).into_iter().flat_map(|branch| search_branch(branch, &skipped)).collect()
+}
+
+fn search_branch(branch: PathBuf, skipped: &[PathBuf]) -> Vec<PathBuf> {
     struct Visit {
         directory: PathBuf,
         depth: usize,
@@ -41,14 +51,14 @@ fn search(top: &Path) -> Vec<PathBuf> {
     }
 
     let mut found = Vec::new();
-    let mut queue = VecDeque::from([Visit { directory: top.to_owned(), depth: 0, is_below_foreign: false }]);
+    let mut queue = VecDeque::from([Visit { directory: branch, depth: 1, is_below_foreign: false }]);
     for _ in 0..MOST_VISITED {
         let Some(Visit { directory, depth, is_below_foreign }) = queue.pop_front() else { break };
 
-        let is_foreign = is_below_foreign || depth > 0 && has_other_owner(&directory);
+        let is_foreign = is_below_foreign || has_other_owner(&directory);
         if depth < DEPTH {
             let visit = |directory| Visit { directory, depth: depth + 1, is_below_foreign: is_foreign };
-            queue.extend(subdirectories(&directory).into_iter().map(visit));
+            queue.extend(subdirectories(&directory, skipped).into_iter().map(visit));
         }
         if is_foreign && access(&directory, Access::WRITE_OK).is_ok() {
             found.push(directory);
@@ -61,12 +71,12 @@ fn has_other_owner(path: &Path) -> bool {
     path.symlink_metadata().is_ok_and(|status| status.uid() != geteuid().as_raw() || status.gid() != getegid().as_raw())
 }
 
-fn subdirectories(directory: &Path) -> Vec<PathBuf> {
+fn subdirectories(directory: &Path, skipped: &[PathBuf]) -> Vec<PathBuf> {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     let directories = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
 
     let mut paths: Vec<PathBuf> = directories.map(|entry| entry.path()).collect();
-    paths.retain(|path| !OF_KERNEL.iter().any(|own| path == Path::new(own)));
+    paths.retain(|path| !skipped.contains(path));
     paths.sort();
     paths
 }

@@ -1,8 +1,8 @@
 //! The parts of the real machine that a simulated run is set into.
 
-use std::env;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use std::{env, fs};
 
 use shakedown_supervisor::files::Layer;
 
@@ -26,9 +26,18 @@ impl Surroundings {
         Surroundings { shared: vec!["/tmp".into(), env::temp_dir(), project.to_owned()], ..Surroundings::default() }
     }
 
-    /// A setup builds programs in the project, and fills the caches of its compiler.
+    /// A setup builds programs in the project, and fills the caches of its compiler. A folder that holds the home is
+    /// no project.
     pub fn of_setup(project: &Path) -> Surroundings {
-        let caches = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).or_else(|| Some(env::home_dir()?.join(".cache")));
-        Surroundings { real: caches.into_iter().chain([project.to_owned()]).collect(), ..Surroundings::default() }
+        let home = env::home_dir().and_then(|home| home.canonicalize().ok());
+        let caches = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).or_else(|| Some(home.as_ref()?.join(".cache")));
+        if let Some(caches) = &caches {
+            // Without it, each run would copy the caches to each host.
+            _ = fs::create_dir(caches);
+        }
+
+        let mut real: Vec<PathBuf> = caches.into_iter().chain(project.canonicalize()).collect();
+        real.retain(|directory| !home.as_ref().is_some_and(|home| home.starts_with(directory)));
+        Surroundings { real, ..Surroundings::default() }
     }
 }

@@ -155,26 +155,29 @@ pub fn resize(tracer: &mut Tracer, call: &mut Call) -> Handled {
 /// Files are in memory. So an allocation on a disk only sets the length, and a zeroed range is a hole.
 pub fn allocate(tracer: &mut Tracer, call: &mut Call, file: Descriptor, mode: i32, start: u64, length: u64) -> Handled {
     let end = start.saturating_add(length);
-    let is_zeroing = mode & !FALLOC_FL_KEEP_SIZE == FALLOC_FL_ZERO_RANGE;
-    let is_reserving = mode & !FALLOC_FL_KEEP_SIZE == 0 && tracer.disks.holds(&file.status) && length > 0;
+    let kind = mode & !FALLOC_FL_KEEP_SIZE;
+    let least_length = if mode & FALLOC_FL_KEEP_SIZE == 0 { end } else { 0 };
 
-    if is_zeroing || is_reserving {
+    if kind == 0 && tracer.disks.holds(&file.status) && length > 0 {
         tracer.disks.check_room(&file, end as usize)?;
-        if is_zeroing {
-            rustix::fs::fallocate(&file.file, FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE, start, length)?;
-        }
-
-        let least = if mode & FALLOC_FL_KEEP_SIZE == 0 { end } else { 0 };
-        call.replace(SYS_ftruncate, &[file.number as u64, least.max(file.status.st_size as u64)]);
+        return reserve(tracer, call, &file, end, least_length);
     }
 
+    let outcome = if kind == FALLOC_FL_ZERO_RANGE {
+        tracer.disks.check_room(&file, end as usize)?;
+        rustix::fs::fallocate(&file.file, FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE, start, length)?;
+        reserve(tracer, call, &file, end, least_length)?
+    } else {
+        resize(tracer, call)?
+    };
+    tracer.disks.reread(&file.path(), start as usize..end as usize)?;
+    Ok(outcome)
+}
+
+fn reserve(tracer: &mut Tracer, call: &mut Call, file: &Descriptor, end: u64, least_length: u64) -> Handled {
+    call.replace(SYS_ftruncate, &[file.number as u64, least_length.max(file.status.st_size as u64)]);
     let outcome = resize(tracer, call)?;
-    if is_zeroing || is_reserving {
-        tracer.disks.reserve(&file.status, end as usize);
-    }
-    if !is_reserving {
-        tracer.disks.reread(&file.path(), start as usize..end as usize)?;
-    }
+    tracer.disks.reserve(&file.status, end as usize);
     Ok(outcome)
 }
 

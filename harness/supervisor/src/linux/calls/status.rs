@@ -4,11 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::mem::offset_of;
-use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 use std::time::Duration;
 
-use rustix::fs::{MemfdFlags, Stat, fstat};
+use rustix::fs::Stat;
 
 use super::{Call, Handled, Outcome};
 use crate::linux::sandbox::views::{DISKS, REPORTED};
@@ -53,8 +52,6 @@ pub struct Inodes {
     pub has_fifos: bool,
     /// The files that have changed since their last sync began.
     pub dirty: BTreeSet<Inode>,
-    /// The file systems whose inode numbers depend on other processes of the machine.
-    volatile_devices: [u64; 4],
     devices: BTreeMap<u64, u64>,
     numbers: BTreeMap<Inode, u64>,
     times: BTreeMap<Inode, Times>,
@@ -66,9 +63,6 @@ impl Inodes {
     pub fn new() -> io::Result<Inodes> {
         // `/proc` is the first file system that the run has mounted.
         let proc = rustix::fs::stat("/proc")?;
-        let pipe = fstat(io::pipe()?.0)?;
-        let socket = fstat(UnixDatagram::unbound()?)?;
-        let memory = fstat(rustix::fs::memfd_create("", MemfdFlags::empty())?)?;
 
         Ok(Inodes {
             proc_device: proc.st_dev,
@@ -76,7 +70,6 @@ impl Inodes {
             disk_device: rustix::fs::stat(DISKS)?.st_dev,
             has_fifos: false,
             dirty: BTreeSet::new(),
-            volatile_devices: [proc, pipe, socket, memory].map(|status| status.st_dev),
             devices: BTreeMap::new(),
             numbers: BTreeMap::new(),
             times: BTreeMap::new(),
@@ -112,18 +105,9 @@ impl Inodes {
         }
     }
 
-    fn shown_inode(&mut self, inode: Inode, mode: u32) -> Inode {
-        /// No file in memory has a number this high.
-        const FIRST_DIRECTORY: u64 = 1 << 40;
-
-        let number = if self.volatile_devices.contains(&inode.device) {
-            ordinal(&mut self.numbers, inode)
-        } else if mode & libc::S_IFMT == libc::S_IFDIR && inode.device != self.disk_device {
-            // Overlays number their directories from a counter of the whole machine.
-            FIRST_DIRECTORY + ordinal(&mut self.numbers, inode)
-        } else {
-            inode.number
-        };
+    /// Only the numbers of the disks are independent of the real machine.
+    fn shown_inode(&mut self, inode: Inode) -> Inode {
+        let number = if inode.device == self.disk_device { inode.number } else { ordinal(&mut self.numbers, inode) };
         Inode { device: libc::makedev(0, ordinal(&mut self.devices, inode.device) as u32), number }
     }
 }
@@ -164,7 +148,7 @@ pub fn stat(tracer: &mut Tracer, call: &mut Call) -> Handled {
 
     let real = Inode { device: fields.get(offset_of!(Layout, st_dev)), number: fields.get(offset_of!(Layout, st_ino)) };
     let mode = fields.get(offset_of!(Layout, st_mode)) as u32;
-    let shown = tracer.inodes.shown_inode(real, mode);
+    let shown = tracer.inodes.shown_inode(real);
     fields.set(offset_of!(Layout, st_dev), shown.device);
     fields.set(offset_of!(Layout, st_ino), shown.number);
 
@@ -188,7 +172,7 @@ pub fn statx(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let device = libc::makedev(major_and_minor as u32, (major_and_minor >> 32) as u32);
     let real = Inode { device, number: fields.get(offset_of!(Layout, stx_ino)) };
     let mode = fields.get(offset_of!(Layout, stx_mode)) as u32;
-    let shown = tracer.inodes.shown_inode(real, mode);
+    let shown = tracer.inodes.shown_inode(real);
     fields.set(offset_of!(Layout, stx_dev_major), u64::from(libc::minor(shown.device)) << 32);
     fields.set(offset_of!(Layout, stx_ino), shown.number);
     fields.set(offset_of!(Layout, stx_mnt_id), 1);

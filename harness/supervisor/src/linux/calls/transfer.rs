@@ -6,6 +6,7 @@ use libc::*;
 use rustix::fs::{FileType, SeekFrom};
 use rustix::io::Errno;
 
+use super::disks::Source;
 use super::machine::{MOST_RANDOM_BYTES, proc_files, refuse};
 use super::network::{traffic, unix};
 use super::{Call, Descriptor, Failure, Handled, Outcome, Restart, blocking, disks, timers};
@@ -96,8 +97,8 @@ fn send_real(tracer: &mut Tracer, call: &mut Call, descriptor: Descriptor, messa
     if call.is_first_attempt() {
         call.note_written(&message.gather(0, HASHED_BYTES)?);
     }
-    if matches!(call.number, SYS_pwrite64 | SYS_pwritev) {
-        let offset = call.arguments[3];
+    let offset = matches!(call.number, SYS_pwrite64 | SYS_pwritev).then_some(call.arguments[3]);
+    if let Some(offset) = offset {
         call.note_written(&offset.to_ne_bytes());
     }
     if let Some(receiver) = message.receiver()? {
@@ -106,7 +107,7 @@ fn send_real(tracer: &mut Tracer, call: &mut Call, descriptor: Descriptor, messa
 
     match descriptor.kind() {
         _ if descriptor.status.st_dev == tracer.inodes.reports_device => report(tracer, call, message),
-        FileType::RegularFile => disks::write(tracer, call, &descriptor, Some(message)),
+        FileType::RegularFile => disks::write(tracer, call, &descriptor, Source::Memory { message, offset }),
         _ if call.is_first_attempt() && !message.may_wait(&descriptor) => Ok(Outcome::Pass),
         FileType::Fifo if message.length() <= PIPE_BUF && is_ready(&descriptor.file, POLLOUT) => Ok(Outcome::Pass),
         FileType::Fifo | FileType::Socket if call.number != SYS_sendmmsg => {
@@ -184,7 +185,7 @@ pub fn send_file(tracer: &mut Tracer, call: &mut Call) -> Handled {
             keep_partial_result(call, outcome)
         }
         None if target.kind() == FileType::RegularFile && target.status.st_dev != tracer.inodes.reports_device => {
-            disks::write(tracer, call, &target, None)
+            disks::write(tracer, call, &target, Source::File { count: call.arguments[3] as usize })
         }
         // An attempt would give up before its first byte. Programs fall back to `write`.
         None => refuse::<EINVAL>(tracer, call),

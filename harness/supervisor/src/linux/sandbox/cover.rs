@@ -4,7 +4,7 @@
 //! the layer, entry by entry. Whatever gets no overlay in the end is read-only.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
+use std::fs::{self, File, Metadata};
 use std::io;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
@@ -35,11 +35,18 @@ impl Cover<'_> {
     }
 
     fn cover(&self, real: &Path) -> io::Result<()> {
-        let Ok(status) = real.symlink_metadata() else { return Ok(()) };
         if self.left_out.iter().any(|path| path == real) {
             return Ok(());
         }
 
+        match real.symlink_metadata().map(|status| self.cover_entry(real, &status)) {
+            // Other processes remove their temporary files at any time.
+            Ok(Err(error)) if real.symlink_metadata().is_ok() => Err(error),
+            _ => Ok(()),
+        }
+    }
+
+    fn cover_entry(&self, real: &Path, status: &Metadata) -> io::Result<()> {
         // After a reboot, the layer has these entries already. Sockets, FIFOs and devices lead to the real machine.
         let own = below(self.layer, real);
         if status.is_symlink() {
@@ -55,7 +62,7 @@ impl Cover<'_> {
 
     fn cover_directory(&self, real: &Path) -> io::Result<()> {
         if self.mounts.below(real).next().is_some() {
-            return self.entries(real).iter().try_for_each(|entry| self.cover(entry));
+            return self.rebuild(real);
         }
         if self.mounts.is_automatic(real) || access(real, Access::EXEC_OK).is_err() {
             return Ok(());
@@ -65,8 +72,14 @@ impl Cover<'_> {
         let work = self.new_work_directory()?;
         match self.mounts.overlay(real, &below(self.layer, real), &work, &target) {
             Ok(()) => Ok(()),
+            // A mount would hide those paths.
+            Err(_) if self.left_out.iter().any(|path| path.starts_with(real)) => self.rebuild(real),
             Err(_) => self.mounts.bind_read_only(real, &target),
         }
+    }
+
+    fn rebuild(&self, directory: &Path) -> io::Result<()> {
+        self.entries(directory).iter().try_for_each(|entry| self.cover(entry))
     }
 
     /// A directory that can't be listed still has the entries that lead to known paths.

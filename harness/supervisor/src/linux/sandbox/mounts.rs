@@ -18,15 +18,22 @@ pub struct Mounts {
 
 struct RealMount {
     point: PathBuf,
-    /// True if opening it would make a daemon mount something.
-    is_automatic: bool,
+    kind: String,
+}
+
+/// Opening a mount of this kind makes a daemon mount something.
+const AUTOMATIC: &str = "autofs";
+
+/// The points of the mounts at which a call may wait for a daemon or another machine.
+pub fn slow_points() -> io::Result<Vec<PathBuf>> {
+    let is_slow =
+        |mount: &RealMount| [AUTOMATIC, "cifs", "fuse.", "nfs", "smb"].iter().any(|kind| mount.kind.starts_with(kind));
+    Ok(RealMount::all()?.into_iter().filter(is_slow).map(|mount| mount.point).collect())
 }
 
 impl Mounts {
     pub fn new(namespaces: Namespaces) -> io::Result<Mounts> {
-        let table = fs::read("/proc/self/mounts")?;
-        let real = table.split(|byte| *byte == b'\n').filter_map(RealMount::parse).collect();
-        Ok(Mounts { namespaces, real })
+        Ok(Mounts { namespaces, real: RealMount::all()? })
     }
 
     /// The points of the real mounts strictly below a directory.
@@ -36,7 +43,7 @@ impl Mounts {
     }
 
     pub fn is_automatic(&self, directory: &Path) -> bool {
-        self.real.iter().rfind(|mount| mount.point == directory).is_some_and(|mount| mount.is_automatic)
+        self.real.iter().rfind(|mount| mount.point == directory).is_some_and(|mount| mount.kind == AUTOMATIC)
     }
 
     /// Mounts a new file system on a directory, which may be missing.
@@ -86,11 +93,15 @@ pub fn path_of(file: &OwnedFd) -> String {
 }
 
 impl RealMount {
+    fn all() -> io::Result<Vec<RealMount>> {
+        Ok(fs::read("/proc/self/mounts")?.split(|byte| *byte == b'\n').filter_map(RealMount::parse).collect())
+    }
+
     /// See fstab(5).
     fn parse(line: &[u8]) -> Option<RealMount> {
         let mut fields = line.split(|byte| *byte == b' ').skip(1);
         let point = unescaped(fields.next()?)?;
-        Some(RealMount { point, is_automatic: fields.next()? == b"autofs" })
+        Some(RealMount { point, kind: String::from_utf8_lossy(fields.next()?).into() })
     }
 }
 

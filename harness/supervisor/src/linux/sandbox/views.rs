@@ -24,7 +24,7 @@ use shakedown_machine::rights::Right;
 use super::cover::Cover;
 use super::layers::{below, create_directory, truncate_all};
 use super::mounts::Mounts;
-pub use super::mounts::{open_path, path_of};
+pub use super::mounts::{open_path, path_of, slow_points};
 pub use super::system::cpu_list;
 use super::{current, system};
 use crate::files::{Layer, Name, create_numbered};

@@ -1,6 +1,7 @@
 //! Records everything that a program asks for and does not get, so that no failure of it is blamed on the program alone.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use rustix::io::Errno;
 
@@ -9,12 +10,13 @@ use crate::linux::calls::{Call, Failure, files};
 use crate::linux::table;
 use crate::{Gap, GapKind};
 
-/// A program that tries ever new paths must not fill the memory.
-const MOST_GAPS: usize = 200;
+/// A program that tries ever new options must not fill the memory.
+const MOST_OF_A_KIND: usize = 200;
 
 /// The gaps that the programs of one host have met.
 #[derive(Default)]
 pub struct Gaps {
+    /// Without their examples.
     known: BTreeSet<Gap>,
     new: Vec<Gap>,
 }
@@ -23,27 +25,34 @@ impl Gaps {
     pub fn take_new(&mut self) -> Vec<Gap> {
         std::mem::take(&mut self.new)
     }
+
+    /// `example` is the first file that has met the gap.
+    fn note(&mut self, gap: Gap, example: Option<&Path>) {
+        let is_new = !self.known.contains(&gap)
+            && self.known.iter().filter(|known| known.kind == gap.kind).count() < MOST_OF_A_KIND;
+        if is_new {
+            let what = example.map_or_else(|| gap.what.clone(), |file| format!("{} at {}", gap.what, file.display()));
+            self.new.push(Gap { what, ..gap.clone() });
+            self.known.insert(gap);
+        }
+    }
 }
 
 impl Tracer {
     /// Fails a call that would work on a real machine. `what` is a noun phrase.
     pub fn refuse(&mut self, call: &Call, what: String, error: Errno) -> Failure {
-        self.note_gap(call, what, GapKind::Refused);
+        self.note_gap(call, what, GapKind::Refused, None);
         error.into()
     }
 
     /// Records that a call succeeds without its effect, or with made-up values.
     pub fn note_stub(&mut self, call: &Call, what: String) {
-        self.note_gap(call, what, GapKind::Stubbed);
+        self.note_gap(call, what, GapKind::Stubbed, None);
     }
 
-    fn note_gap(&mut self, call: &Call, what: String, kind: GapKind) {
+    fn note_gap(&mut self, call: &Call, what: String, kind: GapKind, example: Option<&Path>) {
         let gap = Gap { program: self.program_name(call.thread).to_owned(), what, kind };
-
-        let gaps = &mut self.hosts[call.host].gaps;
-        if gaps.known.len() < MOST_GAPS && gaps.known.insert(gap.clone()) {
-            gaps.new.push(gap);
-        }
+        self.hosts[call.host].gaps.note(gap, example);
     }
 
     /// Records the errors of the kernel that come from our overlays and our file systems in memory.
@@ -53,12 +62,13 @@ impl Tracer {
             Some(Errno::OVERFLOW) => "it or a parent belongs to another user or group",
             Some(Errno::XDEV) => "it would move between layers or file systems",
             Some(Errno::OPNOTSUPP | Errno::NOSPC) => "files are in memory here",
+            Some(Errno::IO) => "before Linux 6.6, an overlay in memory can't replace a real directory",
             _ => return,
         };
 
         if let Some(file) = files::subject(call) {
-            let what = format!("`{}` of {} ({reason})", table::name(call.number), file.display());
-            self.note_gap(call, what, GapKind::Refused);
+            let what = format!("`{}` ({reason})", table::name(call.number));
+            self.note_gap(call, what, GapKind::Refused, Some(&file));
         }
     }
 }

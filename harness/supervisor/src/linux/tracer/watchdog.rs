@@ -143,17 +143,15 @@ impl Tracer {
         Ok(())
     }
 
-    /// Shared memory counts once, with the process that has touched most of it.
     fn check_memory(&self, host: usize) -> Result<(), Error> {
-        let mut own_kib = 0;
-        let mut shared_kib = 0;
-        for process in self.processes_of(host) {
-            let status = process.proc_text("status");
-            own_kib += size_in_kib(&status, "RssAnon:");
-            shared_kib = size_in_kib(&status, "RssShmem:").max(shared_kib);
-        }
+        let processes = self.processes_of(host);
+        let exceeds = |file, label| {
+            let kib: i64 = processes.iter().map(|process| size_in_kib(&process.proc_text(file), label)).sum();
+            kib > TOTAL_MEMORY >> 10
+        };
 
-        if own_kib + shared_kib > TOTAL_MEMORY >> 10 {
+        // The first sum is cheap, but it counts a shared page for each process.
+        if exceeds("status", "VmRSS:") && exceeds("smaps_rollup", "Pss:") {
             return Err(Error::Unsupported(format!("a host that uses more than {} GiB of memory", TOTAL_MEMORY >> 30)));
         }
         Ok(())

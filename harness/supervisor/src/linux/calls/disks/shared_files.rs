@@ -38,7 +38,7 @@ pub fn note_use(tracer: &mut Tracer, call: &Call, path: &Path, file: &Stat, kind
     }
 
     if let Ok(path) = fs::canonicalize(path)
-        && tracer.views.storage_of(&path) == Storage::Shared
+        && matches!(tracer.views.storage_of(&path), Storage::Shared | Storage::Kept)
     {
         let files = &mut tracer.hosts[call.host].shared_files;
         match kind {

@@ -21,18 +21,33 @@ pub struct Write<'a> {
     pub is_synchronous: bool,
 }
 
-/// Handles a call that writes to a regular file. `sendfile` has no message.
-pub fn write(tracer: &mut Tracer, call: &mut Call, file: &Descriptor, message: Option<&Message>) -> Handled {
-    // This is an offset for `pwrite`, and a count for `sendfile`.
-    let fourth = call.arguments[3];
-    let offset = matches!(call.number, SYS_pwrite64 | SYS_pwritev).then_some(fourth);
-    let wanted = message.map_or(fourth as usize, Message::length);
+/// The origin of the bytes of a write.
+#[derive(Clone, Copy)]
+pub enum Source<'a> {
+    Memory {
+        message: &'a Message,
+        offset: Option<u64>,
+    },
+    /// That of `sendfile`.
+    File {
+        count: usize,
+    },
+}
+
+/// Handles a call that writes to a regular file.
+pub fn write(tracer: &mut Tracer, call: &mut Call, file: &Descriptor, source: Source<'_>) -> Handled {
+    const COUNT_OF_SENDFILE: usize = 3;
+
+    let (message, offset, wanted) = match source {
+        Source::Memory { message, offset } => (Some(message), offset, message.length()),
+        Source::File { count } => (None, None, count),
+    };
     let write = Write::begin(tracer, call, file, offset, wanted)?;
 
     let length = match message {
         Some(message) if write.most < wanted => write.perform_here(call, message)?,
         None if write.most < wanted => {
-            call.replace_argument(3, write.most as u64);
+            call.replace_argument(COUNT_OF_SENDFILE, write.most as u64);
             tracer.perform(call)? as usize
         }
         _ if write.is_synchronous || tracer.disks.mirrors(&file.status) => tracer.perform(call)? as usize,
