@@ -194,8 +194,10 @@ pub fn alarm(tracer: &mut Tracer, call: &mut Call) -> Handled {
 }
 
 pub fn interval_timer(tracer: &mut Tracer, call: &mut Call, which: i32) -> Handled {
-    if which != ITIMER_REAL {
-        tracer.note_stub(call, CPU_TIMER.to_owned());
+    match which {
+        ITIMER_REAL => {}
+        ITIMER_VIRTUAL | ITIMER_PROF => tracer.note_stub(call, CPU_TIMER.to_owned()),
+        _ => return Err(Errno::INVAL.into()),
     }
     let timer = tracer.hosts[call.host].timers.interval_timer(call.process, which);
 
