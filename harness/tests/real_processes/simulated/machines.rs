@@ -22,7 +22,7 @@ fn with_key(project: Project, key: &str) -> Project {
 #[test]
 #[ignore = "needs Python and namespaces"]
 fn a_setup_builds_in_the_project_and_changes_no_other_real_file() {
-    let outside = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let outside = tempfile::tempdir_in("/var/tmp").unwrap();
     let [precious, built] = ["precious", "built"].map(|name| outside.path().join(name));
     fs::write(&precious, "").unwrap();
 

@@ -138,10 +138,10 @@ impl Content {
     pub(super) fn lose_power(&mut self, appends: Appends, chance: &mut Xoshiro256PlusPlus) -> u64 {
         // Each power loss has its own rate, so that sometimes nearly everything survives and sometimes nothing.
         let mut rate = if self.unsynced.is_empty() { 0.0 } else { chance.random_range(0.0..1.0) };
-        let is_length_first = appends == Appends::MayLeaveZeros && chance.random_ratio(2, 3);
-        if is_length_first && self.grow_before_data(chance) {
-            // A length is ahead only if the data is late, so less of that survives.
-            rate *= rate;
+        // Half of all cases are the classic one, a tail of nothing but zeros. A rate alone would make that rare.
+        let is_length_first = appends == Appends::MayLeaveZeros && chance.random_ratio(3, 4);
+        if is_length_first && self.grow_before_data(chance) && chance.random_ratio(2, 3) {
+            rate = 0.0;
         }
 
         let mut lost = if self.has_sectors { self.tear_sectors(rate, chance) } else { self.tear_bytes(rate, chance) };
