@@ -74,9 +74,9 @@ pub trait Nodes {
         None
     }
 
-    /// A line on all that the simulation has refused or stubbed on one node, after a line break. It may be empty.
-    fn gaps(&self) -> String {
-        String::new()
+    /// A sentence on all that the simulation has refused or stubbed on one node.
+    fn gaps(&self) -> Option<String> {
+        None
     }
 
     /// Waits until all nodes are ready after the faults.
@@ -138,8 +138,9 @@ impl Driver<'_> {
             timeout(Duration::from_millis(self.spec.recovery_ms), until(|| shared.all_finished(Phase::Setup)));
         finished.await.map_err(|_| {
             let error = shared.last_error.take().unwrap_or_default();
-            format!("the first operation of the workload did not succeed within `ready_ms`: {}", visible(&error))
-                + &self.nodes.gaps()
+            let problem =
+                format!("the first operation of the workload did not succeed within `ready_ms`: {}", visible(&error));
+            followed_by(problem, self.nodes.gaps())
         })
     }
 
@@ -167,5 +168,14 @@ impl Driver<'_> {
             task,
             Box::new(move |_| workload.open(session.clone())),
         ))
+    }
+}
+
+/// Adds a sentence to a message. After quoted lines of a log, it gets a line of its own.
+pub fn followed_by(message: String, sentence: Option<String>) -> String {
+    match sentence {
+        Some(sentence) if message.contains('\n') => format!("{message}\n{sentence}"),
+        Some(sentence) => format!("{message}. {sentence}"),
+        None => message,
     }
 }

@@ -23,7 +23,8 @@ pub fn sentence(record: &RunRecord, failing: Option<&AnomalyRecord>) -> String {
             None => shortened(&anomaly.sentence, 1_000),
         },
         (None, VerdictWord::Unknown) => match &record.undecided {
-            Some(reason) => shortened(reason, 1_000),
+            // It may quote the last lines of a log.
+            Some(reason) => Vec::from_iter(reason.lines().take(20).map(|line| shortened(line, 1_000))).join("\n"),
             None => "No reason was recorded.".to_owned(),
         },
         (None, VerdictWord::Valid) => match (verdict::allowed_overload(record), record.anomalies.len()) {

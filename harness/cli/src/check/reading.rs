@@ -27,7 +27,7 @@ pub(crate) struct ReadingArguments {
     /// Judge the rest if lines or fields are not understood, although they may hide a violation
     #[arg(long)]
     skip_unreadable: bool,
-    /// Refuse a file with any unused field, unless it is renamed to `ignored`
+    /// Refuse a file with overlapping calls of a client, or with an unused field that is not renamed to `ignored`
     #[arg(long, conflicts_with = "skip_unreadable")]
     pub(super) strict: bool,
 }

@@ -60,9 +60,15 @@ pub fn investigate(pairing: &dyn Pairing, failing: &mut JudgedRun, threads: usiz
 #[doc(hidden)]
 pub fn need_for_strict_disk(pairing: &dyn Pairing, failing: &JudgedRun) -> Option<String> {
     let usual = pairing.run(failing.spec().with_names_kept()?.encode()).ok()?;
-    let sentence = "The failure needs `sync_keeps_name` to be false: the run passes if a synced file keeps its name, as on \
-                    ext4 and XFS";
-    (usual.record.verdict == VerdictWord::Valid).then(|| sentence.to_owned())
+    let (needs, result) = match usual.record.verdict {
+        VerdictWord::Valid => ("needs", "passes"),
+        // A shrunk plan often has too few operations for a pass.
+        VerdictWord::Unknown => ("may need", "shows none"),
+        VerdictWord::Invalid => return None,
+    };
+    Some(format!(
+        "The failure {needs} `sync_keeps_name` to be false: the run {result} if a synced file keeps its name, as on ext4 and XFS"
+    ))
 }
 
 impl JudgedRun {

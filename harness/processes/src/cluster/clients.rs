@@ -23,7 +23,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::host::{Ended, Failed, Host, Input, Running};
 use super::keeper::protocol::{Order, Program, Reply};
 use super::output::{LONGEST_LINE, Lines, Tail, shortened};
-use crate::driver::{Recorder, until};
+use crate::driver::{Recorder, followed_by, until};
 use crate::protocol::bodies;
 use crate::protocol::session::{Accept, NoReply, Transport};
 
@@ -144,7 +144,7 @@ impl ClientPool {
         process
             .exchange(&init, START_LIMIT, &mut |reply| bodies::check_type(&init, reply))
             .await
-            .map_err(|error| error + &self.hosts[host].gaps())?;
+            .map_err(|error| followed_by(error, self.hosts[host].gaps()))?;
         Ok(process)
     }
 
@@ -204,7 +204,7 @@ impl ClientPool {
         let sent = self.recorder.now();
         let host = &self.hosts[client as usize % self.hosts.len()];
         let reply = process.exchange(request, self.timeout + PATIENCE, accept).await;
-        let reply = reply.map_err(|error| self.abort(error + &host.gaps()))?;
+        let reply = reply.map_err(|error| self.abort(followed_by(error, host.gaps())))?;
 
         let took = Duration::from_nanos(self.recorder.now() - sent);
         if !self.reconnects && self.may_answer_late(request, &reply, took) {

@@ -23,9 +23,9 @@ pub trait Host {
         None
     }
 
-    /// A line that names what the simulation has refused or stubbed here, after a line break. It is empty without any.
-    fn gaps(&self) -> String {
-        String::new()
+    /// A sentence that names what the simulation has refused or stubbed here.
+    fn gaps(&self) -> Option<String> {
+        None
     }
 
     /// Like [`Host::query`], for an order that returns no text.

@@ -19,7 +19,7 @@ use super::host::{Ended, Failed, Host, Running};
 use super::keeper::protocol::{Order, Program, Reply};
 use super::output::{Tail, shortened};
 use super::recipe::{Probe, Recipe};
-use crate::driver::{Recorder, until};
+use crate::driver::{Recorder, followed_by, until};
 use exits::{Exit, Symptoms};
 pub use steps::Step;
 use steps::Steps;
@@ -240,7 +240,7 @@ impl Node {
 
         let ended = timeout_at(deadline, self.run(program, false, take)).await;
         let ended = ended.unwrap_or(Err(Failed::Other("it still runs after `ready_ms`".to_owned())));
-        ended.map_err(|how| format!("failed{} ({how}){}{}", self.as_user(), tail.borrow(), self.host.gaps()))
+        ended.map_err(|how| followed_by(format!("failed{} ({how}){}", self.as_user(), tail.borrow()), self.host.gaps()))
     }
 
     /// Runs a program to its end, and passes on each line of its output. Some servers end when their input does, so
@@ -327,11 +327,9 @@ impl Node {
         while !self.has_refused() {
             let Err(reason) = self.probe(&self.recipe.ready).await else { return Ok(()) };
             if Instant::now() > deadline {
-                return Err(format!(
-                    "{} is not ready within `ready_ms`: {reason}{}{}",
-                    self.name(),
-                    self.state.borrow().tail,
-                    self.host.gaps()
+                return Err(followed_by(
+                    format!("{} is not ready within `ready_ms`: {reason}{}", self.name(), self.state.borrow().tail),
+                    self.host.gaps(),
                 ));
             }
             sleep(probe_interval(began)).await;

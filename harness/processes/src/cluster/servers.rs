@@ -324,8 +324,8 @@ impl Nodes for Servers<'_> {
         self.nodes.iter().find_map(|node| node.suspicion(Symptom::Hang))
     }
 
-    fn gaps(&self) -> String {
-        self.nodes.iter().map(|node| node.host.gaps()).find(|gaps| !gaps.is_empty()).unwrap_or_default()
+    fn gaps(&self) -> Option<String> {
+        self.nodes.iter().find_map(|node| node.host.gaps())
     }
 
     fn await_ready(&self) -> Local<'_, Result<(), Error>> {

@@ -19,7 +19,7 @@ use shakedown_results::visible;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Driver, Error, until};
+use super::{Driver, Error, followed_by, until};
 use crate::definition::terms::{RECOVERS, Recovery, Terms};
 use crate::workloads::served::OWN;
 
@@ -88,7 +88,7 @@ impl Driver<'_> {
         if let Some(problem) =
             unread.map(|unread| format!("for {limit:?} after the faults, {unread}")).or(steps.problem)
         {
-            return Err(self.outage(problem + &self.nodes.gaps()));
+            return Err(self.outage(followed_by(problem, self.nodes.gaps())));
         }
         if self.clients.has_open_work() {
             let waited = Duration::from_millis(longest_rest_ms.max(convergence_ms));

@@ -10,6 +10,7 @@ use crate::cluster::host::{Ended, Failed, SIGNALLED, Symptom};
 use crate::cluster::keeper::protocol::Program;
 use crate::cluster::output::{Tail, shortened};
 use crate::definition::Restart;
+use crate::driver::followed_by;
 
 /// The statuses after a panic of Go, of Rust, and of either if it aborts.
 const PANIC_STATUSES: [i32; 3] = [2, 101, SIGNALLED + Signal::ABORT.as_raw()];
@@ -110,11 +111,13 @@ impl Node {
         let tail = std::mem::take(&mut self.state.borrow_mut().tail);
         if recorder.began.get().is_none() {
             self.kill(false);
-            return recorder.abort(format!(
-                "{} did not start{}, or did not stay in the foreground: {end}{tail}{}",
-                self.name(),
-                self.as_user(),
-                self.host.gaps()
+            return recorder.abort(followed_by(
+                format!(
+                    "{} did not start{}, or did not stay in the foreground: {end}{tail}",
+                    self.name(),
+                    self.as_user()
+                ),
+                self.host.gaps(),
             ));
         }
 
@@ -212,7 +215,7 @@ impl Node {
             sentence +=
                 &format!(". If that is a clean shutdown, set `exits_after_sigterm = [{status}]` beside its `start`");
         }
-        sentence += &self.host.gaps();
+        let sentence = followed_by(sentence, self.host.gaps());
         recorder.findings.borrow_mut().push(Finding { name: "failure", claim: None, sentence, at: recorder.now() });
     }
 

@@ -111,10 +111,10 @@ impl Host for SimulatedHost {
         self.simulation.slots[self.position].gaps.borrow().suspect(symptom, self.simulation.time_under_load())
     }
 
-    fn gaps(&self) -> String {
+    fn gaps(&self) -> Option<String> {
         let slot = &self.simulation.slots[self.position];
         let summary = slot.gaps.borrow().summary();
-        summary.map(|summary| format!("\nOn {}, the simulation {summary}", slot.name)).unwrap_or_default()
+        summary.map(|summary| format!("On {}, the simulation {summary}", slot.name))
     }
 }
 
