@@ -88,7 +88,8 @@ impl Driver<'_> {
         if let Some(problem) =
             unread.map(|unread| format!("for {limit:?} after the faults, {unread}")).or(steps.problem)
         {
-            return Err(self.outage(followed_by(problem, self.nodes.gaps())));
+            let gaps = self.nodes.gaps().filter(|_| self.nodes.suspect_gap().is_none());
+            return Err(self.outage(followed_by(problem, gaps)));
         }
         if self.clients.has_open_work() {
             let waited = Duration::from_millis(longest_rest_ms.max(convergence_ms));

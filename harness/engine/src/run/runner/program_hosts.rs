@@ -32,6 +32,8 @@ use crate::simulation::trace::tap::{Cut, Tap};
 
 /// Some programs subtract their timeouts from the uptime.
 const START_UPTIME: Duration = Duration::from_secs(1_000);
+/// It is lower, so that a program can tell that the machine has booted again.
+const UPTIME_AFTER_REBOOT: Duration = Duration::from_secs(100);
 /// A [`Clock`] reads no less than zero, so each begins this far ahead, and can be set back.
 const HEADROOM: Duration = Duration::from_secs(365 * 86_400);
 
@@ -147,7 +149,7 @@ impl ProgramHosts {
 
     /// Starts the uptime of a host again. Returns the time by which it goes back.
     pub fn reboot(&mut self, host: Host) -> Duration {
-        let lost = Duration::from_secs((self.uptime(host) - START_UPTIME).as_secs());
+        let lost = Duration::from_secs((self.uptime(host) - UPTIME_AFTER_REBOOT).as_secs());
         self.booted_at[host] += lost;
         lost
     }

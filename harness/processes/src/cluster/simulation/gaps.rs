@@ -79,7 +79,7 @@ fn verb(kind: GapKind) -> &'static str {
     }
 }
 
-fn words(gap: &Gap) -> String {
+pub fn words(gap: &Gap) -> String {
     visible(&format!("{} for `{}`", gap.what, gap.program))
 }
 

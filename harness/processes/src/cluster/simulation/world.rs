@@ -8,9 +8,9 @@ use shakedown_engine::run::runner::ProgramHosts;
 use shakedown_machine::Socket;
 use shakedown_results::visible;
 use shakedown_supervisor::files::{FileChange, Intent, SyncCall, SyncReply};
-use shakedown_supervisor::{Gap, ProgramId, World};
+use shakedown_supervisor::{Gap, GapKind, ProgramId, World};
 
-use super::Simulation;
+use super::{Simulation, gaps};
 use crate::verdict::STRUCK;
 
 pub struct OfHost<'a> {
@@ -66,6 +66,12 @@ impl World for OfHost<'_> {
     }
 
     fn note_gap(&self, gap: Gap) {
-        self.simulation.slots[self.host].gaps.borrow_mut().note(gap, self.simulation.time_under_load());
+        let at = self.simulation.time_under_load();
+        // A program that ignores the error may break a guarantee, so the story needs the refusal.
+        if gap.kind == GapKind::Refused && at.is_some() {
+            let line = format!("[shakedown] the simulation refused {}", gaps::words(&gap));
+            self.simulation.recorder.emit_text(self.host, "log", "message", line);
+        }
+        self.simulation.slots[self.host].gaps.borrow_mut().note(gap, at);
     }
 }

@@ -19,7 +19,7 @@ use crate::linux::sandbox::views::DISKS;
 use crate::linux::tracer::Tracer;
 use crate::linux::{Context, trees};
 use crate::{DIRECTORY, Error, Setup};
-pub use shared_files::{SharedFiles, Use, note_use};
+pub use shared_files::{SharedFiles, Use, note_name, note_use};
 pub use writes::{Source, Write, write};
 
 const PAGE: usize = 4_096;

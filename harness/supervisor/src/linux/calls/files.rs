@@ -137,9 +137,6 @@ pub fn change_names(tracer: &mut Tracer, call: &mut Call) -> Handled {
 
     for path in paths {
         modify_parent(tracer, call, &path);
-        if let Ok(file) = rustix::fs::lstat(&path) {
-            disks::note_use(tracer, call, &path, &file, Use::Change);
-        }
     }
     Ok(Outcome::Return(0))
 }
@@ -193,6 +190,7 @@ fn modify_length(tracer: &mut Tracer, call: &Call, path: &Path) -> Result<(), Er
 
 fn modify_parent(tracer: &mut Tracer, call: &mut Call, path: &Path) {
     call.note_written(path.file_name().unwrap_or_default().as_encoded_bytes());
+    disks::note_name(tracer, call, path);
     if let Some(parent) = path.parent().and_then(Inode::at) {
         tracer.inodes.modify(parent, call.clock.date());
     }

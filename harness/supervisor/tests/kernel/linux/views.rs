@@ -77,7 +77,9 @@ fn only_shared_directories_are_shared() {
     );
 
     let changed = run.supervisor.take_shared_changes(0).expect("the supervisor answers");
-    assert!(changed.is_empty(), "nothing was written: {changed:?}");
+    assert!(changed.len() == 1 && changed[0].ends_with("sub/new"), "a name may be data: {changed:?}");
+    assert!(run.supervisor.take_shared_changes(0).expect("the supervisor answers").is_empty());
+
     folder.output_of(run, 0, "echo text >new; echo text >sub/new");
     let changed = run.supervisor.take_shared_changes(0).expect("the supervisor answers");
     assert!(changed.len() == 1 && changed[0].ends_with("sub/new"), "{changed:?}");

@@ -26,7 +26,11 @@ pub enum Use {
 impl SharedFiles {
     /// See [`Supervisor::take_shared_changes`](crate::Supervisor::take_shared_changes).
     pub fn take_changed(&mut self) -> Vec<PathBuf> {
-        std::mem::take(&mut self.changed).union(&self.mapped).filter(|path| path.is_file()).cloned().collect()
+        std::mem::take(&mut self.changed)
+            .union(&self.mapped)
+            .filter(|path| path.symlink_metadata().is_ok())
+            .cloned()
+            .collect()
     }
 }
 
@@ -38,7 +42,7 @@ pub fn note_use(tracer: &mut Tracer, call: &Call, path: &Path, file: &Stat, kind
     }
 
     if let Ok(path) = fs::canonicalize(path)
-        && matches!(tracer.views.storage_of(&path), Storage::Shared | Storage::Kept)
+        && is_shared(tracer, &path)
     {
         let files = &mut tracer.hosts[call.host].shared_files;
         match kind {
@@ -46,4 +50,19 @@ pub fn note_use(tracer: &mut Tracer, call: &Call, path: &Path, file: &Stat, kind
             Use::Mapping => files.mapped.insert(path),
         };
     }
+}
+
+/// Notes a new name, which may be all the data that there is.
+pub fn note_name(tracer: &mut Tracer, call: &Call, path: &Path) {
+    if tracer.disks.is_mirrored
+        && let (Some(parent), Some(name)) = (path.parent(), path.file_name())
+        && let Ok(parent) = fs::canonicalize(parent)
+        && is_shared(tracer, &parent)
+    {
+        tracer.hosts[call.host].shared_files.changed.insert(parent.join(name));
+    }
+}
+
+fn is_shared(tracer: &Tracer, path: &Path) -> bool {
+    matches!(tracer.views.storage_of(path), Storage::Shared | Storage::Kept)
 }
