@@ -29,8 +29,8 @@ func execute(words []string) string {
 	defer lock.Unlock()
 	file := fmt.Sprintf("%x", words[1])
 	current, err := os.ReadFile(file)
-	// A power loss can leave an empty file.
-	if os.IsNotExist(err) || err == nil && len(current) == 0 {
+	// A power loss can leave a file that is empty, or full of zeros.
+	if os.IsNotExist(err) || err == nil && (len(current) == 0 || current[0] == 0) {
 		current, err = []byte("null"), nil
 	}
 	check(err)

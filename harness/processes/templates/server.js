@@ -16,8 +16,9 @@ async function main() {
    */
   function execute([command, key, ...values]) {
     const file = String(Number(key));
-    // A power loss can leave an empty file.
-    const current = (fs.existsSync(file) ? fs.readFileSync(file, "utf8") : "") || "null";
+    // A power loss can leave a file that is empty, or full of zeros.
+    const stored = fs.existsSync(file) ? fs.readFileSync(file, "utf8") : "";
+    const current = stored.replaceAll("\0", "") || "null";
     if (command === "GET") return current;
     if (command === "CAS" && current !== values[0]) return "DIFFERS";
     // A rename is atomic, so a kill leaves the old value or the new one.
