@@ -2,6 +2,7 @@
 //! since each process of PostgreSQL has its own.
 
 use std::io;
+use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, getpid, kill_process};
 
@@ -35,6 +36,32 @@ pub fn living_with_descendants(ancestors: impl Iterator<Item = Pid>) -> Vec<Pid>
 
     family.retain(|pid| !has_all_threads_in(*pid, &['Z', 'X']));
     family.into_iter().filter_map(Pid::from_raw).collect()
+}
+
+/// Ends the descendants that have children and die of SIGTERM. If they got it together with their children, they could
+/// still reap one, and its status would be lost. Needs Linux.
+pub fn end_wrappers() {
+    const PATIENCE: Duration = Duration::from_secs(1);
+
+    let all = parents();
+    let mut wrappers = descendants();
+    wrappers.retain(|pid| all.iter().any(|(_, parent)| parent == pid) && dies_of_sigterm(*pid));
+    wrappers.iter().filter_map(|pid| Pid::from_raw(*pid)).for_each(|pid| _ = kill_process(pid, Signal::TERM));
+
+    // A stopped process dies as soon as it continues.
+    let began = Instant::now();
+    while began.elapsed() < PATIENCE && !wrappers.iter().all(|pid| has_all_threads_in(*pid, &['T', 'Z', 'X'])) {
+        std::thread::sleep(Duration::from_millis(1));
+    }
+}
+
+fn dies_of_sigterm(pid: i32) -> bool {
+    let status = std::fs::read(format!("/proc/{pid}/status")).unwrap_or_default();
+    let status = String::from_utf8_lossy(&status);
+
+    let set = |name| u64::from_str_radix(status.lines().find_map(|line| line.strip_prefix(name))?.trim(), 16).ok();
+    let lacks_it = |set: u64| set & (1 << (Signal::TERM.as_raw() - 1)) == 0;
+    ["SigBlk:", "SigIgn:", "SigCgt:"].into_iter().all(|name| set(name).is_some_and(lacks_it))
 }
 
 /// True if every thread of every descendant has stopped or ended. Needs Linux.

@@ -37,8 +37,8 @@ impl Programs {
         self.0.get(&id).is_some_and(|group| kill_process_group(group.leader, Signal::KILL).is_ok())
     }
 
-    /// Notes the processes of each program, which can't be looked up after they are reaped. Only Linux lets the keeper
-    /// reap orphans.
+    /// Notes the processes of each program, which can't be looked up after they are reaped, and makes orphans of the
+    /// servers behind wrappers. Only Linux lets the keeper reap orphans.
     pub fn expect_sigterm(&mut self, harmless: &[i32]) {
         if !cfg!(target_os = "linux") {
             return;
@@ -50,6 +50,7 @@ impl Programs {
             group.terminated = process_tree::living_with_descendants(members);
             group.harmless = harmless.to_vec();
         }
+        process_tree::end_wrappers();
     }
 
     pub fn note_death(&mut self, pid: Pid, status: WaitStatus) {
