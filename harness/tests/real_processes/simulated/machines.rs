@@ -104,7 +104,8 @@ fn a_failed_start_and_a_hang_name_the_gaps() {
 #[ignore = "needs Python and namespaces"]
 fn a_host_has_a_limit_of_memory() {
     // Without the calls between them, slow page faults could look like an endless computation.
-    let project = server_with("pages = [os.stat('.') and b'x' * (1 << 26) for _ in range(68)]\nwhile True: os.stat('.')");
+    let project =
+        server_with("pages = [os.stat('.') and b'x' * (1 << 26) for _ in range(68)]\nwhile True: os.stat('.')");
     project.expect(&format!("{RUN} --seed 1 --nodes 1"), 3, "more than 4 GiB of memory");
 }
 
