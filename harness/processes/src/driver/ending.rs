@@ -88,7 +88,8 @@ impl Driver<'_> {
         if let Some(problem) =
             unread.map(|unread| format!("for {limit:?} after the faults, {unread}")).or(steps.problem)
         {
-            let gaps = self.nodes.gaps().filter(|_| self.nodes.suspect_gap().is_none());
+            // `outage` names a suspect refusal itself, so the list of gaps would repeat it.
+            let gaps = if self.nodes.suspect_gap().is_some() { None } else { self.nodes.gaps() };
             return Err(self.outage(followed_by(problem, gaps)));
         }
         if self.clients.has_open_work() {

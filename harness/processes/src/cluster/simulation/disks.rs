@@ -21,7 +21,7 @@ use crate::cluster::keeper::protocol::{PowerCut, SyncFault};
 use crate::definition::HANG_MS;
 use mirror::{Covered, Mirror};
 
-/// The number of the fault under which syncs hang. No plan has so many.
+/// The fault id for the syncs that hang before a power loss. It can't collide with the id of a planned fault.
 const HANG: u32 = u32::MAX;
 
 pub struct Disks {

@@ -32,7 +32,7 @@ impl Surroundings {
         let home = env::home_dir().and_then(|home| home.canonicalize().ok());
         let caches = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).or_else(|| Some(home.as_ref()?.join(".cache")));
         if let Some(caches) = &caches {
-            // Without it, each run would copy the caches to each host.
+            // If the folder were missing, the caches would be in memory, and be copied to each host of each run.
             _ = fs::create_dir(caches);
         }
 

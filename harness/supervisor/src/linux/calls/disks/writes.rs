@@ -28,7 +28,7 @@ pub enum Source<'a> {
         message: &'a Message,
         offset: Option<u64>,
     },
-    /// That of `sendfile`.
+    /// The file that `sendfile` copies from.
     File {
         count: usize,
     },
