@@ -8,7 +8,7 @@ use shakedown_checkers::{ModelName, Subject, Value};
 
 use crate::set::WRITES_KEPT;
 use crate::workload::nodes_read_last;
-use crate::{Check, FinalRead, Invocation, Reader, Workload};
+use crate::{Check, Era, FinalRead, Invocation, Reader, Workload};
 
 /// Clients increment a few counters, sometimes decrement them, and read them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,6 +86,15 @@ impl Workload for Counter {
             }
         };
         (0..operations).map(&mut draw).collect()
+    }
+
+    fn in_era(&self, planned: CounterOperation, era: Era) -> CounterOperation {
+        match planned {
+            CounterOperation::Read { key } => CounterOperation::Read { key: era.key(key, self.keys) },
+            CounterOperation::Add { key, amount } => {
+                CounterOperation::Add { key: era.key(key, self.keys), amount: amount * era.amount() }
+            }
+        }
     }
 
     fn probe(&self, client: u32, _: u32) -> Vec<CounterOperation> {

@@ -8,7 +8,7 @@ use serde_json::json;
 use shakedown_checkers::{ModelName, Subject, Value};
 
 use crate::workload::{nodes_read_last, probed_key, unique, unique_for_probe};
-use crate::{Check, FinalRead, Invocation, Outcome, Reader, Workload, final_state};
+use crate::{Check, Era, FinalRead, Invocation, Outcome, Reader, Workload, final_state};
 
 /// Clients read, write and compare-and-set integers under a few keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -181,6 +181,19 @@ impl Workload for Kv {
                 }
             })
             .collect()
+    }
+
+    fn in_era(&self, mut planned: Planned, era: Era) -> Planned {
+        let (Planned::Read { key }
+        | Planned::Write { key, .. }
+        | Planned::Cas { key, .. }
+        | Planned::CasLast { key, .. }) = &mut planned;
+
+        // The client of `register` may have only one.
+        if self.values.is_none() {
+            *key = era.key(*key, self.keys());
+        }
+        planned
     }
 
     fn probe(&self, client: u32, attempt: u32) -> Vec<Planned> {

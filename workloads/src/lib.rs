@@ -17,6 +17,7 @@ pub mod bank;
 pub mod cart;
 pub mod comments;
 pub mod counter;
+mod era;
 mod final_state;
 mod interned;
 pub mod kv;
@@ -45,6 +46,8 @@ pub use cart::{Cart, CartOperation};
 pub use check::{Check, Judge, LAST_LOOK};
 pub use comments::Comments;
 pub use counter::{Counter, CounterOperation};
+#[doc(hidden)]
+pub use era::Era;
 #[doc(hidden)]
 pub use interned::interned;
 pub use kv::{Kv, KvOperation};

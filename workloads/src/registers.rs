@@ -9,7 +9,7 @@ use shakedown_checkers::{ModelName, Subject, Value};
 use crate::final_state;
 use crate::set::WRITES_KEPT;
 use crate::workload::{final_reads_at_each, probed_key, unique, unique_for_probe};
-use crate::{Check, FinalRead, Invocation, Reader, Workload};
+use crate::{Check, Era, FinalRead, Invocation, Reader, Workload};
 
 /// Clients read and write integers under a few keys. No value is written twice.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -112,6 +112,15 @@ impl Workload for Registers {
             }
         };
         (0..operations).map(&mut draw).collect()
+    }
+
+    fn in_era(&self, mut planned: RegistersOperation, era: Era) -> RegistersOperation {
+        let (RegistersOperation::Read { key }
+        | RegistersOperation::Write { key, .. }
+        | RegistersOperation::Delete { key }) = &mut planned;
+
+        *key = era.key(*key, self.keys());
+        planned
     }
 
     fn probe(&self, client: u32, attempt: u32) -> Vec<RegistersOperation> {

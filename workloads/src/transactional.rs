@@ -14,7 +14,7 @@ use crate::lost_commits::Commits;
 use crate::set::WRITES_KEPT;
 use crate::txn::{self, Contention, Found, Step, Transaction};
 use crate::workload::nodes_read_last;
-use crate::{Check, FinalRead, Invocation, Reader, Workload};
+use crate::{Check, Era, FinalRead, Invocation, Reader, Workload};
 
 /// The part of read committed that holds although a transaction may commit at one shard and abort at another.
 pub const KEYS_COMMITTED: Rule = Rule {
@@ -146,6 +146,15 @@ impl<O: Objects> Workload for Transactional<O> {
         let mut transactions = self.contention.draw((client, clients, operations), O::write, chance);
         O::adapt(&mut transactions, &self.contention);
         transactions
+    }
+
+    fn in_era(&self, mut transaction: Transaction, era: Era) -> Transaction {
+        // The keys of one transaction must stay distinct.
+        let era = Era { objects: self.contention.keys, ..era };
+        for Step::Read(key) | Step::Append(key, _) | Step::Write(key, _) in &mut transaction.steps {
+            *key = era.key(*key, self.contention.keys);
+        }
+        transaction
     }
 
     fn probe(&self, client: u32, attempt: u32) -> Vec<Transaction> {

@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use shakedown_checkers::{History, Rule, Value};
 
-use crate::{Check, Reader};
+use crate::{Check, Era, Reader};
 
 /// The outcome of an operation as its client knows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -171,6 +171,13 @@ pub trait Workload: Clone + Send + Sync + 'static {
 
     /// Generates the operations of one client. All random choices use `chance`.
     fn plan(&self, client: u32, clients: u32, operations: usize, chance: &mut impl Rng) -> Vec<Self::Planned>;
+
+    /// Moves an operation of [`Workload::plan`] to the fresh objects of an era, if the workload has many objects.
+    #[doc(hidden)]
+    fn in_era(&self, planned: Self::Planned, era: Era) -> Self::Planned {
+        _ = era;
+        planned
+    }
 
     /// Operations that show whether the system has recovered: after all faults are healed and everything has been
     /// read, each client retries them until all succeed. At least one must write. Use a different value in each attempt
