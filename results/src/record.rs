@@ -15,6 +15,8 @@ pub mod real;
 mod repetition;
 #[doc(hidden)]
 pub mod replay;
+#[doc(hidden)]
+pub mod rigour;
 pub mod saturation;
 pub mod spans;
 pub mod tally;

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use crate::record::RunRecord;
+use crate::record::rigour::Rigour;
 use crate::text::{counted, grouped, visible, wrap_words};
 
 /// The beginning of the names of all these figures.
@@ -40,6 +41,9 @@ pub struct Worth {
     pub faults_at_leader: u64,
     /// A lower bound. `None` if the history does not allow a count.
     pub writes_read_back: Option<u64>,
+    /// Only runs of programs measure it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rigour: Option<Rigour>,
 }
 
 impl Worth {
@@ -58,6 +62,7 @@ impl Worth {
             failovers: figures.get(FAILOVERS).copied(),
             faults_at_leader: figures.get(AT_LEADER).copied().unwrap_or(0),
             writes_read_back: figures.get(READ_BACK).copied(),
+            rigour: Rigour::decode(figures),
         })
     }
 
@@ -97,9 +102,12 @@ impl Worth {
         if let Some(count) = run.writes_read_back {
             increase(self.writes_read_back.get_or_insert(0), count);
         }
+        if let Some(rigour) = run.rigour {
+            self.rigour.get_or_insert_default().add(rigour);
+        }
     }
 
-    /// Two or three labelled lines, wrapped at 80 columns. None without runs.
+    /// A few labelled lines, wrapped at 80 columns. None without runs.
     pub fn lines(&self) -> Vec<String> {
         if self.runs == 0 {
             return Vec::new();
@@ -110,15 +118,32 @@ impl Worth {
         if let Some(effects) = self.effects() {
             lines.extend(labelled("Effects", &effects));
         }
+
+        for (label, words) in self.rigour_in_words() {
+            lines.extend(labelled(label, &words));
+        }
         lines
     }
 
     /// The text for the page of a run, which has a table of the faults.
     pub(crate) fn sentence(&self) -> String {
-        match self.effects() {
+        let mut text = match self.effects() {
             Some(effects) => format!("{}; {effects}.", self.operations()),
             None => format!("{}.", self.operations()),
+        };
+        for (label, words) in self.rigour_in_words() {
+            text += &format!(" {label}: {words}.");
         }
+        text
+    }
+
+    /// The parts `Tried` and `Untried`, if there are any.
+    pub(crate) fn rigour_in_words(&self) -> Vec<(&'static str, String)> {
+        let Some(rigour) = &self.rigour else { return Vec::new() };
+
+        let tried = (self.effective() > 0 || rigour.switches > 0).then(|| ("Tried", rigour.words()));
+        let untried = rigour.untried(&self.faults_effective).map(|untried| ("Untried", visible(&untried)));
+        tried.into_iter().chain(untried).collect()
     }
 
     fn operations(&self) -> String {
