@@ -41,6 +41,8 @@ pub struct Campaign<'a> {
     pub threads: usize,
     /// Run each plan twice and compare.
     pub verify_determinism: bool,
+    /// True if the caller reduces the failures. Those of programs then run only once, since their result is verified.
+    pub reduces_failures: bool,
     /// Stop after this many failing runs.
     pub stop_after: Option<usize>,
     /// Returns the command that replays the run in a directory.
@@ -144,6 +146,7 @@ impl Campaign<'_> {
         let mut judged = run(plan);
         match &again {
             Some(again) => judged.record_repetition(again),
+            None if self.reduces_failures && judged.record.effect() == VerdictWord::Invalid => {}
             None => judged.verify_repetition(job.pairing, is_first_seed),
         }
 

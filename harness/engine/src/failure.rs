@@ -14,6 +14,6 @@ pub mod capture;
 pub mod experiments;
 pub mod explain;
 pub mod kept;
-mod reproduction;
+pub mod reproduction;
 pub mod shrink;
 pub(crate) mod variants;

@@ -37,7 +37,7 @@ pub use crate::faults::suggestions::{FEW_NAMES, nearest_names};
 pub use crate::simulation::host::MOST_NODES;
 pub use deployment::{Deployment, Region};
 pub use regions::{Regions, RegionsError};
-pub(crate) use search::{Cue, Hit, Hold, MessageRelease, SearchSetting, Trigger};
+pub(crate) use search::{Cue, ExactCall, Hit, Hold, MessageRelease, SearchSetting, Trigger};
 #[doc(hidden)]
 pub use server_build::ServerBuild;
 pub use simulation::{Network, Simulation};
@@ -124,7 +124,8 @@ pub struct ClientPlan {
 }
 
 impl ClientPlan {
-    pub(crate) const IDLE: ClientPlan = ClientPlan { operations: Vec::new() };
+    #[doc(hidden)]
+    pub const IDLE: ClientPlan = ClientPlan { operations: Vec::new() };
 
     fn arrivals(&self) -> impl Iterator<Item = u64> {
         self.operations.iter().scan(0_u64, |at, step| {

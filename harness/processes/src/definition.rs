@@ -56,7 +56,7 @@ pub struct Definition {
     pub(crate) ready_ms: u64,
     pub(crate) quiet_ms: u64,
     pub(crate) converge_ms: Option<u64>,
-    overlap: bool,
+    overlap: Option<bool>,
     pub(crate) keep_data: bool,
     simulate: bool,
     /// Whether the sync of a simulated file also makes its name durable. New plans assume so; those of earlier releases
@@ -111,7 +111,7 @@ impl Default for Definition {
             converge_ms: None,
             refuses_root: false,
             prepare: Vec::new(),
-            overlap: false,
+            overlap: None,
             keep_data: false,
             simulate: false,
             sync_keeps_name: None,
@@ -272,8 +272,8 @@ impl Definition {
         self.keep_folders.iter().map(|folder| here(folder)).collect()
     }
 
-    pub(crate) fn overlaps(&self, mode: &str) -> bool {
-        self.mode(mode).and_then(|mode| mode.overlap).unwrap_or(self.overlap)
+    pub(crate) fn overlaps(&self, mode: &str) -> Option<bool> {
+        self.mode(mode).and_then(|mode| mode.overlap).or(self.overlap)
     }
 
     /// The modes, in the order of the file.

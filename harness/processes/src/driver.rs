@@ -8,6 +8,7 @@ mod downtimes;
 mod ending;
 mod monitor;
 mod recorder;
+pub mod rigour;
 mod slow_start;
 
 use std::rc::Rc;
@@ -17,7 +18,7 @@ use std::time::Duration;
 use shakedown_engine::plan::PlanError;
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::clients::{self, Inspector, Phase, Task};
-use shakedown_engine::run::nemesis::Action;
+use shakedown_engine::run::nemesis::{Action, Progress};
 use shakedown_results::visible;
 use shakedown_system::Local;
 use tokio::task::{JoinHandle, spawn_local};
@@ -26,6 +27,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::definition::terms::Terms;
 use crate::protocol::session::{Clients, Session, Transport};
 use crate::verdict::overload::AssumedLoad;
+pub use downtimes::Downtimes;
 pub use recorder::{Recorder, on_own_thread, until};
 
 /// A problem of the nodes or of the machine, in words for the user.
@@ -51,6 +53,11 @@ pub trait Nodes {
 
     /// False for a node at which clients neither read nor write in the ending.
     fn serves(&self, _node: usize) -> bool {
+        true
+    }
+
+    /// False while a node is down, starts, or runs a command.
+    fn are_ready(&self) -> bool {
         true
     }
 
@@ -100,12 +107,34 @@ impl Driver<'_> {
     /// # Errors
     /// If the nodes do not start.
     pub async fn run(&self) -> Result<(), Error> {
-        let nemesis = self.recorder.tick_until_aborted(|action| self.nodes.perform(action), || self.nodes.deliver());
+        let each_tick = || {
+            self.nodes.deliver();
+            self.follow_timeline();
+        };
+        let nemesis = self.recorder.tick_until_aborted(|action| self.nodes.perform(action), each_tick);
         tokio::select! {
             biased;
             () = nemesis => Ok(()),
             ended = self.through_all_phases() => ended,
         }
+    }
+
+    /// Starts the operations that are due, and tells the nemesis what its windows wait for.
+    fn follow_timeline(&self) {
+        let recorder = self.recorder;
+        if recorder.clients.phase.get() != Phase::Faults || recorder.step.get() == 0 {
+            return;
+        }
+
+        let mut nemesis = recorder.nemesis.borrow_mut();
+        let Some(time) = nemesis.time_in_plan() else { return };
+        let has_time_left = nemesis.needs_more_time();
+        nemesis.observe_progress(Progress {
+            steps: recorder.steps_of_load.get(),
+            are_nodes_ready: self.nodes.are_ready(),
+            has_failed: !recorder.findings.borrow().is_empty(),
+            unanswered_ms: if has_time_left { recorder.clients.agenda.dispatch(time) } else { None },
+        });
     }
 
     async fn through_all_phases(&self) -> Result<(), Error> {
@@ -123,7 +152,9 @@ impl Driver<'_> {
 
         self.recorder.begin();
         self.recorder.clients.enter(Phase::Faults);
-        sleep(Duration::from_millis(self.spec.stop_ms)).await;
+        if self.spec.timeline.is_none() {
+            sleep(Duration::from_millis(self.spec.stop_ms)).await;
+        }
         until(|| !self.recorder.nemesis.borrow().needs_more_time()).await;
 
         if let Err(reason) = self.end(clients).await {

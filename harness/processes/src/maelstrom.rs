@@ -30,8 +30,9 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
+use shakedown_engine::failure::reproduction::Exact;
 use shakedown_engine::faults::{Kind, Runner};
-use shakedown_engine::plan::spec::{DiskSpec, RunSpec};
+use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::plan::{Plan, PlanError};
 use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::run::judge::judge_by;
@@ -46,7 +47,6 @@ use shakedown_system::{ModeInfo, Properties, SystemInfo};
 use shakedown_workloads::Workload;
 
 use crate::protocol::session::Clients;
-use crate::reduce::budgeted::Budgeted;
 use crate::reduce::repeat::Sampling;
 use crate::verdict::conclude;
 use crate::workloads::checks::requests;
@@ -154,7 +154,7 @@ impl Maelstrom {
         plan.faults = faults::draw(options, &plan);
 
         if self.is_simulated {
-            programs::simulate(&mut plan, DiskSpec::USUAL);
+            programs::boundaries::simulate(&mut plan);
         }
         plan.sealed()
     }
@@ -264,7 +264,7 @@ impl Pairing for Maelstrom {
     }
 
     fn sampler(&self) -> Option<&dyn Reproducer> {
-        Some(if self.is_simulated { &Budgeted } else { &Sampling::MAELSTROM })
+        Some(if self.is_simulated { &Exact } else { &Sampling::MAELSTROM })
     }
 
     fn draw(&self, _: &Scenario, seed: u64) -> Result<Plan, PlanError> {

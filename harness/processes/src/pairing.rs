@@ -2,6 +2,7 @@
 
 pub mod notes;
 pub mod plans;
+mod simulated;
 
 use std::process::Command;
 use std::sync::Arc;
@@ -10,6 +11,7 @@ use std::time::Duration;
 use clap::ValueEnum;
 use serde_json::{Value as Json, json};
 use shakedown_checkers::{Claim, Rule, read_rounds};
+use shakedown_engine::failure::reproduction::Exact;
 use shakedown_engine::faults::{Group, Kind};
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::plan::{Plan, PlanError};
@@ -30,7 +32,6 @@ use crate::cluster;
 use crate::definition::terms::{RECOVERS, Recovery, Terms};
 use crate::definition::{Definition, meets_programs, position};
 use crate::protocol::session::{Clients, Served};
-use crate::reduce::budgeted::Budgeted;
 use crate::reduce::repeat::Sampling;
 use crate::verdict::{Ran, conclude};
 use crate::workloads::further_load::FurtherLoad;
@@ -196,7 +197,7 @@ impl<W: Served> Pairing for RealPair<W> {
     }
 
     fn sampler(&self) -> Option<&dyn Reproducer> {
-        Some(if self.definition.is_simulated() { &Budgeted } else { &Sampling::SERVERS })
+        Some(if self.definition.is_simulated() { &Exact } else { &Sampling::SERVERS })
     }
 
     fn real_options(&self) -> Option<String> {
@@ -226,19 +227,27 @@ impl<W: Served> Pairing for RealPair<W> {
 
     fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
         let definition = &*self.definition;
-        let nodes = Some(plans::nodes(definition, scenario) as u32);
-        let stop_ms = plans::stop_ms(definition, scenario);
-        let calm = Scenario { nodes, stop_ms, faults: Some(Vec::new()), heal_all: true, ..scenario.clone() };
-        let workload = self.workload.in_mode(&scenario.mode);
-        let drawn = calm.draw(&workload, seed, &self.info, &Profile::default());
-        let spec = RunSpec { name: self.run_name(scenario, &seed.to_string()), ..drawn };
-
-        spec.validate()?;
-        let mode = spec.mode_in(&self.info, self.workload())?;
         let choices = plans::choices(definition, scenario).map_err(|problem| definition.invalid(problem))?;
         let kinds: Vec<Kind> = choices.iter().map(|choice| choice.kind).collect();
+        let workload = self.workload.in_mode(&scenario.mode);
 
-        let plan = plans::adapt(spec, definition, mode, &choices);
+        let mut plan =
+            RunSpec { name: self.run_name(scenario, &seed.to_string()), ..plans::empty(definition, scenario, seed) };
+        plan.workload = self.workload().to_owned();
+        plan.validate()?;
+        let mode = plan.mode_in(&self.info, self.workload())?;
+
+        if definition.is_simulated() {
+            simulated::draw(&mut plan, definition, scenario, &choices, &workload);
+        } else {
+            let nodes = Some(plan.nodes.len() as u32);
+            let calm = Scenario { nodes, stop_ms: plan.stop_ms, faults: Some(Vec::new()), ..scenario.clone() };
+            let RunSpec { clients, workload_parameters, .. } =
+                calm.draw(&workload, seed, &self.info, &Profile::default());
+            plan = RunSpec { clients, workload_parameters, ..plan };
+            plans::add_timetable(&mut plan, definition, mode, &choices);
+        }
+
         cluster::check(definition, &plan, &kinds).map_err(|problem| definition.invalid(problem))?;
         plan.validate()?;
         Ok(plan.sealed())

@@ -7,9 +7,8 @@
 //!     ──► count without each of its faults
 //! ```
 //!
-//! In simulated time, one run decides on a plan: see [`budgeted`].
+//! In simulated time, one run decides on a plan, and the engine reduces it.
 
-pub mod budgeted;
 mod cuts;
 pub mod repeat;
 #[cfg(test)]

@@ -83,5 +83,17 @@ pub fn conclude(plan: Plan, spec: &RunSpec, mut record: RunRecord, ran: Ran) -> 
 
     let mut judged = JudgedRun { plan, record, execution };
     judged.explain_with(&traffic);
+    judged.add_facts(strikes(&judged));
     judged
+}
+
+/// A sentence for each fault that began before a call for a file, unless the run has too many for a reader.
+fn strikes(JudgedRun { record, execution, .. }: &JudgedRun) -> Vec<String> {
+    const MOST: usize = 3;
+
+    let struck = execution.trace.iter().filter(|event| event.event == STRUCK);
+    let sentences = Vec::from_iter(struck.filter_map(|event| {
+        Some(format!("A fault began when {} was about to call {}", record.nodes[event.host], event.text("call")?))
+    }));
+    if sentences.len() <= MOST { sentences } else { Vec::new() }
 }

@@ -69,6 +69,11 @@ impl Supervisor {
         match self.0 {}
     }
 
+    #[doc(hidden)]
+    pub fn steps(&self) -> u64 {
+        match self.0 {}
+    }
+
     pub fn begin_preemptions(&mut self) {
         match self.0 {}
     }

@@ -44,6 +44,29 @@ pub struct Machines {
     pub kept: Vec<PathBuf>,
     /// True if a full disk takes the part of a write that fits into the last page of its file.
     pub takes_partial_writes: bool,
+    pub switches: Option<Switches>,
+}
+
+/// Lets threads also switch between system calls, once preemptions have begun.
+#[doc(hidden)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Switches {
+    pub seed: u64,
+    /// The number of hosts, from the first, whose threads do so.
+    pub hosts: usize,
+    /// The longest time for which a thread is parked.
+    pub longest_ms: u64,
+    /// The names of the instructions at which it may be. All atomic ones if absent.
+    pub sites: Option<Vec<String>>,
+}
+
+#[doc(hidden)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum SwitchNote {
+    /// A thread waits before the instruction `site`, which is named by its file and offset.
+    Parked { program: String, site: String, wait: Duration },
+    /// The name of code that gets no breakpoints, with the reason.
+    Excluded(String),
 }
 
 /// The files outside [`DIRECTORY`] with which a host boots.
@@ -142,6 +165,10 @@ pub trait World {
     /// Called once for each gap of a host, at the end of its turn.
     #[doc(hidden)]
     fn note_gap(&self, _gap: Gap) {}
+
+    /// Called at the end of the turn.
+    #[doc(hidden)]
+    fn note_switch(&self, _note: SwitchNote) {}
 }
 
 /// An output of a program.

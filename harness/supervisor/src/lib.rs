@@ -19,7 +19,7 @@ use linux as platform;
 mod platform;
 
 #[doc(hidden)]
-pub use interface::{Boot, Gap, GapKind, Machines};
+pub use interface::{Boot, Gap, GapKind, Machines, SwitchNote, Switches};
 pub use interface::{Clocks, Command, DIRECTORY, Error, Event, ProgramId, REPORTS, Setup, Stream, Turn, World};
 pub use journal::Journal;
 pub use platform::{Supervisor, obstacle, serve_if_supervisor};

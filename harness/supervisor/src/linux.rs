@@ -1,5 +1,6 @@
 //! The supervisor for Linux on x86-64. `handle` runs in the simulation's process, and `tracer` in a process of its own.
 
+mod atomics;
 mod calls;
 mod handle;
 mod owners;

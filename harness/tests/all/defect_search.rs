@@ -30,6 +30,7 @@ pub fn served(run: &JudgedRun, function: &str, span_ms: Range<u64>) -> usize {
 pub fn run(pairing: &dyn Pairing, scenario: &Scenario, seeds: Range<u64>, until_first: bool) -> Vec<RunRecord> {
     let jobs: Vec<Job<'_>> = seeds.map(|seed| Job { pairing, scenario, seed, keep: false }).collect();
     let campaign = Campaign {
+        reduces_failures: false,
         out: None,
         threads: 2,
         verify_determinism: false,

@@ -7,7 +7,8 @@ const RUN: &str = "run --system shop/shop.toml --seed 0 --time 3s --operations 6
 fn shop() -> Project {
     let project = Project::empty();
     project.expect("new --service shop", 0, "shop/shop.toml");
-    let project = project.in_real_time("shop/shop.toml");
+    let project =
+        project.in_real_time("shop/shop.toml").edit("shop/shop.toml", "roles.db", "fault_ms = 1000\nroles.db");
 
     // Debian's Python has Debian's psycopg2.
     project.edit("shop/shop.toml", "\"python3\"", "\"/usr/bin/python3\"").edit(

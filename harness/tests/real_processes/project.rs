@@ -38,7 +38,7 @@ impl Project {
         let project = Project::empty();
         project.expect(&format!("new store --client {language}"), 0, "store/store.toml");
         // Few and long faults leave a busy machine the time for a restart.
-        let project = project.edit("store/store.toml", "fault_ms = 500", "fault_ms = 1000");
+        let project = project.edit("store/store.toml", "# fault_ms = 2000", "fault_ms = 1000");
         let project = project.in_real_time("store/store.toml");
         if language != "python" {
             return project;

@@ -4,6 +4,7 @@
 
 mod disks;
 mod machines;
+mod search;
 
 use std::fs;
 use std::process::Command;

@@ -213,6 +213,7 @@ fn look_for(
     let is_spent = AtomicBool::new(false);
     let threads = parallel::cores();
     let campaign = Campaign {
+        reduces_failures: false,
         out: None,
         threads,
         verify_determinism: false,

@@ -19,10 +19,10 @@ use shakedown_checkers::parallel;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_engine::campaign::{self, Campaign, Job, cause};
 use shakedown_engine::failure::kept::{Accepting, KeptFile};
+use shakedown_engine::failure::shrink::shrink_and_report;
 use shakedown_engine::plan::Network;
 use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::run::reproduce::Effort;
-use shakedown_engine::run::reproduce::{Reduction, Repetitions};
 use shakedown_engine::search::Scenario;
 use shakedown_processes::Programs;
 use shakedown_results::page::index::{Again, MAIN_SYSTEMS};
@@ -96,14 +96,14 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
         acceptances::store(&request.regressions.in_force, out)?;
     }
 
-    let Finished { runs, planned, took, unwritten, findings, is_interrupted } =
+    let Finished { runs, planned, took, unwritten, findings, at_hand, is_interrupted } =
         run_missing(arguments, json, begun, &request, &of, &mut destination)?;
     acceptances::add_jumps(&request.regressions.in_force, &runs, &mut kept);
 
     let runs = runs.with_kept(kept);
     let out = destination.out;
     let smaller = match out {
-        Some(out) if !json => shrink_failures(runs.listed(), out, &request.regressions.in_force, arguments),
+        Some(out) if !json => shrink_failures(runs.listed(), at_hand, out, &request.regressions.in_force, arguments),
         _ => Vec::new(),
     };
     let is_cut_short =
@@ -221,6 +221,8 @@ struct Finished {
     unwritten: usize,
     /// Descriptions of failing runs whose files were not kept, by run name.
     findings: BTreeMap<String, String>,
+    /// The first failure of simulated programs for each cause. Running it again would take seconds.
+    at_hand: Vec<JudgedRun>,
     is_interrupted: bool,
 }
 
@@ -248,6 +250,7 @@ fn run_missing(
         out,
         threads: threads(arguments),
         verify_determinism: arguments.verify_determinism,
+        reduces_failures: out.is_some() && !json,
         stop_after,
         replay: &campaign::replay,
         interrupted: &INTERRUPTED,
@@ -264,12 +267,19 @@ fn run_missing(
         false => (Tally::default(), Some(known)),
     };
     let mut in_order = jobs.iter();
+    let mut at_hand: Vec<JudgedRun> = Vec::new();
     let is_over = run_until(end, &campaign, &jobs, |mut judged, mut error| {
         let job = in_order.next();
         if let (Some(job), Some(out), None) = (job, out, arguments.keep) {
             error = error.or_else(|| examples.keep(&mut judged, job.pairing, out).err());
         }
         reporter.take(&judged, error);
+
+        let is_dear = campaign.reduces_failures && judged.record.has_programs() && !judged.record.is_real();
+        let is_new = || at_hand.iter().all(|known| cause(&known.record) != cause(&judged.record));
+        if is_dear && judged.record.effect() == VerdictWord::Invalid && at_hand.len() < SHRUNK_CAUSES && is_new() {
+            at_hand.push(judged.clone());
+        }
         match &mut unsorted {
             Some(unsorted) => unsorted.push(judged.record),
             None => runs.add(judged.record),
@@ -288,7 +298,7 @@ fn run_missing(
     let done = runs.totals().runs;
     let is_interrupted = INTERRUPTED.load(Ordering::Relaxed) && done < wanted;
     let planned = if is_over { done } else { wanted };
-    Ok(Finished { runs, planned, took, unwritten, findings, is_interrupted })
+    Ok(Finished { runs, planned, took, unwritten, findings, at_hand, is_interrupted })
 }
 
 /// Warns about plans that were made longer than requested, to give the system time to recover before the load ends.
@@ -480,7 +490,13 @@ const SHRUNK_CAUSES: usize = 3;
 
 /// Shrinks the first failing run of each cause. A resumed campaign reuses earlier results. In real time, that takes
 /// minutes, so it is left to `shakedown shrink`.
-fn shrink_failures(records: &[RunRecord], out: &Path, known: &[KeptFile], arguments: &RunArguments) -> Vec<RunRecord> {
+fn shrink_failures(
+    records: &[RunRecord],
+    mut at_hand: Vec<JudgedRun>,
+    out: &Path,
+    known: &[KeptFile],
+    arguments: &RunArguments,
+) -> Vec<RunRecord> {
     let threads = threads(arguments);
     let mut causes: Vec<String> = Vec::new();
     let mut smaller = Vec::new();
@@ -501,11 +517,16 @@ fn shrink_failures(records: &[RunRecord], out: &Path, known: &[KeptFile], argume
             continue;
         };
         let pairing = Accepting::new(&*pairing, known);
-        let activity = Activity::reducing(&plan);
+        let failing = at_hand.extract_if(.., |known| known.record.run == record.run).next();
+        let Some(failing) = failing.or_else(|| pairing.run(plan).ok()) else { continue };
+
+        let activity = Activity::reducing(&failing.plan_as_run().encode());
         let effort = Effort { interrupted: Some(&INTERRUPTED), ..kept::effort(threads) };
-        let once = Repetitions::new(1, &|_| {});
-        let reduction = <dyn Pairing>::reduce(&pairing, plan, effort, once, &|operations| activity.left(operations));
-        let Ok(Reduction::Reduced { run: mut shrunk, .. }) = reduction else { continue };
+        let Some(mut shrunk) = shrink_and_report(&pairing, failing, effort, &|left| activity.left(left)) else {
+            drop(activity);
+            warn(format_args!("note: {} was not shrunk, because its failure did not repeat", record.run));
+            continue;
+        };
         if INTERRUPTED.load(Ordering::Relaxed) && !is_smaller(&shrunk.record) {
             break;
         }

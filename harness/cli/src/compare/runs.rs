@@ -44,6 +44,7 @@ pub(super) fn measure(
     let mut progress = Progress::new(planned, json);
     let interrupted = &AtomicBool::new(false);
     let campaign = Campaign {
+        reduces_failures: false,
         out: None,
         threads,
         verify_determinism: false,

@@ -34,7 +34,7 @@ pub(crate) struct ShrinkArguments {
     /// Directory of the runs, where the smaller run is written too
     #[arg(long, default_value = "results/runs", value_name = "DIR")]
     out: PathBuf,
-    /// Number of smaller plans to try; the smallest one found is kept. Servers get at most 20, Maelstrom's nodes 50, and simulated programs a sixteenth
+    /// Number of smaller plans to try; the smallest one found is kept. Servers get at most 20, Maelstrom's nodes 50, and simulated programs a tenth
     #[arg(long, default_value_t = 1_000, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     runs: u32,
     /// Number of parallel runs [default: the number of cores; 5 for Maelstrom's nodes]. A simulated result does not depend on it

@@ -33,11 +33,14 @@ pub(crate) fn check_plan(plan: &Plan) -> Result<(), CliError> {
     at_most("operations of all clients together", plan.operations() as u64, MOST_OPERATIONS)?;
     at_most("faults", plan.faults.len() as u64, MOST_FAULTS)?;
     at_most("branch.at_ms", plan.branch.map_or(0, |branch| branch.at_ms), HOUR_MS)?;
+
+    // A plan of programs reserves long times, which its run skips.
+    let longest_pause_ms = HOUR_MS.max(plan.stop_ms);
     for (number, client) in plan.clients.iter().enumerate() {
         let steps = &client.operations;
         at_most(&format!("clients[{number}].operations"), steps.len() as u64, MOST_OPERATIONS_OF_CLIENT)?;
         if let Some((nth, step)) = steps.iter().enumerate().max_by_key(|(_, step)| step.after_ms) {
-            at_most(&format!("clients[{number}].operations[{nth}].after_ms"), step.after_ms, HOUR_MS)?;
+            at_most(&format!("clients[{number}].operations[{nth}].after_ms"), step.after_ms, longest_pause_ms)?;
         }
     }
     let objects = |name: &str| plan.parameters[name].as_u64().unwrap_or(0);

@@ -56,14 +56,15 @@ pub(crate) struct ScenarioArguments {
     /// with a host for each node [default: direct; the default suite uses both]
     #[arg(long, value_name = "WAY")]
     pub(crate) network: Option<String>,
-    /// Number of clients
+    /// Number of clients. With the default, each seed of simulated programs draws its own
     #[arg(long, visible_alias = "concurrency", default_value_t = 10, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub(crate) clients: u32,
     /// Number of operations for each client [default: 40 for each second of --time]. Under a constant load, no more
-    /// than arrive in that time
+    /// than arrive in that time. Simulated programs get further ones around each fault
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     pub(crate) operations: Option<u32>,
-    /// Simulated or real time during which clients invoke operations: 6s, 1500ms
+    /// Simulated or real time during which clients invoke operations: 6s, 1500ms. For simulated programs under faults, a
+    /// budget of work: their runs last longer
     #[arg(long, visible_aliases = ["duration", "time-limit"], default_value = "6s", value_name = "D")]
     pub(crate) time: String,
     /// Change the version of the nodes while clients use them: all-at-once, rolling, canary, blue-green, flag, or `any`

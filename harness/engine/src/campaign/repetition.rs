@@ -19,7 +19,7 @@ impl JudgedRun {
     }
 
     /// The verdict stands in any case, because the programs did give these answers.
-    pub(super) fn record_repetition(&mut self, again: &JudgedRun) {
+    pub(crate) fn record_repetition(&mut self, again: &JudgedRun) {
         if self.execution.system_calls.is_some() {
             self.record.set_second_run(self.first_difference(again));
         }

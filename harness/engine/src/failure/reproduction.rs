@@ -3,7 +3,7 @@
 use super::shrink::shrink_and_report;
 use crate::plan::Plan;
 use crate::run::catalogue::Pairing;
-use crate::run::reproduce::{Effort, Reduction, Repetitions, Replay, Reproducer, RunError};
+use crate::run::reproduce::{Effort, Reduction, Repetitions, Replay, Reproducer, RunError, unless_aborted};
 
 impl dyn Pairing + '_ {
     #[doc(hidden)]
@@ -31,11 +31,11 @@ impl dyn Pairing + '_ {
 }
 
 /// The reproducer of simulated runs.
-struct Exact;
+pub struct Exact;
 
 impl Reproducer for Exact {
     fn replay(&self, pairing: &dyn Pairing, plan: Plan, _: Repetitions<'_>) -> Result<Replay, RunError> {
-        Ok(Replay::Exact(pairing.run(plan)?))
+        Ok(Replay::Exact(unless_aborted(pairing.run(plan)?)?))
     }
 
     fn reduce(
@@ -46,7 +46,7 @@ impl Reproducer for Exact {
         _: Repetitions<'_>,
         progress: &dyn Fn(usize),
     ) -> Result<Reduction, RunError> {
-        let judged = pairing.run(plan)?;
+        let judged = unless_aborted(pairing.run(plan)?)?;
         let original = Box::new(judged.record.clone());
 
         progress(judged.plan.operations());

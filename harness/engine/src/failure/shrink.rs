@@ -9,6 +9,8 @@
 //!     ──► search again with fewer kinds of fault ──► yields and split writes
 //! ```
 //!
+//! The runs of simulated programs are too dear for that order; `programs.rs` has theirs.
+//!
 //! Removing a part does not change the rest: every fault has its own seed and time, and an operation keeps the time at
 //! which it was invoked in the last failing run. A smaller plan is accepted if it fails in the same way. Candidates run
 //! on all threads, and the first accepted one in order is taken, so the result does not depend on the number of
@@ -16,10 +18,12 @@
 
 mod again;
 mod anchors;
+mod as_run;
 mod choices;
 mod cuts;
 mod failure;
 mod fixing;
+mod programs;
 mod simpler;
 mod slack;
 mod steady;
@@ -32,7 +36,7 @@ use shakedown_results::explain::explanation::{Change, Original};
 use shakedown_results::record::reduced_name;
 use shakedown_results::{FaultRecord, Phases, ShrunkRecord};
 
-use crate::failure::experiments;
+use crate::failure::{experiments, explain};
 use crate::plan::Plan;
 use crate::plan::spec::RunSpec;
 use crate::run::catalogue::{JudgedRun, Pairing};
@@ -58,14 +62,14 @@ pub fn shrink_and_report(
     report: &dyn Fn(usize),
 ) -> Option<JudgedRun> {
     let name = failing.record.run.clone();
-    let whole = failing.spec().clone();
+    let whole = failing.plan_as_run();
     let faults = failing.record.applied_faults.clone();
     let original = Original::of(&failing.record);
 
     let attempt = |start: JudgedRun| {
         let search = Search::run(pairing, start, effort, report)?;
 
-        let plan = RunSpec { name: reduced_name(&name), recovery_ms: whole.recovery_ms, ..search.plan.clone() };
+        let plan = RunSpec { name: reduced_name(&name), recovery_ms: whole.recovery_ms, ..search.best.spec().clone() };
         let shrunk = pairing.run(plan.sealed()).ok()?;
         // It may pass with more time to recover, or because the system is not deterministic.
         search.failure.is_in(&shrunk).then_some((search, shrunk))
@@ -73,8 +77,10 @@ pub fn shrink_and_report(
     let (search, mut shrunk) =
         with_short_recovery(pairing, &failing, &whole).and_then(attempt).or_else(|| attempt(failing))?;
 
-    let is_finished = !search.is_spent() && !search.has_spare_parts;
-    let Search { spent, failure, plan: left, .. } = search;
+    // The cuts of programs never try to do without an operation of the proof.
+    let is_finished = !search.is_spent() && !search.has_spare_parts && !shrunk.has_programs();
+    let needs = if shrunk.has_programs() { search.proven_needs() } else { Vec::new() };
+    let Search { spent, failure, plan: left, best, .. } = search;
     let is_left = |fault: &FaultRecord| shrunk.plan.faults.iter().any(|left| left.id == fault.id);
     let left_out = faults.into_iter().filter(|fault| !is_left(fault)).collect();
 
@@ -91,14 +97,35 @@ pub fn shrink_and_report(
         is_minimal,
         left_out,
     });
-    shrunk.record.set_probes(left.probes().len());
 
-    match effort.is_interrupted() {
-        true => shrunk.explain(),
-        false => crate::failure::explain::investigate(pairing, &mut shrunk, effort.threads),
+    if shrunk.has_programs() {
+        finish_programs(pairing, &mut shrunk, &best, needs, effort);
+    } else {
+        shrunk.record.set_probes(left.probes().len());
+        match effort.is_interrupted() {
+            true => shrunk.explain(),
+            false => explain::investigate(pairing, &mut shrunk, effort.threads),
+        }
     }
     shrunk.set_original(Some(original));
     Some(shrunk)
+}
+
+/// Adds what other runs have proven, and verifies that the result repeats. `best` is the search's run of it.
+fn finish_programs(
+    pairing: &dyn Pairing,
+    shrunk: &mut JudgedRun,
+    best: &JudgedRun,
+    needs: Vec<String>,
+    effort: Effort,
+) {
+    shrunk.add_facts(needs);
+    if effort.is_interrupted() {
+        return;
+    }
+
+    shrunk.add_facts(Vec::from_iter(explain::need_for_strict_disk(pairing, shrunk)));
+    shrunk.record_repetition(best);
 }
 
 /// The same failure with less time to recover. A harsh run that never recovers waits for minutes, and so would each of
@@ -107,7 +134,8 @@ fn with_short_recovery(pairing: &dyn Pairing, failing: &JudgedRun, plan: &RunSpe
     const RECOVERY_MS: u64 = 2_500;
 
     let Phases { healed, ended, .. } = failing.record.phases;
-    let has_waited = (ended - healed) / MILLISECOND >= plan.recovery_ms;
+    // A program may need that time to start.
+    let has_waited = !failing.has_programs() && (ended - healed) / MILLISECOND >= plan.recovery_ms;
     if plan.harsh().is_none() || !has_waited || plan.recovery_ms <= RECOVERY_MS {
         return None;
     }
@@ -165,6 +193,8 @@ struct Search<'a> {
     has_spare_parts: bool,
     /// The hashes of plans that did not fail in the same way.
     tried: HashSet<String>,
+    /// Those among them that broke no claim.
+    passed: HashSet<String>,
     /// The smallest failing plan so far, and its run.
     plan: RunSpec,
     best: JudgedRun,
@@ -180,7 +210,7 @@ impl<'a> Search<'a> {
     ) -> Option<Search<'a>> {
         let failure = Failure::with_harm(&failing)?;
         let inside = failure.without_harm();
-        let plan = failing.spec().clone();
+        let plan = failing.plan_as_run();
         let whole = plan.clone();
         let quiet_ms = plan.quiet_ms;
 
@@ -199,9 +229,16 @@ impl<'a> Search<'a> {
             has_spare_parts: false,
             budget,
             tried,
+            passed: HashSet::new(),
             plan,
             best: failing,
         };
+        if search.best.has_programs() {
+            search.failure = Failure::of(&search.best)?;
+            search.budget = Budget::of_programs(effort.runs);
+            search.reduce_programs();
+            return Some(search);
+        }
         search.reduce(quiet_ms);
 
         if let Some(inside) = inside {
@@ -302,13 +339,14 @@ impl<'a> Search<'a> {
     }
 
     fn accept(&mut self, run: JudgedRun) {
-        self.plan = run.spec().clone();
+        self.plan = run.plan_as_run();
         self.best = run;
     }
 
     /// Accepts an edit if the plan still fails in the same way.
     fn try_edit(&mut self, edit: impl FnOnce(&mut RunSpec)) -> bool {
-        self.take_first(vec![self.plan.edited(edit)]).is_some()
+        let edited = self.plan.edited(edit);
+        edited != self.plan && self.take_first(vec![edited]).is_some()
     }
 
     fn is_spent(&self) -> bool {
@@ -329,31 +367,45 @@ impl<'a> Search<'a> {
             return None;
         }
 
-        let run = |at: &usize| {
-            let judged = self.pairing.run(candidates[*at].clone()).ok();
-            // Slowed clocks and idle time lengthen a run, but add no work.
-            let factor = u64::from(self.plan.deployment.timeout_factor);
-            let took_ms = judged
-                .as_ref()
-                .map_or(0, |judged| (judged.record.phases.ended / MILLISECOND - judged.execution.skipped_ms) / factor);
-            let work = judged.as_ref().map_or(0, work_of);
-            (took_ms, work, judged.filter(|judged| self.failure.is_kept_by(judged, &self.best)))
-        };
-        let mut results = parallel::map_until(self.effort.threads, fresh, run, |(.., failing)| failing.is_some());
-        self.spent += results.len();
-        self.work += results.iter().map(|(_, work, _)| work).sum::<u64>();
-        let took_ms = results.iter().map(|(took_ms, ..)| took_ms).sum();
-        self.budget.simulated_ms = self.budget.simulated_ms.saturating_sub(took_ms);
+        let attempts = self.attempt_until_failure(&Vec::from_iter(fresh.iter().map(|at| &candidates[*at])));
+        let mut taken = None;
+        for (at, attempt) in fresh.iter().zip(attempts) {
+            if self.best.has_programs() && self.is_spent() {
+                break;
+            }
+            self.spent += 1;
+            self.work += attempt.work;
+            self.budget.simulated_ms = self.budget.simulated_ms.saturating_sub(attempt.took_ms);
+            self.passed.extend(attempt.has_passed.then(|| hashes[*at].clone()));
 
-        let taken = results.pop_if(|(.., failing)| failing.is_some());
-        let passed = results.len();
-        self.tried.extend(fresh[..passed].iter().map(|at| hashes[*at].clone()));
-        let is_taken = taken.is_some();
-        if let Some((.., Some(smaller))) = taken {
-            self.accept(smaller);
+            match attempt.failing {
+                Some(smaller) => {
+                    self.accept(smaller);
+                    taken = Some(*at);
+                }
+                None => _ = self.tried.insert(hashes[*at].clone()),
+            }
         }
         (self.report)(self.plan.operations());
-        is_taken.then(|| fresh[passed])
+        taken
+    }
+
+    fn attempt_until_failure(&self, plans: &[&Plan]) -> Vec<Attempt> {
+        let Search { pairing, failure, best, effort, .. } = self;
+        let run = |plan: &&Plan| Attempt::of(pairing.run((*plan).clone()).ok(), best, failure);
+
+        // A run of programs may use up much of the budget, so few start at once.
+        let at_once = if best.has_programs() { effort.threads } else { plans.len() };
+        let mut attempts = Vec::new();
+        for batch in plans.chunks(at_once.max(1)) {
+            attempts.extend(parallel::map_until(effort.threads, batch, run, Attempt::has_failed));
+
+            let work = self.work + attempts.iter().map(|attempt| attempt.work).sum::<u64>();
+            if attempts.iter().any(Attempt::has_failed) || work >= self.budget.work || effort.is_interrupted() {
+                break;
+            }
+        }
+        attempts
     }
 
     /// Like [`Search::take_first`], but also tries each plan with other message latencies.
@@ -389,11 +441,55 @@ impl<'a> Search<'a> {
     }
 }
 
-/// An estimate of a run's CPU time, in units of one message. A measured time would make results depend on the machine.
+/// The run of a candidate.
+#[derive(Default)]
+struct Attempt {
+    took_ms: u64,
+    work: u64,
+    has_passed: bool,
+    /// Present if it fails in the same way.
+    failing: Option<JudgedRun>,
+}
+
+impl Attempt {
+    fn of(run: Option<JudgedRun>, best: &JudgedRun, failure: &Failure) -> Attempt {
+        let Some(run) = run else { return Attempt::default() };
+        // Slowed clocks and idle time lengthen a run, but add no work.
+        let busy_ms = run.record.phases.ended / MILLISECOND - run.execution.skipped_ms;
+
+        Attempt {
+            took_ms: busy_ms / u64::from(best.spec().deployment.timeout_factor),
+            work: work_of(&run),
+            has_passed: breaks_nothing(&run),
+            failing: stands_for(&run, best, failure).then_some(run),
+        }
+    }
+
+    fn has_failed(&self) -> bool {
+        self.failing.is_some()
+    }
+}
+
+fn stands_for(smaller: &JudgedRun, larger: &JudgedRun, failure: &Failure) -> bool {
+    // The new failure of a program must not turn into one that the user has accepted.
+    let is_accepted = smaller.has_programs() && smaller.record.is_accepted() && !larger.record.is_accepted();
+    failure.is_kept_by(smaller, larger) && !is_accepted && smaller.record.abort_reason().is_none()
+}
+
+/// A small plan may have too few operations for a pass.
+fn breaks_nothing(run: &JudgedRun) -> bool {
+    run.record.recovered && run.record.anomalies.iter().all(|anomaly| !anomaly.claimed)
+}
+
+/// An estimate of a run's CPU time, in units of one message, or in the steps of programs. A measured time would make
+/// results depend on the machine.
 pub(crate) fn work_of(run: &JudgedRun) -> u64 {
     const START: u64 = 120;
     const START_OF_SERVER: u64 = 600;
 
+    if run.has_programs() {
+        return run.execution.programs.steps;
+    }
     let busy_ms = (run.record.phases.ended / MILLISECOND).saturating_sub(run.execution.skipped_ms);
     START + START_OF_SERVER * run.spec().servers.len() as u64 + run.record.messages.sent + busy_ms / 8
 }
@@ -433,6 +529,10 @@ pub struct Invoked {
 
 /// The planned operations that were invoked, for each client.
 pub fn invocations(judged: &JudgedRun) -> Vec<Vec<Invoked>> {
+    if judged.has_programs() {
+        return judged.invoked_steps();
+    }
+
     let mut times = all_invocations(judged);
     for of_client in &mut times {
         of_client.retain(|invoked| !judged.execution.is_held_read(invoked.index));

@@ -28,6 +28,11 @@ pub fn retimed(plan: &RunSpec, nth: u64) -> RunSpec {
 /// The same faults and operations, some of them a little sooner or later.
 pub fn shifted(plan: &RunSpec, nth: u64) -> RunSpec {
     let mut plan = plan.edited(|plan| plan.reseed(nth));
+    if plan.has_windows() {
+        // The parts must stay in their windows, whose lengths vary anyway.
+        return plan;
+    }
+
     let mut chance = Seed(nth).stream("shifts");
     let reach_ms = pick(&REACH_MS, &mut chance) * i64::from(plan.deployment.timeout_factor);
     let mut shifts = Shifts { reach_ms, chance };
@@ -70,6 +75,11 @@ pub fn nearby(plan: &RunSpec, nth: u64) -> RunSpec {
 
 /// A listed choice counts tasks and polls, so one more await in the service moves it to another place.
 fn draw_choices_again(harsh: &mut Harsh, chance: &mut Xoshiro256PlusPlus) {
+    // A new build has its instructions in other places.
+    if let Some(switches) = &mut harsh.switches {
+        switches.sites = None;
+    }
+
     for Choice { kind, after, wait_ms, .. } in std::mem::take(&mut harsh.choices) {
         // If these struck every time, not even a fixed service could answer.
         let fails_requests = matches!(kind, ChoiceKind::AcceptError | ChoiceKind::Vanish);
@@ -83,7 +93,7 @@ fn draw_choices_again(harsh: &mut Harsh, chance: &mut Xoshiro256PlusPlus) {
 
 /// Gives the clients more time. An operation that only keeps its client waiting must still not be invoked.
 pub(super) fn extend(plan: &mut RunSpec, by_ms: u64) {
-    let stop_ms = plan.stop_ms.saturating_add(by_ms).min(LASTING_MS);
+    let stop_ms = plan.stop_ms.saturating_add(by_ms).min(plan.longest_ms());
     let steps = plan.clients.iter_mut().flat_map(|client| &mut client.operations);
     steps.filter(|step| step.after_ms >= plan.stop_ms).for_each(|step| step.after_ms = stop_ms);
     plan.stop_ms = stop_ms;

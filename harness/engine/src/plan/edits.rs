@@ -145,3 +145,33 @@ impl RunSpec {
         }
     }
 }
+
+/// The new time of each old one, if no gap between the busy times may exceed `gap_ms`.
+pub fn close_gaps(mut busy: Vec<Range<u64>>, gap_ms: u64) -> impl Fn(u64) -> u64 {
+    busy.sort_by_key(|span| span.start);
+
+    // The middle of a gap is removed, so the times near its edges keep their distances.
+    let mut removed = Vec::new();
+    let mut free_ms = 0;
+    for span in busy {
+        if span.start > free_ms + gap_ms {
+            removed.push(free_ms + gap_ms / 2..span.start - gap_ms.div_ceil(2));
+        }
+        free_ms = free_ms.max(span.end);
+    }
+    removed.push(free_ms + gap_ms..u64::MAX);
+
+    move |at_ms| at_ms - removed.iter().map(|gap| at_ms.clamp(gap.start, gap.end) - gap.start).sum::<u64>()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::close_gaps;
+
+    #[test]
+    fn only_the_middle_of_a_long_gap_is_removed() {
+        let moved = close_gaps(vec![1_000..1_050, 40..60, 50..100], 100);
+
+        assert_eq!([40, 100, 120, 500, 990, 1_000, 1_050, 9_000].map(moved), [40, 100, 120, 150, 190, 200, 250, 350]);
+    }
+}

@@ -44,6 +44,21 @@ pub struct Trigger {
     pub boundary: Boundary,
     /// Chooses among the kinds that the run has shown so far, each with the same probability.
     pub seed: u64,
+    /// Replaces that choice in a reduced plan of programs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub call: Option<ExactCall>,
+}
+
+/// The call at which a fault has struck.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ExactCall {
+    /// A hash.
+    pub kind: u64,
+    /// Counts the calls of that kind from the trigger's time on, from 1.
+    pub nth: u32,
+    /// Without such a call, the trigger fires this long after its time. A longer wait would upset the rest of the plan.
+    pub within_ms: u64,
 }
 
 /// A phase in which no client writes.

@@ -6,6 +6,7 @@ mod engine;
 mod fault;
 mod origin;
 mod support;
+mod timeline;
 mod waits;
 
 use std::collections::BTreeMap;
@@ -17,9 +18,11 @@ use serde_json::Value as Json;
 use super::{Branch, ClientPlan, Deployment, EqualTerms, PlanError, SearchSetting, ServerBuild, Slowdown, Step};
 use crate::faults::{HALVES, Need};
 
-pub use engine::{Details, DiskSpec, EngineSpec, Harsh};
+pub use engine::{Details, DiskSpec, EngineSpec, Harsh, SwitchSpec};
 pub use fault::FaultSpec;
 pub use origin::Origin;
+pub(crate) use timeline::{LEAST_ROUNDS, LONGEST_TIMELINE_MS};
+pub use timeline::{Timeline, Until, Window};
 pub use waits::Waits;
 
 /// Everything that a run depends on. [`Plan`](super::Plan) describes the fields of the same names.
@@ -60,6 +63,8 @@ pub struct RunSpec {
     pub origin: Option<Origin>,
     /// `None` if the timetable is fixed.
     pub waits: Option<Waits>,
+    /// Present for the simulated programs of a system file, except in the plans of earlier releases.
+    pub timeline: Option<Timeline>,
 }
 
 /// The ending of a simulated run.
@@ -101,6 +106,16 @@ impl RunSpec {
     /// True if the plan asks for the harsh simulation. Without it, programs run in real time.
     pub fn is_harsh(&self) -> bool {
         self.harsh().is_some()
+    }
+
+    /// True if the run skips parts of the plan's time.
+    pub fn has_windows(&self) -> bool {
+        self.timeline.as_ref().is_some_and(|timeline| !timeline.windows.is_empty())
+    }
+
+    /// The limit of the times at which the load ends, and at which its parts begin.
+    pub(crate) fn longest_ms(&self) -> u64 {
+        if self.timeline.is_some() { LONGEST_TIMELINE_MS } else { super::LASTING_MS }
     }
 
     /// The same plan on the usual disk, if this one has asked for a disk on which a synced file may lose its name.

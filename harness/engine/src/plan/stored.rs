@@ -60,6 +60,7 @@ impl RunSpec {
             servers: plan.setting(Setting::Servers)?.unwrap_or_default(),
             origin: plan.setting(Setting::Processes)?,
             waits: plan.setting(Setting::Waits)?,
+            timeline: plan.setting(Setting::Timeline)?,
         })
     }
 
@@ -113,6 +114,7 @@ impl RunSpec {
             Setting::Ending => json!(self.ending),
             Setting::Processes => json!(self.origin),
             Setting::Waits => json!(self.waits),
+            Setting::Timeline => json!(self.timeline),
             Setting::Terms => json!(self.terms),
             Setting::Deployment if self.deployment == Deployment::default() => Json::Null,
             Setting::Deployment => json!(self.deployment),

@@ -25,6 +25,13 @@ impl RunSpec {
         if self.waits.is_some() && self.origin.is_none() {
             return Err(Setting::Waits.invalid("failover_ms", "only the runs of a system file can wait".to_owned()));
         }
+        if let Some(timeline) = &self.timeline {
+            if self.origin.is_none() || !self.is_harsh() || self.waits.is_some() || self.deployment.open_load {
+                let problem = "expected simulated programs of a system file, without `shakedown:waits` or an open load";
+                return Err(Setting::Timeline.invalid("windows", problem.to_owned()));
+            }
+            timeline.validate(&self.nodes)?;
+        }
         Ok(())
     }
 
@@ -84,8 +91,11 @@ impl RunSpec {
                 return Err(invalid_at(place, format!("found {least} to {most}, expected an interval up to 10000")));
             }
         }
+        if self.stop_ms > self.longest_ms() {
+            let limit = if self.timeline.is_some() { "1000 hours" } else { "3600000 (an hour)" };
+            return Err(invalid_at("stop_ms", format!("found {}, expected at most {limit}", self.stop_ms)));
+        }
         for (place, value) in [
-            ("stop_ms", self.stop_ms),
             ("recovery_ms", self.recovery_ms),
             ("quiet_ms", self.quiet_ms),
             ("parameters.shakedown:ending.late_ms", self.ending.late_ms),
@@ -150,10 +160,10 @@ impl RunSpec {
             return Err(invalid_at(format!("{place}.lasts_ms"), format!("found {found}, expected at most 3600000")));
         }
         match &fault.begins {
-            Moment::At { at_ms } if *at_ms > 3_600_000 => {
+            Moment::At { at_ms } if *at_ms > self.longest_ms() => {
                 return Err(invalid_at(
                     format!("{place}.begins.at_ms"),
-                    format!("found {at_ms}, expected at most 3600000"),
+                    format!("found {at_ms}, expected at most {}", self.longest_ms()),
                 ));
             }
             Moment::At { .. } => {}

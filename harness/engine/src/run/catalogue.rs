@@ -154,15 +154,6 @@ impl JudgedRun {
         self.execution.spec.get_or_init(|| Arc::new(RunSpec::decode(&self.plan).expect("the plan has been run")))
     }
 
-    /// Gives the run and its plan another name.
-    #[doc(hidden)]
-    pub fn renamed(mut self, name: String) -> JudgedRun {
-        self.plan = Plan { name: name.clone(), ..self.plan }.sealed();
-        self.record.run = name;
-        self.execution.spec.take();
-        self
-    }
-
     /// The text that the terminal shows for a failing run. `program` is the command that calls Shakedown.
     pub fn block(&self, program: &str) -> String {
         terminal::explained_failure(

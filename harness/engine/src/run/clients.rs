@@ -1,5 +1,6 @@
 //! The clients of a run. Each invokes its planned operations one at a time and records the outcomes.
 
+mod agenda;
 mod commands;
 mod holds;
 mod inspector;
@@ -23,6 +24,7 @@ use crate::plan::PlanError;
 use crate::plan::spec::RunSpec;
 use crate::run::untyped::{AnyClient, Planned};
 use crate::simulation::host::{Host, host_context};
+use agenda::Agenda;
 use commands::Commands;
 use rounds::Rounds;
 use schedule::Schedule;
@@ -81,6 +83,8 @@ pub struct Shared {
     /// A workload with an open load overrides it.
     pace: Pace,
     schedule: Schedule,
+    /// The steps under [`Pace::Timeline`].
+    pub agenda: Agenda,
     /// The earliest time of the step at each position, under [`Pace::AfterAnswer`].
     not_before_ms: Vec<u64>,
     pub(crate) holds: Holds,
@@ -120,6 +124,7 @@ impl Shared {
             stop_ms,
             pace: Pace::AfterAnswer,
             schedule: Schedule::default(),
+            agenda: Agenda::default(),
             not_before_ms: Vec::new(),
             holds: Holds::default(),
             probes: (0..clients).collect(),
@@ -189,6 +194,9 @@ impl Shared {
 
     pub fn enter(&self, phase: Phase) {
         self.phase.set(phase);
+        if phase > Phase::Faults {
+            self.agenda.close();
+        }
         self.all_rest.set(phase == Phase::Quiet && self.all_finished(Phase::Recovery));
         self.entered.notify_waiters();
     }

@@ -121,7 +121,7 @@ fn record(
         mixed_versions: versions::mixture(&anomalies, execution, spec.own_nodes(&mode.stand_ins)),
         anomalies,
         operations: Outcomes { ok, fail, info },
-        faults: spec.faults.len(),
+        faults: if spec.has_windows() { execution.faults.len() } else { spec.faults.len() },
         recovered: execution.phases.recovered.is_some() && !stays_overloaded,
         simulated_seconds: execution.phases.ended as f64 / 1e9,
         seconds: 0.0,

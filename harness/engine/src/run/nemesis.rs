@@ -15,6 +15,7 @@ use crate::plan::{Fault, Hit, LASTING_MS, Moment, Region};
 use crate::simulation::host::Host;
 
 mod action;
+mod calls;
 mod effects;
 #[doc(hidden)]
 pub mod excuses;
@@ -25,6 +26,7 @@ mod supervisor;
 mod timetable;
 mod twins;
 mod versions;
+mod windows;
 
 pub use action::Action;
 use held::HeldMessages;
@@ -33,6 +35,9 @@ use links::ActiveRule;
 use timetable::Timetable;
 use twins::Twinned;
 use versions::Installed;
+pub(crate) use windows::Strike;
+use windows::Windows;
+pub use windows::{PlannedTime, Progress};
 
 /// Returns the kind of a datagram, as its system names it.
 type KindOf = Box<dyn Fn(&[u8]) -> Option<&'static str>>;
@@ -74,6 +79,8 @@ pub struct Nemesis {
     idle_until: u64,
     /// `None` if faults keep their planned times.
     timetable: Option<Timetable>,
+    /// Present if the plan has a timeline.
+    windows: Option<Windows>,
 }
 
 struct ActiveFault {
@@ -145,7 +152,10 @@ impl Nemesis {
             .map(|waits| Timetable::new(waits, spec.stop_ms, spec.recovery_ms).with_triggers(&spec.search.triggers));
         let held = HeldMessages::new(&spec.search.releases, spec.deployment.timeout_factor);
         let hits = Hits::new(&spec.nodes, &spec.search.hits);
-        Nemesis { timetable, held, hits, ..Nemesis::with_faults(&spec.nodes, spec.clients_are_apart(), &spec.faults) }
+        let windows = spec.timeline.as_ref().map(|timeline| Windows::new(timeline, spec.stop_ms));
+
+        let plain = Nemesis::with_faults(&spec.nodes, spec.clients_are_apart(), &spec.faults);
+        Nemesis { timetable, windows, held, hits, ..plain }
             .with_regional_clients(spec.deployment.regions.iter().map(Region::clients))
             .with_timeout_factor(spec.deployment.timeout_factor)
     }
@@ -188,6 +198,7 @@ impl Nemesis {
             now: 0,
             idle_until: 0,
             timetable: None,
+            windows: None,
         }
     }
 
@@ -253,24 +264,38 @@ impl Nemesis {
         let mut actions = Vec::new();
         self.restart_due(&mut actions);
         self.hold_timetable();
-        if self.healed.is_some() || now < self.idle_until {
+        if self.healed.is_some() {
             return actions;
         }
+
+        self.close_window();
+        if now >= self.idle_until {
+            self.advance_faults(&mut actions);
+        }
+        self.open_window();
+        actions
+    }
+
+    fn advance_faults(&mut self, actions: &mut Vec<Action>) {
+        let now = self.now;
         for at in 0..self.faults.len() {
+            if self.is_left_out(&self.faults[at]) {
+                self.faults[at].due = None;
+            }
             if self.is_due(at) {
-                self.begin(at, &mut actions);
+                self.note_old_leader();
+                self.begin(at, actions);
             }
             let fault = &self.faults[at];
             let Some(began) = fault.began.filter(|_| fault.ended.is_none()) else { continue };
             if began + fault.spec.lasts_ms <= now {
-                self.end(at, &mut actions);
+                self.end(at, actions);
             } else if began < now {
                 // `begin` has already carried out the first period.
-                self.update_periodic(at, now - began, &mut actions);
+                self.update_periodic(at, now - began, actions);
             }
         }
         self.idle_until = self.faults.iter().filter_map(ActiveFault::idle_until).min().unwrap_or(u64::MAX);
-        actions
     }
 
     /// The first time at which [`Nemesis::advance`] may return an action. It may lie in the past.

@@ -103,3 +103,11 @@ impl RunError {
         }
     }
 }
+
+/// Returns the run, or the mistake of a real program that ended it.
+pub fn unless_aborted(run: JudgedRun) -> Result<JudgedRun, RunError> {
+    match run.record.abort_reason() {
+        Some(reason) => Err(RunError::Aborted { system: run.record.system.clone(), reason: reason.to_owned() }),
+        None => Ok(run),
+    }
+}

@@ -20,6 +20,7 @@ mod trace_line;
 mod triggers;
 mod unanswered;
 mod warnings;
+mod watches;
 
 use std::future::poll_fn;
 use std::path::{Path, PathBuf};
@@ -479,6 +480,7 @@ impl Run {
 
         Execution {
             invoked_steps: Vec::new(),
+            programs: Default::default(),
             #[cfg(unix)]
             server_files: None,
             history,

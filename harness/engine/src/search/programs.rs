@@ -1,23 +1,68 @@
-//! Moves a plan of programs into the harsh simulation. It keeps its operations and faults, and gains what only a
-//! simulation can choose: the turns of threads, and the boundaries at which faults begin.
+//! Draws the plans of simulated programs. A step of a program costs a hundred times that of a built-in system, so a plan
+//! has few operations, each near a fault, and waits for conditions instead of times.
+//!
+//! ```text
+//!   style ──► episodes ──► a timeline: faults, windows, and slots ──► operations for the slots
+//! ```
+
+pub mod boundaries;
+mod episodes;
+mod operations;
+mod script;
+mod style;
 
 use rand::RngExt;
+use shakedown_workloads::Workload;
 
-use super::pick;
-use crate::faults::{Kind, Runner};
-use crate::plan::spec::{DiskSpec, EngineSpec, Harsh, RunSpec};
-use crate::plan::{Moment, Trigger};
+use super::{Scenario, USUAL_CLIENTS, pick};
+use crate::faults::{Group, Kind, Runner};
+use crate::plan::LASTING_MS;
+use crate::plan::spec::{DiskSpec, EngineSpec, Harsh, RunSpec, SwitchSpec, Timeline};
 use crate::simulation::chance::Seed;
-use crate::simulation::network::boundaries::Boundary;
 use crate::simulation::scheduling::choices::{Chance, ChoiceKind};
+use episodes::Episodes;
+use operations::Supply;
+use style::Style;
 
-/// A run of programs has few faults, so one whose boundary does not come begins at the next multiple of this time.
-pub const PATIENCE_MS: u64 = 300;
-const BOUNDARIES: [Boundary; 5] = [Boundary::Send, Boundary::Send, Boundary::Receive, Boundary::Disk, Boundary::Disk];
 const MOST_PERCENT: u8 = 10;
 const LONGEST_WAIT_MS: u16 = 8;
 /// Runtimes start a worker for each CPU, and more workers make a run dearer.
 const CPUS: [u8; 4] = [1, 2, 2, 4];
+/// Go takes the CPU from a thread only after 10 ms.
+const LONGEST_PARK_MS: u16 = 30;
+
+/// The steps that the load of a run may cost, for each second of its scenario and each operation that that asks for.
+const STEPS_PER_SECOND: u64 = 20_000;
+const STEPS_PER_OPERATION: u64 = 200;
+/// The interval of the command `leader`, in a plan whose faults aim at the leader and in any other.
+const LEADER_MS: [u64; 2] = [300, 2_400];
+
+/// What a system file says about its faults and its nodes.
+pub struct Programs {
+    pub faults: Vec<Candidate>,
+    /// True if the user has listed the faults, and so wants the first one half of the time.
+    pub are_listed: bool,
+    /// The nodes that have clients, in the order of these.
+    pub serving: Vec<String>,
+    /// The longest wait for a leader. `None` if no command tells the leader.
+    pub leader_ms: Option<u64>,
+    pub has_failover: bool,
+    pub fault_ms: Option<u64>,
+    pub overlap: Option<bool>,
+    /// The time after which a client gives up.
+    pub timeout_ms: u64,
+    pub disk: DiskSpec,
+}
+
+/// A fault that may be drawn.
+#[derive(Clone, PartialEq)]
+pub struct Candidate {
+    pub kind: Kind,
+    /// The nodes of its role, if it has one.
+    pub role: Option<Vec<String>>,
+    /// The name of the user's command, and true if its node is down meanwhile.
+    pub command: Option<(String, bool)>,
+}
 
 /// True if the simulation has this fault for the programs of a system file.
 pub fn is_simulated(kind: Kind) -> bool {
@@ -28,30 +73,62 @@ pub fn is_simulated(kind: Kind) -> bool {
     }
 }
 
-/// True if the faults of a drawn plan begin at boundaries. Such seeds come in pairs, because the kinds of faults alternate.
-pub fn strikes_at_boundaries(plan: &RunSpec) -> bool {
-    plan.seed % 4 >= 2 && plan.stop_ms >= 3 * PATIENCE_MS
+impl Programs {
+    /// Adds the faults and the operations to a plan that has its seed, its nodes and the times of its ending.
+    pub fn draw<W: Workload>(&self, plan: &mut RunSpec, scenario: &Scenario, workload: &W) {
+        let workload = workload.varied(&mut Seed(plan.seed).stream("workload"));
+        plan.workload = workload.name().to_owned();
+        plan.workload_parameters = workload.parameters();
+        self.draw_with(plan, scenario, &workload);
+    }
+
+    fn draw_with(&self, plan: &mut RunSpec, scenario: &Scenario, supply: &dyn Supply) {
+        let seed = Seed(plan.seed);
+        // The default is that of all runners. Any other number was chosen on purpose.
+        let clients = (scenario.clients != USUAL_CLIENTS || self.faults.is_empty()).then_some(scenario.clients);
+        let style = Style::draw(self, plan.seed, clients);
+
+        let mut script = Episodes::new(self, &style, plan).draw(scenario);
+        plan.clients = operations::fill(&mut script, &style, seed, supply);
+        plan.stop_ms = script.now_ms;
+        plan.faults = script.faults;
+
+        // TCP may stay silent for as long as it was cut off.
+        let silent = plan.faults.iter().filter(|fault| fault.kind().group() == Group::Network);
+        plan.recovery_ms = LASTING_MS.min(plan.recovery_ms + silent.map(|fault| fault.lasts_ms).max().unwrap_or(0));
+
+        let operations = scenario.operations.unwrap_or(0) as u64 * u64::from(style.clients);
+        let budget = scenario.stop_ms * STEPS_PER_SECOND / 1_000 + operations * STEPS_PER_OPERATION;
+        let leader_ms = LEADER_MS[usize::from(!style.aims_at_leader)];
+        plan.timeline = Some(Timeline { windows: script.windows, budget: Some(budget), leader_ms });
+
+        plan.latency_ms = [1, seed.stream("latency").random_range(1..=3)];
+        draw_machines(plan, self.disk);
+        draw_preemptions(plan, if style.is_crowded { 1.0 } else { 0.7 });
+        if style.switches {
+            plan.edit_harsh(|harsh| {
+                harsh.cpus = harsh.cpus.max(Some(2));
+                harsh.switches = Some(SwitchSpec { longest_ms: LONGEST_PARK_MS, sites: None });
+            });
+        }
+    }
 }
 
-pub fn simulate(plan: &mut RunSpec, disk: DiskSpec) {
-    let random = &mut Seed(plan.seed).stream("programs");
+fn draw_machines(plan: &mut RunSpec, disk: DiskSpec) {
     let cpus = pick(&CPUS, &mut Seed(plan.seed).stream("cpus"));
-    let mut harsh = Harsh { cpus: Some(cpus), disk: Some(disk), ..Harsh::default() };
+    plan.engine = EngineSpec::Harsh(Harsh { cpus: Some(cpus), disk: Some(disk), ..Harsh::default() });
+    plan.sync_ms = [1, pick(&[1, 3, 8], &mut Seed(plan.seed).stream("syncs"))];
+}
 
-    // Some plans lack preemptions, because these can also hide a bug.
-    if random.random_ratio(3, 4) {
+/// Only a share of the plans has preemptions, because these can also hide a bug.
+fn draw_preemptions(plan: &mut RunSpec, share: f64) {
+    let random = &mut Seed(plan.seed).stream("programs");
+    if random.random_bool(share) {
         let percent = pick(&[1, 3, MOST_PERCENT], random);
         let wait_ms = [0, pick(&[0, 2, LONGEST_WAIT_MS], random)];
-        harsh.chances.push(Chance { kind: ChoiceKind::Preemption, percent, after: None, wait_ms });
-    }
-    // A hang would move a power loss away from its boundary.
-    harsh.hangs_before_power_loss =
-        plan.faults.iter().any(|fault| fault.kind() == Kind::PowerLoss) && !strikes_at_boundaries(plan);
-    plan.engine = EngineSpec::Harsh(harsh);
-    plan.sync_ms = [1, pick(&[1, 3, 8], random)];
-
-    if strikes_at_boundaries(plan) {
-        move_faults_to_boundaries(plan);
+        plan.edit_harsh(|harsh| {
+            harsh.chances.push(Chance { kind: ChoiceKind::Preemption, percent, after: None, wait_ms })
+        });
     }
 }
 
@@ -63,16 +140,5 @@ pub(crate) fn limit_preemptions(harsh: &mut Harsh) {
     }
 }
 
-/// From its planned time on, each fault waits for a boundary of the first node that it names.
-pub fn move_faults_to_boundaries(plan: &mut RunSpec) {
-    for fault in &mut plan.faults {
-        let Moment::At { at_ms } = fault.begins else { continue };
-        let name = format!("boundary-{}", fault.id + 1);
-        let node = fault.names().find(|name| plan.nodes.contains(name)).cloned();
-        let boundary = pick(&BOUNDARIES, &mut Seed(fault.seed).stream("boundary"));
-
-        fault.begins = Moment::On { on: name.clone(), node, nth: 1, plus_ms: 0 };
-        // The time of the nemesis is that of the last complete step.
-        plan.search.triggers.push(Trigger { name, after_ms: at_ms.saturating_sub(1), boundary, seed: fault.seed });
-    }
-}
+#[cfg(test)]
+mod tests;

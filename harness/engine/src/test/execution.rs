@@ -145,6 +145,7 @@ impl ErasedTest<'_> {
         let jobs: Vec<Job<'_>> = seeds.iter().map(|&seed| self.job(seed)).collect();
         let interrupted = AtomicBool::new(false);
         let campaign = Campaign {
+            reduces_failures: false,
             out: Some(&self.out),
             threads: self.threads(),
             verify_determinism: self.verify_determinism,

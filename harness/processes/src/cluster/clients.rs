@@ -57,6 +57,10 @@ pub struct ClientPool {
     /// By client and node, the earliest start of a process that replaces another.
     restarts: RefCell<BTreeMap<(u32, usize), Instant>>,
     open: Cell<usize>,
+    has_timeline: bool,
+    /// The pause after a timeout in the ending, and its limit.
+    backoff: Cell<Duration>,
+    longest_backoff: Duration,
 }
 
 impl ClientPool {
@@ -94,6 +98,9 @@ impl ClientPool {
             reconnects,
             restarts: RefCell::default(),
             open: Cell::new(0),
+            has_timeline: spec.timeline.is_some(),
+            backoff: Cell::default(),
+            longest_backoff: Duration::from_millis(spec.recovery_ms / 10),
         }
     }
 
@@ -136,6 +143,7 @@ impl ClientPool {
             last_id: 0,
             started: Instant::now(),
             pauses: Rc::clone(&self.pauses[host]),
+            recorder: self.has_timeline.then(|| Rc::clone(&self.recorder)),
         };
         tokio::task::spawn_local(errors.for_each(move |line| tail.borrow_mut().push(line)));
         let (nodes, timeout_ms) = (&self.recorder.nodes, self.timeout.as_millis() as u64);
@@ -219,10 +227,14 @@ impl ClientPool {
             self.recorder.nemesis.borrow_mut().observe_write(sent / MILLISECOND);
         }
         if !bodies::is_outage(&reply) {
+            if bodies::only_reads(request) {
+                self.recorder.nemesis.borrow_mut().observe_read(sent / MILLISECOND);
+            }
             if reply["type"] == "error" {
                 self.recorder.clients.repeats.note_refusal();
             }
             self.record(node, sent, request, &reply);
+            self.backoff.update(|backoff| backoff.saturating_sub(self.timeout / 4));
             return Ok(reply);
         }
 
@@ -231,11 +243,19 @@ impl ClientPool {
             // The guarantees of a session end with its node.
             self.recorder.clients.churns.update(|churns| churns + 1);
         }
-        // Failed probes are repeated at once.
-        if self.recorder.clients.phase.get() == Phase::Recovery {
+        self.pause_before_retry(took).await;
+        Ok(reply)
+    }
+
+    /// The ending repeats a failed request at once. Those that have timed out would pile up in a slow server.
+    async fn pause_before_retry(&self, took: Duration) {
+        let phase = self.recorder.clients.phase.get();
+        if self.has_timeline && phase > Phase::Healed && took >= self.timeout / 2 {
+            self.backoff.update(|backoff| self.longest_backoff.min(backoff + self.timeout));
+            sleep(self.backoff.get()).await;
+        } else if phase == Phase::Recovery {
             sleep(self.timeout / 5).await;
         }
-        Ok(reply)
     }
 
     /// Records a request that a node has answered, with the times at the client.
@@ -258,6 +278,10 @@ impl ClientPool {
 impl Transport for ClientPool {
     fn unpaused(&self, client: u32) -> Local<'_, ()> {
         Box::pin(until(move || self.pauses[client as usize % self.hosts.len()].get() == 0))
+    }
+
+    fn after_long_faults(&self) -> Local<'_, ()> {
+        Box::pin(until(|| !self.has_timeline || !self.recorder.nemesis.borrow().has_active_fault()))
     }
 
     fn call<'a>(
@@ -302,6 +326,20 @@ struct ClientProcess {
     last_id: u64,
     started: Instant,
     pauses: Rc<Cell<u32>>,
+    /// Present if faults may last for minutes. A program without a timeout of its own then gets that time.
+    recorder: Option<Rc<Recorder>>,
+}
+
+/// Ends once the program has had this time to answer, and no fault can explain its silence.
+async fn outwait(limit: Duration, pauses: &Cell<u32>, recorder: Option<&Recorder>) {
+    let since = Instant::now();
+    sleep_unpaused(limit, pauses).await;
+
+    let Some(recorder) = recorder else { return };
+    // TCP may stay silent for as long as it was cut off.
+    while recorder.nemesis.borrow().has_active_fault() || recorder.time_since_change() < since.elapsed() / 2 {
+        sleep(limit).await;
+    }
 }
 
 impl ClientProcess {
@@ -321,7 +359,7 @@ impl ClientProcess {
         let answered = tokio::select! {
             biased;
             answer = answer => Some(answer),
-            () = sleep_unpaused(limit, &self.pauses) => None,
+            () = outwait(limit, &self.pauses, self.recorder.as_deref()) => None,
         };
         let problem = match answered {
             Some(Ok(line)) => match self.parse(&line).and_then(|reply| accept(&reply).map(|()| reply)) {

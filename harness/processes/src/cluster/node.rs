@@ -54,6 +54,8 @@ struct State {
     incarnation: Option<JoinHandle<()>>,
     is_set_up: bool,
     is_running: bool,
+    /// True from a start during the faults until the node is ready.
+    is_recovering: bool,
     is_paused: bool,
     is_terminating: bool,
     is_losing_power: bool,
@@ -88,6 +90,11 @@ impl Node {
         self.is_damaged.get() && self.steps.are_done() && self.state.borrow().incarnation.is_none()
     }
 
+    pub fn is_ready(&self) -> bool {
+        let State { is_running, is_recovering, is_terminating, .. } = *self.state.borrow();
+        self.steps.are_done() && is_running && !is_recovering && !is_terminating || self.has_refused()
+    }
+
     pub fn name(&self) -> &str {
         &self.recorder.nodes[self.position]
     }
@@ -103,7 +110,10 @@ impl Node {
             };
             node.exited(&exit.unwrap_or_else(|description| node.exit_of_setup(description)));
         });
-        self.state.borrow_mut().incarnation = Some(incarnation);
+
+        let mut state = self.state.borrow_mut();
+        state.incarnation = Some(incarnation);
+        state.is_recovering = self.recorder.clients.phase.get() == Phase::Faults;
     }
 
     /// Reports when a node is ready that has started during the faults.
@@ -116,7 +126,8 @@ impl Node {
                 sleep(probe_interval(began)).await;
             }
 
-            recorder.nemesis.borrow_mut().observe_start(self.position, false);
+            self.state.borrow_mut().is_recovering = false;
+            recorder.nemesis.borrow_mut().observe_ready(self.position);
             recorder.downtimes.borrow_mut().end(self.position, recorder.now());
         }
         std::future::pending().await
@@ -377,7 +388,10 @@ impl Node {
     /// Each probe starts a program, which would be most of the cost of idle time in the simulation.
     async fn await_next_probe(&self) {
         let mut waited = Duration::ZERO;
-        while waited.is_zero() || self.recorder.is_simulated() && waited < self.recorder.time_since_change() / 4 {
+        let least = self.recorder.leader_interval.unwrap_or_default();
+        while waited.is_zero()
+            || self.recorder.is_simulated() && waited < least.max(self.recorder.time_since_change() / 4)
+        {
             sleep(LEADER_INTERVAL).await;
             waited += LEADER_INTERVAL;
         }

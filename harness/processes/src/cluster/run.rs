@@ -6,9 +6,11 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use shakedown_engine::faults::AnyFault;
+use shakedown_engine::plan::Step;
 use shakedown_engine::plan::spec::RunSpec;
-use shakedown_engine::run::clients::{Repeatable, Shared};
-use shakedown_results::FaultRecord;
+use shakedown_engine::run::clients::{Pace, Repeatable, Shared};
+use shakedown_results::{FaultRecord, visible};
+use shakedown_workloads::interned;
 
 use super::addresses::{Hosts, simulated_addresses, simulated_circumstances};
 use super::evidence::Evidence;
@@ -18,7 +20,7 @@ use super::simulation::{Simulation, Surroundings};
 use super::{certificates, missing_namespaces, recipe, setups};
 use crate::definition::Definition;
 use crate::definition::terms::Terms;
-use crate::driver::{Driver, Error, Recorder, doubts, on_own_thread};
+use crate::driver::{Downtimes, Driver, Error, Recorder, doubts, on_own_thread, rigour};
 use crate::protocol::session::Clients;
 use crate::verdict::{REFUSALS, RESTARTS, Ran};
 use crate::workloads::further_load::FurtherLoad;
@@ -37,6 +39,9 @@ pub fn execute(
         if spec.workload == OWN {
             // The protocol demands that this type changes nothing.
             shared = shared.with_repeats(Repeatable::Reads("read"));
+        }
+        if spec.timeline.is_some() {
+            shared = shared.with_pace(Pace::Timeline);
         }
         if spec.waits.is_some() {
             shared = shared.with_further_steps(Box::new(move |client, done| {
@@ -60,10 +65,37 @@ pub fn execute(
 
         let counts = [(RESTARTS, recorder.restarts.get()), (REFUSALS, recorder.refusals.get())];
         ran.execution.figures.extend(counts.into_iter().filter(|(_, count)| *count > 0));
+        ran.doubt = ran.doubt.or_else(|| misaddressed(definition, spec));
         ran.doubt = ran.doubt.or(discount(spec, &mut ran.execution.faults, recorder.spoiled.take()));
-        ran.doubt = ran.doubt.or_else(|| doubts::first(&ran.execution, &spec.workload, &recorder.downtimes.take()));
+        // The run has left the others out on purpose. If none began, they tell why it is undecided.
+        if spec.has_windows() && ran.execution.faults.iter().any(|fault| fault.began.is_some()) {
+            ran.execution.faults.retain(|fault| fault.began.is_some());
+        }
+
+        let has_episodes = spec.has_windows() && !spec.faults.is_empty();
+        let downtimes = if has_episodes { Downtimes::throughout() } else { recorder.downtimes.take() };
+        ran.doubt = ran.doubt.or_else(|| doubts::first(&ran.execution, &spec.workload, &downtimes));
+
+        let mut rigour = rigour::measure(spec, &ran.execution.faults);
+        rigour.in_recovery = recorder.stops_in_recovery.get();
+        rigour.switches = ran.execution.programs.switches.len() as u64;
+        rigour.unswitched = recorder.unswitched.take();
+        ran.execution.figures.extend(rigour.figures().map(|(name, count)| (interned(&name), count)));
         ran
     })
+}
+
+/// An operation can reach only a node that has clients. Any other one goes to the node of its own client.
+fn misaddressed(definition: &Definition, spec: &RunSpec) -> Option<String> {
+    let serving = &spec.nodes[definition.serving_role().among(spec.nodes.len())];
+    let mut named = spec.clients.iter().flat_map(|client| &client.operations).filter_map(Step::node);
+
+    let node = named.find(|node| serving.iter().all(|other| other != node))?;
+    Some(format!(
+        "the plan has an operation at {}, but only these nodes have clients: {}",
+        visible(node),
+        serving.join(", ")
+    ))
 }
 
 /// In real time, only programs that call the C library see another date.

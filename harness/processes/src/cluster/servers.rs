@@ -184,9 +184,10 @@ impl<'a> Servers<'a> {
         self.pool.prepare(0).await?;
 
         let mut others = JoinSet::new();
-        for client in 1..self.spec.clients.len() as u32 {
+        let is_idle = |client: usize| self.spec.timeline.is_some() && self.spec.clients[client].operations.is_empty();
+        for client in (1..self.spec.clients.len()).filter(|client| !is_idle(*client)) {
             let pool = Rc::clone(&self.pool);
-            others.spawn_local(async move { pool.prepare(client).await });
+            others.spawn_local(async move { pool.prepare(client as u32).await });
         }
         Ok(others.join_all().await.into_iter().collect::<Result<(), _>>()?)
     }
@@ -309,6 +310,10 @@ impl Nodes for Servers<'_> {
 
     fn serves(&self, node: usize) -> bool {
         self.nodes[node].recipe.client.is_some() && !self.nodes[node].has_refused()
+    }
+
+    fn are_ready(&self) -> bool {
+        self.nodes.iter().all(|node| node.is_ready())
     }
 
     fn has_lost_node(&self) -> bool {

@@ -18,6 +18,7 @@ mod world;
 use std::any::Any;
 use std::cell::{Cell, RefCell};
 use std::io::{self, Write};
+use std::ops::Range;
 use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -26,11 +27,11 @@ use std::task::{Wake, Waker};
 use std::time::Duration;
 
 use shakedown_engine::faults::Kind;
-use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::plan::spec::{RunSpec, SwitchSpec};
 use shakedown_engine::run::nemesis::Action;
 use shakedown_engine::run::runner::{ProgramHosts, SystemCalls, host_names};
 use shakedown_supervisor::files::Layer;
-use shakedown_supervisor::{Clocks, Event, Journal, Machines, Setup, Supervisor};
+use shakedown_supervisor::{Clocks, Event, Journal, Machines, Setup, Supervisor, Switches};
 use shakedown_workloads::interned;
 
 use super::evidence::Evidence;
@@ -49,6 +50,8 @@ pub use surroundings::Surroundings;
 
 /// The number of files that a record names as out of reach.
 const MOST_NAMED: usize = 8;
+/// This many idle milliseconds cost as much as a step of the supervisor.
+const MS_PER_STEP: u64 = 8;
 
 /// Checks that this machine can simulate programs.
 pub fn check() -> Result<(), String> {
@@ -78,6 +81,12 @@ pub struct Simulation {
     /// The start, unless it is the usual one.
     moved_date: Option<Duration>,
     has_failed: Cell<bool>,
+    /// The parked threads: the milliseconds of each, and its instruction.
+    switches: RefCell<Vec<(Range<u64>, String)>>,
+    /// True if the plan names the instructions. Otherwise, the switches are too many for the trace.
+    lists_sites: bool,
+    /// The milliseconds so far.
+    elapsed: Cell<u64>,
 }
 
 /// The state of a host between its turns.
@@ -115,7 +124,14 @@ impl Simulation {
             mirrors_files: spec.faults.iter().any(|fault| fault.kind() == Kind::PowerLoss),
         };
         let cpus = vec![harsh.cpus.unwrap_or(1).into(); spec.nodes.len()];
-        let machines = Machines { cpus, layer, real, kept, takes_partial_writes: harsh.disk.is_some() };
+        let switches = harsh.switches.clone().map(|SwitchSpec { longest_ms, sites }| Switches {
+            seed: ProgramHosts::seed_of_switches(spec),
+            hosts: spec.nodes.len(),
+            longest_ms: longest_ms.into(),
+            sites,
+        });
+        let lists_sites = switches.as_ref().is_some_and(|switches| switches.sites.is_some());
+        let machines = Machines { cpus, layer, real, kept, takes_partial_writes: harsh.disk.is_some(), switches };
         let supervisor = Supervisor::start_with(&setup, &machines)?;
 
         let mut hosts = ProgramHosts::new(spec);
@@ -133,6 +149,9 @@ impl Simulation {
             assertions: RefCell::default(),
             moved_date,
             has_failed: Cell::new(false),
+            switches: RefCell::default(),
+            lists_sites,
+            elapsed: Cell::new(0),
         }))
     }
 
@@ -194,6 +213,8 @@ impl Simulation {
             return self.fail(0, error);
         }
 
+        let before = self.steps();
+        self.elapsed.update(|elapsed| elapsed + 1);
         for host in 0..self.slots.len() {
             if self.has_work(host)
                 && let Err(error) = self.take_turn(host)
@@ -202,6 +223,15 @@ impl Simulation {
             }
         }
         self.hosts.borrow_mut().end_step(&mut self.recorder.nemesis.borrow_mut());
+
+        if self.recorder.began.get().is_some() {
+            self.recorder.steps_of_load.update(|steps| steps + self.steps() - before);
+        }
+    }
+
+    /// The cost of the run so far.
+    fn steps(&self) -> u64 {
+        self.supervisor.borrow().steps() + self.elapsed.get() / MS_PER_STEP
     }
 
     fn begin_step(&self) -> Result<(), shakedown_supervisor::Error> {
@@ -301,6 +331,8 @@ impl Simulation {
 
         let environment = xxhash_rust::xxh3::xxh3_64(description.as_bytes()) as u32;
         let wiretap = self.hosts.borrow_mut().finish(&mut ran.execution);
+        ran.execution.programs.steps = self.steps();
+        ran.execution.programs.switches = self.switches.take();
         ran.simulated = Some(Simulated { environment, wiretap, reach: self.assertions.take().reach });
         ran.execution.system_calls = Some(Arc::new(Calls(journal)));
     }

@@ -128,7 +128,9 @@ fn last_error(operations: &[Operation<'_>]) -> String {
 fn undisturbed(execution: &Execution) -> Option<String> {
     let first = execution.faults.first().filter(|_| execution.faults.iter().all(|fault| fault.effects.is_empty()))?;
     let reason = match first.began {
-        None => "never began, for example because no node was found to lead: check the command `leader`",
+        None => {
+            "never began, for example because its links carried no message, or no node was found to lead: check the command `leader`"
+        }
         Some(_) if moves_clock(&first.kind) => {
             "was not seen: the server does not read the date through libfaketime, so choose other --faults"
         }

@@ -12,6 +12,11 @@ pub struct Downtimes {
 }
 
 impl Downtimes {
+    /// For a run whose clients are busy only around its faults, and retry until the system serves.
+    pub fn throughout() -> Downtimes {
+        Downtimes { present: [(0, 0)].into(), ..Downtimes::default() }
+    }
+
     pub fn begin(&mut self, node: usize, now: u64) {
         self.present.entry(node).or_insert(now);
     }

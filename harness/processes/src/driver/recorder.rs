@@ -51,6 +51,14 @@ pub struct Recorder {
     pub step: Cell<u64>,
     /// The turns that simulated hosts have taken, which measure the cost of a run.
     pub turns: Cell<u64>,
+    /// The [steps](shakedown_supervisor::Supervisor::steps) of the simulation since the load began.
+    pub steps_of_load: Cell<u64>,
+    /// The stops of nodes that were not ready yet after their last start.
+    pub stops_in_recovery: Cell<u64>,
+    /// The code in which threads can't switch between calls, each with the reason.
+    pub unswitched: RefCell<BTreeSet<String>>,
+    /// The least time between two runs of the command `leader`.
+    pub leader_interval: Option<Duration>,
     pub ended: Cell<Ended>,
     /// The indices of the operations that were repeated at another node.
     pub moved: RefCell<BTreeSet<u64>>,
@@ -65,6 +73,7 @@ pub struct Recorder {
     pub hangs_before_power_loss: bool,
     pub(super) assumed_load: Cell<Option<AssumedLoad>>,
     client_count: u32,
+    stop_ms: u64,
     launched: Instant,
     /// The simulated time since the launch. `None` in real time.
     simulated: Option<Cell<Duration>>,
@@ -93,6 +102,10 @@ impl Recorder {
             phases: RefCell::default(),
             step: Cell::new(0),
             turns: Cell::new(0),
+            steps_of_load: Cell::new(0),
+            stops_in_recovery: Cell::new(0),
+            unswitched: RefCell::default(),
+            leader_interval: spec.timeline.as_ref().map(|timeline| Duration::from_millis(timeline.leader_ms)),
             ended: Cell::default(),
             moved: RefCell::default(),
             spoiled: RefCell::default(),
@@ -102,6 +115,7 @@ impl Recorder {
             hangs_before_power_loss: spec.harsh().is_none_or(|harsh| harsh.hangs_before_power_loss),
             assumed_load: Cell::new(None),
             client_count: spec.clients.len() as u32,
+            stop_ms: spec.stop_ms,
             launched,
             simulated: spec.is_harsh().then(Cell::default),
             changed_at: Cell::new(0),
@@ -269,6 +283,7 @@ impl Recorder {
         execution.record_ending(self.ended.take());
         execution.messages = self.packets.get();
         (execution.findings, execution.faults) = (self.findings.take(), self.nemesis.borrow().records());
+        execution.programs.stop_ms = self.end_of_load_ms();
         execution.invoked_steps = self.clients.take_steps();
         execution.invoked_steps.shared_sort_by_key(|step| step.index);
 
@@ -287,6 +302,13 @@ impl Recorder {
             traffic: Traffic { messages, ..Traffic::default() },
             doubt: self.error.get().cloned().or(self.unfinished.take()),
         }
+    }
+
+    /// The planned end, in the time of the run.
+    fn end_of_load_ms(&self) -> u64 {
+        let nemesis = self.nemesis.borrow();
+        (self.stop_ms + nemesis.waited().total_ms)
+            .saturating_sub(nemesis.time_in_plan().map_or(0, |time| time.skipped_ms))
     }
 
     /// The guarantees of a session end with its node, so each moved operation gets a new process of its client.

@@ -30,6 +30,13 @@ pub fn on_scenario(definition: &Definition, scenario: &Scenario) -> Vec<String> 
         notes.push(format!("on {}, {name} runs without {}", plural(nodes, "node"), Kind::names(&left_out).join(", ")));
     }
 
+    if let (None, Some(listed)) = (&scenario.faults, plans::stated_faults(definition, scenario)) {
+        let unused = definition.commands.keys().filter(|command| !listed.contains(&command.as_str()));
+        notes.extend(
+            unused.map(|command| format!("{name} runs without the command {command}, which its `faults` omit")),
+        );
+    }
+
     let stop_ms = plans::stop_ms(definition, scenario);
     if stop_ms != scenario.stop_ms {
         notes.push(format!("{name} runs for {stop_ms}ms instead of {}ms, which is twice `fault_ms`", scenario.stop_ms));
@@ -55,5 +62,6 @@ pub fn unused_settings(spec: &RunSpec) -> Vec<&'static str> {
         ("latency_ms", is_maelstrom && spec.latency_ms != [0, 0]),
         ("shakedown:deployment", is_maelstrom && spec.deployment != Deployment::default()),
     ];
-    settings.into_iter().filter(|(_, is_set)| *is_set).map(|(name, _)| name).collect()
+    let own = settings.into_iter().filter(|(_, is_set)| *is_set).map(|(name, _)| name);
+    own.chain(spec.ignored_by_programs()).collect()
 }

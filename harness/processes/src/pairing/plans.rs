@@ -1,34 +1,29 @@
-//! Adapts a drawn plan to real programs. Real servers need seconds to fail over, so faults are few and long, and follow
-//! each other as in Jepsen.
+//! Chooses the faults of a system file, and draws their timetable in real time. Real servers need seconds to fail over, so
+//! faults are few and long there, and follow each other as in Jepsen.
 
 use rand::seq::IndexedRandom;
 use rand::{Rng, RngExt};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_engine::faults::{AnyFault, Draw, Focus, Group, Kind, Need, largest_minority};
-use shakedown_engine::plan::spec::{DiskSpec, FaultSpec, RunSpec, Waits};
+use shakedown_engine::plan::spec::{FaultSpec, RunSpec, Waits};
 use shakedown_engine::plan::{ClientPlan, Moment};
-use shakedown_engine::search::{Scenario, programs};
+use shakedown_engine::search::Scenario;
 use shakedown_engine::simulation::chance::Seed;
 use shakedown_system::ModeInfo;
 
 use crate::cluster::impossible;
 use crate::definition::{Choice, Definition, HANG_MS};
-use crate::workloads::served::OWN;
 
 /// The name of the fault that sends SIGTERM, and kills only at its end.
 pub const GRACEFUL_STOP: &str = Kind::GracefulStop.name();
 
 const USUAL_FAULT_MS: u64 = 2_000;
-/// At a boundary, the instant of a fault matters more than its duration, so such plans have more and shorter ones.
-const BRIEF_FAULT_MS: u64 = 800;
-/// The idle time after which the user's rules are judged again in the simulation. Most leases of jobs have expired then.
-const LATE_MS: u64 = 120_000;
 /// The duration of a fault that overlaps one without a duration.
 const AROUND_INSTANT_MS: u64 = 1_000;
 /// MongoDB with its stock timeouts was measured at 22 s.
-const USUAL_FAILOVER_MS: u64 = 30_000;
+pub const USUAL_FAILOVER_MS: u64 = 30_000;
 
-/// The kinds of faults that are drawn by default. The first possible one is drawn half of the time.
+/// The kinds of faults that are drawn by default. In real time, the first possible one is drawn half of the time.
 const USUAL: [Kind; 14] = [
     Kind::Partition,
     Kind::Kill,
@@ -54,7 +49,7 @@ pub fn nodes(definition: &Definition, scenario: &Scenario) -> usize {
 pub fn stop_ms(definition: &Definition, scenario: &Scenario) -> u64 {
     let has_faults = stated_faults(definition, scenario).is_none_or(|kinds| !kinds.is_empty());
     match definition.fault_ms {
-        Some(fault_ms) if has_faults => scenario.stop_ms.max(2 * fault_ms),
+        Some(fault_ms) if has_faults && !definition.is_simulated() => scenario.stop_ms.max(2 * fault_ms),
         _ => scenario.stop_ms,
     }
 }
@@ -90,48 +85,42 @@ pub fn choices<'a>(definition: &'a Definition, scenario: &Scenario) -> Result<Ve
     Ok(choices)
 }
 
-/// Sets the times, the faults and the origin of a plan that was drawn without faults.
-pub fn adapt(mut plan: RunSpec, definition: &Definition, mode: &ModeInfo, choices: &[Choice<'_>]) -> RunSpec {
-    plan.nodes = definition.node_names(plan.nodes.len());
-    plan.heal_all();
-    plan.latency_ms = [0, 0];
-    plan.sync_ms = [0, 0];
-    plan.recovery_ms = definition.ready_ms;
-    plan.quiet_ms = definition.quiet_ms;
-    plan.origin = Some(definition.origin.clone());
+/// A plan with its nodes and the times of its ending, but without faults and operations.
+pub fn empty(definition: &Definition, scenario: &Scenario, seed: u64) -> RunSpec {
+    RunSpec {
+        system: scenario.system.clone(),
+        mode: scenario.mode.clone(),
+        defect: scenario.defect.clone(),
+        clients: vec![ClientPlan::IDLE; scenario.clients as usize],
+        stop_ms: stop_ms(definition, scenario),
+        recovery_ms: definition.ready_ms,
+        quiet_ms: definition.quiet_ms,
+        origin: Some(definition.origin.clone()),
+        ..RunSpec::new(seed, definition.node_names(nodes(definition, scenario)))
+    }
+}
 
+/// Sets the times of a plan's operations in real time, and adds its faults.
+pub fn add_timetable(plan: &mut RunSpec, definition: &Definition, mode: &ModeInfo, choices: &[Choice<'_>]) {
     for client in &mut plan.clients {
         spread(client, plan.stop_ms);
     }
 
-    let rhythm = Rhythm::of(&plan, definition);
-    let mut faults = faults(&plan, mode.roles, rhythm, |turn, chance| {
+    let usual_ms = definition.fault_ms.unwrap_or((plan.stop_ms / 2).clamp(10, USUAL_FAULT_MS));
+    let mut faults = faults(plan, mode.roles, usual_ms, |turn, chance| {
         // The first kind takes turns with the others, so that a few runs are enough to see it.
         if turn.is_multiple_of(2) { choices.first().copied() } else { any(choices, chance) }
     });
-    if definition.overlaps(&mode.name) {
-        add_overlapping(&mut faults, &plan, mode.roles, choices);
+    if definition.overlaps(&mode.name) == Some(true) {
+        add_overlapping(&mut faults, plan, mode.roles, choices);
     }
 
     if !faults.is_empty() {
         // A system that serves at once does so for longer than this in every calm time, and never waits.
-        let serve_ms = rhythm.usual_ms / 5;
+        let serve_ms = usual_ms / 5;
         plan.waits = Some(Waits { failover_ms: definition.failover_ms.unwrap_or(USUAL_FAILOVER_MS), serve_ms });
     }
     plan.faults = faults;
-
-    if definition.is_simulated() {
-        simulate(&mut plan, definition);
-    }
-    plan
-}
-
-fn simulate(plan: &mut RunSpec, definition: &Definition) {
-    plan.latency_ms = [1, Seed(plan.seed).stream("latency").random_range(1..=3)];
-    if plan.workload == OWN {
-        plan.ending.late_ms = definition.converge_ms.unwrap_or(LATE_MS);
-    }
-    programs::simulate(plan, DiskSpec { sync_keeps_name: definition.sync_keeps_name.unwrap_or(true) });
 }
 
 /// Real answers take far less time than simulated ones, so the pauses alone must add up to the whole load.
@@ -147,38 +136,12 @@ fn spread(client: &mut ClientPlan, stop_ms: u64) {
     }
 }
 
-#[derive(Clone, Copy)]
-pub struct Rhythm {
-    /// The mean duration of a fault.
-    usual_ms: u64,
-    /// The least duration of a graceful stop, which ends as a kill.
-    grace_ms: u64,
-    /// The time by which a fault may begin late.
-    delay_ms: u64,
-}
-
-impl Rhythm {
-    pub fn steady(usual_ms: u64) -> Rhythm {
-        Rhythm { usual_ms, grace_ms: 0, delay_ms: 0 }
-    }
-
-    fn of(plan: &RunSpec, definition: &Definition) -> Rhythm {
-        let up_to = |longest_ms| definition.fault_ms.unwrap_or((plan.stop_ms / 2).clamp(10, longest_ms));
-        if definition.is_simulated() && programs::strikes_at_boundaries(plan) {
-            let grace_ms = up_to(USUAL_FAULT_MS);
-            Rhythm { usual_ms: up_to(BRIEF_FAULT_MS), grace_ms, delay_ms: programs::PATIENCE_MS }
-        } else {
-            Rhythm::steady(up_to(USUAL_FAULT_MS))
-        }
-    }
-}
-
 /// Draws a series of faults with calm times between them, numbered from 0. `kind_at` gets consecutive numbers, which
 /// begin with the seed.
 pub fn faults<'a, C: Into<Choice<'a>>>(
     plan: &RunSpec,
     roles: &[&str],
-    Rhythm { usual_ms, grace_ms, delay_ms }: Rhythm,
+    usual_ms: u64,
     kind_at: impl Fn(usize, &mut dyn Rng) -> Option<C>,
 ) -> Vec<FaultSpec> {
     let mut faults = Vec::new();
@@ -188,23 +151,19 @@ pub fn faults<'a, C: Into<Choice<'a>>>(
         let chance = &mut fault_seed.stream("what");
         at_ms += chance.random_range(usual_ms / 4..=usual_ms / 2);
         let lasts_ms = chance.random_range(usual_ms * 3 / 4..=usual_ms * 5 / 4);
-        if at_ms + delay_ms + lasts_ms / 2 >= plan.stop_ms {
+        if at_ms + lasts_ms / 2 >= plan.stop_ms {
             break;
         }
 
         let turn = (plan.seed as usize).wrapping_add(id as usize);
         let Some(choice @ Choice { kind, .. }) = kind_at(turn, chance).map(C::into) else { break };
         let fault = draw(choice, &plan.nodes, roles, chance);
-        let lasts_ms = match kind {
-            Kind::PowerLoss => lasts_ms.max(2 * HANG_MS),
-            Kind::GracefulStop => lasts_ms.max(grace_ms),
-            _ => lasts_ms,
-        };
+        let lasts_ms = if kind == Kind::PowerLoss { lasts_ms.max(2 * HANG_MS) } else { lasts_ms };
         faults.push(FaultSpec::new(id, fault_seed.0, Moment::At { at_ms }, lasts_ms, fault));
 
         // Nobody serves the clients while a single node starts again, so it gets more time.
         let starts_alone = plan.nodes.len() == 1 && matches!(kind, Kind::Kill | Kind::GracefulStop);
-        at_ms += delay_ms + if starts_alone { 2 * lasts_ms } else { lasts_ms };
+        at_ms += if starts_alone { 2 * lasts_ms } else { lasts_ms };
     }
     faults
 }

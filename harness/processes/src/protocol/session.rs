@@ -34,6 +34,11 @@ pub trait Transport {
     fn unpaused(&self, _client: u32) -> Local<'_, ()> {
         Box::pin(async {})
     }
+
+    /// Waits until no fault is active, in a run whose faults may last for minutes.
+    fn after_long_faults(&self) -> Local<'_, ()> {
+        Box::pin(async {})
+    }
 }
 
 pub type Accept<'a> = &'a mut dyn FnMut(&Json) -> Result<(), String>;

@@ -1,9 +1,9 @@
 //! Derives smaller plans from a failing run. The remaining operations keep their places among the faults.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use shakedown_engine::plan::Moment;
-use shakedown_engine::plan::edits::KeptStep;
+use shakedown_engine::plan::edits::{KeptStep, close_gaps};
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::catalogue::JudgedRun;
 use shakedown_engine::run::clients::InvokedStep;
@@ -71,21 +71,21 @@ impl<'a> Cuts<'a> {
         only.chain(without).collect()
     }
 
-    pub fn proves(&self, step: &InvokedStep) -> bool {
+    fn proves(&self, step: &InvokedStep) -> bool {
         self.proof.contains(&step.index)
     }
 
-    pub fn steps_where(&self, keeps: &dyn Fn(usize, &InvokedStep) -> bool) -> Vec<InvokedStep> {
+    fn steps_where(&self, keeps: &dyn Fn(usize, &InvokedStep) -> bool) -> Vec<InvokedStep> {
         self.steps.iter().enumerate().filter(|(at, step)| keeps(*at, step)).map(|(_, step)| *step).collect()
     }
 
     /// Keeps these steps at their times.
-    pub fn only(&self, steps: &[InvokedStep]) -> RunSpec {
+    fn only(&self, steps: &[InvokedStep]) -> RunSpec {
         retimed(&self.plan, steps, &|at_ms| at_ms)
     }
 
     /// Keeps these steps, and shortens the times in which nothing happens.
-    pub fn shortened(&self, plan: &RunSpec, steps: &[InvokedStep]) -> RunSpec {
+    fn shortened(&self, plan: &RunSpec, steps: &[InvokedStep]) -> RunSpec {
         let mut moments = BTreeSet::from([plan.stop_ms]);
         moments.extend(steps.iter().flat_map(|step| [step.due_ms, step.resumed_ms]));
 
@@ -99,47 +99,24 @@ impl<'a> Cuts<'a> {
             }
         }
 
-        let moved = close_gaps(moments, gap_ms);
-        retimed(plan, steps, &|at_ms| moved[&at_ms])
+        retimed(plan, steps, &close_gaps(moments.into_iter().map(|at_ms| at_ms..at_ms).collect(), gap_ms))
     }
 }
 
-/// The plan of a run, with the times that its waits and triggers gave the faults. It waits for no write, since cuts
-/// remove writes.
+/// The plan of a run, with the times that its waits gave the faults. It waits for no write, since cuts remove writes.
 fn as_run(run: &JudgedRun) -> RunSpec {
     let mut plan = run.spec().clone();
-    if plan.waits.is_none() && plan.search.triggers.is_empty() {
-        return plan;
-    }
-
-    plan.waits.iter_mut().for_each(|waits| waits.serve_ms = 0);
+    let Some(waits) = &mut plan.waits else { return plan };
+    waits.serve_ms = 0;
     plan.stop_ms += run.record.waited().total_ms;
-    let triggers = std::mem::take(&mut plan.search.triggers);
-    let is_triggered = |begins: &Moment| triggers.iter().any(|trigger| trigger.starts(begins));
 
     for (fault, applied) in plan.faults.iter_mut().zip(&run.execution.faults) {
-        if let (Some(began), Some(ended)) = (applied.began, applied.ended)
-            && (matches!(fault.begins, Moment::At { .. }) || is_triggered(&fault.begins))
-        {
-            fault.begins = Moment::At { at_ms: began / MILLISECOND };
+        if let (Moment::At { at_ms }, Some(began), Some(ended)) = (&mut fault.begins, applied.began, applied.ended) {
+            *at_ms = began / MILLISECOND;
             fault.lasts_ms = (ended - began) / MILLISECOND;
         }
     }
-    plan.faults.retain(|fault| !is_triggered(&fault.begins));
     plan
-}
-
-/// The new time of each moment, if no gap may exceed `gap_ms`.
-fn close_gaps(moments: BTreeSet<u64>, gap_ms: u64) -> BTreeMap<u64, u64> {
-    let mut moved = BTreeMap::new();
-    let mut last_ms = 0;
-    let mut new_ms = 0;
-    for at_ms in moments {
-        new_ms += gap_ms.min(at_ms - last_ms);
-        last_ms = at_ms;
-        moved.insert(at_ms, new_ms);
-    }
-    moved
 }
 
 /// Keeps only these steps, and moves each moment of the plan. `moved` must keep the order of moments.
@@ -187,7 +164,7 @@ mod tests {
 
     #[test]
     fn only_long_gaps_shrink() {
-        let moved = close_gaps(BTreeSet::from([300, 5_000, 5_020]), 1_000);
-        assert_eq!(Vec::from_iter(moved.into_values()), [300, 1_300, 1_320]);
+        let moved = close_gaps(vec![300..300, 5_000..7_020], 1_000);
+        assert_eq!([300, 4_990, 5_000, 7_020, 9_000].map(moved), [300, 1_290, 1_300, 3_320, 4_320]);
     }
 }

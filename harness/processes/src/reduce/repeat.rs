@@ -3,7 +3,7 @@
 use shakedown_checkers::parallel;
 use shakedown_engine::plan::{Plan, PlanError};
 use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
-use shakedown_engine::run::reproduce::{Effort, Reduction, Repetitions, Replay, Reproducer, RunError};
+use shakedown_engine::run::reproduce::{Effort, Reduction, Repetitions, Replay, Reproducer, RunError, unless_aborted};
 use shakedown_results::{RunRecord, VerdictWord};
 
 use crate::reduce::reduce;
@@ -120,11 +120,4 @@ fn sample(pairing: &dyn Pairing, plan: &Plan, repetitions: Repetitions<'_>) -> R
 /// Reports a run, or returns the reason why it was aborted.
 pub fn reported(run: JudgedRun, repetitions: Repetitions<'_>) -> Result<JudgedRun, RunError> {
     unless_aborted(run).inspect(|run| (repetitions.report)(&run.record))
-}
-
-pub fn unless_aborted(run: JudgedRun) -> Result<JudgedRun, RunError> {
-    match run.record.abort_reason() {
-        Some(reason) => Err(RunError::Aborted { system: run.record.system.clone(), reason: reason.to_owned() }),
-        None => Ok(run),
-    }
 }

@@ -42,6 +42,7 @@ pub struct Supervisor {
     sockets: Sockets,
     programs: u32,
     statuses: BTreeMap<ProgramId, ExitStatus>,
+    steps: u64,
 }
 
 impl Supervisor {
@@ -63,6 +64,7 @@ impl Supervisor {
             sockets: Sockets::new(setup.hosts.len()),
             programs: 0,
             statuses: BTreeMap::new(),
+            steps: 0,
         })
     }
 
@@ -226,7 +228,9 @@ impl Supervisor {
                     changes.into_iter().for_each(|change| world.mirror(change));
                     self.connection.exchange(&world.sync(call))?
                 }
-                Report::Turn { notices, gaps, changes, next, closed, woken_hosts } => {
+                Report::Turn { notices, gaps, changes, next, closed, woken_hosts, switches, steps } => {
+                    self.steps = steps;
+                    switches.into_iter().for_each(|note| world.note_switch(note));
                     gaps.into_iter().for_each(|gap| world.note_gap(gap));
                     changes.into_iter().for_each(|change| world.mirror(change));
                     self.sockets.close(&closed);
@@ -239,6 +243,12 @@ impl Supervisor {
                 _ => return Err(Error::Failed("a turn ended without a result".to_owned())),
             };
         }
+    }
+
+    /// A measure of the CPU time so far that does not depend on the machine: the turns and the stops of threads.
+    #[doc(hidden)]
+    pub fn steps(&self) -> u64 {
+        self.steps
     }
 
     fn keep_statuses(&mut self, notices: &[Notice]) {

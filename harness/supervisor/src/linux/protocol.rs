@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use super::sys::descriptors;
 use crate::files::{FileChange, Layer, Listed, SyncCall, bytes};
-use crate::{Boot, Clocks, Command, Error, Gap, Journal, Machines, ProgramId, Setup, Stream};
+use crate::{Boot, Clocks, Command, Error, Gap, Journal, Machines, ProgramId, Setup, Stream, SwitchNote};
 
 /// The first argument of a supervisor process.
 pub const MARKER: &str = "--shakedown-supervisor";
@@ -79,6 +79,8 @@ pub enum Report {
         next: Option<Duration>,
         closed: Vec<SocketId>,
         woken_hosts: Vec<usize>,
+        switches: Vec<SwitchNote>,
+        steps: u64,
     },
     Socket {
         closed: Vec<SocketId>,

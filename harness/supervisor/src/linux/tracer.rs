@@ -1,6 +1,7 @@
 //! The supervisor process: its state, and the loop that serves the handle. It has one thread, and at most one thread
 //! of the programs runs at any time.
 
+mod breakpoints;
 pub mod clock;
 mod dispatch;
 mod gaps;
@@ -13,6 +14,7 @@ mod programs;
 mod scheduler;
 mod spins;
 mod stops;
+mod switches;
 pub mod thread;
 mod watchdog;
 
@@ -35,6 +37,7 @@ use crate::{Boot, Error, Journal, ProgramId};
 use host::Host;
 use instructions::Cpu;
 use programs::Program;
+use switches::Switcher;
 use thread::{Process, Thread};
 
 pub struct Tracer {
@@ -55,6 +58,9 @@ pub struct Tracer {
     pub ends_turn: bool,
     watches_files: bool,
     preempts: bool,
+    switcher: Option<Switcher>,
+    /// See [`Supervisor::steps`](crate::Supervisor::steps).
+    steps: u64,
     programs: BTreeMap<ProgramId, Program>,
     /// New threads whose first stop came before their creator reported them.
     early_children: BTreeSet<Tid>,
@@ -91,6 +97,7 @@ impl Tracer {
     fn new(start: Start) -> Result<Tracer, Error> {
         let setup = &start.setup.clone();
         let takes_partial_writes = start.machines.takes_partial_writes;
+        let switcher = start.machines.switches.clone().map(Switcher::new);
         let views = sandbox::enter(start)?;
 
         let hosts = setup.hosts.iter().map(|(name, address)| Host::new(name, *address, setup.seed));
@@ -118,7 +125,9 @@ impl Tracer {
             programs: BTreeMap::new(),
             early_children: BTreeSet::new(),
             cpu: Cpu::new().needing(Right::Call("prctl"))?,
-            filter: table::filter(),
+            filter: table::filter(switcher.is_some()),
+            switcher,
+            steps: 0,
         };
 
         for host in 0..tracer.hosts.len() {

@@ -10,6 +10,8 @@ mod orders;
 #[allow(unsafe_code, unsafe_op_in_unsafe_fn)]
 mod probes;
 mod sink;
+#[allow(unsafe_code, unsafe_op_in_unsafe_fn)]
+mod switches;
 mod views;
 
 use std::cell::LazyCell;
@@ -66,7 +68,7 @@ fn is_selected(name: &str, arguments: &[String]) -> bool {
 }
 
 fn own_tests() -> impl Iterator<Item = &'static (&'static str, fn())> {
-    orders::TESTS.iter().chain(views::TESTS)
+    orders::TESTS.iter().chain(views::TESTS).chain(switches::TESTS)
 }
 
 fn run_test(name: &str) {

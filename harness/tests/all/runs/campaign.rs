@@ -63,7 +63,15 @@ fn jobs<'a>(pairing: &'a dyn Pairing, scenario: &'a Scenario, seeds: u64) -> Vec
 static NEVER: AtomicBool = AtomicBool::new(false);
 
 fn campaign<'a>(out: Option<&'a std::path::Path>, threads: usize, interrupted: &'a AtomicBool) -> Campaign<'a> {
-    Campaign { out, threads, verify_determinism: false, stop_after: None, replay: &campaign::replay, interrupted }
+    Campaign {
+        out,
+        threads,
+        verify_determinism: false,
+        reduces_failures: false,
+        stop_after: None,
+        replay: &campaign::replay,
+        interrupted,
+    }
 }
 
 fn hashes(records: &[RunRecord]) -> Vec<(u64, String)> {

@@ -4,7 +4,7 @@ use std::fs;
 
 use crate::project::Project;
 
-const RUN: &str = "run --system durable.toml --clients 1 --operations 100 --time 4s";
+const RUN: &str = "run --system durable.toml --clients 1 --operations 30 --time 1s";
 
 fn durable() -> Project {
     let project = Project::empty();

@@ -71,11 +71,10 @@ impl Search<'_> {
             return;
         }
 
-        self.budget = Budget {
-            runs: self.budget.runs + RUNS,
-            simulated_ms: self.budget.simulated_ms + Budget::of(RUNS).simulated_ms,
-            ..self.budget
-        };
+        if !self.best.has_programs() {
+            self.budget.runs += RUNS;
+            self.budget.simulated_ms += Budget::of(RUNS).simulated_ms;
+        }
         let choices = self.best.execution.choices.clone();
         self.try_harsh(|harsh| {
             harsh.chances.clear();
@@ -84,7 +83,9 @@ impl Search<'_> {
 
         self.timings = 1;
         self.cut_choices();
-        self.cut_until_stable();
+        if !self.best.has_programs() {
+            self.cut_until_stable();
+        }
     }
 
     pub fn cut_choices(&mut self) {

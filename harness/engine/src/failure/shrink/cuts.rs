@@ -247,7 +247,7 @@ fn skip(plan: &mut RunSpec, times: &[Vec<Invoked>], from_ms: u64, skipped_ms: u6
 
 /// The plan of a run without what began after this time.
 pub(crate) fn until(run: &JudgedRun, at_ms: u64) -> RunSpec {
-    let mut plan = RunSpec { stop_ms: at_ms + 1, ..run.spec().clone() };
+    let mut plan = RunSpec { stop_ms: at_ms + 1, ..run.plan_as_run() };
     plan.faults.retain(|fault| match fault.begins {
         Moment::At { at_ms: begins } => begins <= at_ms,
         Moment::On { .. } => true,

@@ -41,6 +41,19 @@ pub struct Harsh {
     /// Earlier releases stored no such key. Their disks wrote nothing back, and left no zeros in an append.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub disk: Option<DiskSpec>,
+    /// Present if the threads of programs also switch between system calls.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub switches: Option<SwitchSpec>,
+}
+
+/// Parks threads before atomic instructions.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SwitchSpec {
+    pub longest_ms: u16,
+    /// The instructions, such as `server+0x4f1c2`: a file, and an offset in it. All if absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sites: Option<Vec<String>>,
 }
 
 /// A disk that behaves as ext4 and XFS do.

@@ -4,7 +4,9 @@ use shakedown_system::{ModeInfo, SystemInfo};
 
 use super::{FaultSpec, RunSpec};
 use crate::faults::{AnyFault, Group, Kind, LateMessage, THERE, is_of_clients};
-use crate::plan::{Moment, PlanError, invalid_at, offered};
+use crate::plan::{Moment, PlanError, Trigger, invalid_at, offered};
+use crate::simulation::network::boundaries::Boundary;
+use crate::simulation::scheduling::choices::ChoiceKind;
 
 impl RunSpec {
     /// Checks that the plan is for this system and workload, and that they can run it. Returns its mode.
@@ -94,6 +96,30 @@ impl RunSpec {
         // Clients have no process, disk or clock that a fault could target.
         let is_regional = self.deployment.regions.iter().any(|region| region.clients() == *name);
         (is_of_clients(name) || is_regional) && fault.kind().group() == Group::Network
+    }
+
+    /// The settings of the search and of the ending that only the nodes of a Rust test follow.
+    pub fn ignored_by_programs(&self) -> impl Iterator<Item = &'static str> {
+        let RunSpec { search, ending, .. } = self;
+        let harsh = self.harsh().cloned().unwrap_or_default();
+        let mut kinds = harsh.chances.iter().map(|one| one.kind).chain(harsh.choices.iter().map(|one| one.kind));
+        let is_unwatched = |trigger: &Trigger| trigger.boundary == Boundary::Start || !self.is_harsh();
+
+        let settings = [
+            ("holds", !search.holds.is_empty()),
+            ("reads", !search.reads.is_empty()),
+            ("releases", !search.releases.is_empty()),
+            ("limits", !search.limits.is_empty() || search.limits_seed.is_some()),
+            ("tuning", !search.tuning.is_empty()),
+            ("triggers at a start, or in real time", search.triggers.iter().any(is_unwatched)),
+            ("choices other than preemptions", kinds.any(|kind| kind != ChoiceKind::Preemption)),
+            ("home", harsh.home.is_some()),
+            ("closes_at_power_loss", harsh.closes_at_power_loss),
+            ("not_before_ms", !harsh.not_before_ms.is_empty()),
+            ("probes", ending.probes.is_some()),
+            ("repeats", !ending.repeats.is_empty()),
+        ];
+        settings.into_iter().filter(|(_, is_set)| *is_set).map(|(name, _)| name)
     }
 }
 

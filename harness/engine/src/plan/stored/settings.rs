@@ -20,12 +20,13 @@ pub(crate) enum Setting {
     Servers,
     Simulation,
     Terms,
+    Timeline,
     Waits,
 }
 
 impl Setting {
     /// In the order of their keys, on which the hash of a plan depends.
-    pub(super) const ALL: [Setting; 10] = [
+    pub(super) const ALL: [Setting; 11] = [
         Setting::Simulation,
         Setting::Search,
         Setting::Faults,
@@ -36,6 +37,7 @@ impl Setting {
         Setting::Deployment,
         Setting::Servers,
         Setting::Harsh,
+        Setting::Timeline,
     ];
 
     fn key(self) -> &'static str {
@@ -49,6 +51,7 @@ impl Setting {
             Setting::Servers => "shakedown:servers",
             Setting::Simulation => "shakedown:simulation",
             Setting::Terms => "shakedown:terms",
+            Setting::Timeline => "shakedown:timeline",
             Setting::Waits => "shakedown:waits",
         }
     }

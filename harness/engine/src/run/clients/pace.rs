@@ -22,6 +22,8 @@ pub enum Pace {
     Scheduled,
     /// The pauses add up to fixed times, and no operation waits for another.
     OpenLoad,
+    /// The pauses add up to times on a timeline. A client has one open operation, and is late if that takes longer.
+    Timeline,
 }
 
 /// A step of the plan that a client has invoked.
@@ -96,6 +98,19 @@ pub(super) async fn on_schedule(client: &mut ClientRun, steps: Vec<Step>) {
     while let Some(DueStep { slot, step }) = due.recv().await {
         invoke(client, &step, slot.client, slot.position, Some(slot.due_ms)).await;
         seat.shared.schedule.release(seat.number);
+    }
+}
+
+pub(super) async fn on_timeline(client: &mut ClientRun, steps: Vec<Step>) {
+    let seat = Rc::clone(&client.seat);
+    if client.phase() > Phase::Faults {
+        return;
+    }
+
+    let mut due = seat.shared.agenda.join(seat.number, steps);
+    while let Some(DueStep { slot, step }) = due.recv().await {
+        invoke(client, &step, slot.client, slot.position, Some(slot.due_ms)).await;
+        seat.shared.agenda.release(seat.number);
     }
 }
 

@@ -81,6 +81,7 @@ impl ClientRun {
         match pace {
             Pace::AfterAnswer => pace::after_answers(&mut self, steps).await,
             Pace::Scheduled => pace::on_schedule(&mut self, steps).await,
+            Pace::Timeline => pace::on_timeline(&mut self, steps).await,
             Pace::OpenLoad => self = pace::as_open_load(self, steps, begin).await,
         }
 

@@ -12,13 +12,13 @@ use std::collections::BTreeSet;
 
 use shakedown_results::record::real::Waited;
 
-use super::{ActiveFault, Nemesis};
+use super::{ActiveFault, Nemesis, Windows};
 use crate::faults::{Impact, LinkRule};
 use crate::plan::Trigger;
-use crate::plan::spec::Waits;
+use crate::plan::spec::{Until, Waits};
 use crate::simulation::host::Host;
 
-const LEADER: &str = "leader";
+pub(super) const LEADER: &str = "leader";
 /// One of this many faults does not wait for nodes that are starting, since a start can be interrupted too.
 const IMPATIENT: u64 = 4;
 
@@ -141,12 +141,12 @@ impl Timetable {
 }
 
 impl ActiveFault {
-    fn is_active(&self) -> bool {
+    pub(super) fn is_active(&self) -> bool {
         self.began.is_some() && self.ended.is_none()
     }
 
     /// True if the node can't run until this fault ends.
-    fn halts(&self, node: Host) -> bool {
+    pub(super) fn halts(&self, node: Host) -> bool {
         let is_steady = matches!(
             self.effect,
             Some(Impact::Stop { .. } | Impact::Terminate { .. } | Impact::Pause { rhythm_ms: None, .. })
@@ -166,6 +166,9 @@ impl ActiveFault {
 impl Nemesis {
     /// Observes the success of a write that a client sent at this time.
     pub fn observe_write(&mut self, sent_ms: u64) {
+        if let Some(windows) = &mut self.windows {
+            windows.observe_answer(&Until::Write, sent_ms);
+        }
         if let Some(timetable) = &mut self.timetable
             && sent_ms >= timetable.changed_ms
         {
@@ -173,8 +176,19 @@ impl Nemesis {
         }
     }
 
-    /// Observes that a node has started again, or that it is ready or down.
+    /// Observes that a node which has started again is ready.
+    pub fn observe_ready(&mut self, node: Host) {
+        if let Some(windows) = &mut self.windows {
+            windows.calls.observe_ready(node);
+        }
+        self.observe_start(node, false);
+    }
+
+    /// Observes that a node has started again, or that it is down.
     pub fn observe_start(&mut self, node: Host, is_starting: bool) {
+        if let Some(windows) = &mut self.windows {
+            windows.calls.observe_start(node, is_starting);
+        }
         let Some(Timetable { starting, .. }) = &mut self.timetable else { return };
         if is_starting {
             starting.insert(node);
@@ -184,7 +198,8 @@ impl Nemesis {
     }
 
     pub fn waited(&self) -> Waited {
-        self.timetable.as_ref().map(|timetable| timetable.waited).unwrap_or_default()
+        let of_timetable = self.timetable.as_ref().map(|timetable| timetable.waited);
+        of_timetable.or(self.windows.as_ref().map(Windows::waited)).unwrap_or_default()
     }
 
     /// The present time without the waits, in milliseconds.
@@ -192,9 +207,10 @@ impl Nemesis {
         self.now.saturating_sub(self.waited().total_ms)
     }
 
-    /// True if the timetable may wait, and has not reached the end of the load.
+    /// True if the run decides when its load ends, and has not reached that end.
     pub fn needs_more_time(&self) -> bool {
         self.timetable.as_ref().is_some_and(|timetable| self.now < timetable.stop_ms)
+            || self.windows.as_ref().is_some_and(|windows| windows.has_time_left(self.now))
     }
 
     /// Must be called in every millisecond, before faults begin or end.

@@ -4,6 +4,7 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::io;
+use std::ops::Range;
 use std::panic::RefUnwindSafe;
 use std::sync::{Arc, OnceLock};
 
@@ -22,11 +23,24 @@ use crate::plan::Hit;
 use crate::plan::spec::RunSpec;
 use crate::run::clients::{HeldRead, InvokedStep, Unread};
 use crate::run::ending::{Ended, Overdue};
+use crate::run::nemesis::Strike;
 use crate::simulation::host::Host;
 use crate::simulation::scheduling::choices::Choice;
 use crate::simulation::trace::spans::Span;
 use crate::simulation::trace::tap::Tap;
 use crate::simulation::trace::usage::Usage;
+
+/// The facts that the reduction of simulated programs needs.
+#[derive(Clone, Debug, Default)]
+pub struct OfPrograms {
+    /// The cost of the whole run.
+    pub steps: u64,
+    /// The time at which the load ended.
+    pub stop_ms: u64,
+    /// The switches between calls: the time for which each thread was parked, in milliseconds, and its instruction.
+    pub switches: Vec<(Range<u64>, String)>,
+    pub(crate) strikes: Vec<Strike>,
+}
 
 /// The recording of a run.
 #[derive(Clone, Debug)]
@@ -85,6 +99,8 @@ pub struct Execution {
     /// Present if the nodes were programs in the simulation.
     #[doc(hidden)]
     pub system_calls: Option<Arc<dyn SystemCalls>>,
+    #[doc(hidden)]
+    pub programs: OfPrograms,
     /// The triggers that fired, each with its node.
     pub(crate) fired: BTreeMap<String, Host>,
     /// The messages that faults with a rate have hit, if the run recorded its content.
@@ -127,6 +143,7 @@ impl Execution {
             overdue: None,
             unread: None,
             invoked_steps: Vec::new(),
+            programs: OfPrograms::default(),
             #[cfg(unix)]
             server_files: None,
             messages: Messages::default(),

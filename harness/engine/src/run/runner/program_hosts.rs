@@ -13,18 +13,17 @@ use shakedown_results::record::spans::{SpanContext, SpanId};
 use shakedown_system::Clock;
 
 use super::digest::Digest;
-use super::triggers::Triggers;
+use super::triggers::kind_of;
+use super::watches::Watch;
 use super::{Execution, MILLISECOND, Passage, TraceEvent, engine, hosts};
 use crate::plan::spec::RunSpec;
-use crate::plan::{Moment, Trigger};
-use crate::run::nemesis::{Action, Nemesis};
-use crate::search::programs::PATIENCE_MS;
+use crate::run::nemesis::{Action, Nemesis, Strike};
 use crate::simulation::chance::{Seed, mix};
 use crate::simulation::disk::{SimulatedDisk, WRITE_BACK_MS};
 use crate::simulation::host::host_context::FieldValue;
 use crate::simulation::host::machine::START_DATE;
 use crate::simulation::host::{Host, NOBODY, current};
-use crate::simulation::network::boundaries::{self, Boundary, Crossing, Detail};
+use crate::simulation::network::boundaries::{self, Boundary, Detail};
 use crate::simulation::network::fabric::Fabric;
 use crate::simulation::network::kernel::{self, Descriptor, Kernel, Network};
 use crate::simulation::scheduling::choices::{ChoiceKind, Chooser, Decision, Point};
@@ -50,52 +49,13 @@ pub struct ProgramHosts {
     /// The disks of the nodes.
     pub disks: Vec<Arc<SimulatedDisk>>,
     watches: RefCell<Vec<Watch>>,
+    strikes: RefCell<Vec<Strike>>,
+    /// The number of messages that the nemesis knows.
+    observed: usize,
     /// The milliseconds since the hosts started.
     step: u64,
     /// The step in which the load began.
     began: Option<u64>,
-}
-
-/// A trigger, with the node whose boundaries it waits for.
-struct Watch {
-    /// `None` for any node.
-    node: Option<Host>,
-    trigger: Triggers,
-    /// A trigger for the disk. It waits for a sent message instead until a file changes, because some nodes have none.
-    for_disk: Option<Triggers>,
-}
-
-impl Watch {
-    fn of(trigger: &Trigger, spec: &RunSpec) -> Watch {
-        let node = match spec.faults.iter().map(|fault| &fault.begins).find(|begins| trigger.starts(begins)) {
-            Some(Moment::On { node: Some(node), .. }) => spec.nodes.iter().position(|name| name == node),
-            _ => None,
-        };
-        let at = |boundary| Triggers::new(&[Trigger { boundary, ..trigger.clone() }]);
-        match trigger.boundary {
-            Boundary::Disk => Watch { node, trigger: at(Boundary::Send), for_disk: Some(at(Boundary::Disk)) },
-            other => Watch { node, trigger: at(other), for_disk: None },
-        }
-    }
-
-    fn covers(&self, host: Host) -> bool {
-        self.node.is_none_or(|node| node == host)
-    }
-
-    fn wants_files(&self) -> bool {
-        self.trigger.waits_for(if self.for_disk.is_some() { Boundary::Send } else { Boundary::Disk })
-    }
-
-    /// Returns the name of the trigger, if this crossing fires it.
-    fn take_at(&mut self, crossing: &Crossing, nemesis: &Nemesis) -> Option<String> {
-        if crossing.boundary == Boundary::Disk
-            && self.wants_files()
-            && let Some(for_disk) = self.for_disk.take()
-        {
-            self.trigger = for_disk;
-        }
-        self.trigger.take_at(crossing, nemesis, nemesis.planned_time())
-    }
 }
 
 /// The content of the messages of a run.
@@ -118,7 +78,11 @@ impl ProgramHosts {
         fabric.tap = Some(Box::default());
 
         let triggers = &spec.search.triggers;
-        boundaries::watch(triggers.iter().flat_map(|trigger| [trigger.boundary, Boundary::Send]).collect(), nodes);
+        let mut watched = Vec::from_iter(triggers.iter().flat_map(|trigger| [trigger.boundary, Boundary::Send]));
+        if spec.has_windows() {
+            watched.extend([Boundary::Send, Boundary::Receive, Boundary::Disk, Boundary::Connection]);
+        }
+        boundaries::watch(watched, nodes);
 
         ProgramHosts {
             network,
@@ -129,6 +93,8 @@ impl ProgramHosts {
             booted_at: vec![Duration::ZERO; names.len()],
             disks: hosts::disks(spec, &names[..nodes]),
             watches: RefCell::new(triggers.iter().map(|trigger| Watch::of(trigger, spec)).collect()),
+            strikes: RefCell::default(),
+            observed: 0,
             step: 0,
             began: None,
         }
@@ -252,14 +218,20 @@ impl ProgramHosts {
             self.disks.iter().enumerate().for_each(|(node, disk)| tap.collect(step, node, disk));
         }
         current::at_time(NOBODY, step * MILLISECOND, || self.network.carry(&mut self.fabric, nemesis, step));
+        for passage in &self.fabric.passages[self.observed..] {
+            nemesis.observe_link(passage.from, passage.to);
+        }
+        self.observed = self.fabric.passages.len();
+
         // The sockets have called their own wakers.
         kernel::with(Kernel::take_woken);
         self.step += 1;
     }
 
     /// True if a fault waits for a change of this host's files.
-    pub fn watches_files(&self, host: Host) -> bool {
-        self.began.is_some() && self.watches.borrow().iter().any(|watch| watch.covers(host) && watch.wants_files())
+    pub fn watches_files(&self, host: Host, nemesis: &Nemesis) -> bool {
+        let is_watched = self.watches.borrow().iter().any(|watch| watch.wants_files_of(host));
+        self.began.is_some() && (is_watched || host < self.disks.len() && nemesis.watches_calls())
     }
 
     /// The number of `earlier` such calls in this turn belongs to the kind, so that a fault also comes between two writes.
@@ -272,26 +244,35 @@ impl ProgramHosts {
         let crossings = boundaries::take();
         let Some(now_ms) = self.time_of_load() else { return false };
 
-        let mut has_fired = false;
+        let mut strikes = self.strikes.borrow_mut();
+        let before = strikes.len();
         for crossing in &crossings {
-            for watch in self.watches.borrow_mut().iter_mut().filter(|watch| watch.covers(crossing.host)) {
-                if let Some(name) = watch.take_at(crossing, nemesis) {
-                    nemesis.observe(crossing.host, &name, None, None, now_ms);
-                    has_fired = true;
+            let kind = kind_of(&crossing.detail, nemesis);
+            strikes.extend(nemesis.strikes_at(crossing.host, (crossing.boundary, kind)));
+
+            for watch in self.watches.borrow_mut().iter_mut() {
+                if let Some(strike) = watch.take_at(crossing, nemesis, now_ms) {
+                    nemesis.observe(crossing.host, &strike.trigger.name, None, None, now_ms);
+                    strikes.push(strike);
                 }
             }
         }
-        has_fired
+        strikes.len() > before
     }
 
     fn fire_overdue_triggers(&mut self, nemesis: &mut Nemesis) {
-        let Some(now_ms) = self.time_of_load().filter(|now_ms| now_ms.is_multiple_of(PATIENCE_MS)) else { return };
+        let Some(now_ms) = self.time_of_load() else { return };
 
-        for Watch { node, trigger, .. } in self.watches.get_mut() {
-            if let Some(name) = trigger.take_armed(nemesis.planned_time()) {
-                nemesis.observe(node.unwrap_or(0), &name, None, None, now_ms);
+        for watch in self.watches.get_mut() {
+            if let Some((node, name)) = watch.take_overdue(nemesis.planned_time(), now_ms) {
+                nemesis.observe(node, &name, None, None, now_ms);
             }
         }
+    }
+
+    /// The seed of the switches between calls.
+    pub fn seed_of_switches(spec: &RunSpec) -> u64 {
+        mix(&[Seed(spec.seed).below("switches").0, spec.branch.map_or(0, |branch| branch.seed)])
     }
 
     fn time_of_load(&self) -> Option<u64> {
@@ -310,6 +291,7 @@ impl ProgramHosts {
         execution.passages = since_load.collect();
         execution.messages = self.fabric.counts;
         execution.choices = self.chooser.take_choices();
+        execution.programs.strikes = self.strikes.take();
 
         let mut digest = Digest::default();
         execution.trace.iter().for_each(|event| digest.add(event));

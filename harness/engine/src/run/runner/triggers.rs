@@ -87,10 +87,6 @@ impl Triggers {
         self.take_due(crossing.boundary, kind, now_ms)
     }
 
-    pub fn waits_for(&self, boundary: Boundary) -> bool {
-        self.waiting.iter().any(|waiting| waiting.trigger.boundary == boundary)
-    }
-
     /// Removes a trigger that waits at this time, and returns its name.
     pub fn take_armed(&mut self, now_ms: u64) -> Option<String> {
         (self.waiting.first()?.trigger.after_ms <= now_ms).then(|| self.waiting.remove(0).trigger.name)
@@ -127,7 +123,7 @@ impl Run {
     }
 }
 
-fn kind_of(detail: &Detail, nemesis: &Nemesis) -> u64 {
+pub(super) fn kind_of(detail: &Detail, nemesis: &Nemesis) -> u64 {
     match detail {
         Detail::Named(name) => xxh3_64(name.as_bytes()),
         Detail::Numbered(name, position) => mix(&[xxh3_64(name.as_bytes()), *position]),
@@ -142,7 +138,7 @@ mod tests {
 
     #[test]
     fn a_rare_kind_gets_as_many_triggers_as_a_frequent_one() {
-        let trigger = |seed| Trigger { name: String::new(), after_ms: 10, boundary: Boundary::Send, seed };
+        let trigger = |seed| Trigger { name: String::new(), after_ms: 10, boundary: Boundary::Send, seed, call: None };
         let mut triggers = Triggers::new(&(0..400).map(trigger).collect::<Vec<_>>());
         for kind in [1; 1_000].into_iter().chain([2]) {
             triggers.learn(Boundary::Send, kind);

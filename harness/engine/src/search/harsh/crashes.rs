@@ -23,7 +23,7 @@ impl Generator<'_> {
             let begins = Moment::On { on: name.clone(), node: None, nth: 1, plus_ms: pick(&[0, 0, 0, 1, 3], chance) };
             let fault = self.fault_of(&THERE.to_owned(), pick(kinds, chance), chance);
             plan.faults.push(FaultSpec::new(id, seed.0, begins, spread(1..=10, chance), fault));
-            plan.search.triggers.push(Trigger { name, after_ms, boundary: Boundary::Disk, seed: seed.0 });
+            plan.search.triggers.push(Trigger { name, after_ms, boundary: Boundary::Disk, seed: seed.0, call: None });
         }
 
         plan.search.limits_seed = Some(plan.seed);

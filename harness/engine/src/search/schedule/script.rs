@@ -37,7 +37,7 @@ impl<'a> Script<'a> {
     /// Returns the moment at which it fires.
     pub fn add_trigger(&mut self, after_ms: u64, boundary: Boundary, seed: u64) -> Moment {
         let name = format!("boundary-{}", self.search.triggers.len() + 1);
-        self.search.triggers.push(Trigger { name: name.clone(), after_ms, boundary, seed });
+        self.search.triggers.push(Trigger { name: name.clone(), after_ms, boundary, seed, call: None });
         Moment::On { on: name, node: None, nth: 1, plus_ms: 0 }
     }
 

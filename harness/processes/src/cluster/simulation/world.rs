@@ -4,11 +4,13 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use shakedown_engine::run::runner::ProgramHosts;
+use shakedown_engine::run::runner::{MILLISECOND, ProgramHosts};
+use shakedown_engine::simulation::host::host_context::FieldValue;
 use shakedown_machine::Socket;
+use shakedown_results::record::traffic::THREAD_PREEMPTED;
 use shakedown_results::visible;
 use shakedown_supervisor::files::{FileChange, Intent, SyncCall, SyncReply};
-use shakedown_supervisor::{Gap, GapKind, ProgramId, World};
+use shakedown_supervisor::{Gap, GapKind, ProgramId, SwitchNote, World};
 
 use super::{Simulation, gaps};
 use crate::verdict::STRUCK;
@@ -41,7 +43,7 @@ impl World for OfHost<'_> {
     }
 
     fn watches_files(&self) -> bool {
-        self.hosts.watches_files(self.host)
+        self.hosts.watches_files(self.host, &self.simulation.recorder.nemesis.borrow())
     }
 
     fn ends_turn_before(&self, Intent { call, file }: Intent) -> bool {
@@ -63,6 +65,28 @@ impl World for OfHost<'_> {
 
     fn sync(&self, call: SyncCall) -> SyncReply {
         self.simulation.disks.borrow_mut().begin_sync(self.host, call)
+    }
+
+    fn note_switch(&self, note: SwitchNote) {
+        let Simulation { recorder, switches, lists_sites, .. } = self.simulation;
+        let (program, site, wait_ms) = match note {
+            SwitchNote::Excluded(code) => return recorder.unswitched.borrow_mut().extend([code]),
+            SwitchNote::Parked { program, site, wait } => (program, site, wait.as_millis() as u64),
+        };
+
+        if *lists_sites {
+            let texts = [
+                ("when", "before".to_owned()),
+                ("call", format!("atomic instruction at {site}")),
+                ("program", program),
+            ];
+            let mut fields = Vec::from(texts.map(|(name, text)| (name, FieldValue::Text(text))));
+            fields.push(("wait_ms", FieldValue::Number(wait_ms)));
+            recorder.emit(self.host, THREAD_PREEMPTED, fields);
+        }
+
+        let now_ms = recorder.now() / MILLISECOND;
+        switches.borrow_mut().push((now_ms..now_ms + wait_ms, site));
     }
 
     fn note_gap(&self, gap: Gap) {

@@ -78,6 +78,9 @@ pub fn send(tracer: &mut Tracer, call: &mut Call) -> Handled {
     if signal == 0 {
         return Ok(Outcome::Pass);
     }
+    if signal == SIGTRAP {
+        receivers.iter().for_each(|process| tracer.give_up_breakpoints(*process));
+    }
 
     if is_broadcast || matches!(signal, SIGKILL | SIGSTOP) && !receivers.is_empty() {
         for process in receivers {

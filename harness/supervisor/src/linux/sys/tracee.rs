@@ -29,8 +29,8 @@ impl Tid {
         self.command(PTRACE_SYSCALL, 0, 0)
     }
 
-    pub fn step_instruction(self) -> Result<()> {
-        self.command(PTRACE_SINGLESTEP, 0, 0)
+    pub fn step_instruction(self, signal: i32) -> Result<()> {
+        self.command(PTRACE_SINGLESTEP, 0, signal as usize)
     }
 
     pub fn interrupt(self) -> Result<()> {
@@ -72,6 +72,20 @@ impl Tid {
         let address = std::ptr::from_ref(registers) as usize;
         // SAFETY: the request reads one set of registers.
         unsafe { syscall(SYS_ptrace, [PTRACE_SETREGS as usize, self.0 as usize, 0, address]) }.map(drop)
+    }
+
+    /// The blocked signals, with signal 1 as the lowest bit.
+    pub fn signal_mask(self) -> Result<u64> {
+        let mut mask = 0_u64;
+        let request = [PTRACE_GETSIGMASK as usize, self.0 as usize, size_of::<u64>(), &raw mut mask as usize];
+        // SAFETY: the request writes one word.
+        unsafe { syscall(SYS_ptrace, request) }.map(|_| mask)
+    }
+
+    pub fn set_signal_mask(self, mask: u64) -> Result<()> {
+        let request = [PTRACE_SETSIGMASK as usize, self.0 as usize, size_of::<u64>(), &raw const mask as usize];
+        // SAFETY: the request reads one word.
+        unsafe { syscall(SYS_ptrace, request) }.map(drop)
     }
 
     /// The thread that this one has just created.

@@ -1,4 +1,5 @@
 //! Compiles the table of system calls to a seccomp filter.
+#![allow(non_upper_case_globals, reason = "patterns name system calls as the crate libc does")]
 
 use std::mem::offset_of;
 
@@ -10,7 +11,8 @@ use super::{BY_NUMBER, Class, Test, class};
 /// The filter first finds a group of this many numbers, and then the number within it.
 const GROUP: usize = 16;
 
-pub fn filter() -> Vec<sock_filter> {
+/// With `follows_signals`, the calls that change a mask of signals, or the handler of SIGTRAP, stop too.
+pub fn filter(follows_signals: bool) -> Vec<sock_filter> {
     let stop = finish(SECCOMP_RET_TRACE);
     let skip_next = sock_filter { code: (BPF_JMP | BPF_JA) as u16, jt: 0, jf: 0, k: 1 };
 
@@ -23,7 +25,12 @@ pub fn filter() -> Vec<sock_filter> {
     for first in (0..BY_NUMBER.len()).step_by(GROUP).rev() {
         let mut group = Vec::new();
         for number in first..first + GROUP {
-            if let Some(decision) = decision(class(number as i64)) {
+            let decision = match number as i64 {
+                SYS_rt_sigprocmask | SYS_rt_sigreturn if follows_signals => None,
+                SYS_rt_sigaction if follows_signals => Some(stop_if(0, Test::IsOneOf(&[SIGTRAP]))),
+                other => decision(class(other)),
+            };
+            if let Some(decision) = decision {
                 group.extend(when(BPF_JEQ, number as u32, &decision));
             }
         }
@@ -38,23 +45,23 @@ pub fn filter() -> Vec<sock_filter> {
 
 /// Returns `None` for a call that always stops its thread.
 fn decision(class: Class) -> Option<Vec<sock_filter>> {
+    match class {
+        Class::Kernel => Some(vec![finish(SECCOMP_RET_ALLOW)]),
+        Class::Fixed(error) => Some(vec![finish(SECCOMP_RET_ERRNO | error as u32)]),
+        Class::HandledIf(position, test, _) => Some(stop_if(position, test)),
+        Class::Handled(_) | Class::Preemptible(_) | Class::Unsupported => None,
+    }
+}
+
+fn stop_if(position: usize, test: Test) -> Vec<sock_filter> {
     let allow = finish(SECCOMP_RET_ALLOW);
     let stop = finish(SECCOMP_RET_TRACE);
 
-    match class {
-        Class::Kernel => Some(vec![allow]),
-        Class::Fixed(error) => Some(vec![finish(SECCOMP_RET_ERRNO | error as u32)]),
-        Class::HandledIf(position, test, _) => {
-            let argument = load(offset_of!(seccomp_data, args) + size_of::<u64>() * position);
-            let tests = match test {
-                Test::HasBit(bit) => when(BPF_JSET, bit as u32, &[stop]),
-                Test::LacksBit(bit) => [when(BPF_JSET, bit as u32, &[allow]), vec![stop]].concat(),
-                Test::IsOneOf(values) => {
-                    values.iter().flat_map(|value| when(BPF_JEQ, *value as u32, &[stop])).collect()
-                }
-            };
-            Some([vec![argument], tests, vec![allow]].concat())
-        }
-        Class::Handled(_) | Class::Preemptible(_) | Class::Unsupported => None,
-    }
+    let argument = load(offset_of!(seccomp_data, args) + size_of::<u64>() * position);
+    let tests = match test {
+        Test::HasBit(bit) => when(BPF_JSET, bit as u32, &[stop]),
+        Test::LacksBit(bit) => [when(BPF_JSET, bit as u32, &[allow]), vec![stop]].concat(),
+        Test::IsOneOf(values) => values.iter().flat_map(|value| when(BPF_JEQ, *value as u32, &[stop])).collect(),
+    };
+    [vec![argument], tests, vec![allow]].concat()
 }

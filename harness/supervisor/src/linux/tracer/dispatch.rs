@@ -25,7 +25,7 @@ impl Tracer {
         self.thread(thread).is_signalled = false;
         let stop = match self.run_until_halt(thread)? {
             Halt::Stopped(stop) => stop,
-            Halt::Spins(wait) => return Ok(Step::Waits(wait)),
+            Halt::Parked(wait) => return Ok(Step::Waits(wait)),
         };
 
         let state = self.thread(thread);

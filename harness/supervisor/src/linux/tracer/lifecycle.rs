@@ -19,6 +19,8 @@ const VDSO_ADDRESS: u64 = 0x7f00_0000_0000;
 
 const CODE_SEGMENT_64: u64 = 0x33;
 const WORD: u64 = 8;
+/// Programs compute much more at their start than later, for each stop.
+const STEPS_OF_EXEC: u64 = 500;
 
 impl Tracer {
     pub(super) fn add_thread(&mut self, thread: Tid, host: usize, process: Tid) {
@@ -47,6 +49,7 @@ impl Tracer {
         }
         if flags & CLONE_THREAD != 0 {
             self.add_thread(child, call.host, call.process);
+            self.process(call.process).has_threads = true;
             return Ok(Step::Continues);
         }
 
@@ -54,6 +57,7 @@ impl Tracer {
         let mut process = Process::new(child, call.host, parent.program, parent.name)?;
         process.parent = if flags & CLONE_PARENT == 0 { Some(call.process) } else { parent.parent };
         process.has_signalfd = parent.has_signalfd;
+        process.breakpoints = parent.breakpoints.clone();
         if flags & CLONE_CHILD_CLEARTID != 0 {
             process.tid_address = call.arguments[3];
         }
@@ -78,6 +82,7 @@ impl Tracer {
         self.hosts[host].timers.remove_posix_timers(id);
         self.hosts[host].contexts.remove_all(id);
         self.note_program(id);
+        self.steps += STEPS_OF_EXEC;
 
         id.step_call()?;
         self.await_stop(id)?;
@@ -87,9 +92,9 @@ impl Tracer {
         }
 
         let segment = self.hosts[host].clock.segment;
-        self.inject(id, &registers, SYS_shmat, [segment, VDSO_ADDRESS, SHM_EXEC as u64])?;
+        self.inject(id, &registers, SYS_shmat, [segment, VDSO_ADDRESS, SHM_EXEC as u64, 0])?;
         if self.cpu.traps_cpuid {
-            self.inject(id, &registers, SYS_arch_prctl, [ARCH_SET_CPUID, 0, 0])?;
+            self.inject(id, &registers, SYS_arch_prctl, [ARCH_SET_CPUID, 0, 0, 0])?;
         }
         self.rewrite_auxiliary_vector(id, host, registers.rsp)?;
 
@@ -107,6 +112,10 @@ impl Tracer {
         process.name = name;
         process.has_executed = true;
         process.tid_address = 0;
+        process.has_threads = false;
+        process.first_ran = None;
+        process.breakpoints = process.breakpoints.after_exec();
+        process.rotation = None;
 
         self.journal.executables.extend(path.canonicalize());
         for mapping in id.proc_text("maps").lines().filter_map(Mapping::parse) {
@@ -127,12 +136,18 @@ impl Tracer {
         (names.len() - 1) as u16
     }
 
-    /// Makes an untraced system call in a program that has not run yet.
-    fn inject(&mut self, thread: Tid, saved: &Registers, number: i64, arguments: [u64; 3]) -> Result<(), Failure> {
+    /// Makes a system call that no handler sees, in a thread that is not in a call of its own.
+    pub(super) fn inject(
+        &mut self,
+        thread: Tid,
+        saved: &Registers,
+        number: i64,
+        arguments: [u64; 4],
+    ) -> Result<(), Failure> {
         let [code] = thread.read_words(saved.rip)?;
-        let [rdi, rsi, rdx] = arguments;
+        let [rdi, rsi, rdx, r10] = arguments;
         thread.patch(saved.rip, SYSCALL_INSTRUCTION.into())?;
-        thread.set_registers(&Registers { rax: number as u64, rdi, rsi, rdx, ..*saved })?;
+        thread.set_registers(&Registers { rax: number as u64, rdi, rsi, rdx, r10, ..*saved })?;
 
         // The thread stops at the entry and the exit of the call, and before them for each pending signal.
         let mut signals = Vec::new();

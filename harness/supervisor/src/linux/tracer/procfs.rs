@@ -9,6 +9,7 @@ use crate::linux::sys::tracee::Tid;
 pub struct Mapping<'a> {
     pub addresses: Range<u64>,
     pub is_shared: bool,
+    permissions: &'a str,
     pub offset: u64,
     pub device: &'a str,
     pub inode: u64,
@@ -19,15 +20,22 @@ impl Mapping<'_> {
     pub fn parse(line: &str) -> Option<Mapping<'_>> {
         let mut fields = line.splitn(6, ' ');
         let (start, end) = fields.next()?.split_once('-')?;
+        let permissions = fields.next()?;
 
         Some(Mapping {
             addresses: hexadecimal(start)?..hexadecimal(end)?,
-            is_shared: fields.next()?.ends_with('s'),
+            is_shared: permissions.ends_with('s'),
+            permissions,
             offset: hexadecimal(fields.next()?)?,
             device: fields.next()?,
             inode: fields.next()?.parse().ok()?,
             path: fields.next().unwrap_or_default().trim_start(),
         })
+    }
+
+    /// True for code that the program can't change, and whose changes by a tracer stay in this process.
+    pub fn is_code_of_file(&self) -> bool {
+        self.permissions == "r-xp" && self.path.starts_with('/')
     }
 }
 

@@ -29,6 +29,7 @@ impl Tracer {
         self.hosts[host].first_uptime.get_or_insert(start);
         self.hosts[host].clock.set(clocks);
         self.count_turn(host);
+        self.steps += 1;
 
         let next = self.run_threads(host, start)?;
         let woken_hosts = self.find_woken_hosts(host);
@@ -41,6 +42,8 @@ impl Tracer {
             next: next.map(|uptime| Duration::from_nanos(uptime as u64)),
             closed: std::mem::take(&mut self.hosts[host].closed_sockets),
             woken_hosts,
+            switches: self.switcher.as_mut().map(|switcher| std::mem::take(&mut switcher.notes)).unwrap_or_default(),
+            steps: self.steps,
         })
     }
 

@@ -8,8 +8,10 @@ use rustix::io::Errno;
 use xxhash_rust::xxh3::Xxh3;
 
 use super::Tracer;
+use super::breakpoints::BREAKPOINT;
 use super::clock::MILLISECOND;
 use super::stops::Stop;
+use super::switches::OwnStop;
 use super::thread::Wait;
 use super::watchdog::Watch;
 use crate::linux::calls::Failure;
@@ -27,7 +29,7 @@ const STACK_BYTES: usize = 1_024;
 
 pub enum Halt {
     Stopped(Stop),
-    Spins(Wait),
+    Parked(Wait),
 }
 
 /// The reason why a search for a cycle ended without one.
@@ -44,16 +46,30 @@ impl<E: Into<Failure>> From<E> for NoCycle {
 }
 
 impl Tracer {
-    /// Runs the thread's own code. The stops that the watchdog causes are not reported.
+    /// Runs the thread's own code. The stops that the watchdog or a breakpoint causes are not reported.
     pub(super) fn run_until_halt(&mut self, thread: Tid) -> Result<Halt, Failure> {
         let pauses = std::mem::take(&mut self.thread(thread).spin_pauses);
         let mut watch = if pauses < MOST_PAUSES { Watch::interrupting() } else { Watch::default() };
 
         loop {
+            self.choose_target(thread);
+            if let Some(stop) = self.prepare_for_traps(thread)? {
+                return Ok(Halt::Stopped(stop));
+            }
+
             thread.resume(self.thread(thread).signal)?;
             let stop = self.await_stop_with(thread, &mut watch)?;
             self.thread(thread).signal = 0;
+            // The watchdog's interrupts depend on real time.
+            self.steps += u64::from(stop.event != libc::PTRACE_EVENT_STOP);
 
+            if self.switcher.is_some() {
+                match self.take_own_stop(thread, &stop)? {
+                    OwnStop::No => {}
+                    OwnStop::Continues => continue,
+                    OwnStop::Parks(wait) => return Ok(Halt::Parked(wait)),
+                }
+            }
             if stop.event != libc::PTRACE_EVENT_STOP {
                 return Ok(Halt::Stopped(stop));
             }
@@ -64,14 +80,17 @@ impl Tracer {
             match self.park_in_cycle(thread, pauses) {
                 Ok(()) => break,
                 Err(NoCycle::Computes) => {}
-                Err(NoCycle::Stopped(stop)) => return Ok(Halt::Stopped(stop)),
+                Err(NoCycle::Stopped(stop)) => {
+                    self.steps += 1;
+                    return Ok(Halt::Stopped(stop));
+                }
                 Err(NoCycle::Failed(failure)) => return Err(failure),
             }
         }
 
         self.thread(thread).spin_pauses = pauses + 1;
         let clock = self.hosts[self.threads[&thread].host].clock;
-        Ok(Halt::Spins(Wait::pause(clock, MILLISECOND << pauses)))
+        Ok(Halt::Parked(Wait::pause(clock, self.blame_park(thread).max(MILLISECOND << pauses))))
     }
 
     fn park_in_cycle(&mut self, thread: Tid, earlier_pauses: u32) -> Result<(), NoCycle> {
@@ -105,11 +124,11 @@ impl Tracer {
     /// Executes one instruction, and returns a hash of the state after it.
     fn step(&mut self, thread: Tid) -> Result<u64, NoCycle> {
         let code = thread.read_int(thread.registers()?.rip).map_err(|_| NoCycle::Computes)?;
-        if code as u16 == SYSCALL_INSTRUCTION {
+        if code as u16 == SYSCALL_INSTRUCTION || code as u8 == BREAKPOINT {
             return Err(NoCycle::Computes);
         }
 
-        thread.step_instruction()?;
+        thread.step_instruction(0)?;
         match self.await_stop(thread)? {
             Stop { signal: libc::SIGTRAP, event: 0 } => Ok(state_hash(thread)?),
             other => Err(NoCycle::Stopped(other)),

@@ -6,8 +6,10 @@ use std::path::PathBuf;
 use rustix::io::{Errno, Result};
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags};
 
+use super::breakpoints::Breakpoints;
 use super::clock::{Clock, Deadline, Nanos};
 use super::scheduler::TURN;
+use super::switches::Rotation;
 use crate::ProgramId;
 use crate::linux::calls::Call;
 use crate::linux::calls::futex::Waiter;
@@ -34,6 +36,11 @@ pub struct Process {
     /// The word that is cleared when the main thread exits.
     pub tid_address: u64,
     pub cpu_time: Nanos,
+    pub has_threads: bool,
+    /// The uptime at which its program first ran, if threads switch between calls.
+    pub first_ran: Option<Nanos>,
+    pub breakpoints: Breakpoints,
+    pub rotation: Option<Rotation>,
     pidfd: OwnedFd,
 }
 
@@ -54,6 +61,10 @@ impl Process {
             parent_death_signal: 0,
             tid_address: 0,
             cpu_time: 0,
+            has_threads: false,
+            first_ran: None,
+            breakpoints: Breakpoints::default(),
+            rotation: None,
             pidfd,
         })
     }
@@ -77,6 +88,8 @@ pub struct Thread {
     pub ending: Option<Ending>,
     /// The number of times that the thread was paused in a loop since its last stop.
     pub spin_pauses: u32,
+    /// The blocked signals, if they are known. Only a process with breakpoints needs them.
+    pub mask: Option<u64>,
     last_call: i64,
     repetitions: u32,
 }
@@ -92,6 +105,7 @@ impl Thread {
             is_signalled: false,
             ending: None,
             spin_pauses: 0,
+            mask: None,
             last_call: 0,
             repetitions: 0,
         }

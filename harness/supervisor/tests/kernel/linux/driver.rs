@@ -10,7 +10,9 @@ use std::task::Wake;
 use std::time::Duration;
 
 use shakedown_supervisor::files::Intent;
-use shakedown_supervisor::{Clocks, Command, DIRECTORY, Event, Gap, Machines, ProgramId, Setup, Supervisor, World};
+use shakedown_supervisor::{
+    Clocks, Command, DIRECTORY, Event, Gap, Machines, ProgramId, Setup, Supervisor, SwitchNote, World,
+};
 
 use super::sink::Sink;
 
@@ -37,6 +39,7 @@ pub struct Preemptions {
     /// The turn ends before this call changes a file.
     pub before: Option<&'static str>,
     pub gaps: RefCell<Vec<Gap>>,
+    pub switches: RefCell<Vec<SwitchNote>>,
 }
 
 impl World for Preemptions {
@@ -58,6 +61,10 @@ impl World for Preemptions {
 
     fn note_gap(&self, gap: Gap) {
         self.gaps.borrow_mut().push(gap);
+    }
+
+    fn note_switch(&self, note: SwitchNote) {
+        self.switches.borrow_mut().push(note);
     }
 
     fn preemption(&self, nth: u32) -> Option<Duration> {
@@ -85,7 +92,7 @@ impl Run {
 
         Run {
             supervisor: Supervisor::start_with(&setup, machines).expect("the supervisor starts"),
-            world: Preemptions { every: None, before: None, gaps: RefCell::default() },
+            world: Preemptions { every: None, before: None, gaps: RefCell::default(), switches: RefCell::default() },
             output: String::new(),
             now: Duration::ZERO,
             frozen_at: Duration::MAX,

@@ -34,7 +34,8 @@ const MOMENT_VALUE: timeval = timeval { tv_sec: 0, tv_usec: 5_000 };
 static SIGNALS: AtomicI32 = AtomicI32::new(0);
 
 pub fn run(name: &str) {
-    let (_, probe) = COMPARED.iter().chain(OTHERS).find(|(known, _)| *known == name).unwrap();
+    let (_, probe) =
+        COMPARED.iter().chain(OTHERS).chain(super::switches::PROBES).find(|(known, _)| *known == name).unwrap();
     // SAFETY: a probe needs a process of its own with one thread, because it forks and handles signals.
     unsafe { probe() }
 }

@@ -1,0 +1,300 @@
+//! The order of the cuts for simulated programs. A run takes seconds, so the boldest cuts come first: their plans are the
+//! cheapest to try, and make all later ones cheaper.
+//!
+//! ```text
+//!   the instructions of switches near the proof ──► only the proof, or the time around it
+//!     ──► faults ──► other operations ──► clients ──► idle time ──► threads ──► repeat until nothing changes
+//! ```
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use shakedown_results::{FaultRecord, fault_noun};
+
+use super::cuts::until;
+use super::{Budget, Search, invocations, timings};
+use crate::plan::edits::{KeptStep, close_gaps};
+use crate::plan::spec::{Harsh, RunSpec};
+use crate::plan::{ClientPlan, Moment};
+use crate::run::runner::MILLISECOND;
+
+/// The runs of a built-in system that one of programs counts as, and the steps that each of those may cost.
+const COST: usize = 10;
+const STEPS_PER_RUN: u64 = 1_000;
+/// The time that stays of a calm phase. It is enough for a restart, and for the command `leader`.
+const GAP_MS: u64 = 500;
+/// The numbers of faults before and after the proof that are tried with it.
+const NEIGHBOURS: [usize; 3] = [1, 3, 8];
+
+impl Budget {
+    pub(super) fn of_programs(runs: usize) -> Budget {
+        Budget { runs: runs.div_ceil(COST), simulated_ms: u64::MAX, may_rise: false, work: runs as u64 * STEPS_PER_RUN }
+    }
+}
+
+/// A part of a run.
+struct Excerpt {
+    /// The indexes of the operations, and the numbers of the faults.
+    operations: BTreeSet<u64>,
+    faults: BTreeSet<u32>,
+}
+
+impl Search<'_> {
+    pub(super) fn reduce_programs(&mut self) {
+        self.keep_switches_near_proof();
+        self.cut_around_proof();
+
+        loop {
+            let before = self.best.plan.content_hash();
+            self.cut_faults();
+            self.cut_ending();
+            self.cut_other_operations();
+            self.cut_idle_clients();
+            self.cut_threads();
+            self.cut_idle_time();
+
+            if self.best.plan.content_hash() == before {
+                break;
+            }
+        }
+
+        self.shorten_outages();
+        self.weaken_faults();
+        self.try_edit(|plan| plan.edit_harsh(|harsh| harsh.hangs_before_power_loss = false));
+        self.list_choices();
+    }
+
+    fn proof(&self) -> BTreeSet<u64> {
+        self.failure.harm_in(&self.best).iter().flat_map(|anomaly| &anomaly.operations).copied().collect()
+    }
+
+    /// The milliseconds of each planned operation until its answer, by its index.
+    fn spans_of_operations(&self) -> BTreeMap<u64, Range<u64>> {
+        let begins: BTreeMap<u64, u64> =
+            invocations(&self.best).concat().iter().map(|one| (one.index, one.at_ms)).collect();
+        let mut spans = BTreeMap::new();
+        for operation in self.best.execution.history.operations() {
+            if let Some(&at_ms) = begins.get(&operation.index()) {
+                spans.insert(operation.index(), at_ms..operation.completed_at().map_or(at_ms, |at| at / MILLISECOND));
+            }
+        }
+        spans
+    }
+
+    /// From the first planned operation of the proof to the last one. Without any, the moment of the failure.
+    fn span_of_proof(&self) -> Range<u64> {
+        let proof = self.proof();
+        let mut spans = self.spans_of_operations();
+        spans.retain(|index, _| proof.contains(index));
+
+        let stop_ms = self.plan.stop_ms;
+        let failed_ms = self.failure.complete_at(&self.best).map_or(stop_ms, |at| stop_ms.min(at / MILLISECOND));
+        let start = spans.values().map(|span| span.start).min().unwrap_or(failed_ms);
+        start..spans.values().map(|span| span.end).max().unwrap_or(failed_ms)
+    }
+
+    fn spans_of_faults(&self) -> Vec<(u32, Range<u64>)> {
+        let spans = self.plan.faults.iter().filter_map(|fault| Some((fault.id, self.best.span_of(fault.id)?)));
+        let mut spans = Vec::from_iter(spans);
+        spans.sort_by_key(|(_, span)| span.start);
+        spans
+    }
+
+    /// Among all instructions, a smaller plan would meet the right one too rarely.
+    fn keep_switches_near_proof(&mut self) {
+        let proof = self.proof();
+        let spans = self.spans_of_operations();
+        let mut spans =
+            Vec::from_iter(spans.into_iter().filter(|(index, _)| proof.contains(index)).map(|(_, span)| span));
+        if spans.is_empty() {
+            let end_ms = self.span_of_proof().end;
+            spans.push(end_ms.saturating_sub(GAP_MS)..end_ms);
+        }
+
+        let switches = self.best.execution.programs.switches.iter();
+        let near = switches.filter(|(parked, _)| spans.iter().any(|span| meet(span, parked)));
+        let sites = BTreeSet::from_iter(near.map(|(_, site)| site.clone()));
+
+        let mut plan = until(&self.best, self.plan.stop_ms.min(self.span_of_proof().end + GAP_MS));
+        if plan.harsh().is_some_and(|harsh| harsh.switches.as_ref().is_some_and(|switches| switches.sites.is_none())) {
+            plan.edit_harsh(|harsh| {
+                harsh.switches.iter_mut().for_each(|all| all.sites = Some(Vec::from_iter(sites.clone())))
+            });
+            self.take_first(timings(plan, 2).collect());
+        }
+    }
+
+    /// Tries the proof alone, then with ever more of the run around it, and at last the whole run up to there.
+    fn cut_around_proof(&mut self) {
+        let span = self.span_of_proof();
+        let faults = self.spans_of_faults();
+
+        let mut excerpts = vec![
+            Excerpt { operations: self.proof(), faults: BTreeSet::new() },
+            Excerpt { operations: self.proof(), ..self.excerpt(&span) },
+        ];
+        for count in NEIGHBOURS {
+            let before = faults.iter().rev().map(|(_, fault)| fault.start).filter(|at_ms| *at_ms < span.start);
+            let after = faults.iter().map(|(_, fault)| fault.end).filter(|at_ms| *at_ms > span.end);
+            let start = before.take(count).last().unwrap_or(span.start).saturating_sub(GAP_MS);
+            excerpts.push(self.excerpt(&(start..after.take(count).last().unwrap_or(span.end))));
+        }
+
+        let mut plans = Vec::from_iter(excerpts.iter().map(|excerpt| self.only(excerpt, GAP_MS)));
+        plans.retain(|plan| plan.operations() > 0 || !plan.faults.is_empty());
+        // Without the earlier messages, the others have other latencies.
+        plans.extend(plans.clone().into_iter().flat_map(|plan| timings(plan, 3).skip(1)));
+        plans.push(until(&self.best, span.end));
+        self.take_first(plans);
+    }
+
+    fn excerpt(&self, span: &Range<u64>) -> Excerpt {
+        let operations = self.spans_of_operations().into_iter().filter(|(_, other)| meet(span, other));
+        let faults = self.spans_of_faults().into_iter().filter(|(_, other)| meet(span, other));
+        Excerpt { operations: operations.map(|(index, _)| index).collect(), faults: faults.map(|(id, _)| id).collect() }
+    }
+
+    fn everything(&self) -> Excerpt {
+        self.excerpt(&(0..u64::MAX))
+    }
+
+    /// The plan of an excerpt. A time without a fault or an open operation lasts at most `gap_ms`.
+    fn only(&self, excerpt: &Excerpt, gap_ms: u64) -> RunSpec {
+        let operations = self.spans_of_operations().into_iter().filter(|(index, _)| excerpt.operations.contains(index));
+        let faults = self.spans_of_faults().into_iter().filter(|(id, _)| excerpt.faults.contains(id));
+        let busy = operations.map(|(_, span)| span).chain(faults.map(|(_, span)| span));
+
+        self.moved(excerpt, &close_gaps(busy.collect(), gap_ms))
+    }
+
+    /// `moved` must keep the order of times.
+    fn moved(&self, excerpt: &Excerpt, moved: &dyn Fn(u64) -> u64) -> RunSpec {
+        let mut kept = Vec::new();
+        for (client, times) in invocations(&self.best).iter().enumerate() {
+            for (position, one) in times.iter().enumerate().filter(|(_, one)| excerpt.operations.contains(&one.index)) {
+                let busy_ms = Some(moved(one.at_ms)..moved(one.until_ms));
+                kept.push(KeptStep { client, position, new_client: client, busy_ms });
+            }
+        }
+
+        let mut plan = self.plan.clone();
+        plan.keep_operations(0, kept);
+        plan.stop_ms = moved(plan.stop_ms);
+        plan.faults.retain(|fault| excerpt.faults.contains(&fault.id));
+
+        for fault in &mut plan.faults {
+            let Some(span) = self.best.span_of(fault.id) else { continue };
+            fault.lasts_ms = fault.kind().duration(moved(span.end) - moved(span.start));
+            if let Moment::At { at_ms } = &mut fault.begins {
+                *at_ms = moved(*at_ms);
+            }
+        }
+        plan.search.triggers.retain(|trigger| plan.faults.iter().any(|fault| trigger.starts(&fault.begins)));
+        plan.search.triggers.iter_mut().for_each(|trigger| trigger.after_ms = moved(trigger.after_ms));
+        plan
+    }
+
+    /// Without an operation of the proof, a plan seldom fails, so no run is spent on that.
+    fn cut_other_operations(&mut self) {
+        let mut size = self.other_operations().len();
+        while size > 0 && !self.is_spent() {
+            let mut end = usize::MAX;
+            loop {
+                let others = self.other_operations();
+                let ends = (1..=others.len().min(end)).rev().step_by(size).take(self.budget.runs);
+                let chunks = Vec::from_iter(ends.map(|end| end.saturating_sub(size)..end));
+
+                let without = |chunk: &Range<usize>| {
+                    let mut excerpt = self.everything();
+                    excerpt.operations.retain(|index| !others[chunk.clone()].contains(index));
+                    self.moved(&excerpt, &|at_ms| at_ms)
+                };
+                match self.take_first(chunks.iter().map(without).collect()) {
+                    Some(taken) => end = chunks[taken].start,
+                    None => break,
+                }
+            }
+            size = if size > 1 { size.div_ceil(2) } else { 0 };
+        }
+    }
+
+    fn other_operations(&self) -> Vec<u64> {
+        self.everything().operations.difference(&self.proof()).copied().collect()
+    }
+
+    /// The number of a client decides on its node, so only the last ones can go.
+    fn cut_idle_clients(&mut self) {
+        self.try_edit(|plan| {
+            let last = plan.clients.iter().rposition(|client| *client != ClientPlan::IDLE);
+            plan.clients.truncate(last.unwrap_or(0) + 1);
+        });
+    }
+
+    fn cut_threads(&mut self) {
+        self.cut_chances();
+        if self.try_edit(|plan| plan.edit_harsh(|harsh| harsh.switches = None)) {
+            return;
+        }
+
+        self.cut(
+            |plan| plan.harsh().and_then(|harsh| harsh.switches.as_ref()?.sites.as_ref()).map_or(0, Vec::len),
+            |plan, chunk, _| {
+                plan.edit_harsh(|harsh| {
+                    _ = harsh.switches.as_mut().and_then(|all| all.sites.as_mut()).map(|sites| sites.drain(chunk))
+                });
+            },
+        );
+    }
+
+    fn cut_idle_time(&mut self) {
+        let everything = self.everything();
+        let mut plans = Vec::from_iter([GAP_MS, 10 * GAP_MS].map(|gap_ms| self.only(&everything, gap_ms)));
+        plans.retain(|plan| plan.stop_ms < self.plan.stop_ms * 3 / 4);
+        self.take_first(plans);
+    }
+
+    /// Halves each long time between two events, so that a report blames no longer outage than the failure needs.
+    fn shorten_outages(&mut self) {
+        let mut tried = 0;
+        while !self.is_spent() {
+            let spans = self
+                .spans_of_operations()
+                .into_values()
+                .chain(self.spans_of_faults().into_iter().map(|(_, span)| span));
+            let moments = Vec::from_iter(BTreeSet::from_iter(spans.flat_map(|span| [span.start, span.end])));
+            let Some(&[from_ms, to_ms]) = moments.windows(2).filter(|gap| gap[1] - gap[0] > 2 * GAP_MS).nth(tried)
+            else {
+                return;
+            };
+
+            let half_ms = (to_ms - from_ms) / 2;
+            let plan = self.moved(&self.everything(), &|at_ms| at_ms - at_ms.saturating_sub(from_ms).min(half_ms));
+            tried += usize::from(self.take_first(vec![plan]).is_none());
+        }
+    }
+
+    /// A sentence for each fault, and for the choices about threads, if a run without them has broken no claim.
+    pub(super) fn proven_needs(&self) -> Vec<String> {
+        let mut without = Vec::new();
+        for FaultRecord { id, kind, description, .. } in &self.best.record.applied_faults {
+            let fault = format!("the {} ({description})", fault_noun(kind));
+            without.push((fault, self.plan.edited(|plan| plan.remove_fault(*id))));
+        }
+
+        let mut add = |part: &str, edit: fn(&mut Harsh)| {
+            without.push((part.to_owned(), self.plan.edited(|plan| plan.edit_harsh(edit))));
+        };
+        add("its switches of threads between system calls", |harsh| harsh.switches = None);
+        add("its preemptions of threads", |harsh| {
+            harsh.chances.clear();
+            harsh.choices.clear();
+        });
+
+        without.retain(|(_, plan)| self.passed.contains(&plan.clone().encode().content_hash()));
+        without.into_iter().map(|(part, _)| format!("Without {part}, this plan breaks no guarantee")).collect()
+    }
+}
+
+fn meet(one: &Range<u64>, other: &Range<u64>) -> bool {
+    one.start <= other.end && other.start <= one.end
+}

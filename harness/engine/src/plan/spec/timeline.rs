@@ -1,0 +1,105 @@
+//! The times of a plan of simulated programs. Nobody knows in advance how long a program takes to start, to elect or to
+//! answer. So the plan reserves a generous window for each wait, and the run skips the rest of it once the wait is over.
+//!
+//! ```text
+//!   plan   ─[ until a call ]─ kill ─[ until a read is answered          ]─[ until a write succeeds     ]─
+//!   run    ─[ · ]─ kill ─[ · · · · ]─[ · ]─
+//! ```
+//!
+//! Faults and operations have their times on this timeline. An operation waits for the earlier ones of its client, and
+//! is left out if a window opens or closes first.
+
+use serde::{Deserialize, Serialize};
+
+use crate::plan::{PlanError, Setting};
+
+/// The budget ends no run before this number of [`Until::Write`]. A pass needs as many reads and writes.
+pub(crate) const LEAST_ROUNDS: u32 = 5;
+/// The longest plan with windows. Its run is far shorter.
+pub(crate) const LONGEST_TIMELINE_MS: u64 = 1_000 * 3_600_000;
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Timeline {
+    /// In order, and without overlap.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub windows: Vec<Window>,
+    /// The steps of the simulation after which the load ends, with its next [`Until::Write`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub budget: Option<u64>,
+    /// The least time between two runs of the command `leader` on a node.
+    pub leader_ms: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Window {
+    pub from_ms: u64,
+    pub to_ms: u64,
+    pub until: Until,
+}
+
+/// The condition that closes a window early.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub enum Until {
+    /// Each operation of the window has ended. In a plan with faults, also once it has cost the budget of a round.
+    Answers,
+    /// All nodes are ready, and a read of the window is answered. Otherwise the load ends with the window.
+    Read,
+    /// The same for a successful write.
+    Write,
+    /// A node is known to lead.
+    Leader,
+    /// Another node leads than before the last fault.
+    Failover,
+    /// No process that has got SIGTERM runs any more.
+    Exit,
+    /// The window has cost this number of steps, or no fault is active.
+    Steps(u64),
+    /// A node, or the leader, makes a certain call: it sends, receives, or is about to change a file. The faults at the
+    /// end of the window strike right there. `percent` chooses among the kinds of calls that the node has made since
+    /// the last [`Until::Write`] began.
+    Call { node: String, percent: u8 },
+    /// The same for the `nth` call of any other kind, as in an election or a compaction.
+    RareCall { node: String, nth: u32 },
+    /// The same for a change of files while the node starts. `percent` chooses among as many as its last start made.
+    Recovery { node: String, percent: u8 },
+}
+
+impl Until {
+    /// The node whose call it waits for.
+    pub(crate) fn node(&self) -> Option<&String> {
+        match self {
+            Until::Call { node, .. } | Until::RareCall { node, .. } | Until::Recovery { node, .. } => Some(node),
+            _ => None,
+        }
+    }
+}
+
+impl Timeline {
+    pub(crate) fn validate(&self, nodes: &[String]) -> Result<(), PlanError> {
+        let mut free_ms = 0;
+        for (at, Window { from_ms, to_ms, until }) in self.windows.iter().enumerate() {
+            let problem = match until {
+                _ if *from_ms < free_ms || to_ms <= from_ms || *to_ms > LONGEST_TIMELINE_MS => {
+                    "expected a time after the previous window, and a later end".to_owned()
+                }
+                _ if let Some(node) = until.node().filter(|node| *node != "leader" && !nodes.contains(node)) => {
+                    format!("there is no node {node:?}")
+                }
+                Until::RareCall { nth: 0, .. }
+                | Until::Call { percent: 100.., .. }
+                | Until::Recovery { percent: 100.., .. } => {
+                    "expected an `nth` from 1, or a `percent` below 100".to_owned()
+                }
+                _ => {
+                    free_ms = *to_ms;
+                    continue;
+                }
+            };
+            return Err(Setting::Timeline.invalid(&format!("windows[{at}]"), problem));
+        }
+        Ok(())
+    }
+}

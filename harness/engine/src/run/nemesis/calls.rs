@@ -1,0 +1,81 @@
+//! Learns which calls each node makes, and recognises the one that a window waits for.
+
+use std::collections::BTreeMap;
+
+use crate::plan::spec::Until;
+use crate::simulation::host::Host;
+use crate::simulation::network::boundaries::Boundary;
+
+/// The guess for the changes of files in a start, until one has been counted.
+const USUAL_START: u32 = 16;
+/// In a protocol that seems to have more kinds, most never occur again.
+const MOST_KINDS: usize = 32;
+
+/// The class of a call, and the hash of its kind.
+pub(super) type Call = (Boundary, u64);
+
+#[derive(Default)]
+pub(super) struct Calls(BTreeMap<Host, OfNode>);
+
+#[derive(Default)]
+struct OfNode {
+    /// The kinds while the system served, in the order of their first calls.
+    usual: Vec<Call>,
+    /// The calls of other kinds in the open window.
+    rare: u32,
+    /// The changes of files so far, while the node starts.
+    starting: Option<u32>,
+    /// Their number in its last whole start.
+    whole_start: Option<u32>,
+}
+
+impl Calls {
+    pub fn open_window(&mut self, until: &Until) {
+        for node in self.0.values_mut() {
+            node.rare = 0;
+            if *until == Until::Write {
+                node.usual.clear();
+            }
+        }
+    }
+
+    pub fn observe_start(&mut self, node: Host, is_starting: bool) {
+        self.0.entry(node).or_default().starting = is_starting.then_some(0);
+    }
+
+    pub fn observe_ready(&mut self, node: Host) {
+        let node = self.0.entry(node).or_default();
+        node.whole_start = node.starting.take().or(node.whole_start);
+    }
+
+    pub fn is_starting(&self, node: Host) -> bool {
+        self.0.get(&node).is_some_and(|node| node.starting.is_some())
+    }
+
+    /// Observes a call in the window `until`. Returns true if that waits for it, provided that it is about this node.
+    pub fn observe(&mut self, node: Host, call: Call, until: Option<&Until>) -> bool {
+        let node = self.0.entry(node).or_default();
+        let is_change = call.0 == Boundary::Disk;
+        node.starting = node.starting.map(|changes| changes + u32::from(is_change));
+
+        let is_usual = node.usual.contains(&call);
+        match until {
+            Some(Until::Write | Until::Answers) if !is_usual && node.usual.len() < MOST_KINDS => {
+                node.usual.push(call);
+                false
+            }
+            Some(Until::Call { percent, .. }) => {
+                node.usual.get(node.usual.len() * usize::from(*percent) / 100).is_none_or(|chosen| *chosen == call)
+            }
+            Some(Until::RareCall { nth, .. }) => {
+                node.rare += u32::from(!is_usual);
+                node.rare >= *nth
+            }
+            Some(Until::Recovery { percent, .. }) => {
+                let earlier = node.whole_start.unwrap_or(USUAL_START) * u32::from(*percent) / 100;
+                is_change && node.starting.is_some_and(|changes| changes > earlier)
+            }
+            _ => false,
+        }
+    }
+}

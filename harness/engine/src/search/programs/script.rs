@@ -1,0 +1,133 @@
+//! The timeline of a plan while it is drawn, from left to right.
+
+use std::ops::Range;
+
+use rand::RngExt;
+use rand_xoshiro::Xoshiro256PlusPlus;
+
+use crate::faults::AnyFault;
+use crate::plan::spec::{FaultSpec, Until, Window};
+use crate::plan::{LASTING_MS, Moment};
+use crate::simulation::chance::Seed;
+
+/// The objects are renewed between two episodes, once they have had this number of writes.
+const WRITES_PER_ERA: u32 = 6;
+/// The share of the reads in the load.
+const READS: f64 = 0.25;
+
+/// The place of an operation.
+pub(super) struct Slot {
+    pub at_ms: u64,
+    pub client: u32,
+    pub want: Want,
+    /// `None` for a retry, which would crowd the objects of its era with unanswered writes.
+    pub era: Option<u32>,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Want {
+    Read,
+    /// Anything else.
+    Change,
+    /// A change that a working system never refuses.
+    Write,
+}
+
+pub(super) struct Script {
+    pub now_ms: u64,
+    pub faults: Vec<FaultSpec>,
+    pub windows: Vec<Window>,
+    pub slots: Vec<Slot>,
+    pub chance: Xoshiro256PlusPlus,
+    seed: Seed,
+    clients: u32,
+    era: u32,
+    writes: u32,
+}
+
+impl Script {
+    pub fn new(seed: Seed, clients: u32) -> Script {
+        Script {
+            now_ms: 0,
+            faults: Vec::new(),
+            windows: Vec::new(),
+            slots: Vec::new(),
+            chance: seed.stream("episodes"),
+            seed,
+            clients,
+            era: 0,
+            writes: 0,
+        }
+    }
+
+    pub fn renew_objects(&mut self) {
+        if self.writes >= WRITES_PER_ERA {
+            self.era += 1;
+            self.writes = 0;
+        }
+    }
+
+    /// Returns the position of the fault, which lasts until [`Script::end`].
+    pub fn begin(&mut self, fault: AnyFault) -> usize {
+        let id = self.faults.len() as u32;
+        let seed = self.seed.below(&format!("fault/{id}")).0;
+        self.faults.push(FaultSpec::new(id, seed, Moment::At { at_ms: self.now_ms }, 0, fault));
+        id as usize
+    }
+
+    pub fn end(&mut self, fault: usize) {
+        let fault = &mut self.faults[fault];
+        let Moment::At { at_ms } = fault.begins else { unreachable!("a script has only times") };
+        fault.lasts_ms = fault.kind().duration(self.now_ms - at_ms).min(LASTING_MS - 1);
+    }
+
+    /// Adds a window from now on, and moves to its end.
+    pub fn wait(&mut self, longest_ms: u64, until: Until) {
+        let to_ms = self.now_ms + longest_ms.max(1);
+        self.windows.push(Window { from_ms: self.now_ms, to_ms, until });
+        self.now_ms = to_ms;
+    }
+
+    pub fn call(&mut self, plus_ms: u64, client: u32, want: Want) {
+        self.writes += u32::from(want != Want::Read);
+        self.slots.push(Slot { at_ms: self.now_ms + plus_ms, client, want, era: Some(self.era) });
+    }
+
+    pub fn any_client(&mut self) -> u32 {
+        self.chance.random_range(0..self.clients)
+    }
+
+    /// Adds operations of any client at random times from now on.
+    pub fn scatter(&mut self, count: u64, within_ms: Range<u64>) {
+        for _ in 0..count {
+            let plus_ms = self.chance.random_range(within_ms.start..within_ms.end.max(within_ms.start + 1));
+            let client = self.any_client();
+            let want = if self.chance.random_bool(READS) { Want::Read } else { Want::Change };
+            self.call(plus_ms, client, want);
+        }
+    }
+
+    /// Adds an operation of each of several clients. With as many as there are nodes, each node gets one.
+    pub fn call_at_once(&mut self, want: Want, callers: u32) {
+        let first = self.any_client();
+        for nth in 0..callers.min(self.clients) {
+            self.call(0, (first + nth) % self.clients, want);
+        }
+    }
+
+    /// Waits until the system serves. Some clients try at once, and then all take turns, ever more rarely.
+    pub fn await_service(&mut self, want: Want, callers: u32, longest_ms: u64) {
+        self.call_at_once(want, callers);
+
+        let era = (want == Want::Read).then_some(self.era);
+        let mut plus_ms = 20;
+        let mut client = self.any_client();
+        while plus_ms < longest_ms {
+            self.slots.push(Slot { at_ms: self.now_ms + plus_ms, client, want, era });
+            client = (client + 1) % self.clients;
+            // Perhaps only one node serves, so each must get its turn in the last third.
+            plus_ms += (plus_ms / u64::from(callers.min(2))).min(longest_ms.div_ceil(3 * u64::from(callers)));
+        }
+        self.wait(longest_ms, if want == Want::Read { Until::Read } else { Until::Write });
+    }
+}

@@ -1,0 +1,143 @@
+//! Draws the configuration of a run of programs. Faults hide each other, so each run has few kinds. A campaign has few
+//! seeds, so they take turns instead of leaving the themes to chance.
+
+use std::ops::RangeInclusive;
+
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+use rand_xoshiro::Xoshiro256PlusPlus;
+
+use super::{Candidate, Programs};
+use crate::faults::{Kind, Tag};
+use crate::search::pick;
+use crate::simulation::chance::Seed;
+
+const CROWD: u32 = 8;
+
+#[derive(Clone, Copy, PartialEq)]
+enum Theme {
+    /// Processes stop briefly, also during other faults and during their recovery.
+    Stops,
+    /// Nodes are silent until leases and timeouts expire.
+    Outages,
+    /// Many clients meet few faults, and their threads switch often.
+    Crowd,
+    /// The other kinds.
+    Rest,
+}
+
+pub(super) struct Style {
+    /// A repeated one is drawn more often.
+    pub faults: Vec<Candidate>,
+    pub clients: u32,
+    /// The most objects of an era.
+    pub objects: u32,
+    /// The number of operations before each episode.
+    pub load: RangeInclusive<u64>,
+    /// The number of episodes, for each second of the scenario.
+    pub episodes_per_second: u64,
+    /// The shares of the faults that last for seconds or minutes, that another one overlaps, and whose recovery is
+    /// struck.
+    pub long: f64,
+    pub overlapped: f64,
+    pub struck: f64,
+    /// The share of the outages during which the load goes on.
+    pub lagging: f64,
+    pub aims_at_leader: bool,
+    pub is_crowded: bool,
+    /// True if threads also switch between system calls.
+    pub switches: bool,
+}
+
+impl Candidate {
+    /// True if the node has a new process afterwards.
+    pub(super) fn stops(&self) -> bool {
+        let is_single = !matches!(self.kind, Kind::RollingRestart | Kind::CrashLoop);
+        self.kind.has(Tag::Kills) && is_single
+            || self.kind == Kind::GracefulStop
+            || matches!(self.command, Some((_, true)))
+    }
+
+    /// True if the process lives on, but others wait for it in vain.
+    pub(super) fn silences(&self) -> bool {
+        matches!(self.kind, Kind::Pause | Kind::PauseClients | Kind::Partition | Kind::OneWay | Kind::Stall)
+    }
+
+    /// True if a correct system may lose data when another fault comes on top.
+    pub(super) fn is_delicate(&self) -> bool {
+        self.kind.has(Tag::Damages) || self.command.is_some()
+    }
+}
+
+impl Style {
+    pub fn draw(programs: &Programs, seed: u64, clients: Option<u32>) -> Style {
+        let theme = [Theme::Stops, Theme::Outages, Theme::Crowd, Theme::Rest][seed as usize % 4];
+        let chance = &mut Seed(seed).stream("style");
+
+        // Only its own clients talk to a node.
+        let few = chance.random_range(2..=3).max(programs.serving.len() as u32);
+        let usual = Style {
+            faults: faults(theme, programs, chance),
+            clients: clients.unwrap_or(if theme == Theme::Crowd { few.max(CROWD) } else { few }),
+            objects: pick(&[1, 1, 2, 4], chance),
+            load: 0..=pick(&[3, 8], chance),
+            episodes_per_second: 12,
+            long: 0.0,
+            overlapped: 0.4,
+            struck: 0.3,
+            lagging: 0.0,
+            aims_at_leader: programs.leader_ms.is_some() && theme != Theme::Stops,
+            is_crowded: false,
+            switches: false,
+        };
+
+        let style = match theme {
+            Theme::Stops => Style { struck: 0.75, ..usual },
+            Theme::Outages => {
+                Style { long: 0.8, lagging: 0.15, overlapped: 0.2, objects: pick(&[1, 1, 1, 2], chance), ..usual }
+            }
+            Theme::Crowd => Style {
+                load: 60..=160,
+                episodes_per_second: 2,
+                lagging: 0.8,
+                is_crowded: true,
+                switches: true,
+                ..usual
+            },
+            Theme::Rest => Style { long: 0.2, lagging: 0.4, load: 0..=16, switches: chance.random_bool(0.3), ..usual },
+        };
+        Style { overlapped: programs.overlap.map_or(style.overlapped, f64::from), ..style }
+    }
+}
+
+fn faults(theme: Theme, programs: &Programs, chance: &mut Xoshiro256PlusPlus) -> Vec<Candidate> {
+    let mut some = |is: fn(&Candidate) -> bool, most: usize| -> Vec<Candidate> {
+        let all: Vec<&Candidate> = programs.faults.iter().filter(|candidate| is(candidate)).collect();
+        all.sample(chance, most).map(|candidate| (*candidate).clone()).collect()
+    };
+    let is_other =
+        |candidate: &Candidate| !candidate.stops() && !matches!(candidate.kind, Kind::Pause | Kind::Partition);
+    let is_outage =
+        |candidate: &Candidate| matches!(candidate.kind, Kind::Pause | Kind::PauseClients | Kind::Partition);
+    let is_command = |candidate: &Candidate| candidate.command.is_some();
+
+    let groups = match theme {
+        Theme::Stops => [some(Candidate::stops, 4), some(|one| one.kind.has(Tag::Kills), 2), some(is_outage, 1)],
+        Theme::Outages => [some(is_outage, 3), some(is_outage, 3), some(|one| one.stops() || one.silences(), 1)],
+        // A restart would restore from the disk what a race has lost in memory.
+        Theme::Crowd => [some(is_outage, 2), some(is_other, 1), Vec::new()],
+        Theme::Rest => [some(is_other, 4), some(is_command, 2), some(|one| one.stops() || one.silences(), 2)],
+    };
+
+    let mut faults = groups.concat();
+    if faults.is_empty() {
+        faults = some(|_| true, 4);
+    }
+    if programs.are_listed
+        && let Some(first) = programs.faults.first()
+    {
+        faults.retain(|other| other != first);
+        faults.extend(std::iter::repeat_n(first.clone(), faults.len().max(1)));
+    }
+    faults
+}

@@ -1,0 +1,117 @@
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use shakedown_workloads::{Counter, CounterOperation};
+
+use super::*;
+use crate::plan::Moment;
+use crate::plan::spec::{FaultSpec, Until};
+
+const KINDS: [Kind; 7] =
+    [Kind::Kill, Kind::Pause, Kind::Partition, Kind::PowerLoss, Kind::GracefulStop, Kind::Delay, Kind::Reset];
+
+fn nodes() -> Vec<String> {
+    ["n1", "n2", "n3"].map(str::to_owned).into()
+}
+
+fn programs(kinds: &[Kind]) -> Programs {
+    Programs {
+        faults: kinds.iter().map(|kind| Candidate { kind: *kind, role: None, command: None }).collect(),
+        are_listed: false,
+        serving: nodes(),
+        leader_ms: None,
+        has_failover: false,
+        fault_ms: None,
+        overlap: None,
+        timeout_ms: 500,
+        disk: DiskSpec::USUAL,
+    }
+}
+
+fn plans(programs: &Programs) -> impl Iterator<Item = RunSpec> {
+    (0..12).map(|seed| {
+        let mut plan = RunSpec { recovery_ms: 10_000, ..RunSpec::new(seed, nodes()) };
+        programs.draw(&mut plan, &Scenario::new("store", "default"), &Counter::default());
+        plan
+    })
+}
+
+fn span(fault: &FaultSpec) -> Range<u64> {
+    let Moment::At { at_ms } = fault.begins else { panic!("{fault:?}") };
+    at_ms..at_ms + fault.lasts_ms
+}
+
+fn overlaps(plan: &RunSpec) -> usize {
+    plan.faults.windows(2).filter(|pair| span(&pair[1]).start < span(&pair[0]).end).count()
+}
+
+#[test]
+fn most_plans_have_few_clients_and_dozens_of_faults() {
+    let of_leader = Programs { leader_ms: Some(30_000), has_failover: true, ..programs(&KINDS) };
+    for plan in plans(&of_leader) {
+        plan.timeline.as_ref().unwrap().validate(&plan.nodes).unwrap();
+        plan.faults.iter().for_each(|fault| fault.fault.check(&plan.nodes).unwrap());
+
+        let is_crowded = plan.harsh().unwrap().switches.is_some() && plan.clients.len() == 8;
+        assert!(is_crowded || plan.clients.len() == 3 && plan.faults.len() >= 72, "seed {}", plan.seed);
+    }
+}
+
+#[test]
+fn faults_last_from_milliseconds_to_minutes() {
+    let programs = programs(&KINDS);
+    let lengths = plans(&programs).flat_map(|plan| plan.faults).filter(|fault| fault.kind() == Kind::Kill);
+    let lengths = BTreeSet::from_iter(lengths.map(|fault| fault.lasts_ms));
+
+    assert!(lengths.first() < Some(&10) && lengths.last() > Some(&60_000), "{lengths:?}");
+}
+
+#[test]
+fn overlap_and_fault_ms_keep_their_meaning() {
+    let of = |overlap| Programs { overlap, fault_ms: Some(400), ..programs(&[Kind::Pause, Kind::Partition]) };
+    let counts = [Some(false), None, Some(true)].map(|overlap| plans(&of(overlap)).map(|plan| overlaps(&plan)).sum());
+    assert!(matches!(counts, [0_usize, some, all] if some > 0 && all > 2 * some), "{counts:?}");
+
+    assert!(plans(&of(Some(false))).flat_map(|plan| plan.faults).all(|fault| (300..=500).contains(&fault.lasts_ms)));
+}
+
+#[test]
+fn clients_read_before_they_repair() {
+    for plan in plans(&programs(&KINDS)) {
+        let windows = &plan.timeline.as_ref().unwrap().windows;
+        let repairs = Vec::from_iter(windows.windows(2).filter(|pair| pair[1].until == Until::Write));
+
+        assert!(!repairs.is_empty() && repairs.iter().all(|pair| pair[0].until == Until::Read));
+    }
+}
+
+#[test]
+fn a_command_is_followed_by_kills_of_its_node() {
+    let mut with_upgrade = programs(&[Kind::Kill]);
+    let command = Some(("upgrade".to_owned(), true));
+    with_upgrade.faults.push(Candidate { kind: Kind::OwnCommand, role: None, command });
+
+    let is_struck = |plan: RunSpec| {
+        let ends = plan.faults.iter().filter(|fault| fault.kind() == Kind::OwnCommand).map(|fault| span(fault).end);
+        let ends = BTreeSet::from_iter(ends);
+        let windows = plan.timeline.unwrap().windows;
+        windows.iter().any(|window| ends.contains(&window.from_ms) && matches!(window.until, Until::Recovery { .. }))
+    };
+    assert!(plans(&with_upgrade).any(is_struck));
+}
+
+#[test]
+fn adds_have_fresh_counters_and_telling_amounts() {
+    let plan = plans(&programs(&KINDS)).next().unwrap();
+    let operations = plan.operations_of::<CounterOperation>().unwrap().concat();
+
+    let mut keys = BTreeSet::new();
+    let mut amounts = BTreeSet::new();
+    for (_, operation) in operations {
+        if let CounterOperation::Add { key, amount } = operation {
+            keys.insert(key);
+            amounts.insert(amount.abs());
+        }
+    }
+    assert!(keys.len() > 24 && amounts.len() >= 10, "{keys:?} {amounts:?}");
+}

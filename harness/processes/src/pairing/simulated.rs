@@ -1,0 +1,51 @@
+//! Describes a system file to the engine's search, which draws the plans of simulated programs.
+
+use shakedown_engine::plan::spec::{DiskSpec, RunSpec};
+use shakedown_engine::search::Scenario;
+use shakedown_engine::search::programs::{Candidate, Programs};
+use shakedown_workloads::Workload;
+
+use super::plans::{USUAL_FAILOVER_MS, stated_faults};
+use crate::definition::included::INCLUDED;
+use crate::definition::{Choice, Definition, Role};
+use crate::workloads::served::OWN;
+
+/// The idle time after which the user's rules are judged again. Most leases of jobs have expired then.
+const LATE_MS: u64 = 120_000;
+
+pub fn draw(
+    plan: &mut RunSpec,
+    definition: &Definition,
+    scenario: &Scenario,
+    choices: &[Choice<'_>],
+    workload: &impl Workload,
+) {
+    if plan.workload == OWN {
+        plan.ending.late_ms = definition.converge_ms.unwrap_or(LATE_MS);
+    }
+    describe(definition, scenario, choices, &plan.nodes).draw(plan, scenario, workload);
+}
+
+fn describe(definition: &Definition, scenario: &Scenario, choices: &[Choice<'_>], nodes: &[String]) -> Programs {
+    let members = |role: &Role| nodes[role.among(nodes.len())].to_vec();
+    let candidate = |choice: &Choice<'_>| Candidate {
+        kind: choice.kind,
+        role: choice.role.map(members),
+        command: choice.command.map(|(name, command)| (name.clone(), command.stops())),
+    };
+    let failover_ms = definition.failover_ms.unwrap_or(USUAL_FAILOVER_MS);
+    // Our own files state it only for the sake of real time.
+    let is_included = INCLUDED.iter().any(|(name, _)| *name == definition.origin.system);
+
+    Programs {
+        faults: choices.iter().map(candidate).collect(),
+        are_listed: stated_faults(definition, scenario).is_some(),
+        serving: members(definition.serving_role()),
+        leader_ms: definition.has_leader().then_some(if failover_ms > 0 { failover_ms } else { USUAL_FAILOVER_MS }),
+        has_failover: failover_ms > 0 && nodes.len() > 1,
+        fault_ms: if is_included { None } else { definition.fault_ms },
+        overlap: definition.overlaps(&scenario.mode),
+        timeout_ms: definition.client.timeout_ms,
+        disk: DiskSpec { sync_keeps_name: definition.sync_keeps_name.unwrap_or(true) },
+    }
+}

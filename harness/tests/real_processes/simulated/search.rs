@@ -1,0 +1,88 @@
+//! With default settings, the search finds bugs that need more than one mild fault, and a pass says what it has met.
+
+use std::fs;
+
+use serde_json::{Value, json};
+use shakedown::plan::Plan;
+
+use crate::project::Project;
+
+const RUN: &str = "run --system store/store.toml --simulate --jobs 1";
+
+/// The starter as `shakedown new` writes it, whose server begins with this code.
+fn starter(code: &str) -> Project {
+    let project = Project::empty();
+    project.expect("new store", 0, "store/store.toml");
+    project.edit("store/server.py", "lock = ", &format!("{code}\nlock = "))
+}
+
+fn shrunk_plan(project: &Project) -> Plan {
+    let shrunk = format!("{}-shrunk", project.run());
+    project.expect(&format!("replay {shrunk}"), 1, "byte for byte");
+    Plan::read(&project.path(&shrunk).join("plan.json")).unwrap()
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn a_pass_says_how_hard_it_tried() {
+    let project = starter("Path(sys.argv[3], 'pid').write_text('1')");
+    let output =
+        project.expect(&format!("{RUN} --seeds 2 --time 2s"), 0, "Untried clock-jump, failing-sync, full, power-loss");
+    assert!(output.contains("during a recovery; outages of up to"), "{output}");
+
+    let summary: Value = serde_json::from_str(&project.read("results/runs/summary.json")).unwrap();
+    let Value::Object(faults) = &summary["worth"]["faults_effective"] else { panic!("{summary}") };
+    assert!(faults.values().filter_map(Value::as_u64).sum::<u64>() >= 20, "{faults:?}");
+
+    let rigour = &summary["worth"]["rigour"];
+    assert!(
+        rigour["in_recovery"].as_u64() > Some(0) && rigour["longest_outage_ms"].as_u64() > Some(10_000),
+        "{rigour}"
+    );
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn a_recovery_that_is_not_atomic_needs_two_kills() {
+    let project = starter("for file in Path(sys.argv[3]).iterdir(): file.write_text(file.read_text())");
+    project.expect(&format!("{RUN} --stop-after 1"), 1, "is not linearizable");
+
+    let plan = shrunk_plan(&project);
+    assert!(plan.faults.len() == 2 && plan.operations() <= 6, "{plan:?}");
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn an_outage_outlasts_a_timeout_of_ten_seconds() {
+    let watchdog = "import time
+def watch():
+    while True:
+        began = time.monotonic()
+        time.sleep(0.5)
+        if time.monotonic() - began > 10: os._exit(9)
+threading.Thread(target=watch, daemon=True).start()";
+    let project = starter(watchdog);
+    project.expect(&format!("{RUN} --stop-after 1"), 1, "n1 exited");
+
+    let plan = shrunk_plan(&project);
+    assert!(plan.faults.len() == 1 && (9_000..=22_000).contains(&plan.faults[0].lasts_ms), "{plan:?}");
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn a_slow_store_is_decided() {
+    let project = starter("import time").edit("store/server.py", "    file = ", "    time.sleep(0.2)\n    file = ");
+    project.expect(&format!("{RUN} --seeds 3 --time 500ms"), 0, "every guarantee held");
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn no_part_of_a_plan_is_silently_ignored() {
+    let project = starter("");
+    project.expect(&format!("{RUN} --seed 0 --time 1s --faults none"), 0, "every guarantee held");
+
+    let mut plan: Value = serde_json::from_str(&project.read(&format!("{}/plan.json", project.run()))).unwrap();
+    plan["parameters"]["shakedown:ending"]["probes"] = json!([]);
+    fs::write(project.path("edited.json"), plan.to_string()).unwrap();
+    project.expect("replay edited.json --system store/store.toml", 0, "without these settings of the plan: probes");
+}
