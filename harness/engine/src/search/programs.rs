@@ -37,7 +37,7 @@ const STEPS_PER_OPERATION: u64 = 200;
 /// The interval of the command `leader`, in a plan whose faults aim at the leader and in any other.
 const LEADER_MS: [u64; 2] = [300, 2_400];
 
-/// What a system file says about its faults and its nodes.
+/// The settings of a system file from which plans are drawn.
 pub struct Programs {
     pub faults: Vec<Candidate>,
     /// True if the user has listed the faults, and so wants the first one half of the time.
