@@ -123,7 +123,7 @@ pub struct RunRecord {
     pub recovered: bool,
     /// The simulated duration.
     pub simulated_seconds: f64,
-    /// The processor time, including checking.
+    /// The processor time, including checking. For the programs of a system file, the wall-clock time.
     pub seconds: f64,
     /// The version of Shakedown that executed the run.
     #[serde(default)]

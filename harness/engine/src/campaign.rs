@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Instant;
 
 use cpu_time::ThreadTime;
 use shakedown_checkers::parallel;
@@ -137,6 +138,7 @@ impl Campaign<'_> {
     fn one(&self, job: &Job<'_>, is_first_seed: bool, traces: Option<&Path>) -> JudgedRun {
         let begun = ThreadTime::now();
         let apart = machine::time_apart();
+        let launched = Instant::now();
 
         // The caller has checked every scenario against its system.
         let plan = job.pairing.draw(job.scenario, job.seed).expect("a plan that is drawn makes sense");
@@ -152,7 +154,10 @@ impl Campaign<'_> {
 
         judged.record.place = job.scenario.place.clone();
         judged.record.replay = job.pairing.command(job.scenario, &job.seed.to_string());
-        judged.record.seconds = (begun.elapsed() + machine::time_apart() - apart).as_secs_f64();
+        // Programs compute in processes of their own.
+        let took =
+            if job.pairing.is_real() { launched.elapsed() } else { begun.elapsed() + machine::time_apart() - apart };
+        judged.record.seconds = took.as_secs_f64();
 
         if let Some(again) = again.filter(|again| judged.first_difference(again).is_some()) {
             judged.record.verdict = VerdictWord::Invalid;

@@ -26,6 +26,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::definition::terms::Terms;
 use crate::protocol::session::{Clients, Session, Transport};
+use crate::verdict::EXIT;
 use crate::verdict::overload::AssumedLoad;
 pub use downtimes::Downtimes;
 pub use recorder::{Recorder, on_own_thread, until};
@@ -87,7 +88,7 @@ pub trait Nodes {
     }
 
     /// Waits until all nodes are ready after the faults.
-    fn await_ready(&self) -> Local<'_, Result<(), Error>>;
+    fn await_ready(&self, deadline: Instant) -> Local<'_, Result<(), Error>>;
 
     /// Gives the nodes time to converge before the final reads. Nodes that can be watched get until `deadline`.
     fn settle(&self, deadline: Instant) -> Local<'_, ()>;
@@ -132,7 +133,7 @@ impl Driver<'_> {
         nemesis.observe_progress(Progress {
             steps: recorder.steps_of_load.get(),
             are_nodes_ready: self.nodes.are_ready(),
-            has_failed: !recorder.findings.borrow().is_empty(),
+            has_exited: recorder.findings.borrow().iter().any(|finding| finding.name == EXIT),
             unanswered_ms: if has_time_left { recorder.clients.agenda.dispatch(time) } else { None },
         });
     }

@@ -33,7 +33,7 @@ use crate::definition::terms::{RECOVERS, Recovery, Terms};
 use crate::definition::{Definition, meets_programs, position};
 use crate::protocol::session::{Clients, Served};
 use crate::reduce::repeat::Sampling;
-use crate::verdict::{Ran, conclude};
+use crate::verdict::{EXIT, Ran, conclude};
 use crate::workloads::further_load::FurtherLoad;
 use crate::workloads::served::{Lock, Own, Queue, Rules, SystemFile};
 use crate::workloads::{MaelstromWorkload, WorkloadKind};
@@ -278,7 +278,7 @@ impl<W: Served> Pairing for RealPair<W> {
 fn broke_down(JudgedRun { record, .. }: &JudgedRun) -> bool {
     let mut failures = record.anomalies.iter().filter(|anomaly| anomaly.claimed);
     (record.verdict == VerdictWord::Invalid || record.abort_reason().is_some())
-        && failures.all(|anomaly| ["failure", NO_RECOVERY].contains(&anomaly.name.as_str()))
+        && failures.all(|anomaly| [EXIT, NO_RECOVERY].contains(&anomaly.name.as_str()))
 }
 
 fn blame_faketime(record: &mut RunRecord) {

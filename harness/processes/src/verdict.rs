@@ -15,6 +15,9 @@ use shakedown_results::{RunRecord, VerdictWord};
 
 use self::overload::Load;
 
+/// The name of the finding that a server has ended without an excuse.
+pub const EXIT: &str = "failure";
+
 /// The figure that counts the exits after which a server's policy has started it again.
 pub const RESTARTS: &str = "real-restarts";
 

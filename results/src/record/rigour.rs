@@ -1,6 +1,7 @@
 //! How hard a run of programs has tried. It is a part of its [`Worth`](super::worth::Worth), and stored among its figures.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use serde::Serialize;
 
@@ -36,16 +37,12 @@ pub struct Rigour {
 impl Rigour {
     /// Measures the faults that took effect.
     pub fn of_faults(faults: &[FaultRecord], is_outage: impl Fn(&FaultRecord) -> bool) -> Rigour {
-        let span = |fault: &FaultRecord| Some(fault.began.filter(|_| fault.took_effect())?..fault.ended?);
-        let spans: Vec<_> = faults.iter().filter_map(span).collect();
-        let outages = faults.iter().filter(|fault| is_outage(fault)).filter_map(span);
+        let span = |fault: &FaultRecord| Some(fault.began?..fault.ended?);
+        let effective = || faults.iter().filter(|fault| fault.took_effect());
+        let outages = effective().filter(|fault| is_outage(fault)).filter_map(span);
 
-        let is_within_other = |at: &usize| {
-            let begins = |position: usize| (spans[position].start, position);
-            (0..spans.len()).any(|other| begins(other) < begins(*at) && spans[*at].start < spans[other].end)
-        };
         Rigour {
-            overlaps: (0..spans.len()).filter(is_within_other).count() as u64,
+            overlaps: count_overlaps(effective().filter_map(span).collect()),
             longest_outage_ms: outages.map(|span| span.end.saturating_sub(span.start) / 1_000_000).max().unwrap_or(0),
             ..Rigour::default()
         }
@@ -110,4 +107,17 @@ impl Rigour {
         let of_code = self.unswitched.iter().map(|file| format!("parking a thread in {file}"));
         of_faults.into_iter().chain(of_code).reduce(|all, next| format!("{all}; {next}"))
     }
+}
+
+/// The number of spans that begin during an earlier one.
+fn count_overlaps(mut spans: Vec<Range<u64>>) -> u64 {
+    spans.sort_by_key(|span| span.start);
+
+    let mut overlaps = 0;
+    let mut busy_until = 0;
+    for span in spans {
+        overlaps += u64::from(span.start < busy_until);
+        busy_until = busy_until.max(span.end);
+    }
+    overlaps
 }

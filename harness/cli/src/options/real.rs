@@ -328,9 +328,7 @@ fn missed_waits(runs: &[(&RunRecord, usize)], all: &str) -> Vec<String> {
         lines.push("    Raise it in the system file, or set it to 0 if the system has no failover.".to_owned());
     }
     if without_service > 0 {
-        let limit =
-            format!("Limit   no write succeeded within `ready_ms` before a fault in {without_service} of {all}");
-        lines.push(limit);
+        lines.push(format!("Limit   no service within `ready_ms` between faults in {without_service} of {all}"));
         lines.push("    A simulated run then leaves out its other faults.".to_owned());
     }
     lines

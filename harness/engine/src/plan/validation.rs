@@ -30,6 +30,10 @@ impl RunSpec {
                 let problem = "expected simulated programs of a system file, without `shakedown:waits` or an open load";
                 return Err(Setting::Timeline.invalid("windows", problem.to_owned()));
             }
+            if !timeline.windows.is_empty() && !self.search.triggers.is_empty() {
+                let problem = "expected no triggers beside windows: let a window wait for the call";
+                return Err(Setting::Timeline.invalid("windows", problem.to_owned()));
+            }
             timeline.validate(&self.nodes)?;
         }
         Ok(())

@@ -15,8 +15,7 @@ use rand::RngExt;
 use shakedown_workloads::Workload;
 
 use super::{Scenario, USUAL_CLIENTS, pick};
-use crate::faults::{Group, Kind, Runner};
-use crate::plan::LASTING_MS;
+use crate::faults::{Kind, Runner};
 use crate::plan::spec::{DiskSpec, EngineSpec, Harsh, RunSpec, SwitchSpec, Timeline};
 use crate::simulation::chance::Seed;
 use crate::simulation::scheduling::choices::{Chance, ChoiceKind};
@@ -35,7 +34,8 @@ const LONGEST_PARK_MS: u16 = 30;
 const STEPS_PER_SECOND: u64 = 20_000;
 const STEPS_PER_OPERATION: u64 = 200;
 /// The interval of the command `leader`, in a plan whose faults aim at the leader and in any other.
-const LEADER_MS: [u64; 2] = [300, 2_400];
+const AIMING_LEADER_MS: u64 = 300;
+const IDLE_LEADER_MS: u64 = 2_400;
 
 /// The settings of a system file from which plans are drawn.
 pub struct Programs {
@@ -88,18 +88,15 @@ impl Programs {
         let clients = (scenario.clients != USUAL_CLIENTS || self.faults.is_empty()).then_some(scenario.clients);
         let style = Style::draw(self, plan.seed, clients);
 
-        let mut script = Episodes::new(self, &style, plan).draw(scenario);
+        let has_reads = operations::has_reads(supply, seed, style.clients);
+        let mut script = Episodes::new(self, &style, plan, has_reads).draw(scenario);
         plan.clients = operations::fill(&mut script, &style, seed, supply);
         plan.stop_ms = script.now_ms;
         plan.faults = script.faults;
 
-        // TCP may stay silent for as long as it was cut off.
-        let silent = plan.faults.iter().filter(|fault| fault.kind().group() == Group::Network);
-        plan.recovery_ms = LASTING_MS.min(plan.recovery_ms + silent.map(|fault| fault.lasts_ms).max().unwrap_or(0));
-
         let operations = scenario.operations.unwrap_or(0) as u64 * u64::from(style.clients);
         let budget = scenario.stop_ms * STEPS_PER_SECOND / 1_000 + operations * STEPS_PER_OPERATION;
-        let leader_ms = LEADER_MS[usize::from(!style.aims_at_leader)];
+        let leader_ms = if style.aims_at_leader { AIMING_LEADER_MS } else { IDLE_LEADER_MS };
         plan.timeline = Some(Timeline { windows: script.windows, budget: Some(budget), leader_ms });
 
         plan.latency_ms = [1, seed.stream("latency").random_range(1..=3)];

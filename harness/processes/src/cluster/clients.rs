@@ -35,6 +35,8 @@ const START_LIMIT: Duration = Duration::from_secs(30);
 const MOST_OPEN: usize = 200;
 /// The least time between two starts of a program, so that one which fails at once does not occupy the machine.
 const RESTART_INTERVAL: Duration = Duration::from_millis(500);
+/// Fifty of these pauses outlast the longest silence of TCP.
+const PAUSE_AFTER_LONG_FAULTS: Duration = Duration::from_millis(2_500);
 
 pub struct ClientPool {
     recorder: Rc<Recorder>,
@@ -281,7 +283,12 @@ impl Transport for ClientPool {
     }
 
     fn after_long_faults(&self) -> Local<'_, ()> {
-        Box::pin(until(|| !self.has_timeline || !self.recorder.nemesis.borrow().has_active_fault()))
+        Box::pin(async {
+            if self.has_timeline {
+                until(|| !self.recorder.nemesis.borrow().has_active_fault()).await;
+                sleep(PAUSE_AFTER_LONG_FAULTS).await;
+            }
+        })
     }
 
     fn call<'a>(

@@ -1,6 +1,6 @@
 //! Runs a plan on the servers of a system file, and keeps only the effects that its faults really had.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -9,6 +9,7 @@ use shakedown_engine::faults::AnyFault;
 use shakedown_engine::plan::Step;
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::clients::{Pace, Repeatable, Shared};
+use shakedown_engine::run::runner::Execution;
 use shakedown_results::{FaultRecord, visible};
 use shakedown_workloads::interned;
 
@@ -67,9 +68,9 @@ pub fn execute(
         ran.execution.figures.extend(counts.into_iter().filter(|(_, count)| *count > 0));
         ran.doubt = ran.doubt.or_else(|| misaddressed(definition, spec));
         ran.doubt = ran.doubt.or(discount(spec, &mut ran.execution.faults, recorder.spoiled.take()));
-        // The run has left the others out on purpose. If none began, they tell why it is undecided.
-        if spec.has_windows() && ran.execution.faults.iter().any(|fault| fault.began.is_some()) {
-            ran.execution.faults.retain(|fault| fault.began.is_some());
+        ran.doubt = ran.doubt.or_else(|| unreached_sites(spec, &ran.execution));
+        if spec.has_windows() {
+            drop_left_out(&mut ran.execution.faults);
         }
 
         let has_episodes = spec.has_windows() && !spec.faults.is_empty();
@@ -83,6 +84,20 @@ pub fn execute(
         ran.execution.figures.extend(rigour.figures().map(|(name, count)| (interned(&name), count)));
         ran
     })
+}
+
+/// A timeline has more faults than any run needs. One stays of each kind that never began, so that the summary names it.
+fn drop_left_out(faults: &mut Vec<FaultRecord>) {
+    let begun = faults.iter().filter(|fault| fault.began.is_some());
+    let mut kinds: BTreeSet<String> = begun.map(|fault| fault.kind.clone()).collect();
+    faults.retain(|fault| fault.began.is_some() || kinds.insert(fault.kind.clone()));
+}
+
+/// The instructions that a plan lists may have moved in another build of the program.
+fn unreached_sites(spec: &RunSpec, execution: &Execution) -> Option<String> {
+    let first = spec.harsh()?.switches.as_ref()?.sites.as_ref()?.first()?;
+    let reason = format!("no thread was parked at the instructions of the plan, such as {}", visible(first));
+    execution.programs.switches.is_empty().then_some(reason)
 }
 
 /// An operation can reach only a node that has clients. Any other one goes to the node of its own client.

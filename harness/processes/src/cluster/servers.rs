@@ -333,9 +333,8 @@ impl Nodes for Servers<'_> {
         self.nodes.iter().find_map(|node| node.host.gaps())
     }
 
-    fn await_ready(&self) -> Local<'_, Result<(), Error>> {
-        Box::pin(async {
-            let deadline = Instant::now() + Duration::from_millis(self.spec.recovery_ms);
+    fn await_ready(&self, deadline: Instant) -> Local<'_, Result<(), Error>> {
+        Box::pin(async move {
             for node in &self.nodes {
                 let readiness = node.ready(deadline).await;
                 self.has_lost_node.set(readiness.is_err() && node.must_come_back.get());

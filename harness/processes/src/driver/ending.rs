@@ -10,12 +10,12 @@ use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
 use shakedown_checkers::{Claim, Outcome};
-use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::faults::{Group, Kind};
 use shakedown_engine::run::clients::{ClientRun, Inspector, Phase, Shared};
 use shakedown_engine::run::ending::{Ending, NO_RECOVERY, Steps};
 use shakedown_engine::run::runner::{Finding, MILLISECOND};
 use shakedown_engine::run::untyped::Planned;
-use shakedown_results::visible;
+use shakedown_results::{FaultRecord, visible};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -52,7 +52,9 @@ impl Driver<'_> {
     }
 
     async fn read_and_probe(&self, clients: Vec<JoinHandle<Inspector>>) -> Result<(), Error> {
-        self.nodes.await_ready().await.map_err(|problem| self.outage(problem.to_string()))?;
+        let recovery_ms = self.recovery_ms();
+        let deadline = Instant::now() + Duration::from_millis(recovery_ms);
+        self.nodes.await_ready(deadline).await.map_err(|problem| self.outage(problem.to_string()))?;
         // Each request has a time limit.
         let mut clients = try_join_all(clients).await?;
 
@@ -63,7 +65,6 @@ impl Driver<'_> {
         }
         clients.iter_mut().for_each(|client| client.nodes = Arc::clone(&nodes));
 
-        let RunSpec { quiet_ms, recovery_ms, .. } = *self.spec;
         let Terms { ref state, convergence_ms, .. } = *self.terms;
         let longest_rest_ms = if convergence_ms.is_some() { recovery_ms } else { recovery_ms.max(RESTING_JOB_MS) };
         let convergence_ms = convergence_ms.unwrap_or_else(|| CONVERGENCE_MS + self.retransmission_ms());
@@ -71,7 +72,7 @@ impl Driver<'_> {
         let open_work_ms = (self.spec.workload == OWN && !state.is_immediate()).then_some(longest_rest_ms);
         let ending = Ending {
             state: state.clone(),
-            quiet_ms,
+            quiet_ms: self.spec.quiet_ms,
             convergence_ms,
             setting: "`converge_ms`",
             is_patient: true,
@@ -99,6 +100,21 @@ impl Driver<'_> {
             return Err(format!("{problem}. If it is not stuck, set `converge_ms` or `ready_ms` above that").into());
         }
         Ok(())
+    }
+
+    /// The time in which the nodes must serve again. Cuts on a timeline last for minutes, and TCP may then stay silent
+    /// for as long as it was cut off.
+    fn recovery_ms(&self) -> u64 {
+        if self.spec.timeline.is_none() {
+            return self.spec.recovery_ms;
+        }
+
+        let is_of_network =
+            |fault: &&FaultRecord| Kind::named(&fault.kind).is_some_and(|kind| kind.group() == Group::Network);
+        let faults = self.recorder.nemesis.borrow().records();
+        let cut_ns: u64 =
+            faults.iter().filter(is_of_network).filter_map(|fault| fault.ended?.checked_sub(fault.began?)).sum();
+        self.spec.recovery_ms + LONGEST_RETRANSMISSION_MS.min(cut_ns / MILLISECOND)
     }
 
     /// The time for which TCP may stay silent after the healing. It doubles its pause after each loss, so the pause can
@@ -176,7 +192,7 @@ impl Steps for HealedNodes<'_> {
     }
 
     async fn settle(&mut self) {
-        let deadline = Instant::now() + Duration::from_millis(self.driver.spec.recovery_ms);
+        let deadline = Instant::now() + Duration::from_millis(self.driver.recovery_ms());
         self.driver.nodes.settle(deadline).await;
     }
 
@@ -199,7 +215,7 @@ impl Steps for HealedNodes<'_> {
     async fn read_round(&mut self) {
         let workload = self.driver.clients;
         workload.begin_round(&self.nodes);
-        self.shared().begin_round(self.driver.spec.recovery_ms);
+        self.shared().begin_round(self.driver.recovery_ms());
 
         let attempt = async |client: &mut ClientRun, reads: &[Planned], node: Option<&str>| {
             workload.read(client, reads, node).await
@@ -228,7 +244,7 @@ impl Steps for HealedNodes<'_> {
         }
 
         let recorder = self.driver.recorder;
-        let limit = Duration::from_millis(self.driver.spec.recovery_ms);
+        let limit = Duration::from_millis(self.driver.recovery_ms());
         recorder.clients.begin_probes();
         let mut probes = pin!(join_all(self.clients.iter_mut().map(Inspector::probe_in_turn)));
         let has_served = loop {

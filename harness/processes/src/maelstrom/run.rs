@@ -231,7 +231,7 @@ impl Nodes for MaelstromNodes<'_> {
         self.workload.allows_lag() && self.workload.ledger().has_lagging_node()
     }
 
-    fn await_ready(&self) -> Local<'_, Result<(), Error>> {
+    fn await_ready(&self, _: Instant) -> Local<'_, Result<(), Error>> {
         Box::pin(async {
             let ready = timeout(INIT_LIMIT, until(|| self.are_ready())).await;
             ready.map_err(|_| "a node did not answer `init` after its restart".into())

@@ -35,7 +35,7 @@ pub trait Transport {
         Box::pin(async {})
     }
 
-    /// Waits until no fault is active, in a run whose faults may last for minutes.
+    /// Waits until no fault is active, and some seconds more, in a run whose faults may last for minutes.
     fn after_long_faults(&self) -> Local<'_, ()> {
         Box::pin(async {})
     }

@@ -86,3 +86,25 @@ fn no_part_of_a_plan_is_silently_ignored() {
     fs::write(project.path("edited.json"), plan.to_string()).unwrap();
     project.expect("replay edited.json --system store/store.toml", 0, "without these settings of the plan: probes");
 }
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn planned_cuts_do_not_excuse_a_slow_recovery() {
+    let slow_restart = "import time\nif any(Path(sys.argv[3]).iterdir()): time.sleep(40)";
+    let project = starter(slow_restart).edit("store/store.toml", "workloads = ", "ready_ms = 5000\nworkloads = ");
+    let options = "--seed 1 --faults kill,partition --claim recovers --keep none";
+    project.expect(&format!("{RUN} {options}"), 1, "is not ready within `ready_ms`");
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn the_load_goes_on_after_a_false_assertion() {
+    let assertion = json!({"antithesis_assert": {
+        "assert_type": "always", "message": "never", "hit": true, "must_hit": true, "condition": false,
+    }});
+    let project = starter(&format!("Path(os.environ['ANTITHESIS_SDK_LOCAL_OUTPUT']).write_text('{assertion}\\n')"));
+    project.expect(&format!("{RUN} --seed 0 --time 1s --keep none"), 1, "the assertion failed");
+
+    let summary: Value = serde_json::from_str(&project.read("results/runs/summary.json")).unwrap();
+    assert!(summary["faults"].as_u64() > Some(5), "{summary}");
+}

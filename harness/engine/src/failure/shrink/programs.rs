@@ -46,8 +46,8 @@ impl Search<'_> {
 
         loop {
             let before = self.best.plan.content_hash();
-            self.cut_faults();
             self.cut_ending();
+            self.cut_faults();
             self.cut_other_operations();
             self.cut_idle_clients();
             self.cut_threads();
@@ -141,6 +141,9 @@ impl Search<'_> {
         }
 
         let mut plans = Vec::from_iter(excerpts.iter().map(|excerpt| self.only(excerpt, GAP_MS)));
+        if self.failure.complete_at(&self.best).is_some_and(|at| at < self.best.record.phases.healed) {
+            plans.iter_mut().for_each(|plan| plan.ending.late_ms = 0);
+        }
         plans.retain(|plan| plan.operations() > 0 || !plan.faults.is_empty());
         // Without the earlier messages, the others have other latencies.
         plans.extend(plans.clone().into_iter().flat_map(|plan| timings(plan, 3).skip(1)));
@@ -291,7 +294,7 @@ impl Search<'_> {
         });
 
         without.retain(|(_, plan)| self.passed.contains(&plan.clone().encode().content_hash()));
-        without.into_iter().map(|(part, _)| format!("Without {part}, this plan breaks no guarantee")).collect()
+        without.into_iter().map(|(part, _)| format!("Without {part}, a run of this plan showed no failure")).collect()
     }
 }
 

@@ -19,8 +19,8 @@ pub struct Progress {
     /// The cost of the simulation since the load began.
     pub steps: u64,
     pub are_nodes_ready: bool,
-    /// True once a server has exited, or broken an assertion.
-    pub has_failed: bool,
+    /// True once a server has exited, and nothing starts it again.
+    pub has_exited: bool,
     /// The planned time of the first operation that has not ended.
     pub unanswered_ms: Option<u64>,
 }
@@ -233,9 +233,11 @@ impl Nemesis {
 
         if let Some(open) = &windows.open {
             let is_met = self.is_met(&windows, open);
-            if is_met || windows.progress.has_failed || now_ms >= windows.timeline.windows[windows.next].to_ms {
-                let is_awaited = !windows.progress.has_failed;
-                let to_ms = if is_awaited { windows.close(is_met) } else { windows.stop_ms }.max(now_ms);
+            if windows.progress.has_exited {
+                let to_ms = windows.stop_ms.max(now_ms);
+                self.skip_to(&mut windows, to_ms);
+            } else if is_met || now_ms >= windows.timeline.windows[windows.next].to_ms {
+                let to_ms = windows.close(is_met).max(now_ms);
                 self.skip_to(&mut windows, to_ms);
             }
         }

@@ -57,6 +57,8 @@ pub(super) struct Episodes<'a> {
     silent_ms: u64,
     /// The time for which a node has missed a load in this episode.
     lag_ms: u64,
+    /// True if a node has got a new process in this episode.
+    has_restarted: bool,
     /// The places of the strikes among the usual calls, and in a recovery.
     of_calls: Sweep,
     of_recovery: Sweep,
@@ -73,8 +75,8 @@ impl Sweep {
 }
 
 impl<'a> Episodes<'a> {
-    pub fn new(programs: &'a Programs, style: &'a Style, plan: &'a RunSpec) -> Episodes<'a> {
-        let mut script = Script::new(Seed(plan.seed), style.clients);
+    pub fn new(programs: &'a Programs, style: &'a Style, plan: &'a RunSpec, has_reads: bool) -> Episodes<'a> {
+        let mut script = Script::new(Seed(plan.seed), style.clients, has_reads);
         let [of_calls, of_recovery] = [(); 2].map(|()| Sweep(script.chance.random_range(0..100)));
         let nodes = &plan.nodes;
         let ready_ms = plan.recovery_ms;
@@ -87,6 +89,7 @@ impl<'a> Episodes<'a> {
             subjects: Vec::new(),
             silent_ms: 0,
             lag_ms: 0,
+            has_restarted: false,
             of_calls,
             of_recovery,
         }
@@ -141,7 +144,7 @@ impl<'a> Episodes<'a> {
             let [from_ms, to_ms] = [nth, nth + 1].map(|nth| scenario.stop_ms * nth / count);
             for client in 0..self.style.clients {
                 let plus_ms = self.script.chance.random_range(from_ms..=to_ms);
-                let want = if self.happens(0.5) { Want::Read } else { Want::Change };
+                let want = self.script.any_want(0.5);
                 self.script.call(plus_ms, client, want);
             }
         }
@@ -164,6 +167,12 @@ impl<'a> Episodes<'a> {
         let longest_ms = self.ready_ms + std::mem::take(&mut self.silent_ms);
         let callers = self.programs.serving.len() as u32;
         self.script.await_service(Want::Read, callers.max(self.style.objects), longest_ms);
+
+        // The others may have answered while that node was still starting.
+        if std::mem::take(&mut self.has_restarted) && callers > 1 {
+            self.script.call_at_once(Want::Read, callers);
+            self.script.wait(self.programs.timeout_ms + PATIENCE_MS, Until::Answers);
+        }
         self.script.await_service(Want::Write, callers, longest_ms);
     }
 
@@ -194,6 +203,7 @@ impl<'a> Episodes<'a> {
         let fault = self.script.begin(fault);
 
         self.subjects.push(subject.to_owned());
+        self.has_restarted |= candidate.stops();
         let has_failover = is_alone && self.await_failover(candidate, subject);
         self.dwell(candidate);
         if let Some(outer) = outer {

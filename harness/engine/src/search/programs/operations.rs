@@ -51,6 +51,12 @@ fn want_of(Invocation { function, value, .. }: &Invocation) -> Want {
     }
 }
 
+/// False for a workload such as `lock`.
+pub(super) fn has_reads(supply: &dyn Supply, seed: Seed, clients: u32) -> bool {
+    let mut drawn = (0..clients).flat_map(|client| supply.draw(seed, client, clients, MOST_DRAWS_PER_SLOT));
+    drawn.any(|(want, _)| want == Want::Read)
+}
+
 /// The operations of one client.
 #[derive(Default)]
 struct Stock {

@@ -41,12 +41,13 @@ pub(super) struct Script {
     pub chance: Xoshiro256PlusPlus,
     seed: Seed,
     clients: u32,
+    has_reads: bool,
     era: u32,
     writes: u32,
 }
 
 impl Script {
-    pub fn new(seed: Seed, clients: u32) -> Script {
+    pub fn new(seed: Seed, clients: u32, has_reads: bool) -> Script {
         Script {
             now_ms: 0,
             faults: Vec::new(),
@@ -55,6 +56,7 @@ impl Script {
             chance: seed.stream("episodes"),
             seed,
             clients,
+            has_reads,
             era: 0,
             writes: 0,
         }
@@ -97,12 +99,16 @@ impl Script {
         self.chance.random_range(0..self.clients)
     }
 
+    pub fn any_want(&mut self, share_of_reads: f64) -> Want {
+        if self.chance.random_bool(share_of_reads) && self.has_reads { Want::Read } else { Want::Change }
+    }
+
     /// Adds operations of any client at random times from now on.
     pub fn scatter(&mut self, count: u64, within_ms: Range<u64>) {
         for _ in 0..count {
             let plus_ms = self.chance.random_range(within_ms.start..within_ms.end.max(within_ms.start + 1));
             let client = self.any_client();
-            let want = if self.chance.random_bool(READS) { Want::Read } else { Want::Change };
+            let want = self.any_want(READS);
             self.call(plus_ms, client, want);
         }
     }

@@ -11,6 +11,7 @@ use crate::cluster::keeper::protocol::Program;
 use crate::cluster::output::{Tail, shortened};
 use crate::definition::Restart;
 use crate::driver::followed_by;
+use crate::verdict::EXIT;
 
 /// The statuses after a panic of Go, of Rust, and of either if it aborts.
 const PANIC_STATUSES: [i32; 3] = [2, 101, SIGNALLED + Signal::ABORT.as_raw()];
@@ -216,7 +217,7 @@ impl Node {
                 &format!(". If that is a clean shutdown, set `exits_after_sigterm = [{status}]` beside its `start`");
         }
         let sentence = followed_by(sentence, self.host.gaps());
-        recorder.findings.borrow_mut().push(Finding { name: "failure", claim: None, sentence, at: recorder.now() });
+        recorder.findings.borrow_mut().push(Finding { name: EXIT, claim: None, sentence, at: recorder.now() });
     }
 
     /// A sentence on the refusal that may explain a symptom.

@@ -59,7 +59,7 @@ impl Transport for Worker {
 
 impl Nodes for Worker {
     fn start(&self) -> Local<'_, Result<(), Error>> {
-        self.await_ready()
+        self.await_ready(Instant::now())
     }
 
     fn transport(&self) -> Rc<dyn Transport> {
@@ -70,7 +70,7 @@ impl Nodes for Worker {
 
     fn deliver(&self) {}
 
-    fn await_ready(&self) -> Local<'_, Result<(), Error>> {
+    fn await_ready(&self, _: Instant) -> Local<'_, Result<(), Error>> {
         Box::pin(async { Ok(()) })
     }
 

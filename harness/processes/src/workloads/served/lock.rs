@@ -108,7 +108,7 @@ impl Served for Lock {
         };
 
         for attempt in 0..RELEASES {
-            if attempt == RELEASES / 2 {
+            if attempt >= RELEASES / 2 {
                 session.transport.after_long_faults().await;
             }
             if session.call(node, &release, &|reply| Ok(Outcome::Ok(bodies::is_outage(reply)))).await

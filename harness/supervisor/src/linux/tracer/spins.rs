@@ -51,8 +51,12 @@ impl Tracer {
         let pauses = std::mem::take(&mut self.thread(thread).spin_pauses);
         let mut watch = if pauses < MOST_PAUSES { Watch::interrupting() } else { Watch::default() };
 
+        // The watchdog's interrupts depend on real time, so they must change nothing.
+        let mut was_interrupted = false;
         loop {
-            self.choose_target(thread);
+            if !was_interrupted {
+                self.choose_target(thread);
+            }
             if let Some(stop) = self.prepare_for_traps(thread)? {
                 return Ok(Halt::Stopped(stop));
             }
@@ -60,8 +64,8 @@ impl Tracer {
             thread.resume(self.thread(thread).signal)?;
             let stop = self.await_stop_with(thread, &mut watch)?;
             self.thread(thread).signal = 0;
-            // The watchdog's interrupts depend on real time.
-            self.steps += u64::from(stop.event != libc::PTRACE_EVENT_STOP);
+            was_interrupted = stop.event == libc::PTRACE_EVENT_STOP;
+            self.steps += u64::from(!was_interrupted);
 
             if self.switcher.is_some() {
                 match self.take_own_stop(thread, &stop)? {
@@ -70,7 +74,7 @@ impl Tracer {
                     OwnStop::Parks(wait) => return Ok(Halt::Parked(wait)),
                 }
             }
-            if stop.event != libc::PTRACE_EVENT_STOP {
+            if !was_interrupted {
                 return Ok(Halt::Stopped(stop));
             }
             if !std::mem::take(&mut watch.has_interrupted) {
