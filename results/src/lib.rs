@@ -37,6 +37,8 @@ mod text;
 pub use compat::*;
 #[doc(hidden)]
 pub use explain::events::{describe_events, event_words};
+#[doc(hidden)]
+pub use explain::verdict::TESTS_PASS;
 pub use explain::witness::letter;
 #[doc(hidden)]
 pub use page::totals::EXPECTED_TOTAL;

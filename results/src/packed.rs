@@ -1,9 +1,10 @@
 //! Compression of embedded text: deflated and encoded in base64. `unpacked` in `switches.js` reverses it.
 
-use std::io::Write;
+use std::io::{Read, Write};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use flate2::read::DeflateDecoder;
 use flate2::write::DeflateEncoder;
 
 use crate::COMPRESSION;
@@ -13,4 +14,13 @@ pub fn packed(text: &str) -> String {
     let mut deflated = DeflateEncoder::new(Vec::new(), COMPRESSION);
     let done = deflated.write_all(text.as_bytes()).and_then(|()| deflated.finish());
     STANDARD.encode(done.expect("writing to memory does not fail"))
+}
+
+/// Returns `None` for damaged text, and for more than any page has.
+pub fn unpacked(packed: &str) -> Option<String> {
+    const MOST_BYTES: u64 = 256 << 20;
+
+    let mut text = String::new();
+    DeflateDecoder::new(&STANDARD.decode(packed).ok()?[..]).take(MOST_BYTES).read_to_string(&mut text).ok()?;
+    Some(text)
 }

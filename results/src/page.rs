@@ -113,6 +113,8 @@ struct Report {
     is_real: bool,
     /// Says what a replay does.
     replay_note: &'static str,
+    /// The script adds the selected step to this command.
+    stop: Option<String>,
     explanation: Headline,
     /// The messages that led to the failure, as HTML.
     diagram: Option<String>,
@@ -219,6 +221,7 @@ fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, question: Optio
         is_run: !record.nodes.is_empty(),
         is_real: record.is_real(),
         replay_note: next_steps::replay_note(record),
+        stop: next_steps::stop(record),
         next: witnesses.main().and_then(|main| NextSteps::of(&analysis, main)),
         explanation: Headline::of(&analysis),
         diagram: diagram.map(Diagram::html),

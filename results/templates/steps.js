@@ -1,7 +1,7 @@
 // Steps through the rows of the story or the list of all steps, and shows the details of the selected one.
 
 /**
- * @typedef {{ at: number, kind: string, route: string, text: string, whole?: string, source?: string }} Step
+ * @typedef {{ at: number, kind: string, route: string, text: string, whole?: string, source?: string, place?: { node?: string } }} Step
  * @typedef {{ steps: Step[], total: number, states: StateChange[] }} Steps as steps.rs writes them
  */
 
@@ -12,6 +12,16 @@ const secondsOf = (step) => (step.at / 1e9).toFixed(3);
 
 /** @param {Element | undefined} row @returns {number} -1 if the row of the story has no step */
 const stepOfRow = (row) => Number(row?.getAttribute("data-step") ?? -1);
+
+/** Shows the command that stops a replay of programs. @param {Step} step @param {number} n @param {string[]} nodes */
+function showStop(step, n, nodes) {
+  const stopping = byId("stopping");
+  if (!stopping) return;
+
+  const node = step.place?.node ?? step.route.split(" ").find((name) => nodes.includes(name)) ?? nodes[0];
+  byId("stop").textContent = `${stopping.getAttribute("data-command")} ${step.place ? n : `${secondsOf(step)}s`} --node ${node}`;
+  stopping.hidden = false;
+}
 
 class Stepper {
   /**
@@ -142,6 +152,7 @@ class Stepper {
     this.row = null;
     byId("row").replaceChildren();
     byId("nodes").replaceChildren();
+    byId("stopping")?.toggleAttribute("hidden", true);
   }
 
   /** @param {number} n @param {number} earlier the step since which changes are marked @param {(string | undefined)[]} texts */
@@ -157,6 +168,7 @@ class Stepper {
     }
 
     byId("position").value = n;
+    showStop(step, n, this.nodes);
     const link = Object.assign(element("a", "", `step ${n}`), { href: `#step=${n}` });
     const since = steps[earlier] ? `step ${earlier}, at ${secondsOf(steps[earlier])} s` : "the start";
     const note = states.length ? ["State after ", link, `. Marked: changes since ${since}.`] : ["This is ", link, "."];

@@ -8,6 +8,8 @@ pub(crate) mod open;
 pub(crate) mod replay;
 pub(crate) mod report;
 pub(crate) mod shrink;
+#[cfg(unix)]
+mod stop;
 pub(crate) mod stored;
 #[doc(hidden)]
 pub mod turning;

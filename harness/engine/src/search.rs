@@ -167,7 +167,7 @@ pub fn operations_stream(seed: Seed, client: u32) -> Xoshiro256PlusPlus {
     seed.stream(&format!("client/{client}"))
 }
 
-const USUAL_CLIENTS: u32 = 10;
+pub const USUAL_CLIENTS: u32 = 10;
 const USUAL_STOP_MS: u64 = 6_000;
 
 /// Number of operations that a client completes in a simulated second without faults.

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   run ──► node ────┐                       ┌─ keeper of n1 ────── the server      each keeper is the first
+//!       ──► tester ──┤                       │
 //!       ──► clients ─┴─► host ──orders─────► ├─ keeper of n2 ────── the server      process of its namespaces
 //!       ──► router ◄─────────────packets───► └─ keeper of clients ─ client programs
 //! ```
@@ -19,20 +20,19 @@ mod host;
 mod keeper;
 mod kept_host;
 mod node;
-mod output;
 mod recipe;
 mod router;
 mod run;
 mod servers;
 mod setups;
 pub mod simulation;
+mod tester;
 
 pub use evidence::{Evidence, keep_open_logs};
 pub use host::{Host, Input, Running};
 pub use keeper::protocol::{Order, Program, Site};
 pub use keeper::serve_if_keeper;
 pub use kept_host::{KeptHost, missing_namespaces};
-pub use output::{LONGEST_LINE, Lines, Tail, shortened};
 pub use recipe::{check, impossible, outside};
 pub use run::execute;
 pub use simulation::check as check_simulation;

@@ -7,6 +7,7 @@ mod placeholders;
 mod roles;
 pub mod starter;
 pub mod terms;
+pub mod test_commands;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -21,6 +22,7 @@ use toml::Spanned;
 
 use crate::definition::included::INCLUDED;
 use crate::definition::terms::RECOVERS;
+use crate::definition::test_commands::{TESTS_PASS, TestCommand, TestTable};
 use crate::workloads::checks::RULES;
 use crate::workloads::served::{self, Rules};
 pub use faults::{Choice, OwnCommand, meets_programs};
@@ -81,6 +83,11 @@ pub struct Definition {
     pub(crate) commands: BTreeMap<String, OwnCommand>,
     pub(crate) rules: Option<Rules>,
     pub(crate) client: Client,
+    #[serde(rename = "tests")]
+    test_tables: BTreeMap<Spanned<String>, TestTable>,
+    /// In the order of the file.
+    #[serde(skip)]
+    pub(crate) tests: Vec<TestCommand>,
     modes: BTreeMap<Spanned<String>, Mode>,
     variables: Table,
     lists: BTreeMap<String, List>,
@@ -125,6 +132,8 @@ impl Default for Definition {
             commands: BTreeMap::new(),
             rules: None,
             client: Client::default(),
+            test_tables: BTreeMap::new(),
+            tests: Vec::new(),
             modes: BTreeMap::new(),
             variables: Table::new(),
             lists: BTreeMap::new(),
@@ -221,7 +230,8 @@ impl Definition {
 
         let located = |problem| format!("{source}: {problem}");
         definition.resolve_roles(included.is_some()).map_err(located)?;
-        definition.add_defaults_of_rules();
+        definition.resolve_tests().map_err(located)?;
+        definition.add_defaults();
         definition.validate().map_err(located)?;
         Ok(definition)
     }
@@ -252,24 +262,23 @@ impl Definition {
         }
     }
 
-    /// A file with rules needs to name neither their workload nor a mode.
-    fn add_defaults_of_rules(&mut self) {
-        if self.rules.is_none() {
-            return;
-        }
-
-        if !self.workloads.iter().any(|name| name == served::OWN) {
+    /// A file with rules need not name their workload. With rules or tests, it needs no mode.
+    fn add_defaults(&mut self) {
+        if self.rules.is_some() && !self.workloads.iter().any(|name| name == served::OWN) {
             self.workloads.insert(0, served::OWN.to_owned());
         }
-        if self.modes.is_empty() {
+        if self.modes.is_empty() && (self.rules.is_some() || !self.tests.is_empty()) {
             self.modes.insert(Spanned::new(0..0, "default".to_owned()), Mode::default());
         }
     }
 
     /// The real paths of `keep_folders`.
     pub(crate) fn kept_folders(&self) -> Vec<PathBuf> {
-        let here = |folder: &Path| self.here.join(folder.strip_prefix("{here}").unwrap_or(folder));
-        self.keep_folders.iter().map(|folder| here(folder)).collect()
+        self.keep_folders.iter().map(|folder| self.path_of(folder)).collect()
+    }
+
+    fn path_of(&self, folder: &Path) -> PathBuf {
+        self.here.join(folder.strip_prefix("{here}").unwrap_or(folder))
     }
 
     pub(crate) fn overlaps(&self, mode: &str) -> Option<bool> {
@@ -305,7 +314,8 @@ impl Definition {
         let names: Vec<&str> = known.iter().map(|claim| claim.name()).collect();
         let added = self.origin.claims.iter().filter(|name| !mode.claims.contains(name));
         let stated = added.chain(&mode.claims).map(|name| position("guarantee", name, &names).map(|at| known[at]));
-        stated.chain(self.rules.iter().flat_map(Rules::claims).map(Ok)).collect()
+        let of_tests = (!self.tests.is_empty()).then_some(Claim::Rule(TESTS_PASS));
+        stated.chain(self.rules.iter().flat_map(Rules::claims).chain(of_tests).map(Ok)).collect()
     }
 
     fn validate_kept_folders(&self) -> Result<(), String> {
@@ -326,7 +336,7 @@ impl Definition {
         let required = [
             (self.workloads.is_empty(), r#"`workloads`, such as workloads = ["kv"]"#),
             (self.roles.is_empty(), "[node] with `start`"),
-            (self.client.start.is_empty(), "[client] with `start`"),
+            (self.client.start.is_empty() && self.tests.is_empty(), "[client] with `start`"),
             (self.modes.is_empty(), r#"a mode, such as [modes.default] with claims = ["linearizable"]"#),
         ];
         if let Some((_, what)) = required.iter().find(|(is_missing, _)| *is_missing) {

@@ -3,6 +3,7 @@
 //!
 //! A simulated run must repeat, so every `select!` of a run is `biased`, and its times come from tokio's clock.
 
+pub mod assertions;
 pub mod doubts;
 mod downtimes;
 mod ending;
@@ -87,6 +88,16 @@ pub trait Nodes {
         None
     }
 
+    /// True if the user's tests have nothing more to show under faults.
+    fn are_tests_done(&self) -> bool {
+        false
+    }
+
+    /// Runs the tests that follow the final reads. An error is the reason why the run can't count as a pass.
+    fn finish_tests(&self, _recovery: Duration) -> Local<'_, Result<(), Error>> {
+        Box::pin(async { Ok(()) })
+    }
+
     /// Waits until all nodes are ready after the faults.
     fn await_ready(&self, deadline: Instant) -> Local<'_, Result<(), Error>>;
 
@@ -130,11 +141,13 @@ impl Driver<'_> {
         let mut nemesis = recorder.nemesis.borrow_mut();
         let Some(time) = nemesis.time_in_plan() else { return };
         let has_time_left = nemesis.needs_more_time();
+        let has_exited = recorder.findings.borrow().iter().any(|finding| finding.name == EXIT);
         nemesis.observe_progress(Progress {
             steps: recorder.steps_of_load.get(),
             are_nodes_ready: self.nodes.are_ready(),
-            has_exited: recorder.findings.borrow().iter().any(|finding| finding.name == EXIT),
+            is_over: has_exited || self.nodes.are_tests_done(),
             unanswered_ms: if has_time_left { recorder.clients.agenda.dispatch(time) } else { None },
+            is_busy: recorder.clients.agenda.has_open_operation(),
         });
     }
 

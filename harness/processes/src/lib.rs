@@ -14,6 +14,7 @@
 //! | module | content |
 //! | --- | --- |
 //! | `process_tree` | finds and signals the descendants of a process |
+//! | `output` | reads the output of programs |
 //! | `protocol` | requests and replies as JSON lines |
 //! | `workloads` | Maelstrom's workloads, and those that only servers have |
 //! | `definition` | system files, also the included ones and those of `shakedown new` |
@@ -21,6 +22,7 @@
 //! | `driver` | takes nodes through the phases of a run, and records it |
 //! | `reduce` | replays and reduces plans in few runs |
 //! | `cluster` | servers and client programs in namespaces or in the simulation, and their faults |
+//! | `stacks` | takes the stacks of simulated programs for the story of a failure |
 //! | `pairing` | draws, runs and judges the plans of a system file |
 //! | `maelstrom` | the same for Maelstrom's nodes, with their network and services |
 //! | `consent` | decides which programs a stored plan may start |
@@ -35,20 +37,28 @@ mod definition;
 mod driver;
 #[cfg(unix)]
 pub mod maelstrom;
+#[cfg(unix)]
+mod output;
 mod pairing;
 #[cfg(unix)]
 mod process_tree;
 mod protocol;
 mod reduce;
+mod stacks;
 mod verdict;
 mod workloads;
 
+#[cfg(unix)]
+#[doc(hidden)]
+pub use cluster::simulation::{StopAt, Stopped, stop_and_visit};
 #[doc(hidden)]
 pub use cluster::{check_simulation, keep_open_logs};
 pub use cluster::{missing_namespaces, serve_if_keeper};
 #[doc(hidden)]
 pub use consent::{ProgramError, Programs, is_real};
 pub use definition::included::INCLUDED;
+#[doc(hidden)]
+pub use definition::starter::starter_tests;
 pub use definition::starter::{LANGUAGES, starter_files, starter_model, starter_service};
 pub use definition::{Definition, Origin};
 #[doc(hidden)]

@@ -30,7 +30,6 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
-use shakedown_engine::failure::reproduction::Exact;
 use shakedown_engine::faults::{Kind, Runner};
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::plan::{Plan, PlanError};
@@ -48,6 +47,7 @@ use shakedown_workloads::Workload;
 
 use crate::protocol::session::Clients;
 use crate::reduce::repeat::Sampling;
+use crate::stacks::WithStacks;
 use crate::verdict::conclude;
 use crate::workloads::checks::requests;
 use crate::workloads::{MaelstromWorkload, WorkloadKind};
@@ -264,7 +264,7 @@ impl Pairing for Maelstrom {
     }
 
     fn sampler(&self) -> Option<&dyn Reproducer> {
-        Some(if self.is_simulated { &Exact } else { &Sampling::MAELSTROM })
+        Some(if self.is_simulated { &WithStacks } else { &Sampling::MAELSTROM })
     }
 
     fn draw(&self, _: &Scenario, seed: u64) -> Result<Plan, PlanError> {

@@ -3,6 +3,7 @@
 pub mod notes;
 pub mod plans;
 mod simulated;
+mod starts;
 
 use std::process::Command;
 use std::sync::Arc;
@@ -10,8 +11,7 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use serde_json::{Value as Json, json};
-use shakedown_checkers::{Claim, Rule, read_rounds};
-use shakedown_engine::failure::reproduction::Exact;
+use shakedown_checkers::{Claim, Level, Rule, read_rounds};
 use shakedown_engine::faults::{Group, Kind};
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::plan::{Plan, PlanError};
@@ -30,13 +30,20 @@ use shakedown_workloads::{Bank, Check, Counter, Kv, ListAppend, Registers, Set, 
 
 use crate::cluster;
 use crate::definition::terms::{RECOVERS, Recovery, Terms};
+use crate::definition::test_commands::TESTS_PASS;
 use crate::definition::{Definition, meets_programs, position};
 use crate::protocol::session::{Clients, Served};
+use crate::protocol::starts::TESTS;
 use crate::reduce::repeat::Sampling;
+use crate::stacks::WithStacks;
 use crate::verdict::{EXIT, Ran, conclude};
 use crate::workloads::further_load::FurtherLoad;
-use crate::workloads::served::{Lock, Own, Queue, Rules, SystemFile};
-use crate::workloads::{MaelstromWorkload, WorkloadKind};
+use crate::workloads::served::{Commands, Lock, Own, Queue, Rules, SystemFile};
+use crate::workloads::{MaelstromWorkload, WorkloadKind, sums};
+use starts::Starts;
+
+/// The claims that a run judges with any workload.
+const OF_ANY_RUN: [Claim; 2] = [Claim::Rule(RECOVERS), Claim::Rule(TESTS_PASS)];
 
 impl Definition {
     /// A pairing for each of the system's workloads, with the modes whose claims that workload can judge.
@@ -59,6 +66,7 @@ impl Definition {
             pair(system, Lock),
         ];
         all.extend(system.rules.iter().map(|_| pair(system, Own::new(Arc::<Definition>::clone(system)))));
+        all.extend(system.has_only_tests().then(|| pair(system, Commands::default())));
         for kind in WorkloadKind::value_variants() {
             all.push(pair(system, MaelstromWorkload::for_servers(*kind)));
         }
@@ -100,10 +108,11 @@ impl Definition {
         };
         let modes = self.modes().map(|(name, mode)| {
             let mut claims = self.claims(mode).unwrap_or_default();
-            let has_others = claims != [RECOVERS.into()];
-            claims.retain(|claim| judged_claims(&[*claim], checks, &[RECOVERS.into()]).contains(claim));
-            // Every workload can judge the recovery, so that alone is no reason to run one.
-            if has_others && claims == [RECOVERS.into()] {
+            let has_others = |claims: &[Claim]| claims.iter().any(|claim| !OF_ANY_RUN.contains(claim));
+            let had_others = has_others(&claims);
+            claims.retain(|claim| judged_claims(&[*claim], checks, &OF_ANY_RUN).contains(claim));
+            // Those alone are no reason to run this workload.
+            if had_others && !has_others(&claims) {
                 claims.clear();
             }
             ModeInfo { name: name.to_owned(), summary: mode.summary.clone(), claims, ..usual.clone() }
@@ -197,7 +206,7 @@ impl<W: Served> Pairing for RealPair<W> {
     }
 
     fn sampler(&self) -> Option<&dyn Reproducer> {
-        Some(if self.definition.is_simulated() { &Exact } else { &Sampling::SERVERS })
+        Some(if self.definition.is_simulated() { &WithStacks } else { &Sampling::SERVERS })
     }
 
     fn real_options(&self) -> Option<String> {
@@ -227,9 +236,11 @@ impl<W: Served> Pairing for RealPair<W> {
 
     fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
         let definition = &*self.definition;
+        let starts = Starts::of(definition, seed);
+        let scenario = &starts.fit(scenario);
         let choices = plans::choices(definition, scenario).map_err(|problem| definition.invalid(problem))?;
         let kinds: Vec<Kind> = choices.iter().map(|choice| choice.kind).collect();
-        let workload = self.workload.in_mode(&scenario.mode);
+        let workload = self.workload.in_mode(&scenario.mode).with_tests(&starts.repeated());
 
         let mut plan =
             RunSpec { name: self.run_name(scenario, &seed.to_string()), ..plans::empty(definition, scenario, seed) };
@@ -238,7 +249,7 @@ impl<W: Served> Pairing for RealPair<W> {
         let mode = plan.mode_in(&self.info, self.workload())?;
 
         if definition.is_simulated() {
-            simulated::draw(&mut plan, definition, scenario, &choices, &workload);
+            simulated::draw(&mut plan, definition, scenario, &choices, &starts, &workload);
         } else {
             let nodes = Some(plan.nodes.len() as u32);
             let calm = Scenario { nodes, stop_ms: plan.stop_ms, faults: Some(Vec::new()), ..scenario.clone() };
@@ -247,6 +258,7 @@ impl<W: Served> Pairing for RealPair<W> {
             plan = RunSpec { clients, workload_parameters, ..plan };
             plans::add_timetable(&mut plan, definition, mode, &choices);
         }
+        starts.add_to(&mut plan);
 
         cluster::check(definition, &plan, &kinds).map_err(|problem| definition.invalid(problem))?;
         plan.validate()?;
@@ -301,6 +313,7 @@ impl<W: Served> RealPair<W> {
         let workload = self
             .workload
             .in_mode(&spec.mode)
+            .with_tests(&Starts::of(definition, spec.seed).repeated())
             .with_parameters(&spec.workload_parameters)
             .map_err(|problem| definition.invalid(problem))?;
         // Steps can't move to the thread of the run, so they are only checked here.
@@ -316,7 +329,8 @@ impl<W: Served> RealPair<W> {
         let terms = definition.terms(&spec, mode, FinalState::of(mode, &workload), has_faketime);
         let mut ran = cluster::execute(definition, &spec, &clients, further.clone(), &terms);
         // The ending judges this claim, if it gets as far as the probes.
-        if read_rounds::before_probes(&ran.execution.history).is_some() {
+        let have_tests_served = spec.workload == TESTS && ran.execution.judged_inside.contains(&TESTS_PASS.into());
+        if have_tests_served || read_rounds::before_probes(&ran.execution.history).is_some() {
             ran.execution.judged_inside.push(RECOVERS.into());
         }
         if let Some(further) = further {
@@ -346,6 +360,12 @@ fn judge(spec: &RunSpec, plan_hash: String, mode: &ModeInfo, workload: &impl Ser
     let mut record = judge_by(spec, plan_hash, mode, &checks(workload), execution);
     // The cycles that a lost commit causes are only its symptoms.
     record.anomalies.sort_by_key(|anomaly| (!anomaly.claimed, anomaly.name != LOST_COMMIT));
+
+    if workload.name() == Counter::default().name() {
+        for anomaly in record.anomalies.iter_mut().filter(|anomaly| anomaly.breaks == Level::Linearizable.name()) {
+            anomaly.sentence = sums::sentence(anomaly, &execution.history).unwrap_or_else(|| anomaly.sentence.clone());
+        }
+    }
 
     if let Some(mistake) = workload.mistake().filter(|_| !ran.facts.is_aborted) {
         ran.facts.is_aborted = true;

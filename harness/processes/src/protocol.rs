@@ -5,3 +5,4 @@ pub mod bodies;
 pub mod dialogue;
 pub mod own_model;
 pub mod session;
+pub mod starts;

@@ -9,8 +9,9 @@ use shakedown_engine::plan::Plan;
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::catalogue::JudgedRun;
 use shakedown_engine::run::runner::{Execution, Wiretap};
+use shakedown_results::explain::diagram::{Diagram, Listing};
 use shakedown_results::record::real::RealRun;
-use shakedown_results::record::traffic::Traffic;
+use shakedown_results::record::traffic::{FileChange, Traffic};
 use shakedown_results::{RunRecord, VerdictWord};
 
 use self::overload::Load;
@@ -38,6 +39,9 @@ pub struct Ran {
     pub is_cut_short: bool,
     /// `None` in real time.
     pub simulated: Option<Simulated>,
+    /// The states that the assertions of the programs name.
+    pub reach: BTreeMap<String, u64>,
+    pub listings: Vec<Listing>,
     pub load: Load,
     pub traffic: Traffic,
     /// The reason why the run can't count as a pass.
@@ -48,14 +52,30 @@ pub struct Simulated {
     /// See [`RunRecord::environment`].
     pub environment: u32,
     pub wiretap: Wiretap,
-    /// The states that the assertions of the programs name.
-    pub reach: BTreeMap<String, u64>,
+    /// Empty for a plan with windows, whose run is too long for a story of its files.
+    pub files: Vec<FileChange>,
+}
+
+impl Simulated {
+    fn add_to(self, traffic: &mut Traffic, spec: &RunSpec) {
+        traffic.messages = self.wiretap.messages(&spec.nodes);
+        if self.files.is_empty() && spec.faults.iter().all(|fault| fault.kind().group() != Group::Disk) {
+            return;
+        }
+
+        self.wiretap.add_disks(traffic, &spec.nodes);
+        // The disks know less about each change, and have another order.
+        traffic.files.retain(|change| change.is_loss || self.files.is_empty());
+        traffic.files.iter_mut().for_each(|change| change.order = 0);
+        traffic.files.extend(self.files);
+        traffic.files.sort_by_key(|change| change.at);
+    }
 }
 
 /// A violation counts unless an overload explains it. A doubt rules out a pass.
 pub fn conclude(plan: Plan, spec: &RunSpec, mut record: RunRecord, ran: Ran) -> JudgedRun {
     let doubt = overload::review(spec, &mut record, &ran);
-    let Ran { execution, facts, simulated, mut traffic, .. } = ran;
+    let Ran { execution, facts, simulated, reach, listings, mut traffic, .. } = ran;
 
     if doubt.is_some() {
         let verdicts = record.claims.iter_mut().map(|claim| &mut claim.verdict).chain([&mut record.verdict]);
@@ -65,27 +85,28 @@ pub fn conclude(plan: Plan, spec: &RunSpec, mut record: RunRecord, ran: Ran) -> 
     }
     facts.record_in(&mut record, &execution.history);
 
-    if let Some(Simulated { environment, wiretap, reach }) = simulated {
-        record.set_environment(environment);
-        for (state, times) in reach {
-            *record.reach.entry(state).or_default() += times;
-        }
+    for (state, times) in reach {
+        *record.reach.entry(state).or_default() += times;
+    }
+
+    if let Some(simulated) = simulated {
+        record.set_environment(simulated.environment);
         if record.verdict == VerdictWord::Invalid && !execution.passages.is_empty() {
-            traffic.messages = wiretap.messages(&record.nodes);
-            if spec.faults.iter().any(|fault| fault.kind().group() == Group::Disk) {
-                wiretap.add_disks(&mut traffic, &record.nodes);
-            }
+            simulated.add_to(&mut traffic, spec);
         }
     }
 
-    // The requests of other operations would crowd the messages and logs of the servers out of the diagram.
     let proof = record.anomalies.first().map_or(&[][..], |anomaly| &anomaly.operations);
-    if !proof.is_empty() || !spec.is_harsh() {
+    if Diagram::is_whole(&record, &execution.history) {
+        traffic.messages.iter_mut().for_each(|message| message.label.restore_detail());
+    } else if !proof.is_empty() || !spec.is_harsh() {
+        // The requests of other operations would crowd the messages and logs of the servers out of the diagram.
         traffic.messages.retain(|message| message.operation.is_none_or(|operation| proof.contains(&operation)));
     }
 
     let mut judged = JudgedRun { plan, record, execution };
     judged.explain_with(&traffic);
+    judged.add_listings(listings);
     judged.add_facts(strikes(&judged));
     judged
 }

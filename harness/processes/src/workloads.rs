@@ -9,6 +9,7 @@ mod ledger;
 mod logs;
 mod operations;
 pub mod served;
+pub mod sums;
 
 use std::cell::Cell;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -8,7 +8,7 @@ use std::task::Waker;
 use std::time::Duration;
 
 use crate::files::{FileChange, Layer, Listed};
-use crate::{Boot, Clocks, Command, Error, Journal, Machines, ProgramId, Setup, Turn, World};
+use crate::{Boot, Clocks, Command, Error, Journal, Machines, ProgramId, Released, Setup, Turn, World};
 
 const OBSTACLE: &str = "that needs Linux with glibc on x86-64";
 
@@ -20,6 +20,17 @@ pub fn obstacle() -> Option<&'static str> {
 
 #[derive(Debug)]
 pub struct Supervisor(Infallible);
+
+pub struct StoppedHost {
+    pub processes: Vec<Released>,
+    never: Infallible,
+}
+
+impl StoppedHost {
+    pub fn shell(&self, _: &Path, _: &str) -> std::process::Command {
+        match self.never {}
+    }
+}
 
 impl Supervisor {
     pub fn start(_: &Setup) -> Result<Supervisor, Error> {
@@ -71,6 +82,16 @@ impl Supervisor {
 
     #[doc(hidden)]
     pub fn steps(&self) -> u64 {
+        match self.0 {}
+    }
+
+    #[doc(hidden)]
+    pub fn position(&self) -> u64 {
+        match self.0 {}
+    }
+
+    #[doc(hidden)]
+    pub fn release(&mut self, _: usize) -> Result<StoppedHost, Error> {
         match self.0 {}
     }
 

@@ -45,6 +45,22 @@ pub struct Machines {
     /// True if a full disk takes the part of a write that fits into the last page of its file.
     pub takes_partial_writes: bool,
     pub switches: Option<Switches>,
+    /// True if a small change of a program must move as little as possible. Its output then takes no time, and each
+    /// kind of call counts its own preemption points. See [`split_point`].
+    pub is_steady: bool,
+    /// True if the simulation wants a [`FileNote`] for each use of a file below [`DIRECTORY`].
+    pub notes_files: bool,
+    /// The [position](crate::Supervisor::position) at which the turn ends, before the call of that thread.
+    pub stop_at: Option<u64>,
+}
+
+/// The bits of a preemption point that count the calls of one kind.
+pub(crate) const COUNTING_BITS: u32 = 21;
+
+/// The kind of call and its number among them, for a point of [`Machines::is_steady`].
+#[doc(hidden)]
+pub fn split_point(nth: u32) -> (u32, u32) {
+    (nth >> COUNTING_BITS, nth % (1 << COUNTING_BITS))
 }
 
 /// Lets threads also switch between system calls, once preemptions have begun.
@@ -63,10 +79,58 @@ pub struct Switches {
 #[doc(hidden)]
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum SwitchNote {
-    /// A thread waits before the instruction `site`, which is named by its file and offset.
-    Parked { program: String, site: String, wait: Duration },
+    /// A thread waits before the instruction `site`.
+    Parked { position: u64, program: String, site: String, wait: Duration },
+    /// The details of an [`Event::Preempted`].
+    Preempted { position: u64, nth: u32, program: String, call: String, file: Option<String> },
     /// The name of code that gets no breakpoints, with the reason.
     Excluded(String),
+}
+
+/// A call that has used a file.
+#[doc(hidden)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct FileNote {
+    pub position: u64,
+    /// The path within the directory of its host.
+    pub file: String,
+    pub what: FileUse,
+}
+
+#[doc(hidden)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum FileUse {
+    /// `start` is the beginning of the data.
+    Read {
+        length: usize,
+        start: Vec<u8>,
+    },
+    Wrote {
+        length: usize,
+        start: Vec<u8>,
+    },
+    Renamed {
+        to: String,
+    },
+    Resized {
+        length: u64,
+    },
+    Removed,
+    /// It was opened with `O_TRUNC`.
+    Emptied,
+    /// It was to be opened, but did not exist.
+    Missed,
+}
+
+/// A process that the supervisor has stopped and released.
+#[doc(hidden)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Released {
+    /// As its host sees it.
+    pub id: i32,
+    pub executable: PathBuf,
+    /// The thread that has ended the host's last turn early, if it is one of this process.
+    pub thread: Option<i32>,
 }
 
 /// The files outside [`DIRECTORY`] with which a host boots.
@@ -169,6 +233,10 @@ pub trait World {
     /// Called at the end of the turn.
     #[doc(hidden)]
     fn note_switch(&self, _note: SwitchNote) {}
+
+    /// Called at the end of the turn. See [`Machines::notes_files`].
+    #[doc(hidden)]
+    fn note_file(&self, _note: FileNote) {}
 }
 
 /// An output of a program.

@@ -19,7 +19,9 @@ use linux as platform;
 mod platform;
 
 #[doc(hidden)]
-pub use interface::{Boot, Gap, GapKind, Machines, SwitchNote, Switches};
+pub use interface::{Boot, FileNote, FileUse, Gap, GapKind, Machines, Released, SwitchNote, Switches, split_point};
 pub use interface::{Clocks, Command, DIRECTORY, Error, Event, ProgramId, REPORTS, Setup, Stream, Turn, World};
 pub use journal::Journal;
+#[doc(hidden)]
+pub use platform::StoppedHost;
 pub use platform::{Supervisor, obstacle, serve_if_supervisor};

@@ -12,7 +12,7 @@ mod table;
 mod tracer;
 mod trees;
 
-pub use handle::{Supervisor, obstacle};
+pub use handle::{StoppedHost, Supervisor, obstacle};
 pub use tracer::serve_if_supervisor;
 
 use std::io;

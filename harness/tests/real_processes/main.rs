@@ -17,6 +17,7 @@ mod project;
 mod safety;
 mod simulated;
 mod store;
+mod test_commands;
 mod waits;
 mod workloads;
 mod worth;

@@ -14,6 +14,7 @@ mod exchanges;
 mod fold;
 mod items;
 mod lines;
+mod listing;
 mod origins;
 mod rows;
 mod sample;
@@ -25,6 +26,7 @@ mod topic;
 mod trails;
 mod values;
 mod view;
+mod whole;
 
 use std::collections::BTreeMap;
 
@@ -35,7 +37,11 @@ use crate::explain::cause::Cause;
 use crate::record::RunRecord;
 use crate::record::trace::TraceLine;
 use crate::record::traffic::Traffic;
+#[doc(hidden)]
+pub use listing::Listing;
 use scene::Scene;
+#[doc(hidden)]
+pub use steps::PlaceOfStep;
 use values::Values;
 use view::View;
 
@@ -69,6 +75,11 @@ pub struct Diagram {
     /// All steps with the states of the nodes, compressed for the page.
     #[serde(skip_serializing_if = "String::is_empty")]
     steps: String,
+    /// The number of rows that no output should leave out. Only a small run of programs has any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    essential: Option<usize>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    listings: Vec<Listing>,
 }
 
 /// A node or a client.
@@ -222,11 +233,34 @@ impl Diagram {
 
         let mut items = items::until_failure(&scene, items, &positions);
         topic::mark(&scene, &mut items);
-        let story = causes::walk(&scene, &items);
+        let mut story = causes::walk(&scene, &items);
+        let essential = Diagram::is_whole(record, history).then(|| whole::put_first(&scene, &items, &mut story));
         let totals = rows::totals(&items);
 
-        let diagram = rows::diagram(&scene, &values, &fold::fold(items, &story));
-        Some(Diagram { totals, steps, is_ordered: !traffic.origins.is_empty(), ..diagram })
+        let folded = fold::fold(items, &story);
+        let is_essential = |item: &items::Item<'_>| item.rank < essential;
+        let essential = essential.map(|_| folded.iter().filter(|(_, item)| is_essential(item)).count());
+
+        let is_ordered = !traffic.origins.is_empty();
+        Some(Diagram { totals, steps, is_ordered, essential, ..rows::diagram(&scene, &values, &folded) })
+    }
+
+    /// True for a run of programs that is small enough for a story with all that its operations did.
+    #[doc(hidden)]
+    pub fn is_whole(record: &RunRecord, history: &History) -> bool {
+        let planned = history.operations().filter(|operation| operation.invoked_at() < Some(record.phases.healed));
+        record.environment().is_some() && planned.count() <= whole::FEW_OPERATIONS
+    }
+
+    #[doc(hidden)]
+    pub fn add_listings(&mut self, listings: Vec<Listing>) {
+        self.listings.extend(listings);
+    }
+
+    /// The place of the step that the page shows with this number.
+    #[doc(hidden)]
+    pub fn place_of_step(&self, number: usize) -> Option<PlaceOfStep> {
+        steps::place(&self.steps, number)
     }
 
     /// The steps for the script of a page.
@@ -237,11 +271,13 @@ impl Diagram {
 
     /// Draws the most relevant rows, with a legend, and the longer version in a `<details>`.
     pub fn html(&self) -> String {
-        let long = (self.rows.len() > SHORT).then(|| View::of(self, LONG));
-        drawing::html(&View::of(self, SHORT), long.as_ref())
+        let short = SHORT.max(self.essential.unwrap_or(0));
+        let long = (self.rows.len() > short).then(|| View::of(self, LONG));
+        drawing::html(&View::of(self, short), long.as_ref())
     }
 
-    /// Returns the diagram in at most twelve lines. They have at most 78 columns, so they can be indented by two.
+    /// Returns the diagram in at most twelve lines, or more for programs. They have at most 78 columns, so they can be
+    /// indented by two.
     pub fn lines(&self) -> Vec<String> {
         lines::lines(self)
     }

@@ -7,8 +7,8 @@ use serde_json::Value as Json;
 use crate::explain::transactions::{Transaction, transactions};
 use crate::record::trace::TraceLine;
 use crate::record::traffic::{
-    ACCEPT_FAILED, ADDRESS_CHANGED, CLIENT_VANISHED, LISTING_SHUFFLED, SHORT_WRITE, TASK_YIELDED, THREAD_PREEMPTED,
-    WRITE_CUT, WRITE_SPLIT,
+    ACCEPT_FAILED, ADDRESS_CHANGED, CLIENT_VANISHED, LISTING_SHUFFLED, SHORT_WRITE, TASK_YIELDED, TEST_ENDED,
+    TEST_STARTED, THREAD_PREEMPTED, WRITE_CUT, WRITE_SPLIT,
 };
 use crate::text;
 
@@ -67,6 +67,8 @@ const DESCRIPTIONS: &[(&str, &str)] = &[
     (CLIENT_VANISHED, "left a connection open for good before a write of {bytes|byte}"),
     (ADDRESS_CHANGED, "came back under a new address"),
     (SHORT_WRITE, "tried to write {bytes|byte}, but the socket's buffer took only {written|byte}"),
+    (TEST_STARTED, "started the test {test} with seed {seed}"),
+    (TEST_ENDED, "ended the test {test}: {result}"),
     ("wiped", "lost its disk"),
     ("installed", "got version {version}, for its next start"),
     ("collects", "began to commit {transaction}"),

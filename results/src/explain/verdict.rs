@@ -1,9 +1,14 @@
 //! The headline of a page: the claim and the verdict.
 
+use shakedown_checkers::Rule;
 use shakedown_checkers::requests::RECOVERS;
 
 use crate::record::{AnomalyRecord, ONLY_MODE, RunRecord, VerdictWord};
 use crate::text::{anomaly_words, clipped, visible};
+
+/// The claim of a system file with `[tests]`.
+pub const TESTS_PASS: Rule =
+    Rule { name: "tests-pass", summary: "each test succeeds, unless it may fail under faults" };
 
 /// Returns the anomaly that made the run fail, which is the first that violates a claim.
 pub fn failing(record: &RunRecord) -> Option<&AnomalyRecord> {
@@ -30,7 +35,7 @@ pub fn is_precaution(record: &RunRecord, anomaly: &AnomalyRecord) -> bool {
     let is_harm = |other: &AnomalyRecord| {
         other.claimed && other.breaks == anomaly.breaks && (!other.operations.is_empty() || other.name == other.breaks)
     };
-    let is_invariant = anomaly.breaks != RECOVERS.name && anomaly.breaks != "determinism";
+    let is_invariant = ![RECOVERS.name, TESTS_PASS.name, "determinism"].contains(&&*anomaly.breaks);
     is_invariant && anomaly.operations.is_empty() && !record.anomalies.iter().any(is_harm)
 }
 

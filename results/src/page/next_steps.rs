@@ -58,6 +58,12 @@ pub fn replay_note(record: &RunRecord) -> &'static str {
     }
 }
 
+/// The command that stops a replay of simulated programs, without its step.
+pub fn stop(record: &RunRecord) -> Option<String> {
+    record.environment()?;
+    ReplayCommand::of(record).stop().as_deref().map(visible)
+}
+
 fn search(record: &RunRecord, replay: &ReplayCommand) -> Option<String> {
     if record.turning_point.is_some() || record.has_programs() {
         return None;

@@ -99,6 +99,11 @@ impl ReplayCommand {
         Some(format!("{PROGRAM} report {} --turning-point", self.run()?))
     }
 
+    /// The beginning of the line that stops a replay of programs, if the command line can find the run.
+    pub(crate) fn stop(&self) -> Option<String> {
+        Some(format!("{PROGRAM} replay {} --stop-at", self.run()?))
+    }
+
     fn run(&self) -> Option<&str> {
         match &self.0 {
             Kind::Replay { run } => Some(run),

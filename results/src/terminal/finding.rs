@@ -10,7 +10,7 @@ use super::{BAD, DIM, clipped, faults_around, filled};
 use crate::explain::cause::{Cause, seen_by_clients};
 use crate::explain::explanation::Explanation;
 use crate::explain::nearest::{Nearest, Row};
-use crate::explain::verdict::{failing, is_precaution, no_recovery};
+use crate::explain::verdict::{TESTS_PASS, failing, is_precaution, no_recovery};
 use crate::record::replay::ReplayCommand;
 use crate::record::trace::TraceLine;
 use crate::record::{AnomalyRecord, FaultRecord, ONLY_MODE, RunRecord};
@@ -154,6 +154,7 @@ pub fn what_failed(record: &RunRecord) -> String {
         "failure" if record.has_programs() => format!("exit: a server of {subject} ended, and no fault explains it"),
         "failure" => format!("exit: a node of {subject} ended, and no fault explains it{planted}"),
         "no-recovery" => format!("no recovery: {subject} {}{planted}", no_recovery(record)),
+        _ if anomaly.breaks == TESTS_PASS.name => format!("{}, against {subject}", visible(&anomaly.name)),
         _ if is_claim => format!("{subject} {}{planted}", broken(&anomaly.name)),
         _ if anomaly.breaks == anomaly.name || is_precaution(record, anomaly) => {
             format!("{subject} violates its invariant “{words}”{planted}")

@@ -18,7 +18,7 @@ use shakedown_results::record::replay::ReplayCommand;
 use shakedown_results::record::worth::Worth;
 use shakedown_results::store::directory::{self, write_lines};
 use shakedown_results::terminal::{headline, still_overloaded};
-use shakedown_results::{RunRecord, VerdictWord};
+use shakedown_results::{AnomalyRecord, RunRecord, VerdictWord};
 
 use super::{kept, latest};
 use crate::options::list::unknown;
@@ -36,13 +36,28 @@ pub(crate) struct ReplayArguments {
     #[arg(long, default_value_t = 5, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
     times: u32,
     #[command(flatten)]
+    stopping: Stopping,
+    #[command(flatten)]
     programs: Programs,
+}
+
+#[derive(Args)]
+pub(super) struct Stopping {
+    /// For simulated programs: stop before this step of the report, such as 42, or at this time, such as 1.25s
+    #[arg(long, value_name = "STEP|TIME")]
+    stop_at: Option<String>,
+    /// The node to look at; by default that of the step
+    #[arg(long, value_name = "NAME", requires = "stop_at")]
+    pub node: Option<String>,
+    /// The command to run in its directory, instead of a shell. $PID is its process, and $TID its last thread
+    #[arg(long, value_name = "COMMAND", requires = "stop_at")]
+    pub exec: Option<String>,
 }
 
 pub(crate) fn replay(arguments: &ReplayArguments, json: bool) -> Result<Status, CliError> {
     let out = &arguments.out;
     let Found { file, plan, pairing } = find(&arguments.run, out, &arguments.programs)?;
-    if KeptFile::is_at(&file) {
+    if KeptFile::is_at(&file) && arguments.stopping.stop_at.is_none() {
         return replay_kept(&file, &*pairing, out, json);
     }
     let explains_rate = plan.is_edited() && pairing.has_open_load();
@@ -50,6 +65,12 @@ pub(crate) fn replay(arguments: &ReplayArguments, json: bool) -> Result<Status, 
     // The files of a recorded run stay unchanged. An edited plan has another name and gets a directory of its own.
     let folders = [file.parent().map(Path::to_owned), run_of(&plan, out)];
     let own = folders.into_iter().flatten().find(|folder| plan.is_recorded_in(folder));
+    if let Some(stop_at) = &arguments.stopping.stop_at {
+        return cfg_select! {
+            unix => { super::stop::stop(&*pairing, plan, own.as_deref(), stop_at, &arguments.stopping) }
+            _ => { Err(CliError(format!("--stop-at {stop_at} needs Linux"))) }
+        };
+    }
     let plan = if own.is_some() { plan } else { renamed_if_taken(plan, out) };
 
     match pairing.replay(plan, Repetitions::new(arguments.times as usize, &real::print_progress)) {
@@ -94,11 +115,18 @@ fn report_exact(
     // The plan alone does not say whether the failure needs all of its faults.
     let recorded = own.and_then(|folder| directory::read_record(folder).ok());
     let has_moved = recorded.as_ref().is_some_and(|recorded| recorded.environment() != judged.record.environment());
+    let recurrence = recorded.as_ref().and_then(|recorded| Recurrence::of(recorded, &judged.record));
     judged.record.shrunk = recorded.and_then(|recorded| recorded.shrunk);
     investigate(pairing, &mut judged, parallel::cores());
     judged.set_original(own.and_then(|folder| directory::read_explanation(folder).ok()??.original));
 
     let folder = match own {
+        // The logs of programs are worth a look, even if nothing else has changed.
+        Some(_) if judged.record.has_programs() => {
+            let root = next_replay(out);
+            let _root = directory::prepare(&root)?;
+            judged.save(&root, &campaign::replay)?
+        }
         Some(folder) => {
             judged.settle(folder, campaign::replay(folder));
             folder.to_owned()
@@ -113,10 +141,15 @@ fn report_exact(
     if json {
         let identical = own.map(|_| differs.is_none());
         let record = serde_json::to_value(&judged.record)?;
-        print(json!({"schema": "shakedown/replay/1", "identical": identical, "run": record}));
+        let mut line = json!({"schema": "shakedown/replay/1", "identical": identical, "run": record});
+        if let Some(recurrence) = recurrence {
+            line["same_failure"] = (recurrence == Recurrence::Same).into();
+        }
+        print(line);
         return Ok(status);
     }
 
+    recurrence.map(Recurrence::words).into_iter().for_each(print);
     print_result(&judged, &folder);
     print_unstarted_faults(&judged);
     if explains_rate && let Some(note) = rate_note(&judged.plan) {
@@ -127,6 +160,9 @@ fn report_exact(
     }
 
     match (own, differs) {
+        (_, Some(place)) if judged.record.has_programs() => {
+            print(format_args!("replayed: DIFFERS from the recorded run, first at {place}"));
+        }
         (_, Some(place)) => print(format_args!(
             "replayed: DIFFERS from the recorded run, first at {place}\nthe report shows the recorded run"
         )),
@@ -139,10 +175,67 @@ fn report_exact(
     if has_moved && status == Status::Differs {
         print("the machine, the programs or their variables are not those of its servers/environment.txt");
         #[cfg(unix)]
-        print_changed_environment(&folder, &judged);
+        own.into_iter().for_each(|recorded| print_changed_environment(recorded, &judged));
     }
-    warn_of_lucky_timing(pairing, &judged);
+
+    match own {
+        Some(recorded) if recurrence == Some(Recurrence::None) => point_to_search(pairing, &judged, recorded),
+        _ => warn_of_lucky_timing(pairing, &judged),
+    }
     Ok(status)
+}
+
+/// Whether the recorded failure of programs has occurred again.
+#[derive(Clone, Copy, PartialEq)]
+enum Recurrence {
+    Same,
+    Another,
+    None,
+}
+
+impl Recurrence {
+    /// The anomaly that clients see may change with the timing, so only its guarantee counts.
+    fn of(recorded: &RunRecord, replayed: &RunRecord) -> Option<Recurrence> {
+        let failure = recorded.anomalies.iter().find(|anomaly| anomaly.claimed && recorded.has_programs())?;
+        let is_same = |other: &AnomalyRecord| {
+            let are_seen = !other.operations.is_empty() && !failure.operations.is_empty();
+            other.claimed && other.breaks == failure.breaks && (are_seen || other.name == failure.name)
+        };
+
+        Some(match replayed.verdict {
+            VerdictWord::Invalid if replayed.anomalies.iter().any(is_same) => Recurrence::Same,
+            VerdictWord::Invalid => Recurrence::Another,
+            VerdictWord::Valid | VerdictWord::Unknown => Recurrence::None,
+        })
+    }
+
+    fn words(self) -> &'static str {
+        match self {
+            Recurrence::Same => "The SAME FAILURE occurred as in the recorded run.",
+            Recurrence::Another => "ANOTHER FAILURE occurred than in the recorded run.",
+            Recurrence::None => "NO FAILURE occurred, unlike in the recorded run.",
+        }
+    }
+}
+
+/// The first of `replays/1`, `replays/2` and so on that does not exist.
+fn next_replay(out: &Path) -> PathBuf {
+    let mut folders = (1_u64..).map(|number| out.join("replays").join(number.to_string()));
+    folders.find(|folder| !folder.exists()).expect("the numbers do not end")
+}
+
+/// A changed program may pass this one plan by chance.
+fn point_to_search(pairing: &dyn Pairing, judged: &JudgedRun, recorded: &Path) {
+    match fails_nearby(pairing, judged.spec(), parallel::cores()) {
+        Some(failing) => {
+            print(format_args!("but the plan STILL FAILS with another timing:\n{}", headline(&failing.record)))
+        }
+        None => {
+            print("that proves no fix, since a change also moves the timing. A kept failure searches around its plan:")
+        }
+    }
+    let keep = ReplayCommand::new(recorded).keep(crate::output::program());
+    keep.iter().for_each(|keep| print_line(format_args!("Keep    {keep}")));
 }
 
 /// The first word of each line of `environment.txt` is a hash, or the name of this program.
@@ -181,6 +274,9 @@ fn print_result(judged: &JudgedRun, folder: &Path) {
         print(judged.finding(crate::output::program()));
     }
     print_line(format_args!("Report  {}/report.html", folder.display()));
+    if judged.record.has_programs() {
+        print_line(format_args!("Logs    {}/servers", folder.display()));
+    }
 }
 
 fn print_unstarted_faults(judged: &JudgedRun) {

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use clap::builder::ArgPredicate;
 use shakedown_history::internal::quoted;
-use shakedown_processes::{LANGUAGES, check_simulation, starter_files, starter_model, starter_service};
+use shakedown_processes::{LANGUAGES, check_simulation, starter_files, starter_model, starter_service, starter_tests};
 
 use crate::output::{CliError, Status, print_line, program, warn};
 
@@ -17,7 +17,8 @@ pub(crate) struct NewArguments {
     #[arg(
         default_value = "my-store",
         default_value_if("model", ArgPredicate::IsPresent, "my-model"),
-        default_value_if("service", "true", "my-shop")
+        default_value_if("service", "true", "my-shop"),
+        default_value_if("tests", "true", "my-bank")
     )]
     directory: PathBuf,
     /// The language of the client, and of the small server that stands in for yours
@@ -29,9 +30,14 @@ pub(crate) struct NewArguments {
     /// Write a Python service over PostgreSQL instead, with a test of its own operations and rules
     #[arg(long, conflicts_with_all = ["client", "model"])]
     service: bool,
+    /// Write a Python service with a suite of ordinary tests instead, which need no client
+    #[arg(long, conflicts_with_all = ["client", "model", "service"])]
+    tests: bool,
 }
 
-pub(crate) fn new(NewArguments { directory, client, model, service }: &NewArguments) -> Result<Status, CliError> {
+pub(crate) fn new(
+    NewArguments { directory, client, model, service, tests }: &NewArguments,
+) -> Result<Status, CliError> {
     let path = |name: &str| quoted(&directory.join(name).display().to_string()).to_string();
     let command = if let Some(language) = model {
         let (runs, files) = starter_model(language)?;
@@ -41,8 +47,11 @@ pub(crate) fn new(NewArguments { directory, client, model, service }: &NewArgume
     } else {
         let whole = std::path::absolute(directory)?;
         let name = whole.file_name().unwrap_or_default().to_string_lossy();
-        let mut files =
-            if *service { starter_service(&name)?.to_vec() } else { starter_files(&name, client)?.to_vec() };
+        let mut files = match (service, tests) {
+            (true, _) => starter_service(&name)?.to_vec(),
+            (_, true) => starter_tests(&name)?.to_vec(),
+            _ => starter_files(&name, client)?.to_vec(),
+        };
         match check_simulation() {
             Ok(()) => files[0].1 = files[0].1.replace("simulate = false", "simulate = true"),
             Err(reason) => warn(format_args!("note: the file uses real time, because {reason}")),
@@ -50,6 +59,8 @@ pub(crate) fn new(NewArguments { directory, client, model, service }: &NewArgume
         write(directory, &files)?;
         if *service {
             print_line("The shop needs PostgreSQL and psycopg2. Its mode `racy` fails.");
+        } else if *tests {
+            print_line("The bank's mode `torn` fails.");
         }
         format!("run --system {}", path(&files[0].0))
     };

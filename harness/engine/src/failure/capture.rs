@@ -37,6 +37,7 @@ use crate::simulation::host::Exit;
 use crate::simulation::trace::tap::{self, Depth};
 
 pub use connection::unanswered_requests;
+pub use disks::excerpt as excerpt_of_file;
 pub use json::label_of_json;
 
 /// Like [`Pairing::run`], but also returns the messages, syncs and log lines. Recording does not change the run.

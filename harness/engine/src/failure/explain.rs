@@ -12,7 +12,7 @@ mod waits;
 use std::collections::BTreeSet;
 
 use shakedown_results::explain::cause::Cause;
-use shakedown_results::explain::diagram::Diagram;
+use shakedown_results::explain::diagram::{Diagram, Listing};
 use shakedown_results::explain::explanation::{Change, Experiment, Explanation, Original, Trial};
 use shakedown_results::record::traffic::{DEFECT_MARK, Message, Traffic};
 use shakedown_results::{AnomalyRecord, TraceLine, VerdictWord, describe_events};
@@ -27,7 +27,7 @@ pub fn investigate(pairing: &dyn Pairing, failing: &mut JudgedRun, threads: usiz
     failing.explain();
     // A run of programs has its diagram already, and each experiment would take seconds.
     if pairing.is_real() {
-        return;
+        return pairing.reproducer().add_stacks(pairing, failing);
     }
 
     let Some(explanation) = failing.explanation().cloned() else { return };
@@ -110,6 +110,14 @@ impl JudgedRun {
         let Some(mut explanation) = self.explanation().cloned() else { return };
         explanation.cause.facts.extend(facts);
         self.set_explanation(explanation);
+    }
+
+    /// Adds stacks or the output of programs to the story.
+    #[doc(hidden)]
+    pub fn add_listings(&mut self, listings: Vec<Listing>) {
+        if let Some(diagram) = self.execution.explanation.as_mut().and_then(|all| all.diagram.as_mut()) {
+            diagram.add_listings(listings);
+        }
     }
 
     /// The explanation of the failure.

@@ -126,6 +126,7 @@ fn finish_programs(
 
     shrunk.add_facts(Vec::from_iter(explain::need_for_strict_disk(pairing, shrunk)));
     shrunk.record_repetition(best);
+    pairing.reproducer().add_stacks(pairing, shrunk);
 }
 
 /// The same failure with less time to recover. A harsh run that never recovers waits for minutes, and so would each of

@@ -24,6 +24,9 @@ pub trait Reproducer {
 
     fn replay(&self, pairing: &dyn Pairing, plan: Plan, repetitions: Repetitions<'_>) -> Result<Replay, RunError>;
 
+    /// Adds the stacks of programs at the decisive moments to the explanation of a failure.
+    fn add_stacks(&self, _pairing: &dyn Pairing, _failing: &mut JudgedRun) {}
+
     /// `progress` gets the number of remaining operations, unless the runs are reported one by one.
     fn reduce(
         &self,

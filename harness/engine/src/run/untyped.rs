@@ -93,6 +93,10 @@ pub trait AnyClient {
     fn reads_of_round(&self, reader: Reader<'_>) -> Vec<FinalRead<Planned>>;
     /// Opens a new session: replaces the client of the system and clears the state of the workload.
     fn open_session(&mut self);
+    /// True for a step that is no operation of the workload. The history has only a note of it, which no checker reads.
+    fn is_aside(&self, _planned: &Planned) -> bool {
+        false
+    }
     /// Chooses the next operation. Returns its form in the history.
     fn resolve(&mut self, planned: &Planned) -> Invocation;
     /// Invokes the chosen operation, first at the given node if there is one. Returns the outcome as recorded in the

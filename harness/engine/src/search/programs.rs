@@ -52,6 +52,17 @@ pub struct Programs {
     /// The time after which a client gives up.
     pub timeout_ms: u64,
     pub disk: DiskSpec,
+    pub load: Load,
+}
+
+/// The size of an operation.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Load {
+    Requests,
+    /// Each starts a program, which makes many requests.
+    Commands,
+    /// The caller adds a command that starts only once. The faults must spread over its time.
+    OneCommand,
 }
 
 /// A fault that may be drawn.

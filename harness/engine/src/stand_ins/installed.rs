@@ -23,9 +23,14 @@ pub fn find_program(program: &Path) -> Option<PathBuf> {
     } else {
         let path = env::var_os("PATH").unwrap_or_default();
         let directories = env::split_paths(&path).chain(SYSTEM.map(PathBuf::from)).chain(newest_first());
-        directories.map(|directory| directory.join(program)).find(|file| file.is_file() && has_mode(file, 0o111))
+        directories.map(|directory| directory.join(program)).find(|file| is_executable(file))
     };
     std::path::absolute(found?).ok()
+}
+
+#[doc(hidden)]
+pub fn is_executable(file: &Path) -> bool {
+    file.is_file() && has_mode(file, 0o111)
 }
 
 fn newest_first() -> impl Iterator<Item = PathBuf> {

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
+use shakedown_checkers::Value;
 use shakedown_engine::failure::capture::label_of_json;
 use shakedown_engine::faults::CLIENTS;
 use shakedown_engine::plan::spec::RunSpec;
@@ -17,15 +18,18 @@ use shakedown_engine::simulation::chance::Seed;
 use shakedown_engine::simulation::host::host_context::{FieldValue, current_operation};
 use shakedown_results::record::traffic::Message;
 use shakedown_system::Local;
+use shakedown_workloads::Outcome;
 use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::host::{Ended, Failed, Host, Input, Running};
 use super::keeper::protocol::{Order, Program, Reply};
-use super::output::{LONGEST_LINE, Lines, Tail, shortened};
+use super::tester::Tester;
 use crate::driver::{Recorder, followed_by, until};
+use crate::output::{LONGEST_LINE, Lines, Tail, shortened};
 use crate::protocol::bodies;
 use crate::protocol::session::{Accept, NoReply, Transport};
+use crate::protocol::starts::Start;
 
 /// A program that is silent for this time beyond its own timeout hangs.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -45,6 +49,8 @@ pub struct ClientPool {
     pauses: Vec<Rc<Cell<u32>>>,
     /// The command for each node that serves clients.
     programs: BTreeMap<usize, Program>,
+    /// `None` if the file has no tests.
+    pub tester: Option<Tester>,
     timeout: Duration,
     /// For each client, the nodes in the order of its preference.
     routes: RefCell<Vec<Vec<usize>>>,
@@ -81,7 +87,7 @@ impl ClientPool {
         let route = |client| {
             let mut route: Vec<usize> = deployment.route(&spec.nodes, client as u32).unwrap_or_else(|| in_turn(client));
             route.retain(|node| serving.contains(node));
-            if policy.is_some_and(|policy| policy.next_node == NextNode::Random) {
+            if policy.is_some_and(|policy| policy.next_node == NextNode::Random) && !route.is_empty() {
                 route[1..].sort_by_cached_key(|node| Seed(spec.seed).below(&format!("route/{client}/{node}")).0);
             }
             route
@@ -92,6 +98,7 @@ impl ClientPool {
             hosts: hosts.to_vec(),
             pauses: hosts.iter().map(|_| Rc::default()).collect(),
             programs,
+            tester: None,
             timeout,
             routes: RefCell::new((0..spec.clients.len()).map(route).collect()),
             fails_over: deployment.open_load,
@@ -278,6 +285,13 @@ impl ClientPool {
 }
 
 impl Transport for ClientPool {
+    fn run_test<'a>(&'a self, client: u32, start: &'a Start) -> Local<'a, Outcome<Value>> {
+        Box::pin(async move {
+            self.unpaused(client).await;
+            self.tester.as_ref().expect("the plan was checked").run(client, start).await
+        })
+    }
+
     fn unpaused(&self, client: u32) -> Local<'_, ()> {
         Box::pin(until(move || self.pauses[client as usize % self.hosts.len()].get() == 0))
     }
@@ -343,8 +357,7 @@ async fn outwait(limit: Duration, pauses: &Cell<u32>, recorder: Option<&Recorder
     sleep_unpaused(limit, pauses).await;
 
     let Some(recorder) = recorder else { return };
-    // TCP may stay silent for as long as it was cut off.
-    while recorder.nemesis.borrow().has_active_fault() || recorder.time_since_change() < since.elapsed() / 2 {
+    while recorder.may_explain_silence(since.elapsed()) {
         sleep(limit).await;
     }
 }

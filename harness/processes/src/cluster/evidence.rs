@@ -86,6 +86,7 @@ impl Evidence {
             ("first start", recipe.first_start.as_slice()),
             ("start", &recipe.servers),
             ("client", recipe.client.as_slice()),
+            ("test", &recipe.tests),
         ];
         for (step, programs) in steps {
             programs.iter().try_for_each(|program| writeln!(out, "# {step}\n{}\n", command_line(program)))?;
@@ -93,6 +94,10 @@ impl Evidence {
         recipe.files.iter().try_for_each(|(file, content)| writeln!(out, "# file {file}\n{content}"))?;
         out.flush()?;
 
+        self.log(name)
+    }
+
+    pub fn log(&self, name: &str) -> io::Result<Log> {
         Ok(Log { file: self.file(&format!("{name}.log"))?, bytes: 0 })
     }
 }

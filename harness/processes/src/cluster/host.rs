@@ -3,13 +3,18 @@
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 use std::rc::Rc;
+use std::time::Duration;
 use std::{fmt, io};
 
 use shakedown_system::Local;
 use tokio::io::AsyncWrite;
+use tokio::time::timeout;
 
 use super::keeper::protocol::{Answer, Order, Program, Reply};
-use super::output::Lines;
+use crate::output::Lines;
+
+/// The usual patience of [`read_until_end`].
+pub const LAST_LINES: Duration = Duration::from_millis(100);
 
 pub trait Host {
     /// Sends an order at once. The future only waits for the answer.
@@ -54,6 +59,24 @@ pub struct Running {
     pub output: Lines,
     pub errors: Lines,
     pub ended: Local<'static, Ended>,
+}
+
+/// Passes on each line of a program's outputs until it ends. One of its children may keep the pipes open, and gets the
+/// time of `patience`.
+pub async fn read_until_end(
+    [output, errors]: [Lines; 2],
+    mut ended: Local<'static, Ended>,
+    take: impl Fn(&str),
+    patience: impl FnOnce(&Ended) -> Duration,
+) -> Ended {
+    let mut reading = Box::pin(async { tokio::join!(output.for_each(&take), errors.for_each(&take)) });
+    let result = tokio::select! {
+        biased;
+        _ = &mut reading => return ended.await,
+        result = &mut ended => result,
+    };
+    _ = timeout(patience(&result), reading).await;
+    result
 }
 
 pub type Ended = Result<(), Failed>;

@@ -19,7 +19,7 @@ use tokio::sync::oneshot;
 
 use super::host::{Failed, Host, Running};
 use super::keeper::protocol::{self, ARGUMENT, Answer, Order, Program, Site};
-use super::output::Lines;
+use crate::output::Lines;
 
 const GONE: &str = "the keeper of the host has ended";
 

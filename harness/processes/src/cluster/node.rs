@@ -15,11 +15,11 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::archive;
 use super::evidence::Log;
-use super::host::{Ended, Failed, Host, Running};
+use super::host::{Ended, Failed, Host, LAST_LINES, Running, read_until_end};
 use super::keeper::protocol::{Order, Program, Reply};
-use super::output::{Tail, shortened};
 use super::recipe::{Probe, Recipe};
 use crate::driver::{Recorder, followed_by, until};
+use crate::output::{Tail, shortened};
 use exits::{Exit, Symptoms};
 pub use steps::Step;
 use steps::Steps;
@@ -260,24 +260,20 @@ impl Node {
         let started = Rc::clone(&self.host)
             .run(program)
             .map_err(|error| format!("`{}` can't be started: {error}", program.name()));
-        let Running { input, output, errors, mut ended } =
+        let Running { input, output, errors, ended } =
             started.inspect_err(|error| self.recorder.abort(error.clone())).map_err(Failed::Other)?;
         let _input = is_server.then_some(input);
         if self.state.borrow().is_paused {
             self.host.tell(&Order::Pause);
         }
-        let mut reading = Box::pin(async { tokio::join!(output.for_each(&take), errors.for_each(&take)) });
-        let reply = tokio::select! {
-            biased;
-            _ = &mut reading => return ended.await,
-            reply = &mut ended => reply,
+
+        // After SIGTERM, the server may still run behind a wrapper script. A failure must be reported before the grace
+        // period ends.
+        let patience = |result: &Ended| {
+            let waits = self.state.borrow().is_terminating && (!is_server || self.is_clean(result));
+            if waits { Duration::MAX } else { LAST_LINES }
         };
-        // A child of the program may keep the pipes open. After SIGTERM, that may be the server behind a wrapper script.
-        // A failure must be reported before the grace period ends.
-        let waits = self.state.borrow().is_terminating && (!is_server || self.is_clean(&reply));
-        let patience = if waits { Duration::MAX } else { Duration::from_millis(100) };
-        _ = timeout(patience, reading).await;
-        reply
+        read_until_end([output, errors], ended, take, patience).await
     }
 
     /// Names the user in errors, because `nobody` may lack access to the files of root.

@@ -18,6 +18,7 @@ use super::keeper::protocol::Program;
 use super::kept_host::{missing_namespaces, missing_sync_filter};
 use super::{clock, simulation};
 use crate::definition::{self, Address, Circumstances, Definition, Placeholders, Restart, Table, Words, included};
+use crate::protocol::starts::Start;
 
 const PROXIES: [&str; 4] = ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "GRPC_PROXY"];
 /// The beginnings of the variables that configure the included servers and their tools.
@@ -41,8 +42,11 @@ pub struct Recipe {
     pub has_sync_filter: bool,
     pub runs_as_nobody: bool,
     pub commands: BTreeMap<String, OwnCommand>,
-    /// `None` if clients do not talk to this node.
+    /// True if clients and tests talk to this node.
+    pub serves: bool,
     pub client: Option<Program>,
+    /// For a node that serves, each test of the file with this node's address.
+    pub tests: Vec<Program>,
 }
 
 /// See [`definition::OwnCommand`].
@@ -78,6 +82,10 @@ pub fn check(definition: &Definition, spec: &RunSpec, kinds: &[Kind]) -> Result<
         {
             return Err(format!("the system file has no command {:?} with stops = {}", planned.name, planned.stops));
         }
+    }
+    let tests = Vec::from_iter(definition.tests.iter().map(|test| test.name.as_str()));
+    for start in spec.clients.iter().flat_map(|client| &client.operations).filter_map(Start::of) {
+        definition::position("test", &start.test, &tests)?;
     }
     Recipe::of_all(definition, &spec.mode, &nowhere(&spec.nodes), &Circumstances::default()).map(drop)
 }
@@ -169,11 +177,36 @@ impl Recipe {
             has_sync_filter: values.run.has_sync_faults,
             runs_as_nobody: role.refuses_root && values.run.shared_with_nobody.is_some(),
             commands,
-            client: serves
+            serves,
+            tests: if serves { tests(values)? } else { Vec::new() },
+            client: (serves && !definition.has_only_tests())
                 .then(|| program(values, &definition.client.start, &definition.client.env, &definition.here))
                 .transpose()?,
         })
     }
+}
+
+fn tests(values: Placeholders<'_>) -> Result<Vec<Program>, String> {
+    let Placeholders { definition, nodes, own, .. } = values;
+    let serving = &nodes[values.role().among(nodes.len())];
+    let addresses = Vec::from_iter(serving.iter().map(|node| format!("{}:{}", node.host, node.ports[0])));
+
+    let mut usual = Table::from([
+        ("SHAKEDOWN_HOST".to_owned(), nodes[own].host.to_string()),
+        ("SHAKEDOWN_PORT".to_owned(), nodes[own].ports[0].to_string()),
+        ("SHAKEDOWN_NODES".to_owned(), addresses.join(",")),
+    ]);
+    // Otherwise `go test` repeats its earlier result, and runs nothing.
+    let flags = std::env::var("GOFLAGS").unwrap_or_default();
+    usual.insert("GOFLAGS".to_owned(), format!("{flags} -count=1").trim().to_owned());
+
+    let mut programs = Vec::new();
+    for test in &definition.tests {
+        let mut program = program(values, &test.run, &test.env, &definition.here)?;
+        program.env = usual.clone().into_iter().chain(program.env).collect();
+        programs.push(program);
+    }
+    Ok(programs)
 }
 
 fn table(values: Placeholders<'_>, table: &Table) -> Result<Table, String> {

@@ -46,6 +46,7 @@ impl Router {
             (latencies(spec, links.len()), links.into_iter().map(register).collect::<io::Result<_>>()?);
         let (arrivals, delayed) = Default::default();
         let router = Rc::new(Router { recorder: Rc::clone(recorder), links, latencies, arrivals, delayed });
+        recorder.have_clients_sent.set((!router.links.is_empty()).then_some(false));
         for from in 0..router.links.len() {
             tokio::task::spawn_local(Rc::clone(&router).serve(from));
         }
@@ -64,6 +65,11 @@ impl Router {
     }
 
     fn route(&self, from: usize, to: usize, packet: &[u8]) {
+        let nodes = self.recorder.nodes.len();
+        if from >= nodes && to < nodes && self.recorder.began.get().is_some() {
+            self.recorder.have_clients_sent.set(Some(true));
+        }
+
         let (packets, mut nemesis) = (&self.recorder.packets, self.recorder.nemesis.borrow_mut());
         packets.update(|all| Messages { sent: all.sent + 1, bytes: all.bytes + packet.len() as u64, ..all });
         let (number, mut delayed) = (packets.get().sent, self.delayed.borrow_mut());

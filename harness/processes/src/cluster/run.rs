@@ -17,7 +17,7 @@ use super::addresses::{Hosts, simulated_addresses, simulated_circumstances};
 use super::evidence::Evidence;
 use super::recipe::Recipe;
 use super::servers::{Misled, Servers};
-use super::simulation::{Simulation, Surroundings};
+use super::simulation::{Simulation, Stop, Surroundings};
 use super::{certificates, missing_namespaces, recipe, setups};
 use crate::definition::Definition;
 use crate::definition::terms::Terms;
@@ -35,6 +35,7 @@ pub fn execute(
     further: Option<FurtherLoad>,
     terms: &Terms,
 ) -> Ran {
+    let stop = Stop::take_requested();
     on_own_thread(|| {
         let mut shared = Shared::new(spec.clients.len() as u32, spec.stop_ms).with_open_load(spec.deployment.open_load);
         if spec.workload == OWN {
@@ -51,8 +52,8 @@ pub fn execute(
         }
 
         let recorder = Rc::new(Recorder::new(spec, shared));
-        let driven =
-            drive(definition, spec, clients, terms, &recorder).inspect_err(|error| recorder.abort(error.to_string()));
+        let driven = drive(definition, spec, clients, terms, &recorder, stop)
+            .inspect_err(|error| recorder.abort(error.to_string()));
 
         let mut ran = recorder.finish();
         ran.facts.waited = recorder.nemesis.borrow().waited();
@@ -147,10 +148,12 @@ fn drive(
     clients: &Arc<dyn Clients>,
     terms: &Terms,
     recorder: &Rc<Recorder>,
+    stop: Option<Stop>,
 ) -> Result<Driven, Error> {
     recipe::check(definition, spec, &spec.faults.iter().map(|fault| fault.kind()).collect::<Vec<_>>())?;
     let evidence = Evidence::new(definition, &spec.name)?;
-    let mut hosts = open_hosts(definition, spec, recorder)?;
+    let mut hosts =
+        if spec.is_harsh() { simulate_hosts(definition, spec, recorder, stop)? } else { open_hosts(definition, spec)? };
     let simulation = hosts.simulation.clone();
 
     let main = async {
@@ -164,7 +167,7 @@ fn drive(
             servers.shut_down().await;
             simulation.keep_files(&spec.name)?;
         }
-        if definition.keep_data {
+        if definition.keep_data && !simulation.as_ref().is_some_and(|simulation| simulation.has_failed()) {
             servers.keep_data().await?;
         }
         Ok::<_, Error>(servers.misled.take())
@@ -176,11 +179,7 @@ fn drive(
     Ok(Driven { misled, evidence, simulation })
 }
 
-fn open_hosts(definition: &Definition, spec: &RunSpec, recorder: &Rc<Recorder>) -> Result<Hosts, Error> {
-    if spec.is_harsh() {
-        return simulate_hosts(definition, spec, recorder);
-    }
-
+fn open_hosts(definition: &Definition, spec: &RunSpec) -> Result<Hosts, Error> {
     let has_distances = spec.latency_ms[1] > 0 || !spec.deployment.rtt_ms.is_empty();
     match missing_namespaces() {
         Some(reason) if has_distances => Err(format!("latencies and regions need namespaces, but {reason}").into()),
@@ -188,7 +187,12 @@ fn open_hosts(definition: &Definition, spec: &RunSpec, recorder: &Rc<Recorder>) 
     }
 }
 
-fn simulate_hosts(definition: &Definition, spec: &RunSpec, recorder: &Rc<Recorder>) -> Result<Hosts, Error> {
+fn simulate_hosts(
+    definition: &Definition,
+    spec: &RunSpec,
+    recorder: &Rc<Recorder>,
+    stop: Option<Stop>,
+) -> Result<Hosts, Error> {
     let nodes = &simulated_addresses(spec)[..spec.nodes.len()];
     let recipes = Recipe::of_all(definition, &spec.mode, nodes, &simulated_circumstances())?;
     let earliest_date = certificates::valid_from(&definition.here, &recipes);
@@ -200,7 +204,7 @@ fn simulate_hosts(definition: &Definition, spec: &RunSpec, recorder: &Rc<Recorde
     }
 
     let layer = setups.layer.clone();
-    let surroundings = Surroundings { kept, layer, earliest_date, ..Surroundings::of_run(&definition.here) };
+    let surroundings = Surroundings { kept, layer, earliest_date, ..Surroundings::of_run(&definition.here, stop) };
     let simulation = Simulation::start(spec, recorder, surroundings)?;
     if definition.sync_keeps_name == Some(true) {
         simulation.let_syncs_keep_names();

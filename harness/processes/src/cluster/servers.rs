@@ -26,6 +26,7 @@ use super::node::{Node, Step};
 use super::recipe::Recipe;
 use super::router::Router;
 use super::simulation::Simulation;
+use super::tester::Tester;
 use crate::definition::{Definition, Role};
 use crate::driver::{Error, Nodes, Recorder};
 use crate::protocol::session::Transport;
@@ -89,14 +90,14 @@ impl<'a> Servers<'a> {
         let timeout = Duration::from_millis(
             spec.terms.map_or(definition.client.timeout_ms + 10 * rtt_ms, |terms| terms.policy.timeout_ms),
         );
-        let pool = Rc::new(ClientPool::new(
-            recorder,
-            spec,
-            &hosts.all[count..],
-            programs,
-            timeout,
-            definition.client.reconnects,
-        ));
+        let mut pool =
+            ClientPool::new(recorder, spec, &hosts.all[count..], programs, timeout, definition.client.reconnects);
+        if !definition.tests.is_empty() {
+            let directories = hosts.addresses.iter().map(|address| address.directory.clone());
+            let of_clients = hosts.all.iter().cloned().zip(directories).skip(count).collect();
+            pool.tester =
+                Some(Tester::new(definition, spec, recorder, &recipes, of_clients, evidence.log("tests.output")?));
+        }
 
         let mut nodes = Vec::new();
         for (at, mut recipe) in recipes.into_iter().enumerate() {
@@ -120,7 +121,7 @@ impl<'a> Servers<'a> {
             clocks,
             full: RefCell::default(),
             network,
-            pool,
+            pool: Rc::new(pool),
         })
     }
 
@@ -259,7 +260,21 @@ impl Nodes for Servers<'_> {
     fn start(&self) -> Local<'_, Result<(), Error>> {
         Box::pin(async {
             self.start_servers().await?;
-            self.start_client_programs().await
+            if let Some(tester) = &self.pool.tester {
+                tester.begin().await?;
+            }
+            if self.definition.has_only_tests() { Ok(()) } else { self.start_client_programs().await }
+        })
+    }
+
+    fn are_tests_done(&self) -> bool {
+        self.pool.tester.as_ref().is_some_and(Tester::is_done)
+    }
+
+    fn finish_tests(&self, recovery: Duration) -> Local<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let Some(tester) = &self.pool.tester else { return Ok(()) };
+            Ok(tester.finish(recovery, Duration::from_millis(self.spec.quiet_ms)).await?)
         })
     }
 
@@ -302,14 +317,14 @@ impl Nodes for Servers<'_> {
     /// Each process of the client program belongs to one node. Under an open load, clients change their node.
     fn beyond_session_of(&self, client: u32) -> Vec<String> {
         let mut nodes = self.spec.nodes.clone();
-        if !self.spec.deployment.open_load {
+        if !self.spec.deployment.open_load && !self.definition.has_only_tests() {
             nodes.remove(self.pool.home(client));
         }
         nodes
     }
 
     fn serves(&self, node: usize) -> bool {
-        self.nodes[node].recipe.client.is_some() && !self.nodes[node].has_refused()
+        self.nodes[node].recipe.serves && !self.nodes[node].has_refused()
     }
 
     fn are_ready(&self) -> bool {

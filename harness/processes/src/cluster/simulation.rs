@@ -5,13 +5,14 @@
 //!                            orders, input          output, exits, calls for sockets
 //! ```
 
-mod assertions;
 mod disks;
 mod environment;
+mod file_uses;
 mod gaps;
 mod host;
 mod pipes;
 mod shims;
+mod stops;
 mod surroundings;
 mod world;
 
@@ -19,7 +20,7 @@ use std::any::Any;
 use std::cell::{Cell, RefCell};
 use std::io::{self, Write};
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -30,6 +31,7 @@ use shakedown_engine::faults::Kind;
 use shakedown_engine::plan::spec::{RunSpec, SwitchSpec};
 use shakedown_engine::run::nemesis::Action;
 use shakedown_engine::run::runner::{ProgramHosts, SystemCalls, host_names};
+use shakedown_results::record::traffic::FileChange;
 use shakedown_supervisor::files::Layer;
 use shakedown_supervisor::{Clocks, Event, Journal, Machines, Setup, Supervisor, Switches};
 use shakedown_workloads::interned;
@@ -38,7 +40,6 @@ use super::evidence::Evidence;
 use super::host::{Failed, Host};
 use crate::driver::{Error, Recorder};
 use crate::verdict::{OUT_OF_REACH, Ran, Simulated};
-use assertions::Assertions;
 use disks::Disks;
 use environment::Environment;
 use gaps::Gaps;
@@ -46,6 +47,7 @@ use host::SimulatedHost;
 use pipes::Pipes;
 use world::OfHost;
 
+pub use stops::{Stop, StopAt, Stopped, stop_and_visit};
 pub use surroundings::Surroundings;
 
 /// The number of files that a record names as out of reach.
@@ -77,7 +79,11 @@ pub struct Simulation {
     slots: Vec<Slot>,
     pipes: RefCell<Pipes>,
     environment: RefCell<Environment>,
-    assertions: RefCell<Assertions>,
+    files: RefCell<Vec<FileChange>>,
+    project: PathBuf,
+    stop: Option<Stop>,
+    /// See [`Machines::is_steady`]. Plans of earlier releases name their preemptions without it.
+    is_steady: bool,
     /// The start, unless it is the usual one.
     moved_date: Option<Duration>,
     has_failed: Cell<bool>,
@@ -113,7 +119,7 @@ impl Wake for Signal {
 impl Simulation {
     pub fn start(spec: &RunSpec, recorder: &Rc<Recorder>, surroundings: Surroundings) -> Result<Rc<Simulation>, Error> {
         check()?;
-        let Surroundings { shared, real, kept, layer, earliest_date } = surroundings;
+        let Surroundings { project, shared, real, kept, layer, earliest_date, stop } = surroundings;
         let harsh = spec.harsh().expect("the plan asks for the simulation");
 
         let names: Vec<String> = host_names(spec).iter().map(|name| name.to_string()).collect();
@@ -131,7 +137,18 @@ impl Simulation {
             sites,
         });
         let lists_sites = switches.as_ref().is_some_and(|switches| switches.sites.is_some());
-        let machines = Machines { cpus, layer, real, kept, takes_partial_writes: harsh.disk.is_some(), switches };
+        let is_steady = spec.timeline.is_some();
+        let machines = Machines {
+            cpus,
+            layer,
+            real,
+            kept,
+            takes_partial_writes: harsh.disk.is_some(),
+            switches,
+            is_steady,
+            notes_files: !spec.has_windows(),
+            stop_at: if let Some(Stop { at: StopAt::Position(position), .. }) = stop { Some(position) } else { None },
+        };
         let supervisor = Supervisor::start_with(&setup, &machines)?;
 
         let mut hosts = ProgramHosts::new(spec);
@@ -146,7 +163,10 @@ impl Simulation {
             slots: names.into_iter().map(|name| Slot { name, ..Slot::default() }).collect(),
             pipes: RefCell::default(),
             environment: RefCell::default(),
-            assertions: RefCell::default(),
+            files: RefCell::default(),
+            project,
+            stop,
+            is_steady,
             moved_date,
             has_failed: Cell::new(false),
             switches: RefCell::default(),
@@ -178,6 +198,11 @@ impl Simulation {
             return Ok(());
         }
         self.supervisor.borrow_mut().keep(run)
+    }
+
+    /// True if no program can run any more.
+    pub fn has_failed(&self) -> bool {
+        self.has_failed.get()
     }
 
     pub fn has_carried_messages(&self) -> bool {
@@ -221,8 +246,15 @@ impl Simulation {
             {
                 return self.fail(host, error);
             }
+            if self.is_at_position() {
+                return self.visit_nodes();
+            }
+        }
+        if self.ends_before_time() {
+            return self.visit_nodes();
         }
         self.hosts.borrow_mut().end_step(&mut self.recorder.nemesis.borrow_mut());
+        self.recorder.have_clients_sent.set(Some(self.hosts.borrow().have_clients_sent));
 
         if self.recorder.began.get().is_some() {
             self.recorder.steps_of_load.update(|steps| steps + self.steps() - before);
@@ -231,7 +263,7 @@ impl Simulation {
 
     /// The cost of the run so far.
     fn steps(&self) -> u64 {
-        self.supervisor.borrow().steps() + self.elapsed.get() / MS_PER_STEP
+        self.supervisor.borrow().steps() + self.elapsed.get() / MS_PER_STEP + self.recorder.charged_steps.get()
     }
 
     fn begin_step(&self) -> Result<(), shakedown_supervisor::Error> {
@@ -276,14 +308,9 @@ impl Simulation {
                     let status = self.supervisor.borrow_mut().take_status(program);
                     pipes.end(program, status.map_or(result.map_err(Failed::Other), Failed::unless_success));
                 }
-                Event::Reported { process, bytes } => self.read_assertions(process, &bytes, &slot.name),
-                // It is among the gaps too.
-                Event::Refused { .. } => {}
-                Event::Preempted { nth, program, call } => {
-                    if let Some(listed) = hosts.record_preemption(host, nth, &program, call) {
-                        self.recorder.emit(host, listed.event, listed.fields);
-                    }
-                }
+                Event::Reported { process, bytes } => self.recorder.read_assertions(process, &bytes, &slot.name),
+                // The world has got these as a gap, and as a note.
+                Event::Refused { .. } | Event::Preempted { .. } => {}
             }
         }
         Ok(())
@@ -291,13 +318,6 @@ impl Simulation {
 
     fn time_under_load(&self) -> Option<Duration> {
         self.recorder.began.get().map(|_| Duration::from_nanos(self.recorder.now()))
-    }
-
-    fn read_assertions(&self, process: i32, bytes: &[u8], host: &str) {
-        match self.assertions.borrow_mut().read(process, bytes, host, self.recorder.now()) {
-            Ok(violations) => self.recorder.findings.borrow_mut().extend(violations),
-            Err(error) => self.recorder.give_up(format!("on {host}, {error}")),
-        }
     }
 
     fn fail(&self, host: usize, error: shakedown_supervisor::Error) {
@@ -333,7 +353,7 @@ impl Simulation {
         let wiretap = self.hosts.borrow_mut().finish(&mut ran.execution);
         ran.execution.programs.steps = self.steps();
         ran.execution.programs.switches = self.switches.take();
-        ran.simulated = Some(Simulated { environment, wiretap, reach: self.assertions.take().reach });
+        ran.simulated = Some(Simulated { environment, wiretap, files: self.files.take() });
         ran.execution.system_calls = Some(Arc::new(Calls(journal)));
     }
 }

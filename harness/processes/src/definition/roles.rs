@@ -199,6 +199,9 @@ impl Definition {
             self.roles = vec![Role { node, follower: self.follower.take(), is_included, ..self.plain_role() }];
         }
 
+        if self.has_only_tests() && self.has_roles() && self.client.role.is_none() {
+            self.client.role = self.roles.last().map(|role| role.name.clone());
+        }
         match &self.client.role {
             Some(name) => self.role_named(name).map(drop),
             None if self.roles.len() > 1 => Err("[client] lacks the `role` that it talks to".to_owned()),

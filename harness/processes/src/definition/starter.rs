@@ -82,6 +82,17 @@ pub fn starter_model(language: &str) -> Result<(&'static str, [File; 2]), String
     Ok((runs, files.map(|(name, content)| (name.to_owned(), content.to_owned()))))
 }
 
+/// A bank with a suite of ordinary tests. The system file comes first.
+pub fn starter_tests(name: &str) -> Result<[File; 3], String> {
+    check_name(name)?;
+    let files = [
+        (&*format!("{name}.toml"), include_str!("../../templates/bank.toml")),
+        ("bank.py", include_str!("../../templates/bank.py")),
+        ("test_bank.py", include_str!("../../templates/test_bank.py")),
+    ];
+    Ok(files.map(|(name, content)| (name.to_owned(), content.to_owned())))
+}
+
 /// A ticket shop over PostgreSQL with a test of its own rules. The system file comes first.
 pub fn starter_service(name: &str) -> Result<[File; 4], String> {
     check_name(name)?;

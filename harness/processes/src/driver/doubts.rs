@@ -23,6 +23,8 @@ pub const SET_BACK: &str = "disks set back";
 pub fn first(execution: &Execution, workload: &str, downtimes: &Downtimes) -> Option<String> {
     let of_operations = match workload {
         crate::workloads::served::OWN => few_of_a_type(execution, downtimes),
+        // They have their own demands.
+        crate::protocol::starts::TESTS => None,
         _ => few_succeeded(execution, downtimes).or_else(|| ineffective(execution)),
     };
     of_operations.or_else(|| undisturbed(execution)).or_else(|| nothing_to_lose(execution))

@@ -43,12 +43,13 @@ impl Driver<'_> {
 
         // A node that exits from now on is not started again.
         let findings = &self.recorder.findings;
-        let exits = findings.borrow().len();
+        let earlier = findings.borrow().len();
         tokio::select! {
             biased;
-            finished = self.read_and_probe(clients) => finished,
-            () = until(|| findings.borrow().len() > exits) => Err("a node exited after the faults".into()),
+            finished = self.read_and_probe(clients) => finished?,
+            () = until(|| findings.borrow().len() > earlier) => return Err("a failure has cut the ending short".into()),
         }
+        self.nodes.finish_tests(Duration::from_millis(self.recovery_ms())).await
     }
 
     async fn read_and_probe(&self, clients: Vec<JoinHandle<Inspector>>) -> Result<(), Error> {

@@ -8,8 +8,8 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use shakedown_checkers::History;
 use shakedown_checkers::sorting::SharedSort;
+use shakedown_checkers::{Claim, History};
 use shakedown_engine::faults::DiskLoss;
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::clients::Shared;
@@ -17,17 +17,22 @@ use shakedown_engine::run::ending::Ended;
 use shakedown_engine::run::nemesis::{Action, Nemesis};
 use shakedown_engine::run::runner::{Execution, Finding, MILLISECOND, TraceEvent};
 use shakedown_engine::simulation::host::host_context::{self, FieldValue, Recording};
+use shakedown_results::explain::diagram::Listing;
 use shakedown_results::record::real::RealRun;
 use shakedown_results::record::traffic::{Message, Traffic};
 use shakedown_results::{Messages, Phases};
 use tokio::task::LocalSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
+use super::assertions::Assertions;
 use super::downtimes::Downtimes;
 use super::monitor::Monitor;
 use super::slow_start::SlowStart;
 use crate::verdict::Ran;
 use crate::verdict::overload::{AssumedLoad, Load};
+
+/// Later failures mostly follow from the first ones.
+const MOST_LISTINGS: usize = 2;
 
 pub struct Recorder {
     pub nodes: Vec<String>,
@@ -37,7 +42,14 @@ pub struct Recorder {
     pub began: OnceCell<Duration>,
     pub trace: RefCell<Vec<TraceEvent>>,
     pub findings: RefCell<Vec<Finding>>,
+    /// The claims that the run itself has judged.
+    pub judged: RefCell<Vec<Claim>>,
+    pub assertions: RefCell<Assertions>,
+    /// The output that belongs to the findings.
+    listings: RefCell<Vec<Listing>>,
     pub packets: Cell<Messages>,
+    /// True once a host of the clients has sent a packet to a node. `None` while nobody watches the network.
+    pub have_clients_sent: Cell<Option<bool>>,
     /// The requests and replies of the clients.
     pub messages: RefCell<Vec<Message>>,
     /// The first mistake of the system file or the client, which ends the run.
@@ -53,6 +65,8 @@ pub struct Recorder {
     pub turns: Cell<u64>,
     /// The [steps](shakedown_supervisor::Supervisor::steps) of the simulation since the load began.
     pub steps_of_load: Cell<u64>,
+    /// The part of all steps that stands for [computing](Recorder::charge).
+    pub charged_steps: Cell<u64>,
     /// The stops of nodes that were not ready yet after their last start.
     pub stops_in_recovery: Cell<u64>,
     /// The code in which threads can't switch between calls, each with the reason.
@@ -79,6 +93,8 @@ pub struct Recorder {
     simulated: Option<Cell<Duration>>,
     /// The time at which a fault last began or ended, or a role changed.
     changed_at: Cell<u64>,
+    /// The same for faults alone.
+    disturbed_at: Cell<Option<u64>>,
     monitor: Cell<Option<Monitor>>,
     start: RefCell<SlowStart>,
 }
@@ -94,7 +110,11 @@ impl Recorder {
             began: OnceCell::new(),
             trace: RefCell::default(),
             findings: RefCell::default(),
+            judged: RefCell::default(),
+            assertions: RefCell::default(),
+            listings: RefCell::default(),
             packets: Cell::default(),
+            have_clients_sent: Cell::new(None),
             messages: RefCell::default(),
             error: OnceCell::new(),
             is_unsupported: Cell::new(false),
@@ -103,6 +123,7 @@ impl Recorder {
             step: Cell::new(0),
             turns: Cell::new(0),
             steps_of_load: Cell::new(0),
+            charged_steps: Cell::new(0),
             stops_in_recovery: Cell::new(0),
             unswitched: RefCell::default(),
             leader_interval: spec.timeline.as_ref().map(|timeline| Duration::from_millis(timeline.leader_ms)),
@@ -119,6 +140,7 @@ impl Recorder {
             launched,
             simulated: spec.is_harsh().then(Cell::default),
             changed_at: Cell::new(0),
+            disturbed_at: Cell::new(None),
             monitor: Cell::new((!spec.is_harsh()).then(|| Monitor::start(launched.into_std()))),
             start: RefCell::new(SlowStart::new(&spec.name)),
         }
@@ -134,6 +156,12 @@ impl Recorder {
 
     pub fn time_since_change(&self) -> Duration {
         Duration::from_nanos(self.now() - self.changed_at.get())
+    }
+
+    /// Zero during a fault, and `None` before the first one.
+    pub fn time_since_fault(&self) -> Option<Duration> {
+        let since = if self.nemesis.borrow().has_active_fault() { self.now() } else { self.disturbed_at.get()? };
+        Some(Duration::from_nanos(self.now() - since))
     }
 
     /// In nanoseconds.
@@ -155,6 +183,33 @@ impl Recorder {
 
     pub fn emit_text(&self, host: usize, event: &'static str, field: &'static str, text: impl Into<String>) {
         self.emit(host, event, vec![(field, FieldValue::Text(text.into()))]);
+    }
+
+    /// Counts work without system calls against the budgets of a run and of its reduction.
+    pub fn charge(&self, steps: u64) {
+        self.charged_steps.update(|charged| charged + steps);
+        self.steps_of_load.update(|of_load| of_load + steps);
+    }
+
+    pub fn add_listing(&self, listing: Listing) {
+        let mut listings = self.listings.borrow_mut();
+        if listings.len() < MOST_LISTINGS && !listing.lines.is_empty() {
+            listings.push(listing);
+        }
+    }
+
+    /// Judges the bytes that a process has written for its assertions.
+    pub fn read_assertions(&self, process: i32, bytes: &[u8], host: &str) {
+        match self.assertions.borrow_mut().read(process, bytes, host, self.now()) {
+            Ok(violations) => self.findings.borrow_mut().extend(violations),
+            Err(error) => self.give_up(format!("on {host}, {error}")),
+        }
+    }
+
+    /// True if a fault may be the reason why a program has got no answer for this time. TCP may stay silent for as long as
+    /// it was cut off.
+    pub fn may_explain_silence(&self, silence: Duration) -> bool {
+        self.nemesis.borrow().has_active_fault() || self.time_since_change() < silence / 2
     }
 
     pub fn abort(&self, error: String) {
@@ -260,6 +315,7 @@ impl Recorder {
         let Action::Note { function, value } = action else { return Some(action) };
         self.clients.note(function, &value);
         self.changed_at.set(self.now());
+        self.disturbed_at.set(Some(self.now()));
         None
     }
 
@@ -283,6 +339,7 @@ impl Recorder {
         execution.record_ending(self.ended.take());
         execution.messages = self.packets.get();
         (execution.findings, execution.faults) = (self.findings.take(), self.nemesis.borrow().records());
+        execution.judged_inside.extend(self.judged.take());
         execution.programs.stop_ms = self.end_of_load_ms();
         execution.invoked_steps = self.clients.take_steps();
         execution.invoked_steps.shared_sort_by_key(|step| step.index);
@@ -297,6 +354,8 @@ impl Recorder {
             facts: RealRun::new(startup_ns, self.error.get().is_some() && !self.is_unsupported.get()),
             is_cut_short: self.error.get().is_some(),
             simulated: None,
+            reach: self.assertions.take().reach,
+            listings: self.listings.take(),
             execution,
             load: Load { samples, startup_ns, assumed: self.assumed_load.get() },
             traffic: Traffic { messages, ..Traffic::default() },

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::cluster::shortened;
+use crate::output::shortened;
 
 /// A node that logs another error after this time has survived the earlier one.
 const SURVIVED: Duration = Duration::from_secs(1);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use super::network::{Envelope, Peer};
-use crate::cluster::shortened;
+use crate::output::shortened;
 
 const MOST_MESSAGES: usize = 1_000;
 /// The number of characters of a label. Its tooltip has more.

@@ -25,8 +25,8 @@ use tokio::sync::{Notify, oneshot};
 use super::options::{Distribution, Options};
 use super::schema;
 use super::services::{SERVICES, Service, Services};
-use crate::cluster::shortened;
 use crate::driver::Recorder;
+use crate::output::shortened;
 
 /// The number of bytes that may wait for one node, and that may be under way.
 const MOST_WAITING: usize = 64 << 20;

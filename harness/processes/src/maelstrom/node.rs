@@ -17,8 +17,9 @@ use tokio::time::{Instant, sleep, timeout};
 use super::first_error::FirstError;
 use super::network::{Network, Peer};
 use super::schema;
-use crate::cluster::{Host, Input, LONGEST_LINE, Lines, Order, Program, Running, Tail, shortened};
+use crate::cluster::{Host, Input, Order, Program, Running};
 use crate::driver::until;
+use crate::output::{LONGEST_LINE, Lines, Tail, shortened};
 use crate::protocol::bodies::check_type;
 use crate::workloads::WorkloadKind;
 

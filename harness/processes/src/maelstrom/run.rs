@@ -26,7 +26,7 @@ use super::options::Options;
 use super::program::{self, Launch};
 use super::store::NET_FIGURES;
 use super::transport::MessageTransport;
-use crate::cluster::simulation::{self, Simulation, Surroundings};
+use crate::cluster::simulation::{self, Simulation, Stop, Surroundings};
 use crate::cluster::{Evidence, Host, KeptHost, Program, Site};
 use crate::definition::terms::Terms;
 use crate::driver::{Driver, Error, Nodes, Recorder, on_own_thread, until};
@@ -50,11 +50,12 @@ pub struct Recorded {
 
 /// Runs a valid plan. If that is not possible, the run counts as aborted.
 pub fn execute(options: &Options, spec: &RunSpec, workload: &MaelstromWorkload) -> Recorded {
+    let stop = Stop::take_requested();
     on_own_thread(|| {
         let clients = options.clients_with_readers() as u32;
         let recorder = Rc::new(Recorder::new(spec, Shared::new(clients, spec.stop_ms).with_pace(Pace::Scheduled)));
         let network = Rc::new(Network::new(Rc::clone(&recorder), options.clone(), spec.seed));
-        let driven = drive(&network, spec, workload).inspect_err(|error| recorder.abort(error.to_string()));
+        let driven = drive(&network, spec, workload, stop).inspect_err(|error| recorder.abort(error.to_string()));
         let Driven { logs, simulation } = driven.unwrap_or_default();
 
         let mut ran = recorder.finish();
@@ -113,11 +114,16 @@ struct Driven {
     simulation: Option<(Rc<Simulation>, Evidence)>,
 }
 
-fn drive(network: &Rc<Network>, spec: &RunSpec, workload: &MaelstromWorkload) -> Result<Driven, Error> {
+fn drive(
+    network: &Rc<Network>,
+    spec: &RunSpec,
+    workload: &MaelstromWorkload,
+    stop: Option<Stop>,
+) -> Result<Driven, Error> {
     let Network { recorder, options, .. } = &**network;
     let launch = program::inspect(&options.bin).map_err(|problem| format!("{} {problem}", options.bin.display()))?;
 
-    let place = Place::of(spec, recorder, options)?;
+    let place = Place::of(spec, recorder, options, stop)?;
     let mut nodes = Vec::new();
     for position in 0..spec.nodes.len() {
         nodes.push(create_node(network, position, launch, &place)?);
@@ -155,13 +161,13 @@ enum Place {
 }
 
 impl Place {
-    fn of(spec: &RunSpec, recorder: &Rc<Recorder>, options: &Options) -> Result<Place, Error> {
+    fn of(spec: &RunSpec, recorder: &Rc<Recorder>, options: &Options, stop: Option<Stop>) -> Result<Place, Error> {
         if !spec.is_harsh() {
             return Ok(Place::Real(Scratch::new(None)?));
         }
 
         let project = options.bin.parent().unwrap_or(&options.bin);
-        Simulation::start(spec, recorder, Surroundings::of_run(project)).map(Place::Simulated)
+        Simulation::start(spec, recorder, Surroundings::of_run(project, stop)).map(Place::Simulated)
     }
 
     /// Returns the host of a node, and its directory.

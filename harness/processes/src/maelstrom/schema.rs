@@ -2,7 +2,7 @@
 
 use serde_json::Value as Json;
 
-use crate::cluster::shortened;
+use crate::output::shortened;
 use crate::workloads::WorkloadKind;
 
 /// Returns a warning about the first such field of a reply.

@@ -9,7 +9,7 @@ use shakedown_system::Local;
 
 use super::network::{Network, Peer};
 use super::node::Node;
-use crate::cluster::shortened;
+use crate::output::shortened;
 use crate::protocol::session::{Accept, NoReply, Transport};
 use crate::workloads::WorkloadKind;
 

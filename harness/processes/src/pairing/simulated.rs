@@ -6,6 +6,7 @@ use shakedown_engine::search::programs::{Candidate, Programs};
 use shakedown_workloads::Workload;
 
 use super::plans::{USUAL_FAILOVER_MS, stated_faults};
+use super::starts::Starts;
 use crate::definition::included::INCLUDED;
 use crate::definition::{Choice, Definition, Role};
 use crate::workloads::served::OWN;
@@ -18,15 +19,22 @@ pub fn draw(
     definition: &Definition,
     scenario: &Scenario,
     choices: &[Choice<'_>],
+    starts: &Starts<'_>,
     workload: &impl Workload,
 ) {
     if plan.workload == OWN {
         plan.ending.late_ms = definition.converge_ms.unwrap_or(LATE_MS);
     }
-    describe(definition, scenario, choices, &plan.nodes).draw(plan, scenario, workload);
+    describe(definition, scenario, choices, starts, &plan.nodes).draw(plan, scenario, workload);
 }
 
-fn describe(definition: &Definition, scenario: &Scenario, choices: &[Choice<'_>], nodes: &[String]) -> Programs {
+fn describe(
+    definition: &Definition,
+    scenario: &Scenario,
+    choices: &[Choice<'_>],
+    starts: &Starts<'_>,
+    nodes: &[String],
+) -> Programs {
     let members = |role: &Role| nodes[role.among(nodes.len())].to_vec();
     let candidate = |choice: &Choice<'_>| Candidate {
         kind: choice.kind,
@@ -45,7 +53,8 @@ fn describe(definition: &Definition, scenario: &Scenario, choices: &[Choice<'_>]
         has_failover: failover_ms > 0 && nodes.len() > 1,
         fault_ms: if is_included { None } else { definition.fault_ms },
         overlap: definition.overlaps(&scenario.mode),
-        timeout_ms: definition.client.timeout_ms,
+        timeout_ms: starts.timeout_ms().unwrap_or(definition.client.timeout_ms),
+        load: starts.load(),
         disk: DiskSpec { sync_keeps_name: definition.sync_keeps_name.unwrap_or(true) },
     }
 }

@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use serde::Deserialize;
 use serde_json::Value as Json;
-use shakedown_checkers::History;
+use shakedown_checkers::{History, Value};
 use shakedown_engine::plan::PlanError;
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::clients::{Attempt, ClientRun, Step, steps_of};
@@ -17,6 +17,7 @@ use shakedown_system::Local;
 use shakedown_workloads::{Invoke, Outcome, Workload};
 
 use crate::protocol::bodies::{self, Body};
+use crate::protocol::starts::{Start, Starting, TESTS, with_starts};
 
 /// Carries the requests of clients to the nodes.
 pub trait Transport {
@@ -29,6 +30,11 @@ pub trait Transport {
         request: &'a Json,
         accept: Accept<'a>,
     ) -> Local<'a, Result<(), NoReply>>;
+
+    /// Runs a command of the user's tests to its end.
+    fn run_test<'a>(&'a self, _client: u32, _start: &'a Start) -> Local<'a, Outcome<Value>> {
+        Box::pin(async { Outcome::Fail("only a system file has tests".to_owned()) })
+    }
 
     /// Waits while a fault pauses the client.
     fn unpaused(&self, _client: u32) -> Local<'_, ()> {
@@ -112,6 +118,11 @@ pub trait Served: Workload {
         self.clone()
     }
 
+    /// The workload for a plan in which these tests are repeated.
+    fn with_tests(self, _tests: &[String]) -> Self {
+        self
+    }
+
     /// The first mistake of a program that draws or judges for the workload.
     fn mistake(&self) -> Option<String> {
         None
@@ -164,7 +175,7 @@ pub trait Clients: Send + Sync {
 
 impl<W: Served> Clients for W {
     fn steps(&self, spec: &RunSpec) -> Result<Vec<Vec<Step>>, PlanError> {
-        steps_of::<W>(spec)
+        if self.name() == TESTS { steps_of::<W>(spec) } else { with_starts(spec, steps_of::<W>) }
     }
 
     fn draw(&self, seed: u64, client: u32, clients: u32, positions: Range<usize>) -> Vec<Json> {
@@ -185,8 +196,8 @@ impl<W: Served> Clients for W {
     }
 
     fn open(&self, session: Session) -> Box<dyn AnyClient> {
-        let caller = Caller { workload: self.clone(), session };
-        any_client(self.clone(), Box::new(move || caller.clone()))
+        let caller = Caller { workload: self.clone(), session: session.clone() };
+        Box::new(Starting::new(any_client(self.clone(), Box::new(move || caller.clone())), session))
     }
 
     fn begin_round(&self, nodes: &[String]) {

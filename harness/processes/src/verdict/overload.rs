@@ -11,6 +11,8 @@ use shakedown_engine::run::runner::Execution;
 use shakedown_results::{AnomalyRecord, Phases, RunRecord, VerdictWord};
 use shakedown_workloads::lost_commits::LOST_COMMIT;
 
+use crate::definition::test_commands::HANGING;
+use crate::protocol::starts::TESTS;
 use crate::verdict::Ran;
 use load::Overload;
 pub use load::{AssumedLoad, Demand, Load, Sample, Worker};
@@ -38,7 +40,8 @@ pub fn review(plan: &RunSpec, record: &mut RunRecord, ran: &Ran) -> Option<Strin
 
     let overload = load.during(0..healed);
     let Some(doubt) = ran.doubt.as_ref().or(record.undecided.as_ref()) else {
-        return Throughput::of(plan, execution).shortfall(overload);
+        // A plan has far more starts of tests than any run has time for.
+        return if plan.workload == TESTS { None } else { Throughput::of(plan, execution).shortfall(overload) };
     };
     match overload.or_else(|| load.during(healed..ended)) {
         Some(overload) => Some(format!("{doubt}; {overload}")),
@@ -109,6 +112,7 @@ impl Deadline {
             (_, "missing-echo" | "unavailable") => Some(Deadline::Request),
             (_, "garbage-read" | "aborted-read" | "future-read" | "unexpected-element" | "duplicated-element") => None,
             (_, LOST_COMMIT) => None,
+            _ if anomaly.starts_with(HANGING) => Some(Deadline::Ending),
             ("eventual" | "writes-kept" | "delivery" | "counting" | "recovers", _) => Some(Deadline::Ending),
             (_, "no-recovery" | "divergence" | "lost-message" | crate::workloads::served::WRONG_FINAL_STATE) => {
                 Some(Deadline::Ending)

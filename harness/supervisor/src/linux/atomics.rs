@@ -3,13 +3,13 @@
 //! Hand-written assembly keeps tables among its code, and a breakpoint in OpenSSL's changes SHA-512. So only the
 //! functions of the unwind tables are searched, and only those that show no sign of data.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use gimli::{BaseAddresses, CieOrFde, EhFrame, LittleEndian, UnwindSection};
 use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind};
 use object::read::elf::ElfFile64;
-use object::{Object, ObjectSection, SectionKind};
+use object::{Object, ObjectSection, ObjectSymbol, SectionKind, SymbolKind};
 
 type Elf<'a> = ElfFile64<'a>;
 
@@ -17,6 +17,8 @@ pub struct Atomic {
     /// In the file.
     pub offset: u64,
     pub code: Box<[u8]>,
+    /// Its function and its number there, such as `main.add#2`. Unlike the offset, it stays the same in most new builds.
+    pub name: Option<String>,
 }
 
 /// Returns `None` if the file does not list its functions.
@@ -45,7 +47,20 @@ pub fn find(file: &[u8]) -> Option<Vec<Atomic>> {
 
     // An address within a function is taken to read a table there.
     found.retain(|(function, _)| references.range(function.start..function.end).all(|at| *at == function.start));
+
+    let names = function_names(&elf);
+    for (function, atomics) in &mut found {
+        for (nth, atomic) in (1..).zip(atomics) {
+            atomic.name = names.get(&function.start).map(|name| format!("{name}#{nth}"));
+        }
+    }
     Some(found.into_iter().flat_map(|(_, atomics)| atomics).collect())
+}
+
+/// By their addresses. A stripped file has few.
+fn function_names<'a>(elf: &Elf<'a>) -> BTreeMap<u64, &'a str> {
+    let functions = elf.dynamic_symbols().chain(elf.symbols()).filter(|symbol| symbol.kind() == SymbolKind::Text);
+    functions.filter_map(|function| Some((function.address(), function.name().ok()?))).collect()
 }
 
 /// Returns `None` unless the bytes are whole instructions, and their jumps agree with that reading. Adds the addresses
@@ -67,7 +82,8 @@ fn decode(bytes: &[u8], address: u64, offset: u64, references: &mut BTreeSet<u64
             _ => references.extend(address_in(&instruction)),
         }
         if is_atomic(&instruction) {
-            atomics.push(Atomic { offset: offset + at as u64, code: bytes[at..at + instruction.len()].into() });
+            let code = bytes[at..at + instruction.len()].into();
+            atomics.push(Atomic { offset: offset + at as u64, code, name: None });
         }
     }
     targets.into_iter().all(|target| is_start.get(target) != Some(&false)).then_some(atomics)

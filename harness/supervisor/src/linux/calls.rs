@@ -6,6 +6,7 @@ pub mod arguments;
 pub mod blocking;
 pub mod clocks;
 pub mod disks;
+pub mod file_uses;
 pub mod files;
 pub mod futex;
 pub mod machine;
@@ -17,6 +18,7 @@ pub mod status;
 pub mod timers;
 pub mod transfer;
 
+use std::cell::RefCell;
 use std::os::fd::OwnedFd;
 use std::path::PathBuf;
 
@@ -86,9 +88,13 @@ pub struct Call {
     pub process: Tid,
     pub host: usize,
     pub clock: Clock,
+    /// The [position](crate::Supervisor::position) of its entry.
+    pub position: u64,
     pub number: i64,
     pub arguments: [u64; 6],
     pub progress: Progress,
+    /// The descriptor of a read or a write, if it was needed before its handler ran. A waiting call must not keep it open.
+    pub descriptor: RefCell<Option<Descriptor>>,
     registers: Registers,
     /// The number and arguments that the kernel gets instead.
     replacement: Option<(i64, [u64; 6])>,
@@ -96,7 +102,7 @@ pub struct Call {
 }
 
 impl Call {
-    pub fn new(thread: Tid, state: &Thread, clock: Clock) -> Result<Call, Errno> {
+    pub fn new(thread: Tid, state: &Thread, clock: Clock, position: u64) -> Result<Call, Errno> {
         let registers = thread.registers()?;
 
         Ok(Call {
@@ -104,9 +110,11 @@ impl Call {
             process: state.process,
             host: state.host,
             clock,
+            position,
             number: registers.orig_rax as i64,
             arguments: [registers.rdi, registers.rsi, registers.rdx, registers.r10, registers.r8, registers.r9],
             progress: state.progress,
+            descriptor: RefCell::new(None),
             registers,
             replacement: None,
             kernel_result: None,
@@ -129,6 +137,16 @@ impl Call {
             address => self.thread.read_path(address)?,
         };
         Ok(self.thread.resolve(self.int(position), &path))
+    }
+
+    /// True for a read or a write that any descriptor allows.
+    pub fn is_transfer(&self) -> bool {
+        use libc::*;
+
+        matches!(
+            self.number,
+            SYS_read | SYS_readv | SYS_pread64 | SYS_preadv | SYS_write | SYS_writev | SYS_pwrite64 | SYS_pwritev
+        )
     }
 
     pub fn is_first_attempt(&self) -> bool {
@@ -206,6 +224,10 @@ impl Descriptor {
 
 impl Tracer {
     pub fn descriptor(&self, call: &Call, number: i32) -> Result<Descriptor, Errno> {
+        if let Some(known) = call.descriptor.borrow_mut().take_if(|known| known.number == number) {
+            return Ok(known);
+        }
+
         let file = self.processes[&call.process].duplicate(number)?;
         Ok(Descriptor { number, status: rustix::fs::fstat(&file)?, file })
     }

@@ -2,6 +2,7 @@
 
 mod connection;
 mod sockets;
+mod stopped_host;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -19,6 +20,7 @@ use crate::files::{FileChange, Intent, Layer, Listed};
 use crate::{Boot, Clocks, Command, Error, Event, Journal, Machines, ProgramId, Setup, Turn, World};
 use connection::Connection;
 use sockets::Sockets;
+pub use stopped_host::StoppedHost;
 
 /// Why programs can't be simulated on this machine, and what to allow. The first call starts a supervisor as a trial.
 pub fn obstacle() -> Option<&'static str> {
@@ -43,6 +45,7 @@ pub struct Supervisor {
     programs: u32,
     statuses: BTreeMap<ProgramId, ExitStatus>,
     steps: u64,
+    position: u64,
 }
 
 impl Supervisor {
@@ -65,6 +68,7 @@ impl Supervisor {
             programs: 0,
             statuses: BTreeMap::new(),
             steps: 0,
+            position: 0,
         })
     }
 
@@ -228,8 +232,21 @@ impl Supervisor {
                     changes.into_iter().for_each(|change| world.mirror(change));
                     self.connection.exchange(&world.sync(call))?
                 }
-                Report::Turn { notices, gaps, changes, next, closed, woken_hosts, switches, steps } => {
+                Report::Turn {
+                    notices,
+                    gaps,
+                    changes,
+                    next,
+                    closed,
+                    woken_hosts,
+                    switches,
+                    files,
+                    steps,
+                    position,
+                } => {
                     self.steps = steps;
+                    self.position = position;
+                    files.into_iter().for_each(|note| world.note_file(note));
                     switches.into_iter().for_each(|note| world.note_switch(note));
                     gaps.into_iter().for_each(|gap| world.note_gap(gap));
                     changes.into_iter().for_each(|change| world.mirror(change));
@@ -249,6 +266,21 @@ impl Supervisor {
     #[doc(hidden)]
     pub fn steps(&self) -> u64 {
         self.steps
+    }
+
+    /// Names an instant of the run. It grows with each step, and with each write to a log.
+    #[doc(hidden)]
+    pub fn position(&self) -> u64 {
+        self.position
+    }
+
+    /// Stops the processes of a host for good, so that a debugger can attach to them. No turn may follow.
+    #[doc(hidden)]
+    pub fn release(&mut self, host: usize) -> Result<StoppedHost, Error> {
+        let Report::Released(processes) = self.ask(Order::Release(host))? else {
+            return Err(Error::Failed("the stopped processes were not sent".to_owned()));
+        };
+        StoppedHost::open(self.connection.process(), processes).context("opening the namespaces of a host")
     }
 
     fn keep_statuses(&mut self, notices: &[Notice]) {

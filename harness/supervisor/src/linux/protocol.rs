@@ -18,7 +18,9 @@ use serde::{Deserialize, Serialize};
 
 use super::sys::descriptors;
 use crate::files::{FileChange, Layer, Listed, SyncCall, bytes};
-use crate::{Boot, Clocks, Command, Error, Gap, Journal, Machines, ProgramId, Setup, Stream, SwitchNote};
+use crate::{
+    Boot, Clocks, Command, Error, FileNote, Gap, Journal, Machines, ProgramId, Released, Setup, Stream, SwitchNote,
+};
 
 /// The first argument of a supervisor process.
 pub const MARKER: &str = "--shakedown-supervisor";
@@ -60,6 +62,7 @@ pub enum Order {
     TakeSharedChanges(usize),
     Keep(String),
     Run { host: usize, clocks: Clocks, changes: Vec<(SocketId, Readiness)>, watches_files: bool },
+    Release(usize),
     TakeJournal,
 }
 
@@ -72,6 +75,7 @@ pub enum Report {
     Layer(Layer),
     Changes(Vec<FileChange>),
     Paths(Vec<PathBuf>),
+    Released(Vec<Released>),
     Turn {
         notices: Vec<Notice>,
         gaps: Vec<Gap>,
@@ -80,7 +84,9 @@ pub enum Report {
         closed: Vec<SocketId>,
         woken_hosts: Vec<usize>,
         switches: Vec<SwitchNote>,
+        files: Vec<FileNote>,
         steps: u64,
+        position: u64,
     },
     Socket {
         closed: Vec<SocketId>,

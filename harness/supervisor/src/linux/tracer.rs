@@ -9,8 +9,10 @@ pub mod host;
 mod instructions;
 mod lifecycle;
 pub mod memory;
+mod preemptions;
 pub mod procfs;
 mod programs;
+mod release;
 mod scheduler;
 mod spins;
 mod stops;
@@ -33,7 +35,7 @@ use super::protocol::{Channel, MARKER, Order, Report, Start};
 use super::sandbox::views::Views;
 use super::sys::tracee::{self, Tid};
 use super::{Context, Privileged, sandbox, sys, table, trees};
-use crate::{Boot, Error, Journal, ProgramId};
+use crate::{Boot, Error, FileNote, Journal, Machines, ProgramId, SwitchNote};
 use host::Host;
 use instructions::Cpu;
 use programs::Program;
@@ -61,6 +63,15 @@ pub struct Tracer {
     switcher: Option<Switcher>,
     /// See [`Supervisor::steps`](crate::Supervisor::steps).
     steps: u64,
+    /// The writes to logs, which are no steps.
+    log_writes: u64,
+    /// See [`Machines`] for these three.
+    is_steady: bool,
+    notes_files: bool,
+    stop_at: Option<u64>,
+    /// The notes of the current turn.
+    switch_notes: Vec<SwitchNote>,
+    file_notes: Vec<FileNote>,
     programs: BTreeMap<ProgramId, Program>,
     /// New threads whose first stop came before their creator reported them.
     early_children: BTreeSet<Tid>,
@@ -96,7 +107,7 @@ fn serve() -> io::Result<()> {
 impl Tracer {
     fn new(start: Start) -> Result<Tracer, Error> {
         let setup = &start.setup.clone();
-        let takes_partial_writes = start.machines.takes_partial_writes;
+        let Machines { takes_partial_writes, is_steady, notes_files, stop_at, .. } = start.machines;
         let switcher = start.machines.switches.clone().map(Switcher::new);
         let views = sandbox::enter(start)?;
 
@@ -128,6 +139,12 @@ impl Tracer {
             filter: table::filter(switcher.is_some()),
             switcher,
             steps: 0,
+            log_writes: 0,
+            is_steady,
+            notes_files,
+            stop_at,
+            switch_notes: Vec::new(),
+            file_notes: Vec::new(),
         };
 
         for host in 0..tracer.hosts.len() {
@@ -194,9 +211,19 @@ impl Tracer {
                 self.inodes.note_first_date(clocks.date);
                 return self.run_turn(host, clocks);
             }
+            Order::Release(host) => return self.release(host).map(Report::Released).context("releasing a host"),
             Order::TakeJournal => return Ok(Report::Journal(std::mem::take(&mut self.journal))),
         }
         Ok(Report::Done)
+    }
+
+    /// See [`Supervisor::position`](crate::Supervisor::position).
+    fn position(&self) -> u64 {
+        self.steps + self.log_writes
+    }
+
+    fn is_at_stop(&self) -> bool {
+        self.stop_at.is_some_and(|position| self.position() >= position)
     }
 
     pub fn thread(&mut self, thread: Tid) -> &mut Thread {
@@ -225,7 +252,7 @@ impl Tracer {
 fn host_of_paths(order: &Order) -> Option<usize> {
     match *order {
         Order::Spawn { host, .. } | Order::Run { host, .. } | Order::WriteBack(host) => Some(host),
-        Order::TakeSharedChanges(host) => Some(host),
+        Order::TakeSharedChanges(host) | Order::Release(host) => Some(host),
         Order::WriteFile(..) | Order::EmptyDirectory(_) | Order::Scan(_) | Order::Restore(..) => Some(0),
         _ => None,
     }

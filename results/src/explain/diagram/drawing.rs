@@ -10,7 +10,7 @@ use shakedown_checkers::sorting::SharedSort;
 
 use super::statements::{self, Table};
 use super::view::View;
-use super::{Arrow, Condition, Delivery, Kind, Lane, Row};
+use super::{Arrow, Condition, Delivery, Kind, Lane, Listing, Row};
 use crate::text::{seconds, visible};
 use columns::{Columns, Heading};
 use label::Label;
@@ -32,6 +32,7 @@ struct Figure {
     legend: Vec<&'static str>,
     table: Table,
     is_ordered: bool,
+    listings: Vec<Listing>,
 }
 
 struct Picture {
@@ -76,6 +77,7 @@ pub fn html(short: &View<'_>, long: Option<&View<'_>>) -> String {
         legend: legend(short),
         table,
         is_ordered: short.diagram.is_ordered,
+        listings: short.diagram.listings.clone(),
     };
     figure.render().expect("writing to memory does not fail")
 }

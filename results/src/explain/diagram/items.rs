@@ -12,7 +12,7 @@ use crate::explain::events::is_bookkeeping;
 use crate::explain::witness::Proof;
 use crate::record::FaultRecord;
 use crate::record::trace::TraceLine;
-use crate::record::traffic::{COMMITTED, DiskSync, FileChange, Instant, Message, Origin};
+use crate::record::traffic::{COMMITTED, DiskSync, FileChange, Instant, Message, Origin, POSITION, THREAD_PREEMPTED};
 
 /// Events that get no row. The completion names the node that answered, and a response shows a commit.
 const HIDDEN: [&str; 2] = ["answered", COMMITTED];
@@ -184,7 +184,9 @@ pub fn collect<'a>(scene: &'a Scene<'a>, values: &Values) -> Vec<Item<'a>> {
 
     for fault in &scene.record.applied_faults {
         let Some(at) = fault.began else { continue };
-        let instant = Instant { at, order: origins.of_fault(fault).map_or(0, |origin| origin.order) };
+        // Simulated programs meet a fault at the end of its millisecond.
+        let usual = if scene.record.environment().is_some() { u64::MAX } else { 0 };
+        let instant = Instant { at, order: origins.of_fault(fault).map_or(usual, |origin| origin.order) };
         let nodes = fault.targets.iter().filter(|target| scene.record.nodes.contains(target));
         items.push(Item::new(
             Source::Fault(fault),
@@ -251,13 +253,30 @@ fn of_lines<'a>(
         let origin = origin_of(line);
         // Without an origin, a line keeps its place after the one before it.
         let usual = if previous.at == line.time { previous.order } else { 0 };
-        previous = Instant { at: line.time, order: origin.map_or(usual, |origin| origin.order) };
+        previous =
+            Instant { at: line.time, order: origin.map(|origin| origin.order).or(position_of(line)).unwrap_or(usual) };
 
         let operation = line.number("operation");
-        let item = Item::new(source(line), previous, vec![on(scene.actor(&line.node, operation))], operation);
+        let item = Item::new(
+            source(line),
+            time_of_print(scene, line).unwrap_or(previous),
+            vec![on(scene.actor(&line.node, operation))],
+            operation,
+        );
         Item { code: origin.and_then(|origin| origin.source.as_deref()), ..item }
     });
     items.collect()
+}
+
+/// The output of a simulated program is read in the millisecond after it was printed.
+fn time_of_print(scene: &Scene<'_>, line: &TraceLine) -> Option<Instant> {
+    let is_print = line.event == "log" && scene.record.environment().is_some();
+    is_print.then(|| Instant { at: line.time.saturating_sub(1_000_000), order: u64::MAX - 1 })
+}
+
+/// See [`POSITION`].
+pub fn position_of(line: &TraceLine) -> Option<u64> {
+    if line.event == THREAD_PREEMPTED { line.number(POSITION) } else { None }
 }
 
 fn of_disks<'a>(scene: &Scene<'a>) -> impl Iterator<Item = Item<'a>> {

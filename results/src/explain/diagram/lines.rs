@@ -11,24 +11,72 @@ use super::{Diagram, Kind, Row};
 use crate::text::seconds;
 
 const LINES: usize = 12;
+const MOST_ESSENTIAL: usize = 48;
 const WIDTH: usize = 78;
 /// The most columns for the sender and the receivers.
 const ROUTE: usize = 22;
+/// The most lines for an essential row, and for a line of a listing.
+const WRAPPED: usize = 4;
+const QUOTED: &str = "  | ";
 
 pub fn lines(diagram: &Diagram) -> Vec<String> {
-    let all = View::of(diagram, LINES);
-    let view = if all.left_out().is_some() { View::of(diagram, LINES - 1) } else { all };
+    let view = match diagram.essential {
+        Some(essential) => View::of(diagram, essential.clamp(LINES, MOST_ESSENTIAL)),
+        None if View::of(diagram, LINES).left_out().is_some() => View::of(diagram, LINES - 1),
+        None => View::of(diagram, LINES),
+    };
+
+    let mut lines = rows(&view);
+    lines.extend(view.left_out().map(|left_out| fitted(&format!("not shown: {left_out}"), WIDTH)));
+    for listing in &diagram.listings {
+        lines.push(String::new());
+        lines.extend(wrapped("", &format!("{}:", listing.heading())));
+
+        let chosen = listing.marked_lines().into_iter().filter(|(_, is_chosen)| *is_chosen);
+        lines.extend(chosen.flat_map(|(line, _)| wrapped(QUOTED, &line)));
+    }
+    lines
+}
+
+fn rows(view: &View<'_>) -> Vec<String> {
     let widest = |text: fn(&Row) -> String| view.rows.iter().map(|row| columns(&text(row))).max().unwrap_or_default();
-    let (time_width, route_width) = (widest(|row| seconds(row.at)), widest(Row::route).min(ROUTE));
-    let line = |row: &&Row| {
+    let time_width = widest(|row| seconds(row.at));
+    let route_width = widest(Row::route).min(ROUTE);
+
+    let mut lines = Vec::new();
+    for row in &view.rows {
         let route = fitted(&row.route(), route_width);
         let padding = " ".repeat(route_width - columns(&route));
         let start = format!("{:>time_width$} s  {route}{padding}  ", seconds(row.at));
-        let label = label(diagram, row, WIDTH.saturating_sub(columns(&start)));
-        fitted((start + &label).trim_end(), WIDTH)
-    };
-    let left_out = view.left_out().map(|left_out| fitted(&format!("not shown: {left_out}"), WIDTH));
-    view.rows.iter().map(line).chain(left_out).collect()
+        let room = WIDTH.saturating_sub(columns(&start));
+
+        if view.diagram.essential.is_some() {
+            lines.extend(wrapped(&start, &label(view.diagram, row, WRAPPED * room * 5 / 6)));
+        } else {
+            lines.push(fitted((start + &label(view.diagram, row, room)).trim_end(), WIDTH));
+        }
+    }
+    lines
+}
+
+/// Breaks a text between its words, or else within one. Further lines begin below its first letter.
+fn wrapped(start: &str, text: &str) -> Vec<String> {
+    let room = WIDTH.saturating_sub(columns(start));
+    let mut start = fitted(start, WIDTH);
+    let mut rest = text.trim_end();
+
+    let mut lines = Vec::new();
+    while lines.len() + 1 < WRAPPED && columns(rest) > room {
+        let ends = rest.char_indices().map(|(at, _)| at);
+        let end = ends.take_while(|at| columns(&rest[..*at]) <= room).last().unwrap_or(0);
+        let (line, next) = rest.split_at(rest[..end].rfind(' ').filter(|space| *space > end / 3).unwrap_or(end));
+
+        lines.push(format!("{start}{line}"));
+        start = if start == QUOTED { start } else { " ".repeat(columns(&start)) };
+        rest = next.trim_start();
+    }
+    lines.push(format!("{start}{}", fitted(rest, room)).trim_end().to_owned());
+    lines
 }
 
 fn label(diagram: &Diagram, row: &Row, width: usize) -> String {

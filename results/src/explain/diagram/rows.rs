@@ -145,7 +145,10 @@ fn content(scene: &Scene<'_>, item: &Item<'_>, transactions: &[Transaction<'_>])
             ..of_operation(proof, completion_words(proof), response)
         },
         Source::Failure => {
-            let mut title = text::anomaly_words(&scene.anomaly.name);
+            let mut title = match &*scene.anomaly.name {
+                "failure" => "exit".to_owned(),
+                name => text::anomaly_words(name),
+            };
             if item.at.max(scene.anomaly.at.unwrap_or(0)) >= scene.record.phases.ended {
                 title += " (judged at the end)";
             }

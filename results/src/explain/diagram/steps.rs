@@ -1,14 +1,14 @@
 //! All steps of a run, for the list of the page and for stepping through the states of the nodes. `steps.js` reads them.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use shakedown_checkers::sorting::SharedSort;
 
 use super::exchanges::{reading, sending};
-use super::items::{Item, Source};
-use super::scene::Scene;
+use super::items::{Item, Source, position_of};
+use super::scene::{Actor, CLIENTS, Scene};
 use super::{Kind, rows};
 use crate::explain::transactions::{ShortNames, Transaction, transactions};
-use crate::packed::packed;
+use crate::packed::{packed, unpacked};
 use crate::record::trace::MessageLine;
 use crate::record::traffic::{Instant, Message, Origin, Subject};
 use crate::text::{counted, seconds, visible};
@@ -37,6 +37,25 @@ struct Step {
     whole: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     source: String,
+    /// Only simulated programs can be stopped.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    place: Option<PlaceOfStep>,
+}
+
+/// The place at which a replay of programs stops for a step.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct PlaceOfStep {
+    pub at: u64,
+    /// Names the very system call, if that is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub position: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node: Option<String>,
+}
+
+pub(super) fn place(steps: &str, number: usize) -> Option<PlaceOfStep> {
+    let all: serde_json::Value = serde_json::from_str(&unpacked(steps)?).ok()?;
+    PlaceOfStep::deserialize(&all["steps"][number]["place"]).ok()
 }
 
 impl Steps {
@@ -78,7 +97,8 @@ pub(super) fn of(scene: &Scene<'_>, items: &[Item<'_>]) -> (String, Vec<Option<u
         let step = words(scene, items, &transactions, *part);
         let [route, text, whole, source] = [&step.route, &step.text, &step.whole, &step.source].map(|text| shown(text));
         let whole = if text.contains(&whole) { String::new() } else { whole };
-        steps.steps.push(Step { at: instant.at, route, text, whole, source, ..step });
+        let place = scene.record.environment().map(|_| place_of(items, instant.at, *part));
+        steps.steps.push(Step { at: instant.at, route, text, whole, source, place, ..step });
     }
 
     for change in &scene.traffic.states {
@@ -93,6 +113,30 @@ pub(super) fn of(scene: &Scene<'_>, items: &[Item<'_>]) -> (String, Vec<Option<u
         }
     }
     (steps.packed(), positions)
+}
+
+fn place_of(items: &[Item<'_>], mut at: u64, part: Part<'_>) -> PlaceOfStep {
+    let mut position = None;
+    let hosts = match part {
+        Part::Item(item) => {
+            position = match items[item].source {
+                Source::File(change) if !change.is_loss && change.order > 0 => Some(change.order),
+                Source::Event(line) => position_of(line),
+                _ => None,
+            };
+            if items[item].kind() == Kind::Fault {
+                // It strikes at the end of its millisecond.
+                at += 1_000_000;
+            }
+            let places = items[item].places.iter();
+            places.flat_map(|place| [Some(place.actor), place.receiver.map(|(to, _)| to)]).flatten().collect()
+        }
+        Part::Sending(_, message) => vec![Actor::Machine(&message.from), Actor::Machine(&message.to)],
+        Part::Reading(_, message) => vec![Actor::Machine(&message.to), Actor::Machine(&message.from)],
+        Part::SyncStart(node) => vec![Actor::Machine(node)],
+        Part::Await(..) => vec![Actor::Machine(CLIENTS)],
+    };
+    PlaceOfStep { at, position, node: hosts.into_iter().find(|host| !host.is_client()).map(Actor::name) }
 }
 
 /// A change belongs to the step before it, if its node took that step just now. Otherwise a timer has caused it, and it
@@ -172,6 +216,7 @@ fn words(scene: &Scene<'_>, items: &[Item<'_>], transactions: &[Transaction<'_>]
                 text: text.trim().to_owned(),
                 whole: row.whole,
                 source: row.source,
+                place: None,
             }
         }
         Part::Sending(_, message) => {

@@ -59,8 +59,9 @@ fn words(LoggedChange { action, subject, length, bytes, is_loss, .. }: &LoggedCh
     }
 }
 
-/// A file may be written in pieces that no parser understands, so any hint of a credential hides the whole piece.
-fn excerpt(file: &str, bytes: &[u8]) -> String {
+/// Continues a sentence with some bytes of a file. No parser may understand such a piece, so any hint of a credential
+/// hides all of it.
+pub fn excerpt(file: &str, bytes: &[u8]) -> String {
     match label::text(bytes) {
         Some(text) if !text.trim().is_empty() && ![file, text].into_iter().any(label::may_have_credential) => {
             format!(": {}", plain::whole(bytes))

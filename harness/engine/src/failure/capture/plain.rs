@@ -13,8 +13,9 @@ use super::{json, label};
 const PREFIXES: [usize; 3] = [4, 8, 2];
 /// The number of printable bytes in a row that count as a word within binary data.
 const SHORTEST_WORD: usize = 3;
-/// The number of bytes that are shown of binary data without words.
-const SHOWN_BYTES: usize = 12;
+/// The parts of binary data that are shown.
+const SHOWN_WORDS: usize = 12;
+const SHOWN_BYTES: usize = 32;
 
 /// The label of a whole message.
 pub fn label(bytes: &[u8]) -> Label {
@@ -41,17 +42,24 @@ pub fn whole(bytes: &[u8]) -> String {
     json::whole(bytes).unwrap_or_else(|| excerpt(bytes))
 }
 
-/// The size, with the first words or else the first bytes.
+/// The size, with the first words. Only the whole content has the first bytes.
 fn binary(bytes: &[u8]) -> Label {
+    let size = label::size(bytes.len());
     let words =
         bytes.split(|byte| !byte.is_ascii_graphic() && *byte != b' ').filter(|word| word.len() >= SHORTEST_WORD);
-    let mut shown: Vec<String> = words.take(SHOWN_BYTES).map(label::value).collect();
-    if shown.is_empty() {
-        shown.extend(bytes.iter().take(SHOWN_BYTES).map(|byte| format!("{byte:02x}")));
-        shown.extend((bytes.len() > SHOWN_BYTES).then(|| "…".to_owned()));
+    let words: Vec<String> = words.take(SHOWN_WORDS).map(label::value).collect();
+    if !words.is_empty() && !looks_random(bytes) {
+        return label::new(&size.kind, &format!("{}: {}", size.detail, words.join(" ")));
     }
-    let size = label::size(bytes.len());
-    if shown.is_empty() { size } else { label::new(&size.kind, &format!("{}: {}", size.detail, shown.join(" "))) }
+
+    let mut start = Vec::from_iter(bytes.iter().take(SHOWN_BYTES).map(|byte| format!("{byte:02x}")));
+    start.extend((bytes.len() > SHOWN_BYTES).then(|| "…".to_owned()));
+    Label { whole: start.join(" "), ..size }
+}
+
+/// Half of the bytes of compressed or encrypted data are beyond ASCII. Any words among them are there by chance.
+fn looks_random(bytes: &[u8]) -> bool {
+    3 * bytes.iter().filter(|byte| !byte.is_ascii()).count() > bytes.len()
 }
 
 /// The messages of a stream from an offset on. Without a known framing, the data of one step is one message.

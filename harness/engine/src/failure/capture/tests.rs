@@ -161,7 +161,7 @@ fn other_data_shows_its_first_printable_bytes() {
     assert_eq!(labels(&[(Client, b"set 1"), (Client, b" 5\n"), (Server, b"17\n")]), ["set|1 5", "text|17"]);
     assert_eq!(
         labels(&[(Client, b"\xff\x1b[2Jseat\x01"), (Server, b"\x01\xfe")]),
-        ["data|10 bytes: [2Jseat", "data|2 bytes: 01 fe"]
+        ["data|10 bytes: [2Jseat", "data|2 bytes"]
     );
 }
 

@@ -70,12 +70,11 @@ impl Search<'_> {
 
     /// The milliseconds of each planned operation until its answer, by its index.
     fn spans_of_operations(&self) -> BTreeMap<u64, Range<u64>> {
-        let begins: BTreeMap<u64, u64> =
-            invocations(&self.best).concat().iter().map(|one| (one.index, one.at_ms)).collect();
-        let mut spans = BTreeMap::new();
+        let planned = invocations(&self.best).concat();
+        let mut spans = BTreeMap::from_iter(planned.iter().map(|one| (one.index, one.at_ms..one.at_ms)));
         for operation in self.best.execution.history.operations() {
-            if let Some(&at_ms) = begins.get(&operation.index()) {
-                spans.insert(operation.index(), at_ms..operation.completed_at().map_or(at_ms, |at| at / MILLISECOND));
+            if let (Some(span), Some(at)) = (spans.get_mut(&operation.index()), operation.completed_at()) {
+                span.end = at / MILLISECOND;
             }
         }
         spans
@@ -133,6 +132,13 @@ impl Search<'_> {
             Excerpt { operations: self.proof(), faults: BTreeSet::new() },
             Excerpt { operations: self.proof(), ..self.excerpt(&span) },
         ];
+        if let Some((_, last)) = faults.iter().rfind(|(_, fault)| fault.start <= span.end)
+            && self.proof().is_empty()
+        {
+            // The load ends with the round in which a system gets stuck, and the attempts after that add nothing.
+            let starts = faults.iter().rev().map(|(_, fault)| fault.start).filter(|start| *start <= last.start);
+            excerpts.extend(starts.step_by(2).take(2).map(|start| self.excerpt(&(start..last.end))));
+        }
         for count in NEIGHBOURS {
             let before = faults.iter().rev().map(|(_, fault)| fault.start).filter(|at_ms| *at_ms < span.start);
             let after = faults.iter().map(|(_, fault)| fault.end).filter(|at_ms| *at_ms > span.end);

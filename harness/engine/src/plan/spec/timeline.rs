@@ -49,6 +49,8 @@ pub enum Until {
     Read,
     /// The same for a successful write.
     Write,
+    /// All nodes are ready.
+    Ready,
     /// A node is known to lead.
     Leader,
     /// Another node leads than before the last fault.
@@ -63,6 +65,9 @@ pub enum Until {
     Call { node: String, percent: u8 },
     /// The same for the `nth` call of any other kind, as in an election or a compaction.
     RareCall { node: String, nth: u32 },
+    /// The same for any call, unless the clients run out of work first. `percent` chooses among as many as the node has
+    /// made in the last [`Until::Write`]. With `of_files`, only changes of files count, if it has made any.
+    Share { node: String, percent: u8, of_files: bool },
     /// The same for a change of files while the node starts. `percent` chooses among as many as its last start made.
     Recovery { node: String, percent: u8 },
 }
@@ -71,7 +76,10 @@ impl Until {
     /// The node whose call it waits for.
     pub(crate) fn node(&self) -> Option<&String> {
         match self {
-            Until::Call { node, .. } | Until::RareCall { node, .. } | Until::Recovery { node, .. } => Some(node),
+            Until::Call { node, .. }
+            | Until::RareCall { node, .. }
+            | Until::Share { node, .. }
+            | Until::Recovery { node, .. } => Some(node),
             _ => None,
         }
     }
@@ -90,6 +98,7 @@ impl Timeline {
                 }
                 Until::RareCall { nth: 0, .. }
                 | Until::Call { percent: 100.., .. }
+                | Until::Share { percent: 100.., .. }
                 | Until::Recovery { percent: 100.., .. } => {
                     "expected an `nth` from 1, or a `percent` below 100".to_owned()
                 }

@@ -44,6 +44,10 @@ impl Agenda {
         self.0.take();
     }
 
+    pub fn has_open_operation(&self) -> bool {
+        self.0.borrow().values().any(|lane| lane.open_ms.is_some())
+    }
+
     /// Starts the steps that are due. Returns the planned time of the first one that has not ended.
     pub fn dispatch(&self, time: PlannedTime) -> Option<u64> {
         let mut lanes = self.0.borrow_mut();

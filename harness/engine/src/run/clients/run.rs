@@ -144,6 +144,12 @@ impl ClientRun {
     pub async fn perform(&mut self, planned: &Planned, at: Option<&str>) -> bool {
         let Seat { shared, host, .. } = &*self.seat;
         let Invocation { function, key, value } = self.system_client.resolve(planned);
+        if self.system_client.is_aside(planned) {
+            shared.note(function.to_owned(), &value.to_string());
+            self.was_answered = true;
+            return matches!(self.system_client.invoke(at).await, Outcome::Ok(_));
+        }
+
         let process = Process::Client(self.process);
         let index = shared.push(process.clone(), EventType::Invoke, function, key.clone(), value.clone(), None);
 

@@ -8,6 +8,8 @@ use crate::simulation::network::boundaries::Boundary;
 
 /// The guess for the changes of files in a start, until one has been counted.
 const USUAL_START: u32 = 16;
+/// The guess for the calls of a node during a command, until those have been counted.
+const USUAL_COMMAND: u64 = 24;
 /// In a protocol that seems to have more kinds, most never occur again.
 const MOST_KINDS: usize = 32;
 
@@ -23,18 +25,36 @@ struct OfNode {
     usual: Vec<Call>,
     /// The calls of other kinds in the open window.
     rare: u32,
+    /// All calls in the open window, and in the last [`Until::Write`].
+    in_window: Count,
+    in_service: Count,
     /// The changes of files so far, while the node starts.
     starting: Option<u32>,
     /// Their number in its last whole start.
     whole_start: Option<u32>,
 }
 
+#[derive(Clone, Copy, Default)]
+struct Count {
+    all: u64,
+    changes: u64,
+}
+
+impl Count {
+    fn add(&mut self, is_change: bool) {
+        self.all += 1;
+        self.changes += u64::from(is_change);
+    }
+}
+
 impl Calls {
     pub fn open_window(&mut self, until: &Until) {
         for node in self.0.values_mut() {
             node.rare = 0;
+            node.in_window = Count::default();
             if *until == Until::Write {
                 node.usual.clear();
+                node.in_service = Count::default();
             }
         }
     }
@@ -58,6 +78,11 @@ impl Calls {
         let is_change = call.0 == Boundary::Disk;
         node.starting = node.starting.map(|changes| changes + u32::from(is_change));
 
+        node.in_window.add(is_change);
+        if until == Some(&Until::Write) {
+            node.in_service.add(is_change);
+        }
+
         let is_usual = node.usual.contains(&call);
         match until {
             Some(Until::Write | Until::Answers) if !is_usual && node.usual.len() < MOST_KINDS => {
@@ -70,6 +95,14 @@ impl Calls {
             Some(Until::RareCall { nth, .. }) => {
                 node.rare += u32::from(!is_usual);
                 node.rare >= *nth
+            }
+            Some(Until::Share { percent, of_files, .. }) => {
+                let (so_far, expected) = match node.in_service {
+                    Count { all: 0, .. } => (node.in_window.all, USUAL_COMMAND),
+                    Count { changes: changes @ 1.., .. } if *of_files => (node.in_window.changes, changes),
+                    Count { all, .. } => (node.in_window.all, all),
+                };
+                so_far > expected * u64::from(*percent) / 100
             }
             Some(Until::Recovery { percent, .. }) => {
                 let earlier = node.whole_start.unwrap_or(USUAL_START) * u32::from(*percent) / 100;

@@ -19,8 +19,10 @@ pub struct Progress {
     /// The cost of the simulation since the load began.
     pub steps: u64,
     pub are_nodes_ready: bool,
-    /// True once a server has exited, and nothing starts it again.
-    pub has_exited: bool,
+    /// True if further faults would test nothing, as after the exit of a server that nothing starts again.
+    pub is_over: bool,
+    /// True while any operation is open, also one from before the window.
+    pub is_busy: bool,
     /// The planned time of the first operation that has not ended.
     pub unanswered_ms: Option<u64>,
 }
@@ -130,7 +132,7 @@ impl Windows {
 
         let is_spent = self.rounds >= LEAST_ROUNDS && self.timeline.budget.is_some_and(|all| self.progress.steps > all);
         self.waited.missed_leader |= !is_met && matches!(until, Until::Leader | Until::Failover);
-        self.waited.missed_service |= !is_met && matches!(until, Until::Read | Until::Write);
+        self.waited.missed_service |= !is_met && matches!(until, Until::Ready | Until::Read | Until::Write);
 
         // A further fault could revive a system that is stuck, and hide that from the ending.
         if self.waited.missed_service || is_spent && *until == Until::Write { self.stop_ms } else { to_ms }
@@ -167,6 +169,10 @@ impl Nemesis {
 
     pub fn has_active_fault(&self) -> bool {
         self.faults.iter().any(ActiveFault::is_active)
+    }
+
+    pub fn has_begun_fault(&self) -> bool {
+        self.faults.iter().any(|fault| fault.began.is_some())
     }
 
     fn leader(&self) -> Option<Host> {
@@ -233,7 +239,7 @@ impl Nemesis {
 
         if let Some(open) = &windows.open {
             let is_met = self.is_met(&windows, open);
-            if windows.progress.has_exited {
+            if windows.progress.is_over {
                 let to_ms = windows.stop_ms.max(now_ms);
                 self.skip_to(&mut windows, to_ms);
             } else if is_met || now_ms >= windows.timeline.windows[windows.next].to_ms {
@@ -254,6 +260,7 @@ impl Nemesis {
             Until::Answers => !progress.has_work_before(*to_ms),
             // A workload may have no reads.
             Until::Read | Until::Write => (open.has_come || !open.had_work) && progress.are_nodes_ready,
+            Until::Ready => progress.are_nodes_ready,
             Until::Leader | Until::Failover if windows.waited.missed_leader => true,
             Until::Leader => self.leader().is_some(),
             Until::Failover => {
@@ -262,6 +269,7 @@ impl Nemesis {
             Until::Exit => self.in_grace.is_empty(),
             Until::Steps(most) => steps >= *most || !self.has_active_fault(),
             Until::Call { .. } | Until::RareCall { .. } => open.has_come,
+            Until::Share { .. } => open.has_come || !progress.is_busy && !progress.has_work_before(*to_ms),
             Until::Recovery { node, .. } => {
                 let is_halted = |host| self.faults.iter().any(|fault| fault.is_active() && fault.halts(host));
                 let hosts = self.cluster.hosts(std::slice::from_ref(node));

@@ -50,6 +50,8 @@ pub struct ProgramHosts {
     pub disks: Vec<Arc<SimulatedDisk>>,
     watches: RefCell<Vec<Watch>>,
     strikes: RefCell<Vec<Strike>>,
+    /// True once a client has sent anything to a node.
+    pub have_clients_sent: bool,
     /// The number of messages that the nemesis knows.
     observed: usize,
     /// The milliseconds since the hosts started.
@@ -94,6 +96,7 @@ impl ProgramHosts {
             disks: hosts::disks(spec, &names[..nodes]),
             watches: RefCell::new(triggers.iter().map(|trigger| Watch::of(trigger, spec)).collect()),
             strikes: RefCell::default(),
+            have_clients_sent: false,
             observed: 0,
             step: 0,
             began: None,
@@ -149,26 +152,25 @@ impl ProgramHosts {
         kernel::with(|kernel| kernel.operations.insert(program, SpanContext::root(SpanId::operation(operation))));
     }
 
-    /// The time for which a thread loses its turn at the host's `nth` occasion, if it does.
-    pub fn preemption(&self, host: Host, nth: u32) -> Option<Duration> {
-        self.decide(host, nth).map(|decision| Duration::from_millis(decision.wait_ms.into()))
+    /// The time for which a thread loses its turn at the host's `nth` call of a kind, if it does.
+    pub fn preemption(&self, host: Host, (kind, nth): (u32, u32)) -> Option<Duration> {
+        self.decide(host, kind, nth).map(|decision| Duration::from_millis(decision.wait_ms.into()))
     }
 
     /// Records that a preemption has taken effect. Returns its event, if the plan lists it.
-    pub fn record_preemption(&self, host: Host, nth: u32, program: &str, call: &str) -> Option<TraceEvent> {
-        let fields = [("when", "before"), ("call", call), ("program", program)];
-        let describe = || fields.map(|(name, text)| (name, FieldValue::Text(text.to_owned()))).into();
-        self.chooser.record(self.decide(host, nth)?, describe);
+    pub fn record_preemption(
+        &self,
+        host: Host,
+        (kind, nth): (u32, u32),
+        describe: impl FnOnce() -> Vec<(&'static str, FieldValue)>,
+    ) -> Option<TraceEvent> {
+        self.chooser.record(self.decide(host, kind, nth)?, describe);
         self.chooser.take_events().pop()
     }
 
-    fn decide(&self, host: Host, nth: u32) -> Option<Decision> {
+    fn decide(&self, host: Host, of: u32, nth: u32) -> Option<Decision> {
         let kind = ChoiceKind::Preemption;
-        if self.chooser.may_choose(kind, host) {
-            self.chooser.decide(Point { kind, host, of: 0, nth }, 1)
-        } else {
-            None
-        }
+        if self.chooser.may_choose(kind, host) { self.chooser.decide(Point { kind, host, of, nth }, 1) } else { None }
     }
 
     /// Carries out an action on clocks or connections. Returns any other.
@@ -220,6 +222,8 @@ impl ProgramHosts {
         current::at_time(NOBODY, step * MILLISECOND, || self.network.carry(&mut self.fabric, nemesis, step));
         for passage in &self.fabric.passages[self.observed..] {
             nemesis.observe_link(passage.from, passage.to);
+            self.have_clients_sent |=
+                self.began.is_some() && passage.from >= self.disks.len() && passage.to < self.disks.len();
         }
         self.observed = self.fabric.passages.len();
 

@@ -17,7 +17,7 @@ use rand::seq::IndexedRandom;
 
 use super::script::{Script, Want};
 use super::style::Style;
-use super::{Candidate, Programs};
+use super::{Candidate, Load, Programs};
 use crate::faults::{AnyFault, CLIENTS, Draw, Focus, Group, Kind, Partition, SlowSync, Tag, largest_minority};
 use crate::plan::spec::{LEAST_ROUNDS, LONGEST_TIMELINE_MS, RunSpec, Until};
 use crate::search::Scenario;
@@ -40,6 +40,10 @@ const PATIENCE_MS: u64 = 150;
 const GRACE_MS: u64 = 10_000;
 /// The limit of a wait while a fault lasts.
 const LONGEST_WAIT_MS: u64 = 120_000;
+/// The time between two episodes while a single command runs.
+const GAP_MS: RangeInclusive<u64> = 1..=3_000;
+/// A command that only shows that the system serves costs as much as one that meets a fault.
+const EPISODES_PER_CHECK: u64 = 3;
 /// The most faults that are active together.
 const MOST_AT_ONCE: usize = 3;
 /// Each one adds dozens of retries to the plan.
@@ -76,7 +80,7 @@ impl Sweep {
 
 impl<'a> Episodes<'a> {
     pub fn new(programs: &'a Programs, style: &'a Style, plan: &'a RunSpec, has_reads: bool) -> Episodes<'a> {
-        let mut script = Script::new(Seed(plan.seed), style.clients, has_reads);
+        let mut script = Script::new(Seed(plan.seed), style.clients, has_reads, programs.load != Load::Requests);
         let [of_calls, of_recovery] = [(); 2].map(|()| Sweep(script.chance.random_range(0..100)));
         let nodes = &plan.nodes;
         let ready_ms = plan.recovery_ms;
@@ -101,6 +105,11 @@ impl<'a> Episodes<'a> {
 
         if episodes == 0 {
             self.steady_load(scenario);
+        } else if self.programs.load == Load::Commands {
+            // A command that may fail under faults can show a race only before them.
+            for _ in 0..if self.style.is_crowded { 3 } else { 1 } {
+                self.await_service();
+            }
         }
         for nth in 0..episodes {
             if self.script.now_ms > LONGEST_TIMELINE_MS / 2 {
@@ -110,14 +119,25 @@ impl<'a> Episodes<'a> {
             self.script.renew_objects();
             let drawn = self.script.chance.random_range(self.style.load.clone());
             let stated = operations * (nth + 1) / episodes - operations * nth / episodes;
-            // The first fault needs something to lose.
-            self.load(if scenario.operations.is_some() { stated } else { drawn + if nth == 0 { 12 } else { 0 } });
+            match scenario.operations {
+                Some(_) => self.load(stated * self.script.requests_per_operation()),
+                None if self.script.has_commands && !self.style.is_crowded => {}
+                // The first fault needs something to lose.
+                None if nth == 0 => self.load(drawn + 12),
+                None => self.load(drawn),
+            }
 
             let candidate = self.any_candidate();
             let subject = self.subject_of(&candidate);
             self.add_fault(&candidate, &subject, None);
             self.read_during_catch_up();
-            self.await_service();
+
+            let is_checked = self.style.is_crowded || (nth + 1) % EPISODES_PER_CHECK == 0;
+            if self.programs.load == Load::Commands && !is_checked {
+                self.script.wait(self.ready_ms + self.silent_ms, Until::Ready);
+            } else {
+                self.await_service();
+            }
         }
 
         for _ in episodes..LEAST_ROUNDS.into() {
@@ -136,7 +156,8 @@ impl<'a> Episodes<'a> {
 
     /// Without faults, each client spreads its operations over the time.
     fn steady_load(&mut self, scenario: &Scenario) {
-        let count = scenario.operations_per_client() as u64;
+        let per_operation = if scenario.operations.is_some() { 1 } else { self.script.requests_per_operation() };
+        let count = (scenario.operations_per_client() as u64).div_ceil(per_operation);
         for nth in 0..count {
             if nth % 16 == 0 {
                 self.script.renew_objects();
@@ -165,6 +186,10 @@ impl<'a> Episodes<'a> {
 
     fn await_service(&mut self) {
         let longest_ms = self.ready_ms + std::mem::take(&mut self.silent_ms);
+        if self.script.has_commands {
+            return self.await_command(longest_ms);
+        }
+
         let callers = self.programs.serving.len() as u32;
         self.script.await_service(Want::Read, callers.max(self.style.objects), longest_ms);
 
@@ -174,6 +199,17 @@ impl<'a> Episodes<'a> {
             self.script.wait(self.programs.timeout_ms + PATIENCE_MS, Until::Answers);
         }
         self.script.await_service(Want::Write, callers, longest_ms);
+    }
+
+    /// A start is too dear to be spent on a node that is down.
+    fn await_command(&mut self, longest_ms: u64) {
+        self.script.wait(longest_ms, Until::Ready);
+
+        let callers = if self.style.is_crowded { self.style.clients } else { 1 };
+        self.script.await_service(Want::Write, callers, longest_ms + self.programs.timeout_ms);
+        if self.programs.load == Load::OneCommand {
+            self.script.now_ms += spread(GAP_MS, &mut self.script.chance);
+        }
     }
 
     fn any_candidate(&mut self) -> Candidate {
@@ -226,6 +262,13 @@ impl<'a> Episodes<'a> {
             self.script.wait(leader_ms.min(LONGEST_WAIT_MS), Until::Leader);
         }
 
+        if self.script.has_commands {
+            self.keep_busy(subject, 4);
+            let of_files = candidate.stops() && self.happens(0.7);
+            let until = Until::Share { node: subject.to_owned(), percent: self.of_calls.next(), of_files };
+            self.script.wait(self.programs.timeout_ms.min(LONGEST_WAIT_MS), until);
+        }
+
         // Only a write that is under way can be lost. Peers may acknowledge it long before the disk does.
         if candidate.kind == Kind::PowerLoss && self.happens(0.5) {
             let hang_ms = spread(20..=300, &mut self.script.chance);
@@ -235,6 +278,9 @@ impl<'a> Episodes<'a> {
             self.keep_busy(subject, hang_ms / 2);
             self.script.now_ms += hang_ms;
             return self.script.end(hang);
+        }
+        if self.script.has_commands {
+            return;
         }
 
         self.keep_busy(subject, 4);

@@ -15,6 +15,12 @@ const WRITES_PER_ERA: u32 = 6;
 /// The share of the reads in the load.
 const READS: f64 = 0.25;
 
+/// A command does the work of several requests, so only one in this number of scattered slots is kept.
+const REQUESTS_PER_COMMAND: u64 = 6;
+/// The time until the first retry of a request, and of a command.
+const RETRY_MS: u64 = 20;
+const RETRY_OF_COMMAND_MS: u64 = 500;
+
 /// The place of an operation.
 pub(super) struct Slot {
     pub at_ms: u64,
@@ -42,12 +48,14 @@ pub(super) struct Script {
     seed: Seed,
     clients: u32,
     has_reads: bool,
+    pub has_commands: bool,
+    scattered: u64,
     era: u32,
     writes: u32,
 }
 
 impl Script {
-    pub fn new(seed: Seed, clients: u32, has_reads: bool) -> Script {
+    pub fn new(seed: Seed, clients: u32, has_reads: bool, has_commands: bool) -> Script {
         Script {
             now_ms: 0,
             faults: Vec::new(),
@@ -57,6 +65,8 @@ impl Script {
             seed,
             clients,
             has_reads,
+            has_commands,
+            scattered: 0,
             era: 0,
             writes: 0,
         }
@@ -103,9 +113,18 @@ impl Script {
         if self.chance.random_bool(share_of_reads) && self.has_reads { Want::Read } else { Want::Change }
     }
 
-    /// Adds operations of any client at random times from now on.
-    pub fn scatter(&mut self, count: u64, within_ms: Range<u64>) {
-        for _ in 0..count {
+    pub fn requests_per_operation(&self) -> u64 {
+        if self.has_commands { REQUESTS_PER_COMMAND } else { 1 }
+    }
+
+    /// Adds the work of some requests of any client, at random times from now on.
+    pub fn scatter(&mut self, requests: u64, within_ms: Range<u64>) {
+        for _ in 0..requests {
+            self.scattered += 1;
+            if !self.scattered.is_multiple_of(self.requests_per_operation()) {
+                continue;
+            }
+
             let plus_ms = self.chance.random_range(within_ms.start..within_ms.end.max(within_ms.start + 1));
             let client = self.any_client();
             let want = self.any_want(READS);
@@ -126,13 +145,14 @@ impl Script {
         self.call_at_once(want, callers);
 
         let era = (want == Want::Read).then_some(self.era);
-        let mut plus_ms = 20;
+        let mut plus_ms = if self.has_commands { RETRY_OF_COMMAND_MS } else { RETRY_MS };
         let mut client = self.any_client();
         while plus_ms < longest_ms {
             self.slots.push(Slot { at_ms: self.now_ms + plus_ms, client, want, era });
             client = (client + 1) % self.clients;
             // Perhaps only one node serves, so each must get its turn in the last third.
-            plus_ms += (plus_ms / u64::from(callers.min(2))).min(longest_ms.div_ceil(3 * u64::from(callers)));
+            let pause_ms = if self.has_commands { 3 * plus_ms } else { plus_ms / u64::from(callers.min(2)) };
+            plus_ms += pause_ms.min(longest_ms.div_ceil(3 * u64::from(callers)));
         }
         self.wait(longest_ms, if want == Want::Read { Until::Read } else { Until::Write });
     }

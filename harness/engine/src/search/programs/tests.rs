@@ -16,6 +16,7 @@ fn nodes() -> Vec<String> {
 
 fn programs(kinds: &[Kind]) -> Programs {
     Programs {
+        load: super::Load::Requests,
         faults: kinds.iter().map(|kind| Candidate { kind: *kind, role: None, command: None }).collect(),
         are_listed: false,
         serving: nodes(),

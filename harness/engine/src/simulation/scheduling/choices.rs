@@ -92,7 +92,7 @@ pub struct Chance {
 pub struct Choice {
     pub kind: ChoiceKind,
     pub host: String,
-    /// The number of the task or the socket on its host. Otherwise 0.
+    /// The number of the task or the socket on its host, or of the kind of a program's system call. Otherwise 0.
     pub of: u32,
     /// The number of the task's poll, of the socket's write, or of the host's occasion for this kind.
     pub nth: u32,

@@ -8,9 +8,9 @@ use shakedown_engine::run::runner::Finding;
 use super::{Node, State};
 use crate::cluster::host::{Ended, Failed, SIGNALLED, Symptom};
 use crate::cluster::keeper::protocol::Program;
-use crate::cluster::output::{Tail, shortened};
 use crate::definition::Restart;
 use crate::driver::followed_by;
+use crate::output::{Tail, shortened};
 use crate::verdict::EXIT;
 
 /// The statuses after a panic of Go, of Rust, and of either if it aborts.
@@ -217,6 +217,7 @@ impl Node {
                 &format!(". If that is a clean shutdown, set `exits_after_sigterm = [{status}]` beside its `start`");
         }
         let sentence = followed_by(sentence, self.host.gaps());
+        recorder.add_listing(tail.listing(format!("The last lines of {} before its exit", self.name()), |_| false));
         recorder.findings.borrow_mut().push(Finding { name: EXIT, claim: None, sentence, at: recorder.now() });
     }
 

@@ -9,8 +9,9 @@ use std::{env, io};
 use shakedown_supervisor::{Command, REPORTS};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
-use super::{assertions, shims};
+use super::shims;
 use crate::cluster::keeper::protocol::Program;
+use crate::driver::assertions;
 
 /// These variables differ between terminals and between jobs of CI, so programs do not inherit them. Even the length of
 /// an unread variable moves the stack. A star stands for any ending.
@@ -47,10 +48,10 @@ impl Environment {
         let mut env = INHERITED.clone();
         env.retain(|name, _| !unset.contains(name));
         env.insert("PWD".to_owned(), directory.display().to_string());
-        env.extend(program.env.clone());
-        if program.env.get(assertions::VARIABLE).is_none_or(|file| file != "/dev/null") {
-            env.insert(assertions::VARIABLE.to_owned(), format!("{REPORTS}/assertions.jsonl"));
-        }
+
+        let mut own = program.env.clone();
+        assertions::direct_to(Path::new(REPORTS), &mut own);
+        env.extend(own);
         Command { words, env, directory: directory.clone() }
     }
 

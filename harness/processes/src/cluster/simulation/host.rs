@@ -27,6 +27,13 @@ impl SimulatedHost {
         self.simulation.order(self.position, act)
     }
 
+    /// The next messages of the program belong to the operation of this task, if it has one.
+    fn attribute(&self, program: ProgramId) {
+        if let Some(operation) = current_operation() {
+            self.simulation.hosts.borrow().attribute(program.number(), operation);
+        }
+    }
+
     fn obey(&self, order: &Order) -> Result<String, Error> {
         let SimulatedHost { ref simulation, position } = *self;
         let slot = &simulation.slots[position];
@@ -97,6 +104,7 @@ impl Host for SimulatedHost {
         self.simulation.hosts.borrow().set_power(self.position, true);
         let command = self.simulation.environment.borrow_mut().command(program);
         let program = self.order(|supervisor| supervisor.spawn(self.position, &command));
+        self.attribute(program);
         let Receivers { output, errors, exit } = self.simulation.pipes.borrow_mut().open(self.position, program);
 
         let guard = Guard { host: Rc::clone(&self), program };
@@ -139,9 +147,7 @@ struct Input {
 
 impl AsyncWrite for Input {
     fn poll_write(self: Pin<&mut Self>, _: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        if let Some(operation) = current_operation() {
-            self.host.simulation.hosts.borrow().attribute(self.program.number(), operation);
-        }
+        self.host.attribute(self.program);
         self.host.order(|supervisor| supervisor.write_input(self.program, bytes));
         Poll::Ready(Ok(bytes.len()))
     }

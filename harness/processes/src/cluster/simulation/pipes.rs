@@ -9,7 +9,7 @@ use tokio::io::{AsyncWrite, DuplexStream, duplex};
 use tokio::sync::oneshot;
 
 use crate::cluster::host::Ended;
-use crate::cluster::output::{LONGEST_LINE, Lines};
+use crate::output::{LONGEST_LINE, Lines};
 
 /// Further unread output is dropped. Only a client that floods its output between two requests has that much.
 const MOST_UNREAD: usize = 16 * LONGEST_LINE;

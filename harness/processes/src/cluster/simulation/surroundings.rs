@@ -6,8 +6,11 @@ use std::{env, fs};
 
 use shakedown_supervisor::files::Layer;
 
+use super::Stop;
+
 #[derive(Default)]
 pub struct Surroundings {
+    pub project: PathBuf,
     /// The directories whose changes all hosts see.
     pub shared: Vec<PathBuf>,
     /// The directories whose changes are real.
@@ -18,12 +21,14 @@ pub struct Surroundings {
     pub layer: Layer,
     /// The run begins no earlier than this time since the Unix epoch.
     pub earliest_date: Duration,
+    pub stop: Option<Stop>,
 }
 
 impl Surroundings {
     /// As in real time, the hosts share the project and the temporary files.
-    pub fn of_run(project: &Path) -> Surroundings {
-        Surroundings { shared: vec!["/tmp".into(), env::temp_dir(), project.to_owned()], ..Surroundings::default() }
+    pub fn of_run(project: &Path, stop: Option<Stop>) -> Surroundings {
+        let shared = vec!["/tmp".into(), env::temp_dir(), project.to_owned()];
+        Surroundings { project: project.to_owned(), shared, stop, ..Surroundings::default() }
     }
 
     /// A setup builds programs in the project, and fills the caches of its compiler. A folder that holds the home is

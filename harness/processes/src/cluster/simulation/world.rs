@@ -7,12 +7,12 @@ use std::time::Duration;
 use shakedown_engine::run::runner::{MILLISECOND, ProgramHosts};
 use shakedown_engine::simulation::host::host_context::FieldValue;
 use shakedown_machine::Socket;
-use shakedown_results::record::traffic::THREAD_PREEMPTED;
+use shakedown_results::record::traffic::{POSITION, THREAD_PREEMPTED};
 use shakedown_results::visible;
 use shakedown_supervisor::files::{FileChange, Intent, SyncCall, SyncReply};
-use shakedown_supervisor::{Gap, GapKind, ProgramId, SwitchNote, World};
+use shakedown_supervisor::{FileNote, Gap, GapKind, ProgramId, SwitchNote, World, split_point};
 
-use super::{Simulation, gaps};
+use super::{Simulation, file_uses, gaps};
 use crate::verdict::STRUCK;
 
 pub struct OfHost<'a> {
@@ -27,6 +27,51 @@ impl<'a> OfHost<'a> {
     pub fn new(simulation: &'a Simulation, hosts: &'a ProgramHosts, host: usize) -> OfHost<'a> {
         OfHost { simulation, hosts, host, calls: RefCell::default() }
     }
+
+    /// The kind of a call, and its number among those.
+    fn point(&self, nth: u32) -> (u32, u32) {
+        if self.simulation.is_steady { split_point(nth) } else { (0, nth) }
+    }
+
+    fn note_preemption(&self, nth: u32, switch: &Switch) {
+        let describe = || switch.fields(self.simulation.is_steady);
+        if let Some(listed) = self.hosts.record_preemption(self.host, self.point(nth), describe) {
+            self.simulation.recorder.emit(self.host, listed.event, listed.fields);
+        }
+    }
+
+    fn note_park(&self, site: String, wait_ms: u64, switch: &Switch) {
+        let Simulation { recorder, switches, lists_sites, is_steady, .. } = self.simulation;
+        if *lists_sites {
+            let mut fields = switch.fields(*is_steady);
+            fields.push(("wait_ms", FieldValue::Number(wait_ms)));
+            recorder.emit(self.host, THREAD_PREEMPTED, fields);
+        }
+
+        let now_ms = recorder.now() / MILLISECOND;
+        switches.borrow_mut().push((now_ms..now_ms + wait_ms, site));
+    }
+}
+
+/// The place at which a thread has lost its turn.
+struct Switch {
+    program: String,
+    call: String,
+    file: Option<String>,
+    position: u64,
+}
+
+impl Switch {
+    /// The traces of earlier releases have no details.
+    fn fields(&self, has_details: bool) -> Vec<(&'static str, FieldValue)> {
+        let text = |name, text: &str| (name, FieldValue::Text(visible(text)));
+        let mut fields = vec![text("when", "before"), text("call", &self.call), text("program", &self.program)];
+        if has_details {
+            fields.extend(self.file.as_deref().map(|file| text("file", file)));
+            fields.push((POSITION, FieldValue::Number(self.position)));
+        }
+        fields
+    }
 }
 
 impl World for OfHost<'_> {
@@ -35,7 +80,7 @@ impl World for OfHost<'_> {
     }
 
     fn preemption(&self, nth: u32) -> Option<Duration> {
-        self.hosts.preemption(self.host, nth)
+        self.hosts.preemption(self.host, self.point(nth))
     }
 
     fn ends_turn(&self) -> bool {
@@ -68,25 +113,26 @@ impl World for OfHost<'_> {
     }
 
     fn note_switch(&self, note: SwitchNote) {
-        let Simulation { recorder, switches, lists_sites, .. } = self.simulation;
-        let (program, site, wait_ms) = match note {
-            SwitchNote::Excluded(code) => return recorder.unswitched.borrow_mut().extend([code]),
-            SwitchNote::Parked { program, site, wait } => (program, site, wait.as_millis() as u64),
-        };
-
-        if *lists_sites {
-            let texts = [
-                ("when", "before".to_owned()),
-                ("call", format!("atomic instruction at {site}")),
-                ("program", program),
-            ];
-            let mut fields = Vec::from(texts.map(|(name, text)| (name, FieldValue::Text(text))));
-            fields.push(("wait_ms", FieldValue::Number(wait_ms)));
-            recorder.emit(self.host, THREAD_PREEMPTED, fields);
+        match note {
+            SwitchNote::Excluded(code) => self.simulation.recorder.unswitched.borrow_mut().extend([code]),
+            SwitchNote::Preempted { position, nth, program, call, file } => {
+                self.note_preemption(nth, &Switch { program, call, file, position });
+            }
+            SwitchNote::Parked { position, program, site, wait } => {
+                let switch = Switch { program, call: format!("atomic instruction at {site}"), file: None, position };
+                self.note_park(site, wait.as_millis() as u64, &switch);
+            }
         }
+    }
 
-        let now_ms = recorder.now() / MILLISECOND;
-        switches.borrow_mut().push((now_ms..now_ms + wait_ms, site));
+    fn note_file(&self, note: FileNote) {
+        let Simulation { recorder, files, .. } = self.simulation;
+        let mut files = files.borrow_mut();
+        if let Some(node) = recorder.nodes.get(self.host)
+            && files.len() < file_uses::MOST
+        {
+            files.push(file_uses::describe(node, recorder.now(), note));
+        }
     }
 
     fn note_gap(&self, gap: Gap) {

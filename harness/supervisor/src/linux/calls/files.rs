@@ -49,7 +49,7 @@ pub fn subject(call: &Call) -> Option<PathBuf> {
     call.thread.read_path(call.arguments[position]).ok()
 }
 
-fn open_flags(call: &Call) -> i32 {
+pub fn open_flags(call: &Call) -> i32 {
     match call.number {
         SYS_open => call.int(1),
         SYS_openat => call.int(2),

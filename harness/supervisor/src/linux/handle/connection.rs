@@ -35,6 +35,11 @@ impl Connection {
         Ok(Connection { child, channel: Channel::new(ours), _pinned: pinned })
     }
 
+    /// The parent of the supervisor process, which has created its namespaces.
+    pub fn process(&self) -> u32 {
+        self.child.id()
+    }
+
     pub fn exchange(&mut self, message: &impl Serialize) -> Result<Report, Error> {
         let report = self.channel.send(message).and_then(|()| self.channel.receive());
 

@@ -3,6 +3,9 @@
 use std::convert::Infallible;
 use std::ffi::CString;
 use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+use std::sync::Arc;
 
 use libc::*;
 use rustix::io::{Errno, Result};
@@ -19,6 +22,34 @@ pub fn unshare(namespaces: i32) -> Result<()> {
 pub fn enter_namespace(namespace: &OwnedFd) -> Result<()> {
     // SAFETY: the call takes no pointers.
     unsafe { syscall(SYS_setns, [namespace.as_raw_fd() as usize]) }.map(drop)
+}
+
+/// Lets a command start in these namespaces, with the right to trace their processes.
+pub fn run_as_debugger_in(command: &mut Command, namespaces: Arc<[OwnedFd]>) {
+    let enter = move || {
+        namespaces.iter().try_for_each(enter_namespace)?;
+        // Only Yama demands it.
+        _ = inherit_right_to_trace();
+        Ok(())
+    };
+    // SAFETY: the closure only makes system calls.
+    unsafe { command.pre_exec(enter) };
+}
+
+fn inherit_right_to_trace() -> Result<usize> {
+    const VERSION: u32 = 0x2008_0522;
+    const CAP_SYS_PTRACE: usize = 19;
+    const INHERITABLE: usize = 2;
+
+    let mut header = [VERSION, 0];
+    let mut sets = [[0_u32; 3]; 2];
+    // SAFETY: the arrays have the layouts of `capget(2)`. The last call takes no pointers.
+    unsafe {
+        syscall(SYS_capget, [&raw mut header as usize, &raw mut sets as usize])?;
+        sets[0][INHERITABLE] |= 1 << CAP_SYS_PTRACE;
+        syscall(SYS_capset, [&raw mut header as usize, &raw const sets as usize])?;
+        syscall(SYS_prctl, [PR_CAP_AMBIENT as usize, PR_CAP_AMBIENT_RAISE as usize, CAP_SYS_PTRACE])
+    }
 }
 
 /// Applies to all programs that this process starts.

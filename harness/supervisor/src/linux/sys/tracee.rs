@@ -37,6 +37,15 @@ impl Tid {
         self.command(PTRACE_INTERRUPT, 0, 0)
     }
 
+    /// Ends the tracing. The thread stops before its next instruction, and makes no pending call.
+    pub fn release_stopped(self, process: Tid) -> Result<()> {
+        self.set_registers(&Registers { orig_rax: u64::MAX, ..self.registers()? })?;
+        // One signal for the whole process would let the other threads run until it is handled.
+        // SAFETY: the call takes no pointers.
+        unsafe { syscall(SYS_tgkill, [process.0 as usize, self.0 as usize, SIGSTOP as usize]) }?;
+        self.command(PTRACE_DETACH, 0, 0)
+    }
+
     /// Writes a word, even to memory that is not writable.
     pub fn patch(self, address: u64, word: u64) -> Result<()> {
         self.command(PTRACE_POKETEXT, address as usize, word as usize)

@@ -20,7 +20,7 @@ pub const BREAKPOINT: u8 = 0xcc;
 
 /// An atomic instruction in a process.
 pub struct Site {
-    /// The file and the offset, such as `libc.so.6+0x8c1a2`.
+    /// The file with the name of the instruction, or else its offset: `app:main.add#2`, or `libc.so.6+0x8c1a2`.
     pub name: String,
     pub code: Box<[u8]>,
 }

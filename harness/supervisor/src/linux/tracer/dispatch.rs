@@ -1,42 +1,72 @@
 //! Resumes a thread until its next stop, and passes each system call to its handler.
 
-use std::time::Duration;
-
 use libc::*;
 
 use super::Tracer;
 use super::clock::{MICROSECOND, Nanos};
 use super::scheduler::Step;
 use super::spins::Halt;
+use super::stops::Stop;
 use super::thread::{Reason, Wait};
 use super::watchdog::Fruitless;
-use crate::Error;
 use crate::journal::Entry;
 use crate::linux::Context;
-use crate::linux::calls::{Call, Failure, Outcome, Restart, files};
-use crate::linux::protocol::{Notice, PREEMPTION_WINDOW, Report};
+use crate::linux::calls::{Call, Failure, Outcome, Restart, file_uses, files};
+use crate::linux::protocol::Report;
 use crate::linux::sys::tracee::{Registers, Tid};
 use crate::linux::table::{self, Class};
+use crate::{Error, FileNote};
+
+/// After this many writes to logs in a row, one counts as a call, so that a loop of prints ends its slice.
+const MOST_FREE_WRITES: u32 = 1_000;
 
 impl Tracer {
     /// A slice ends only before a new call or after a trapped instruction. So no other thread runs between a handler
     /// and the call that it passes to the kernel.
     pub(super) fn resume(&mut self, thread: Tid, slice_end: Nanos) -> Result<Step, Failure> {
-        self.thread(thread).is_signalled = false;
-        let stop = match self.run_until_halt(thread)? {
-            Halt::Stopped(stop) => stop,
-            Halt::Parked(wait) => return Ok(Step::Waits(wait)),
-        };
+        let mut free_writes = 0;
+        loop {
+            self.thread(thread).is_signalled = false;
+            let stop = match self.run_until_halt(thread)? {
+                Halt::Stopped(stop) => stop,
+                Halt::Parked(wait) => return Ok(Step::Waits(wait)),
+            };
 
-        let state = self.thread(thread);
-        state.ending = None;
+            let state = self.thread(thread);
+            state.ending = None;
 
-        let host = state.host;
-        let clock = self.hosts[host].clock;
-        let is_slice_over = clock.now() >= slice_end;
+            let host = state.host;
+            let is_slice_over = self.hosts[host].clock.now() >= slice_end;
+            if stop.event != PTRACE_EVENT_SECCOMP {
+                return self.follow_event(thread, &stop, is_slice_over);
+            }
 
+            let mut call = self.read_call(thread)?;
+            if self.is_steady && call.is_transfer() {
+                call.descriptor = self.descriptor(&call, call.int(0)).ok().into();
+            }
+
+            free_writes += 1;
+            if free_writes > MOST_FREE_WRITES || self.is_at_stop() || !self.take_log_write(&mut call)? {
+                return self.begin_call(call, is_slice_over);
+            }
+        }
+    }
+
+    /// Completes a write to a standard stream at once. Returns false for any other call.
+    fn take_log_write(&mut self, call: &mut Call) -> Result<bool, Failure> {
+        let Some(length) = self.pass_on_output(call) else { return Ok(false) };
+
+        call.set_result(length)?;
+        self.add_to_journal(call, length);
+        self.steps -= 1;
+        self.log_writes += 1;
+        Ok(true)
+    }
+
+    fn follow_event(&mut self, thread: Tid, stop: &Stop, is_slice_over: bool) -> Result<Step, Failure> {
+        let clock = self.hosts[self.threads[&thread].host].clock;
         match stop.event {
-            PTRACE_EVENT_SECCOMP => self.begin_call(thread, is_slice_over),
             PTRACE_EVENT_CLONE | PTRACE_EVENT_FORK | PTRACE_EVENT_VFORK => self.adopt_child(thread, stop.event),
             PTRACE_EVENT_EXEC => self.begin_program(thread),
             0 if stop.signal == SIGSEGV && self.cpu.emulate(thread, clock)? => {
@@ -65,11 +95,10 @@ impl Tracer {
 
     pub(super) fn read_call(&self, thread: Tid) -> Result<Call, Failure> {
         let state = &self.threads[&thread];
-        Ok(Call::new(thread, state, self.hosts[state.host].clock)?)
+        Ok(Call::new(thread, state, self.hosts[state.host].clock, self.position())?)
     }
 
-    fn begin_call(&mut self, thread: Tid, is_slice_over: bool) -> Result<Step, Failure> {
-        let call = self.read_call(thread)?;
+    fn begin_call(&mut self, call: Call, is_slice_over: bool) -> Result<Step, Failure> {
         if !call.is_first_attempt() {
             return self.handle(call);
         }
@@ -83,34 +112,22 @@ impl Tracer {
         let is_point = self.preempts && matches!(table::class(call.number), Class::Preemptible(_));
         if is_point && let Some(delay) = self.next_preemption(&call)? {
             let pause = Wait::pause(call.clock, delay.as_nanos() as Nanos);
-            self.thread(thread).call = Some(call);
+            self.hold(call);
             return Ok(Step::Waits(Wait { reason: Reason::Preempted, ..pause }));
         }
 
-        if is_slice_over || self.ends_turn {
-            self.thread(thread).call = Some(call);
+        if is_slice_over || self.ends_turn || self.is_at_stop() {
+            self.hold(call);
             return Ok(Step::Yields);
         }
         self.handle(call)
     }
 
-    fn next_preemption(&mut self, call: &Call) -> Result<Option<Duration>, Error> {
-        let host = &mut self.hosts[call.host];
-        host.points += 1;
-        let nth = host.points;
-
-        if nth % PREEMPTION_WINDOW == 1 {
-            self.channel.send(&Report::Preemptions { first: nth }).context("asking for preemptions")?;
-            let chosen: Vec<(u32, Duration)> = self.channel.receive().context("receiving preemptions")?;
-            host.preemptions.extend(chosen);
-        }
-
-        let delay = host.preemptions.remove(&nth);
-        if delay.is_some() {
-            let program = self.program_name(call.thread).to_owned();
-            self.hosts[call.host].notices.push(Notice::Preempted { nth, program, call: call.number });
-        }
-        Ok(delay)
+    /// Leaves a thread at the entry of its call.
+    fn hold(&mut self, call: Call) {
+        let thread = call.thread;
+        call.descriptor.take();
+        self.thread(thread).call = Some(call);
     }
 
     pub(super) fn handle(&mut self, mut call: Call) -> Result<Step, Failure> {
@@ -185,7 +202,17 @@ impl Tracer {
     fn finish(&mut self, call: &Call, result: i64) {
         self.thread(call.thread).finish_call(call.number);
         self.hosts[call.host].busy_period.fruitless_stops = 0;
+        self.add_to_journal(call, result);
 
+        if self.notes_files
+            && self.preempts
+            && let Some((file, what)) = file_uses::describe(self, call, result)
+        {
+            self.file_notes.push(FileNote { position: call.position, file, what });
+        }
+    }
+
+    fn add_to_journal(&mut self, call: &Call, result: i64) {
         let elapsed = call.clock.now() - self.hosts[call.host].first_uptime.unwrap_or(0);
         self.journal.entries.push(Entry {
             micros: (elapsed / MICROSECOND) as u64,

@@ -43,9 +43,11 @@ pub struct Host {
     pub notices: Vec<Notice>,
     /// The sockets that the handle has yet to close.
     pub closed_sockets: Vec<SocketId>,
-    /// The preemption points that its threads have reached.
-    pub points: u32,
-    /// The preemptions in the current window of points.
+    /// The thread that has ended the last turn early.
+    pub held: Option<Tid>,
+    /// The preemption points that its threads have reached, by their kind.
+    pub points: BTreeMap<u32, u32>,
+    /// The preemptions in the current window of each kind.
     pub preemptions: BTreeMap<u32, Duration>,
     random: Xoshiro256PlusPlus,
 }
@@ -71,7 +73,8 @@ impl Host {
             epoll: Epoll::new()?,
             notices: Vec::new(),
             closed_sockets: Vec::new(),
-            points: 0,
+            held: None,
+            points: BTreeMap::new(),
             preemptions: BTreeMap::new(),
             random: Xoshiro256PlusPlus::seed_from_u64(xxh3_64_with_seed(name.as_bytes(), seed)),
         })

@@ -14,7 +14,9 @@ use shakedown_machine::rights::Right;
 use super::Tracer;
 use super::host::Source;
 use super::thread::Process;
-use crate::linux::calls::Failure;
+use crate::linux::calls::status::Inode;
+use crate::linux::calls::transfer::message::Message;
+use crate::linux::calls::{Call, Failure};
 use crate::linux::protocol::Notice;
 use crate::linux::sys::descriptors::is_ready;
 use crate::linux::sys::process::Launch;
@@ -147,6 +149,27 @@ impl Tracer {
             }
             is_open
         });
+    }
+
+    /// If a call writes to a standard stream of its program, passes the bytes on without the pipe, which could be full.
+    /// Returns their number.
+    pub(super) fn pass_on_output(&mut self, call: &mut Call) -> Option<i64> {
+        let target = call.descriptor.borrow().as_ref().map(|descriptor| descriptor.status)?;
+        if ![SYS_write, SYS_writev].contains(&call.number) || target.st_mode & S_IFMT != S_IFIFO {
+            return None;
+        }
+
+        let id = self.processes[&call.process].program;
+        let is_target = |pipe: &OwnedFd| rustix::fs::fstat(pipe).is_ok_and(|own| Inode::of(&own) == Inode::of(&target));
+        let &(stream, _) = self.programs.get(&id)?.outputs.iter().find(|(_, pipe)| is_target(pipe))?;
+
+        let bytes = Message::of(call).ok()?.gather(0, usize::MAX).ok()?;
+        let length = bytes.len() as i64;
+        call.note_written(&bytes);
+
+        self.serve_pipes(id);
+        self.hosts[call.host].notices.push(Notice::Wrote(id, stream, bytes));
+        Some(length)
     }
 
     pub(super) fn kill_program(&mut self, id: ProgramId) -> Result<(), Error> {

@@ -28,6 +28,7 @@ impl Tracer {
         let start = clocks.uptime.as_nanos() as Nanos;
         self.hosts[host].first_uptime.get_or_insert(start);
         self.hosts[host].clock.set(clocks);
+        self.hosts[host].held = None;
         self.count_turn(host);
         self.steps += 1;
 
@@ -42,8 +43,10 @@ impl Tracer {
             next: next.map(|uptime| Duration::from_nanos(uptime as u64)),
             closed: std::mem::take(&mut self.hosts[host].closed_sockets),
             woken_hosts,
-            switches: self.switcher.as_mut().map(|switcher| std::mem::take(&mut switcher.notes)).unwrap_or_default(),
+            switches: std::mem::take(&mut self.switch_notes),
+            files: std::mem::take(&mut self.file_notes),
             steps: self.steps,
+            position: self.position(),
         })
     }
 
@@ -87,6 +90,7 @@ impl Tracer {
             {
                 self.run_thread(host, thread)?;
                 if std::mem::take(&mut self.ends_turn) {
+                    self.hosts[host].held = Some(thread);
                     self.serve_descriptors(host);
                     return Ok(Some(start));
                 }
@@ -128,6 +132,7 @@ impl Tracer {
                 None => self.resume(thread, start + SLICE)?,
             };
             clock.step();
+            self.ends_turn |= self.is_at_stop();
         }
 
         let cpu_time = clock.now() - start;

@@ -34,7 +34,6 @@ pub struct Switcher {
     random: Xoshiro256PlusPlus,
     /// The sites of each file that was searched, by its path and inode.
     files: BTreeMap<(String, u64), Vec<Atomic>>,
-    pub notes: Vec<SwitchNote>,
 }
 
 /// The state of a process that has got its breakpoints.
@@ -60,14 +59,14 @@ pub enum OwnStop {
 impl Switcher {
     pub fn new(settings: Switches) -> Switcher {
         let random = Xoshiro256PlusPlus::seed_from_u64(settings.seed);
-        Switcher { settings, random, files: BTreeMap::new(), notes: Vec::new() }
+        Switcher { settings, random, files: BTreeMap::new() }
     }
 
     fn below(&mut self, end: u64) -> u64 {
         self.random.next_u64() % end.max(1)
     }
 
-    fn sites_of(&mut self, thread: Tid) -> BTreeMap<u64, Site> {
+    fn sites_of(&mut self, thread: Tid, notes: &mut Vec<SwitchNote>) -> BTreeMap<u64, Site> {
         let mut sites = BTreeMap::new();
         let maps = thread.proc_text("maps");
 
@@ -76,14 +75,14 @@ impl Switcher {
             let atomics = self.files.entry((mapping.path.to_owned(), mapping.inode)).or_insert_with(|| {
                 let found = std::fs::read(mapping.path).ok().and_then(|bytes| atomics::find(&bytes));
                 if found.is_none() {
-                    self.notes.push(SwitchNote::Excluded(format!("{file}, which does not list its functions")));
+                    notes.push(SwitchNote::Excluded(format!("{file}, which does not list its functions")));
                 }
                 found.unwrap_or_default()
             });
 
-            for Atomic { offset, code } in atomics.iter().filter(|atomic| atomic.offset >= mapping.offset) {
+            for Atomic { offset, code, name } in atomics.iter().filter(|atomic| atomic.offset >= mapping.offset) {
                 let address = mapping.addresses.start + (offset - mapping.offset);
-                let name = format!("{file}+{offset:#x}");
+                let name = name.as_ref().map_or_else(|| format!("{file}+{offset:#x}"), |name| format!("{file}:{name}"));
                 let is_wanted = self.settings.sites.as_ref().is_none_or(|sites| sites.contains(&name));
                 if is_wanted && mapping.addresses.contains(&address) {
                     sites.insert(address, Site { name, code: code.clone() });
@@ -108,7 +107,7 @@ impl Tracer {
 
         let breakpoints = &mut process.breakpoints;
         let rotation = process.rotation.get_or_insert_with(|| {
-            breakpoints.sites = Rc::new(switcher.sites_of(thread));
+            breakpoints.sites = Rc::new(switcher.sites_of(thread, &mut self.switch_notes));
             breakpoints.sites.keys().for_each(|address| _ = breakpoints.set(thread, *address, true));
             Rotation::default()
         });
@@ -142,6 +141,7 @@ impl Tracer {
 
     /// Decides on a thread that has met the breakpoint at this address. Returns its wait, if it is parked.
     fn pass_site(&mut self, thread: Tid, address: u64) -> Result<Option<Wait>, Failure> {
+        let position = self.position();
         let switcher = self.switcher.as_mut().expect("only switches need breakpoints");
         let process = self.processes.get_mut(&self.threads[&thread].process).expect("the process is alive");
         let Some(rotation) = &mut process.rotation else { return Ok(None) };
@@ -170,7 +170,7 @@ impl Tracer {
 
         let program = self.journal.program_names[usize::from(process.name)].clone();
         let site = process.breakpoints.sites[&address].name.clone();
-        switcher.notes.push(SwitchNote::Parked { program, site, wait });
+        self.switch_notes.push(SwitchNote::Parked { position, program, site, wait });
         Ok(Some(Wait { reason: Reason::Preempted, ..Wait::pause(clock, wait.as_nanos() as Nanos) }))
     }
 
@@ -189,8 +189,8 @@ impl Tracer {
 
     pub(super) fn exclude_from_switches(&mut self, process: Tid) {
         let reason = format!("{}, which uses SIGTRAP", self.program_name(process));
-        if let Some(switcher) = &mut self.switcher {
-            switcher.notes.push(SwitchNote::Excluded(reason));
+        if self.switcher.is_some() {
+            self.switch_notes.push(SwitchNote::Excluded(reason));
             self.process(process).rotation = Some(Rotation::default());
         }
     }

@@ -1,9 +1,11 @@
 //! Reads the output of programs in bounded memory.
 
+use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::fmt;
 use std::io::{self, Write};
 
+use shakedown_results::explain::diagram::Listing;
 use shakedown_results::visible;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 
@@ -11,7 +13,10 @@ use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 pub const LONGEST_LINE: usize = 16 << 20;
 /// The number of characters of a line that reports keep.
 const SHOWN: usize = 400;
-const LAST_LINES: usize = 8;
+/// The number of last lines in an error message, in the story on a terminal, and on a page.
+const IN_MESSAGE: usize = 8;
+const ON_TERMINAL: usize = 14;
+const ON_PAGE: usize = 120;
 
 pub struct Lines(BufReader<Box<dyn AsyncRead + Unpin>>);
 
@@ -69,7 +74,7 @@ pub struct Tail(VecDeque<String>);
 
 impl Tail {
     pub fn push(&mut self, line: &str) {
-        if self.0.len() == LAST_LINES {
+        if self.0.len() == ON_PAGE {
             self.0.pop_front();
         }
         self.0.push_back(line[..line.floor_char_boundary(8 * SHOWN)].to_owned());
@@ -77,6 +82,17 @@ impl Tail {
 
     pub fn last(&self) -> String {
         shortened(self.0.back().map_or("it logged nothing", String::as_str))
+    }
+
+    /// The terminal has room for only some lines. It gets the last telling ones, and then the last of the others.
+    pub fn listing(&self, title: String, is_telling: impl Fn(&str) -> bool) -> Listing {
+        let mut chosen = Vec::from_iter(0..self.0.len());
+        chosen.sort_by_key(|line| Reverse((is_telling(&self.0[*line]), *line)));
+        chosen.truncate(ON_TERMINAL);
+        chosen.sort_unstable();
+
+        let lines = self.0.iter().map(|line| shortened(&line.replace('\t', "    ")));
+        Listing { title, lines: lines.collect(), chosen }
     }
 }
 
@@ -86,6 +102,8 @@ impl fmt::Display for Tail {
         if !self.0.is_empty() {
             f.write_str(". Its last lines:")?;
         }
-        self.0.iter().try_for_each(|line| write!(f, "\n  | {}", shortened(line)))
+        self.0
+            .range(self.0.len().saturating_sub(IN_MESSAGE)..)
+            .try_for_each(|line| write!(f, "\n  | {}", shortened(line)))
     }
 }

@@ -2,6 +2,7 @@
 //! Their documentation defines the format under "Fallback SDK".
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use serde::{Deserialize, Deserializer};
 use serde_json::Value as Json;
@@ -9,10 +10,17 @@ use serde_json::value::RawValue;
 use shakedown_engine::run::runner::Finding;
 use shakedown_workloads::interned;
 
-use crate::cluster::shortened;
+use crate::output::shortened;
 
 /// The variable that names the file for those lines.
-pub const VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
+const VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
+
+/// Makes a program write its assertions into a folder, unless the user has turned them off.
+pub fn direct_to(folder: &Path, env: &mut BTreeMap<String, String>) {
+    if env.get(VARIABLE).is_none_or(|file| file != "/dev/null") {
+        env.insert(VARIABLE.to_owned(), folder.join("assertions.jsonl").display().to_string());
+    }
+}
 
 /// Other lines describe the SDK, or are events and hints for a search.
 #[derive(Deserialize)]

@@ -1,0 +1,283 @@
+//! Runs the commands of `[tests]` on the hosts of the clients, and judges them.
+//!
+//! ```text
+//!                      │ the first fault          │ the healing
+//!   first ──► repeated │ repeated                 │ until it succeeds ──► once more ──► finally
+//!             strict   │ `may_fail` excuses       │                       strict
+//! ```
+
+mod attempt;
+
+use std::cell::{Cell, RefCell};
+use std::path::PathBuf;
+use std::rc::Rc;
+use std::time::Duration;
+
+use shakedown_checkers::Value;
+use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::run::runner::{Finding, MILLISECOND};
+use shakedown_engine::simulation::chance::Seed;
+use shakedown_results::visible;
+use shakedown_workloads::{Outcome, interned};
+use tokio::sync::RwLock;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::evidence::Log;
+use super::host::{Host, Symptom};
+use super::keeper::protocol::Program;
+use super::recipe::Recipe;
+use crate::definition::Definition;
+use crate::definition::test_commands::{FAILED, HANGING, TESTS_PASS, TestCommand, When};
+use crate::driver::{Recorder, followed_by};
+use crate::protocol::starts::Start;
+use crate::workloads::served::draw_start;
+use attempt::{Attempt, End};
+
+/// The pause between the attempts after the healing begins with this time, and grows fast.
+const FIRST_PAUSE: Duration = Duration::from_secs(1);
+/// The lines of a test's output that have one of these probably say what went wrong.
+const TELLING: [&str; 8] = ["fail", "error", "assert", "not ok", "panic", "expect", "actual", "want"];
+
+pub struct Tester {
+    recorder: Rc<Recorder>,
+    seed: Seed,
+    tests: Vec<Test>,
+    /// Each host of the clients, with its directory.
+    hosts: Vec<(Rc<dyn Host>, PathBuf)>,
+    is_whole_load: bool,
+    has_faults: bool,
+    /// A serial command has it alone, and parallel ones share it.
+    turn: RwLock<()>,
+    log: RefCell<Log>,
+    starts: Cell<u32>,
+    has_met_fault: Cell<bool>,
+    has_failed: Cell<bool>,
+    doubt: RefCell<Option<String>>,
+}
+
+struct Test {
+    command: TestCommand,
+    /// For each node that serves.
+    programs: Vec<Program>,
+    /// False for a command of a template that this seed does not use.
+    is_chosen: bool,
+    has_ended: Cell<bool>,
+    has_succeeded: Cell<bool>,
+}
+
+impl Tester {
+    pub fn new(
+        definition: &Definition,
+        spec: &RunSpec,
+        recorder: &Rc<Recorder>,
+        recipes: &[Recipe],
+        hosts: Vec<(Rc<dyn Host>, PathBuf)>,
+        log: Log,
+    ) -> Tester {
+        let chosen = definition.tests_of_seed(spec.seed);
+        let tests = definition.tests.iter().enumerate().map(|(nth, command)| Test {
+            command: command.clone(),
+            programs: recipes.iter().filter_map(|recipe| recipe.tests.get(nth).cloned()).collect(),
+            is_chosen: chosen.iter().any(|other| other.name == command.name),
+            has_ended: Cell::new(false),
+            has_succeeded: Cell::new(false),
+        });
+
+        Tester {
+            recorder: Rc::clone(recorder),
+            seed: Seed(spec.seed),
+            tests: tests.collect(),
+            hosts,
+            is_whole_load: definition.has_only_tests(),
+            has_faults: !spec.faults.is_empty(),
+            turn: RwLock::new(()),
+            log: RefCell::new(log),
+            starts: Cell::new(0),
+            has_met_fault: Cell::new(false),
+            has_failed: Cell::new(false),
+            doubt: RefCell::default(),
+        }
+    }
+
+    fn chosen(&self, is_wanted: fn(When) -> bool) -> impl Iterator<Item = &Test> {
+        self.tests.iter().filter(move |test| test.is_chosen && is_wanted(test.command.when))
+    }
+
+    /// A seed for a start that is not in the plan. It leads to this one of the nodes that serve.
+    fn seed_for(&self, test: &Test, node: usize, attempt: u32) -> u32 {
+        let name = &test.command.name;
+        let seed = draw_start(name, &mut self.seed.stream(&format!("test/{name}/{node}/{attempt}"))).seed;
+        seed - seed % test.programs.len() as u32 + node as u32
+    }
+
+    /// Runs the commands that precede the load.
+    pub async fn begin(&self) -> Result<(), String> {
+        for test in self.chosen(|when| when == When::First) {
+            self.recorder.await_start(format!("the test {}", test.name()));
+            let Attempt { end, output, .. } = self.attempt(test, self.seed_for(test, 0, 0), 0).await;
+            if end != End::Passed {
+                return Err(followed_by(format!("the test {} {end}{output}", test.name()), self.hosts[0].0.gaps()));
+            }
+        }
+        Ok(())
+    }
+
+    /// True if the load has nothing more to show.
+    pub fn is_done(&self) -> bool {
+        let mut drivers = self.chosen(|when| matches!(when, When::Serial | When::Parallel | When::Once)).peekable();
+        let has_only_singles = self.is_whole_load && drivers.peek().is_some();
+        self.has_failed.get()
+            || has_only_singles && drivers.all(|test| test.command.when == When::Once && test.has_ended.get())
+    }
+
+    /// Runs a start of the plan.
+    pub async fn run(&self, client: u32, start: &Start) -> Outcome<Value> {
+        let test = self.tests.iter().find(|test| test.command.name == start.test).expect("the plan was checked");
+        let began = self.recorder.now();
+        let attempt = self.attempt(test, start.seed, client as usize % self.hosts.len()).await;
+        self.has_met_fault.update(|before| before || attempt.has_met_fault);
+
+        if attempt.end == End::Passed {
+            if self.is_whole_load {
+                self.recorder.nemesis.borrow_mut().observe_write(began / MILLISECOND);
+            }
+            return Outcome::Ok(Value::Int(start.seed.into()));
+        }
+
+        let is_calm = !self.recorder.nemesis.borrow().has_begun_fault();
+        match attempt.end {
+            _ if is_calm => self.report(test, &attempt, " before any fault"),
+            _ if test.command.may_fail => {}
+            // A test without timeouts waits for ever on a connection that a fault has broken.
+            End::TimedOut(_) => self.doubt(format!(
+                "the test {} {} under faults. Give it timeouts of its own, or set `may_fail = true`",
+                test.name(),
+                attempt.end
+            )),
+            _ if attempt.has_met_fault => self.report(test, &attempt, " during a fault, and has no `may_fail = true`"),
+            _ => self.report(test, &attempt, " after a fault, and has no `may_fail = true`"),
+        }
+        Outcome::Info(attempt.end.to_string())
+    }
+
+    /// Runs the commands that follow the healing. An error is the reason why the run can't count as a pass.
+    pub async fn finish(&self, recovery: Duration, quiet: Duration) -> Result<(), String> {
+        if self.recorder.findings.borrow().is_empty() && self.end(recovery, quiet).await.is_some() {
+            self.recorder.judged.borrow_mut().push(TESTS_PASS.into());
+        }
+        self.note_reach();
+        self.doubt.take().or_else(|| self.lack_of_evidence()).map_or(Ok(()), Err)
+    }
+
+    /// Returns `None` at the first command that does not succeed.
+    async fn end(&self, recovery: Duration, quiet: Duration) -> Option<()> {
+        let excused = Vec::from_iter(self.chosen(When::is_repeated).filter(|test| test.command.may_fail));
+        for test in &excused {
+            for node in 0..test.programs.len() {
+                self.demand_success(test, node, recovery).await?;
+            }
+        }
+        if !excused.is_empty() {
+            sleep(quiet).await;
+        }
+
+        for test in self.chosen(When::is_repeated) {
+            self.demand_success(test, test.programs.len() - 1, Duration::ZERO).await?;
+        }
+        for test in self.chosen(|when| when == When::Finally) {
+            self.demand_success(test, 0, if test.command.may_fail { recovery } else { Duration::ZERO }).await?;
+        }
+        Some(())
+    }
+
+    /// Repeats a test until it succeeds, and reports it if that takes longer than `patience`.
+    async fn demand_success(&self, test: &Test, node: usize, patience: Duration) -> Option<()> {
+        let deadline = Instant::now() + patience;
+        let mut pause = FIRST_PAUSE;
+        loop {
+            let is_last = Instant::now() >= deadline;
+            let attempt = self.attempt(test, self.seed_for(test, node, self.starts.get()), 0).await;
+            if !self.recorder.findings.borrow().is_empty() {
+                return None;
+            }
+
+            match attempt.end {
+                End::Passed => return Some(()),
+                _ if !is_last => sleep_until(deadline.min(Instant::now() + pause)).await,
+                _ => {
+                    self.report(test, &attempt, &self.circumstance_in_ending(patience));
+                    return None;
+                }
+            }
+            pause *= 4;
+        }
+    }
+
+    fn circumstance_in_ending(&self, patience: Duration) -> String {
+        match self.recorder.nemesis.borrow().has_begun_fault() {
+            false => " in a run without faults".to_owned(),
+            true if patience.is_zero() => " after all faults had ended".to_owned(),
+            true => format!(", as in each attempt for {:.0} s after all faults had ended", patience.as_secs_f64()),
+        }
+    }
+
+    /// Fails the run, unless the simulation or a short timeout may be to blame.
+    fn report(&self, test: &Test, attempt: &Attempt, circumstance: &str) {
+        let sentence = format!("the test {} {}{circumstance}", test.name(), attempt.end);
+        let hangs = matches!(attempt.end, End::TimedOut(_));
+        let (host, _) = &self.hosts[attempt.host];
+
+        if let Some(gap) = host.suspect_gap(if hangs { Symptom::Hang } else { Symptom::Exit }) {
+            let advice = "If it needs that, use --simulate=false";
+            return self.recorder.give_up(format!("{sentence}. The simulation had refused {gap}. {advice}"));
+        }
+        if hangs && !test.has_succeeded.get() {
+            return self.doubt(format!("{sentence}. If it is only slow, raise its `timeout_ms`{}", attempt.output));
+        }
+        if self.has_failed.replace(true) {
+            return;
+        }
+
+        let is_telling = |line: &str| TELLING.iter().any(|word| line.to_lowercase().contains(word));
+        let title = format!("The output of {} with seed {}", test.name(), attempt.seed);
+        self.recorder.add_listing(attempt.output.listing(title, is_telling));
+
+        let name = interned(&format!("{}{}", if hangs { HANGING } else { FAILED }, test.name()));
+        let at = self.recorder.now();
+        self.recorder.findings.borrow_mut().push(Finding { name, claim: Some(TESTS_PASS.into()), sentence, at });
+    }
+
+    fn doubt(&self, reason: String) {
+        self.doubt.borrow_mut().get_or_insert(reason);
+    }
+
+    /// A campaign names the commands that none of its seeds has used.
+    fn note_reach(&self) {
+        let reach = &mut self.recorder.assertions.borrow_mut().reach;
+        for test in &self.tests {
+            reach.insert(format!("{} succeeds", test.name()), test.has_succeeded.get().into());
+        }
+    }
+
+    fn lack_of_evidence(&self) -> Option<String> {
+        if !self.recorder.findings.borrow().is_empty() {
+            return None;
+        }
+
+        if let Some(test) = self.chosen(|_| true).find(|test| !test.has_succeeded.get()) {
+            Some(format!("the test {} never succeeded", test.name()))
+        } else if self.is_whole_load && self.recorder.have_clients_sent.get() == Some(false) {
+            Some("no test sent anything to a node: give the tests {host} and {port} in their `env`".to_owned())
+        } else if self.is_whole_load && self.has_faults && !self.has_met_fault.get() {
+            Some("no test ran during a fault: the tests must take longer, or be repeated".to_owned())
+        } else {
+            None
+        }
+    }
+}
+
+impl Test {
+    fn name(&self) -> String {
+        visible(&self.command.name)
+    }
+}

@@ -1,0 +1,140 @@
+//! The commands of `[tests]`: any programs, which are judged by their exit status and their assertions.
+
+mod antithesis;
+
+use serde::Deserialize;
+pub use shakedown_results::TESTS_PASS;
+
+use super::{Definition, Table, Words, check_name};
+use crate::protocol::starts::TESTS;
+
+/// The name of the test follows in the names of findings.
+pub const FAILED: &str = "failed test: ";
+pub const HANGING: &str = "hanging test: ";
+
+const USUAL_TIMEOUT_MS: u64 = 30_000;
+const TIMEOUT_OF_ONCE_MS: u64 = 300_000;
+const LONGEST_TIMEOUT_MS: u64 = 3_600_000;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum When {
+    /// Before the load and the faults.
+    First,
+    /// Again and again, while no other serial or parallel command runs.
+    #[default]
+    Serial,
+    /// Again and again, also beside itself.
+    Parallel,
+    /// Again and again, beside any other command of the load.
+    Anytime,
+    /// From the beginning of the load.
+    Once,
+    /// After the healing, and after all others.
+    Finally,
+}
+
+impl When {
+    pub fn is_repeated(self) -> bool {
+        matches!(self, When::Serial | When::Parallel | When::Anytime)
+    }
+}
+
+/// The keys of `[tests.NAME]`.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct TestTable {
+    run: Words,
+    folder: Option<String>,
+    when: Option<When>,
+    may_fail: bool,
+    env: Table,
+    timeout_ms: Option<u64>,
+}
+
+#[derive(Clone, Debug)]
+pub struct TestCommand {
+    pub name: String,
+    pub run: Words,
+    pub when: When,
+    pub may_fail: bool,
+    pub env: Table,
+    pub timeout_ms: u64,
+    /// The folder of a command of Antithesis.
+    template: Option<String>,
+}
+
+impl TestTable {
+    fn command(&self, name: &str, run: Words, when: When) -> TestCommand {
+        let usual_ms = if when == When::Once { TIMEOUT_OF_ONCE_MS } else { USUAL_TIMEOUT_MS };
+        let timeout_ms = self.timeout_ms.unwrap_or(usual_ms);
+        TestCommand {
+            name: name.to_owned(),
+            run,
+            when,
+            may_fail: self.may_fail,
+            env: self.env.clone(),
+            timeout_ms,
+            template: None,
+        }
+    }
+
+    fn commands(&self, name: &str, definition: &Definition) -> Result<Vec<TestCommand>, String> {
+        check_name(name)?;
+        if let Some(time) = self.timeout_ms.filter(|time| !(10..=LONGEST_TIMEOUT_MS).contains(time)) {
+            return Err(format!("timeout_ms is {time}, expected 10 to {LONGEST_TIMEOUT_MS}"));
+        }
+
+        match (&self.folder, self.when) {
+            (Some(_), _) if !self.run.is_empty() => Err("expected either `run` or `folder`".to_owned()),
+            (Some(_), Some(_)) => Err("the names in a `folder` say when they run, so leave out `when`".to_owned()),
+            (Some(folder), None) => antithesis::read(&definition.path_of(folder.as_ref()), self),
+            (None, _) if self.run.is_empty() => Err(r#"it lacks `run`, such as run = ["pytest", "-q"]"#.to_owned()),
+            (None, Some(When::First | When::Once)) if self.may_fail => {
+                Err("a command that starts only once must succeed, so leave out `may_fail` or `when`".to_owned())
+            }
+            (None, when) => Ok(vec![self.command(name, self.run.clone(), when.unwrap_or_default())]),
+        }
+    }
+}
+
+impl Definition {
+    /// Reads the folders. A file with tests needs neither a client, nor a workload, nor a mode.
+    pub(super) fn resolve_tests(&mut self) -> Result<(), String> {
+        let mut tables = Vec::from_iter(self.test_tables.clone());
+        tables.sort_by_key(|(name, _)| name.span().start);
+
+        for (name, table) in tables {
+            let commands =
+                table.commands(name.get_ref(), self).map_err(|problem| format!("[tests.{name}]: {problem}"))?;
+            if let Some(twice) =
+                commands.iter().find(|command| self.tests.iter().any(|known| known.name == command.name))
+            {
+                return Err(format!("two tests have the name {:?}", twice.name));
+            }
+            self.tests.extend(commands);
+        }
+
+        if !self.has_only_tests() {
+            return Ok(());
+        }
+        if !self.workloads.is_empty() || self.rules.is_some() {
+            return Err("`workloads` and [rules] need a [client] with `start`".to_owned());
+        }
+        if self.tests.iter().all(|test| matches!(test.when, When::First | When::Finally)) {
+            return Err("without a [client], some test must run under the faults: leave out its `when`".to_owned());
+        }
+        self.workloads.push(TESTS.to_owned());
+        Ok(())
+    }
+
+    pub(crate) fn has_only_tests(&self) -> bool {
+        !self.test_tables.is_empty() && self.client.start.is_empty()
+    }
+
+    /// The commands that take part in the run of a seed.
+    pub(crate) fn tests_of_seed(&self, seed: u64) -> Vec<&TestCommand> {
+        let (of_folders, own): (Vec<_>, Vec<_>) = self.tests.iter().partition(|test| test.template.is_some());
+        [own, antithesis::choose(&of_folders, seed)].concat()
+    }
+}

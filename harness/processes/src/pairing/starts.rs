@@ -1,0 +1,84 @@
+//! Adds the tests of a system file to its plans.
+
+use rand::RngExt;
+use serde_json::json;
+use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::plan::{ClientPlan, Step};
+use shakedown_engine::search::programs::Load;
+use shakedown_engine::search::{Scenario, USUAL_CLIENTS};
+use shakedown_engine::simulation::chance::Seed;
+
+use crate::definition::Definition;
+use crate::definition::test_commands::{TestCommand, When};
+use crate::workloads::served::{Commands, draw_start};
+
+/// The number of commands at a time, if they may run beside each other.
+const PARALLEL: u32 = 3;
+/// Beside a client, a test starts after one in this number of its operations.
+const OPERATIONS_PER_START: u32 = 48;
+
+/// The tests of one seed.
+pub struct Starts<'a> {
+    tests: Vec<&'a TestCommand>,
+    is_whole_load: bool,
+}
+
+impl<'a> Starts<'a> {
+    pub fn of(definition: &'a Definition, seed: u64) -> Starts<'a> {
+        Starts { tests: definition.tests_of_seed(seed), is_whole_load: definition.has_only_tests() }
+    }
+
+    pub fn repeated(&self) -> Vec<String> {
+        self.tests.iter().filter(|test| test.when.is_repeated()).map(|test| test.name.clone()).collect()
+    }
+
+    fn has(&self, kinds: &[When]) -> bool {
+        self.tests.iter().any(|test| kinds.contains(&test.when))
+    }
+
+    pub fn load(&self) -> Load {
+        match self.is_whole_load {
+            false => Load::Requests,
+            true if self.has(&[When::Serial, When::Parallel]) || !self.has(&[When::Once]) => Load::Commands,
+            true => Load::OneCommand,
+        }
+    }
+
+    /// The longest time of a repeated or single start, if these are the whole load.
+    pub fn timeout_ms(&self) -> Option<u64> {
+        let of_load =
+            self.tests.iter().filter(|test| self.is_whole_load && !matches!(test.when, When::First | When::Finally));
+        of_load.map(|test| test.timeout_ms).max()
+    }
+
+    /// The scenario with as many clients as the tests can use, unless the user has chosen that number.
+    pub fn fit(&self, scenario: &Scenario) -> Scenario {
+        let mut scenario = scenario.clone();
+        if self.is_whole_load && scenario.clients == USUAL_CLIENTS {
+            scenario.clients = if self.has(&[When::Parallel, When::Anytime]) { PARALLEL } else { 1 };
+        }
+        scenario
+    }
+
+    /// Adds the starts that the workload of the plan has not drawn.
+    pub fn add_to(&self, plan: &mut RunSpec) {
+        let chance = &mut Seed(plan.seed).stream("tests");
+        let at_once = |start| Step { after_ms: 0, operation: json!(start) };
+
+        let commands = Commands { repeated: self.repeated() };
+        if !self.is_whole_load && !commands.repeated.is_empty() {
+            for client in &mut plan.clients {
+                for step in std::mem::take(&mut client.operations) {
+                    client.operations.push(step);
+                    if chance.random_ratio(1, OPERATIONS_PER_START) {
+                        client.operations.extend(commands.draw(chance).map(at_once));
+                    }
+                }
+            }
+        }
+
+        for test in self.tests.iter().filter(|test| test.when == When::Once) {
+            plan.clients.push(ClientPlan { operations: vec![at_once(draw_start(&test.name, chance))] });
+        }
+    }
+}

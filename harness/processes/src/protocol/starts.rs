@@ -1,0 +1,122 @@
+//! The start of a test command as a step of a plan, also among the operations of any other workload.
+
+use serde::{Deserialize, Serialize};
+use shakedown_checkers::Value;
+use shakedown_engine::plan::PlanError;
+use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::run::clients::Step;
+use shakedown_engine::run::untyped::{AnyClient, Planned};
+use shakedown_system::Local;
+use shakedown_workloads::{FinalRead, Invocation, Outcome, Reader, interned};
+
+use super::session::Session;
+
+/// The workload of a system file that has tests, and no client.
+pub const TESTS: &str = "tests";
+
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Start {
+    pub test: String,
+    /// It also chooses the node whose address the command gets.
+    pub seed: u32,
+}
+
+impl Start {
+    pub fn of(step: &shakedown_engine::plan::Step) -> Option<Start> {
+        step.operation.get("test")?;
+        Start::deserialize(&step.operation).ok()
+    }
+
+    pub fn invocation(&self) -> Invocation {
+        Invocation {
+            function: interned(&format!("test:{}", self.test)),
+            key: None,
+            value: Value::Int(self.seed.into()),
+        }
+    }
+}
+
+/// A start beside the operations of a client. Their checkers must not see it.
+struct Aside(Start);
+
+type Steps = Result<Vec<Vec<Step>>, PlanError>;
+
+/// Decodes the steps of a plan. `decode` gets it without the starts.
+pub fn with_starts(spec: &RunSpec, decode: fn(&RunSpec) -> Steps) -> Steps {
+    if spec.clients.iter().flat_map(|client| &client.operations).all(|step| Start::of(step).is_none()) {
+        return decode(spec);
+    }
+
+    let mut without = spec.clone();
+    without.clients.iter_mut().for_each(|client| client.operations.retain(|step| Start::of(step).is_none()));
+
+    let mut all = decode(&without)?;
+    for (steps, client) in all.iter_mut().zip(&spec.clients) {
+        for (position, step) in client.operations.iter().enumerate() {
+            if let Some(start) = Start::of(step) {
+                steps.insert(position, Step { after_ms: step.after_ms, at: None, operation: Box::new(Aside(start)) });
+            }
+        }
+    }
+    Ok(all)
+}
+
+/// A client that also performs the starts of [`with_starts`].
+pub struct Starting {
+    client: Box<dyn AnyClient>,
+    session: Session,
+    /// The chosen step, if it is a start.
+    start: Option<Start>,
+}
+
+impl Starting {
+    pub fn new(client: Box<dyn AnyClient>, session: Session) -> Starting {
+        Starting { client, session, start: None }
+    }
+}
+
+impl AnyClient for Starting {
+    fn has_open_load(&self) -> bool {
+        self.client.has_open_load()
+    }
+
+    fn setup(&self) -> Vec<Planned> {
+        self.client.setup()
+    }
+
+    fn probe(&self, client: u32, attempt: u32) -> Vec<Planned> {
+        self.client.probe(client, attempt)
+    }
+
+    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Planned>> {
+        self.client.last_look(client, clients, nodes)
+    }
+
+    fn reads_of_round(&self, reader: Reader<'_>) -> Vec<FinalRead<Planned>> {
+        self.client.reads_of_round(reader)
+    }
+
+    fn open_session(&mut self) {
+        self.client.open_session();
+    }
+
+    fn is_aside(&self, planned: &Planned) -> bool {
+        planned.is::<Aside>()
+    }
+
+    fn resolve(&mut self, planned: &Planned) -> Invocation {
+        self.start = planned.downcast_ref().map(|Aside(start)| start.clone());
+        match &self.start {
+            Some(start) => start.invocation(),
+            None => self.client.resolve(planned),
+        }
+    }
+
+    fn invoke<'a>(&'a mut self, at: Option<&'a str>) -> Local<'a, Outcome<Value>> {
+        match &self.start {
+            Some(start) => self.session.transport.run_test(self.session.client, start),
+            None => self.client.invoke(at),
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! Adds stacks to the story of a simulated failure. Each needs a replay that stops at its moment, and a debugger.
+
+#[cfg(unix)]
+mod moments;
+#[cfg(unix)]
+mod tools;
+
+use shakedown_engine::failure::reproduction::Exact;
+use shakedown_engine::plan::Plan;
+use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::run::reproduce::{Effort, Reduction, Repetitions, Replay, Reproducer, RunError};
+
+/// The reproducer of simulated programs.
+pub struct WithStacks;
+
+impl Reproducer for WithStacks {
+    fn replay(&self, pairing: &dyn Pairing, plan: Plan, repetitions: Repetitions<'_>) -> Result<Replay, RunError> {
+        Exact.replay(pairing, plan, repetitions)
+    }
+
+    #[cfg(unix)]
+    fn add_stacks(&self, pairing: &dyn Pairing, failing: &mut JudgedRun) {
+        for moments::Moment { at, nodes, threads, words } in moments::of(failing) {
+            let take = move |stopped: &crate::Stopped<'_>| tools::stack(stopped, threads, &words);
+            let stacks = crate::stop_and_visit(pairing, failing.plan.clone(), at, &nodes, take);
+            failing.add_listings(stacks.into_iter().flatten().flatten().collect());
+        }
+    }
+
+    fn reduce(
+        &self,
+        pairing: &dyn Pairing,
+        plan: Plan,
+        effort: Effort,
+        repetitions: Repetitions<'_>,
+        progress: &dyn Fn(usize),
+    ) -> Result<Reduction, RunError> {
+        Exact.reduce(pairing, plan, effort, repetitions, progress)
+    }
+}

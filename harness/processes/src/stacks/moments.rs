@@ -1,0 +1,105 @@
+//! The moments of a failing run at which a stack may show the mistake.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use shakedown_engine::faults::Tag;
+use shakedown_engine::run::catalogue::JudgedRun;
+use shakedown_engine::run::ending::NO_RECOVERY;
+use shakedown_engine::run::runner::{MILLISECOND, TraceEvent};
+use shakedown_engine::simulation::host::host_context::FieldValue;
+use shakedown_results::record::traffic::{POSITION, THREAD_PREEMPTED};
+
+use super::tools::Threads;
+use crate::StopAt;
+use crate::definition::test_commands::HANGING;
+
+/// The most switches, kills and hanging nodes. A plan with more of them has not been shrunk far enough.
+const MOST: usize = 4;
+
+pub struct Moment {
+    pub at: StopAt,
+    pub nodes: Vec<String>,
+    pub threads: Threads,
+    /// Continues "The stack of n1 at 0.120 s, ".
+    pub words: String,
+}
+
+pub fn of(run: &JudgedRun) -> Vec<Moment> {
+    if run.record.anomalies.iter().all(|anomaly| !anomaly.claimed) {
+        return Vec::new();
+    }
+    switches(run).into_iter().chain(kills(run)).chain(hang(run)).collect()
+}
+
+fn number(event: &TraceEvent, field: &str) -> Option<u64> {
+    match event.fields.iter().find(|(name, _)| *name == field)? {
+        (_, FieldValue::Number(number)) => Some(*number),
+        _ => None,
+    }
+}
+
+/// Only those that the plan lists are in the trace. An instruction may park many threads. Then the longest wait during
+/// each operation of the proof stands for all, or else the longest one.
+fn switches(run: &JudgedRun) -> Vec<Moment> {
+    let failure = &run.record.anomalies[0];
+    let proof =
+        Vec::from_iter(run.execution.history.operations().filter(|one| failure.operations.contains(&one.index())));
+    let operation_at = |time| {
+        proof.iter().position(|one| one.invoked_at() <= Some(time) && one.completed_at().is_none_or(|end| time <= end))
+    };
+
+    let events = run.execution.trace.iter().filter(|event| event.event == THREAD_PREEMPTED);
+    let mut events = Vec::from_iter(events.filter(|event| failure.at.is_none_or(|at| event.time <= at)));
+    events.sort_by_key(|event| (operation_at(event.time).is_none(), Reverse(number(event, "wait_ms"))));
+
+    let mut places = BTreeSet::new();
+    let mut occasions = BTreeSet::new();
+    events.retain(|event| {
+        let place = (event.host, event.text("call"), event.text("file"));
+        let is_new_place = places.insert(place);
+        operation_at(event.time).map_or(is_new_place, |operation| occasions.insert((place, operation)))
+    });
+    events.truncate(MOST);
+    events.sort_by_key(|event| number(event, POSITION));
+
+    let moment = |event: &TraceEvent| {
+        let file = event.text("file").map(|file| format!(" of {file}")).unwrap_or_default();
+        Some(Moment {
+            at: StopAt::Position(number(event, POSITION)?),
+            nodes: vec![run.record.nodes.get(event.host)?.clone()],
+            threads: Threads::Last,
+            words: format!("when a thread lost its turn before its {}{file}", event.text("call")?),
+        })
+    };
+    events.into_iter().filter_map(moment).collect()
+}
+
+fn kills(run: &JudgedRun) -> Vec<Moment> {
+    let is_kill = |id: u32| run.spec().faults.iter().any(|fault| fault.id == id && fault.kind().has(Tag::Kills));
+    let kills = run.record.applied_faults.iter().filter(|fault| is_kill(fault.id));
+
+    let moments = Vec::from_iter(kills.filter_map(|fault| {
+        let mut nodes = fault.targets.clone();
+        nodes.retain(|node| run.record.nodes.contains(node));
+        nodes.truncate(MOST);
+
+        // A fault strikes at the end of its millisecond.
+        let words = format!("just before the fault {}", fault.kind);
+        Some(Moment { at: StopAt::Time(fault.began? + MILLISECOND), nodes, threads: Threads::Last, words })
+    }));
+    if moments.len() <= MOST { moments } else { Vec::new() }
+}
+
+fn hang(run: &JudgedRun) -> Option<Moment> {
+    let mut anomalies = run.record.anomalies.iter();
+    let hang = anomalies.find(|anomaly| anomaly.name == NO_RECOVERY || anomaly.name.starts_with(HANGING))?;
+
+    let nodes = run.record.nodes.iter().take(MOST).cloned().collect();
+    Some(Moment {
+        at: StopAt::Time(hang.at?),
+        nodes,
+        threads: Threads::All,
+        words: "when the wait for it ended".to_owned(),
+    })
+}

@@ -1,0 +1,62 @@
+//! From a failure to its line: the story, the stacks, a stop, and a print.
+
+use crate::project::{Project, on_one_line, run_in_turn};
+
+/// Returns the directory of the shrunk run, and what the terminal has shown.
+fn shrunk_failure(project: &Project, options: &str) -> (String, String) {
+    let output = project.expect(&format!("run {options} --simulate --jobs 1"), 1, "-shrunk");
+    (format!("{}-shrunk", project.run()), output)
+}
+
+fn stop(project: &Project, run: &str, at: &str, command: &str) -> String {
+    let mut replay = project.command(&format!("replay {run} --stop-at {at}"));
+    let output = run_in_turn(replay.args(["--exec", command]));
+    assert!(output.status.success(), "{}", on_one_line(&output));
+    on_one_line(&output)
+}
+
+#[test]
+#[ignore = "needs Python, py-spy and namespaces"]
+fn a_suite_leads_to_the_function_that_a_kill_has_interrupted() {
+    let project = Project::empty();
+    project.expect("new bank --tests", 0, "bank/bank.toml");
+    let (run, output) = shrunk_failure(&project, "--system bank/bank.toml --mode torn --seed 0");
+    for part in ["failed test: suite", "renamed next.json to accounts.json", "!= 1000", "transfer (bank.py:"] {
+        assert!(output.contains(part), "{part}: {output}");
+    }
+
+    let page = project.read(&format!("{run}/report.html"));
+    assert!(page.contains("transfer (bank.py:") && page.contains("--stop-at"));
+    assert!(stop(&project, &run, "1ms", "pwd; cat /proc/$PID/cmdline").contains("/n1 "));
+    project.expect(&format!("replay {run} --stop-at 1h"), 2, "the run has ended before that");
+    project.expect(&format!("replay {run} --stop-at 99999"), 2, "has no step 99999");
+}
+
+#[test]
+#[ignore = "needs Python, py-spy and namespaces"]
+fn a_print_keeps_a_race_and_a_fix_points_to_the_search() {
+    let project = Project::empty();
+    project.expect("new store", 0, "store/store.toml");
+    let project = project
+        .edit("store/server.py", "with lock:", "if lock:")
+        .edit(
+            "store/server.py",
+            r#"Path("next").write_text"#,
+            "(next := Path(f'next{threading.get_native_id()}')).write_text",
+        )
+        .edit("store/server.py", r#"Path("next").replace"#, "next.replace");
+    let (run, output) = shrunk_failure(&project, "--system store/store.toml --seed 2 --time 2s --faults none");
+    assert!(output.contains("renamed next"), "{output}");
+    let recorded_log = project.read(&format!("{run}/servers/n1.log"));
+
+    let project = project.edit("store/server.py", "    file = ", "    print('serving', key, flush=True)\n    file = ");
+    let replayed = project.expect(&format!("replay {run}"), 4, "DIFFERS");
+    assert!(replayed.starts_with("The SAME FAILURE"), "{replayed}");
+
+    let copy = run.replace("results/runs", "results/runs/replays/1");
+    assert!(project.read(&format!("{copy}/servers/n1.log")).contains("serving"));
+    assert_eq!(project.read(&format!("{run}/servers/n1.log")), recorded_log);
+
+    let project = project.edit("store/server.py", "if lock:", "with lock:");
+    assert!(project.expect(&format!("replay {run}"), 4, "shakedown keep").starts_with("NO FAILURE"));
+}
