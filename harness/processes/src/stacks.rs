@@ -7,7 +7,7 @@ mod tools;
 
 use shakedown_engine::failure::reproduction::Exact;
 use shakedown_engine::plan::Plan;
-use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::run::catalogue::Pairing;
 use shakedown_engine::run::reproduce::{Effort, Reduction, Repetitions, Replay, Reproducer, RunError};
 
 /// The reproducer of simulated programs.
@@ -19,7 +19,7 @@ impl Reproducer for WithStacks {
     }
 
     #[cfg(unix)]
-    fn add_stacks(&self, pairing: &dyn Pairing, failing: &mut JudgedRun) {
+    fn add_stacks(&self, pairing: &dyn Pairing, failing: &mut shakedown_engine::run::catalogue::JudgedRun) {
         for moments::Moment { at, nodes, threads, words } in moments::of(failing) {
             let take = move |stopped: &crate::Stopped<'_>| tools::stack(stopped, threads, &words);
             let stacks = crate::stop_and_visit(pairing, failing.plan.clone(), at, &nodes, take);

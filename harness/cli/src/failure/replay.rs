@@ -149,7 +149,9 @@ fn report_exact(
         return Ok(status);
     }
 
-    recurrence.map(Recurrence::words).into_iter().for_each(print);
+    if let Some(recurrence) = recurrence {
+        print(recurrence.words());
+    }
     print_result(&judged, &folder);
     print_unstarted_faults(&judged);
     if explains_rate && let Some(note) = rate_note(&judged.plan) {
@@ -172,14 +174,16 @@ fn report_exact(
         )),
         (None, None) => print("replayed a plan without a recorded run: nothing to compare with"),
     }
-    if has_moved && status == Status::Differs {
+    if has_moved
+        && status == Status::Differs
+        && let Some(recorded) = own
+    {
         print("the machine, the programs or their variables are not those of its servers/environment.txt");
-        #[cfg(unix)]
-        own.into_iter().for_each(|recorded| print_changed_environment(recorded, &judged));
+        print_changed_environment(recorded, &judged);
     }
 
     match own {
-        Some(recorded) if recurrence == Some(Recurrence::None) => point_to_search(pairing, &judged, recorded),
+        Some(recorded) if recurrence == Some(Recurrence::Gone) => point_to_search(pairing, &judged, recorded),
         _ => warn_of_lucky_timing(pairing, &judged),
     }
     Ok(status)
@@ -190,7 +194,7 @@ fn report_exact(
 enum Recurrence {
     Same,
     Another,
-    None,
+    Gone,
 }
 
 impl Recurrence {
@@ -205,7 +209,7 @@ impl Recurrence {
         Some(match replayed.verdict {
             VerdictWord::Invalid if replayed.anomalies.iter().any(is_same) => Recurrence::Same,
             VerdictWord::Invalid => Recurrence::Another,
-            VerdictWord::Valid | VerdictWord::Unknown => Recurrence::None,
+            VerdictWord::Valid | VerdictWord::Unknown => Recurrence::Gone,
         })
     }
 
@@ -213,7 +217,7 @@ impl Recurrence {
         match self {
             Recurrence::Same => "The SAME FAILURE occurred as in the recorded run.",
             Recurrence::Another => "ANOTHER FAILURE occurred than in the recorded run.",
-            Recurrence::None => "NO FAILURE occurred, unlike in the recorded run.",
+            Recurrence::Gone => "NO FAILURE was found, unlike in the recorded run.",
         }
     }
 }
@@ -237,6 +241,9 @@ fn point_to_search(pairing: &dyn Pairing, judged: &JudgedRun, recorded: &Path) {
     let keep = ReplayCommand::new(recorded).keep(crate::output::program());
     keep.iter().for_each(|keep| print_line(format_args!("Keep    {keep}")));
 }
+
+#[cfg(not(unix))]
+fn print_changed_environment(_: &Path, _: &JudgedRun) {}
 
 /// The first word of each line of `environment.txt` is a hash, or the name of this program.
 #[cfg(unix)]

@@ -26,7 +26,7 @@ use super::node::{Node, Step};
 use super::recipe::Recipe;
 use super::router::Router;
 use super::simulation::Simulation;
-use super::tester::Tester;
+use super::tester::{Aftermath, Tester};
 use crate::definition::{Definition, Role};
 use crate::driver::{Error, Nodes, Recorder};
 use crate::protocol::session::Transport;
@@ -274,7 +274,14 @@ impl Nodes for Servers<'_> {
     fn finish_tests(&self, recovery: Duration) -> Local<'_, Result<(), Error>> {
         Box::pin(async move {
             let Some(tester) = &self.pool.tester else { return Ok(()) };
-            Ok(tester.finish(recovery, Duration::from_millis(self.spec.quiet_ms)).await?)
+            let serving = self.nodes.iter().filter(|node| node.recipe.serves);
+            let aftermath = Aftermath {
+                recovery,
+                quiet: Duration::from_millis(self.spec.quiet_ms),
+                nodes: serving.enumerate().filter(|(_, node)| !node.has_refused()).map(|(at, _)| at).collect(),
+                excuse: self.excuse_for_outage().or_else(|| self.suspect_gap()),
+            };
+            Ok(tester.finish(&aftermath).await?)
         })
     }
 

@@ -7,11 +7,11 @@
 //! ```
 
 mod attempt;
+mod ending;
 
 use std::cell::{Cell, RefCell};
 use std::path::PathBuf;
 use std::rc::Rc;
-use std::time::Duration;
 
 use shakedown_checkers::Value;
 use shakedown_engine::plan::spec::RunSpec;
@@ -20,7 +20,6 @@ use shakedown_engine::simulation::chance::Seed;
 use shakedown_results::visible;
 use shakedown_workloads::{Outcome, interned};
 use tokio::sync::RwLock;
-use tokio::time::{Instant, sleep, sleep_until};
 
 use super::evidence::Log;
 use super::host::{Host, Symptom};
@@ -32,9 +31,8 @@ use crate::driver::{Recorder, followed_by};
 use crate::protocol::starts::Start;
 use crate::workloads::served::draw_start;
 use attempt::{Attempt, End};
+pub use ending::Aftermath;
 
-/// The pause between the attempts after the healing begins with this time, and grows fast.
-const FIRST_PAUSE: Duration = Duration::from_secs(1);
 /// The lines of a test's output that have one of these probably say what went wrong.
 const TELLING: [&str; 8] = ["fail", "error", "assert", "not ok", "panic", "expect", "actual", "want"];
 
@@ -50,7 +48,8 @@ pub struct Tester {
     turn: RwLock<()>,
     log: RefCell<Log>,
     starts: Cell<u32>,
-    has_met_fault: Cell<bool>,
+    /// Whether a start of the plan has met a fault. `None` before the first one.
+    has_met_fault: Cell<Option<bool>>,
     has_failed: Cell<bool>,
     doubt: RefCell<Option<String>>,
 }
@@ -93,7 +92,7 @@ impl Tester {
             turn: RwLock::new(()),
             log: RefCell::new(log),
             starts: Cell::new(0),
-            has_met_fault: Cell::new(false),
+            has_met_fault: Cell::new(None),
             has_failed: Cell::new(false),
             doubt: RefCell::default(),
         }
@@ -104,8 +103,9 @@ impl Tester {
     }
 
     /// A seed for a start that is not in the plan. It leads to this one of the nodes that serve.
-    fn seed_for(&self, test: &Test, node: usize, attempt: u32) -> u32 {
+    fn seed_for(&self, test: &Test, node: usize) -> u32 {
         let name = &test.command.name;
+        let attempt = self.starts.get();
         let seed = draw_start(name, &mut self.seed.stream(&format!("test/{name}/{node}/{attempt}"))).seed;
         seed - seed % test.programs.len() as u32 + node as u32
     }
@@ -114,7 +114,7 @@ impl Tester {
     pub async fn begin(&self) -> Result<(), String> {
         for test in self.chosen(|when| when == When::First) {
             self.recorder.await_start(format!("the test {}", test.name()));
-            let Attempt { end, output, .. } = self.attempt(test, self.seed_for(test, 0, 0), 0).await;
+            let Attempt { end, output, .. } = self.attempt(test, self.seed_for(test, 0), 0).await;
             if end != End::Passed {
                 return Err(followed_by(format!("the test {} {end}{output}", test.name()), self.hosts[0].0.gaps()));
             }
@@ -135,7 +135,7 @@ impl Tester {
         let test = self.tests.iter().find(|test| test.command.name == start.test).expect("the plan was checked");
         let began = self.recorder.now();
         let attempt = self.attempt(test, start.seed, client as usize % self.hosts.len()).await;
-        self.has_met_fault.update(|before| before || attempt.has_met_fault);
+        self.has_met_fault.update(|before| before.max(Some(attempt.has_met_fault)));
 
         if attempt.end == End::Passed {
             if self.is_whole_load {
@@ -158,67 +158,6 @@ impl Tester {
             _ => self.report(test, &attempt, " after a fault, and has no `may_fail = true`"),
         }
         Outcome::Info(attempt.end.to_string())
-    }
-
-    /// Runs the commands that follow the healing. An error is the reason why the run can't count as a pass.
-    pub async fn finish(&self, recovery: Duration, quiet: Duration) -> Result<(), String> {
-        if self.recorder.findings.borrow().is_empty() && self.end(recovery, quiet).await.is_some() {
-            self.recorder.judged.borrow_mut().push(TESTS_PASS.into());
-        }
-        self.note_reach();
-        self.doubt.take().or_else(|| self.lack_of_evidence()).map_or(Ok(()), Err)
-    }
-
-    /// Returns `None` at the first command that does not succeed.
-    async fn end(&self, recovery: Duration, quiet: Duration) -> Option<()> {
-        let excused = Vec::from_iter(self.chosen(When::is_repeated).filter(|test| test.command.may_fail));
-        for test in &excused {
-            for node in 0..test.programs.len() {
-                self.demand_success(test, node, recovery).await?;
-            }
-        }
-        if !excused.is_empty() {
-            sleep(quiet).await;
-        }
-
-        for test in self.chosen(When::is_repeated) {
-            self.demand_success(test, test.programs.len() - 1, Duration::ZERO).await?;
-        }
-        for test in self.chosen(|when| when == When::Finally) {
-            self.demand_success(test, 0, if test.command.may_fail { recovery } else { Duration::ZERO }).await?;
-        }
-        Some(())
-    }
-
-    /// Repeats a test until it succeeds, and reports it if that takes longer than `patience`.
-    async fn demand_success(&self, test: &Test, node: usize, patience: Duration) -> Option<()> {
-        let deadline = Instant::now() + patience;
-        let mut pause = FIRST_PAUSE;
-        loop {
-            let is_last = Instant::now() >= deadline;
-            let attempt = self.attempt(test, self.seed_for(test, node, self.starts.get()), 0).await;
-            if !self.recorder.findings.borrow().is_empty() {
-                return None;
-            }
-
-            match attempt.end {
-                End::Passed => return Some(()),
-                _ if !is_last => sleep_until(deadline.min(Instant::now() + pause)).await,
-                _ => {
-                    self.report(test, &attempt, &self.circumstance_in_ending(patience));
-                    return None;
-                }
-            }
-            pause *= 4;
-        }
-    }
-
-    fn circumstance_in_ending(&self, patience: Duration) -> String {
-        match self.recorder.nemesis.borrow().has_begun_fault() {
-            false => " in a run without faults".to_owned(),
-            true if patience.is_zero() => " after all faults had ended".to_owned(),
-            true => format!(", as in each attempt for {:.0} s after all faults had ended", patience.as_secs_f64()),
-        }
     }
 
     /// Fails the run, unless the simulation or a short timeout may be to blame.
@@ -249,30 +188,6 @@ impl Tester {
 
     fn doubt(&self, reason: String) {
         self.doubt.borrow_mut().get_or_insert(reason);
-    }
-
-    /// A campaign names the commands that none of its seeds has used.
-    fn note_reach(&self) {
-        let reach = &mut self.recorder.assertions.borrow_mut().reach;
-        for test in &self.tests {
-            reach.insert(format!("{} succeeds", test.name()), test.has_succeeded.get().into());
-        }
-    }
-
-    fn lack_of_evidence(&self) -> Option<String> {
-        if !self.recorder.findings.borrow().is_empty() {
-            return None;
-        }
-
-        if let Some(test) = self.chosen(|_| true).find(|test| !test.has_succeeded.get()) {
-            Some(format!("the test {} never succeeded", test.name()))
-        } else if self.is_whole_load && self.recorder.have_clients_sent.get() == Some(false) {
-            Some("no test sent anything to a node: give the tests {host} and {port} in their `env`".to_owned())
-        } else if self.is_whole_load && self.has_faults && !self.has_met_fault.get() {
-            Some("no test ran during a fault: the tests must take longer, or be repeated".to_owned())
-        } else {
-            None
-        }
     }
 }
 

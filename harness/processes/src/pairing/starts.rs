@@ -1,6 +1,6 @@
 //! Adds the tests of a system file to its plans.
 
-use rand::RngExt;
+use rand::{Rng, RngExt};
 use serde_json::json;
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::plan::{ClientPlan, Step};
@@ -10,12 +10,15 @@ use shakedown_engine::simulation::chance::Seed;
 
 use crate::definition::Definition;
 use crate::definition::test_commands::{TestCommand, When};
+use crate::protocol::starts::Start;
 use crate::workloads::served::{Commands, draw_start};
 
 /// The number of commands at a time, if they may run beside each other.
 const PARALLEL: u32 = 3;
-/// Beside a client, a test starts after one in this number of its operations.
+/// Beside a client, a simulated test starts after one in this number of its operations. In real time, the tests have a
+/// client of their own, which pauses between them.
 const OPERATIONS_PER_START: u32 = 48;
+const PAUSE_MS: u64 = 200;
 
 /// The tests of one seed.
 pub struct Starts<'a> {
@@ -63,22 +66,34 @@ impl<'a> Starts<'a> {
     /// Adds the starts that the workload of the plan has not drawn.
     pub fn add_to(&self, plan: &mut RunSpec) {
         let chance = &mut Seed(plan.seed).stream("tests");
-        let at_once = |start| Step { after_ms: 0, operation: json!(start) };
 
         let commands = Commands { repeated: self.repeated() };
         if !self.is_whole_load && !commands.repeated.is_empty() {
-            for client in &mut plan.clients {
-                for step in std::mem::take(&mut client.operations) {
-                    client.operations.push(step);
-                    if chance.random_ratio(1, OPERATIONS_PER_START) {
-                        client.operations.extend(commands.draw(chance).map(at_once));
-                    }
-                }
+            if plan.timeline.is_some() {
+                plan.clients.iter_mut().for_each(|client| intersperse(client, &commands, chance));
+            } else {
+                let starts = (0..plan.stop_ms.div_ceil(PAUSE_MS)).filter_map(|_| commands.draw(chance));
+                let operations = starts.map(|start| Step { after_ms: PAUSE_MS, operation: json!(start) }).collect();
+                plan.clients.push(ClientPlan { operations });
             }
         }
 
         for test in self.tests.iter().filter(|test| test.when == When::Once) {
             plan.clients.push(ClientPlan { operations: vec![at_once(draw_start(&test.name, chance))] });
+        }
+    }
+}
+
+fn at_once(start: Start) -> Step {
+    Step { after_ms: 0, operation: json!(start) }
+}
+
+/// A timeline skips most of its time, so only the operations tell where a start would meet a fault.
+fn intersperse(client: &mut ClientPlan, commands: &Commands, chance: &mut impl Rng) {
+    for step in std::mem::take(&mut client.operations) {
+        client.operations.push(step);
+        if chance.random_ratio(1, OPERATIONS_PER_START) {
+            client.operations.extend(commands.draw(chance).map(at_once));
         }
     }
 }

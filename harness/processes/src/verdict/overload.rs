@@ -89,6 +89,7 @@ fn excuse(anomaly: &AnomalyRecord, execution: &Execution, load: &Load) -> Option
 
     match Deadline::of(&anomaly.breaks, &anomaly.name)? {
         Deadline::Ending => load.before_deadline(healed..anomaly.at.unwrap_or(ended)),
+        Deadline::Test => load.before_deadline(anomaly.at?.saturating_sub(SHORTEST_LIMIT_NS)..anomaly.at?),
         Deadline::Request => {
             let request = execution.history.operations().find(|one| anomaly.operations.contains(&one.index()))?;
             let open = request.invoked_at()?..request.completed_at().unwrap_or(ended);
@@ -103,6 +104,8 @@ enum Deadline {
     Ending,
     /// The timeout of a client.
     Request,
+    /// The timeout of a test.
+    Test,
 }
 
 impl Deadline {
@@ -112,7 +115,7 @@ impl Deadline {
             (_, "missing-echo" | "unavailable") => Some(Deadline::Request),
             (_, "garbage-read" | "aborted-read" | "future-read" | "unexpected-element" | "duplicated-element") => None,
             (_, LOST_COMMIT) => None,
-            _ if anomaly.starts_with(HANGING) => Some(Deadline::Ending),
+            _ if anomaly.starts_with(HANGING) => Some(Deadline::Test),
             ("eventual" | "writes-kept" | "delivery" | "counting" | "recovers", _) => Some(Deadline::Ending),
             (_, "no-recovery" | "divergence" | "lost-message" | crate::workloads::served::WRONG_FINAL_STATE) => {
                 Some(Deadline::Ending)

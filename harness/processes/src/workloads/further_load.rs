@@ -4,11 +4,12 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use shakedown_engine::plan::Step;
 use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::plan::{ClientPlan, Step};
 use shakedown_engine::run::clients::{self, InvokedStep};
 
 use crate::protocol::session::Clients;
+use crate::protocol::starts::{Start, TESTS};
 
 #[derive(Clone)]
 pub struct FurtherLoad {
@@ -25,10 +26,17 @@ impl FurtherLoad {
             return None;
         }
 
-        let pauses = spec.clients.iter().map(|client| client.operations.iter().map(|step| step.after_ms).collect());
+        // The last clients may be there only for the user's tests.
+        let is_added = |client: &ClientPlan| {
+            client.operations.first().and_then(Start::of).is_some()
+                && (spec.workload != TESTS || client.operations.len() == 1)
+        };
+        let clients = &spec.clients[..spec.clients.iter().rposition(|client| !is_added(client))? + 1];
+
+        let pauses = clients.iter().map(|client| client.operations.iter().map(|step| step.after_ms).collect());
         let load = FurtherLoad { workload: Arc::clone(workload), seed: spec.seed, pauses: pauses.collect() };
 
-        for (number, client) in spec.clients.iter().enumerate() {
+        for (number, client) in clients.iter().enumerate() {
             let planned = &client.operations;
             if planned.is_empty() || load.steps(number, 0..planned.len()) != *planned {
                 return None;
@@ -61,6 +69,10 @@ impl FurtherLoad {
     }
 
     fn steps(&self, client: usize, positions: Range<usize>) -> Vec<Step> {
+        if client >= self.pauses.len() {
+            return Vec::new();
+        }
+
         let operations = self.workload.draw(self.seed, client as u32, self.pauses.len() as u32, positions.clone());
         let pauses = self.pauses[client].iter().cycle().skip(positions.start);
         pauses.zip(operations).map(|(&after_ms, operation)| Step { after_ms, operation }).collect()

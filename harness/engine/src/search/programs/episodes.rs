@@ -266,7 +266,12 @@ impl<'a> Episodes<'a> {
             self.keep_busy(subject, 4);
             let of_files = candidate.stops() && self.happens(0.7);
             let until = Until::Share { node: subject.to_owned(), percent: self.of_calls.next(), of_files };
-            self.script.wait(self.programs.timeout_ms.min(LONGEST_WAIT_MS), until);
+            // A single command may make fewer calls than the window waits for.
+            let longest_ms = match self.programs.load {
+                Load::OneCommand => spread(PATIENCE_MS..=*GAP_MS.end(), &mut self.script.chance),
+                _ => self.programs.timeout_ms.min(LONGEST_WAIT_MS),
+            };
+            self.script.wait(longest_ms, until);
         }
 
         // Only a write that is under way can be lost. Peers may acknowledge it long before the disk does.

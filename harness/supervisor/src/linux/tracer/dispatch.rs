@@ -17,14 +17,15 @@ use crate::linux::sys::tracee::{Registers, Tid};
 use crate::linux::table::{self, Class};
 use crate::{Error, FileNote};
 
-/// After this many writes to logs in a row, one counts as a call, so that a loop of prints ends its slice.
-const MOST_FREE_WRITES: u32 = 1_000;
+/// Further writes of a host to its logs in one turn count as calls, so that time passes in a loop of prints.
+const MOST_FREE_WRITES: u64 = 1_000;
+/// A longer write counts as several.
+const USUAL_LINE: u64 = 1_024;
 
 impl Tracer {
     /// A slice ends only before a new call or after a trapped instruction. So no other thread runs between a handler
     /// and the call that it passes to the kernel.
     pub(super) fn resume(&mut self, thread: Tid, slice_end: Nanos) -> Result<Step, Failure> {
-        let mut free_writes = 0;
         loop {
             self.thread(thread).is_signalled = false;
             let stop = match self.run_until_halt(thread)? {
@@ -46,8 +47,10 @@ impl Tracer {
                 call.descriptor = self.descriptor(&call, call.int(0)).ok().into();
             }
 
-            free_writes += 1;
-            if free_writes > MOST_FREE_WRITES || self.is_at_stop() || !self.take_log_write(&mut call)? {
+            if self.hosts[host].free_writes >= MOST_FREE_WRITES
+                || self.is_at_stop()
+                || !self.take_log_write(&mut call)?
+            {
                 return self.begin_call(call, is_slice_over);
             }
         }
@@ -61,6 +64,7 @@ impl Tracer {
         self.add_to_journal(call, length);
         self.steps -= 1;
         self.log_writes += 1;
+        self.hosts[call.host].free_writes += 1 + length as u64 / USUAL_LINE;
         Ok(true)
     }
 

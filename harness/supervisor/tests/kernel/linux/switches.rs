@@ -39,7 +39,7 @@ fn at(sites: Option<Vec<String>>) -> Option<Switches> {
 fn parked_sites(run: &Run) -> Vec<String> {
     let site = |note: &SwitchNote| match note {
         SwitchNote::Parked { site, .. } => Some(site.clone()),
-        SwitchNote::Excluded(_) => None,
+        SwitchNote::Excluded(_) | SwitchNote::Preempted { .. } => None,
     };
     run.world.switches.borrow().iter().filter_map(site).collect()
 }
