@@ -236,7 +236,8 @@ impl<W: Served> Pairing for RealPair<W> {
 
     fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
         let definition = &*self.definition;
-        let starts = Starts::of(definition, seed);
+        let template = definition.template_of(seed);
+        let starts = Starts::of(definition, &RunSpec { template: template.clone(), ..RunSpec::default() });
         let scenario = &starts.fit(scenario);
         let choices = plans::choices(definition, scenario).map_err(|problem| definition.invalid(problem))?;
         let kinds: Vec<Kind> = choices.iter().map(|choice| choice.kind).collect();
@@ -245,6 +246,7 @@ impl<W: Served> Pairing for RealPair<W> {
         let mut plan =
             RunSpec { name: self.run_name(scenario, &seed.to_string()), ..plans::empty(definition, scenario, seed) };
         plan.workload = self.workload().to_owned();
+        plan.template = template;
         plan.validate()?;
         let mode = plan.mode_in(&self.info, self.workload())?;
 
@@ -310,10 +312,11 @@ impl<W: Served> RealPair<W> {
         let definition = &*self.definition;
         let mut spec = RunSpec::of(&plan)?;
         let mode = spec.mode_in(&self.info, self.workload())?;
+        definition.check_template(&spec).map_err(|problem| definition.invalid(problem))?;
         let workload = self
             .workload
             .in_mode(&spec.mode)
-            .with_tests(&Starts::of(definition, spec.seed).repeated())
+            .with_tests(&Starts::of(definition, &spec).repeated())
             .with_parameters(&spec.workload_parameters)
             .map_err(|problem| definition.invalid(problem))?;
         // Steps can't move to the thread of the run, so they are only checked here.

@@ -254,8 +254,20 @@ fn print_changed_environment(folder: &Path, judged: &JudgedRun) {
 
     let changed = present.lines().filter(|line| !recorded.contains(line));
     for (_, part) in changed.filter_map(|line| line.split_once(' ')).take(3) {
-        print(format_args!("  changed: {part:.100}"));
+        match variables_in(part).zip(recorded.lines().find_map(variables_in)) {
+            Some((now, before)) if now == before => print("  changed: the value of a variable"),
+            Some((now, before)) => {
+                let names = Vec::from_iter(now.symmetric_difference(&before).copied()).join(" ");
+                print(format_args!("  changed: the variables that only one run has, {names:.100}"));
+            }
+            None => print(format_args!("  changed: {part:.100}")),
+        }
     }
+}
+
+#[cfg(unix)]
+fn variables_in(line: &str) -> Option<std::collections::BTreeSet<&str>> {
+    Some(line.split_once("the variables ")?.1.split(' ').collect())
 }
 
 /// A reduced plan is at the edge of its failure, so its pass does not show that the bug is gone.

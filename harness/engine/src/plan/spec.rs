@@ -20,7 +20,7 @@ use crate::faults::{HALVES, Need};
 
 pub use engine::{Details, DiskSpec, EngineSpec, Harsh, SwitchSpec};
 pub use fault::FaultSpec;
-pub use origin::Origin;
+pub use origin::{Origin, Template};
 pub(crate) use timeline::{LEAST_ROUNDS, LONGEST_TIMELINE_MS};
 pub use timeline::{Timeline, Until, Window};
 pub use waits::Waits;
@@ -65,6 +65,8 @@ pub struct RunSpec {
     pub waits: Option<Waits>,
     /// Present for the simulated programs of a system file, except in the plans of earlier releases.
     pub timeline: Option<Timeline>,
+    /// Present if the system file has a folder of tests.
+    pub template: Option<Template>,
 }
 
 /// The ending of a simulated run.

@@ -61,6 +61,7 @@ impl RunSpec {
             origin: plan.setting(Setting::Processes)?,
             waits: plan.setting(Setting::Waits)?,
             timeline: plan.setting(Setting::Timeline)?,
+            template: plan.setting(Setting::Template)?,
         })
     }
 
@@ -115,6 +116,7 @@ impl RunSpec {
             Setting::Processes => json!(self.origin),
             Setting::Waits => json!(self.waits),
             Setting::Timeline => json!(self.timeline),
+            Setting::Template => json!(self.template),
             Setting::Terms => json!(self.terms),
             Setting::Deployment if self.deployment == Deployment::default() => Json::Null,
             Setting::Deployment => json!(self.deployment),

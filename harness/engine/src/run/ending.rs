@@ -18,7 +18,7 @@ use shakedown_checkers::{Claim, Verdict};
 
 use crate::run::clients::{Shared, Unread};
 use final_state::Assessment;
-use progress::Progress;
+use progress::{Progress, Streak};
 
 pub use final_state::FinalState;
 pub use progress::Deadline;
@@ -73,6 +73,8 @@ pub struct Ending {
     pub setting: &'static str,
     /// True if that time begins again when the reads change.
     pub is_patient: bool,
+    /// True if one right round is not enough after a wrong one.
+    pub is_wary: bool,
     /// For a service that may have background work: the time for which a round is repeated while some is open.
     pub open_work_ms: Option<u64>,
     /// The idle time before the late round. With 0, there is none.
@@ -111,7 +113,8 @@ struct Reading {
 
 impl Ending {
     pub async fn perform(&self, steps: &mut impl Steps) -> Ended {
-        let mut reading = self.read_until_converged(steps, false).await;
+        let streak = &mut Streak::default();
+        let mut reading = self.read_until_converged(steps, streak, false).await;
         let mut unread = steps.shared().unread();
         if !reading.assessment.broken.is_empty() {
             return Ended { skipped_probes: true, unread, overdue: self.overdue(reading, None), ..Ended::default() };
@@ -120,14 +123,14 @@ impl Ending {
         let allowed = std::mem::take(&mut reading.assessment.allowed);
         let mut idle_ms = None;
         if steps.probe().await {
-            reading = self.read_until_converged(steps, self.open_work_ms.is_some()).await;
+            reading = self.read_until_converged(steps, streak, self.open_work_ms.is_some()).await;
             unread = unread.or_else(|| steps.shared().unread());
 
             let is_right = !reading.assessment.waits && unread.is_none();
             let right_at_ms = steps.now_ms();
             if is_right && self.late_ms > 0 && steps.idle(self.late_ms).await {
                 idle_ms = Some(steps.now_ms() - right_at_ms);
-                reading = self.read_until_converged(steps, false).await;
+                reading = self.read_until_converged(steps, streak, false).await;
                 unread = steps.shared().unread();
             }
         }
@@ -153,7 +156,8 @@ impl Ending {
     }
 
     /// With `confirms`, a right round ends the wait only if an earlier one had the same answers.
-    async fn read_until_converged(&self, steps: &mut impl Steps, confirms: bool) -> Reading {
+    async fn read_until_converged(&self, steps: &mut impl Steps, streak: &mut Streak, confirms: bool) -> Reading {
+        streak.begin();
         steps.settle().await;
         steps.read_round().await;
 
@@ -163,6 +167,16 @@ impl Ending {
             let assessment = self.state.assess(steps.shared().history.borrow_mut().for_checking());
             let is_open = steps.has_open_work();
             let waits = assessment.waits || is_open || steps.has_lagging_node();
+            if self.is_wary {
+                streak.observe(assessment.broken.is_empty());
+            }
+            if !waits && streak.is_short() {
+                if !steps.pause(LEAST_PAUSE_MS).await {
+                    return Reading { assessment, deadline: None };
+                }
+                steps.read_round().await;
+                continue;
+            }
             if !waits && !confirms {
                 return Reading { assessment, deadline: None };
             }

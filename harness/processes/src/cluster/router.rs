@@ -66,7 +66,7 @@ impl Router {
 
     fn route(&self, from: usize, to: usize, packet: &[u8]) {
         let nodes = self.recorder.nodes.len();
-        if from >= nodes && to < nodes && self.recorder.began.get().is_some() {
+        if from >= nodes && to < nodes && self.recorder.began.get().is_some() && has_data(packet) {
             self.recorder.have_clients_sent.set(Some(true));
         }
 
@@ -112,6 +112,14 @@ impl Router {
 fn receiver(packet: &[u8]) -> Option<usize> {
     let (host, network) = packet.get(16..20).filter(|_| packet[0] >> 4 == 4)?.split_last()?;
     usize::from(*host).checked_sub(1).filter(|_| network == NETWORK)
+}
+
+/// False for the packets of TCP that only open, refuse, confirm or close. `packet` is one of IPv4.
+fn has_data(packet: &[u8]) -> bool {
+    const TCP: u8 = 6;
+
+    let segment = packet.get(4 * usize::from(packet[0] & 0xf)..).unwrap_or_default();
+    packet[9] != TCP || segment.get(12).is_some_and(|offset| segment.len() > 4 * usize::from(offset >> 4))
 }
 
 fn latencies(spec: &RunSpec, hosts: usize) -> Vec<Vec<[u64; 2]>> {

@@ -73,7 +73,7 @@ impl Tester {
         hosts: Vec<(Rc<dyn Host>, PathBuf)>,
         log: Log,
     ) -> Tester {
-        let chosen = definition.tests_of_seed(spec.seed);
+        let chosen = definition.tests_of(spec);
         let tests = definition.tests.iter().enumerate().map(|(nth, command)| Test {
             command: command.clone(),
             programs: recipes.iter().filter_map(|recipe| recipe.tests.get(nth).cloned()).collect(),
@@ -145,17 +145,21 @@ impl Tester {
         }
 
         let is_calm = !self.recorder.nemesis.borrow().has_begun_fault();
+        let is_once = test.command.when == When::Once;
         match attempt.end {
             _ if is_calm => self.report(test, &attempt, " before any fault"),
             _ if test.command.may_fail => {}
             // A test without timeouts waits for ever on a connection that a fault has broken.
-            End::TimedOut(_) => self.doubt(format!(
-                "the test {} {} under faults. Give it timeouts of its own, or set `may_fail = true`",
-                test.name(),
-                attempt.end
-            )),
-            _ if attempt.has_met_fault => self.report(test, &attempt, " during a fault, and has no `may_fail = true`"),
-            _ => self.report(test, &attempt, " after a fault, and has no `may_fail = true`"),
+            End::TimedOut(_) => {
+                let remedy = if is_once { "" } else { ", or set `may_fail = true`" };
+                let sentence = format!("the test {} {} under faults", test.name(), attempt.end);
+                self.doubt(format!("{sentence}. Give it timeouts of its own{remedy}"));
+            }
+            _ => {
+                let time = if attempt.has_met_fault { "during" } else { "after" };
+                let reason = if is_once { "runs only once, so it must retry" } else { "has no `may_fail = true`" };
+                self.report(test, &attempt, &format!(" {time} a fault, and {reason}"));
+            }
         }
         Outcome::Info(attempt.end.to_string())
     }
@@ -177,6 +181,8 @@ impl Tester {
             return;
         }
 
+        self.recorder.may_blame_load.set(test.command.when == When::Finally);
+
         let is_telling = |line: &str| TELLING.iter().any(|word| line.to_lowercase().contains(word));
         let title = format!("The output of {} with seed {}", test.name(), attempt.seed);
         self.recorder.add_listing(attempt.output.listing(title, is_telling));
@@ -192,6 +198,10 @@ impl Tester {
 }
 
 impl Test {
+    fn is_of_template(&self) -> bool {
+        self.command.template.is_some()
+    }
+
     fn name(&self) -> String {
         visible(&self.command.name)
     }

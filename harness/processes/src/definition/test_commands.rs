@@ -3,6 +3,7 @@
 mod antithesis;
 
 use serde::Deserialize;
+use shakedown_engine::plan::spec::{RunSpec, Template};
 pub use shakedown_results::TESTS_PASS;
 
 use super::{Definition, Table, Words, check_name};
@@ -61,7 +62,7 @@ pub struct TestCommand {
     pub env: Table,
     pub timeout_ms: u64,
     /// The folder of a command of Antithesis.
-    template: Option<String>,
+    pub template: Option<String>,
 }
 
 impl TestTable {
@@ -132,9 +133,26 @@ impl Definition {
         !self.test_tables.is_empty() && self.client.start.is_empty()
     }
 
-    /// The commands that take part in the run of a seed.
-    pub(crate) fn tests_of_seed(&self, seed: u64) -> Vec<&TestCommand> {
-        let (of_folders, own): (Vec<_>, Vec<_>) = self.tests.iter().partition(|test| test.template.is_some());
-        [own, antithesis::choose(&of_folders, seed)].concat()
+    /// The commands that a seed takes from the folders, if there are any.
+    pub(crate) fn template_of(&self, seed: u64) -> Option<Template> {
+        let of_folders = Vec::from_iter(self.tests.iter().filter(|test| test.template.is_some()));
+        let commands = Vec::from_iter(antithesis::choose(&of_folders, seed).into_iter().map(|test| test.name.clone()));
+        (!commands.is_empty()).then_some(Template { commands })
+    }
+
+    /// The commands that take part in a run.
+    pub(crate) fn tests_of(&self, plan: &RunSpec) -> Vec<&TestCommand> {
+        let template = plan.template.clone().or_else(|| self.template_of(plan.seed));
+        let chosen = template.map(|template| template.commands).unwrap_or_default();
+        self.tests.iter().filter(|test| test.template.is_none() || chosen.contains(&test.name)).collect()
+    }
+
+    /// Refuses a plan whose commands are gone, since it might pass for that reason.
+    pub(crate) fn check_template(&self, plan: &RunSpec) -> Result<(), String> {
+        let mut commands = plan.template.iter().flat_map(|template| &template.commands);
+        match commands.find(|name| self.tests.iter().all(|test| test.name != **name)) {
+            Some(name) => Err(format!("the plan has the test {name:?}, but no folder of [tests] has it")),
+            None => Ok(()),
+        }
     }
 }

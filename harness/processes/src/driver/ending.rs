@@ -77,6 +77,8 @@ impl Driver<'_> {
             convergence_ms,
             setting: "`converge_ms`",
             is_patient: true,
+            // The simulated plans of earlier releases must keep their bytes.
+            is_wary: self.spec.timeline.is_some() || !self.spec.is_harsh(),
             open_work_ms,
             late_ms: self.spec.ending.late_ms,
             late_setting: "`converge_ms`",

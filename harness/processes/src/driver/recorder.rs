@@ -48,8 +48,10 @@ pub struct Recorder {
     /// The output that belongs to the findings.
     listings: RefCell<Vec<Listing>>,
     pub packets: Cell<Messages>,
-    /// True once a host of the clients has sent a packet to a node. `None` while nobody watches the network.
+    /// True once a host of the clients has sent data to a node. `None` while nobody watches the network.
     pub have_clients_sent: Cell<Option<bool>>,
+    /// True if the run has failed in a command that looks at the work of the load.
+    pub may_blame_load: Cell<bool>,
     /// The requests and replies of the clients.
     pub messages: RefCell<Vec<Message>>,
     /// The first mistake of the system file or the client, which ends the run.
@@ -115,6 +117,7 @@ impl Recorder {
             listings: RefCell::default(),
             packets: Cell::default(),
             have_clients_sent: Cell::new(None),
+            may_blame_load: Cell::new(false),
             messages: RefCell::default(),
             error: OnceCell::new(),
             is_unsupported: Cell::new(false),
@@ -341,6 +344,7 @@ impl Recorder {
         (execution.findings, execution.faults) = (self.findings.take(), self.nemesis.borrow().records());
         execution.judged_inside.extend(self.judged.take());
         execution.programs.stop_ms = self.end_of_load_ms();
+        execution.programs.may_blame_load = self.may_blame_load.get();
         execution.invoked_steps = self.clients.take_steps();
         execution.invoked_steps.shared_sort_by_key(|step| step.index);
 

@@ -15,20 +15,20 @@ use crate::workloads::served::{Commands, draw_start};
 
 /// The number of commands at a time, if they may run beside each other.
 const PARALLEL: u32 = 3;
-/// Beside a client, a simulated test starts after one in this number of its operations. In real time, the tests have a
+/// Beside a client, a simulated test starts before one in this number of its operations. In real time, the tests have a
 /// client of their own, which pauses between them.
-const OPERATIONS_PER_START: u32 = 48;
+const OPERATIONS_PER_START: u32 = 24;
 const PAUSE_MS: u64 = 200;
 
-/// The tests of one seed.
+/// The tests of one plan.
 pub struct Starts<'a> {
     tests: Vec<&'a TestCommand>,
     is_whole_load: bool,
 }
 
 impl<'a> Starts<'a> {
-    pub fn of(definition: &'a Definition, seed: u64) -> Starts<'a> {
-        Starts { tests: definition.tests_of_seed(seed), is_whole_load: definition.has_only_tests() }
+    pub fn of(definition: &'a Definition, plan: &RunSpec) -> Starts<'a> {
+        Starts { tests: definition.tests_of(plan), is_whole_load: definition.has_only_tests() }
     }
 
     pub fn repeated(&self) -> Vec<String> {
@@ -90,10 +90,12 @@ fn at_once(start: Start) -> Step {
 
 /// A timeline skips most of its time, so only the operations tell where a start would meet a fault.
 fn intersperse(client: &mut ClientPlan, commands: &Commands, chance: &mut impl Rng) {
-    for step in std::mem::take(&mut client.operations) {
-        client.operations.push(step);
-        if chance.random_ratio(1, OPERATIONS_PER_START) {
-            client.operations.extend(commands.draw(chance).map(at_once));
+    for mut step in std::mem::take(&mut client.operations) {
+        if chance.random_ratio(1, OPERATIONS_PER_START)
+            && let Some(start) = commands.draw(chance)
+        {
+            client.operations.push(Step { after_ms: std::mem::take(&mut step.after_ms), operation: json!(start) });
         }
+        client.operations.push(step);
     }
 }

@@ -14,8 +14,9 @@ use super::tools::Threads;
 use crate::StopAt;
 use crate::definition::test_commands::HANGING;
 
-/// The most switches, kills and hanging nodes. A plan with more of them has not been shrunk far enough.
+/// The most switches and kills. A plan with more of them has not been shrunk far enough.
 const MOST: usize = 4;
+const MOST_HANGING_NODES: usize = 9;
 
 pub struct Moment {
     pub at: StopAt,
@@ -95,7 +96,7 @@ fn hang(run: &JudgedRun) -> Option<Moment> {
     let mut anomalies = run.record.anomalies.iter();
     let hang = anomalies.find(|anomaly| anomaly.name == NO_RECOVERY || anomaly.name.starts_with(HANGING))?;
 
-    let nodes = run.record.nodes.iter().take(MOST).cloned().collect();
+    let nodes = run.record.nodes.iter().take(MOST_HANGING_NODES).cloned().collect();
     Some(Moment {
         at: StopAt::Time(hang.at?),
         nodes,

@@ -8,12 +8,14 @@ use std::process::Stdio;
 use shakedown_engine::stand_ins::installed::find_program;
 use shakedown_history::internal::quoted;
 use shakedown_results::explain::diagram::Listing;
+use shakedown_supervisor::Released;
 
 use crate::Stopped;
 use crate::output::shortened;
 
 const MOST_LINES: usize = 400;
 const MOST_CHOSEN: usize = 8;
+const MOST_PROCESSES: usize = 8;
 /// Parts of the paths of code that the user has not written.
 const LIBRARIES: [&str; 12] = [
     "/usr/lib/",
@@ -34,8 +36,9 @@ const MARK_OF_GO: &[u8] = b"\xff Go buildinf:";
 
 #[derive(Clone, Copy, PartialEq)]
 pub enum Threads {
-    /// The one whose call has ended the node's last turn. If there is none, all.
+    /// The one whose call has ended the node's last turn. If there is none, all of the process that ran last.
     Last,
+    /// Those of all processes.
     All,
 }
 
@@ -86,13 +89,17 @@ fn tools_for(executable: &Path) -> &'static [Tool] {
 
 /// `moment` ends the title. Returns `None` for a node that is down.
 pub fn stack(stopped: &Stopped<'_>, threads: Threads, moment: &str) -> Option<Listing> {
-    let process = stopped.processes().first()?;
-    let is_one = threads == Threads::Last && process.thread.is_some();
+    let last = stopped.processes().first()?;
+    let is_one = threads == Threads::Last && last.thread.is_some();
+    let count = if threads == Threads::All { MOST_PROCESSES.min(stopped.processes().len()) } else { 1 };
 
-    let mut lines = match dump(stopped, tools_for(&process.executable), is_one) {
-        Ok(text) => frames(&text),
-        Err(advice) => vec![advice],
-    };
+    let mut lines = Vec::new();
+    for process in &stopped.processes()[..count] {
+        if count > 1 {
+            lines.push(format!("Process {}, {}", process.id, process.executable.display()));
+        }
+        lines.extend(dump(stopped, process, is_one).map_or_else(|advice| vec![advice], |text| frames(&text)));
+    }
     if stopped.project.parent().is_some() {
         let project = format!("{}/", stopped.project.display());
         lines.iter_mut().for_each(|line| *line = line.replace(&project, ""));
@@ -103,7 +110,7 @@ pub fn stack(stopped: &Stopped<'_>, threads: Threads, moment: &str) -> Option<Li
     Some(Listing { title, chosen: own_frames(&lines), lines: lines.iter().map(|line| shortened(line)).collect() })
 }
 
-/// The positions of the first distinct frames in the user's code, or else of any.
+/// The positions of the first distinct frames in the user's code, or else of any, and of the headings between them.
 fn own_frames(lines: &[String]) -> Vec<usize> {
     let is_own = |line: &str| is_frame(line) && line.contains(':') && !LIBRARIES.iter().any(|part| line.contains(part));
     let mut chosen = Vec::from_iter((0..lines.len()).filter(|at| is_own(&lines[*at])));
@@ -114,18 +121,27 @@ fn own_frames(lines: &[String]) -> Vec<usize> {
     let mut seen = BTreeSet::new();
     chosen.retain(|at| seen.insert(lines[*at].trim_start_matches(|first: char| !first.is_alphabetic())));
     chosen.truncate(MOST_CHOSEN);
-    chosen
+
+    let headings = chosen.iter().filter_map(|at| lines[..*at].iter().rposition(|line| !is_frame(line)));
+    let mut all = BTreeSet::from_iter(headings);
+    if all.len() == 1 {
+        all.clear();
+    }
+    all.extend(chosen);
+    Vec::from_iter(all)
 }
 
 /// The output of the first tool that works, or else a sentence for the user.
-fn dump(stopped: &Stopped<'_>, tools: &[Tool], is_one: bool) -> Result<String, String> {
+fn dump(stopped: &Stopped<'_>, process: &Released, is_one: bool) -> Result<String, String> {
+    let tools = tools_for(&process.executable);
     let mut problem = None;
     for tool in tools {
         let Some(program) = find_program(Path::new(tool.program)) else { continue };
         let line = if is_one { tool.for_thread } else { tool.for_process };
         let limited = format!("timeout -s KILL 120 {}", quoted(&program.display().to_string()));
 
-        let output = stopped.command(&line.replace("$TOOL", &limited)).stdin(Stdio::null()).output();
+        let mut command = stopped.command(&line.replace("$TOOL", &limited));
+        let output = command.env("PID", process.id.to_string()).stdin(Stdio::null()).output();
         let output = output.map_err(|error| format!("no shell can run beside the node: {error}"))?;
         let text = String::from_utf8_lossy(&output.stdout);
         if text.lines().any(is_frame) {

@@ -41,14 +41,19 @@ struct Excerpt {
 
 impl Search<'_> {
     pub(super) fn reduce_programs(&mut self) {
+        let needs_load = self.fails_for_lack_of_load();
         self.keep_switches_near_proof();
-        self.cut_around_proof();
+        if !needs_load {
+            self.cut_around_proof();
+        }
 
         loop {
             let before = self.best.plan.content_hash();
             self.cut_ending();
             self.cut_faults();
-            self.cut_other_operations();
+            if !needs_load {
+                self.cut_other_operations();
+            }
             self.cut_idle_clients();
             self.cut_threads();
             self.cut_idle_time();
@@ -62,6 +67,13 @@ impl Search<'_> {
         self.weaken_faults();
         self.try_edit(|plan| plan.edit_harsh(|harsh| harsh.hangs_before_power_loss = false));
         self.list_choices();
+    }
+
+    /// A check that demands some work of the load fails without it, and the cuts would slip to that failure.
+    fn fails_for_lack_of_load(&self) -> bool {
+        let nothing = Excerpt { operations: BTreeSet::new(), faults: BTreeSet::new() };
+        self.best.execution.programs.may_blame_load
+            && self.pairing.run(self.only(&nothing, GAP_MS).encode()).is_ok_and(|run| self.failure.is_in(&run))
     }
 
     fn proof(&self) -> BTreeSet<u64> {

@@ -19,6 +19,7 @@ pub(crate) enum Setting {
     Search,
     Servers,
     Simulation,
+    Template,
     Terms,
     Timeline,
     Waits,
@@ -26,7 +27,7 @@ pub(crate) enum Setting {
 
 impl Setting {
     /// In the order of their keys, on which the hash of a plan depends.
-    pub(super) const ALL: [Setting; 11] = [
+    pub(super) const ALL: [Setting; 12] = [
         Setting::Simulation,
         Setting::Search,
         Setting::Faults,
@@ -38,6 +39,7 @@ impl Setting {
         Setting::Servers,
         Setting::Harsh,
         Setting::Timeline,
+        Setting::Template,
     ];
 
     fn key(self) -> &'static str {
@@ -50,6 +52,7 @@ impl Setting {
             Setting::Search => "shakedown:search",
             Setting::Servers => "shakedown:servers",
             Setting::Simulation => "shakedown:simulation",
+            Setting::Template => "shakedown:template",
             Setting::Terms => "shakedown:terms",
             Setting::Timeline => "shakedown:timeline",
             Setting::Waits => "shakedown:waits",

@@ -10,6 +10,9 @@ use super::Ending;
 /// change because it contains the time.
 const MOST_EXTENSIONS: u64 = 60;
 const LONGEST_EXTENSION_MS: u64 = 600_000;
+/// The numbers of right rounds that a [`Streak`] may need.
+const SHORTEST_STREAK: u32 = 3;
+const LONGEST_STREAK: u32 = 24;
 
 /// The key, the argument and the result of each successful read of a round, sorted.
 type Answers = Vec<(Option<ValueId>, ValueId, ValueId)>;
@@ -21,6 +24,14 @@ pub(super) struct Progress {
     seen: Vec<Answers>,
     /// True if an earlier round had the answers of the last one.
     pub is_steady: bool,
+}
+
+/// Counts the right rounds in a row. If replicas that differ take turns to answer, some round is right by luck. So a wrong
+/// round calls for several right ones, and each relapse for twice as many.
+#[derive(Default)]
+pub(super) struct Streak {
+    right: u32,
+    needed: u32,
 }
 
 /// The limit that has ended a wait.
@@ -73,6 +84,24 @@ impl Progress {
     }
 }
 
+impl Streak {
+    /// Begins another series of rounds.
+    pub fn begin(&mut self) {
+        self.right = 0;
+    }
+
+    pub fn observe(&mut self, is_right: bool) {
+        if !is_right && (self.right > 0 || self.needed == 0) {
+            self.needed = (2 * self.needed).clamp(SHORTEST_STREAK, LONGEST_STREAK);
+        }
+        self.right = if is_right { self.right + 1 } else { 0 };
+    }
+
+    pub fn is_short(&self) -> bool {
+        self.right < self.needed
+    }
+}
+
 impl Deadline {
     /// `setting` is the name under which the user sets the time to converge.
     pub fn words(self, setting: &str) -> String {
@@ -85,5 +114,29 @@ impl Deadline {
                 "the final reads stayed so for {patience:.0} s; if the service needs longer, set {setting} above that"
             )
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The number of rounds until the streak is long enough. After these results, all are right.
+    fn rounds(results: &[bool]) -> usize {
+        let mut streak = Streak::default();
+        let mut results = results.iter().copied().chain(std::iter::repeat(true));
+        let last = results.position(|is_right| {
+            streak.observe(is_right);
+            is_right && !streak.is_short()
+        });
+        last.unwrap() + 1
+    }
+
+    #[test]
+    fn each_relapse_calls_for_more_right_rounds() {
+        assert_eq!(rounds(&[]), 1);
+        assert_eq!(rounds(&[false, false]), 2 + 3);
+        assert_eq!(rounds(&[false, true, true, false]), 4 + 6);
+        assert_eq!(rounds(&[false, true, false, true, false]), 5 + 12);
     }
 }

@@ -39,6 +39,8 @@ pub struct OfPrograms {
     pub stop_ms: u64,
     /// The switches between calls: the time for which each thread was parked, in milliseconds, and its instruction.
     pub switches: Vec<(Range<u64>, String)>,
+    /// True if the failure is that of a check which might also fail because too few operations came before it.
+    pub may_blame_load: bool,
     pub(crate) strikes: Vec<Strike>,
 }
 

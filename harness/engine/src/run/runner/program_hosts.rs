@@ -222,8 +222,9 @@ impl ProgramHosts {
         current::at_time(NOBODY, step * MILLISECOND, || self.network.carry(&mut self.fabric, nemesis, step));
         for passage in &self.fabric.passages[self.observed..] {
             nemesis.observe_link(passage.from, passage.to);
-            self.have_clients_sent |=
-                self.began.is_some() && passage.from >= self.disks.len() && passage.to < self.disks.len();
+            // A refused connection has packets too.
+            let is_request = passage.bytes > 0 && passage.from >= self.disks.len() && passage.to < self.disks.len();
+            self.have_clients_sent |= is_request && self.began.is_some();
         }
         self.observed = self.fabric.passages.len();
 

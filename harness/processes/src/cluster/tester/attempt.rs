@@ -102,7 +102,11 @@ impl Tester {
     /// A command that was killed may have left half a line, so each start counts as another process.
     fn read_reports(&self, folder: &Path, start: u32) {
         let files = BTreeSet::from_iter(fs::read_dir(folder).into_iter().flatten().flatten().map(|file| file.path()));
-        for file in files.iter().filter(|file| file.extension().is_some_and(|ending| ending == "jsonl")) {
+        for file in &files {
+            if file.symlink_metadata().is_ok_and(|facts| facts.is_dir()) {
+                self.read_reports(file, start);
+                continue;
+            }
             match fs::read(file) {
                 Ok(lines) => self.recorder.read_assertions(start as i32, &lines, CLIENTS),
                 Err(error) => self.recorder.give_up(format!("{}: {error}", file.display())),
@@ -122,7 +126,11 @@ impl Tester {
         match ended {
             Ok(()) => End::Passed,
             Err(Failed::Other(reason)) => {
-                self.recorder.abort(format!("the test `{}` can't run: {reason}", program.name()));
+                self.recorder.abort(format!(
+                    "the test `{}` can't run: {reason}{}",
+                    program.name(),
+                    flaw_of_script(program)
+                ));
                 End::Failed(reason)
             }
             Err(how) => End::Failed(how.to_string()),
@@ -156,5 +164,15 @@ impl Test {
         program.env.insert("ANTITHESIS_OUTPUT_DIR".to_owned(), reports.display().to_string());
         assertions::direct_to(reports, &mut program.env);
         program
+    }
+}
+
+/// Continues an error. The kernel's own words for these mistakes point elsewhere.
+fn flaw_of_script(program: &Program) -> &'static str {
+    let text = fs::read_to_string(program.directory.join(&program.words[0])).unwrap_or_default();
+    match text.split('\n').next() {
+        Some(line) if line.ends_with('\r') => ". Its lines end in CR LF: convert them",
+        Some(line) if !line.is_empty() && !line.starts_with("#!") => ". It lacks a first line such as #!/bin/sh",
+        _ => "",
     }
 }

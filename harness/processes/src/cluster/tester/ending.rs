@@ -67,12 +67,16 @@ impl Tester {
             sleep(quiet).await;
         }
 
+        let any = self.seed.0 as usize % nodes.len();
         for test in self.chosen(When::is_repeated) {
-            self.demand_success(test, nodes[nodes.len() - 1], Duration::ZERO, aftermath).await?;
+            self.demand_success(test, nodes[any], Duration::ZERO, aftermath).await?;
         }
         for test in self.chosen(|when| when == When::Finally) {
             let patience = if test.command.may_fail { recovery } else { Duration::ZERO };
-            self.demand_success(test, nodes[0], patience, aftermath).await?;
+            // The commands of Antithesis know all nodes, and may rely on a single start.
+            for node in if test.is_of_template() { &nodes[any..=any] } else { nodes } {
+                self.demand_success(test, *node, patience, aftermath).await?;
+            }
         }
         Ok(())
     }

@@ -21,13 +21,11 @@ const PREFIXES: [(&str, When); 7] = [
 ];
 const HELPER: &str = "helper_";
 
-/// The folder is a template, or has templates.
+/// The folder may be a template, and may have templates.
 pub fn read(folder: &Path, table: &TestTable) -> Result<Vec<TestCommand>, String> {
     let mut commands = template(folder, "", table)?;
-    if commands.is_empty() {
-        for (name, path) in entries(folder)?.into_iter().filter(|(_, path)| path.is_dir()) {
-            commands.extend(template(&path, &format!("{name}/"), table)?);
-        }
+    for (name, path) in entries(folder)?.into_iter().filter(|(_, path)| path.is_dir()) {
+        commands.extend(template(&path, &format!("{name}/"), table)?);
     }
 
     if commands.is_empty() {
@@ -78,8 +76,7 @@ fn template(folder: &Path, qualifier: &str, table: &TestTable) -> Result<Vec<Tes
 /// The seeds take turns.
 pub fn choose<'a>(all: &[&'a TestCommand], seed: u64) -> Vec<&'a TestCommand> {
     let templates = Vec::from_iter(BTreeSet::from_iter(all.iter().map(|command| &command.template)));
-    // The kinds of faults repeat after four seeds, and a template should meet them all.
-    let turn = seed.wrapping_add(seed / 4) as usize;
+    let turn = seed as usize;
     let Some(template) = in_turn(templates.clone(), turn) else { return Vec::new() };
     let turn = turn / templates.len();
 
@@ -97,7 +94,25 @@ pub fn choose<'a>(all: &[&'a TestCommand], seed: u64) -> Vec<&'a TestCommand> {
     chosen
 }
 
+/// The kinds of faults repeat after four seeds, and each option should meet them all. So the order shifts after four rounds.
 fn in_turn<T>(options: Vec<T>, turn: usize) -> Option<T> {
-    let nth = turn.checked_rem(options.len())?;
+    let round = turn.checked_div(options.len())?;
+    let nth = turn.wrapping_add(round / 4) % options.len();
     options.into_iter().nth(nth)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_round_has_all_options() {
+        for count in 1..8 {
+            for round in 0..10 {
+                let turns = round * count..(round + 1) * count;
+                let chosen = BTreeSet::from_iter(turns.map(|turn| in_turn(Vec::from_iter(0..count), turn)));
+                assert_eq!(chosen.len(), count);
+            }
+        }
+    }
 }
