@@ -24,14 +24,18 @@ const FIRST_LINE: Duration = Duration::from_secs(15);
 /// Some CI systems end jobs that are silent for ten minutes.
 const MOST_SILENT: Duration = Duration::from_secs(300);
 
+fn speed(runs: usize, time: Duration) -> String {
+    let rate = runs as f64 / time.as_secs_f64().max(0.1);
+    if runs == 0 || rate >= 1.0 { format!("{rate:.1}/s") } else { format!("{:.0} s a run", rate.recip()) }
+}
+
 impl Progress {
     pub(crate) fn new(planned: usize, json: bool) -> Progress {
         let terminal = std::io::stderr().is_terminal() && !json;
         let bar = if terminal { ProgressBar::new(planned as u64) } else { ProgressBar::hidden() };
         if let Ok(style) = ProgressStyle::with_template("{pos}/{len} runs  {msg}  {rate}  {eta} left  {wide_bar}") {
             let rate = |state: &ProgressState, text: &mut dyn std::fmt::Write| {
-                let rate = state.pos() as f64 / state.elapsed().as_secs_f64().max(0.1);
-                _ = write!(text, "{rate:.1}/s");
+                _ = text.write_str(&speed(state.pos() as usize, state.elapsed()));
             };
             bar.set_style(style.with_key("rate", rate));
         }
@@ -46,8 +50,8 @@ impl Progress {
         let elapsed = self.begun.elapsed();
         if self.plain && elapsed >= self.next {
             self.next = elapsed + elapsed.min(MOST_SILENT);
-            let rate = self.finished as f64 / elapsed.as_secs_f64();
-            anstream::eprintln!("{}/{} runs  {} failing  {rate:.1}/s", self.finished, self.planned, self.failing);
+            let speed = speed(self.finished, elapsed);
+            anstream::eprintln!("{}/{} runs  {} failing  {speed}", self.finished, self.planned, self.failing);
         }
     }
 

@@ -60,7 +60,7 @@ pub(crate) fn new(
         if *service {
             print_line("The shop needs PostgreSQL and psycopg2. Its mode `racy` fails.");
         } else if *tests {
-            print_line("The bank's mode `torn` fails.");
+            print_line("The bank has two modes: `right` passes, and `torn` fails.");
         }
         format!("run --system {}", path(&files[0].0))
     };

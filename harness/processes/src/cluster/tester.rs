@@ -33,9 +33,6 @@ use crate::workloads::served::draw_start;
 use attempt::{Attempt, End};
 pub use ending::Aftermath;
 
-/// The lines of a test's output that have one of these probably say what went wrong.
-const TELLING: [&str; 8] = ["fail", "error", "assert", "not ok", "panic", "expect", "actual", "want"];
-
 pub struct Tester {
     recorder: Rc<Recorder>,
     seed: Seed,
@@ -166,6 +163,11 @@ impl Tester {
 
     /// Fails the run, unless the simulation or a short timeout may be to blame.
     fn report(&self, test: &Test, attempt: &Attempt, circumstance: &str) {
+        // A command that can't start is a mistake in the system file.
+        if self.recorder.error.get().is_some() {
+            return;
+        }
+
         let sentence = format!("the test {} {}{circumstance}", test.name(), attempt.end);
         let hangs = matches!(attempt.end, End::TimedOut(_));
         let (host, _) = &self.hosts[attempt.host];
@@ -183,7 +185,6 @@ impl Tester {
 
         self.recorder.may_blame_load.set(test.command.when == When::Finally);
 
-        let is_telling = |line: &str| TELLING.iter().any(|word| line.to_lowercase().contains(word));
         let title = format!("The output of {} with seed {}", test.name(), attempt.seed);
         self.recorder.add_listing(attempt.output.listing(title, is_telling));
 
@@ -205,4 +206,12 @@ impl Test {
     fn name(&self) -> String {
         visible(&self.command.name)
     }
+}
+
+/// True if a line of a test's output probably says what went wrong. Later words are often those of quoted code.
+fn is_telling(line: &str) -> bool {
+    const PARTS: [&str; 7] = ["fail", "error", "assert", "panic", "expect", "actual", "want"];
+
+    let first = line.split_whitespace().find(|word| word.contains(char::is_alphabetic)).unwrap_or_default();
+    line.starts_with("E ") || line.contains("not ok") || PARTS.iter().any(|part| first.to_lowercase().contains(part))
 }

@@ -21,6 +21,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{Driver, Error, followed_by, until};
 use crate::definition::terms::{RECOVERS, Recovery, Terms};
+use crate::protocol::starts::TESTS;
 use crate::workloads::served::OWN;
 
 const FOR_OUTAGE: &str = "Check the client, allow more `ready_ms`, or make this a failure with --claim recovers";
@@ -137,7 +138,7 @@ impl Driver<'_> {
             _ if let Some(suspicion) = self.nodes.suspect_gap() => return format!("{problem}. {suspicion}").into(),
             Recovery::Claimed => (Some(Claim::Rule(RECOVERS)), problem.clone()),
             _ if let Some(excuse) = self.nodes.excuse_for_outage() => return format!("{excuse}; {problem}").into(),
-            Recovery::Expected if self.nodes.has_lost_node() => (None, problem.clone()),
+            Recovery::Expected if self.nodes.has_lost_node() || self.spec.workload == TESTS => (None, problem.clone()),
             Recovery::Expected if self.recorder.clients.repeats.unanswered().is_some() => {
                 (None, format!("other requests succeed, but {problem}"))
             }
