@@ -65,6 +65,10 @@ lock = ";
         .edit("store/server.py", "return current", "return 'nothing' if WAS_KILLED else current");
     expect_in_both_times(&project, 1, "after all faults had ended");
     project.expect("run --system store/tests.toml --seed 0 --faults kill --time 2s", 1, "| got nothing");
+
+    let project =
+        project.edit("store/server.py", "started.touch()", "started.touch()\nif WAS_KILLED: os.read(os.pipe()[0], 1)");
+    expect_in_both_times(&project, 1, "is not ready within `ready_ms`");
 }
 
 #[test]
@@ -77,7 +81,8 @@ fn a_false_assertion_fails_a_test_that_exits_with_0() {
 #[test]
 #[ignore = "needs Python and namespaces"]
 fn a_test_that_shows_nothing_makes_no_pass() {
-    expect_in_both_times(&suite("", "sleep 0.1"), 3, "no test sent anything to a node");
+    let is_refused = "(exec 3<>/dev/tcp/$SHAKEDOWN_HOST/1) || sleep 0.1";
+    expect_in_both_times(&suite("", is_refused), 3, "no test of the load sent anything to a node");
     expect_in_both_times(&suite("may_fail = true\ntimeout_ms = 300", "ask GET 1; sleep 1000"), 3, "did not end within");
 }
 
@@ -129,6 +134,9 @@ fn a_template_of_antithesis_runs_in_its_order() {
     assert!(parallel.into_iter().all(|part| 2 * part.matches('B').count() == part.len()), "{drivers}");
 
     assert_eq!(letters_of(1), "AaDdEe");
+
+    fs::remove_file(project.path("store/v1/main/finally_e")).unwrap();
+    project.expect(&format!("replay {}", project.run()), 2, r#"the plan has the test "main/finally_e""#);
 }
 
 #[test]
