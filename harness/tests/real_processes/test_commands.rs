@@ -145,10 +145,10 @@ fn mistakes_in_the_tests_are_named() {
         ("[tests.a]\nwhen = 'serial'", "it lacks `run`"),
         ("[tests.a]\nrun = ['true']\nwhen = 'finally'", "some test must run under the faults"),
         ("[tests.a]\nrun = ['true']\nwhen = 'once'\nmay_fail = true", "must succeed"),
-        ("[tests.a]\nfolder = '.'", "begins with one of first_"),
+        ("[tests.a]\nfolder = 'v2'", "begins with one of first_"),
         ("[tests.a]\nfolder = 'v1'", "neither a driver nor"),
     ];
     for (tables, problem) in cases {
-        store(tables, &[("v1/finally_a", "")]).expect(RUN, 2, problem);
+        store(tables, &[("v1/finally_a", ""), ("v2/driver", "")]).expect(RUN, 2, problem);
     }
 }

@@ -418,7 +418,11 @@ fn handle_interrupts(out: Option<&Path>) {
         std::thread::spawn(move || {
             std::thread::sleep(GRACE_PERIOD);
             if !RUNS_ENDED.load(Ordering::SeqCst) {
-                warn("interrupted; --resume continues with the remaining runs");
+                warn(if out.is_some() {
+                    "interrupted; --resume continues with the remaining runs"
+                } else {
+                    "interrupted"
+                });
                 out.as_deref().into_iter().for_each(real::keep_logs_of_open_runs);
                 for finding in &*FOUND.lock().unwrap_or_else(PoisonError::into_inner) {
                     print(finding);

@@ -43,13 +43,13 @@ pub(crate) struct ReplayArguments {
 
 #[derive(Args)]
 pub(super) struct Stopping {
-    /// For simulated programs: stop before this step of the report, such as 42, or at this time, such as 1.25s
+    /// For simulated programs: stop at a step of the report (42), or at a time (1.25s)
     #[arg(long, value_name = "STEP|TIME")]
     stop_at: Option<String>,
     /// The node to look at; by default that of the step
     #[arg(long, value_name = "NAME", requires = "stop_at")]
     pub node: Option<String>,
-    /// The command to run in its directory, instead of a shell. $PID is its process, and $TID its last thread
+    /// The command to run there instead of a shell, with $PID and its last thread in $TID
     #[arg(long, value_name = "COMMAND", requires = "stop_at")]
     pub exec: Option<String>,
 }

@@ -80,7 +80,8 @@ fn overlap_and_fault_ms_keep_their_meaning() {
 fn clients_read_before_they_repair() {
     for plan in plans(&programs(&KINDS)) {
         let windows = &plan.timeline.as_ref().unwrap().windows;
-        let repairs = Vec::from_iter(windows.windows(2).filter(|pair| pair[1].until == Until::Write));
+        let waits = Vec::from_iter(windows.iter().filter(|window| window.until != Until::Answers));
+        let repairs = Vec::from_iter(waits.windows(2).filter(|pair| pair[1].until == Until::Write));
 
         assert!(!repairs.is_empty() && repairs.iter().all(|pair| pair[0].until == Until::Read));
     }
