@@ -39,13 +39,15 @@ fn a_print_keeps_a_race_and_a_fix_points_to_the_search() {
     project.expect("new store", 0, "store/store.toml");
     let project = project
         .edit("store/server.py", "with lock:", "if lock:")
+        // Without this wait, the variables of the machine would decide whether a seed has the race.
+        .edit("store/server.py", "    # A rename", "    threading.Event().wait(0.01)\n    # A rename")
         .edit(
             "store/server.py",
             r#"Path("next").write_text"#,
             "(next := Path(f'next{threading.get_native_id()}')).write_text",
         )
         .edit("store/server.py", r#"Path("next").replace"#, "next.replace");
-    let (run, output) = shrunk_failure(&project, "--system store/store.toml --seed 2 --time 2s --faults none");
+    let (run, output) = shrunk_failure(&project, "--system store/store.toml --seed 2 --time 1s --faults none");
     assert!(output.contains("renamed next"), "{output}");
     let recorded_log = project.read(&format!("{run}/servers/n1.log"));
 
