@@ -103,8 +103,8 @@ fn the_load_goes_on_after_a_false_assertion() {
         "assert_type": "always", "message": "never", "hit": true, "must_hit": true, "condition": false,
     }});
     let project = starter(&format!("Path(os.environ['ANTITHESIS_SDK_LOCAL_OUTPUT']).write_text('{assertion}\\n')"));
-    project.expect(&format!("{RUN} --seed 0 --time 1s --keep none"), 1, "the assertion failed");
+    project.expect(&format!("{RUN} --seed 0 --time 1s"), 1, "the assertion failed");
 
-    let summary: Value = serde_json::from_str(&project.read("results/runs/summary.json")).unwrap();
-    assert!(summary["faults"].as_u64() > Some(5), "{summary}");
+    let record = project.record();
+    assert!(record["faults"].as_u64() > Some(5), "{record}");
 }
