@@ -26,9 +26,10 @@ impl Label {
         let (first, last) = (MARGIN + 4, lanes.width - 4);
         let xs = || row.names().map(|name| lanes.x(name));
         let (left, right) = (xs().min().unwrap_or(first - GAP), xs().max().unwrap_or(first - GAP));
-        let is_beside = row.arrows.is_empty() && row.kind != Kind::Fault;
+        let is_beside = row.arrows.is_empty() && row.kind != Kind::Fault && row.values.is_empty();
         let (room_before, room_after) = (left - GAP - first, last - right - GAP);
-        // The label of an event stands beside its dots, unless that leaves less than 300 pixels.
+        // The label of an event stands beside its dots, unless that leaves less than 300 pixels. One with a value of the
+        // proof may take the whole row, so that the value is not cut off.
         let room = Some(room_before.max(room_after)).filter(|room| is_beside && *room >= 300).unwrap_or(last - first);
         let spans = spans(row, (room as f32 / CHARACTER) as usize);
         let width = (spans.iter().map(|(_, text)| columns(text)).sum::<usize>() as f32 * CHARACTER).ceil() as i32;
