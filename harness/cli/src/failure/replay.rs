@@ -189,7 +189,7 @@ fn report_exact(
     Ok(status)
 }
 
-/// Whether the recorded failure of programs has occurred again.
+/// The result of comparing the replay of a simulated program with its recorded failure.
 #[derive(Clone, Copy, PartialEq)]
 enum Recurrence {
     Same,

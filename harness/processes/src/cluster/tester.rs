@@ -39,13 +39,14 @@ pub struct Tester {
     tests: Vec<Test>,
     /// Each host of the clients, with its directory.
     hosts: Vec<(Rc<dyn Host>, PathBuf)>,
+    /// True if the system file has no client, so that only the tests send requests.
     is_whole_load: bool,
     has_faults: bool,
     /// A serial command has it alone, and parallel ones share it.
     turn: RwLock<()>,
     log: RefCell<Log>,
     starts: Cell<u32>,
-    /// Whether a start of the plan has met a fault. `None` before the first one.
+    /// True once a planned test has run during a fault. `None` until the first planned test has ended.
     has_met_fault: Cell<Option<bool>>,
     has_failed: Cell<bool>,
     doubt: RefCell<Option<String>>,

@@ -50,7 +50,7 @@ pub struct Recorder {
     pub packets: Cell<Messages>,
     /// True once a host of the clients has sent data to a node. `None` while nobody watches the network.
     pub have_clients_sent: Cell<Option<bool>>,
-    /// True if the run has failed in a command that looks at the work of the load.
+    /// True if a `finally` test has failed. Such a test may also fail because too few operations came before it.
     pub may_blame_load: Cell<bool>,
     /// The requests and replies of the clients.
     pub messages: RefCell<Vec<Message>>,
