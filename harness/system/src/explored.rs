@@ -1,7 +1,9 @@
 //! Systems as pure state machines, for `shakedown explore`. Implement [`Explored`] to try every order of messages
 //! instead of a random sample.
 
+use std::any::Any;
 use std::hash::Hash;
+use std::rc::Rc;
 use std::time::Duration;
 
 use shakedown_workloads::{Outcome, Workload};
@@ -54,6 +56,15 @@ pub type Messages<M> = Vec<(Party, M)>;
 /// The outcome of an operation of workload `W`.
 pub type Ended<W> = Outcome<<W as Workload>::Value>;
 
+/// What a system's proof remembers of the steps that led to a state of the cluster.
+#[doc(hidden)]
+#[derive(Clone, Default)]
+pub struct Ledger {
+    pub facts: Option<Rc<dyn Any>>,
+    /// The first violation.
+    pub broken: Option<String>,
+}
+
 /// A system whose nodes and clients are pure state machines. Writes must be durable before any message that depends on
 /// them is sent. A crash during a step is then equivalent to a crash before it, or to a crash after it with its
 /// messages lost.
@@ -84,6 +95,31 @@ pub trait Explored {
         clocks: Clocks,
         sent: &mut Messages<Self::Message>,
     );
+
+    /// Like [`Explored::begin`], and judges the start.
+    #[doc(hidden)]
+    fn judged_begin(
+        &self,
+        begin: Begin,
+        disk: Option<&Self::Node>,
+        sent: &mut Messages<Self::Message>,
+        _ledger: &mut Ledger,
+    ) -> Self::Node {
+        self.begin(begin, disk, sent)
+    }
+
+    /// Like [`Explored::step`], and judges the step.
+    #[doc(hidden)]
+    fn judged_step(
+        &self,
+        node: &mut Self::Node,
+        input: Input<'_, Self::Message>,
+        clocks: Clocks,
+        sent: &mut Messages<Self::Message>,
+        _ledger: &mut Ledger,
+    ) {
+        self.step(node, input, clocks, sent);
+    }
 
     /// The monotonic time at which the node's next [`Input::Timer`] is due.
     fn deadline(&self, node: &Self::Node) -> Duration;

@@ -1,6 +1,8 @@
 //! The choices of the built-in systems that a plan can change. A comparison sets them alike for all systems, and the
 //! search draws them.
 
+use std::any::Any;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -104,4 +106,24 @@ pub struct Terms {
     pub zones: Vec<usize>,
     /// Returns the policy of the clients while the load lasts. A short timeout must not fail the final reads.
     pub policy: Option<Box<dyn Fn() -> Option<ClientPolicy> + Send + Sync>>,
+    /// True if some syncs of the run succeed without persisting. Only the judges of a system may know that.
+    pub has_lying_syncs: bool,
+    pub judges: SharedValues,
+}
+
+/// Values that outlive the processes of a run, one of each type.
+#[derive(Default)]
+pub struct SharedValues(Mutex<Vec<Arc<dyn Any + Send + Sync>>>);
+
+impl SharedValues {
+    pub fn get_or_insert_with<T: Any + Send + Sync>(&self, new: impl FnOnce() -> T) -> Arc<T> {
+        let mut values = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) = values.iter().find_map(|value| Arc::clone(value).downcast().ok()) {
+            return known;
+        }
+
+        let value = Arc::new(new());
+        values.push(Arc::clone(&value) as _);
+        value
+    }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use shakedown_system::tuning::{ClientPolicy, Switch, Terms, Tuning};
 
 use super::MILLISECOND;
+use crate::faults::AnyFault;
 use crate::plan::spec::RunSpec;
 use crate::plan::{EqualTerms, NextNode, Policy};
 use crate::simulation::host::host_context;
@@ -18,12 +19,15 @@ pub(super) fn of(spec: &RunSpec) -> Terms {
         zones.extend(nodes.map(|(number, node)| spec.deployment.region_of(node).unwrap_or(number % 2)));
     }
 
+    let has_lying_syncs = spec.faults.iter().any(|fault| matches!(fault.fault, AnyFault::LyingSync(_)));
+    let terms = Terms { tuning, zones, has_lying_syncs, ..Terms::default() };
+
     let Some(policy) = spec.terms.or(terms_of_clients(tuning)).map(client_policy) else {
-        return Terms { tuning, zones, policy: None };
+        return terms;
     };
     let load_ends = spec.stop_ms * MILLISECOND;
     let during_load = move || (host_context::now() < load_ends).then_some(policy);
-    Terms { tuning, zones, policy: Some(Box::new(during_load)) }
+    Terms { policy: Some(Box::new(during_load)), ..terms }
 }
 
 /// The terms that [`Switch::EqualClients`] stands for.
