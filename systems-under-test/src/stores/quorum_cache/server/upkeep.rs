@@ -108,13 +108,15 @@ impl Server {
     }
 
     pub(super) fn forget(&mut self, key: u32, stamp: Stamp, out: &mut Vec<Output>) {
+        // A power failure may keep only the first record, and the tombstone must not go without these epochs.
+        self.epochs.collect(stamp.time);
+        out.push(Output::Write(Record::Epochs(self.epochs.clone())));
+
         let is_it = self.replica.get(key).is_some_and(|cell| cell.is_tombstone() && cell.stamp() == Some(stamp));
         if is_it {
             self.replica.forget(key);
             out.push(Output::Write(Record::Gone(key)));
             out.push(Output::Tell(CacheEvent::TombstoneCollected(key, stamp.time)));
         }
-        self.epochs.collect(stamp.time);
-        out.push(Output::Write(Record::Epochs(self.epochs.clone())));
     }
 }
