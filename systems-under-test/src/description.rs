@@ -15,7 +15,7 @@ macro_rules! descriptions {
         }
 
         fn glossary(&self) -> $crate::system::Glossary {
-            $glossary()
+            $glossary().invariants(&[$crate::runtime::proof::PERSISTENT_STATE.meaning])
         }
 
         fn describe_message(&self, datagram: &[u8]) -> Option<$crate::system::MessageSummary> {

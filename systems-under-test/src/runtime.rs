@@ -5,6 +5,8 @@
 //!   Protocol ────┤
 //!                └─► stepped   a value that can be copied         explore
 //! ```
+//!
+//! Both pass each step to the [`proof`] of the protocol.
 
 mod context;
 pub(crate) mod driver;
@@ -13,6 +15,7 @@ pub mod journal;
 pub mod link;
 pub mod packet;
 pub mod process;
+pub(crate) mod proof;
 mod protocol;
 pub(crate) mod stepped;
 pub(crate) mod storage;

@@ -135,7 +135,8 @@ pub fn search<E: Explored>(
             let mut next = world.clone();
             next.make(system, step);
             coverage.moves += 1;
-            if !seen.insert(next.hash() ^ u128::from(fingerprint(left)) << 64) {
+            // A wrong step may lead to a known state.
+            if !seen.insert(next.hash() ^ u128::from(fingerprint(left)) << 64) && next.broken().is_none() {
                 continue;
             }
             coverage.worlds += 1;

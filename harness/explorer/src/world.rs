@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use shakedown_checkers::history::{EventType, History};
-use shakedown_system::explored::{Begin, Clocks, Ended, Explored, Input, Messages, Party};
+use shakedown_system::explored::{Begin, Clocks, Ended, Explored, Input, Ledger, Messages, Party};
 use shakedown_workloads::{Outcome, Workload};
 use xxhash_rust::xxh3::Xxh3;
 
@@ -84,8 +84,8 @@ pub struct World<E: Explored> {
     courses: Rc<[Course]>,
     ahead: Duration,
     past: Past,
-    /// The first broken invariant.
-    broken: Option<String>,
+    /// Not a part of the hash, so the steps after a state are judged with the first past that led to it.
+    ledger: Ledger,
     seed: u64,
 }
 
@@ -104,7 +104,7 @@ impl<E: Explored> Clone for World<E> {
             courses: Rc::clone(&self.courses),
             ahead: self.ahead,
             past: self.past.clone(),
-            broken: self.broken.clone(),
+            ledger: self.ledger.clone(),
             seed: self.seed,
         }
     }
@@ -139,12 +139,12 @@ impl<E: Explored> World<E> {
             courses: vec![Course { since: Duration::ZERO, run: Duration::ZERO, rate: 1.0 }; nodes.into()].into(),
             ahead: Duration::ZERO,
             past: Past::default(),
-            broken: None,
+            ledger: Ledger::default(),
             seed,
         };
         for node in 0..nodes {
             let mut sent = Messages::new();
-            let state = system.begin(world.beginning(node, nodes, 1), None, &mut sent);
+            let state = system.judged_begin(world.beginning(node, nodes, 1), None, &mut sent, &mut world.ledger);
             world.nodes.push(NodeState::new(state, 1, Activity::Runs));
             world.send(Party::Node(node), sent);
         }
@@ -240,7 +240,7 @@ impl<E: Explored> World<E> {
 
     /// The first broken invariant.
     pub fn broken(&self) -> Option<&str> {
-        self.broken.as_deref()
+        self.ledger.broken.as_deref()
     }
 
     /// Identifies the state. Equal states have the same future.
@@ -343,7 +343,9 @@ impl<E: Explored> World<E> {
 
         while let Some(behind) = self.nodes.iter().position(|node| system.committed(&node.state) < goal) {
             if self.time >= until {
-                self.broken.get_or_insert(format!("n{} does not catch up with the committed index {goal}", behind + 1));
+                self.ledger
+                    .broken
+                    .get_or_insert(format!("n{} does not catch up with the committed index {goal}", behind + 1));
                 return;
             }
 
@@ -422,7 +424,7 @@ impl<E: Explored> World<E> {
             Party::Node(node) => {
                 let running = &self.nodes[usize::from(node)];
                 let mut state = running.state.clone();
-                system.step(&mut state, input, clocks, &mut sent);
+                system.judged_step(&mut state, input, clocks, &mut sent, &mut self.ledger);
                 let starts = running.starts;
                 self.nodes[usize::from(node)] = NodeState::new(state, starts, Activity::Runs);
                 self.watch(system);
@@ -439,9 +441,9 @@ impl<E: Explored> World<E> {
     }
 
     fn watch(&mut self, system: &E) {
-        if self.broken.is_none() {
+        if self.ledger.broken.is_none() {
             let mut nodes: Vec<&E::Node> = self.nodes.iter().map(|node| &node.state).collect();
-            self.broken = system.broken(&nodes).or_else(|| {
+            self.ledger.broken = system.broken(&nodes).or_else(|| {
                 nodes.clear();
                 nodes.extend(self.nodes.iter().filter(|node| node.activity == Activity::Runs).map(|node| &node.state));
                 system.broken_among_running(&nodes)
@@ -492,7 +494,7 @@ impl<E: Explored> World<E> {
         let running = &self.nodes[usize::from(node)];
         let (starts, mut sent) = (running.starts + 1, Messages::new());
         let begin = self.beginning(node, self.nodes.len() as u8, starts);
-        let state = system.begin(begin, (!is_replaced).then_some(&running.state), &mut sent);
+        let state = system.judged_begin(begin, (!is_replaced).then_some(&running.state), &mut sent, &mut self.ledger);
         self.nodes[usize::from(node)] = NodeState::new(state, starts, Activity::Runs);
         self.send(Party::Node(node), sent);
     }

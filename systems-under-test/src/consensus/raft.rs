@@ -14,6 +14,7 @@
 //!   transfer       leadership transfer (thesis §3.10)
 //!   reads          linearizable reads without log entries, by heartbeat rounds or by a lease, which counts from the
 //!                  sending of the confirmed round (thesis §6.4, §6.4.1)
+//!   proof          the lemmas by which each step is judged
 //!   log, message   the log and the messages between nodes
 //!   output, bug    the effects of a step; planted defects
 //! ```
@@ -44,6 +45,7 @@ mod log;
 mod message;
 mod output;
 pub(crate) mod progress;
+pub(crate) mod proof;
 mod reads;
 mod replication;
 mod shown;

@@ -27,9 +27,9 @@ pub enum Record<C> {
 /// The state recovered from the disk.
 #[derive(Clone, Debug, Hash)]
 pub struct Kept<C> {
-    state: HardState,
+    pub(crate) state: HardState,
     snapshot: Option<Snapshot>,
-    log: Log<C>,
+    pub(crate) log: Log<C>,
 }
 
 impl<C> Default for Kept<C> {

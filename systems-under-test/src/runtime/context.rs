@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::proof::Promise;
 use super::protocol::{Durability, Needs, Protocol, Record, Save};
 use crate::consensus::raft::Time;
 use crate::runtime::packet;
@@ -59,10 +60,16 @@ impl Host {
 pub(super) enum Effect<P: Protocol> {
     Write(Record<P>, Durability),
     Save(Save<P>),
-    Output(Needs, P::Output),
+    Output(Needs, P::Output, Promise),
     Track(u64),
     DropHeld,
     Exit(String),
+}
+
+impl<P: Protocol> Effect<P> {
+    pub fn changes_disk(&self) -> bool {
+        matches!(self, Effect::Write(..) | Effect::Save(_))
+    }
 }
 
 pub(crate) struct Context<'a, P: Protocol> {
@@ -84,12 +91,12 @@ impl<P: Protocol> Context<'_, P> {
 
     /// True if this batch changes the disk.
     pub fn has_writes(&self) -> bool {
-        self.effects.iter().any(|effect| matches!(effect, Effect::Write(..) | Effect::Save(_)))
+        self.effects.iter().any(Effect::changes_disk)
     }
 
     /// Passes an output to [`Protocol::emit`] once its needs are met.
     pub fn output(&mut self, needs: Needs, output: P::Output) {
-        self.effects.push(Effect::Output(needs, output));
+        self.effects.push(Effect::Output(needs, output, Promise::default()));
     }
 
     /// Passes a position in a log to [`Protocol::resume`] once this batch is durable.

@@ -3,14 +3,19 @@
 
 mod alarm;
 pub(crate) mod boxed;
+mod disk_model;
 mod held;
+mod judge;
 
 use std::io;
 use std::time::Duration;
 
 use self::alarm::Alarm;
+use self::disk_model::Change;
 use self::held::Held;
+use self::judge::Judge;
 use super::context::{Context, Effect, Host};
+use super::proof::Promise;
 use super::protocol::{Boot, Durability, LAZY_SYNC, Needs, Protocol, Record, Save};
 use super::storage::{Recovered, Storage};
 use super::transport::Transport;
@@ -29,13 +34,16 @@ pub(crate) async fn run<P: Protocol>(
     let host = Host::of(&node, transport.socket().address().port);
     let time = time_on(&node.clock);
     let mut effects = Vec::new();
+    let mut judge = Judge::start(&config, &found, &host, time.now);
     let protocol = P::recover(
         Boot { config, found, chance: node.rng() },
         &mut Context { host: &host, time, effects: &mut effects, send: &mut |to, packet| transport.send(to, packet) },
     );
+    judge.judge(&protocol, &mut effects, &host, time.now);
 
     let mut driver = Driver {
         protocol,
+        judge,
         host,
         alarm: Alarm::new(&node.clock),
         clock: node.clock,
@@ -67,12 +75,13 @@ pub fn time_on(clock: &Clock) -> Time {
 }
 
 enum Waiting<O> {
-    Output(O),
+    Output(O, Promise),
     Position(u64),
 }
 
 struct Driver<P: Protocol, T> {
     protocol: P,
+    judge: Judge<P>,
     host: Host,
     alarm: Alarm,
     clock: Clock,
@@ -97,12 +106,19 @@ struct Driver<P: Protocol, T> {
 
 impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
     fn step(&mut self, step: impl FnOnce(&mut P, &mut Context<P>)) {
+        let earlier = self.effects.len();
+        self.call(step);
+        self.judge.judge(&self.protocol, &mut self.effects[earlier..], &self.host, self.time.now);
+    }
+
+    fn call(&mut self, step: impl FnOnce(&mut P, &mut Context<P>)) {
         let send = &mut |to: &_, packet: &_| self.transport.send(to, packet);
         step(&mut self.protocol, &mut Context { host: &self.host, time: self.time, effects: &mut self.effects, send });
     }
 
-    fn emit(&mut self, output: P::Output) {
-        self.step(|protocol, cx| protocol.emit(output, cx));
+    fn emit(&mut self, output: P::Output, promise: Promise) {
+        self.call(|protocol, cx| protocol.emit(output, cx));
+        self.judge.sent(promise, &self.host, self.time.now);
     }
 
     fn show_state(&mut self) {
@@ -122,6 +138,7 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
     fn take_input(&mut self) {
         self.show_disk();
         while let Some((from, packet)) = self.transport.try_receive() {
+            self.judge.receive(&self.protocol, &from, &packet, &self.host, self.time.now);
             self.step(|protocol, cx| protocol.handle(from, packet, cx));
             self.show_state();
         }
@@ -176,8 +193,8 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
                     self.records.push(record);
                 }
                 Effect::Save(save) => self.save(save).await?,
-                Effect::Output(Needs::Nothing, output) => self.emit(output),
-                Effect::Output(needs, output) => self.waiting.push((needs, Waiting::Output(output))),
+                Effect::Output(Needs::Nothing, output, promise) => self.emit(output, promise),
+                Effect::Output(needs, output, promise) => self.waiting.push((needs, Waiting::Output(output, promise))),
                 Effect::Track(position) => self.waiting.push((Needs::Everything, Waiting::Position(position))),
                 Effect::DropHeld => self.held.clear(),
                 Effect::Exit(reason) => return Err(reason.into()),
@@ -192,19 +209,22 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
 
     async fn write_records(&mut self) -> io::Result<()> {
         if !self.records.is_empty() {
-            self.storage.append(&self.records).await?;
+            let appended = self.storage.append(&self.records).await;
             self.since_checkpoint += self.records.len();
-            self.records.clear();
-            self.time = time_on(&self.clock);
+            // Even a failed write may leave some of its records.
+            self.records.drain(..).for_each(|record| self.judge.begin_change(Change::Record(record)));
+            appended?;
+            self.after_wait();
         }
         Ok(())
     }
 
     async fn save(&mut self, save: Save<P>) -> io::Result<()> {
         self.write_records().await?;
+        self.judge.begin_change(Change::Save(save.clone()));
         self.storage.persist(save).await?;
         self.since_checkpoint = 0;
-        self.time = time_on(&self.clock);
+        self.after_wait();
         Ok(())
     }
 
@@ -214,7 +234,7 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
         if durability == Durability::Barrier || !self.host.terms.tuning.has(Switch::GroupCommit) {
             self.storage.journal().sync().await?;
             self.show_disk();
-            self.time = time_on(&self.clock);
+            self.after_wait();
         }
         Ok(())
     }
@@ -241,15 +261,15 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
     fn release(&mut self, item: Waiting<P::Output>) -> Option<u64> {
         match item {
             Waiting::Position(position) => Some(position),
-            Waiting::Output(output) => {
-                self.emit(output);
+            Waiting::Output(output, promise) => {
+                self.emit(output, promise);
                 None
             }
         }
     }
 
     /// Performs a lazy sync and a checkpoint, if they are due.
-    async fn maintain_journal(&mut self) -> io::Result<()> {
+    async fn maintain_journal(&mut self) -> Result<(), Failure> {
         if self.lazy_sync.take_if(|due| self.time.now >= *due).is_some() {
             self.request_sync(Durability::Lazy).await?;
         }
@@ -258,7 +278,8 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
             && self.storage.journal().is_long()
             && let Some(checkpoint) = self.protocol.checkpoint()
         {
-            self.save(checkpoint).await?;
+            self.step(|_, cx| cx.save(checkpoint));
+            self.write_batch().await?;
         }
         Ok(())
     }
@@ -284,8 +305,13 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
             input.await;
         }
 
-        self.time = time_on(&self.clock);
+        self.after_wait();
         Ok(())
+    }
+
+    fn after_wait(&mut self) {
+        self.time = time_on(&self.clock);
+        self.judge.follow(&mut self.storage);
     }
 }
 

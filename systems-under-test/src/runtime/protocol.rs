@@ -6,6 +6,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use super::Context;
 use super::context::Host;
+use super::proof::Proof;
 use super::storage::Storage;
 use crate::system::{Address, SeededRng};
 
@@ -23,13 +24,15 @@ pub(crate) type Found<P> = <<P as Protocol>::Storage as Storage>::Found;
 ///                      ▲                                              ▲──────────────┘         │
 ///                      └───────────────────────────────────────────────────────────────────────┘
 /// ```
-pub(crate) trait Protocol: Sized {
+pub(crate) trait Protocol: Sized + 'static {
     /// The mode and the planted defect.
     type Config;
     type Packet: Clone + Serialize + DeserializeOwned;
     /// A message or an event.
     type Output;
     type Storage: Storage;
+    /// The lemmas by which its steps are judged, or `()`.
+    type Proof: Proof<Self>;
 
     /// The shortest wait for a deadline.
     const MIN_WAIT: Duration = Duration::ZERO;

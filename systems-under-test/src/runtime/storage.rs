@@ -5,14 +5,15 @@ use std::io;
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::runtime::journal::{self, Corruption, Flaw, Journal, Opened};
+use crate::runtime::packet;
 use crate::system::Disk;
 
 pub(crate) trait Storage {
-    type Record: Serialize + DeserializeOwned;
+    type Record: Clone + Send + Serialize + DeserializeOwned;
     /// A snapshot or a checkpoint.
-    type Save;
+    type Save: Clone + Send;
     /// The state that a starting process reads from its disk.
-    type Found: Default;
+    type Found: Clone + Default + Send;
 
     fn journal(&mut self) -> &mut Journal<Self::Record>;
 
@@ -21,11 +22,16 @@ pub(crate) trait Storage {
 
     async fn persist(&mut self, save: Self::Save) -> io::Result<()>;
 
-    /// The effect of [`Storage::append`] on what the next process finds, for `shakedown explore`.
+    /// The effect of [`Storage::append`] on what the next process finds.
     fn appended(found: &mut Self::Found, record: Self::Record);
 
     /// The same for [`Storage::persist`].
     fn persisted(found: &mut Self::Found, save: Self::Save);
+
+    /// True if a process that finds this has the `expected` state.
+    fn yields(found: &Self::Found, expected: &Self::Found) -> bool;
+
+    fn is_blank(found: &Self::Found) -> bool;
 }
 
 pub(crate) struct Recovered<S: Storage> {
@@ -33,7 +39,7 @@ pub(crate) struct Recovered<S: Storage> {
     pub found: S::Found,
 }
 
-impl<R: Serialize + DeserializeOwned> Storage for Journal<R> {
+impl<R: Clone + Send + Serialize + DeserializeOwned> Storage for Journal<R> {
     type Record = R;
     /// Records that replace all earlier ones.
     type Save = Vec<R>;
@@ -60,9 +66,19 @@ impl<R: Serialize + DeserializeOwned> Storage for Journal<R> {
     fn persisted(found: &mut Vec<R>, checkpoint: Vec<R>) {
         *found = checkpoint;
     }
+
+    /// The deletion of a segment is not synced, so records from before a checkpoint may come back.
+    fn yields(found: &Vec<R>, expected: &Vec<R>) -> bool {
+        let Some(older) = found.len().checked_sub(expected.len()) else { return false };
+        found[older..].iter().map(packet::encode).eq(expected.iter().map(packet::encode))
+    }
+
+    fn is_blank(found: &Vec<R>) -> bool {
+        found.is_empty()
+    }
 }
 
-impl<R: Serialize + DeserializeOwned> From<Opened<R>> for Recovered<Journal<R>> {
+impl<R: Clone + Send + Serialize + DeserializeOwned> From<Opened<R>> for Recovered<Journal<R>> {
     fn from(Opened { journal, segments, .. }: Opened<R>) -> Self {
         Recovered { storage: journal, found: segments.into_iter().flat_map(|(_, records)| records).collect() }
     }

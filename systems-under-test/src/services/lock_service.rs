@@ -45,6 +45,7 @@ use crate::consensus::raft::DRIFT_BOUND;
 use crate::description::defects::defects;
 use crate::description::descriptions;
 use crate::runtime::driver::boxed::boxed;
+use crate::runtime::proof::PERSISTENT_STATE;
 use crate::runtime::tuning::Switch;
 use crate::runtime::{self, packet};
 use crate::system::{
@@ -239,6 +240,8 @@ impl System for LockService {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
-        invariants::all()
+        let mut all = invariants::all();
+        all.push(PERSISTENT_STATE.invariant());
+        all
     }
 }

@@ -50,6 +50,7 @@ use strum::VariantNames;
 use crate::description::defects::defects;
 use crate::description::descriptions;
 use crate::runtime::driver::boxed::boxed;
+use crate::runtime::proof::PERSISTENT_STATE;
 use crate::runtime::{self, packet};
 use crate::system::{
     Client, Command, Defect, Design, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
@@ -254,6 +255,8 @@ impl System for ServiceTiers {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
-        invariants::of(self.policy)
+        let mut all = invariants::of(self.policy);
+        all.push(PERSISTENT_STATE.invariant());
+        all
     }
 }

@@ -41,6 +41,7 @@ use crate::invariants::catch_up::CatchUp;
 use crate::invariants::twins::OfCorrectNodes;
 use crate::runtime::driver::boxed::boxed;
 use crate::runtime::process::NodeId;
+use crate::runtime::proof::PERSISTENT_STATE;
 use crate::runtime::tuning::Switch;
 use crate::runtime::{self, packet};
 use crate::stores::raft_kv::invariants::{ElectionSafety, WRITES_KEPT};
@@ -208,6 +209,7 @@ impl System for BftKv {
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
         vec![
+            PERSISTENT_STATE.invariant(),
             Box::<ElectionSafety>::default(),
             // A node with a twin is one of the f that may be faulty.
             Box::<OfCorrectNodes<invariants::Agreement>>::default(),

@@ -31,6 +31,7 @@ use strum::VariantNames;
 use crate::description::defects::defects;
 use crate::description::descriptions;
 use crate::runtime::driver::boxed::boxed;
+use crate::runtime::proof::PERSISTENT_STATE;
 use crate::runtime::tuning::Switch;
 use crate::runtime::{self, packet};
 use crate::system::{
@@ -152,7 +153,7 @@ impl System for Clocks {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
-        let mut invariants: Vec<Box<dyn Invariant>> = vec![Box::<Accuracy>::default()];
+        let mut invariants: Vec<Box<dyn Invariant>> = vec![PERSISTENT_STATE.invariant(), Box::<Accuracy>::default()];
         match self.kind {
             Kind::Wall => return invariants,
             Kind::Lamport => {}

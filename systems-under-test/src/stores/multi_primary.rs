@@ -42,6 +42,7 @@ use crate::consensus::raft;
 use crate::description::defects::defects;
 use crate::description::descriptions;
 use crate::runtime::driver::boxed::boxed;
+use crate::runtime::proof::PERSISTENT_STATE;
 use crate::runtime::tuning::Switch;
 use crate::runtime::{self, packet};
 use crate::stores::cells::client::{CellClient, Options};
@@ -200,7 +201,7 @@ impl System for MultiPrimary {
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
         let mut invariants: Vec<Box<dyn Invariant>> =
-            vec![Box::new(Conflicts::new(self.policy)), Box::<Staleness>::default()];
+            vec![PERSISTENT_STATE.invariant(), Box::new(Conflicts::new(self.policy)), Box::<Staleness>::default()];
         match self.policy {
             Policy::Certify => invariants.push(Box::<ElectionSafety>::default()),
             Policy::LastWriteWins | Policy::Causal => {

@@ -31,6 +31,7 @@ use crate::description::descriptions;
 use crate::invariants::catch_up::CatchUp;
 use crate::invariants::twins::OfTrustingNodes;
 use crate::runtime::driver::boxed::boxed;
+use crate::runtime::proof::PERSISTENT_STATE;
 use crate::runtime::tuning::Switch;
 use crate::runtime::{self, packet};
 use crate::stores::raft_kv::invariants::{AppliesInOrder, CurrentReads, ElectionSafety, PersistentState, WRITES_KEPT};
@@ -190,6 +191,7 @@ impl System for PaxosKv {
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
         vec![
+            PERSISTENT_STATE.invariant(),
             Box::<Agreement>::default(),
             Box::<ElectionSafety>::default(),
             Box::<OfTrustingNodes<AppliesInOrder>>::default(),

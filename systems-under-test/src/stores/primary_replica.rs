@@ -45,6 +45,7 @@ use crate::description::defects::defects;
 use crate::description::descriptions;
 use crate::invariants::catch_up::CatchUp;
 use crate::runtime::driver::boxed::boxed;
+use crate::runtime::proof::PERSISTENT_STATE;
 use crate::runtime::tuning::Switch;
 use crate::runtime::{self, packet};
 use crate::stores::raft_kv::invariants::{
@@ -235,6 +236,7 @@ impl System for PrimaryReplica {
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
         let mut invariants: Vec<Box<dyn Invariant>> = vec![
+            PERSISTENT_STATE.invariant(),
             Box::<ElectionSafety>::default(),
             Box::<LogMatching>::default(),
             Box::<Staleness>::default(),

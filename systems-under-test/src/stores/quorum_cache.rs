@@ -30,18 +30,15 @@
 //!   server/membership  a quorum of the old ring and one of the new ring, until all data has moved
 //!   epoch              nodes refuse messages sent before a lost disk or a collected tombstone
 //!   staleness          measures how far each read is behind
-//!   coherence          invariant: no cache keeps a value that was invalidated while it was read
-//!   stable_answers     invariant: a write is on a quorum of the replicas before it is acknowledged or read
-//!   deletions          invariant: deleted values do not return
+//!   proof              the lemmas by which each step is judged
 //! ```
 //!
 //! A node that has lost its disk acknowledges nothing until all other members have returned its data.
 
 pub mod cache;
-pub mod coherence;
 pub mod collector;
+mod compat;
 pub mod defects;
-pub mod deletions;
 pub mod epoch;
 pub mod explored;
 mod glossary;
@@ -53,6 +50,7 @@ pub mod node;
 pub mod operation;
 pub mod operator;
 mod paths;
+mod proof;
 pub mod quorums;
 pub mod record;
 mod refills;
@@ -60,7 +58,6 @@ pub mod replica;
 pub mod replicas;
 pub mod ring;
 pub mod server;
-pub mod stable_answers;
 pub mod staleness;
 
 use std::future::Future;
@@ -70,6 +67,7 @@ use strum::VariantNames;
 
 use crate::description::descriptions;
 use crate::runtime::driver::boxed::boxed;
+use crate::runtime::proof::Lemma;
 use crate::runtime::tuning::Switch;
 use crate::runtime::{self, packet};
 use crate::system::{
@@ -84,6 +82,7 @@ use defects::Bug;
 use message::{Message, Packet};
 use staleness::Staleness;
 
+pub use self::compat::{coherence, deletions, stable_answers};
 pub use crate::runtime::link;
 pub use crate::stores::cells::client::PORT;
 pub use crate::stores::cells::{Holds, call, cell, client, version};
@@ -362,19 +361,10 @@ impl System for QuorumCache {
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
         let staleness = if self.settings.caching == Caching::Ttl { Staleness::bounded() } else { Staleness::default() };
-        let mut invariants: Vec<Box<dyn Invariant>> =
-            vec![Box::new(staleness), Box::<coherence::CacheCoherence>::default()];
-        if self.settings.holds == Holds::Register && self.settings.hints != Hints::Count {
-            let Settings { writes, stamps, .. } = self.settings;
-            let stable = stable_answers::StableAnswers::new(writes, stamps == Stamps::Quorum);
-            invariants.push(Box::new(stable.with_copies(self.copies())));
-        }
+        let mut invariants = Vec::from_iter(proof::lemmas::ALL.iter().map(Lemma::invariant));
+        invariants.push(Box::new(staleness));
         if self.tolerates_lost_disks() {
             invariants.push(Box::<refills::Refills>::default());
-        }
-        // By the stamps of other modes, a new write may be older than a collected tombstone.
-        if self.settings.stamps == Stamps::Quorum {
-            invariants.push(Box::<deletions::Deletions>::default());
         }
         invariants
     }

@@ -15,8 +15,8 @@
 //! ```text
 //!   startup          the start from a disk; pure as well
 //!   server/versions  keeps the features of version 2 from nodes that do not know them
-//!   invariants       the five properties of the paper's figure 3 at every step; one vote a term; commitment by a
-//!                    majority; a restarted node has what it acknowledged; a read misses nothing applied before it
+//!   proof            the lemmas by which each step is judged
+//!   invariants       properties of the events of replicated logs, mostly for the systems without a proof
 //! ```
 //!
 //! An operator tells a node that its disk was replaced. The node then joins as a learner, and votes again once it has
@@ -30,6 +30,7 @@ pub mod message;
 pub mod node;
 pub mod operator;
 mod paths;
+mod proof;
 pub mod server;
 pub mod startup;
 
@@ -48,7 +49,7 @@ use crate::system::{
 };
 
 use crate::consensus::raft::{self, AddedBug, Body, NodeId};
-use crate::invariants::twins::OfTrustingNodes;
+use crate::runtime::proof::Lemma;
 use crate::runtime::{self, packet};
 
 pub use crate::stores::store::client::PORT;
@@ -290,21 +291,11 @@ impl System for RaftKv {
         // A leader never sends the entries again that a follower has acknowledged.
         let catch_up = if self.settings.lazy_sync { CatchUp::unless("lost-power") } else { CatchUp::default() };
 
-        vec![
-            Box::<invariants::ElectionSafety>::default(),
-            Box::<invariants::Votes>::default(),
-            Box::<OfTrustingNodes<invariants::LeaderAppendOnly>>::default(),
-            Box::<invariants::LogMatching>::default(),
-            Box::<OfTrustingNodes<invariants::LeaderCompleteness>>::default(),
-            Box::<OfTrustingNodes<invariants::Commitment>>::default(),
-            Box::<OfTrustingNodes<invariants::StateMachineSafety>>::default(),
-            Box::<OfTrustingNodes<invariants::AppliesInOrder>>::default(),
-            Box::<invariants::PrefixReads>::default(),
-            Box::<OfTrustingNodes<invariants::CurrentReads>>::default(),
-            Box::<OfTrustingNodes<invariants::PersistentState>>::default(),
-            Box::<invariants::FeaturesKnown>::default(),
-            Box::new(catch_up),
-        ]
+        let mut all = Vec::from_iter(proof::lemmas().iter().map(Lemma::invariant));
+        all.push(Box::<invariants::Leaders>::default());
+        all.push(Box::<invariants::FeaturesKnown>::default());
+        all.push(Box::new(catch_up));
+        all
     }
 }
 

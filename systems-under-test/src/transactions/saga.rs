@@ -29,6 +29,7 @@ use strum::VariantNames;
 use crate::description::defects::defects;
 use crate::description::descriptions;
 use crate::runtime::driver::boxed::boxed;
+use crate::runtime::proof::PERSISTENT_STATE;
 use crate::runtime::tuning::Switch;
 use crate::runtime::{self, packet};
 use crate::system::{
@@ -155,6 +156,6 @@ impl System for Sagas {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
-        vec![Box::<invariants::SagasWhole>::default()]
+        vec![PERSISTENT_STATE.invariant(), Box::<invariants::SagasWhole>::default()]
     }
 }

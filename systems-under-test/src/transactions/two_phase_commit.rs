@@ -26,7 +26,7 @@
 //! These files are pure state machines. `server` combines them into a node, so that tests can drive it by hand; `node`
 //! connects it to the disk and the network. `modes` sets who decides, how transactions are isolated, and what each mode
 //! claims. `invariants` checks AC1 to AC5 with the checkers' `atomic_commitment`, and measures blocking, forced writes
-//! and messages.
+//! and messages. `proof` judges each step by the lemmas behind these conditions.
 //!
 //! Every request names the start of the process in which the shard took its locks. A shard or coordinator that has
 //! restarted since refuses the request, so nothing is done twice. Snapshots need no common clock: a shard votes with a
@@ -49,6 +49,7 @@ pub mod participant;
 mod paths;
 pub mod paxos_commit;
 pub mod presumption;
+mod proof;
 pub mod replicated;
 pub mod server;
 pub mod store;
@@ -62,6 +63,7 @@ use strum::VariantNames;
 use crate::consensus::raft;
 use crate::description::descriptions;
 use crate::runtime::driver::boxed::boxed;
+use crate::runtime::proof::Lemma;
 use crate::runtime::tuning::Switch;
 use crate::runtime::{self, packet};
 use crate::system::{
@@ -172,7 +174,9 @@ impl System for TwoPhaseCommit {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
-        vec![Box::<invariants::AtomicCommitment>::default(), Box::<invariants::LocksKept>::default()]
+        let mut all = Vec::from_iter(proof::lemmas::of(self.settings.protocol).iter().map(Lemma::invariant));
+        all.push(Box::<invariants::AtomicCommitment>::default());
+        all
     }
 }
 

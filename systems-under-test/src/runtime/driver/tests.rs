@@ -31,6 +31,7 @@ impl Protocol for Echo {
     type Packet = usize;
     type Output = usize;
     type Storage = Journal<u64>;
+    type Proof = ();
 
     fn recover(boot: Boot<Self>, _: &mut Context<Self>) -> Echo {
         Echo(boot.config)

@@ -35,6 +35,7 @@ impl Protocol for LockNode {
     type Packet = Packet;
     type Output = Answers;
     type Storage = Journal<Record>;
+    type Proof = ();
 
     fn recover(boot: Boot<Self>, cx: &mut Context<Self>) -> LockNode {
         let Boot { config: (policy, bug), found, chance } = boot;

@@ -56,6 +56,7 @@ impl Protocol for TierNode {
     type Packet = Packet;
     type Output = Output;
     type Storage = Journal<Charge>;
+    type Proof = ();
 
     fn recover(boot: Boot<Self>, cx: &mut Context<Self>) -> TierNode {
         let Config { role, policy, bug } = boot.config;

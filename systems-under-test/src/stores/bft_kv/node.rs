@@ -42,6 +42,7 @@ impl Protocol for BftNode {
     type Packet = Packet;
     type Output = Action;
     type Storage = Journal<Record>;
+    type Proof = ();
 
     fn recover(boot: Boot<Self>, cx: &mut Context<Self>) -> BftNode {
         let Boot { config: bug, found: mut records, .. } = boot;

@@ -45,8 +45,8 @@ pub struct Dot {
 /// A set of dots: a version vector, and the dots after gaps in it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Context {
-    vector: BTreeMap<Actor, u32>,
-    beyond: BTreeSet<Dot>,
+    pub(crate) vector: BTreeMap<Actor, u32>,
+    pub(crate) beyond: BTreeSet<Dot>,
 }
 
 impl Context {

@@ -48,6 +48,7 @@ impl Protocol for ClocksNode {
     type Packet = Packet;
     type Output = Output;
     type Storage = Journal<(u32, Cell)>;
+    type Proof = ();
 
     fn recover(boot: Boot<Self>, cx: &mut Context<Self>) -> ClocksNode {
         if !boot.found.is_empty() {

@@ -26,7 +26,11 @@ pub async fn serve(node: Node, policy: Policy, bug: Option<Bug>) -> Result<(), F
     }
 }
 
-async fn run<P: Primary>(node: Node, policy: Policy, bug: Option<Bug>) -> Result<(), Failure> {
+async fn run<P: Primary<Record: Clone + Send> + 'static>(
+    node: Node,
+    policy: Policy,
+    bug: Option<Bug>,
+) -> Result<(), Failure> {
     let link = Link::new(node.bind(PORT)?);
     let flaw = (bug == Some(Bug::HalfCheckpointKept)).then_some(Flaw::TrustsHalfSummary);
     let opened = storage::open(&node.disk, flaw).await?;
@@ -38,11 +42,12 @@ pub(super) struct PrimaryNode<P> {
     pub primary: P,
 }
 
-impl<P: Primary> Protocol for PrimaryNode<P> {
+impl<P: Primary<Record: Clone + Send> + 'static> Protocol for PrimaryNode<P> {
     type Config = (Policy, Option<Bug>);
     type Packet = Packet;
     type Output = Output<P::Record>;
     type Storage = Journal<P::Record>;
+    type Proof = ();
 
     const MIN_WAIT: Duration = Duration::from_millis(1);
 
@@ -118,7 +123,7 @@ impl<P: Primary> Protocol for PrimaryNode<P> {
     }
 }
 
-impl<P: Primary> PrimaryNode<P> {
+impl<P: Primary<Record: Clone + Send> + 'static> PrimaryNode<P> {
     fn submit(&self, out: Vec<Output<P::Record>>, of_replies: Needs, cx: &mut Context<Self>) {
         let end_of_log = self.primary.end_of_log();
         let mut holdings = None;

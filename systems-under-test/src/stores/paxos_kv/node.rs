@@ -33,6 +33,7 @@ impl Protocol for PaxosNode {
     type Packet = Packet;
     type Output = Output;
     type Storage = Journal<Record<Command>>;
+    type Proof = ();
 
     fn recover(boot: Boot<Self>, cx: &mut Context<Self>) -> PaxosNode {
         let Boot { config: (candidates, bug), found, chance } = boot;

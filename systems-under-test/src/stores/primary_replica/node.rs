@@ -54,6 +54,7 @@ impl Protocol for WitnessNode {
     type Packet = Packet;
     type Output = WitnessOutput;
     type Storage = Journal<Grant>;
+    type Proof = ();
 
     fn recover(boot: Boot<Self>, cx: &mut Context<Self>) -> WitnessNode {
         let written = boot.found.last().copied().unwrap_or_default();
@@ -128,6 +129,7 @@ impl Protocol for DataNode {
     type Packet = Packet;
     type Output = DataOutput;
     type Storage = Storage;
+    type Proof = ();
 
     fn recover(boot: Boot<Self>, cx: &mut Context<Self>) -> DataNode {
         let Boot { config: Config { policy, bug, span }, found, .. } = boot;

@@ -37,7 +37,7 @@ const REORDERING_LIMIT: Duration = Duration::from_millis(30);
 /// The cached reads of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NearCache {
-    entries: BTreeMap<u32, Entry>,
+    pub(super) entries: BTreeMap<u32, Entry>,
     /// The leases by operation.
     leases: BTreeMap<u64, Lease>,
     received: LiteMap<NodeId, Received>,
@@ -86,12 +86,12 @@ impl Received {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Entry {
-    answer: CellAnswer,
+pub(super) struct Entry {
+    pub answer: CellAnswer,
     /// The id of the read that found the answer.
-    read: u64,
+    pub read: u64,
     /// The time at which the read began.
-    since: Duration,
+    pub since: Duration,
     used: u64,
 }
 

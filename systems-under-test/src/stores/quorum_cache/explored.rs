@@ -8,10 +8,10 @@ use crate::runtime::stepped::explored::unique_value;
 use crate::runtime::stepped::{Stepped, stepped_clients, stepped_nodes};
 use crate::system::explored::{Explored, Input, Messages};
 
+use super::QuorumCache;
 use super::call::Caller;
 use super::message::Packet;
 use super::node::CacheNode;
-use super::{Holds, QuorumCache};
 
 pub use crate::stores::cells::explored::Client;
 
@@ -50,21 +50,5 @@ impl Explored for QuorumCache {
 
     fn kind(&self, message: &Packet) -> &'static str {
         message.kind().unwrap_or("message")
-    }
-
-    /// Checks that acknowledged writes are on as many replicas as their quorum demands.
-    fn broken(&self, nodes: &[&Node]) -> Option<String> {
-        let needed = usize::from(self.settings.writes);
-        if self.settings.holds != Holds::Register || needed < 2 {
-            return None;
-        }
-
-        let servers = || nodes.iter().map(|node| &node.stepped.protocol.server);
-        servers().flat_map(|node| node.acknowledged()).find_map(|(key, version)| {
-            let holders = servers().filter(|node| node.has(key, version)).count();
-            let sentence =
-                || format!("a write of key {key} was acknowledged, but only {holders} of the replicas have it");
-            (holders < needed).then(sentence)
-        })
     }
 }

@@ -1,8 +1,10 @@
 //! The words in which reports describe the events and invariants.
 
-use shakedown_system::{Glossary, Meaning};
+use shakedown_system::Glossary;
 
+use super::proof::lemmas;
 use crate::description::glossary::{CATCH_UP, DISK};
+use crate::runtime::proof::meanings;
 
 const EVENTS: &[(&str, &str)] = &[
     ("cache-hit", "answered a read of key {key} from its cache"),
@@ -19,24 +21,6 @@ const EVENTS: &[(&str, &str)] = &[
     ("write-identified", "gave a write of key {key} the number {nth} of writer {actor} (nodes count from 0)"),
 ];
 
-const INVARIANTS: &[Meaning] = &[
-    CATCH_UP,
-    Meaning::new(
-        "stable-answers",
-        "Value on too few replicas",
-        "a later read can ask replicas that do not have the new value",
-    )
-    .with_rule("a write must be on a quorum of the replicas before it is acknowledged or read, and stay on one"),
-    Meaning::new(
-        "deletions-kept",
-        "Deleted value came back",
-        "clients can read it again, and it can spread to the other replicas",
-    )
-    .with_rule("a replica must not store a version older than a tombstone that it has collected"),
-    Meaning::new("cache-coherence", "Stale cache", "clients can keep getting the old value from this cache")
-        .with_rule("a cache must not keep a value that was invalidated while it was read"),
-];
-
 pub(super) fn glossary() -> Glossary {
-    Glossary::default().events(EVENTS).events(DISK).invariants(INVARIANTS)
+    Glossary::default().events(EVENTS).events(DISK).invariants(&[CATCH_UP]).invariants(&meanings(&lemmas::ALL))
 }

@@ -11,6 +11,7 @@ use crate::system::{Address, Failure, Node, SystemWithModes, limit};
 use super::cell::Cell;
 use super::defects::Bug;
 use super::message::{Message, Packet};
+use super::proof::CacheProof;
 use super::record::Record;
 use super::ring::NodeId;
 use super::server::{CacheEvent, Output, Server, Start, Time};
@@ -48,6 +49,7 @@ impl Protocol for CacheNode {
     type Packet = Packet;
     type Output = Output;
     type Storage = Journal<Record>;
+    type Proof = CacheProof;
 
     const MIN_WAIT: Duration = Duration::from_millis(1);
 

@@ -63,10 +63,10 @@ pub struct CoordinatedOperation {
     replicas: Replicas,
     settings: Settings,
     bug: Option<Bug>,
-    change: Option<Change>,
+    pub(super) change: Option<Change>,
     /// The time of the latest stamp that the client has seen.
     seen: u64,
-    phase: Phase,
+    pub(super) phase: Phase,
     is_answered: bool,
     began: Duration,
     /// The start of the phase.
@@ -81,7 +81,7 @@ pub struct CoordinatedOperation {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Phase {
+pub(super) enum Phase {
     Look(Responses),
     Store {
         cell: Cell,

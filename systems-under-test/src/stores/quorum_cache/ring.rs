@@ -28,7 +28,7 @@ pub const VIRTUAL_NODES: u32 = 150;
 pub struct Ring {
     /// The sorted positions. They follow from the machines and never change, so clones share them.
     places: Arc<[(u64, NodeId)]>,
-    machines: BTreeSet<NodeId>,
+    pub(super) machines: BTreeSet<NodeId>,
     /// The zone of each node. Empty if the ring ignores zones.
     zones: Vec<usize>,
 }

@@ -82,10 +82,10 @@ pub struct Server {
     bug: Option<Bug>,
     /// A planted defect.
     keeps_old_answers: bool,
-    view: View,
+    pub(super) view: View,
     /// The ring of the current view, and that of the next one during a change.
-    rings: Vec<Ring>,
-    replica: Replica,
+    pub(super) rings: Vec<Ring>,
+    pub(super) replica: Replica,
     /// The data that this node has lost and not recovered yet. Until then it is not a replica: it answers and
     /// acknowledges nothing.
     lacking: BTreeSet<(NodeId, Range)>,
@@ -93,19 +93,19 @@ pub struct Server {
     /// The data to hand over to the replicas of the next view.
     handover: Hints,
     collector: Collector,
-    epochs: Epochs,
-    cache: NearCache,
+    pub(super) epochs: Epochs,
+    pub(super) cache: NearCache,
     /// The changed keys to invalidate in caches.
     changed: Vec<(u32, Stamp)>,
     /// The number of the last invalidation.
     invalidations: u64,
-    mint: Mint,
+    pub(super) mint: Mint,
     /// The operations that the node coordinates, by id.
-    operations: LiteMap<u64, Box<Open>>,
+    pub(super) operations: LiteMap<u64, Box<Open>>,
     /// The number of the last change requested by each session of a client.
     changes: BTreeMap<(u32, u32), u64>,
     /// The id of the last operation.
-    last: u64,
+    pub(super) last: u64,
     /// Messages from the node to itself.
     own: VecDeque<Message>,
     compare_at: Duration,
@@ -120,8 +120,8 @@ pub struct Server {
 
 /// An operation, and the request that it answers.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Open {
-    operation: CoordinatedOperation,
+pub(super) struct Open {
+    pub operation: CoordinatedOperation,
     client: Address,
     number: u64,
 }

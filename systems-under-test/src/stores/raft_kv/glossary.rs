@@ -2,7 +2,8 @@
 
 use shakedown_system::{Glossary, Meaning};
 
-use crate::description::glossary::{DISK, ELECTIONS, LOG, LOG_INVARIANTS};
+use crate::description::glossary::{CATCH_UP, DISK, ELECTIONS, LOG};
+use crate::runtime::proof::meanings;
 
 const EVENTS: &[(&str, &str)] = &[
     ("leadership-handed-over", "told {to} to take over in term {term}"),
@@ -16,21 +17,7 @@ const EVENTS: &[(&str, &str)] = &[
 ];
 
 const INVARIANTS: &[Meaning] = &[
-    Meaning::new("votes", "Wrong election", "a term can have two leaders, none, or one that lacks committed entries")
-        .with_rule("a leader needs a majority; a node must remember its one vote a term, and compare logs correctly"),
-    Meaning::new(
-        "leader-append-only",
-        "Leader removed entries",
-        "a leader that removes entries can lose writes that it has accepted",
-    ),
-    Meaning::new(
-        "commitment",
-        "Unsafe commit or membership",
-        "what is decided without the right majority can be undone by another leader",
-    )
-    .with_rule(
-        "a node must use its log's members; a commit or change needs an entry of the current term on a majority",
-    ),
+    CATCH_UP,
     Meaning::new(
         "features-known",
         "New feature used too early",
@@ -45,5 +32,5 @@ pub(super) fn glossary() -> Glossary {
         .events(ELECTIONS)
         .events(LOG)
         .invariants(INVARIANTS)
-        .invariants(LOG_INVARIANTS)
+        .invariants(&meanings(&super::proof::lemmas()))
 }

@@ -1,16 +1,17 @@
-//! The safety properties of Raft (figure 3 of the paper), checked against the events of all nodes.
+//! Properties of replicated logs (figure 3 of the Raft paper), checked against the events of all nodes. The other
+//! systems with a log use them; the steps of this one are judged by its proof.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use litemap::LiteMap;
 use shakedown_checkers::{Claim, Rule};
 use smallvec::SmallVec;
 
+use crate::consensus::raft::proof::lemmas;
 use crate::invariants::events::numbers_of;
+use crate::runtime::proof::released_invariant;
 use crate::system::{Invariant, Observation, Violation};
 
 mod application;
-mod commitment;
 mod current_reads;
 mod features;
 mod persistent_state;
@@ -18,11 +19,14 @@ mod sole_voters;
 
 use crate::stores::store::logs::Logs;
 pub use application::AppliesInOrder;
-pub use commitment::Commitment;
 pub use current_reads::CurrentReads;
 pub use features::FeaturesKnown;
 pub use persistent_state::PersistentState;
 use sole_voters::SoleVoters;
+
+released_invariant!(Votes = lemmas::VOTES);
+released_invariant!(LeaderAppendOnly = lemmas::LEADER_APPEND_ONLY);
+released_invariant!(Commitment = lemmas::COMMITMENT.deciding(WRITES_KEPT, "applied"));
 
 /// **Election safety:** a term has at most one leader.
 #[derive(Default)]
@@ -54,30 +58,21 @@ impl Invariant for ElectionSafety {
     }
 }
 
-/// **Leader append-only:** a leader never overwrites or deletes entries in its log.
+/// Counts the terms that had a leader.
 #[derive(Default)]
-pub struct LeaderAppendOnly {
-    leaders: BTreeSet<String>,
-}
+pub(super) struct Leaders(BTreeSet<u64>);
 
-impl Invariant for LeaderAppendOnly {
+impl Invariant for Leaders {
     fn name(&self) -> &'static str {
-        "leader-append-only"
+        "leaders"
+    }
+
+    fn figures(&self) -> Vec<(&'static str, u64)> {
+        vec![("leaders", self.0.len() as u64)]
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
-        match seen.event() {
-            "role" if seen.text("role") == Some("leader") => _ = self.leaders.insert(seen.node().to_owned()),
-            "role" | "stopped" => _ = self.leaders.remove(seen.node()),
-            "log-truncated" if self.leaders.contains(seen.node()) => {
-                let from = seen.number("from").unwrap_or(0);
-                return Err(Violation(format!(
-                    "{} truncated its log from index {from} on while it was the leader",
-                    seen.node()
-                )));
-            }
-            _ => {}
-        }
+        self.0.extend(leads(seen));
         Ok(())
     }
 }
@@ -139,89 +134,6 @@ impl Invariant for LogMatching {
 // acknowledged write is lost if a later leader lacks an applied entry, or if another entry replaces it. Modes that
 // acknowledge entries before they are synced do not make this claim.
 pub use shakedown_workloads::set::WRITES_KEPT;
-
-/// **Votes:** a node votes once per term (§5.2), and never for a candidate whose log is less up to date than its own
-/// (§5.4.1); no other log is a reason to refuse. A leader has the votes of a majority of the members. A machine that lost
-/// its disk has forgotten its votes, and must not vote until it is admitted under a new incarnation.
-#[derive(Default)]
-pub struct Votes {
-    /// The candidate by term, voter and the voter's incarnation.
-    votes: BTreeMap<(u64, String, u64), String>,
-    /// The term and index of the candidate's last entry, by term and candidate.
-    ends: LiteMap<(u64, String), (u64, u64)>,
-    /// The nodes and incarnations that lost their disks.
-    lost: BTreeSet<(String, u64)>,
-}
-
-impl Invariant for Votes {
-    fn name(&self) -> &'static str {
-        "votes"
-    }
-
-    fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
-        if !matches!(seen.event(), "role" | "wiped" | "log-found-behind" | "votes-for" | "voted") {
-            return Ok(());
-        }
-        let node = seen.node();
-        if let (Some(term), Some(voters)) = (leads(seen), seen.text("voters")) {
-            let votes = self.votes.range((term, String::new(), 0)..(term + 1, String::new(), 0));
-            let mut voted: BTreeSet<&str> = votes.filter(|(_, of)| *of == node).map(|((_, by, _), _)| &**by).collect();
-            // A candidate with no other voters sends no requests, so its own vote is not reported.
-            voted.insert(node);
-            let (all, given) = (voters.split(' ').count(), voters.split(' ').filter(|by| voted.contains(by)).count());
-            if given * 2 <= all {
-                return Err(Violation(format!("{node} became leader in term {term} with {given} of {all} votes")));
-            }
-        }
-        if seen.event() == "wiped" {
-            let of_node = self.votes.keys().filter(|(_, voter, _)| voter == node).map(|(.., life)| *life);
-            let lives: Vec<u64> = of_node.chain([0]).collect();
-            self.lost.extend(lives.into_iter().map(|life| (node.to_owned(), life)));
-        }
-        let Some(term) = seen.number("term") else { return Ok(()) };
-        if let ("log-found-behind", Some(its_term), Some(its_end), Some(last_term), Some(end)) = (
-            seen.event(),
-            seen.number("its_term"),
-            seen.number("its_end"),
-            seen.number("last_term"),
-            seen.number("end"),
-        ) && (its_term, its_end) >= (last_term, end)
-        {
-            return Err(Violation(format!(
-                "{node} refused its vote because of the candidate's log, which ends at index {its_end} in term {its_term}, although its own ends at index {end} in term {last_term}"
-            )));
-        }
-        let end = || Some((seen.number("last_term")?, seen.number("end")?));
-        match (seen.event(), end(), seen.text("candidate")) {
-            ("role", Some(end), _) if seen.text("role") == Some("candidate") => {
-                self.ends.insert((term, node.to_owned()), end);
-            }
-            ("votes-for", Some(mine), Some(candidate)) => {
-                let end = self.ends.get(&(term, candidate.to_owned()));
-                if let Some((last_term, place)) = end.filter(|end| **end < mine) {
-                    return Err(Violation(format!(
-                        "{node} voted for {candidate} in term {term}, although its log ends at index {} in term {} and the candidate's at index {place} in term {last_term}",
-                        mine.1, mine.0
-                    )));
-                }
-            }
-            _ => {}
-        }
-        let ("voted", Some(life), Some(candidate)) = (seen.event(), seen.number("life"), seen.text("candidate")) else {
-            return Ok(());
-        };
-        if self.lost.contains(&(node.to_owned(), life)) {
-            return Err(Violation(format!(
-                "{node} voted in term {term}, although it had lost its disk and with it any earlier vote"
-            )));
-        }
-        let first = self.votes.entry((term, node.to_owned(), life)).or_insert_with(|| candidate.to_owned());
-        if first == candidate {
-            return Ok(());
-        }
-        Err(Violation(format!("{node} voted for {first} and for {candidate} in term {term}")))
-    }
-}
 
 /// **Leader completeness:** a leader's log contains all entries committed in earlier terms. A leader elected after the
 /// leader of a newer term is not checked, since it need not have the newer leader's commits.

@@ -15,6 +15,7 @@ use crate::system::{Address, Failure, Node};
 
 use super::defects::Bug;
 use super::message::{Ask, Packet};
+use super::proof::StoreProof;
 use super::server::{Output, RaftKvEvent, Server, Unfit};
 use super::startup::{Process, Startup};
 use super::{PORT, Reads, Settings};
@@ -63,7 +64,7 @@ pub(super) struct RaftNode {
     acknowledged: Index,
     /// Present if reads wait for rounds, and the node works while it syncs.
     answered: Option<Answered>,
-    out: Vec<Output>,
+    pub out: Vec<Output>,
 }
 
 /// The other fields are constant, or only affect the trace.
@@ -78,6 +79,7 @@ impl Protocol for RaftNode {
     type Packet = Packet;
     type Output = Output;
     type Storage = Storage;
+    type Proof = StoreProof;
 
     fn recover(boot: Boot<Self>, cx: &mut Context<Self>) -> RaftNode {
         let Boot { config: Config { settings, bug, added_bug }, found, chance } = boot;

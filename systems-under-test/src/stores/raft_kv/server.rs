@@ -87,8 +87,8 @@ struct Waiting {
 #[derive(Clone, Debug, Hash)]
 pub struct Server {
     raft: Raft<Command>,
-    machine: Machine,
-    applied: Index,
+    pub(super) machine: Machine,
+    pub(super) applied: Index,
     me: NodeId,
     settings: Settings,
     bug: Option<Bug>,

@@ -12,9 +12,9 @@ use crate::runtime::Host;
 use crate::runtime::tuning::{Switch, Tuning};
 
 /// The idle time after which a session expires, in milliseconds of the leaders' clocks.
-const SESSION_TIMEOUT: u64 = 3_000;
+pub(crate) const SESSION_TIMEOUT: u64 = 3_000;
 /// The maximum number of sessions. Beyond it, the one that has been idle longest is removed.
-const MAX_SESSIONS: usize = 16_384;
+pub(crate) const MAX_SESSIONS: usize = 16_384;
 
 /// The number of sessions up to which snapshots are taken at the usual interval.
 const USUAL_SESSIONS: u64 = 256;
@@ -80,6 +80,10 @@ impl Machine {
     /// The value of a key.
     pub fn read(&self, key: u32) -> Option<&Value> {
         self.state.values.get(&key)
+    }
+
+    pub(crate) fn sessions(&self) -> usize {
+        self.state.sessions.len()
     }
 
     /// The least number of entries between two snapshots. It grows with the sessions, which every snapshot copies, so

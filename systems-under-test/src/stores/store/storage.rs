@@ -297,6 +297,7 @@ impl Storage {
 }
 
 /// Data in files of its own.
+#[derive(Clone)]
 pub(crate) enum Save {
     /// See [`Storage::save`].
     Snapshot(Box<Snapshot>, Option<Index>),
@@ -348,6 +349,18 @@ impl storage::Storage for Storage {
             None => found.log = Log::behind(Place { index, term, chain }),
         }
         found.snapshot = Some(*snapshot);
+    }
+
+    /// Recovery may start the same log after another snapshot.
+    fn yields(found: &Found, expected: &Found) -> bool {
+        let end = expected.log.last_index();
+        found.state.unwrap_or_default() == expected.state.unwrap_or_default()
+            && found.log.last_index() == end
+            && found.log.chain_at(end) == expected.log.chain_at(end)
+    }
+
+    fn is_blank(found: &Found) -> bool {
+        found.state.is_none() && found.log.last_index() == 0
     }
 }
 

@@ -80,6 +80,7 @@ impl Protocol for OrderNode {
     type Packet = Packet;
     type Output = Action;
     type Storage = Journal<Record>;
+    type Proof = ();
 
     fn recover(boot: Boot<Self>, cx: &mut Context<Self>) -> OrderNode {
         let Config { course, bug, epoch, failing } = boot.config;

@@ -57,7 +57,7 @@ pub struct Coordinator {
     settled: Vec<Epoch>,
     /// The number of attempts started in this epoch.
     number: u32,
-    open: LiteMap<TransactionId, Box<OpenTransaction>>,
+    pub(super) open: LiteMap<TransactionId, Box<OpenTransaction>>,
     /// By client number.
     sessions: BTreeMap<u64, Session>,
     committed: Commits,
@@ -78,7 +78,7 @@ pub struct Wish {
 
 /// The coordinator's state of an open transaction.
 #[derive(Clone, Debug, Hash)]
-struct OpenTransaction {
+pub(super) struct OpenTransaction {
     client: (u64, u32),
     age: Age,
     snapshot: Timestamp,

@@ -1,6 +1,5 @@
 //! The store as pure steps, for `shakedown explore`.
 
-use std::collections::BTreeSet;
 use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
@@ -8,36 +7,24 @@ use shakedown_workloads::ListAppend;
 use shakedown_workloads::txn::{Step as Action, Transaction};
 
 use crate::runtime::stepped::explored::unique_value;
-use crate::runtime::stepped::{Observer, Stepped, stepped_nodes};
+use crate::runtime::stepped::{Stepped, stepped_nodes};
 use crate::system::explored::{Clocks, Ended, Explored, Input, Messages, Party};
 
 use super::TwoPhaseCommit;
 use super::call::{ATTEMPT, Caller, Step};
-use super::message::{NodeId, Packet, TransactionId};
+use super::message::Packet;
 use super::node::{Config, ShardNode};
-use super::output::{Output, TransactionEvent};
 
 /// A node with its disk.
 #[derive(Clone)]
 pub struct StoreNode {
-    stepped: Stepped<ShardNode, Decided>,
+    stepped: Stepped<ShardNode>,
 }
 
 /// The disk also holds transactions that the node has forgotten.
 impl Hash for StoreNode {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         (&self.stepped, &self.stepped.disk).hash(hasher);
-    }
-}
-
-/// The decisions of a node, with true for a commit. Nodes must not differ.
-type Decided = BTreeSet<(TransactionId, bool)>;
-
-impl Observer<ShardNode> for Decided {
-    fn observe(&mut self, output: &Output) {
-        if let Output::Tell(TransactionEvent::Ended(id, commit) | TransactionEvent::Decided(id, commit)) = *output {
-            self.insert((id, commit));
-        }
     }
 }
 
@@ -132,18 +119,5 @@ impl Explored for TwoPhaseCommit {
 
     fn kind(&self, message: &Packet) -> &'static str {
         message.kind()
-    }
-
-    /// No transaction commits at one node and aborts at another.
-    fn broken(&self, nodes: &[&StoreNode]) -> Option<String> {
-        let committed = |id: TransactionId, wanted| {
-            (0..).zip(nodes).find(|(_, node)| node.stepped.observed.contains(&(id, wanted)))
-        };
-        let aborted =
-            (0..).zip(nodes).flat_map(|(at, node)| node.stepped.observed.iter().map(move |decision| (at, decision)));
-        aborted.filter(|(_, (_, commit))| !commit).find_map(|(one, (id, _)): (NodeId, _)| {
-            let (other, _) = committed(*id, true)?;
-            Some(format!("n{} aborted a transaction that n{} committed", one + 1, other + 1))
-        })
     }
 }

@@ -1,8 +1,11 @@
 //! The words in which reports describe the events and invariants.
 
-use shakedown_system::{Glossary, Meaning};
+use shakedown_system::Glossary;
 
+use super::Protocol;
+use super::proof::lemmas;
 use crate::description::glossary::DISK;
+use crate::runtime::proof::meanings;
 
 const EVENTS: &[(&str, &str)] = &[
     ("all-voted", "had all votes on {transaction}"),
@@ -12,21 +15,10 @@ const EVENTS: &[(&str, &str)] = &[
     ("gave-way", "aborted a transaction, to avoid a deadlock with an older one"),
     ("came-after-end", "received steps of a transaction that had already ended"),
     ("began-after-end", "reopened {transaction}, which had already ended"),
-    ("lock-broken", "gave away the lock of key {key}, which {prepared} still needed"),
     ("spent", ""),
 ];
 
-const INVARIANTS: &[Meaning] = &[
-    Meaning::new("locks-kept", "Lock released too early", "another transaction can read or change the data in between")
-        .with_rule("a lock must be held until its transaction has ended"),
-    Meaning::new(
-        "atomic-commitment",
-        "Atomic commitment violated",
-        "a transaction can take effect only in part, abort without need, or keep its locks for ever",
-    )
-    .with_rule("all participants must decide, and alike: commit only if all voted yes, abort only for a reason"),
-];
-
 pub(super) fn glossary() -> Glossary {
-    Glossary::default().events(EVENTS).events(DISK).invariants(INVARIANTS)
+    let all = meanings(&lemmas::of(Protocol::ReplicatedLog));
+    Glossary::default().events(EVENTS).events(DISK).invariants(&[lemmas::AGREEMENT.meaning]).invariants(&all)
 }

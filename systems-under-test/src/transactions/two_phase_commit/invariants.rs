@@ -7,11 +7,11 @@ use shakedown_checkers::Claim;
 use shakedown_checkers::invariants::atomic_commitment::{self, CommitmentEvent, Entry};
 use shakedown_checkers::invariants::staleness::Distribution;
 
-use crate::invariants::events::numbers_of;
 use crate::system::{Invariant, Observation, Violation};
 
 use super::ATOMIC_COMMITMENT;
 use super::message::Reason;
+use super::proof::lemmas::{AGREEMENT, LOCKS};
 
 /// The time in doubt, in nanoseconds, after which a shard counts as blocked forever once all faults have ended.
 const FOR_EVER: u64 = 700_000_000;
@@ -177,6 +177,7 @@ impl Invariant for AtomicCommitment {
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
         (self.now, self.position) = (seen.at(), seen.position());
+        AGREEMENT.check(seen)?;
         self.count(seen);
         let Some(id) = seen.number("transaction") else { return Ok(()) };
         let (node, at) = (self.node(seen.node()), self.now);
@@ -263,22 +264,16 @@ impl Invariant for AtomicCommitment {
     }
 }
 
-/// **Strictness:** a key that a prepared transaction writes stays locked until that transaction ends.
+/// Reports the lemma of this name, which the nodes check at each step.
 #[derive(Default)]
 pub struct LocksKept;
 
 impl Invariant for LocksKept {
     fn name(&self) -> &'static str {
-        "locks-kept"
+        LOCKS.name()
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
-        match numbers_of(seen, "lock-broken", ["key"]) {
-            Some([key]) => Err(Violation(format!(
-                "{} granted the lock of key {key}, which a prepared transaction still has to write",
-                seen.node()
-            ))),
-            None => Ok(()),
-        }
+        LOCKS.check(seen)
     }
 }

@@ -40,7 +40,7 @@ pub enum LockAnswer {
 /// The locks of a shard.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Locks {
-    keys: LiteMap<u32, Lock>,
+    pub(super) keys: LiteMap<u32, Lock>,
     /// The keys that a transaction has locked or waits for.
     of: LiteMap<TransactionId, Keys>,
 }
@@ -55,8 +55,8 @@ fn insert(keys: &mut Keys, key: u32) {
 }
 
 #[derive(Clone, Debug, Default, Hash)]
-struct Lock {
-    holders: SmallVec<[(Owner, Mode); 1]>,
+pub(super) struct Lock {
+    pub holders: SmallVec<[(Owner, Mode); 1]>,
     queue: VecDeque<(Owner, Mode)>,
 }
 

@@ -2,6 +2,7 @@
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use litemap::LiteMap;
 use serde::{Deserialize, Serialize};
@@ -43,6 +44,12 @@ impl Ord for TransactionId {
 impl PartialOrd for TransactionId {
     fn partial_cmp(&self, other: &TransactionId) -> Option<Ordering> {
         Some(self.cmp(other))
+    }
+}
+
+impl fmt::Display for TransactionId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "transaction {}", self.code())
     }
 }
 

@@ -12,6 +12,7 @@ use crate::system::{Address, Failure, Node, limit};
 use super::defects::Bug;
 use super::message::{Packet, Reply, TransactionAnswer, TransactionId, Vote};
 use super::output::{Output, Record, TransactionEvent};
+use super::proof::CommitProof;
 use super::server::{Found, Identity, Server};
 use super::{PORT, Settings, TwoPhaseCommit};
 
@@ -45,7 +46,7 @@ pub(super) struct Config {
 
 #[derive(Clone, Hash)]
 pub(super) struct ShardNode {
-    server: Server,
+    pub server: Server,
     counts: Unhashed<Counts>,
     out: Vec<Output>,
 }
@@ -55,6 +56,7 @@ impl Protocol for ShardNode {
     type Packet = Packet;
     type Output = Output;
     type Storage = Journal<Record>;
+    type Proof = CommitProof;
 
     fn recover(boot: Boot<Self>, cx: &mut Context<Self>) -> ShardNode {
         let Config { system, epoch } = boot.config;

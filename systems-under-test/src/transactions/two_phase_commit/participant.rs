@@ -38,12 +38,12 @@ pub const ABANDONED: Duration = Duration::from_millis(700);
 pub struct Participant {
     me: NodeId,
     nodes: NodeId,
-    epoch: Epoch,
+    pub(super) epoch: Epoch,
     settings: Settings,
     bug: Option<Bug>,
     store: Store,
-    locks: Locks,
-    open: BTreeMap<TransactionId, Open>,
+    pub(super) locks: Locks,
+    pub(super) open: BTreeMap<TransactionId, Open>,
     /// The outcomes that other nodes may still ask for.
     ended: BTreeMap<TransactionId, Ending>,
     horizons: Horizons,
@@ -57,7 +57,7 @@ pub struct Participant {
 
 /// A transaction that hasn't ended.
 #[derive(Clone, Debug, Hash)]
-struct Open {
+pub(super) struct Open {
     age: Age,
     snapshot: Timestamp,
     /// The round that `steps` belongs to.
@@ -314,6 +314,10 @@ impl Open {
     /// Returns true if all its steps are done.
     fn is_idle(&self) -> bool {
         self.found.len() >= self.steps.len()
+    }
+
+    pub fn is_prepared(&self) -> bool {
+        matches!(self.stage, Stage::Prepared(_))
     }
 
     fn doubt(&self) -> Option<&Doubt> {

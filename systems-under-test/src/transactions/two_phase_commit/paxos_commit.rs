@@ -34,7 +34,7 @@ pub struct Acceptor {
     me: NodeId,
     nodes: NodeId,
     accepted: LiteMap<TransactionId, Accepted>,
-    horizons: Horizons,
+    pub(super) horizons: Horizons,
     rounds: BTreeMap<TransactionId, Round>,
     /// A planted defect.
     pub(super) has_fixed_limit: bool,

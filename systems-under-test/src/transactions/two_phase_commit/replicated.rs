@@ -23,7 +23,7 @@ const SNAPSHOT_AFTER: Index = 128;
 /// A node's replica of the log.
 #[derive(Clone, Debug, Hash)]
 pub struct Replicated {
-    log: ReplicatedLog<Decision>,
+    pub(super) log: ReplicatedLog<Decision>,
     applied: Index,
     outcomes: BTreeMap<TransactionId, Option<Timestamp>>,
     /// Taken from the log itself, so that replicas with equal logs forget the same transactions.

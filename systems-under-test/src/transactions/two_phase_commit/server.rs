@@ -59,7 +59,7 @@ impl Found {
 
 /// The consensus module that takes part in decisions.
 #[derive(Clone, Debug, Hash)]
-enum Consensus {
+pub(super) enum Consensus {
     None,
     Log(Box<Replicated>),
     Votes(Acceptor),
@@ -69,12 +69,12 @@ enum Consensus {
 #[derive(Clone, Debug, Hash)]
 pub struct Server {
     me: NodeId,
-    context: Context,
+    pub(super) context: Context,
     /// Messages from this node to itself.
     own: VecDeque<Message>,
-    participant: Participant,
-    coordinator: Coordinator,
-    consensus: Consensus,
+    pub(super) participant: Participant,
+    pub(super) coordinator: Coordinator,
+    pub(super) consensus: Consensus,
 }
 
 impl Server {

@@ -85,7 +85,7 @@ impl Participant {
         loop {
             let Some(open) = self.open.get(&id).filter(|open| open.doubt().is_none()) else { return };
             let Some(step) = open.steps.get(open.found.len()).copied() else { return };
-            let mut admission = self.admit(id, step, context);
+            let mut admission = self.admit(id, step);
             let Some(open) = self.open.get_mut(&id) else { return };
             if let Admission::Granted(found) = &admission
                 && !fits(open.found.iter().chain([found]))
@@ -119,7 +119,7 @@ impl Participant {
     }
 
     /// Takes the lock that a step needs, and returns the value it reads.
-    pub(super) fn admit(&mut self, id: TransactionId, step: Step, context: &mut Context) -> Admission {
+    pub(super) fn admit(&mut self, id: TransactionId, step: Step) -> Admission {
         let Some(open) = self.open.get(&id) else { return Admission::Refused(Refusal::Unknown) };
         let key = step.key();
         let mode = match (self.settings.isolation, step.is_read()) {
@@ -131,11 +131,6 @@ impl Participant {
             Some(locks::LockAnswer::Dies) => return Admission::Refused(Refusal::Conflict),
             Some(locks::LockAnswer::Waits) => return Admission::Waits,
             Some(locks::LockAnswer::Granted) | None => {}
-        }
-        if mode.is_some()
-            && let Some(prepared) = self.about_to_change(id, key)
-        {
-            context.tell(TransactionEvent::LockBroken(prepared, key));
         }
         let Some(open) = self.open.get(&id) else { return Admission::Refused(Refusal::Unknown) };
         let is_snapshot = self.settings.isolation == Isolation::Snapshots;
@@ -159,12 +154,6 @@ impl Participant {
             own.apply(&mut value);
         }
         Admission::Granted(value)
-    }
-
-    /// Returns another prepared transaction that writes this key. It should hold the key's lock.
-    pub(super) fn about_to_change(&self, id: TransactionId, key: u32) -> Option<TransactionId> {
-        let changes = |open: &Open| open.doubt().is_some() && open.writes.iter().any(|write| write.key() == key);
-        self.open.iter().find(|(other, open)| **other != id && changes(open)).map(|(other, _)| *other)
     }
 
     pub(super) fn may_have_changed(&self, key: u32, snapshot: Timestamp) -> bool {

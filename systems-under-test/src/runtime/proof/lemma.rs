@@ -1,0 +1,130 @@
+//! The statement of a lemma, and the way of its violation from a node to the verdict: through one event of the trace.
+
+use shakedown_checkers::{Claim, Rule};
+
+use crate::system::{Invariant, Meaning, Observation, Violation};
+
+const BROKEN: &str = "lemma-broken";
+
+/// Holds for every protocol.
+pub const PERSISTENT_STATE: Lemma = Lemma::new(
+    "persistent-state",
+    "Promise not on disk",
+    "a node's disk must yield whatever its messages have promised",
+    "others count on what a node has acknowledged, also after its restart",
+);
+
+/// One step of the argument why a protocol is safe.
+#[derive(Clone, Copy)]
+pub struct Lemma {
+    pub meaning: Meaning,
+    /// The guarantee that the lemma decides, and an event without which a run has not tested it.
+    decides: Option<(Rule, &'static str)>,
+}
+
+impl Lemma {
+    pub const fn new(name: &'static str, title: &'static str, statement: &'static str, risk: &'static str) -> Lemma {
+        Lemma { meaning: Meaning::new(name, title, risk).with_rule(statement), decides: None }
+    }
+
+    /// Makes the lemma hold only in the modes that claim this guarantee.
+    pub const fn deciding(self, guarantee: Rule, occasion: &'static str) -> Lemma {
+        Lemma { decides: Some((guarantee, occasion)), ..self }
+    }
+
+    pub fn name(&self) -> &'static str {
+        self.meaning.invariant
+    }
+
+    pub fn claim(&self) -> Option<Claim> {
+        self.decides.map(|(guarantee, _)| Claim::Rule(guarantee))
+    }
+
+    pub fn is_occasion(&self, seen: &dyn Observation) -> bool {
+        self.decides.is_some_and(|(_, occasion)| seen.event() == occasion)
+    }
+
+    pub fn invariant(&self) -> Box<dyn Invariant> {
+        Box::new(Reported { lemma: *self, occasions: 0 })
+    }
+
+    /// Fails if the event reports a violation of this lemma.
+    pub fn check(&self, seen: &dyn Observation) -> Result<(), Violation> {
+        if seen.event() == BROKEN && seen.text("lemma") == Some(self.name()) {
+            return Err(Violation(seen.text("fact").unwrap_or_default().to_owned()));
+        }
+        Ok(())
+    }
+}
+
+pub fn meanings(lemmas: &[Lemma]) -> Vec<Meaning> {
+    lemmas.iter().map(|lemma| lemma.meaning).collect()
+}
+
+/// A violation of a lemma.
+pub struct Broken {
+    pub lemma: &'static Lemma,
+    pub fact: String,
+}
+
+impl Broken {
+    pub fn report(&self) {
+        tracing::info!(event = BROKEN, lemma = self.lemma.name(), fact = self.fact);
+    }
+}
+
+struct Reported {
+    lemma: Lemma,
+    occasions: u64,
+}
+
+impl Invariant for Reported {
+    fn name(&self) -> &'static str {
+        self.lemma.name()
+    }
+
+    fn claim(&self) -> Option<Claim> {
+        self.lemma.claim()
+    }
+
+    fn judged(&self) -> u64 {
+        self.occasions
+    }
+
+    fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
+        self.occasions += u64::from(self.lemma.is_occasion(seen));
+        self.lemma.check(seen)
+    }
+}
+
+/// Defines a released type of invariant that a lemma has replaced.
+macro_rules! released_invariant {
+    ($name:ident = $lemma:expr) => {
+        /// Reports the lemma of this name, which the built-in nodes check at each step.
+        #[derive(Default)]
+        pub struct $name {
+            occasions: u64,
+        }
+
+        impl $crate::system::Invariant for $name {
+            fn name(&self) -> &'static str {
+                $lemma.name()
+            }
+
+            fn claim(&self) -> Option<shakedown_checkers::Claim> {
+                $lemma.claim()
+            }
+
+            fn judged(&self) -> u64 {
+                self.occasions
+            }
+
+            fn observe(&mut self, seen: &dyn $crate::system::Observation) -> Result<(), $crate::system::Violation> {
+                self.occasions += u64::from($lemma.is_occasion(seen));
+                $lemma.check(seen)
+            }
+        }
+    };
+}
+
+pub(crate) use released_invariant;

@@ -1,0 +1,286 @@
+//! Why the store is safe: the [lemmas] of its proof, checked at each step of a node.
+//!
+//! A read finds a write because their quorums share a replica, and that replica has kept the write. The lemmas say that
+//! both stay true when rings change, disks are lost and tombstones are collected.
+//!
+//! ```text
+//!   version     the specification of a merge
+//!   written     the result of a node's records, which its memory must match
+//!   replica     what a replica may accept, answer and drop
+//!   operations  the answers that a coordinator may count, and when they suffice
+//!   transfers   data on its way to another node: hints, a new ring, a new disk
+//!   tombstones  the two rounds before a tombstone is collected
+//!   caches      near caches
+//! ```
+
+mod caches;
+pub(crate) mod lemmas;
+mod operations;
+mod replica;
+mod tombstones;
+mod transfers;
+mod version;
+mod written;
+
+use std::collections::BTreeMap;
+
+use litemap::LiteMap;
+use rustc_hash::{FxHashMap, FxHashSet};
+use smallvec::SmallVec;
+
+use self::operations::Operation;
+use self::tombstones::Round;
+use self::transfers::{Handover, Transfers};
+use self::version::Version;
+use self::written::Written;
+use super::cell::Digest;
+use super::merkle::Range;
+use super::message::{Ask, By, Envelope, Message, Packet, Request};
+use super::node::CacheNode;
+use super::record::Record;
+use super::ring::NodeId;
+use super::server::{Output, Server};
+use super::version::{Dot, Stamp};
+use super::{Hints, QuorumCache};
+use crate::consensus::node_set::NodeSet;
+use crate::runtime::Host;
+use crate::runtime::proof::{Act, Acts, Promise, Proof, Step};
+use crate::system::Address;
+
+/// The history variables of a cluster.
+#[derive(Clone)]
+pub(super) struct CacheProof {
+    system: QuorumCache,
+    /// The stamp behind each digest of a register, and the digest of each stamp.
+    stamps: FxHashMap<Digest, Stamp>,
+    digests: FxHashMap<Stamp, Digest>,
+    /// The operation that has used each dot of a key.
+    dots: FxHashMap<(u32, Dot), u64>,
+    /// The changes that each node has begun, by client and number.
+    changes: FxHashSet<(NodeId, u32, u64)>,
+    /// By the version of a view with two rings.
+    handovers: BTreeMap<u64, Handover>,
+    /// The last tombstone that each node has collected for a key.
+    collected: FxHashMap<(NodeId, u32), Stamp>,
+}
+
+/// The history variables of a process.
+#[derive(Clone)]
+pub(super) struct CacheProcess {
+    written: Written,
+    input: Input,
+    operations: LiteMap<u64, Box<Operation>>,
+    transfers: Transfers,
+    /// The rounds of confirmations, by key.
+    rounds: BTreeMap<u32, Round>,
+    /// For each key, the announced stamps, each with the id of the last operation before it.
+    invalidations: FxHashMap<u32, Vec<(u64, Stamp)>>,
+}
+
+/// What the lemmas need to know about the cause of a step.
+#[derive(Clone, Default)]
+enum Input {
+    Recovery,
+    #[default]
+    Timer,
+    /// A request, with the id that its operation would get.
+    Request {
+        from: Address,
+        client: u32,
+        number: u64,
+        key: u32,
+        seen: u64,
+        is_local: bool,
+        id: u64,
+    },
+    /// A message that must have no effect, and the reason.
+    Void(NodeId, &'static str),
+    Look(u32),
+    /// Cells for the node itself, or as hints for another one.
+    Cells(SmallVec<[(u32, Version); 1]>, Option<NodeId>),
+    /// An answer to the operation with this id.
+    Answer(u64),
+    Refill(Range),
+    Confirm {
+        key: u32,
+        stamp: Stamp,
+        is_last: bool,
+    },
+    Forget(u32, Stamp),
+    Invalidate(SmallVec<[u32; 4]>),
+    Other,
+}
+
+/// Judges one step of one node.
+struct Judge<'a, 'h> {
+    cluster: &'a mut CacheProof,
+    process: &'a mut CacheProcess,
+    server: &'a Server,
+    step: &'a mut Step<'h>,
+}
+
+impl Proof<CacheNode> for CacheProof {
+    type Process = CacheProcess;
+
+    fn new(system: &QuorumCache, _: &Host) -> Option<CacheProof> {
+        Some(CacheProof {
+            system: *system,
+            stamps: FxHashMap::default(),
+            digests: FxHashMap::default(),
+            dots: FxHashMap::default(),
+            changes: FxHashSet::default(),
+            handovers: BTreeMap::new(),
+            collected: FxHashMap::default(),
+        })
+    }
+
+    fn start(&mut self, found: &Vec<Record>, step: &mut Step) -> CacheProcess {
+        let written = Written::of(found, 0, step.host.nodes());
+        CacheProcess {
+            transfers: Transfers::awaiting(written.lacking.clone()),
+            written,
+            input: Input::Recovery,
+            operations: LiteMap::new(),
+            rounds: BTreeMap::new(),
+            invalidations: FxHashMap::default(),
+        }
+    }
+
+    fn receive(
+        &mut self,
+        process: &mut CacheProcess,
+        node: &CacheNode,
+        from: &Address,
+        packet: &Packet,
+        step: &mut Step,
+    ) {
+        let server = &node.server;
+        process.input = match *packet {
+            Packet::Node(ref envelope) if let Some(peer) = step.host.node_at(from) => {
+                Judge { cluster: self, process, server, step }.receive(peer, envelope)
+            }
+            Packet::Request(Request { client, number, key, ref ask, seen }) => {
+                let is_local = matches!(ask, Ask::Read { local: true });
+                Input::Request { from: from.clone(), client, number, key, seen, is_local, id: server.last + 1 }
+            }
+            _ => Input::Other,
+        };
+    }
+
+    fn judge(&mut self, process: &mut CacheProcess, node: &CacheNode, acts: Acts<CacheNode>, step: &mut Step) {
+        let mut acts = acts.peekable();
+        if acts.peek().is_none() && matches!(process.input, Input::Timer) {
+            return;
+        }
+
+        let input = std::mem::take(&mut process.input);
+        let mut judge = Judge { cluster: self, process, server: &node.server, step };
+        judge.begin_operation(&input);
+        for act in acts {
+            match act {
+                Act::Write(record, position) => judge.judge_record(record, position, &input),
+                Act::Save(records, position) => judge.judge_summary(records, position),
+                Act::Output(output, promise) => judge.judge_output(output, promise, &input),
+            }
+        }
+        judge.judge_state(&input);
+    }
+}
+
+impl Judge<'_, '_> {
+    fn receive(&mut self, from: NodeId, envelope: &Envelope) -> Input {
+        if let Some(reason) = self.reason_to_ignore(from, envelope) {
+            return Input::Void(from, reason);
+        }
+
+        match envelope.message {
+            Message::Look { key, .. } => Input::Look(key),
+            Message::Store { id, key, ref cell, home, by } => {
+                if by == By::Write {
+                    self.judge_dots(key, cell, id);
+                }
+                Input::Cells([(key, Version::of(cell))].into(), home.filter(|home| *home != self.step.host.me))
+            }
+            Message::Seen { id, ref seen } => self.receive_copy(from, id, seen),
+            Message::Stored { id, home } if home == Some(from) => self.receive_delivery(from, id),
+            Message::Stored { id, home } => self.receive_acknowledgement(from, id, home),
+            Message::Cells(ref cells) => {
+                // The receiver may have collected a tombstone that the sender still holds.
+                let needed = cells.iter().filter(|(key, cell)| !cell.is_tombstone() || self.version(*key).is_some());
+                Input::Cells(needed.map(|(key, cell)| (*key, Version::of(cell))).collect(), None)
+            }
+            Message::Refill(range) => Input::Refill(range),
+            Message::Refilled(range, ref cells) => self.receive_refill(from, range, cells),
+            Message::Invalidate { ref keys, .. } => {
+                self.note_invalidations(keys);
+                Input::Invalidate(keys.iter().map(|(key, _)| *key).collect())
+            }
+            Message::Confirm { key, stamp, is_last, .. } => Input::Confirm { key, stamp, is_last },
+            Message::Confirmed(id) => self.receive_confirmation(from, id),
+            Message::Forget(key, stamp) => Input::Forget(key, stamp),
+            Message::Compare(_) | Message::Keys(..) | Message::Want(_) | Message::View(_) => Input::Other,
+        }
+    }
+
+    fn judge_output(&mut self, output: &Output, promise: &mut Promise, input: &Input) {
+        match output {
+            Output::Send(to, envelope) => self.judge_message(*to, envelope, promise, input),
+            Output::Reply(client, reply) => self.judge_reply(client, reply, promise, input),
+            Output::Told(_, _, _, is_ready) => self.judge_readiness(*is_ready, promise),
+            Output::Write(_) | Output::Tell(_) => {}
+        }
+    }
+
+    fn judge_message(&mut self, to: NodeId, envelope: &Envelope, promise: &mut Promise, input: &Input) {
+        match (&envelope.message, input) {
+            (Message::View(_) | Message::Look { .. }, _) => {}
+            (_, Input::Void(from, reason)) => self.report_effect(*from, reason),
+            (Message::Seen { seen, .. }, Input::Look(key)) => self.judge_copy(*key, seen, promise),
+            (Message::Stored { .. }, Input::Cells(cells, home)) => self.judge_acknowledgement(cells, *home, promise),
+            (Message::Store { id, key, by: By::Hint, .. }, _) => self.note_offer(to, *id, *key),
+            (Message::Store { key, cell, by: By::Write, .. }, _) => self.judge_identifier(*key, cell, promise),
+            (Message::Refilled(_, cells), Input::Refill(range)) => self.judge_refill(to, *range, cells, promise),
+            (Message::Confirm { id, key, stamp, is_last }, _) => self.judge_round(*id, *key, *stamp, *is_last),
+            (Message::Confirmed(_), Input::Confirm { key, stamp, is_last }) => {
+                self.judge_confirmation(*key, *stamp, *is_last, promise);
+            }
+            (Message::Forget(key, stamp), _) => self.judge_end_of_rounds(*key, *stamp),
+            (Message::Invalidate { keys, .. }, _) => {
+                self.note_invalidations(keys);
+                keys.iter().for_each(|(key, _)| self.judge_cached(*key));
+            }
+            _ => {}
+        }
+    }
+
+    fn judge_state(&mut self, input: &Input) {
+        match input {
+            Input::Recovery => self.judge_recovery(),
+            Input::Cells(cells, home) => self.judge_merges(cells, *home),
+            Input::Invalidate(keys) => keys.iter().for_each(|key| self.judge_cached(*key)),
+            _ => {}
+        }
+        self.judge_memory();
+        self.judge_transfers();
+        self.judge_operations(input);
+    }
+
+    /// The replicas of a key in each ring of the view. The ring is taken as given: any placement is safe.
+    fn groups(&self, key: u32) -> SmallVec<[NodeSet; 2]> {
+        let system = &self.cluster.system;
+        let replicas = self.server.rings.iter().map(|ring| {
+            let fallbacks = usize::from(system.settings.hints == Hints::Count && ring.size() > 2);
+            ring.clockwise(key).take(system.copies().min(ring.size() - fallbacks)).collect()
+        });
+        replicas.collect()
+    }
+
+    fn is_replica(&self, node: NodeId, key: u32) -> bool {
+        self.groups(key).iter().any(|group| group.contains(node))
+    }
+
+    /// This node's copy of a key, according to its records.
+    fn version(&self, key: u32) -> Option<&Version> {
+        self.process.written.cells.get(&key).map(|held| &held.version)
+    }
+}

@@ -1,0 +1,188 @@
+//! Why the store is safe. [Raft's lemmas](crate::consensus::raft::proof) yield one committed log. The lemmas here say that
+//! every state and every reply follows from that log (thesis §6.3, §6.4).
+
+mod model;
+mod replies;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use self::model::Model;
+use super::Settings;
+use super::invariants::{PREFIX_READS as PREFIX_READS_RULE, WRITES_KEPT};
+use super::message::{Command, Packet};
+use super::node::{Config, RaftNode};
+use super::server::{Output, Server};
+use crate::consensus::raft::proof::lemmas::{self, CURRENT_READS, LEASES};
+use crate::consensus::raft::proof::{Arrival, Change, Judge, RaftProcess, RaftProof};
+use crate::consensus::raft::{self, HardState, Index, NodeId};
+use crate::runtime::Host;
+use crate::runtime::proof::{Act, Acts, Lemma, PERSISTENT_STATE, Proof, Step, require};
+use crate::stores::store::storage::{Found, Record, Save};
+use crate::system::Address;
+
+const APPLIES_IN_ORDER: Lemma = Lemma::new(
+    "applies-in-order",
+    "Entry applied out of order",
+    "a node applies only committed entries, in the order of its log (Raft §5.3)",
+    "this node can show a change that is undone later, or apply one twice",
+);
+
+const REPLIES: Lemma = Lemma::new(
+    "replies",
+    "Reply without an entry",
+    "a reply is the result of the request's committed entry, and retries have no effect (Ongaro's thesis §6.3)",
+    "the client can believe in an outcome that its operation does not have",
+);
+
+const PREFIX_READS: Lemma = Lemma::new(
+    PREFIX_READS_RULE.name,
+    "Read of a wrong state",
+    "a read returns the state after a prefix of the committed log (Ongaro's thesis §6.4.1)",
+    "a client can see a state that never existed",
+)
+.deciding(PREFIX_READS_RULE, "read-locally");
+
+pub(super) fn lemmas() -> Vec<Lemma> {
+    let of_commits = lemmas::OF_COMMITS.into_iter().chain([APPLIES_IN_ORDER, PERSISTENT_STATE]);
+    let of_commits = of_commits.map(|lemma| lemma.deciding(WRITES_KEPT, "applied"));
+    lemmas::OF_TERMS.into_iter().chain(of_commits).chain([REPLIES, PREFIX_READS, CURRENT_READS, LEASES]).collect()
+}
+
+#[derive(Clone)]
+pub(super) struct StoreProof {
+    raft: RaftProof<Command>,
+    store: StoreFacts,
+}
+
+#[derive(Clone)]
+struct StoreFacts {
+    settings: Settings,
+    model: Model,
+    /// The ids of all reads that followers have passed on.
+    read_ids: FxHashSet<(NodeId, u64)>,
+}
+
+#[derive(Clone)]
+pub(super) struct StoreProcess {
+    raft: RaftProcess,
+    reads: PendingReads,
+    applied: Index,
+    /// The number of the node's buffered outputs before the step.
+    buffered: usize,
+}
+
+#[derive(Clone, Default)]
+struct PendingReads {
+    /// By session and sequence number. The first copy of a request counts.
+    of_clients: FxHashMap<(u64, u64), Read>,
+    /// By follower and id.
+    of_followers: FxHashMap<(NodeId, u64), Arrival>,
+    /// The number of each question for a read index, from 1, by its id.
+    questions: FxHashMap<u64, usize>,
+    /// The latest question that a leader has answered.
+    answered: usize,
+}
+
+#[derive(Clone, Copy)]
+struct Read {
+    key: u32,
+    at_least: Index,
+    arrival: Arrival,
+    earlier_questions: usize,
+}
+
+impl Proof<RaftNode> for StoreProof {
+    type Process = StoreProcess;
+
+    fn new(&Config { settings, .. }: &Config, host: &Host) -> Option<StoreProof> {
+        let model = Model::new(!settings.without_sessions, host.terms.tuning);
+        Some(StoreProof {
+            raft: RaftProof::new(host.nodes(), !settings.lazy_sync),
+            store: StoreFacts { settings, model, read_ids: FxHashSet::default() },
+        })
+    }
+
+    fn start(&mut self, found: &Found, step: &mut Step) -> StoreProcess {
+        let raft = self.raft.start(found.state, &found.log, step);
+        StoreProcess { raft, reads: PendingReads::default(), applied: 0, buffered: 0 }
+    }
+
+    fn receive(
+        &mut self,
+        process: &mut StoreProcess,
+        node: &RaftNode,
+        from: &Address,
+        packet: &Packet,
+        step: &mut Step,
+    ) {
+        process.buffered = node.out.len();
+        let judge = &mut Judge { cluster: &mut self.raft, process: &mut process.raft, raft: node.server.raft(), step };
+
+        match packet {
+            Packet::Node(message) if let Some(peer) = judge.step.host.node_at(from) => {
+                judge.receive(peer, message);
+                process.reads.receive(peer, &message.body, judge);
+            }
+            Packet::Request(request) => self.store.receive_request(request, &mut process.reads, judge),
+            _ => {}
+        }
+    }
+
+    fn judge(&mut self, process: &mut StoreProcess, node: &RaftNode, acts: Acts<RaftNode>, step: &mut Step) {
+        let judge = &mut Judge { cluster: &mut self.raft, process: &mut process.raft, raft: node.server.raft(), step };
+
+        let answer = match node.out.get(process.buffered..) {
+            Some([.., Output::Raft(raft::Output::Send(_, message))]) => Some(message),
+            _ => None,
+        };
+        judge.judge_state(answer);
+        self.store.model.follow(judge.cluster);
+        if node.server.applied != process.applied && !judge.cluster.has_diverged() {
+            self.store.judge_applied(process.applied, &node.server, judge.step);
+            process.applied = node.server.applied;
+        }
+
+        for act in acts {
+            match act {
+                Act::Write(record, position) if let Some(change) = change_of(record) => judge.write(change, position),
+                Act::Save(Save::Snapshot(snapshot, base), position) => {
+                    judge.write(Change::Snapshot(snapshot, *base), position);
+                }
+                Act::Output(Output::Raft(raft::Output::Send(to, message)), promise) => {
+                    judge.judge_message(*to, message, promise);
+                    self.store.judge_read_message(*to, &message.body, &mut process.reads, judge);
+                }
+                Act::Output(Output::Reply(_, reply), _) => self.store.judge_reply(reply, &process.reads, judge),
+                _ => {}
+            }
+        }
+        if node.out.is_empty() {
+            judge.judge_records();
+        }
+    }
+}
+
+type RaftJudge<'a, 'h> = Judge<'a, 'h, Command>;
+
+impl StoreFacts {
+    fn judge_applied(&self, before: Index, server: &Server, step: &mut Step) {
+        let applied = server.applied;
+        let commit = server.raft().commit();
+        require!(
+            step,
+            APPLIES_IN_ORDER,
+            (before..=commit).contains(&applied),
+            "moved its state from index {before} to {applied}, with the commit index {commit}"
+        );
+        self.model.judge_machine(&server.machine, before, applied, step);
+    }
+}
+
+fn change_of(record: &Record) -> Option<Change<'static>> {
+    match *record {
+        Record::State(term, vote, life) => Some(Change::State(HardState { term, vote, life })),
+        Record::Entry(_) => Some(Change::Entry),
+        Record::Truncate(from) => Some(Change::Truncation(from)),
+        _ => None,
+    }
+}

@@ -1,0 +1,223 @@
+//! The specification of the state machine, which runs once over the committed log (thesis §6.3).
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use crate::consensus::raft::Index;
+use crate::consensus::raft::proof::RaftProof;
+use crate::consensus::raft::proof::lemmas::STATE_MACHINE_SAFETY;
+use crate::runtime::proof::{Step, require};
+use crate::runtime::tuning::{Switch, Tuning};
+use crate::stores::raft_kv::message::{Command, Reply, StoreAnswer, StoreOperation, Value};
+use crate::stores::store::machine::{MAX_SESSIONS, Machine, SESSION_TIMEOUT};
+
+/// A value in constant space. The checkers of the history compare whole lists.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Outline {
+    Nothing,
+    Int(i64),
+    List { length: usize, last: i64 },
+}
+
+impl Outline {
+    pub fn of(value: Option<&Value>) -> Outline {
+        match value {
+            None => Outline::Nothing,
+            Some(Value::Int(value)) => Outline::Int(*value),
+            Some(Value::List(list)) => Outline::List { length: list.len(), last: list.last().copied().unwrap_or(0) },
+        }
+    }
+}
+
+impl fmt::Display for Outline {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Outline::Nothing => f.write_str("nil"),
+            Outline::Int(value) => write!(f, "{value}"),
+            Outline::List { length: 0, .. } => f.write_str("an empty list"),
+            Outline::List { length, last } => write!(f, "a list of {length} that ends in {last}"),
+        }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Answer {
+    Done(Outline),
+    Session(u64),
+    NoSession,
+    Mismatch,
+}
+
+#[derive(Clone)]
+pub struct Model {
+    has_sessions: bool,
+    tuning: Tuning,
+    /// For each committed index from 0 on.
+    effects: Vec<Effect>,
+    keys: FxHashMap<u32, Key>,
+    sessions: BTreeMap<u64, Session>,
+    clock: u64,
+    /// No session expires up to this time.
+    first_expiry: u64,
+    /// With the session and the sequence number of the request.
+    answers: FxHashSet<(u64, u64, Answer)>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Effect {
+    key: Option<u32>,
+    sessions: usize,
+}
+
+#[derive(Clone, Default)]
+struct Key {
+    value: Option<Value>,
+    versions: Vec<(Index, Outline)>,
+}
+
+#[derive(Clone, Copy)]
+struct Session {
+    sequence: u64,
+    active: u64,
+}
+
+impl Model {
+    pub fn new(has_sessions: bool, tuning: Tuning) -> Model {
+        Model {
+            has_sessions,
+            tuning,
+            effects: vec![Effect::default()],
+            keys: FxHashMap::default(),
+            sessions: BTreeMap::new(),
+            clock: 0,
+            first_expiry: if tuning.has(Switch::LargeTables) { u64::MAX } else { 0 },
+            answers: FxHashSet::default(),
+        }
+    }
+
+    /// Applies the entries that were committed since the last call.
+    pub fn follow(&mut self, raft: &mut RaftProof<Command>) {
+        while let Some((index, command)) = raft.next_committed() {
+            let key = command.and_then(|command| self.apply(index, command));
+            self.effects.push(Effect { key, sessions: self.sessions.len() });
+        }
+    }
+
+    /// Returns the key of the command.
+    fn apply(&mut self, index: Index, Command { session, sequence, operation, at }: Command) -> Option<u32> {
+        self.advance_clock(at);
+        let key = key_of(&operation);
+
+        let answer = match self.sessions.get_mut(&session) {
+            _ if operation == StoreOperation::OpenSession => self.open(index),
+            None if self.has_sessions => Answer::NoSession,
+            None => self.perform(index, key?, operation),
+            Some(known) => {
+                known.active = self.clock;
+                let is_read = matches!(operation, StoreOperation::Read { .. });
+                if !is_read {
+                    // A retry has the answer of its first copy.
+                    if sequence <= known.sequence {
+                        return key;
+                    }
+                    known.sequence = sequence;
+                }
+                self.perform(index, key?, operation)
+            }
+        };
+        self.answers.insert((session, sequence, answer));
+        key
+    }
+
+    fn advance_clock(&mut self, at: u64) {
+        self.clock = self.clock.max(at);
+        if self.clock > self.first_expiry {
+            self.sessions.retain(|_, session| session.active + SESSION_TIMEOUT >= self.clock);
+            let oldest = self.sessions.values().map(|session| session.active).min();
+            self.first_expiry = oldest.unwrap_or(self.clock) + SESSION_TIMEOUT;
+        }
+    }
+
+    fn open(&mut self, index: Index) -> Answer {
+        if self.sessions.len() >= self.tuning.capacity(MAX_SESSIONS)
+            && let Some((&idle, _)) = self.sessions.iter().min_by_key(|(_, session)| session.active)
+        {
+            self.sessions.remove(&idle);
+        }
+        self.sessions.insert(index, Session { sequence: 0, active: self.clock });
+        Answer::Session(index)
+    }
+
+    fn perform(&mut self, index: Index, key: u32, operation: StoreOperation) -> Answer {
+        let Key { value, versions } = self.keys.entry(key).or_default();
+        match (operation, &mut *value) {
+            (StoreOperation::Read { .. }, _) => return Answer::Done(Outline::of(value.as_ref())),
+            (StoreOperation::Write { value: new, .. }, _) => *value = Some(new),
+            (
+                StoreOperation::Cas { expected, new, .. }
+                | StoreOperation::ConditionalWrite { expected, value: new, .. },
+                held,
+            ) if *held == expected => *value = Some(new),
+            (StoreOperation::Append { element, .. }, None) => *value = Some(Value::List(vec![element])),
+            (StoreOperation::Append { element, .. }, Some(Value::List(list))) => list.push(element),
+            _ => return Answer::Mismatch,
+        }
+
+        versions.push((index, Outline::of(value.as_ref())));
+        Answer::Done(Outline::Nothing)
+    }
+
+    pub fn value_at(&self, key: u32, index: Index) -> Outline {
+        let versions = self.keys.get(&key).map_or(&[][..], |key| &key.versions);
+        let earlier = &versions[..versions.partition_point(|(at, _)| *at <= index)];
+        earlier.last().map_or(Outline::Nothing, |(_, value)| *value)
+    }
+
+    pub fn has_answer(&self, reply: &Reply) -> bool {
+        let answer = match &reply.answer {
+            StoreAnswer::Done(value) => Answer::Done(Outline::of(value.as_ref())),
+            StoreAnswer::Session(session) => Answer::Session(*session),
+            StoreAnswer::NoSession => Answer::NoSession,
+            StoreAnswer::Mismatch => Answer::Mismatch,
+            StoreAnswer::Redirect(_) | StoreAnswer::Refused => return false,
+        };
+        self.answers.contains(&(reply.session, reply.sequence, answer))
+    }
+
+    /// Judges a machine that has moved from one index to a later one, by entries or by a snapshot.
+    pub fn judge_machine(&self, machine: &Machine, before: Index, index: Index, step: &mut Step) {
+        let Some(effects @ [.., last]) = self.effects.get(before as usize + 1..=index as usize) else { return };
+        require!(
+            step,
+            STATE_MACHINE_SAFETY,
+            machine.sessions() == last.sessions,
+            "has a table of sessions of size {} at index {index}, where the committed log yields size {}",
+            machine.sessions(),
+            last.sessions
+        );
+
+        for key in effects.iter().filter_map(|effect| effect.key) {
+            let held = Outline::of(machine.read(key));
+            let expected = self.value_at(key, index);
+            require!(
+                step,
+                STATE_MACHINE_SAFETY,
+                held == expected,
+                "has {held} for key {key} at index {index}, where the committed log yields {expected}"
+            );
+        }
+    }
+}
+
+fn key_of(operation: &StoreOperation) -> Option<u32> {
+    match *operation {
+        StoreOperation::Read { key }
+        | StoreOperation::Write { key, .. }
+        | StoreOperation::Cas { key, .. }
+        | StoreOperation::Append { key, .. }
+        | StoreOperation::ConditionalWrite { key, .. } => Some(key),
+        StoreOperation::OpenSession | StoreOperation::Flag(_) => None,
+    }
+}

@@ -1,0 +1,231 @@
+//! Why the store is safe: the [lemmas] of its proof, checked at each step of a node.
+//!
+//! Each output must follow from the messages that its process has received, and from its records. A node makes the
+//! outputs of a batch after it has handled all its packets, so a message only ever justifies an output.
+//!
+//! ```text
+//!   written      the result of a node's records, and its checkpoints
+//!   isolation    locks and snapshots
+//!   shard        votes, and the end of a prepared transaction
+//!   coordinator  results, decisions, and when they may be forgotten
+//!   consensus    Paxos Commit, and the replicated log
+//! ```
+
+mod consensus;
+mod coordinator;
+mod isolation;
+pub(crate) mod lemmas;
+mod shard;
+mod written;
+
+use std::collections::VecDeque;
+
+use rustc_hash::FxHashMap;
+
+use self::consensus::{Ballots, DecisionLog};
+use self::coordinator::Coordinated;
+use self::isolation::Executions;
+use self::lemmas::{AGREEMENT, EPOCHS};
+use self::shard::Heard;
+use self::written::Written;
+use super::message::{Body, Epoch, Message, NodeId, Packet, Paxos, TransactionId};
+use super::node::{Config, ShardNode};
+use super::output::{Output, Record};
+use super::server::Server;
+use super::{Protocol, Settings};
+use crate::consensus::raft::proof::RaftProcess;
+use crate::runtime::Host;
+use crate::runtime::proof::{Act, Acts, Position, Promise, Proof, Step, require};
+use crate::system::Address;
+
+/// The history variables of a cluster.
+#[derive(Clone)]
+pub(super) struct CommitProof {
+    settings: Settings,
+    /// The first durable outcome of each transaction, with its node. True is a commit.
+    outcomes: FxHashMap<TransactionId, (bool, NodeId)>,
+    /// The last epoch of each node.
+    epochs: Vec<Epoch>,
+    log: Option<DecisionLog>,
+}
+
+/// The history variables of a process.
+#[derive(Clone, Default)]
+pub(super) struct CommitProcess {
+    written: Written,
+    executions: Executions,
+    heard: FxHashMap<TransactionId, Heard>,
+    coordinated: FxHashMap<TransactionId, Coordinated>,
+    ballots: FxHashMap<TransactionId, Ballots>,
+    /// The outcomes that a crash can still undo.
+    unsynced: VecDeque<(Position, TransactionId, bool)>,
+    raft: Option<Box<RaftProcess>>,
+    /// The number of the node's buffered outputs before the step.
+    buffered: usize,
+    /// False if the node may have changed since its state was judged.
+    is_judged: bool,
+    has_started: bool,
+}
+
+/// Judges one step of one node.
+struct Judge<'a, 'h> {
+    cluster: &'a mut CommitProof,
+    process: &'a mut CommitProcess,
+    server: &'a Server,
+    step: &'a mut Step<'h>,
+}
+
+impl Proof<ShardNode> for CommitProof {
+    type Process = CommitProcess;
+
+    fn new(config: &Config, host: &Host) -> Option<CommitProof> {
+        let settings = config.system.settings;
+        Some(CommitProof {
+            settings,
+            outcomes: FxHashMap::default(),
+            epochs: vec![0; host.nodes().into()],
+            log: (settings.protocol == Protocol::ReplicatedLog).then(|| DecisionLog::new(host.nodes())),
+        })
+    }
+
+    fn start(&mut self, found: &Vec<Record>, step: &mut Step) -> CommitProcess {
+        let written = Written::of(found);
+        CommitProcess {
+            executions: Executions::after(&written),
+            written,
+            raft: self.log.as_ref().map(|log| Box::new(log.start(found, step))),
+            ..CommitProcess::default()
+        }
+    }
+
+    fn receive(
+        &mut self,
+        process: &mut CommitProcess,
+        node: &ShardNode,
+        from: &Address,
+        packet: &Packet,
+        step: &mut Step,
+    ) {
+        let Some(peer) = step.host.node_at(from) else { return };
+        process.buffered = node.server.context.out.len();
+
+        let mut judge = Judge { cluster: self, process, server: &node.server, step };
+        match packet {
+            Packet::Node(message) => judge.receive(peer, message),
+            Packet::Raft(message) if let Some(mut raft) = judge.of_raft() => raft.receive(peer, message),
+            _ => {}
+        }
+    }
+
+    fn judge(&mut self, process: &mut CommitProcess, node: &ShardNode, acts: Acts<ShardNode>, step: &mut Step) {
+        let mut judge = Judge { cluster: self, process, server: &node.server, step };
+        if !judge.process.has_started {
+            judge.judge_start();
+        }
+        judge.judge_log();
+
+        for act in acts {
+            judge.process.is_judged = false;
+            match act {
+                Act::Write(record, position) => judge.judge_record(record, position),
+                Act::Save(records, _) => judge.judge_checkpoint(records),
+                Act::Output(output, promise) => judge.judge_output(output, promise),
+            }
+        }
+
+        // While outputs are buffered, the state is ahead of the records.
+        if !judge.process.is_judged && node.server.context.out.is_empty() {
+            judge.judge_shard();
+            judge.process.is_judged = true;
+        }
+        judge.judge_agreement();
+    }
+}
+
+impl Judge<'_, '_> {
+    fn judge_start(&mut self) {
+        self.process.has_started = true;
+        let epoch = self.server.participant.epoch;
+        let earlier = std::mem::replace(&mut self.cluster.epochs[usize::from(self.step.host.me)], epoch);
+        require!(self.step, EPOCHS, epoch > earlier, "started with epoch {epoch} after a process with epoch {earlier}");
+        self.judge_recovered_decisions();
+    }
+
+    fn receive(&mut self, from: NodeId, Message { id, body, .. }: &Message) {
+        match body {
+            Body::Execute { .. } | Body::Release => self.receive_work(*id, body),
+            Body::Decided { .. } | Body::PreCommit { .. } => self.hear(from, *id, body),
+            Body::Paxos(paxos) => self.receive_paxos(from, *id, paxos),
+            Body::State { .. } => {
+                self.hear(from, *id, body);
+                self.receive_answer(from, *id, body);
+            }
+            _ => self.receive_answer(from, *id, body),
+        }
+    }
+
+    fn judge_output(&mut self, output: &Output, promise: &mut Promise) {
+        match output {
+            Output::Send(to, message) => {
+                self.judge_message(*to, message, promise);
+                // A message to the node itself does not pass through `Protocol::handle`.
+                if *to == self.step.host.me {
+                    self.receive(*to, message);
+                }
+            }
+            Output::SendRaft(to, message) if let Some(mut raft) = self.of_raft() => {
+                raft.judge_message(*to, message, promise)
+            }
+            Output::Reply(_, reply) => self.judge_reply(reply, promise),
+            _ => {}
+        }
+    }
+
+    fn judge_message(&mut self, to: NodeId, &Message { id, ref body, .. }: &Message, promise: &mut Promise) {
+        match *body {
+            Body::Execute { epoch, round, ref last, .. } => {
+                self.judge_request(to, id, epoch, Some(round), last.as_ref(), promise)
+            }
+            Body::Prepare { epoch, ref participants } => {
+                self.judge_request(to, id, epoch, None, Some(participants), promise)
+            }
+            Body::Executed { round, found: Ok(_), .. } => self.judge_execution(id, round, promise),
+            Body::Voted(vote) => self.judge_vote(id, vote, promise),
+            Body::Paxos(Paxos::Accept { ballot: (0, _), ref votes, .. }) => {
+                votes.values().for_each(|vote| self.judge_vote(id, *vote, promise));
+            }
+            Body::Paxos(ref paxos) => self.judge_paxos(id, paxos, promise),
+            Body::CommitAlone => self.judge_single_shard(id),
+            Body::CommittedAlone(has_committed) => self.judge_one_phase(id, has_committed, promise),
+            Body::PreCommit { at, .. } => self.judge_pre_commit(id, at),
+            Body::PreCommitted => self.judge_pre_committed(id, promise),
+            Body::AskState { .. } => self.ask_for_state(to, id),
+            Body::State { progress, .. } => self.judge_progress(id, progress, promise),
+            Body::Decided { commit, .. } => self.judge_announcement(id, commit, promise),
+            Body::Acknowledged => self.judge_acknowledgement(id, promise),
+            Body::Propose(decision) => self.judge_proposal(&decision),
+            _ => {}
+        }
+    }
+
+    /// AC1 and AC2, which the other lemmas imply.
+    fn judge_agreement(&mut self) {
+        let host = self.step.host;
+        while let Some((_, id, commit)) = self.process.unsynced.pop_front_if(|(at, ..)| *at <= self.step.synced) {
+            let (first, node) = *self.cluster.outcomes.entry(id).or_insert((commit, host.me));
+            require!(
+                self.step,
+                AGREEMENT,
+                first == commit,
+                "ended {id} with {}, but {} with {}",
+                outcome(commit),
+                host.name(node),
+                outcome(first)
+            );
+        }
+    }
+}
+
+fn outcome(commit: bool) -> &'static str {
+    if commit { "a commit" } else { "an abort" }
+}

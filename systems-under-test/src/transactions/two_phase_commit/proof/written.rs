@@ -1,0 +1,142 @@
+//! The result of a node's records, each with its position. A checkpoint must keep what other nodes still rely on.
+
+use std::collections::BTreeMap;
+
+use rustc_hash::FxHashMap;
+
+use super::Judge;
+use super::lemmas::PRESUMPTION;
+use crate::consensus::node_set::NodeSet;
+use crate::runtime::proof::{PERSISTENT_STATE, Position, require};
+use crate::transactions::two_phase_commit::message::{Ending, Timestamp, TransactionId};
+use crate::transactions::two_phase_commit::output::{Accepted, Outcome, Prepared, Record};
+
+#[derive(Clone, Default)]
+pub struct Written {
+    pub prepared: BTreeMap<TransactionId, (Prepared, Position)>,
+    /// The outcomes at the shard. True is a commit.
+    pub ended: FxHashMap<TransactionId, (bool, Position)>,
+    pub collecting: BTreeMap<TransactionId, Position>,
+    /// The decisions of the coordinator, including those that it has forgotten.
+    pub decided: FxHashMap<TransactionId, (bool, Position)>,
+    /// The shards that may still ask for a decision which is not the presumed one.
+    pub unacknowledged: BTreeMap<TransactionId, NodeSet>,
+    pub accepted: FxHashMap<TransactionId, (Accepted, Position)>,
+    pub clock: (Timestamp, Position),
+    pub last: Position,
+}
+
+impl Written {
+    pub fn of(records: &[Record]) -> Written {
+        let mut written = Written::default();
+        records.iter().for_each(|record| written.apply(record, 0));
+        written
+    }
+
+    fn apply(&mut self, record: &Record, position: Position) {
+        self.last = position;
+        match record {
+            Record::Prepared(prepared) => _ = self.prepared.insert(prepared.id, (prepared.clone(), position)),
+            Record::PreCommitted(id, at) => {
+                if let Some((prepared, latest)) = self.prepared.get_mut(id) {
+                    prepared.pre_committed = Some(*at);
+                    *latest = position;
+                }
+            }
+            Record::Ended(id, commit) => {
+                self.prepared.remove(id);
+                self.ended.insert(*id, (commit.is_some(), position));
+            }
+            Record::Alone(id, ..) => _ = self.ended.insert(*id, (true, position)),
+            Record::Collecting(id, _) => _ = self.collecting.insert(*id, position),
+            Record::Outcome(outcome) => self.decide(outcome, position),
+            Record::Forget(id) => _ = self.unacknowledged.remove(id),
+            Record::Clock(bound) => self.clock = (*bound, position),
+            Record::Accepted(id, accepted) => _ = self.accepted.insert(*id, (accepted.clone(), position)),
+            Record::Raft(_) => {}
+            Record::Shard(shard) => {
+                *self = Written::default();
+                self.prepared.extend(shard.prepared.iter().map(|prepared| (prepared.id, (prepared.clone(), position))));
+                let committed = shard.ended.iter().filter(|(_, ending)| matches!(ending, Ending::Committed(_)));
+                self.ended.extend(committed.map(|(id, _)| (*id, (true, position))));
+            }
+            Record::Coordinator(coordinator) => {
+                self.collecting.extend(coordinator.collecting.keys().map(|id| (*id, position)));
+                coordinator.outcomes.iter().for_each(|outcome| self.decide(outcome, position));
+            }
+        }
+    }
+
+    fn decide(&mut self, Outcome { id, commit, participants }: &Outcome, position: Position) {
+        self.collecting.remove(id);
+        self.decided.insert(*id, (commit.is_some(), position));
+        if !participants.is_empty() {
+            self.unacknowledged.insert(*id, participants.iter().copied().collect());
+        }
+    }
+}
+
+impl Judge<'_, '_> {
+    pub fn judge_record(&mut self, record: &Record, position: Position) {
+        match record {
+            Record::Prepared(prepared) => self.judge_preparation(prepared),
+            Record::PreCommitted(id, _) => self.judge_own_pre_commit(*id),
+            Record::Ended(id, commit) => {
+                self.judge_ending(*id, *commit);
+                self.process.unsynced.push_back((position, *id, commit.is_some()));
+            }
+            Record::Alone(id, writes, at) => {
+                self.judge_writes(*id, writes, *at);
+                self.note_commit(*id, *at);
+            }
+            Record::Outcome(outcome) => self.judge_outcome(outcome),
+            Record::Forget(id) => self.judge_forgetting(*id, NodeSet::default()),
+            Record::Accepted(id, accepted) => self.judge_acceptance(*id, accepted),
+            Record::Raft(record) => self.judge_log_record(record, position),
+            Record::Collecting(..) | Record::Clock(_) | Record::Shard(_) | Record::Coordinator(_) => {}
+        }
+        self.process.written.apply(record, position);
+    }
+
+    pub fn judge_checkpoint(&mut self, records: &[Record]) {
+        let kept = Written::of(records);
+        for id in Vec::from_iter(self.process.written.unacknowledged.keys().copied()) {
+            self.judge_forgetting(id, kept.unacknowledged.get(&id).copied().unwrap_or_default());
+        }
+
+        let written = &self.process.written;
+        let is_settled = |id| self.cluster.outcomes.contains_key(id) || self.acceptor_may_forget(*id);
+        let has_accepted = |id, accepted| kept.accepted.get(id).is_some_and(|(kept, _)| kept == accepted);
+        let parts = [
+            (
+                "prepared transactions",
+                kept.prepared.values().map(|it| &it.0).eq(written.prepared.values().map(|it| &it.0)),
+            ),
+            ("open requests to vote", kept.collecting.keys().eq(written.collecting.keys())),
+            ("accepted votes", written.accepted.iter().all(|(id, (it, _))| has_accepted(id, it) || is_settled(id))),
+            ("timestamps", kept.clock.0 >= written.clock.0),
+        ];
+        for (part, is_kept) in parts {
+            require!(self.step, PERSISTENT_STATE, is_kept, "made a checkpoint with other {part} than its records");
+        }
+        self.process.written.accepted.retain(|id, _| kept.accepted.contains_key(id));
+    }
+
+    /// Judges the end of a decision's record, or its replacement by one that lists only these shards.
+    fn judge_forgetting(&mut self, id: TransactionId, listed: NodeSet) {
+        let waiting = self.process.written.unacknowledged.get(&id).copied().unwrap_or_default();
+        if let Some(shard) = waiting.without(listed).iter().next() {
+            let name = self.step.host.name(shard);
+            self.step
+                .breaks(&PRESUMPTION, format_args!("forgot its decision on {id} before {name} had acknowledged it"));
+        }
+    }
+
+    pub fn judge_recovered_decisions(&mut self) {
+        let written = &self.process.written;
+        for id in written.unacknowledged.keys().chain(written.collecting.keys()) {
+            let is_open = self.server.coordinator.open.contains_key(id);
+            require!(self.step, PRESUMPTION, is_open, "restarted without {id}, which its disk lists as unfinished");
+        }
+    }
+}
