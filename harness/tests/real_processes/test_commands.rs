@@ -1,5 +1,6 @@
 //! Any command is a workload. Each way to pass has a test or a server that must not.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
@@ -69,6 +70,17 @@ lock = ";
     let project =
         project.edit("store/server.py", "started.touch()", "started.touch()\nif WAS_KILLED: os.read(os.pipe()[0], 1)");
     expect_in_both_times(&project, 1, "is not ready within `ready_ms`");
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn a_test_that_must_not_fail_asks_each_node_in_the_end() {
+    let project = suite("", "ask GET 1; echo asked $SHAKEDOWN_HOST; sleep 0.02");
+    project.expect("run --system store/tests.toml --seed 0 --faults none --nodes 4 --time 1s --keep all", 0, "PASSED");
+
+    let log = project.read(&format!("{}/servers/tests.output.log", project.run()));
+    let hosts = log.lines().rev().filter_map(|line| line.split("asked ").nth(1));
+    assert_eq!(BTreeSet::from_iter(hosts.take(4)).len(), 4, "{log}");
 }
 
 #[test]

@@ -69,7 +69,10 @@ impl Tester {
 
         let any = self.seed.0 as usize % nodes.len();
         for test in self.chosen(When::is_repeated) {
-            self.demand_success(test, nodes[any], Duration::ZERO, aftermath).await?;
+            // An excused test has just succeeded at each node.
+            for node in if test.command.may_fail { &nodes[any..=any] } else { nodes } {
+                self.demand_success(test, *node, Duration::ZERO, aftermath).await?;
+            }
         }
         for test in self.chosen(|when| when == When::Finally) {
             let patience = if test.command.may_fail { recovery } else { Duration::ZERO };
