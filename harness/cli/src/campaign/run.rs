@@ -18,7 +18,7 @@ use shakedown_built_in::explore::explorers;
 use shakedown_checkers::parallel;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_engine::campaign::{self, Campaign, Job, cause};
-use shakedown_engine::failure::kept::{Accepting, KeptFile};
+use shakedown_engine::failure::kept::Accepting;
 use shakedown_engine::failure::shrink::shrink_and_report;
 use shakedown_engine::plan::Network;
 use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
@@ -103,7 +103,7 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
     let runs = runs.with_kept(kept);
     let out = destination.out;
     let smaller = match out {
-        Some(out) if !json => shrink_failures(runs.listed(), at_hand, out, &request.regressions.in_force, arguments),
+        Some(out) if !json => shrink_failures(runs.listed(), at_hand, out, &request, arguments),
         _ => Vec::new(),
     };
     let is_cut_short =
@@ -498,7 +498,7 @@ fn shrink_failures(
     records: &[RunRecord],
     mut at_hand: Vec<JudgedRun>,
     out: &Path,
-    known: &[KeptFile],
+    request: &Request<'_>,
     arguments: &RunArguments,
 ) -> Vec<RunRecord> {
     let threads = threads(arguments);
@@ -520,7 +520,7 @@ fn shrink_failures(
         else {
             continue;
         };
-        let pairing = Accepting::new(&*pairing, known);
+        let pairing = Accepting::new(&*pairing, &request.regressions.in_force);
         let failing = at_hand.extract_if(.., |known| known.record.run == record.run).next();
         let Some(failing) = failing.or_else(|| pairing.run(plan).ok()) else { continue };
 
@@ -535,6 +535,11 @@ fn shrink_failures(
             break;
         }
         drop(activity);
+
+        #[cfg(unix)]
+        if arguments.keep_data && shrunk.record.has_programs() && !INTERRUPTED.load(Ordering::Relaxed) {
+            add_data(&mut shrunk, &request.wanted);
+        }
         match shrunk.save(out, &campaign::replay) {
             Ok(reduced) => warn_if_unlinked(directory::link_reduction(Path::new(folder), &reduced)),
             Err(error) => warn(format_args!("error: {} was not saved: {error}", shrunk.record.run)),
@@ -546,6 +551,22 @@ fn shrink_failures(
         smaller.push(shrunk.record);
     }
     smaller
+}
+
+/// Packing the nodes' data would slow down each candidate, so only the result runs again under `--keep-data`.
+#[cfg(unix)]
+fn add_data(shrunk: &mut JudgedRun, wanted: &[Selected<'_>]) {
+    let plan = &shrunk.plan;
+    let selected = wanted.iter().find(|(pairing, scenario)| {
+        scenario.system == plan.system && scenario.mode == plan.mode && pairing.workload() == plan.workload
+    });
+
+    match selected.and_then(|(pairing, _)| pairing.run(plan.clone()).ok()) {
+        Some(again) if cause(&again.record) == cause(&shrunk.record) => {
+            shrunk.execution.server_files = again.execution.server_files;
+        }
+        _ => warn(format_args!("note: {} has no data, because its failure did not repeat", shrunk.record.run)),
+    }
 }
 
 fn is_smaller(reduced: &RunRecord) -> bool {

@@ -20,10 +20,12 @@ fn stop(project: &Project, run: &str, at: &str, command: &str) -> String {
 fn a_suite_leads_to_the_function_that_a_kill_has_interrupted() {
     let project = Project::empty();
     project.expect("new bank --tests", 0, "bank/bank.toml");
-    let (run, output) = shrunk_failure(&project, "--system bank/bank.toml --mode torn --seed 0");
+    let (run, output) = shrunk_failure(&project, "--system bank/bank.toml --mode torn --seed 0 --keep-data");
     for part in ["failed test: suite", "renamed next.json to accounts.json", "!= 1000", "transfer (bank.py:"] {
         assert!(output.contains(part), "{part}: {output}");
     }
+
+    assert!(project.path(&format!("{run}/servers/n1.data.tar.gz")).is_file());
 
     let page = project.read(&format!("{run}/report.html"));
     assert!(page.contains("transfer (bank.py:") && page.contains("--stop-at"));
