@@ -116,7 +116,9 @@ fn report_exact(
     let recorded = own.and_then(|folder| directory::read_record(folder).ok());
     let has_moved = recorded.as_ref().is_some_and(|recorded| recorded.environment() != judged.record.environment());
     let recurrence = recorded.as_ref().and_then(|recorded| Recurrence::of(recorded, &judged.record));
-    judged.record.shrunk = recorded.and_then(|recorded| recorded.shrunk);
+    if recurrence != Some(Recurrence::Gone) {
+        judged.record.shrunk = recorded.and_then(|recorded| recorded.shrunk);
+    }
     investigate(pairing, &mut judged, parallel::cores());
     judged.set_original(own.and_then(|folder| directory::read_explanation(folder).ok()??.original));
 

@@ -32,6 +32,10 @@ fn a_suite_leads_to_the_function_that_a_kill_has_interrupted() {
     assert!(stop(&project, &run, "1ms", "pwd; cat /proc/$PID/cmdline").contains("/n1 "));
     project.expect(&format!("replay {run} --stop-at 1h"), 2, "the run has ended before that");
     project.expect(&format!("replay {run} --stop-at 99999"), 2, "has no step 99999");
+
+    let fixed = project.edit("bank/bank.py", r#"== "torn""#, "is None");
+    let replayed = fixed.expect(&format!("replay {run}"), 4, "NO FAILURE");
+    assert!(!replayed.contains("Needs"), "{replayed}");
 }
 
 #[test]
