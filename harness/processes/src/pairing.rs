@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use serde_json::{Value as Json, json};
-use shakedown_checkers::{Claim, Level, Rule, read_rounds};
+use shakedown_checkers::{Claim, History, Level, Rule, read_rounds};
 use shakedown_engine::faults::{Group, Kind};
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::plan::{Plan, PlanError};
@@ -344,9 +344,20 @@ impl<W: Served> RealPair<W> {
             spec.hash.clone_from(&plan.hash);
         }
 
-        let record = judge(&spec, plan.content_hash(), mode, &workload, &mut ran);
+        let mut record = judge(&spec, plan.content_hash(), mode, &workload, &mut ran);
+        // Shrinking can't remove the probes of programs, so each client has one.
+        if spec.is_harsh() && record.is_reduced() && fails_after_probes_began(&record, &ran.execution.history) {
+            record.set_probes(spec.clients.len());
+        }
         Ok(conclude(plan, &spec, record, ran))
     }
+}
+
+fn fails_after_probes_began(record: &RunRecord, history: &History) -> bool {
+    let Some(probes) = history.nemesis().iter().find(|note| note.function == read_rounds::PROBES) else { return false };
+    let Some(failure) = record.anomalies.iter().find(|anomaly| anomaly.claimed) else { return false };
+
+    failure.at.is_none() || failure.at > probes.time
 }
 
 fn judge(spec: &RunSpec, plan_hash: String, mode: &ModeInfo, workload: &impl Served, ran: &mut Ran) -> RunRecord {

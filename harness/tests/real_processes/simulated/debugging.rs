@@ -39,6 +39,19 @@ fn a_suite_leads_to_the_function_that_a_kill_has_interrupted() {
 }
 
 #[test]
+#[ignore = "needs Python and namespaces"]
+fn a_failure_names_the_liveness_checks_that_it_needs() {
+    let project = Project::empty();
+    project.expect("new store", 0, "store/store.toml");
+    // Only the liveness checks write such long values.
+    let project = project.edit("store/server.py", "write_text(values[-1])", "write_text(values[-1][:9])");
+
+    let options = "--system store/store.toml --seed 0 --time 1s --faults none --clients 1 --operations 20";
+    let (_, output) = shrunk_failure(&project, options);
+    assert!(output.contains("no planned operations; 1 liveness check"), "{output}");
+}
+
+#[test]
 #[ignore = "needs Python, py-spy and namespaces"]
 fn a_print_keeps_a_race_and_a_fix_points_to_the_search() {
     let project = Project::empty();
