@@ -20,16 +20,35 @@ fn stop(project: &Project, run: &str, at: &str, command: &str) -> String {
 fn a_suite_leads_to_the_function_that_a_kill_has_interrupted() {
     let project = Project::empty();
     project.expect("new bank --tests", 0, "bank/bank.toml");
-    let (run, output) = shrunk_failure(&project, "--system bank/bank.toml --mode torn --seed 0");
+    let (run, output) = shrunk_failure(&project, "--system bank/bank.toml --mode torn --seed 0 --keep-data");
     for part in ["failed test: suite", "renamed next.json to accounts.json", "!= 1000", "transfer (bank.py:"] {
         assert!(output.contains(part), "{part}: {output}");
     }
+
+    assert!(project.path(&format!("{run}/servers/n1.data.tar.gz")).is_file());
 
     let page = project.read(&format!("{run}/report.html"));
     assert!(page.contains("transfer (bank.py:") && page.contains("--stop-at"));
     assert!(stop(&project, &run, "1ms", "pwd; cat /proc/$PID/cmdline").contains("/n1 "));
     project.expect(&format!("replay {run} --stop-at 1h"), 2, "the run has ended before that");
     project.expect(&format!("replay {run} --stop-at 99999"), 2, "has no step 99999");
+
+    let fixed = project.edit("bank/bank.py", r#"== "torn""#, "is None");
+    let replayed = fixed.expect(&format!("replay {run}"), 4, "NO FAILURE");
+    assert!(!replayed.contains("Needs"), "{replayed}");
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn a_failure_names_the_liveness_checks_that_it_needs() {
+    let project = Project::empty();
+    project.expect("new store", 0, "store/store.toml");
+    // Only the liveness checks write such long values.
+    let project = project.edit("store/server.py", "write_text(values[-1])", "write_text(values[-1][:9])");
+
+    let options = "--system store/store.toml --seed 0 --time 1s --faults none --clients 1 --operations 20";
+    let (_, output) = shrunk_failure(&project, options);
+    assert!(output.contains("no planned operations; 1 liveness check"), "{output}");
 }
 
 #[test]
