@@ -313,12 +313,14 @@ impl CoordinatedOperation {
 
     fn check_stored(&mut self, out: &mut Vec<Step>) {
         let Phase::Store { holders, by, answer, .. } = &self.phase else { return };
-        // A value that was read must be on a majority, so that every later read sees it.
-        let need = match by {
-            By::Write => self.settings.writes,
-            _ => (self.replicas.groups[0].len() / 2 + 1) as u8,
+        let is_stored = match by {
+            By::Write => {
+                self.replicas.have_quorum(self.settings.writes, self.local_nodes, |node| holders.contains(node))
+            }
+            // A value that was read must be on a majority of each ring, so that every later read sees it.
+            By::Repair | By::Hint => self.replicas.have_majority(*holders),
         };
-        if !self.is_answered && self.replicas.have_quorum(need, self.local_nodes, |node| holders.contains(node)) {
+        if !self.is_answered && is_stored {
             self.answer(answer.clone(), out);
         }
     }

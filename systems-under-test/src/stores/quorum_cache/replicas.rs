@@ -34,6 +34,11 @@ impl Replicas {
         self.groups.iter().flatten().copied().collect()
     }
 
+    /// Returns true if these nodes include a majority of each group.
+    pub(super) fn have_majority(&self, nodes: NodeSet) -> bool {
+        self.groups.iter().all(|group| group.iter().filter(|node| nodes.contains(**node)).count() > group.len() / 2)
+    }
+
     /// Returns true if at least `need` replicas of each group satisfy the predicate, or all of a smaller group.
     /// With `local` nodes, it takes a majority of the replicas among these instead, or of all if there are none.
     pub(super) fn have_quorum(&self, need: u8, local: Option<NodeSet>, has: impl Fn(NodeId) -> bool) -> bool {

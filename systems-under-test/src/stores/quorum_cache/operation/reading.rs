@@ -57,9 +57,7 @@ impl CoordinatedOperation {
             return self.answer(answer, out);
         };
         let cell = self.cell_for_repair(&newest, out);
-        let majority =
-            |group: &Vec<NodeId>| group.iter().filter(|node| holders.contains(**node)).count() > group.len() / 2;
-        if self.settings.repair == Repair::Before && !self.replicas.groups.iter().all(majority) {
+        if self.settings.repair == Repair::Before && !self.replicas.have_majority(holders) {
             if self.bug == Some(Bug::NoWriteBack) {
                 out.push(Step::DefectBit);
                 return self.answer(answer, out);
