@@ -12,7 +12,7 @@ use super::disk_model::{Change, DiskModel};
 use crate::consensus::node_set::NodeSet;
 use crate::runtime::context::{Effect, Host};
 use crate::runtime::process::NodeId;
-use crate::runtime::proof::{Judged, PERSISTENT_STATE, Position, Promise, Proof, Step, require};
+use crate::runtime::proof::{Judged, Lemma, PERSISTENT_STATE, Position, Promise, Proof, Step, require};
 use crate::runtime::protocol::{Found, Protocol};
 use crate::runtime::storage::Storage;
 use crate::system::Address;
@@ -25,16 +25,20 @@ struct Ledger<P: Protocol> {
     running: NodeSet,
     /// The nodes that have run on two disks at once. Which of them a later process gets is unknown.
     twinned: NodeSet,
-    /// The names of the broken lemmas.
-    reported: Vec<&'static str>,
+    reported: Vec<&'static Lemma>,
 }
 
 impl<P: Protocol> Ledger<P> {
-    /// Reports the first violation of each lemma.
+    /// Reports the first wrong step, and the first violation of each theorem.
     fn report(&mut self, step: Step) {
         for broken in step.broken {
-            if !self.reported.contains(&broken.lemma.name()) {
-                self.reported.push(broken.lemma.name());
+            let is_news = if broken.lemma.is_theorem {
+                self.reported.iter().all(|known| known.name() != broken.lemma.name())
+            } else {
+                self.reported.iter().all(|known| known.is_theorem)
+            };
+            if is_news {
+                self.reported.push(broken.lemma);
                 broken.report();
             }
         }

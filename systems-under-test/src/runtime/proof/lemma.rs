@@ -20,11 +20,17 @@ pub struct Lemma {
     pub meaning: Meaning,
     /// The guarantee that the lemma decides, and an event without which a run has not tested it.
     decides: Option<(Rule, &'static str)>,
+    /// True if its check assumes no other lemma. The others are reported only until one of them breaks.
+    pub is_theorem: bool,
 }
 
 impl Lemma {
     pub const fn new(name: &'static str, title: &'static str, statement: &'static str, risk: &'static str) -> Lemma {
-        Lemma { meaning: Meaning::new(name, title, risk).with_rule(statement), decides: None }
+        Lemma { meaning: Meaning::new(name, title, risk).with_rule(statement), decides: None, is_theorem: false }
+    }
+
+    pub const fn theorem(self) -> Lemma {
+        Lemma { is_theorem: true, ..self }
     }
 
     /// Makes the lemma hold only in the modes that claim this guarantee.

@@ -40,7 +40,7 @@ pub struct NearCache {
     pub(super) entries: BTreeMap<u32, Entry>,
     /// The leases by operation.
     leases: BTreeMap<u64, Lease>,
-    received: LiteMap<NodeId, Received>,
+    pub(super) received: LiteMap<NodeId, Received>,
     uses: u64,
     capacity: usize,
     bug: Option<Bug>,
@@ -48,15 +48,15 @@ pub struct NearCache {
 
 /// The invalidations received from one node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-struct Received {
+pub(super) struct Received {
     /// The node's process.
-    life: u32,
+    pub life: u32,
     /// The number up to which all invalidations have arrived.
-    complete_up_to: u64,
+    pub complete_up_to: u64,
     /// The latest known number.
     last: u64,
     /// The numbers received after a gap, and the time at which the gap was noticed.
-    after_gap: BTreeSet<u64>,
+    pub after_gap: BTreeSet<u64>,
     gap_since: Option<Duration>,
 }
 

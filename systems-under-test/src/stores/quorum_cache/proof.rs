@@ -28,6 +28,7 @@ use litemap::LiteMap;
 use rustc_hash::{FxHashMap, FxHashSet};
 use smallvec::SmallVec;
 
+use self::caches::Invalidation;
 use self::operations::Operation;
 use self::tombstones::Round;
 use self::transfers::{Handover, Transfers};
@@ -75,6 +76,8 @@ pub(super) struct CacheProcess {
     rounds: BTreeMap<u32, Round>,
     /// For each key, the announced stamps, each with the id of the last operation before it.
     invalidations: FxHashMap<u32, Vec<(u64, Stamp)>>,
+    /// The id of the last operation before the node gave up on an invalidation.
+    last_before_gap: u64,
 }
 
 /// What the lemmas need to know about the cause of a step.
@@ -107,7 +110,7 @@ enum Input {
         is_last: bool,
     },
     Forget(u32, Stamp),
-    Invalidate(SmallVec<[u32; 4]>),
+    Invalidate(Invalidation),
     Other,
 }
 
@@ -143,6 +146,7 @@ impl Proof<CacheNode> for CacheProof {
             operations: LiteMap::new(),
             rounds: BTreeMap::new(),
             invalidations: FxHashMap::default(),
+            last_before_gap: 0,
         }
     }
 
@@ -211,10 +215,7 @@ impl Judge<'_, '_> {
             }
             Message::Refill(range) => Input::Refill(range),
             Message::Refilled(range, ref cells) => self.receive_refill(from, range, cells),
-            Message::Invalidate { ref keys, .. } => {
-                self.note_invalidations(keys);
-                Input::Invalidate(keys.iter().map(|(key, _)| *key).collect())
-            }
+            Message::Invalidate { life, nth, ref keys } => self.receive_invalidation(from, life, nth, keys),
             Message::Confirm { key, stamp, is_last, .. } => Input::Confirm { key, stamp, is_last },
             Message::Confirmed(id) => self.receive_confirmation(from, id),
             Message::Forget(key, stamp) => Input::Forget(key, stamp),
@@ -257,7 +258,7 @@ impl Judge<'_, '_> {
         match input {
             Input::Recovery => self.judge_recovery(),
             Input::Cells(cells, home) => self.judge_merges(cells, *home),
-            Input::Invalidate(keys) => keys.iter().for_each(|key| self.judge_cached(*key)),
+            Input::Invalidate(invalidation) => self.judge_invalidation(invalidation),
             _ => {}
         }
         self.judge_memory();

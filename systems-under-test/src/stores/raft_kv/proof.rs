@@ -37,9 +37,9 @@ const REPLIES: Lemma = Lemma::new(
 const PREFIX_READS: Lemma = Lemma::new(
     PREFIX_READS_RULE.name,
     "Read of a wrong state",
-    "a read returns the state after a prefix of the committed log (Ongaro's thesis §6.4.1)",
+    "a read returns the state after a prefix of the committed log, with sessions no shorter than the last (Ongaro's thesis §6.4.1)",
     "a client can see a state that never existed",
-)
+).theorem()
 .deciding(PREFIX_READS_RULE, "read-locally");
 
 pub(super) fn lemmas() -> Vec<Lemma> {
@@ -67,6 +67,8 @@ pub(super) struct StoreProcess {
     raft: RaftProcess,
     reads: PendingReads,
     applied: Index,
+    /// True once version 1 would refuse the disk.
+    has_marked_disk: bool,
     /// The number of the node's buffered outputs before the step.
     buffered: usize,
 }
@@ -104,7 +106,7 @@ impl Proof<RaftNode> for StoreProof {
 
     fn start(&mut self, found: &Found, step: &mut Step) -> StoreProcess {
         let raft = self.raft.start(found.state, &found.log, step);
-        StoreProcess { raft, reads: PendingReads::default(), applied: 0, buffered: 0 }
+        StoreProcess { raft, reads: PendingReads::default(), applied: 0, has_marked_disk: false, buffered: 0 }
     }
 
     fn receive(
@@ -152,6 +154,13 @@ impl Proof<RaftNode> for StoreProof {
                     judge.judge_message(*to, message, promise);
                     self.store.judge_read_message(*to, &message.body, &mut process.reads, judge);
                 }
+                Act::Save(Save::Markers(_), _) => process.has_marked_disk = true,
+                Act::Output(Output::Agree(_), _) => require!(
+                    judge.step,
+                    PERSISTENT_STATE,
+                    process.has_marked_disk,
+                    "agreed to the features of version 2 without marking its disk"
+                ),
                 Act::Output(Output::Reply(_, reply), _) => self.store.judge_reply(reply, &process.reads, judge),
                 _ => {}
             }

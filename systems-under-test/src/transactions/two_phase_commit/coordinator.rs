@@ -89,8 +89,8 @@ pub(super) struct OpenTransaction {
     answered: usize,
     /// Writes that are only sent with the request to vote.
     deferred: Vec<Step>,
-    shards: LiteMap<NodeId, Shard>,
-    stage: Stage,
+    pub shards: LiteMap<NodeId, Shard>,
+    pub stage: Stage,
     /// The deadline of the current stage.
     until: Duration,
     /// The time for resending unanswered messages.
@@ -99,11 +99,11 @@ pub(super) struct OpenTransaction {
 
 /// The coordinator's knowledge of a participant.
 #[derive(Clone, Debug, Hash)]
-struct Shard {
+pub(super) struct Shard {
     /// The epoch in which it took its locks.
-    epoch: Epoch,
+    pub epoch: Epoch,
     /// The number of rounds of steps it has executed.
-    rounds: u8,
+    pub rounds: u8,
     vote: Option<Vote>,
     /// It knows that all voted yes (Skeen 1981).
     has_pre_committed: bool,
@@ -115,7 +115,7 @@ struct Shard {
 type Places = SmallVec<[usize; 4]>;
 
 #[derive(Clone, Debug, PartialEq, Hash)]
-enum Stage {
+pub(super) enum Stage {
     /// Shards that haven't finished their steps.
     Executing(LiteMap<NodeId, Places>),
     /// Lost a conflict, and will start over after a pause.

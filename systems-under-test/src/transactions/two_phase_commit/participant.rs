@@ -45,8 +45,8 @@ pub struct Participant {
     pub(super) locks: Locks,
     pub(super) open: BTreeMap<TransactionId, Open>,
     /// The outcomes that other nodes may still ask for.
-    ended: BTreeMap<TransactionId, Ending>,
-    horizons: Horizons,
+    pub(super) ended: BTreeMap<TransactionId, Ending>,
+    pub(super) horizons: Horizons,
     /// Transactions that may have been granted the lock they waited for.
     ready: VecDeque<TransactionId>,
     /// Transactions in doubt for so long that consensus must decide them.

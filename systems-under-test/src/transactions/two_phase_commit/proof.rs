@@ -18,7 +18,7 @@ pub(crate) mod lemmas;
 mod shard;
 mod written;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use rustc_hash::FxHashMap;
 
@@ -44,6 +44,8 @@ pub(super) struct CommitProof {
     settings: Settings,
     /// The first durable outcome of each transaction, with its node. True is a commit.
     outcomes: FxHashMap<TransactionId, (bool, NodeId)>,
+    /// The shards whose records leave a transaction in doubt.
+    in_doubt: BTreeSet<(TransactionId, NodeId)>,
     /// The last epoch of each node.
     epochs: Vec<Epoch>,
     log: Option<DecisionLog>,
@@ -62,6 +64,8 @@ pub(super) struct CommitProcess {
     raft: Option<Box<RaftProcess>>,
     /// The number of the node's buffered outputs before the step.
     buffered: usize,
+    /// The sender and the transaction of the results that the step has handled.
+    results: Option<(NodeId, TransactionId)>,
     /// False if the node may have changed since its state was judged.
     is_judged: bool,
     has_started: bool,
@@ -83,6 +87,7 @@ impl Proof<ShardNode> for CommitProof {
         Some(CommitProof {
             settings,
             outcomes: FxHashMap::default(),
+            in_doubt: BTreeSet::new(),
             epochs: vec![0; host.nodes().into()],
             log: (settings.protocol == Protocol::ReplicatedLog).then(|| DecisionLog::new(host.nodes())),
         })
@@ -90,6 +95,10 @@ impl Proof<ShardNode> for CommitProof {
 
     fn start(&mut self, found: &Vec<Record>, step: &mut Step) -> CommitProcess {
         let written = Written::of(found);
+        let me = step.host.me;
+        self.in_doubt.retain(|(_, node)| *node != me);
+        self.in_doubt.extend(written.prepared.keys().map(|id| (*id, me)));
+
         CommitProcess {
             executions: Executions::after(&written),
             written,
@@ -123,6 +132,7 @@ impl Proof<ShardNode> for CommitProof {
             judge.judge_start();
         }
         judge.judge_log();
+        judge.judge_results();
 
         for act in acts {
             judge.process.is_judged = false;
@@ -183,8 +193,9 @@ impl Judge<'_, '_> {
 
     fn judge_message(&mut self, to: NodeId, &Message { id, ref body, .. }: &Message, promise: &mut Promise) {
         match *body {
-            Body::Execute { epoch, round, ref last, .. } => {
-                self.judge_request(to, id, epoch, Some(round), last.as_ref(), promise)
+            Body::Execute { epoch, round, ref last, horizon, .. } => {
+                self.judge_horizon(horizon);
+                self.judge_request(to, id, epoch, Some(round), last.as_ref(), promise);
             }
             Body::Prepare { epoch, ref participants } => {
                 self.judge_request(to, id, epoch, None, Some(participants), promise)

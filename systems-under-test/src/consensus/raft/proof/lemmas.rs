@@ -21,7 +21,8 @@ pub const ELECTION_SAFETY: Lemma = Lemma::new(
     "Two leaders",
     "a term may have only one leader (Raft, figure 3)",
     "both can accept writes, and those of one of them can be lost",
-);
+)
+.theorem();
 
 pub const LEADER_APPEND_ONLY: Lemma = Lemma::new(
     "leader-append-only",
@@ -56,14 +57,16 @@ pub const LEADER_COMPLETENESS: Lemma = Lemma::new(
     "Leader without committed data",
     "a new leader must have all committed entries (Raft §5.4.3)",
     "it can replace the logs of the others by its own, and so lose committed writes",
-);
+)
+.theorem();
 
 pub const STATE_MACHINE_SAFETY: Lemma = Lemma::new(
     "state-machine-safety",
     "Departure from the committed log",
     "a node keeps committed entries, and its state and snapshots are their result (Raft §5.4.3, §7)",
     "nodes can give different answers",
-);
+)
+.theorem();
 
 pub const CURRENT_READS: Lemma = Lemma::new(
     "current-reads",

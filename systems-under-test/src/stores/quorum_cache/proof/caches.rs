@@ -2,15 +2,49 @@
 
 use std::time::Duration;
 
-use super::Judge;
+use smallvec::SmallVec;
+
 use super::lemmas::CACHE_COHERENCE;
+use super::{Input, Judge};
 use crate::runtime::proof::require;
 use crate::stores::quorum_cache::Caching;
 use crate::stores::quorum_cache::cache::{Entry, TTL};
 use crate::stores::quorum_cache::message::CellAnswer;
+use crate::stores::quorum_cache::ring::NodeId;
 use crate::stores::quorum_cache::version::Stamp;
 
+#[derive(Clone)]
+pub struct Invalidation {
+    from: NodeId,
+    keys: SmallVec<[u32; 4]>,
+    /// The number up to which all have arrived, or `None` if the sender has restarted.
+    complete_up_to: Option<u64>,
+}
+
 impl Judge<'_, '_> {
+    pub fn receive_invalidation(&mut self, from: NodeId, life: u32, nth: u64, keys: &[(u32, Stamp)]) -> Input {
+        self.note_invalidations(keys);
+
+        let known = self.server.cache.received.get(&from);
+        let has_arrived =
+            |number: u64| number == nth && !keys.is_empty() || known.is_some_and(|it| it.after_gap.contains(&number));
+        let complete_up_to = match known {
+            Some(known) if known.life != life => None,
+            _ => (known.map_or(0, |it| it.complete_up_to)..u64::MAX).find(|number| !has_arrived(number + 1)),
+        };
+        Input::Invalidate(Invalidation { from, keys: keys.iter().map(|(key, _)| *key).collect(), complete_up_to })
+    }
+
+    /// An invalidation that will never arrive may have concerned any key.
+    pub fn judge_invalidation(&mut self, Invalidation { from, keys, complete_up_to }: &Invalidation) {
+        let cache = &self.server.cache;
+        if cache.received.get(from).map(|it| it.complete_up_to) > *complete_up_to {
+            self.process.last_before_gap = self.server.last;
+            cache.entries.keys().for_each(|key| self.judge_cached(*key));
+        }
+        keys.iter().for_each(|key| self.judge_cached(*key));
+    }
+
     pub fn note_invalidations(&mut self, keys: &[(u32, Stamp)]) {
         for (key, stamp) in keys {
             let announced = self.process.invalidations.entry(*key).or_default();
@@ -25,6 +59,13 @@ impl Judge<'_, '_> {
         else {
             return;
         };
+
+        require!(
+            self.step,
+            CACHE_COHERENCE,
+            *read > self.process.last_before_gap,
+            "caches a value of key {key}, although it may have missed an invalidation since the read began"
+        );
 
         let mut announced = self.process.invalidations.get(&key).into_iter().flatten();
         if let Some((_, newer)) = announced.find(|(last, newer)| last >= read && Some(*newer) > *stamp) {

@@ -9,7 +9,7 @@ use super::lemmas::{CURRENT_ANSWERS, STABLE_ANSWERS, VERSIONS};
 use super::version::Version;
 use super::{Input, Judge};
 use crate::consensus::node_set::NodeSet;
-use crate::runtime::proof::{Promise, require};
+use crate::runtime::proof::{Position, Promise, require};
 use crate::stores::quorum_cache::cell::Cell;
 use crate::stores::quorum_cache::message::{By, CellAnswer, Reply, Seen};
 use crate::stores::quorum_cache::operation::{CoordinatedOperation, Phase};
@@ -24,6 +24,8 @@ pub struct Operation {
     request: (Address, u64),
     key: u32,
     began: Duration,
+    /// The first record that can concern it.
+    first_record: Position,
     /// The time of a stamp that a write must exceed.
     floor: u64,
     /// True for a read of the node's own copy.
@@ -72,6 +74,7 @@ impl<'a> Judge<'a, '_> {
             request: (from.clone(), number),
             key,
             began: self.step.now,
+            first_record: self.process.written.last + 1,
             floor: seen,
             is_local: is_local && self.is_replica(me, key),
             has_queried: false,
@@ -295,7 +298,12 @@ impl<'a> Judge<'a, '_> {
             }
 
             let is_enough = match settings.hints {
-                Hints::Count => holders.len() >= group.len().min(settings.writes.into()),
+                Hints::Count => {
+                    // The node's own hint may have reached its home already.
+                    let delivered = group.iter().filter(|home| self.is_delivered(*home, key, operation.first_record));
+                    delivered.for_each(|home| _ = holders.insert(home));
+                    holders.len() >= group.len().min(settings.writes.into())
+                }
                 Hints::None | Hints::Extra => self.is_quorum(holders, group, settings.writes.into()),
             };
             require!(

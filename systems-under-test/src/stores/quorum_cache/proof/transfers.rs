@@ -95,7 +95,7 @@ impl Judge<'_, '_> {
         Input::Other
     }
 
-    fn is_delivered(&self, to: NodeId, key: u32, position: Position) -> bool {
+    pub fn is_delivered(&self, to: NodeId, key: u32, position: Position) -> bool {
         self.process.transfers.delivered.get(&(to, key)) >= Some(&position)
     }
 

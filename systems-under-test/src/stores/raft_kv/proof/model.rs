@@ -169,6 +169,10 @@ impl Model {
         Answer::Done(Outline::Nothing)
     }
 
+    pub fn reaches(&self, index: Index) -> bool {
+        index < self.effects.len() as Index
+    }
+
     pub fn value_at(&self, key: u32, index: Index) -> Outline {
         let versions = self.keys.get(&key).map_or(&[][..], |key| &key.versions);
         let earlier = &versions[..versions.partition_point(|(at, _)| *at <= index)];

@@ -59,12 +59,14 @@ impl StoreFacts {
     pub fn judge_reply(&self, reply: &Reply, reads: &PendingReads, judge: &mut RaftJudge) {
         let Reply { session, sequence, ref answer, .. } = *reply;
         match (answer, reads.of_clients.get(&(session, sequence))) {
-            _ if judge.cluster.has_diverged() => {}
             (StoreAnswer::Redirect(_) | StoreAnswer::Refused, _) => {}
             (StoreAnswer::Done(value), Some(read)) => {
                 self.judge_value(read.key, value.as_ref(), reply, judge);
-                self.judge_freshness(read, reply, reads, judge);
+                if !judge.cluster.has_diverged() {
+                    self.judge_freshness(read, reply, reads, judge);
+                }
             }
+            _ if judge.cluster.has_diverged() => {}
             _ => require!(
                 judge.step,
                 REPLIES,
@@ -77,13 +79,17 @@ impl StoreFacts {
     fn judge_value(&self, key: u32, value: Option<&Value>, &Reply { index, .. }: &Reply, judge: &mut RaftJudge) {
         let is_local = matches!(self.settings.reads, Reads::Leader | Reads::Follower);
         let lemma = if is_local { &PREFIX_READS } else { &REPLIES };
+        if judge.cluster.has_diverged() && !self.model.reaches(index) {
+            return;
+        }
+
         let returned = Outline::of(value);
         let expected = self.model.value_at(key, index);
         require!(
             judge.step,
             *lemma,
             returned == expected,
-            "returned {returned} for key {key} at index {index} of the log, where the value is {expected}"
+            "returned {returned} for key {key} at index {index} of the log, where the log that was committed first yields {expected}"
         );
     }
 

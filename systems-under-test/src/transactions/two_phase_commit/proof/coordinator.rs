@@ -9,9 +9,9 @@ use litemap::LiteMap;
 use super::lemmas::{DECISIONS, EPOCHS, NON_BLOCKING, PRESUMPTION, SNAPSHOTS};
 use super::{Judge, outcome};
 use crate::runtime::proof::{PERSISTENT_STATE, Promise, require};
-use crate::transactions::two_phase_commit::coordinator::VOTES;
+use crate::transactions::two_phase_commit::coordinator::{Stage, VOTES};
 use crate::transactions::two_phase_commit::message::{
-    Body, Epoch, NodeId, Reply, Timestamp, TransactionAnswer, TransactionId, Vote,
+    Body, Epoch, Horizon, NodeId, Reply, Timestamp, TransactionAnswer, TransactionId, Vote,
 };
 use crate::transactions::two_phase_commit::output::Outcome;
 use crate::transactions::two_phase_commit::presumption::Presumption;
@@ -60,15 +60,16 @@ impl Judge<'_, '_> {
     }
 
     pub fn receive_answer(&mut self, from: NodeId, id: TransactionId, body: &Body) {
-        if let (Body::Acknowledged, Some(waiting)) = (body, self.process.written.unacknowledged.get_mut(&id)) {
-            waiting.remove(from);
+        if let Body::Acknowledged = body {
+            return self.process.written.acknowledge(id, from);
         }
 
         let Some(Coordinated { shards, phase, .. }) = self.process.coordinated.get_mut(&id) else { return };
         let Some(shard) = shards.get_mut(&from) else { return };
         match *body {
             Body::Executed { epoch, round, found: Ok(_), .. } => {
-                shard.answered = shard.answered.max(Some((epoch, round)))
+                shard.answered = shard.answered.max(Some((epoch, round)));
+                self.process.results = Some((from, id));
             }
             Body::Executed { .. } | Body::Voted(Vote::No) => shard.has_refused = true,
             Body::Voted(vote) => shard.consent = Some(vote),
@@ -79,6 +80,46 @@ impl Judge<'_, '_> {
                 *has_aborted |= !commit;
             }
             _ => {}
+        }
+    }
+
+    /// The rounds that a coordinator counts must be from the process in which it expects the locks.
+    pub fn judge_results(&mut self) {
+        if let Some((from, id)) = self.process.results.take()
+            && let Some(open) = self.server.coordinator.open.get(&id)
+            && matches!(open.stage, Stage::Executing(_) | Stage::Idle)
+            && let Some(counted) = open.shards.get(&from)
+            && let Some(Shard { answered: Some((epoch, _)), .. }) = self.process.coordinated[&id].shards.get(&from)
+        {
+            require!(
+                self.step,
+                EPOCHS,
+                counted.rounds == 0 || *epoch >= counted.epoch,
+                "used results of {id} from epoch {epoch} of {}, which has lost their locks in epoch {}",
+                self.step.host.name(from),
+                counted.epoch
+            );
+        }
+    }
+
+    /// Nodes forget the transactions below a horizon, so no shard may still need their outcomes.
+    pub fn judge_horizon(&mut self, Horizon { epoch, number, settled }: Horizon) {
+        let first_of = |epoch, number| (TransactionId { coordinator: self.step.host.me, epoch, number }, 0);
+        let in_doubt = &self.cluster.in_doubt;
+        let covered = [first_of(0, 0)..first_of(settled, 0), first_of(epoch, 0)..first_of(epoch, number)];
+
+        for (id, node) in covered.into_iter().flat_map(|range| in_doubt.range(range)) {
+            let commit = self.process.written.decided.get(id).is_some_and(|(commit, _)| *commit);
+            // A shard may have lost the unforced record of a presumed outcome.
+            let is_presumed = (id.epoch < epoch && self.presumed().is_some() || self.presumed() == Some(commit))
+                && !self.server.coordinator.open.contains_key(id);
+            let name = self.step.host.name(*node);
+            require!(
+                self.step,
+                PRESUMPTION,
+                is_presumed,
+                "reported that {id} had ended everywhere, while {name} is in doubt"
+            );
         }
     }
 
@@ -113,7 +154,7 @@ impl Judge<'_, '_> {
 
         if self.presumed() == Some(true) {
             match self.process.written.collecting.get(&id) {
-                Some(position) => promise.relies_on(*position, "its list of participants"),
+                Some((_, position)) => promise.relies_on(*position, "its list of participants"),
                 None => self.step.breaks(&PRESUMPTION, format_args!("asked for votes on {id} without a record of it")),
             }
         }

@@ -72,7 +72,9 @@ impl Judge<'_, '_> {
     pub fn judge_execution(&mut self, id: TransactionId, round: u8, promise: &mut Promise) {
         let isolation = self.cluster.settings.isolation;
         let Executions { requested, open, closed, .. } = &mut self.process.executions;
-        require!(self.step, LOCKS, !closed.contains_key(&id), "executed steps of {id}, which had ended there");
+        let shard = &self.server.participant;
+        let is_reopened = closed.contains_key(&id) || shard.ended.contains_key(&id) && shard.open.contains_key(&id);
+        require!(self.step, LOCKS, !is_reopened, "executed steps of {id}, which had ended there");
 
         let work = open.entry(id).or_default();
         let (steps, snapshot) = match requested.remove(&(id, round)) {

@@ -67,7 +67,8 @@ pub const AGREEMENT: Lemma = Lemma::new(
     "Atomic commitment violated",
     "all participants must decide, and alike: commit only if all voted yes, abort only for a reason",
     "a transaction can take effect only in part, abort without need, or keep its locks for ever",
-);
+)
+.theorem();
 
 pub const OWN: [Lemma; 9] =
     [LOCKS, SNAPSHOTS, EPOCHS, BINDING_VOTES, DECISIONS, PRESUMPTION, NON_BLOCKING, BALLOTS, PERSISTENT_STATE];

@@ -8,7 +8,7 @@ use super::Judge;
 use super::lemmas::PRESUMPTION;
 use crate::consensus::node_set::NodeSet;
 use crate::runtime::proof::{PERSISTENT_STATE, Position, require};
-use crate::transactions::two_phase_commit::message::{Ending, Timestamp, TransactionId};
+use crate::transactions::two_phase_commit::message::{Ending, NodeId, Timestamp, TransactionId};
 use crate::transactions::two_phase_commit::output::{Accepted, Outcome, Prepared, Record};
 
 #[derive(Clone, Default)]
@@ -16,7 +16,8 @@ pub struct Written {
     pub prepared: BTreeMap<TransactionId, (Prepared, Position)>,
     /// The outcomes at the shard. True is a commit.
     pub ended: FxHashMap<TransactionId, (bool, Position)>,
-    pub collecting: BTreeMap<TransactionId, Position>,
+    /// With the shards that have acknowledged the abort of an earlier process, whose record was lost.
+    pub collecting: BTreeMap<TransactionId, (NodeSet, Position)>,
     /// The decisions of the coordinator, including those that it has forgotten.
     pub decided: FxHashMap<TransactionId, (bool, Position)>,
     /// The shards that may still ask for a decision which is not the presumed one.
@@ -48,7 +49,7 @@ impl Written {
                 self.ended.insert(*id, (commit.is_some(), position));
             }
             Record::Alone(id, ..) => _ = self.ended.insert(*id, (true, position)),
-            Record::Collecting(id, _) => _ = self.collecting.insert(*id, position),
+            Record::Collecting(id, _) => _ = self.collecting.insert(*id, (NodeSet::default(), position)),
             Record::Outcome(outcome) => self.decide(outcome, position),
             Record::Forget(id) => _ = self.unacknowledged.remove(id),
             Record::Clock(bound) => self.clock = (*bound, position),
@@ -61,17 +62,25 @@ impl Written {
                 self.ended.extend(committed.map(|(id, _)| (*id, (true, position))));
             }
             Record::Coordinator(coordinator) => {
-                self.collecting.extend(coordinator.collecting.keys().map(|id| (*id, position)));
+                self.collecting.extend(coordinator.collecting.keys().map(|id| (*id, (NodeSet::default(), position))));
                 coordinator.outcomes.iter().for_each(|outcome| self.decide(outcome, position));
             }
         }
     }
 
+    pub fn acknowledge(&mut self, id: TransactionId, shard: NodeId) {
+        if let Some(waiting) = self.unacknowledged.get_mut(&id) {
+            waiting.remove(shard);
+        } else if let Some((acknowledged, _)) = self.collecting.get_mut(&id) {
+            acknowledged.insert(shard);
+        }
+    }
+
     fn decide(&mut self, Outcome { id, commit, participants }: &Outcome, position: Position) {
-        self.collecting.remove(id);
+        let (acknowledged, _) = self.collecting.remove(id).unwrap_or_default();
         self.decided.insert(*id, (commit.is_some(), position));
         if !participants.is_empty() {
-            self.unacknowledged.insert(*id, participants.iter().copied().collect());
+            self.unacknowledged.insert(*id, NodeSet::from_iter(participants.iter().copied()).without(acknowledged));
         }
     }
 }
@@ -79,10 +88,14 @@ impl Written {
 impl Judge<'_, '_> {
     pub fn judge_record(&mut self, record: &Record, position: Position) {
         match record {
-            Record::Prepared(prepared) => self.judge_preparation(prepared),
+            Record::Prepared(prepared) => {
+                self.judge_preparation(prepared);
+                self.cluster.in_doubt.insert((prepared.id, self.step.host.me));
+            }
             Record::PreCommitted(id, _) => self.judge_own_pre_commit(*id),
             Record::Ended(id, commit) => {
                 self.judge_ending(*id, *commit);
+                self.cluster.in_doubt.remove(&(*id, self.step.host.me));
                 self.process.unsynced.push_back((position, *id, commit.is_some()));
             }
             Record::Alone(id, writes, at) => {
@@ -107,6 +120,7 @@ impl Judge<'_, '_> {
         let written = &self.process.written;
         let is_settled = |id| self.cluster.outcomes.contains_key(id) || self.acceptor_may_forget(*id);
         let has_accepted = |id, accepted| kept.accepted.get(id).is_some_and(|(kept, _)| kept == accepted);
+        let mut commits = written.ended.iter().filter(|(_, (commit, _))| *commit).map(|(id, _)| id);
         let parts = [
             (
                 "prepared transactions",
@@ -114,11 +128,13 @@ impl Judge<'_, '_> {
             ),
             ("open requests to vote", kept.collecting.keys().eq(written.collecting.keys())),
             ("accepted votes", written.accepted.iter().all(|(id, (it, _))| has_accepted(id, it) || is_settled(id))),
+            ("commits", commits.all(|id| kept.ended.contains_key(id) || self.server.participant.horizons.cover(*id))),
             ("timestamps", kept.clock.0 >= written.clock.0),
         ];
         for (part, is_kept) in parts {
             require!(self.step, PERSISTENT_STATE, is_kept, "made a checkpoint with other {part} than its records");
         }
+        self.process.written.ended.retain(|id, _| self.server.participant.ended.contains_key(id));
         self.process.written.accepted.retain(|id, _| kept.accepted.contains_key(id));
     }
 
