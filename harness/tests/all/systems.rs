@@ -5,6 +5,7 @@ mod bounded_staleness;
 mod clocks;
 mod explore;
 mod journal;
+mod lemmas;
 mod lock_service;
 mod multi_primary;
 mod pairings;

@@ -35,7 +35,7 @@ const SETS: &[&str] = &["set", "cart", "append"];
 const COUNTERS: &[&str] = &["counter"];
 const BANK: &[&str] = &["bank"];
 const TRANSACTIONS: &[&str] = &["list-append", "rw-register", "write-skew", "long-fork"];
-const ON_LOGS: &[&str] = &["raft-kv", "paxos-kv", "primary-replica"];
+const ON_LOGS: &[&str] = &["paxos-kv", "primary-replica"];
 
 const PLANTED: &[Planting] = &[
     Planting {
@@ -188,6 +188,13 @@ const PLANTED: &[Planting] = &[
         applies_to: &["saga"],
         change: |run| last_reads(run, |read| Some(Value::List(items(read.result()).iter().skip(1).cloned().collect()))),
         breaks: &["sagas-whole", "read-atomic", "strict-serializable"],
+        allowed: &[],
+    },
+    Planting {
+        what: "a node's state is not that of its log",
+        applies_to: &["raft-kv"],
+        change: |run| break_lemma(run, "state-machine-safety").and(break_lemma(run, "prefix-reads")),
+        breaks: &["writes-kept", "prefix-reads"],
         allowed: &[],
     },
     Planting {
@@ -459,4 +466,11 @@ fn run_in(pairing: &dyn Pairing, mode: &str, runs: &mut Vec<JudgedRun>) -> Resul
     assert_eq!(judged.record.claims, run.record.claims, "checking is deterministic");
     runs.push(run);
     Ok(judged)
+}
+
+/// Adds the event with which a node reports a wrong step. `lemmas.rs` tests that wrong steps cause it.
+fn break_lemma(run: &mut Execution, lemma: &str) -> Option<()> {
+    let fields = vec![("lemma", FieldValue::Text(lemma.to_owned()))];
+    run.trace.push(TraceEvent { event: "lemma-broken", fields, ..*run.trace.last()? });
+    Some(())
 }
