@@ -1,6 +1,8 @@
 //! Runs many plans on all cores. The results are ordered by job, so that they do not depend on the number of threads.
 
 pub mod determinism;
+#[doc(hidden)]
+pub mod harm;
 mod repetition;
 
 use std::collections::BTreeMap;
@@ -57,7 +59,7 @@ pub const KEPT_PER_CAUSE: usize = 3;
 
 /// The number of notable runs so far, by their cause and by whether they passed.
 #[derive(Default)]
-struct Examples(BTreeMap<(String, bool), usize>);
+struct Examples(BTreeMap<(String, bool, bool), usize>);
 
 impl Examples {
     /// Counts a run. Returns true if it is notable, and among the first of its cause.
@@ -69,7 +71,10 @@ impl Examples {
             return false;
         }
 
-        let seen = self.0.entry((cause(record), has_passed || record.is_accepted())).or_default();
+        let seen = self
+            .0
+            .entry((cause(record), has_passed || record.is_accepted(), harm::is_harmless_step(record)))
+            .or_default();
         *seen += 1;
         *seen <= KEPT_PER_CAUSE
     }
@@ -107,13 +112,14 @@ impl Campaign<'_> {
         let waiting = jobs.iter().take_while(|_| !is_interrupted() && !has_enough());
         let mut examples = Examples::default();
         let mut failures = 0;
+        let mut further_runs = harm::FURTHER_RUNS;
 
         parallel::for_each(
             self.threads,
             waiting,
             |job| {
                 let judged = self.one(job, job.seed == jobs[0].seed, traces);
-                found.fetch_add(usize::from(judged.record.effect() == VerdictWord::Invalid), Ordering::Relaxed);
+                found.fetch_add(usize::from(self.is_telling(&judged.record)), Ordering::Relaxed);
                 (job, judged)
             },
             |(job, mut judged)| {
@@ -125,14 +131,27 @@ impl Campaign<'_> {
                 };
 
                 failures += usize::from(judged.record.effect() == VerdictWord::Invalid);
+                if self.is_telling(&judged.record) {
+                    further_runs = 0;
+                }
                 finished(judged, unwritten);
                 match self.stop_after {
                     _ if is_aborted => ControlFlow::Break(()),
-                    Some(enough) if failures >= enough => ControlFlow::Break(()),
+                    Some(0) => ControlFlow::Break(()),
+                    Some(enough) if failures >= enough && further_runs == 0 => ControlFlow::Break(()),
+                    Some(enough) if failures >= enough => {
+                        further_runs -= 1;
+                        ControlFlow::Continue(())
+                    }
                     _ => ControlFlow::Continue(()),
                 }
             },
         );
+    }
+
+    /// True for a failure that a later one would not improve on.
+    fn is_telling(&self, record: &RunRecord) -> bool {
+        record.effect() == VerdictWord::Invalid && !(self.reduces_failures && harm::is_harmless_step(record))
     }
 
     fn one(&self, job: &Job<'_>, is_first_seed: bool, traces: Option<&Path>) -> JudgedRun {

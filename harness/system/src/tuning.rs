@@ -108,6 +108,8 @@ pub struct Terms {
     pub policy: Option<Box<dyn Fn() -> Option<ClientPolicy> + Send + Sync>>,
     /// True if some syncs of the run succeed without persisting. Only the judges of a system may know that.
     pub has_lying_syncs: bool,
+    /// True if some faults of the run change synced data, or what a read of it returns.
+    pub has_damaged_disks: bool,
     pub judges: SharedValues,
 }
 

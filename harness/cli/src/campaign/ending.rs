@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde::Serialize;
-use shakedown_engine::campaign::cause;
+use shakedown_engine::campaign::{cause, harm};
 use shakedown_results::export::Reports;
 use shakedown_results::page::index::{self, Again, Gaps};
 use shakedown_results::record::kept::{self, KeptResult};
@@ -142,7 +142,7 @@ impl Ending<'_> {
             let runs = || self.runs.listed().iter().filter(|run| run.effect() == verdict);
             for run in runs() {
                 let this = cause(run);
-                if causes.contains(&this) {
+                if causes.contains(&this) || harm::is_superseded(run, self.runs.listed()) {
                     continue;
                 }
                 // After `merge`, the reduced run need not be the first of its cause.

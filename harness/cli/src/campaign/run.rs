@@ -492,8 +492,8 @@ fn options(wanted: &[Selected<'_>]) -> String {
 /// Number of causes to shrink.
 const SHRUNK_CAUSES: usize = 3;
 
-/// Shrinks the first failing run of each cause, and prefers those in which clients saw harm. A resumed campaign reuses
-/// earlier results. In real time, shrinking takes minutes, so it is left to `shakedown shrink`.
+/// Shrinks the first failing run of each cause. A resumed campaign reuses earlier results. In real time, that takes
+/// minutes, so it is left to `shakedown shrink`.
 fn shrink_failures(
     records: &[RunRecord],
     mut at_hand: Vec<JudgedRun>,
@@ -504,13 +504,12 @@ fn shrink_failures(
     let threads = threads(arguments);
     let mut causes: Vec<String> = Vec::new();
     let mut smaller = Vec::new();
-
-    let failing = records.iter().filter(|record| record.effect() == VerdictWord::Invalid && !record.is_real());
-    let (harmful, others): (Vec<_>, Vec<_>) =
-        failing.partition(|record| record.anomalies.iter().any(|it| it.claimed && !it.operations.is_empty()));
-    for record in harmful.into_iter().chain(others) {
+    for record in records.iter().filter(|record| record.effect() == VerdictWord::Invalid && !record.is_real()) {
         let (cause, Some(folder)) = (cause(record), &record.directory) else { continue };
         if causes.contains(&cause) || causes.len() == SHRUNK_CAUSES || INTERRUPTED.load(Ordering::Relaxed) {
+            continue;
+        }
+        if campaign::harm::is_superseded(record, records) {
             continue;
         }
         causes.push(cause);

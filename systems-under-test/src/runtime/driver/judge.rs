@@ -23,8 +23,8 @@ struct Ledger<P: Protocol> {
     /// The disks of the nodes that are down.
     disks: BTreeMap<NodeId, DiskModel<P::Storage>>,
     running: NodeSet,
-    /// The nodes that have run on two disks at once. Which of them a later process gets is unknown.
-    twinned: NodeSet,
+    /// True once a node has run two processes at once, which the lemmas assume never happens.
+    has_twins: bool,
     reported: Vec<&'static Lemma>,
 }
 
@@ -35,7 +35,7 @@ impl<P: Protocol> Ledger<P> {
             let is_news = if broken.lemma.is_theorem {
                 self.reported.iter().all(|known| known.name() != broken.lemma.name())
             } else {
-                self.reported.iter().all(|known| known.is_theorem)
+                !self.has_twins && self.reported.iter().all(|known| known.is_theorem)
             };
             if is_news {
                 self.reported.push(broken.lemma);
@@ -46,17 +46,16 @@ impl<P: Protocol> Ledger<P> {
 
     fn judge_recovery(&mut self, found: &Found<P>, step: &mut Step) {
         let me = step.host.me;
-        if !self.running.insert(me) {
-            self.twinned.insert(me);
-        }
+        self.has_twins |= !self.running.insert(me);
         let Some(disk) = self.disks.remove(&me) else { return };
 
         // What a node may do after it has lost everything depends on its protocol.
-        let is_excused = P::Storage::is_blank(found) || self.twinned.contains(me) || step.host.terms.has_lying_syncs;
+        let terms = &step.host.terms;
+        let is_lost = P::Storage::is_blank(found) && (step.host.has_new_disk || terms.has_damaged_disks);
         require!(
             step,
             PERSISTENT_STATE,
-            is_excused || disk.may_yield(found),
+            is_lost || terms.has_lying_syncs || disk.may_yield(found),
             "restarted with other records than it had synced"
         );
     }
@@ -77,7 +76,7 @@ impl<P: Protocol> Judge<P> {
                 proof: P::Proof::new(config, host),
                 disks: BTreeMap::new(),
                 running: NodeSet::default(),
-                twinned: NodeSet::default(),
+                has_twins: false,
                 reported: Vec::new(),
             })
         });
@@ -115,7 +114,7 @@ impl<P: Protocol> Judge<P> {
     pub fn sent(&mut self, Promise { position, what }: Promise, host: &Host, now: Duration) {
         if position > self.synced {
             let mut step = Step::new(host, now, self.synced);
-            step.breaks(&PERSISTENT_STATE, format_args!("sent a message that relies on {what} before that was synced"));
+            step.breaks(&PERSISTENT_STATE, format_args!("sent a message that relies on {what} before the sync"));
             lock(&self.ledger).report(step);
         }
     }

@@ -51,7 +51,7 @@ impl Lemma {
     }
 
     pub fn invariant(&self) -> Box<dyn Invariant> {
-        Box::new(Reported { lemma: *self, occasions: 0 })
+        Box::new(Reported { lemma: *self, occasions: 0, is_broken: false })
     }
 
     /// Fails if the event reports a violation of this lemma.
@@ -82,6 +82,7 @@ impl Broken {
 struct Reported {
     lemma: Lemma,
     occasions: u64,
+    is_broken: bool,
 }
 
 impl Invariant for Reported {
@@ -99,7 +100,11 @@ impl Invariant for Reported {
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
         self.occasions += u64::from(self.lemma.is_occasion(seen));
-        self.lemma.check(seen)
+        self.lemma.check(seen).inspect_err(|_| self.is_broken = true)
+    }
+
+    fn figures(&self) -> Vec<(&'static str, u64)> {
+        if self.is_broken { vec![("broken-lemma", 1)] } else { Vec::new() }
     }
 }
 

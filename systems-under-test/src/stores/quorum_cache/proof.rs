@@ -57,6 +57,8 @@ pub(super) struct CacheProof {
     digests: FxHashMap<Stamp, Digest>,
     /// The operation that has used each dot of a key.
     dots: FxHashMap<(u32, Dot), u64>,
+    /// The process that has used each id of a node.
+    ids: FxHashMap<(NodeId, u64), u32>,
     /// The changes that each node has begun, by client and number.
     changes: FxHashSet<(NodeId, u32, u64)>,
     /// By the version of a view with two rings.
@@ -131,6 +133,7 @@ impl Proof<CacheNode> for CacheProof {
             stamps: FxHashMap::default(),
             digests: FxHashMap::default(),
             dots: FxHashMap::default(),
+            ids: FxHashMap::default(),
             changes: FxHashSet::default(),
             handovers: BTreeMap::new(),
             collected: FxHashMap::default(),

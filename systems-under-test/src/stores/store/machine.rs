@@ -82,6 +82,10 @@ impl Machine {
         self.state.values.get(&key)
     }
 
+    pub(crate) fn clock(&self) -> u64 {
+        self.state.clock
+    }
+
     pub(crate) fn sessions(&self) -> usize {
         self.state.sessions.len()
     }

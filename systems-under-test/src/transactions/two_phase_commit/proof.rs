@@ -33,6 +33,7 @@ use super::node::{Config, ShardNode};
 use super::output::{Output, Record};
 use super::server::Server;
 use super::{Protocol, Settings};
+use crate::consensus::raft::Index;
 use crate::consensus::raft::proof::RaftProcess;
 use crate::runtime::Host;
 use crate::runtime::proof::{Act, Acts, Position, Promise, Proof, Step, require};
@@ -62,13 +63,39 @@ pub(super) struct CommitProcess {
     /// The outcomes that a crash can still undo.
     unsynced: VecDeque<(Position, TransactionId, bool)>,
     raft: Option<Box<RaftProcess>>,
+    /// The index up to which the node has applied the replicated log.
+    applied: Index,
     /// The number of the node's buffered outputs before the step.
     buffered: usize,
-    /// The sender and the transaction of the results that the step has handled.
-    results: Option<(NodeId, TransactionId)>,
+    input: Option<Input>,
     /// False if the node may have changed since its state was judged.
     is_judged: bool,
     has_started: bool,
+}
+
+/// A packet whose effect is judged right after its step.
+#[derive(Clone, Copy)]
+enum Input {
+    Results(NodeId, TransactionId),
+    Request(TransactionId),
+    /// A participant asks about a transaction of which the shard knows nothing.
+    UnknownInquiry(TransactionId),
+}
+
+impl Input {
+    fn of(peer: Option<NodeId>, packet: &Packet, server: &Server) -> Option<Input> {
+        let shard = &server.participant;
+        match packet {
+            Packet::Request(request) => request.transaction.map(Input::Request),
+            Packet::Node(Message { id, body: Body::Executed { .. }, .. }) => Some(Input::Results(peer?, *id)),
+            Packet::Node(Message { id, body: Body::InquirePeer { .. }, .. })
+                if !shard.open.contains_key(id) && !shard.ended.contains_key(id) =>
+            {
+                Some(Input::UnknownInquiry(*id))
+            }
+            _ => None,
+        }
+    }
 }
 
 /// Judges one step of one node.
@@ -115,8 +142,10 @@ impl Proof<ShardNode> for CommitProof {
         packet: &Packet,
         step: &mut Step,
     ) {
-        let Some(peer) = step.host.node_at(from) else { return };
+        let peer = step.host.node_at(from);
         process.buffered = node.server.context.out.len();
+        process.input = Input::of(peer, packet, &node.server);
+        let Some(peer) = peer else { return };
 
         let mut judge = Judge { cluster: self, process, server: &node.server, step };
         match packet {
@@ -132,7 +161,12 @@ impl Proof<ShardNode> for CommitProof {
             judge.judge_start();
         }
         judge.judge_log();
-        judge.judge_results();
+        match judge.process.input.take() {
+            Some(Input::Results(from, id)) => judge.judge_results(from, id),
+            Some(Input::Request(id)) => judge.judge_late_reply(id),
+            Some(Input::UnknownInquiry(id)) => judge.judge_ignorance(id),
+            None => {}
+        }
 
         for act in acts {
             judge.process.is_judged = false;
@@ -152,7 +186,12 @@ impl Proof<ShardNode> for CommitProof {
     }
 }
 
-impl Judge<'_, '_> {
+impl<'a> Judge<'a, '_> {
+    /// The last output of the step that has handled a packet.
+    fn answer(&self) -> Option<&'a Output> {
+        self.server.context.out.get(self.process.buffered..)?.last()
+    }
+
     fn judge_start(&mut self) {
         self.process.has_started = true;
         let epoch = self.server.participant.epoch;

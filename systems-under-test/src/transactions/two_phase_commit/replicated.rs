@@ -24,10 +24,10 @@ const SNAPSHOT_AFTER: Index = 128;
 #[derive(Clone, Debug, Hash)]
 pub struct Replicated {
     pub(super) log: ReplicatedLog<Decision>,
-    applied: Index,
-    outcomes: BTreeMap<TransactionId, Option<Timestamp>>,
+    pub(super) applied: Index,
+    pub(super) outcomes: BTreeMap<TransactionId, Option<Timestamp>>,
     /// Taken from the log itself, so that replicas with equal logs forget the same transactions.
-    horizons: Horizons,
+    pub(super) horizons: Horizons,
     /// The decisions that this node has proposed, and when to repeat them.
     wishes: BTreeMap<TransactionId, (Decision, Duration)>,
     decided: Vec<(TransactionId, Option<Timestamp>)>,

@@ -20,7 +20,11 @@ pub(super) fn of(spec: &RunSpec) -> Terms {
     }
 
     let has_lying_syncs = spec.faults.iter().any(|fault| matches!(fault.fault, AnyFault::LyingSync(_)));
-    let terms = Terms { tuning, zones, has_lying_syncs, ..Terms::default() };
+    let has_damaged_disks = spec
+        .faults
+        .iter()
+        .any(|fault| matches!(fault.fault, AnyFault::Rot(_) | AnyFault::LostEntry(_) | AnyFault::Misread(_)));
+    let terms = Terms { tuning, zones, has_lying_syncs, has_damaged_disks, ..Terms::default() };
 
     let Some(policy) = spec.terms.or(terms_of_clients(tuning)).map(client_policy) else {
         return terms;

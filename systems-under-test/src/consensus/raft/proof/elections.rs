@@ -18,7 +18,13 @@ impl<C: Command> Judge<'_, '_, C> {
             self.machine().life = Some(life);
         } else if let Some(first) = before.state.vote {
             let first_name = self.step.host.name(first);
-            require!(self.step, VOTES, vote == Some(first), "withdrew its vote for {first_name} in term {term}");
+            let second = vote.map_or("nobody", |second| self.step.host.name(second));
+            require!(
+                self.step,
+                VOTES,
+                vote == Some(first),
+                "changed its vote in term {term} from {first_name} to {second}"
+            );
         }
 
         if let Some(candidate) = vote
@@ -92,13 +98,19 @@ impl<C: Command> Judge<'_, '_, C> {
         let host = self.step.host;
         let votes = self.process.in_term.votes;
         let members = &self.process.configuration.1;
+        let groups = [&members.voters, &members.outgoing];
         require!(
             self.step,
             VOTES,
             self.cluster.has_diverged || has_majority(members, |node| votes.contains(node)),
-            "became leader in term {term} with the votes of only {}, while the voters are {}",
+            "became leader in term {term} with the votes of only {}, although it needs a majority of {}",
             host.names(&Vec::from_iter(votes.iter())),
-            host.names(members.voters.union(&members.outgoing))
+            groups
+                .iter()
+                .filter(|group| !group.is_empty())
+                .map(|group| host.names(*group))
+                .collect::<Vec<_>>()
+                .join(" and of ")
         );
 
         if let Some((first, _)) = self.cluster.leaders.get(&term) {
@@ -187,7 +199,7 @@ impl<C: Command> Judge<'_, '_, C> {
                     self.step,
                     TERMS,
                     credited.matched <= answered.index && credited.round <= answered.round,
-                    "counted index {} and round {} for {name}, whose answers in term {term} reach index {} and round {}",
+                    "counted index {} and round {} for {name}, whose present machine has answered in term {term} up to index {} and round {}",
                     credited.matched,
                     credited.round,
                     answered.index,

@@ -4,8 +4,8 @@ use crate::runtime::proof::Lemma;
 
 pub const TERMS: Lemma = Lemma::new(
     "terms",
-    "Wrong term",
-    "a node must adopt newer terms, and count or confirm only messages of its own (Raft §5.1)",
+    "Wrong term or count",
+    "a node must adopt newer terms, and count or confirm only what its members say in its own term (Raft §5.1)",
     "a deposed leader can still seem to have a majority, or no election succeeds",
 );
 
@@ -77,8 +77,8 @@ pub const CURRENT_READS: Lemma = Lemma::new(
 
 pub const LEASES: Lemma = Lemma::new(
     "leases",
-    "Vote during a lease",
-    "after it has heard a leader, a node votes for nobody during an election timeout (Ongaro's thesis §6.4.1)",
+    "Lease not respected",
+    "after it has heard a leader, a node votes for nobody during an election timeout (Ongaro's thesis §4.2.3, §6.4.1)",
     "the old leader can still answer reads when a new one accepts writes",
 );
 

@@ -3,10 +3,10 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::lemmas::{LOG_MATCHING, MEMBERSHIP, STATE_MACHINE_SAFETY, VOTES};
+use super::lemmas::{LEASES, LOG_MATCHING, MEMBERSHIP, STATE_MACHINE_SAFETY, VOTES};
 use super::logs::{Chains, end_of};
 use super::{InTerm, Judge, Machine, RaftProcess, RaftProof, Summary};
-use crate::consensus::raft::{Body, Command, HardState, Index, Log, Message, NodeId, Snapshot};
+use crate::consensus::raft::{Body, Command, ELECTION_TIMEOUT, HardState, Index, Log, Message, NodeId, Snapshot};
 use crate::runtime::proof::{PERSISTENT_STATE, Position, Promise, Step, require};
 
 /// The effect of a record on the durable variables.
@@ -118,6 +118,15 @@ impl<C: Command> Judge<'_, '_, C> {
         if term == 0 {
             self.machine().leader_heard = None;
         }
+        if let (true, Some(heard)) = (self.raft.lease, self.machine().leader_heard) {
+            let is_bound = self.step.now < heard + ELECTION_TIMEOUT;
+            require!(
+                self.step,
+                LEASES,
+                !is_bound || self.raft.leader_heard.is_some(),
+                "restarted free to vote while the lease of its leader may last"
+            );
+        }
     }
 
     pub fn write(&mut self, change: Change, position: Position) {
@@ -185,10 +194,20 @@ impl<C: Command> Judge<'_, '_, C> {
             Body::Vote { granted: true, .. } => self.judge_recorded_vote(to),
             Body::RequestVote { last_index, last_term, transfer } => {
                 self.judge_recorded_vote(self.step.host.me);
-                let is_true = self.process.in_term.candidacy.is_some_and(|(end, is_transfer)| {
-                    (last_term, last_index) == (end.term, end.index) && (is_transfer || !transfer)
-                });
-                require!(self.step, VOTES, is_true || !is_current, "misstated its candidacy in term {term}");
+                if let (true, Some((end, is_transfer))) = (is_current, self.process.in_term.candidacy) {
+                    require!(
+                        self.step,
+                        VOTES,
+                        (last_term, last_index) == (end.term, end.index),
+                        "asked for votes with another end than its log has"
+                    );
+                    require!(
+                        self.step,
+                        VOTES,
+                        is_transfer || !transfer,
+                        "asked for votes as the successor of a leader that had not named it in the term before {term}"
+                    );
+                }
             }
             Body::Matched { index, .. } => {
                 require!(

@@ -12,14 +12,14 @@ pub const MERGES: Lemma = Lemma::new(
 pub const VERSIONS: Lemma = Lemma::new(
     "versions",
     "Wrong version of a write",
-    "each write has one version of its own, which is later than those that it must replace (ABD; Dynamo §4.4)",
+    "each write has one version of its own, which is later than those that it must replace (Dynamo §4.4)",
     "replicas can take a new write for an old one, or apply one twice",
 );
 
 pub const CURRENT_ANSWERS: Lemma = Lemma::new(
     "current-answers",
-    "Outdated message counted",
-    "a message counts only in its view and its sender's epoch, and only among nodes that have their data (ABD's fixed replicas)",
+    "Outdated message can count",
+    "a message counts only for its own request, view and epoch, and only among nodes that have their data",
     "a quorum can include a copy that does not exist",
 );
 

@@ -82,6 +82,7 @@ impl<'a> Judge<'a, '_> {
             copies: SmallVec::new(),
             stored: SmallVec::new(),
         };
+        self.judge_id(id);
         self.process.operations.insert(id, Box::new(operation));
     }
 
@@ -159,7 +160,11 @@ impl<'a> Judge<'a, '_> {
 
     /// Judges the cell that an operation has begun to store.
     fn judge_first_phase(&mut self, operation: &mut Operation, cell: &Cell, by: By) {
-        let (false, Some(stamp)) = (std::mem::replace(&mut operation.has_queried, true), cell.stamp()) else { return };
+        if operation.has_queried {
+            return;
+        }
+        operation.has_queried = true;
+        let Some(stamp) = cell.stamp() else { return };
         let key = operation.key;
 
         let floor = match (by, self.cluster.system.settings.stamps) {
@@ -191,7 +196,7 @@ impl<'a> Judge<'a, '_> {
             self.step,
             STABLE_ANSWERS,
             self.has_read_quorum(operation, |other| other <= found),
-            "chose the result of a read of key {} before a quorum had reported nothing newer",
+            "chose the result of a read of key {} without a quorum of answers that are at most as new",
             operation.key
         );
     }

@@ -38,6 +38,13 @@ impl Judge<'_, '_> {
         }
     }
 
+    /// Answers name their request only by its id, and may arrive after a restart.
+    pub fn judge_id(&mut self, id: u64) {
+        let host = self.step.host;
+        let is_own = *self.cluster.ids.entry((host.me, id)).or_insert(host.start) == host.start;
+        require!(self.step, CURRENT_ANSWERS, is_own, "gave a request the id {id}, which an earlier process had used");
+    }
+
     pub fn report_effect(&mut self, from: NodeId, reason: &str) {
         let sender = self.step.host.name(from);
         self.step.breaks(&CURRENT_ANSWERS, format_args!("acted on a message of {sender}, although {reason}"));

@@ -36,6 +36,7 @@ impl Judge<'_, '_> {
             !is_last || self.is_complete(key, stamp, false),
             "began the second round for the tombstone of key {key} before all nodes had confirmed the first"
         );
+        self.judge_id(id);
         self.process.rounds.insert(key, Round { id, stamp, is_last, confirmed: NodeSet::default() });
     }
 
@@ -48,7 +49,7 @@ impl Judge<'_, '_> {
 
     pub fn judge_confirmation(&mut self, key: u32, stamp: Stamp, is_last: bool, promise: &mut Promise) {
         let written = &self.process.written;
-        promise.relies_on(written.last, "a tombstone or its epoch");
+        promise.relies_on(written.last, "its earlier records");
 
         let lacks_it = match self.version(key) {
             Some(version) => version.stamp() < Some(stamp),

@@ -83,6 +83,7 @@ impl Judge<'_, '_> {
     // Hints.
 
     pub fn note_offer(&mut self, to: NodeId, id: u64, key: u32) {
+        self.judge_id(id);
         self.process.transfers.offers.entry((to, id)).or_insert((key, self.process.written.last));
     }
 
@@ -166,7 +167,7 @@ impl Judge<'_, '_> {
 
     /// Judges an answer to the operator.
     pub fn judge_readiness(&mut self, is_ready: bool, promise: &mut Promise) {
-        promise.relies_on(self.process.written.last, "its view");
+        promise.relies_on(self.process.written.last, "its earlier records");
         let me = self.step.host.me;
         let (true, Some(handover)) = (is_ready, self.cluster.handovers.get_mut(&self.server.view.version)) else {
             return;
@@ -208,6 +209,19 @@ impl Judge<'_, '_> {
         }
     }
 
+    /// A power failure may keep the record that a range is complete, and lose all later ones.
+    pub fn judge_refilled(&mut self, cells: &[(u32, Version)]) {
+        for (key, version) in cells {
+            let is_recorded = self.holder_of(*key, version, None).is_some();
+            require!(
+                self.step,
+                TRANSFERS,
+                is_recorded,
+                "recorded that it had its data back before it recorded key {key}"
+            );
+        }
+    }
+
     pub fn receive_refill(&mut self, from: NodeId, range: Range, cells: &[(u32, Cell)]) -> Input {
         if !self.process.transfers.awaited.remove(&(from, range)) {
             return Input::Other;
@@ -216,8 +230,17 @@ impl Judge<'_, '_> {
     }
 
     pub fn judge_refill(&mut self, to: NodeId, range: Range, cells: &[(u32, Cell)], promise: &mut Promise) {
-        promise.relies_on(self.process.written.last, "its record of a lost disk");
+        promise.relies_on(self.process.written.last, "its earlier records");
         let host = self.step.host;
+        for (key, cell) in cells {
+            require!(
+                self.step,
+                TRANSFERS,
+                self.is_own_copy(*key, Some(cell)),
+                "returned another version of key {key} than it has stored"
+            );
+        }
+
         let returned: BTreeSet<u32> = cells.iter().map(|(key, _)| *key).collect();
 
         let mut omitted =

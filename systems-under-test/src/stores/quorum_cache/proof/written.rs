@@ -118,7 +118,12 @@ impl Judge<'_, '_> {
             (Record::Hint(home, key, cell, _), _) => self.judge_end_of_hint(*home, *key, Some(cell)),
             (Record::HintGone(home, key), _) => self.judge_end_of_hint(*home, *key, None),
             (Record::View(view), _) => self.judge_view(view),
-            (Record::Lacking(lacking), _) => self.judge_lacking(lacking),
+            (Record::Lacking(lacking), _) => {
+                self.judge_lacking(lacking);
+                if let Input::Cells(cells, _) = input {
+                    self.judge_refilled(cells);
+                }
+            }
             (Record::Epochs(epochs), _) => {
                 self.process.written.has_new_epoch |= epochs.of(me) > self.process.written.epochs.of(me);
             }

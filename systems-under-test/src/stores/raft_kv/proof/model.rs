@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashSet;
 
 use crate::consensus::raft::Index;
 use crate::consensus::raft::proof::RaftProof;
@@ -56,7 +56,7 @@ pub struct Model {
     tuning: Tuning,
     /// For each committed index from 0 on.
     effects: Vec<Effect>,
-    keys: FxHashMap<u32, Key>,
+    keys: BTreeMap<u32, Key>,
     sessions: BTreeMap<u64, Session>,
     clock: u64,
     /// No session expires up to this time.
@@ -69,6 +69,7 @@ pub struct Model {
 struct Effect {
     key: Option<u32>,
     sessions: usize,
+    clock: u64,
 }
 
 #[derive(Clone, Default)]
@@ -89,7 +90,7 @@ impl Model {
             has_sessions,
             tuning,
             effects: vec![Effect::default()],
-            keys: FxHashMap::default(),
+            keys: BTreeMap::new(),
             sessions: BTreeMap::new(),
             clock: 0,
             first_expiry: if tuning.has(Switch::LargeTables) { u64::MAX } else { 0 },
@@ -101,7 +102,7 @@ impl Model {
     pub fn follow(&mut self, raft: &mut RaftProof<Command>) {
         while let Some((index, command)) = raft.next_committed() {
             let key = command.and_then(|command| self.apply(index, command));
-            self.effects.push(Effect { key, sessions: self.sessions.len() });
+            self.effects.push(Effect { key, sessions: self.sessions.len(), clock: self.clock });
         }
     }
 
@@ -201,8 +202,19 @@ impl Model {
             machine.sessions(),
             last.sessions
         );
+        require!(
+            step,
+            STATE_MACHINE_SAFETY,
+            machine.clock() == last.clock,
+            "has another time for its sessions at index {index} than the committed log yields"
+        );
 
-        for key in effects.iter().filter_map(|effect| effect.key) {
+        let keys: &mut dyn Iterator<Item = u32> = if effects.len() < self.keys.len() {
+            &mut effects.iter().filter_map(|effect| effect.key)
+        } else {
+            &mut self.keys.keys().copied()
+        };
+        for key in keys {
             let held = Outline::of(machine.read(key));
             let expected = self.value_at(key, index);
             require!(

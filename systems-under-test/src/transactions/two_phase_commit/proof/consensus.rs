@@ -9,6 +9,7 @@ use super::Judge;
 use super::lemmas::BALLOTS;
 use crate::consensus::node_set::NodeSet;
 use crate::consensus::raft::HardState;
+use crate::consensus::raft::proof::lemmas::STATE_MACHINE_SAFETY;
 use crate::consensus::raft::proof::{self as raft, Change, RaftProcess, RaftProof};
 use crate::consensus::replicated_log::{self, Kept};
 use crate::runtime::proof::{PERSISTENT_STATE, Position, Promise, Step, require};
@@ -36,11 +37,13 @@ pub struct DecisionLog {
     raft: RaftProof<Decision>,
     /// The first committed decision on each transaction. True is a commit.
     chosen: FxHashMap<TransactionId, bool>,
+    /// The transaction of each committed entry.
+    entries: Vec<Option<TransactionId>>,
 }
 
 impl DecisionLog {
     pub fn new(nodes: NodeId) -> DecisionLog {
-        DecisionLog { raft: RaftProof::new(nodes, true), chosen: FxHashMap::default() }
+        DecisionLog { raft: RaftProof::new(nodes, true), chosen: FxHashMap::default(), entries: Vec::new() }
     }
 
     pub fn start(&self, found: &[Record], step: &Step) -> RaftProcess {
@@ -167,8 +170,8 @@ impl<'h> Judge<'_, 'h> {
     }
 
     pub fn judge_log(&mut self) {
-        let answer = match self.server.context.out.get(self.process.buffered..) {
-            Some([.., Output::SendRaft(_, message)]) => Some(message),
+        let answer = match self.answer() {
+            Some(Output::SendRaft(_, message)) => Some(message),
             _ => None,
         };
         let Some(mut raft) = self.of_raft() else { return };
@@ -179,6 +182,19 @@ impl<'h> Judge<'_, 'h> {
             if let Some(Decision { id, commit, .. }) = decision {
                 log.chosen.entry(id).or_insert(commit.is_some());
             }
+            log.entries.push(decision.map(|decision| decision.id));
+        }
+
+        let Consensus::Log(replica) = &self.server.consensus else { return };
+        let earlier = std::mem::replace(&mut self.process.applied, replica.applied);
+        for id in log.entries.get(earlier as usize..replica.applied as usize).into_iter().flatten().flatten() {
+            require!(
+                self.step,
+                STATE_MACHINE_SAFETY,
+                replica.horizons.cover(*id) || replica.outcomes.get(id).map(Option::is_some) == Some(log.chosen[id]),
+                "lacks the first committed decision on {id} in its state at index {}",
+                replica.applied
+            );
         }
     }
 

@@ -7,13 +7,14 @@ use std::time::Duration;
 use litemap::LiteMap;
 
 use super::lemmas::{DECISIONS, EPOCHS, NON_BLOCKING, PRESUMPTION, SNAPSHOTS};
+use super::written::Collecting;
 use super::{Judge, outcome};
 use crate::runtime::proof::{PERSISTENT_STATE, Promise, require};
 use crate::transactions::two_phase_commit::coordinator::{Stage, VOTES};
 use crate::transactions::two_phase_commit::message::{
     Body, Epoch, Horizon, NodeId, Reply, Timestamp, TransactionAnswer, TransactionId, Vote,
 };
-use crate::transactions::two_phase_commit::output::Outcome;
+use crate::transactions::two_phase_commit::output::{Outcome, Output};
 use crate::transactions::two_phase_commit::presumption::Presumption;
 use crate::transactions::two_phase_commit::{Isolation, Protocol};
 
@@ -69,7 +70,6 @@ impl Judge<'_, '_> {
         match *body {
             Body::Executed { epoch, round, found: Ok(_), .. } => {
                 shard.answered = shard.answered.max(Some((epoch, round)));
-                self.process.results = Some((from, id));
             }
             Body::Executed { .. } | Body::Voted(Vote::No) => shard.has_refused = true,
             Body::Voted(vote) => shard.consent = Some(vote),
@@ -84,12 +84,12 @@ impl Judge<'_, '_> {
     }
 
     /// The rounds that a coordinator counts must be from the process in which it expects the locks.
-    pub fn judge_results(&mut self) {
-        if let Some((from, id)) = self.process.results.take()
-            && let Some(open) = self.server.coordinator.open.get(&id)
+    pub fn judge_results(&mut self, from: NodeId, id: TransactionId) {
+        if let Some(open) = self.server.coordinator.open.get(&id)
             && matches!(open.stage, Stage::Executing(_) | Stage::Idle)
             && let Some(counted) = open.shards.get(&from)
-            && let Some(Shard { answered: Some((epoch, _)), .. }) = self.process.coordinated[&id].shards.get(&from)
+            && let Some(coordinated) = self.process.coordinated.get(&id)
+            && let Some(Shard { answered: Some((epoch, _)), .. }) = coordinated.shards.get(&from)
         {
             require!(
                 self.step,
@@ -154,7 +154,7 @@ impl Judge<'_, '_> {
 
         if self.presumed() == Some(true) {
             match self.process.written.collecting.get(&id) {
-                Some((_, position)) => promise.relies_on(*position, "its list of participants"),
+                Some(Collecting { position, .. }) => promise.relies_on(*position, "its list of participants"),
                 None => self.step.breaks(&PRESUMPTION, format_args!("asked for votes on {id} without a record of it")),
             }
         }
@@ -246,7 +246,6 @@ impl Judge<'_, '_> {
         if id.coordinator == self.step.host.me {
             return self.judge_decision(id, commit, promise);
         }
-        self.judge_refusal(id);
         require!(
             self.step,
             DECISIONS,
@@ -254,6 +253,7 @@ impl Judge<'_, '_> {
             "told another participant of {} of {id}, which it had not learnt",
             outcome(commit)
         );
+        self.judge_refusal(id);
     }
 
     /// Judges the outcome that a coordinator tells a shard or its client.
@@ -326,6 +326,25 @@ impl Judge<'_, '_> {
     fn may_be_prepared(&self, id: TransactionId) -> bool {
         let coordinated = self.process.coordinated.get(&id);
         coordinated.is_some_and(|it| it.shards.values().any(|shard| shard.consent != Some(Vote::ReadOnly)))
+    }
+
+    /// Judges the answer to a client that asks about a closed transaction.
+    pub fn judge_late_reply(&mut self, id: TransactionId) {
+        let Some(Output::Reply(_, Reply { answer: TransactionAnswer::Over(Some(commit)), .. })) = self.answer() else {
+            return;
+        };
+        let is_founded = match self.cluster.outcomes.get(&id) {
+            Some((known, _)) => known == commit,
+            // Only a coordinator that decides alone may take a missing record for an abort.
+            None => *commit || self.presumed().is_some(),
+        };
+        require!(
+            self.step,
+            DECISIONS,
+            is_founded || self.cluster.settings.is_heuristic,
+            "told a client of {} of {id}, which was not decided so",
+            outcome(*commit)
+        );
     }
 
     pub fn judge_reply(&mut self, reply: &Reply, promise: &mut Promise) {

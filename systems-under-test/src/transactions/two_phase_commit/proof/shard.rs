@@ -3,7 +3,7 @@
 
 use litemap::LiteMap;
 
-use super::lemmas::{BINDING_VOTES, NON_BLOCKING, SNAPSHOTS};
+use super::lemmas::{BINDING_VOTES, NON_BLOCKING, PRESUMPTION, SNAPSHOTS};
 use super::{Judge, outcome};
 use crate::runtime::proof::{PERSISTENT_STATE, Promise, require};
 use crate::transactions::two_phase_commit::message::{Body, NodeId, Progress, Timestamp, TransactionId, Vote};
@@ -90,8 +90,27 @@ impl Judge<'_, '_> {
         require!(self.step, BINDING_VOTES, self.has_refused(id), "reported {id} as aborted, but keeps it open");
     }
 
+    /// A shard may take an unknown transaction for one without its vote only if it can't have forgotten a commit.
+    pub fn judge_ignorance(&mut self, id: TransactionId) {
+        let shard = &self.server.participant;
+        let may_have_forgotten = self.presumed() == Some(true) || shard.horizons.cover(id);
+        require!(
+            self.step,
+            PRESUMPTION,
+            !may_have_forgotten || !shard.ended.contains_key(&id),
+            "took {id} for aborted, although it may have forgotten its commit"
+        );
+    }
+
     pub fn judge_one_phase(&mut self, id: TransactionId, has_committed: bool, promise: &mut Promise) {
         match self.process.written.ended.get(&id) {
+            Some((recorded, _)) if *recorded != has_committed => require!(
+                self.step,
+                BINDING_VOTES,
+                self.server.participant.horizons.cover(id),
+                "reported {} of {id} against its record",
+                outcome(has_committed)
+            ),
             _ if !has_committed => self.judge_refusal(id),
             Some((_, position)) => promise.relies_on(*position, "a commit"),
             None => require!(
@@ -202,7 +221,7 @@ impl Judge<'_, '_> {
     }
 
     pub fn judge_progress(&mut self, id: TransactionId, progress: Progress, promise: &mut Promise) {
-        promise.relies_on(self.process.written.last, "the state of a transaction");
+        promise.relies_on(self.process.written.last, "its earlier records");
         let has_committed = self.process.written.ended.get(&id).is_some_and(|(commit, _)| *commit);
         let is_true = match progress {
             Progress::Aborted => self.has_refused(id) && !has_committed,

@@ -1,6 +1,6 @@
 //! The result of a node's records, each with its position. A checkpoint must keep what other nodes still rely on.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashMap;
 
@@ -16,8 +16,7 @@ pub struct Written {
     pub prepared: BTreeMap<TransactionId, (Prepared, Position)>,
     /// The outcomes at the shard. True is a commit.
     pub ended: FxHashMap<TransactionId, (bool, Position)>,
-    /// With the shards that have acknowledged the abort of an earlier process, whose record was lost.
-    pub collecting: BTreeMap<TransactionId, (NodeSet, Position)>,
+    pub collecting: BTreeMap<TransactionId, Collecting>,
     /// The decisions of the coordinator, including those that it has forgotten.
     pub decided: FxHashMap<TransactionId, (bool, Position)>,
     /// The shards that may still ask for a decision which is not the presumed one.
@@ -25,6 +24,14 @@ pub struct Written {
     pub accepted: FxHashMap<TransactionId, (Accepted, Position)>,
     pub clock: (Timestamp, Position),
     pub last: Position,
+}
+
+#[derive(Clone, Default)]
+pub struct Collecting {
+    participants: NodeSet,
+    /// The shards that have acknowledged the abort of an earlier process, whose record was lost.
+    acknowledged: NodeSet,
+    pub position: Position,
 }
 
 impl Written {
@@ -49,7 +56,7 @@ impl Written {
                 self.ended.insert(*id, (commit.is_some(), position));
             }
             Record::Alone(id, ..) => _ = self.ended.insert(*id, (true, position)),
-            Record::Collecting(id, _) => _ = self.collecting.insert(*id, (NodeSet::default(), position)),
+            Record::Collecting(id, participants) => self.collect(*id, participants, position),
             Record::Outcome(outcome) => self.decide(outcome, position),
             Record::Forget(id) => _ = self.unacknowledged.remove(id),
             Record::Clock(bound) => self.clock = (*bound, position),
@@ -62,7 +69,7 @@ impl Written {
                 self.ended.extend(committed.map(|(id, _)| (*id, (true, position))));
             }
             Record::Coordinator(coordinator) => {
-                self.collecting.extend(coordinator.collecting.keys().map(|id| (*id, (NodeSet::default(), position))));
+                coordinator.collecting.iter().for_each(|(id, participants)| self.collect(*id, participants, position));
                 coordinator.outcomes.iter().for_each(|outcome| self.decide(outcome, position));
             }
         }
@@ -71,13 +78,22 @@ impl Written {
     pub fn acknowledge(&mut self, id: TransactionId, shard: NodeId) {
         if let Some(waiting) = self.unacknowledged.get_mut(&id) {
             waiting.remove(shard);
-        } else if let Some((acknowledged, _)) = self.collecting.get_mut(&id) {
+        } else if let Some(Collecting { acknowledged, .. }) = self.collecting.get_mut(&id) {
             acknowledged.insert(shard);
         }
     }
 
+    fn collect(&mut self, id: TransactionId, participants: &BTreeSet<NodeId>, position: Position) {
+        let participants = participants.iter().copied().collect();
+        self.collecting.insert(id, Collecting { participants, acknowledged: NodeSet::default(), position });
+    }
+
+    fn requests_to_vote(&self) -> impl Iterator<Item = (&TransactionId, NodeSet)> {
+        self.collecting.iter().map(|(id, collecting)| (id, collecting.participants))
+    }
+
     fn decide(&mut self, Outcome { id, commit, participants }: &Outcome, position: Position) {
-        let (acknowledged, _) = self.collecting.remove(id).unwrap_or_default();
+        let Collecting { acknowledged, .. } = self.collecting.remove(id).unwrap_or_default();
         self.decided.insert(*id, (commit.is_some(), position));
         if !participants.is_empty() {
             self.unacknowledged.insert(*id, NodeSet::from_iter(participants.iter().copied()).without(acknowledged));
@@ -126,8 +142,11 @@ impl Judge<'_, '_> {
                 "prepared transactions",
                 kept.prepared.values().map(|it| &it.0).eq(written.prepared.values().map(|it| &it.0)),
             ),
-            ("open requests to vote", kept.collecting.keys().eq(written.collecting.keys())),
-            ("accepted votes", written.accepted.iter().all(|(id, (it, _))| has_accepted(id, it) || is_settled(id))),
+            ("open requests to vote", kept.requests_to_vote().eq(written.requests_to_vote())),
+            (
+                "promises or accepted votes",
+                written.accepted.iter().all(|(id, (it, _))| has_accepted(id, it) || is_settled(id)),
+            ),
             ("commits", commits.all(|id| kept.ended.contains_key(id) || self.server.participant.horizons.cover(*id))),
             ("timestamps", kept.clock.0 >= written.clock.0),
         ];
