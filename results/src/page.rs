@@ -13,7 +13,6 @@
 //!                 timeline    the columns that the script draws
 //!   trace     ──► roles, log
 //!                 events      the events that led to the failure, in plain words
-//!   messages  ──► knowledge   the information available to a node when it answered
 //!   history   ──► performance, keys
 //!                 states      the value of each key after each operation
 //!   plan      ──► plan
@@ -41,7 +40,6 @@ mod headline;
 #[cfg(feature = "exports")]
 pub mod index;
 mod keys;
-mod knowledge;
 mod lanes;
 pub(crate) mod links;
 mod log;
@@ -67,13 +65,12 @@ use crate::explain::nearest::Nearest;
 use crate::record::trace::{MessageLine, TraceLine};
 use crate::record::{RunRecord, VerdictWord};
 use crate::text::visible;
-use analysis::{Analysis, Witnesses};
+use analysis::Analysis;
 use aside::Aside;
 use drawn::Drawn;
 use evidence::Evidence;
 use headline::Headline;
 use keys::KeyRow;
-use knowledge::Knowledge;
 use log::LogSection;
 use next_steps::NextSteps;
 use performance::PaceRow;
@@ -131,7 +128,6 @@ struct Report {
     drawn_left_out: usize,
     timeline: TimelineSection,
     /// Describes the information that the answering node lacked.
-    knowledge: Option<String>,
     /// Compressed for the script.
     steps: Option<String>,
     turning: Option<Turning>,
@@ -235,7 +231,6 @@ fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, question: Optio
         drawn,
         drawn_left_out,
         timeline: TimelineSection::of(&analysis, &witnesses, question),
-        knowledge: known(&analysis, &witnesses),
         turning: record.turning_point.as_ref().map(|turning| Turning::of(turning, trace, &analysis.transactions)),
         has_latency,
         paces: performance::rows(history, &record.applied_faults, analysis.end),
@@ -244,12 +239,6 @@ fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, question: Optio
         plan: PlanSection::of(record, page.plan),
         log: LogSection::of(trace, first, &analysis.transactions),
     }
-}
-
-fn known(analysis: &Analysis<'_>, witnesses: &Witnesses<'_>) -> Option<String> {
-    let RunPage { record, trace, messages, .. } = analysis.page;
-    let knowledge = Knowledge::of(witnesses.first()?, &record.nodes, trace, messages)?;
-    knowledge.is_out_of_date().then(|| knowledge.sentence())
 }
 
 /// Without a replay, only the sizes of the messages are known.

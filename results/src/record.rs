@@ -19,6 +19,8 @@ pub mod replay;
 pub mod rigour;
 pub mod saturation;
 pub mod spans;
+#[doc(hidden)]
+pub mod step;
 pub mod tally;
 pub mod trace;
 #[doc(hidden)]

@@ -110,7 +110,7 @@ fn details(
     // The message of a panic may have several lines.
     let mut lines: Vec<String> = anomaly.sentence.lines().map(wrapped).collect();
     // A violated invariant comes first, followed by its effect on clients.
-    lines.extend(explanation.harm(record).map(|harm| wrapped(&format!("Seen by clients: {harm}"))));
+    lines.extend(explanation.harm(record).map(|harm| wrapped(&format!("Harm: {harm}"))));
     let seen = seen_by_clients(record).filter(|_| anomaly.operations.is_empty());
     let described: Vec<&AnomalyRecord> = std::iter::once(anomaly).chain(seen).collect();
     if let Some((history, trace)) = events {
@@ -123,7 +123,6 @@ fn details(
         }
         None => lines.extend(during(record, anomaly, events.map(|(history, _)| history))),
     }
-    lines.extend(explanation.trails().iter().map(|trail| label("value", trail)));
     let why = explanation.why(record);
     lines.extend((!why.is_empty()).then(|| label("why", &why.join(". "))));
     let nearest = finding::nearest(record, explanation).into_iter().enumerate();

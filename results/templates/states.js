@@ -1,62 +1,54 @@
-// Draws the state of each node after a step, and marks what has changed since an earlier one.
+// Draws the states after a step as one grid: a column for each node, and a row for each variable.
 
 /**
- * @typedef {[number, string, [string, string][]]} StateChange the step, the node and its new fields; none if the state is lost
- * @typedef {Map<string, string>} State
+ * @typedef {[number, string, string[][]]} StateChange the step, the node, and each new field, key and value; none if the state is lost
+ * @typedef {Map<string, Map<string, Map<string, string>>>} States the values by field, key and node
  */
 
-/**
- * @param {StateChange[]} changes @param {string} node @param {number} step
- * @returns {{ state: State, isLost: boolean }} the last state that the node has shown
- */
-function stateAfter(changes, node, step) {
-  let state = new Map(), isLost = false;
-  for (const [after, owner, fields] of changes) {
-    if (owner !== node || after > step) continue;
-    if (isLost && fields.length) state = new Map();
-    isLost = fields.length === 0;
-    for (const [name, value] of fields) state.set(name, value);
+/** The number of a table's last rows that are shown even if they have not changed. */
+const LAST_ROWS = 6;
+
+/** @param {StateChange[]} changes @param {number} step @returns {States} */
+function statesAfter(changes, step) {
+  const states = new Map(), inner = (map, key) => map.get(key) ?? map.set(key, new Map()).get(key);
+  for (const [after, node, fields] of changes) {
+    if (after > step) continue;
+    if (!fields.length) states.forEach((table) => table.forEach((values) => values.delete(node)));
+    for (const [field, key, value] of fields) inner(inner(states, field), key).set(node, value);
   }
-  return { state, isLost };
+  return states;
 }
 
-/** Splits a list or a map as Rust's `Debug` writes it. @param {string} text @returns {string[] | null} */
-function cellsOf(text) {
-  if (!/^[[{].*[\]}]$/.test(text)) return null;
-  const cells = [""];
-  let depth = 0;
-  for (const [piece] of text.slice(1, -1).matchAll(/"(?:\\.|[^"\\])*"|./gu)) {
-    if ("[{(".includes(piece)) depth += 1;
-    if ("]})".includes(piece)) depth -= 1;
-    if (piece === "," && depth === 0) cells.push(""); else cells[cells.length - 1] += piece;
-  }
-  return cells.map((cell) => cell.trim()).filter(Boolean);
-}
-
-/** @param {string} name @param {string} now @param {string | undefined} before @returns {HTMLElement[]} */
-function drawField(name, now, before) {
-  const list = cellsOf(now), gone = before === undefined ? [] : cellsOf(before) ?? [before];
-  const cells = (list ?? [now]).map((cell) => {
-    const place = gone.indexOf(cell);
-    if (place >= 0) gone.splice(place, 1);
-    return element(place < 0 ? "ins" : "span", "cell", cell);
+/** Neighbours that agree share a cell. @param {string} name @param {string[][]} values each node's earlier and present one */
+function drawVariable(name, values) {
+  const cells = [];
+  values.forEach(([before, now], n) => {
+    if (values[n - 1]?.[0] === before && values[n - 1][1] === now) cells.at(-1).colSpan += 1;
+    else if (before === now) cells.push(element("td", now ? "" : "absent", now));
+    else cells.push(element("td", "", element("del", "", before), " ", element("ins", "", now)));
   });
-
-  // The beginning of a long list is left out, but not removed.
-  const removed = list?.[0] === "…" ? [] : gone.map((cell) => element("del", "cell", cell));
-  if (!cells.length && !removed.length) return [element("span", "field muted", `${name} `, element("span", "cell", "none"))];
-  return [element("span", list ? "field list muted" : "field muted", `${name} `, ...(list ? [...cells, ...removed] : [...removed, ...cells]))];
+  return element("tr", "", Object.assign(element("th", "", name), { scope: "row" }), ...cells);
 }
 
-/**
- * @param {string[]} nodes @param {StateChange[]} changes @param {number} step @param {number} earlier
- * @returns {HTMLElement[]}
- */
-function drawNodes(nodes, changes, step, earlier) {
-  return nodes.filter((node) => changes.some(([, owner]) => owner === node)).map((node) => {
-    const { state, isLost } = stateAfter(changes, node, step), before = stateAfter(changes, node, earlier).state;
-    const fields = isLost ? [] : [...state].flatMap(([name, value]) => drawField(name, value, before.get(name)));
-    fields.sort((one, other) => Number(one.matches(".list")) - Number(other.matches(".list")));
-    return element("div", "node", element("b", "field", node), ...(fields.length ? fields : ["shows no state at this step"]));
+/** @param {StateChange[]} changes @param {number} step @param {number} earlier @returns {HTMLElement[]} */
+function drawStates(changes, step, earlier) {
+  const natural = new Intl.Collator("en", { numeric: true }).compare;
+  const nodes = [...new Set(changes.filter(([after, , fields]) => after <= step && fields.length).map(([, node]) => node))].sort(natural);
+  const both = [statesAfter(changes, earlier), statesAfter(changes, step)];
+
+  const rows = [...both[1]].flatMap(([field, table]) => {
+    const all = [...table.keys()].sort(natural).flatMap((key) => {
+      const values = nodes.map((node) => both.map((states) => states.get(field)?.get(key)?.get(node) ?? ""));
+      return values.flat().some(Boolean) ? [drawVariable(key ? `${field}[${key}]` : field, values)] : [];
+    });
+    const folded = all.slice(0, -LAST_ROWS).filter((row) => !row.querySelector("ins"));
+    if (folded.length < 2) return all;
+
+    const more = element("tr", "", Object.assign(element("td", "", element("button", "", `${folded.length} more of ${field}`)), { colSpan: nodes.length + 1 }));
+    more.addEventListener("click", () => [more, ...folded].forEach((row) => row.toggleAttribute("hidden")));
+    folded.forEach((row) => row.toggleAttribute("hidden"));
+    return [more, ...all];
   });
+  const heads = element("tr", "", ...["state", ...nodes].map((name) => Object.assign(element("th", "", name), { scope: "col" })));
+  return rows.length ? [element("table", "states", heads, ...rows)] : [];
 }

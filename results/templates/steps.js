@@ -172,7 +172,7 @@ class Stepper {
     const link = Object.assign(element("a", "", `step ${n}`), { href: `#step=${n}` });
     const since = steps[earlier] ? `step ${earlier}, at ${secondsOf(steps[earlier])} s` : "the start";
     const note = states.length ? ["State after ", link, `. Marked: changes since ${since}.`] : ["This is ", link, "."];
-    byId("nodes").append(element("p", "note", ...note), ...drawNodes(this.nodes, states, n, earlier));
+    byId("nodes").append(element("p", "note", ...note), ...drawStates(states, n, earlier));
     this.listAroundStep();
   }
 }

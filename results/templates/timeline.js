@@ -320,6 +320,7 @@ async function startTimeline() {
   if (wrong && stepper.data.states.length) stepper.showRow(wrong);
   choose(0);
   if (run.opens) toWitness(); else show(whole.from, whole.to);
+  if (wrong) scrollPaneTo(wrong);
   follow();
 }
 

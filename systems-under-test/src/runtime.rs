@@ -9,6 +9,7 @@
 //! Both pass each step to the [`proof`] of the protocol.
 
 mod context;
+pub(crate) mod decide;
 pub(crate) mod driver;
 pub mod epoch;
 pub mod journal;
@@ -17,6 +18,7 @@ pub mod packet;
 pub mod process;
 pub(crate) mod proof;
 mod protocol;
+mod recorder;
 pub(crate) mod stepped;
 pub(crate) mod storage;
 pub(crate) mod transport;

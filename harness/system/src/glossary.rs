@@ -84,6 +84,12 @@ impl Meaning {
         Meaning { invariant, title, risk, rule: None }
     }
 
+    /// Like [`Meaning::new`], but a report has only the name of the invariant. No title fits all violations of one
+    /// that has several conditions.
+    pub const fn untitled(invariant: &'static str, risk: &'static str) -> Meaning {
+        Meaning::new(invariant, "", risk)
+    }
+
     /// Adds the requirement.
     #[must_use]
     pub const fn with_rule(self, rule: &'static str) -> Meaning {

@@ -31,6 +31,8 @@ pub mod paths;
 mod properties;
 mod rng;
 #[doc(hidden)]
+pub mod steps;
+#[doc(hidden)]
 pub mod tuning;
 
 use std::future::Future;

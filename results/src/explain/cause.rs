@@ -7,7 +7,6 @@
 
 mod cycles;
 mod roles;
-mod similar;
 pub(crate) mod tested;
 
 use serde::{Deserialize, Serialize};
@@ -16,15 +15,12 @@ use shakedown_checkers::{History, Operation, Outcome};
 
 use crate::explain::cycle;
 use crate::explain::explanation::{Explanation, Timings};
-use crate::explain::transactions::{Transaction, transaction_of, transactions};
 use crate::explain::verdict::failing;
 use crate::record::names::{both_names, common_name_in};
 use crate::record::trace::TraceLine;
 use crate::record::{AnomalyRecord, RunRecord};
 use crate::text::{anomaly_words, seconds, shortened, visible};
 
-/// The number of events kept for a violation of an invariant.
-const EVENTS: usize = 7;
 /// The maximum length of the symptom, in characters.
 const SYMPTOM: usize = 300;
 
@@ -47,31 +43,29 @@ pub struct Cause {
     pub trigger: Option<TraceLine>,
     /// The events that prove the violations of invariants up to the failure, in order.
     pub evidence: Vec<TraceLine>,
-    /// The trigger, and the earlier events that are most similar to it.
+    /// The evidence, or else the trigger.
     pub events: Vec<TraceLine>,
     /// Sentences that the trace proves.
     pub facts: Vec<String>,
+    /// True if only invariants of the nodes were violated.
+    pub is_internal: bool,
 }
 
 impl Cause {
     /// Returns `None` for a run that didn't fail, and for a history file, which says nothing about nodes.
     pub fn of(record: &RunRecord, history: &History, trace: &[TraceLine], trigger: Option<TraceLine>) -> Option<Cause> {
         let anomaly = failing(record).filter(|_| !record.nodes.is_empty())?;
-        let similar = trigger.iter().flat_map(|trigger| similar::leading_to(trace, trigger, EVENTS));
         let wrong = wrong_operation(anomaly, history);
         let is_transaction = wrong.is_some_and(|wrong| wrong.function() == "txn");
         let cycle_sentence = cycles::sentence(anomaly).filter(|_| is_transaction);
         let replaced = wrong.and_then(|wrong| roles::replaced(record, trace, wrong));
         let mut symptom = cycle_sentence.unwrap_or_else(|| shortened(&anomaly.sentence, SYMPTOM));
-        if let Some(transaction) =
-            trigger.as_ref().and_then(|trigger| transaction_of(trigger, &transactions(trace)).map(Transaction::name))
-        {
+        if let Some(transaction) = trigger.as_ref().and_then(|trigger| trigger.number("transaction")) {
             symptom = format!("in transaction {transaction}, {symptom}");
         }
         Some(Cause {
             title: title(anomaly, history),
             symptom,
-            events: similar.cloned().collect(),
             trigger,
             facts: replaced.into_iter().chain(earlier_violation(record, anomaly)).collect(),
             ..Cause::default()
@@ -100,18 +94,21 @@ impl Explanation {
             .map(|Timings { failed, tried }| format!("fails in this way under {failed} of {tried} other timings"))
     }
 
-    /// A sentence for each value that the diagram follows.
-    pub(crate) fn trails(&self) -> Vec<String> {
-        self.diagram.iter().flat_map(|diagram| &diagram.trails).map(|trail| shortened(trail, SYMPTOM)).collect()
-    }
-
     /// The value of [`RunRecord::cause`].
     pub fn sentence(&self, record: &RunRecord) -> String {
         [vec![self.cause.headline()], self.why(record)].concat().join(". ")
     }
 
-    /// The harm that clients saw, if the failure itself was found inside the system.
+    /// What clients saw, if the failure itself was found inside the system.
     pub fn harm(&self, record: &RunRecord) -> Option<String> {
+        let none = match record.anomalies.iter().any(|anomaly| !anomaly.operations.is_empty()) {
+            true => "clients saw only anomalies of kinds that this mode allows",
+            false => "none: clients saw no wrong result in this run",
+        };
+        self.seen_harm(record).or_else(|| self.cause.is_internal.then(|| none.to_owned()))
+    }
+
+    pub(crate) fn seen_harm(&self, record: &RunRecord) -> Option<String> {
         failing(record).filter(|anomaly| anomaly.operations.is_empty())?;
         let before = || Some(format!("in the original run, {}", self.original.as_ref()?.harm.as_ref()?));
         harm_in(record).or_else(before).map(|harm| visible(&harm))

@@ -1,8 +1,9 @@
 //! The message diagram of a failure: the messages, syncs, events and faults that led to it, one to a row.
 //!
 //! ```text
-//!   scene ──► items ──► topic ──► causes ──► fold ──► rows ──► Diagram ──► drawing    HTML
-//!     └► values ┘ └───► steps ───────────────────────────────────┘     ──► lines      the terminal
+//!   scene ──► items ─┬─► frame              recorded steps ─┬─► fold ──► rows ──► Diagram ──► drawing   HTML
+//!                    ├─► topic ──► causes   other systems ──┘                       ▲     ──► lines     terminal
+//!                    └─► steps ─────────────────────────────────────────────────────┘
 //! ```
 //!
 //! A [`Diagram`] keeps its rows with their ranks, so each output shows as many of the most relevant ones as fit. It is
@@ -10,8 +11,10 @@
 
 mod causes;
 mod drawing;
+mod effects;
 mod exchanges;
 mod fold;
+mod frame;
 mod items;
 mod lines;
 mod listing;
@@ -23,7 +26,6 @@ mod statements;
 pub(crate) mod steps;
 mod timelines;
 mod topic;
-mod trails;
 mod values;
 mod view;
 mod whole;
@@ -33,7 +35,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use shakedown_checkers::History;
 
-use crate::explain::cause::Cause;
+use crate::explain::explanation::Explanation;
 use crate::record::RunRecord;
 use crate::record::trace::TraceLine;
 use crate::record::traffic::Traffic;
@@ -45,7 +47,7 @@ pub use steps::PlaceOfStep;
 use values::Values;
 use view::View;
 
-/// The number of rows on the first screen of a page.
+/// The number of rows that a page shows at first.
 const SHORT: usize = 20;
 /// The number of rows that are kept.
 const LONG: usize = 150;
@@ -66,9 +68,6 @@ pub struct Diagram {
     /// The number of cells for which `statements` has no room.
     #[serde(skip_serializing_if = "Option::is_none")]
     statements_left_out: Option<usize>,
-    /// Sentences on where the followed values went.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) trails: Vec<String>,
     /// True if rows with equal times are in their true order.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     is_ordered: bool,
@@ -147,12 +146,17 @@ struct Row {
     /// True for the wrong result, or for the row of the failure if no operation is to blame.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     is_wrong: bool,
-    /// True if the repetitions have other texts than the first item.
+    /// True for a step of a node's second process.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    is_mixed: bool,
-    /// True for a message without which the run passes. Only earlier releases tested that.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    is_needed: bool,
+    is_twin: bool,
+    /// What a step changed, and what it sent and wrote.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    changes: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    outputs: Vec<String>,
+    /// The messages of a step that were lost.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    lost: Vec<Arrow>,
     /// The followed values that the row's content has.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     values: Vec<String>,
@@ -162,7 +166,7 @@ struct Row {
     /// The whole message, or all fields of an event.
     #[serde(skip_serializing_if = "String::is_empty")]
     whole: String,
-    /// The place in the code: `main.rs:12`.
+    /// The places in the code, one to a line: `main.rs:12`.
     #[serde(skip_serializing_if = "String::is_empty")]
     source: String,
     /// The times of a message, from sending to arrival.
@@ -185,6 +189,7 @@ struct Row {
 enum Kind {
     Fault,
     Sync,
+    Step,
     File,
     #[default]
     Event,
@@ -224,18 +229,24 @@ impl Diagram {
         history: &History,
         trace: &[TraceLine],
         traffic: &Traffic,
-        cause: &Cause,
+        explanation: &Explanation,
     ) -> Option<Diagram> {
-        let scene = Scene::of(record, history, trace, traffic, cause)?;
+        let scene = Scene::of(record, history, trace, traffic, explanation)?;
         let values = Values::of(&scene);
         let items = items::collect(&scene, &values);
         let (steps, positions) = steps::of(&scene, &items);
 
         let mut items = items::until_failure(&scene, items, &positions);
-        topic::mark(&scene, &mut items);
-        let mut story = causes::walk(&scene, &items);
+        let mut story = if traffic.steps.is_empty() {
+            topic::mark(&scene, &mut items);
+            causes::walk(&scene, &items)
+        } else {
+            exchanges::keep_last_replies(&scene, &mut items);
+            frame::story(&scene, &items)
+        };
+        story.retain(|item| !items[*item].is_client_overhead());
         let essential = Diagram::is_whole(record, history).then(|| whole::put_first(&scene, &items, &mut story));
-        let totals = rows::totals(&items);
+        let totals = rows::totals(&scene, &items);
 
         let folded = fold::fold(items, &story);
         let is_essential = |item: &items::Item<'_>| item.rank < essential;
@@ -263,6 +274,16 @@ impl Diagram {
         steps::place(&self.steps, number)
     }
 
+    /// The operations of the proof with the nodes whose messages completed them, if steps were recorded.
+    pub(crate) fn senders_of_results(&self) -> impl Iterator<Item = (u64, &str)> {
+        let results = self.rows.iter().filter(|row| row.kind == Kind::Completion && self.has_steps());
+        results.filter_map(|row| Some((row.operation?, &*row.arrows.first()?.from)))
+    }
+
+    fn has_steps(&self) -> bool {
+        self.totals.contains_key(&Kind::Step)
+    }
+
     /// The steps for the script of a page.
     pub(crate) fn steps(&self) -> Option<&str> {
         let is_base64 = self.steps.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte));
@@ -276,7 +297,7 @@ impl Diagram {
         drawing::html(&View::of(self, short), long.as_ref())
     }
 
-    /// Returns the diagram in at most twelve lines, or more for programs. They have at most 78 columns, so they can be
+    /// Returns the diagram in at most twelve rows, or more for programs. Lines have at most 78 columns, so they can be
     /// indented by two.
     pub fn lines(&self) -> Vec<String> {
         lines::lines(self)

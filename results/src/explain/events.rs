@@ -4,46 +4,12 @@
 
 use serde_json::Value as Json;
 
-use crate::explain::transactions::{Transaction, transactions};
 use crate::record::trace::TraceLine;
 use crate::record::traffic::{
-    ACCEPT_FAILED, ADDRESS_CHANGED, CLIENT_VANISHED, LISTING_SHUFFLED, SHORT_WRITE, TASK_YIELDED, TEST_ENDED,
-    TEST_STARTED, THREAD_PREEMPTED, WRITE_CUT, WRITE_SPLIT,
+    ACCEPT_FAILED, ADDRESS_CHANGED, CLIENT_VANISHED, LEMMA_BROKEN, LISTING_SHUFFLED, SHORT_WRITE, TASK_YIELDED,
+    TEST_ENDED, TEST_STARTED, THREAD_PREEMPTED, WRITE_CUT, WRITE_SPLIT,
 };
 use crate::text;
-
-/// An event of a node.
-pub struct Happening {
-    /// In seconds.
-    pub time: String,
-    pub node: String,
-    /// The event in plain words, without the node.
-    pub words: String,
-    /// The name of the event, for finding the code that emits it.
-    pub event: String,
-}
-
-impl Happening {
-    pub fn of(line: &TraceLine, transactions: &[Transaction<'_>]) -> Happening {
-        Happening {
-            time: text::seconds(line.time),
-            node: text::clipped(&line.node, 40),
-            words: text::shortened(&words(line, transactions), 200),
-            event: text::clipped(&line.event, 60),
-        }
-    }
-}
-
-/// Describes events that are similar to an anomaly, in order of time. Of those that a node repeats, only the last one is
-/// kept.
-pub fn distinct(lines: &[&TraceLine], transactions: &[Transaction<'_>]) -> Vec<Happening> {
-    let mut all: Vec<Happening> = Vec::new();
-    for happening in lines.iter().map(|line| Happening::of(line, transactions)) {
-        all.retain(|known| (&known.node, &known.words) != (&happening.node, &happening.words));
-        all.push(happening);
-    }
-    all
-}
 
 /// The descriptions of the events that `docs/reference/campaigns.md` lists, in the syntax of a system's glossary.
 const DESCRIPTIONS: &[(&str, &str)] = &[
@@ -77,16 +43,13 @@ const DESCRIPTIONS: &[(&str, &str)] = &[
     ("ended", "ended {transaction}: {outcome}"),
     ("in-doubt", "did not know how {transaction} had ended"),
     ("recovered-prepared", "found {transaction} on its disk, and that it had promised to commit it"),
-    ("defect-bit", "behaved differently because of the planted bug"),
+    (LEMMA_BROKEN, "broke {lemma}: {fact}"),
 ];
 
 /// Describes an event as what its node did.
-pub fn words(line: &TraceLine, transactions: &[Transaction<'_>]) -> String {
-    described(line, DESCRIPTIONS, transactions).filter(|words| !words.is_empty()).unwrap_or_else(|| {
+pub fn event_words(line: &TraceLine) -> String {
+    described(line, DESCRIPTIONS).filter(|words| !words.is_empty()).unwrap_or_else(|| {
         let mut fields = line.fields.clone();
-        if let Some(transaction) = transactions.iter().find(|known| Some(known.id) == line.number("transaction")) {
-            fields.insert("transaction".to_owned(), transaction.name().into());
-        }
         match fields.shift_remove(MESSAGE) {
             Some(Json::String(message)) => format!("{message} {}", text::fields(&fields)),
             _ => format!("{} {}", line.event.replace('-', " "), text::fields(&fields)),
@@ -101,12 +64,10 @@ const MESSAGE: &str = "message";
 /// The field in which [`describe_events`] puts the words of a system's glossary.
 const WORDS: &str = "shakedown:words";
 
-/// Gives events the words of a system's glossary, which [`event_words`] then returns. `trace` is the whole
-/// trace, which numbers the transactions.
-pub fn describe_events(events: &mut [TraceLine], trace: &[TraceLine], glossary: &[(&str, &str)]) {
-    let transactions = transactions(trace);
+/// Gives events the words of a system's glossary, which [`event_words`] then returns.
+pub fn describe_events(events: &mut [TraceLine], glossary: &[(&str, &str)]) {
     for line in events {
-        let words = described(line, glossary, &transactions);
+        let words = described(line, glossary);
         line.fields.extend(words.map(|words| (WORDS.to_owned(), words.into())));
     }
 }
@@ -116,24 +77,17 @@ pub(crate) fn is_bookkeeping(line: &TraceLine) -> bool {
     line.text(WORDS) == Some("")
 }
 
-fn described(line: &TraceLine, descriptions: &[(&str, &str)], transactions: &[Transaction<'_>]) -> Option<String> {
-    let field = |name: &str| field_words(line, name, transactions);
+fn described(line: &TraceLine, descriptions: &[(&str, &str)]) -> Option<String> {
+    let field = |name: &str| field_words(line, name);
     let mut descriptions = descriptions.iter().filter(|(name, _)| *name == line.event);
     let fitting = |template: &str| filled(template, &field).filter(|words| !words.is_empty() || template.is_empty());
     line.text(WORDS).map(str::to_owned).or_else(|| descriptions.find_map(|(_, template)| fitting(template)))
 }
 
-/// Like `words`, but names transactions by their identifiers. Short names such as `T1` can differ between two runs.
-pub fn event_words(line: &TraceLine) -> String {
-    words(line, &[])
-}
-
-/// Returns a field as text. Transactions have short names: `transaction T1`.
-fn field_words(line: &TraceLine, name: &str, transactions: &[Transaction<'_>]) -> Option<String> {
+/// Returns a field as text.
+fn field_words(line: &TraceLine, name: &str) -> Option<String> {
     if matches!(name, "transaction" | "prepared") {
-        let id = line.number(name)?;
-        let known = transactions.iter().find(|transaction| transaction.id == id);
-        return Some(format!("transaction {}", known.map_or_else(|| id.to_string(), Transaction::name)));
+        return Some(format!("transaction {}", line.number(name)?));
     }
     let value = line.fields.get(name)?;
     Some(value.as_str().map_or_else(|| value.to_string(), str::to_owned))
@@ -170,7 +124,7 @@ mod tests {
     fn events_are_told_in_words() {
         let words = |event: &str, fields: serde_json::Value| {
             let fields = fields.as_object().cloned().unwrap_or_default();
-            words(&TraceLine { time: 0, node: "n1".to_owned(), event: event.to_owned(), fields }, &[])
+            event_words(&TraceLine { time: 0, node: "n1".to_owned(), event: event.to_owned(), fields })
         };
         assert_eq!(words("role", json!({"role": "leader", "term": 3})), "became leader of term 3");
         assert_eq!(words("role", json!({"role": "standby"})), "became standby");
@@ -187,7 +141,7 @@ mod tests {
             TraceLine { time: 0, node: "n1".to_owned(), event: "sold".to_owned(), fields }
         };
         let mut trace = [json!({"count": 2, "to": "ann"}), json!({"count": 1}), json!({"to": "bob"})].map(line);
-        describe_events(&mut trace, &[], &[("sold", "sold {count|seat}[ to {to}]")]);
-        assert_eq!(trace.map(|line| words(&line, &[])), ["sold 2 seats to ann", "sold 1 seat", "sold to=bob"]);
+        describe_events(&mut trace, &[("sold", "sold {count|seat}[ to {to}]")]);
+        assert_eq!(trace.map(|line| event_words(&line)), ["sold 2 seats to ann", "sold 1 seat", "sold to=bob"]);
     }
 }

@@ -2,6 +2,8 @@
 //!
 //! Runs are deterministic, so a cause can be tested: the engine changes one part of the failing plan, and runs it again.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use shakedown_checkers::History;
 
@@ -36,6 +38,9 @@ pub struct Explanation {
     /// Measurements of a real run, each with its name.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub figures: Vec<(String, String)>,
+    /// The names of the transactions whose operations are known, by their identifiers.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub transactions: BTreeMap<u64, String>,
 }
 
 /// Counts runs with other latencies.
@@ -66,8 +71,8 @@ impl Explanation {
     }
 
     /// Gives each transaction the short name that the diagram has for it.
-    pub fn name_transactions(&mut self, trace: &[TraceLine]) {
-        let names = ShortNames::of(&transactions(trace));
+    pub fn with_names(mut self, trace: &[TraceLine]) -> Explanation {
+        let names = ShortNames::of(&transactions(trace, Some(&self)));
         let differences = self.nearest.iter_mut().flat_map(|nearest| &mut nearest.differences);
         let actions = differences.flat_map(|difference| difference.failing.iter_mut().chain(&mut difference.passing));
 
@@ -76,6 +81,7 @@ impl Explanation {
         {
             *text = names.apply(text);
         }
+        self
     }
 
     /// True if clients saw harm in the original run, but not in this reduced one.

@@ -7,7 +7,8 @@
 //!   ended outcome=…    a participant commits or aborts
 //! ```
 
-use crate::text::listed;
+use crate::explain::explanation::Explanation;
+use crate::text::{listed, visible};
 use std::collections::HashMap;
 
 use crate::record::trace::TraceLine;
@@ -16,8 +17,8 @@ use crate::record::trace::TraceLine;
 pub(crate) struct Transaction<'a> {
     /// The identifier in the trace.
     pub id: u64,
-    /// The position among all transactions of the run, from 1. It's shown as `T1`, because identifiers are long.
-    pub number: usize,
+    /// Identifiers are long, so a transaction has the number of its operation, or else its position: `#5`, `T1`.
+    pub name: String,
     /// The node that collected the votes or decided.
     pub coordinator: Option<&'a str>,
     /// In order of time.
@@ -57,10 +58,12 @@ pub(crate) enum StepKind {
     Ended(bool),
 }
 
-/// Returns all transactions, in the order of their first events.
-pub(crate) fn transactions(trace: &[TraceLine]) -> Vec<Transaction<'_>> {
-    let mut places: HashMap<u64, usize> = HashMap::new();
-    let mut found: Vec<Transaction<'_>> = Vec::new();
+/// Returns all transactions.
+pub(crate) fn transactions<'a>(trace: &'a [TraceLine], explanation: Option<&Explanation>) -> Vec<Transaction<'a>> {
+    let new = |id, name| Transaction { id, name, coordinator: None, steps: Vec::new() };
+    let named = explanation.iter().flat_map(|explanation| &explanation.transactions);
+    let mut found = Vec::from_iter(named.map(|(id, name)| new(*id, visible(name))));
+    let mut places: HashMap<u64, usize> = found.iter().map(|transaction| transaction.id).zip(0..).collect();
     for line in trace {
         let Some(id) = line.number("transaction") else { continue };
         let commits = || line.text("outcome") == Some("commit");
@@ -75,7 +78,7 @@ pub(crate) fn transactions(trace: &[TraceLine]) -> Vec<Transaction<'_>> {
             _ => continue,
         };
         let place = *places.entry(id).or_insert_with(|| {
-            found.push(Transaction { id, number: found.len() + 1, coordinator: None, steps: Vec::new() });
+            found.push(new(id, format!("T{}", found.len() + 1)));
             found.len() - 1
         });
         let transaction = &mut found[place];
@@ -90,7 +93,7 @@ pub(crate) fn transactions(trace: &[TraceLine]) -> Vec<Transaction<'_>> {
 /// Returns the transaction that an event is about.
 pub(crate) fn transaction_of<'t, 'a>(line: &TraceLine, all: &'t [Transaction<'a>]) -> Option<&'t Transaction<'a>> {
     let id = line.number("transaction")?;
-    all.iter().find(|transaction| transaction.id == id)
+    all.iter().find(|transaction| transaction.id == id && !transaction.steps.is_empty())
 }
 
 /// Gives transactions their short names in the texts of a system.
@@ -98,7 +101,7 @@ pub(crate) struct ShortNames(HashMap<u64, String>);
 
 impl ShortNames {
     pub fn of(all: &[Transaction<'_>]) -> ShortNames {
-        ShortNames(all.iter().map(|transaction| (transaction.id, transaction.name())).collect())
+        ShortNames(all.iter().map(|transaction| (transaction.id, transaction.name.clone())).collect())
     }
 
     /// Replaces each identifier that follows the word `transaction`, or is too long to be any other number.
@@ -161,7 +164,7 @@ impl Blocked<'_, '_> {
         let Blocked { transaction, coordinator, waiting, lasted } = self;
         format!(
             "{} was blocked for {} ms: its coordinator {coordinator} stopped before it had decided, and {} kept {} locks.",
-            transaction.name(),
+            transaction.name,
             lasted / 1_000_000,
             listed(waiting),
             if waiting.len() == 1 { "its" } else { "their" },
@@ -170,11 +173,6 @@ impl Blocked<'_, '_> {
 }
 
 impl<'a> Transaction<'a> {
-    /// The short name: `T1`.
-    pub fn name(&self) -> String {
-        format!("T{}", self.number)
-    }
-
     /// Returns the times between which its chart shows what happened: from its first step to the anomaly, or to its last
     /// step if the time of the anomaly is unknown. Some time follows, so that there is room for the outcomes.
     pub fn span(&self, at: Option<u64>) -> (u64, u64) {
@@ -196,7 +194,7 @@ impl<'a> Transaction<'a> {
 
     /// Returns the states of each participant, and those of the coordinator before them.
     pub fn lanes(&self, trace: &[TraceLine]) -> Vec<(String, Vec<Stretch>)> {
-        let name = self.name();
+        let name = &self.name;
         let mut lanes: Vec<(String, Vec<Stretch>)> = Vec::new();
         let mut enter = |lane: String, from: u64, words: String, class: &'static str| {
             let place = lanes.iter().position(|(label, _)| *label == lane).unwrap_or(lanes.len());

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use super::picture::{self, Scene};
 use super::{NO_RECOVERY, RunPage};
+use crate::explain::diagram::Diagram;
 use crate::explain::explanation::Explanation;
 use crate::explain::roles::{self, Answer, Band};
 use crate::explain::transactions::{Blocked, Transaction, longest_blocked, transaction_of, transactions};
@@ -54,13 +55,21 @@ impl<'a> Analysis<'a> {
     pub fn of(page: RunPage<'a>, explanation: Option<&'a Explanation>) -> Analysis<'a> {
         let RunPage { record, history, trace, .. } = page;
         let end = end(&page);
+        let mut answers: HashMap<_, _> = roles::recorded_answers(history).chain(roles::answers(trace)).collect();
+        // A client reports the name in a reply, which a faulty node can forge.
+        for (operation, node) in explanation.iter().flat_map(|all| &all.diagram).flat_map(Diagram::senders_of_results) {
+            if answers.get(&operation).is_none_or(|answer| answer.node != node) {
+                answers.insert(operation, Answer { node, role: None, epoch: None });
+            }
+        }
+
         Analysis {
             page,
             failing: verdict::failing(record),
             explanation,
-            answers: roles::recorded_answers(history).chain(roles::answers(trace)).collect(),
+            answers,
             bands: roles::bands(record, trace, end),
-            transactions: transactions(trace),
+            transactions: transactions(trace, explanation),
             end,
         }
     }
@@ -127,7 +136,6 @@ impl<'a> Analysis<'a> {
             transactions: &self.transactions,
             transaction: named.or_else(|| self.blocked().map(|blocked| blocked.transaction)),
             events: &[],
-            cited: &[],
             end: self.end,
             first: true,
         }

@@ -26,8 +26,6 @@ pub struct Headline {
     pub cause: Option<String>,
     /// The sentences after `Why:`.
     pub why: Vec<String>,
-    /// Where the values of the wrong operation went.
-    pub trails: Vec<String>,
     /// The harm that clients saw, if the failure itself was found inside the system, with its operations in this run.
     pub harm: Option<(String, Vec<u64>)>,
     /// The possible harm, if clients saw none.
@@ -53,6 +51,7 @@ impl Headline {
         let is_shortened =
             cause.zip(failing).is_some_and(|(cause, failing)| !cause.symptom.ends_with(&failing.sentence));
         let harm = explanation.and_then(|explanation| explanation.harm(record));
+        let is_harmful = explanation.is_some_and(|explanation| explanation.seen_harm(record).is_some());
         let seen = seen_by_clients(record).iter().flat_map(|seen| &seen.operations).copied().take(LINKS).collect();
         let rule = cause.and_then(|cause| cause.rule.as_deref()).map(|rule| visible(&capitalised(rule)));
         Headline {
@@ -65,8 +64,7 @@ impl Headline {
                 .map(|bug| (visible(&bug.wrong), visible(&bug.source))),
             cause: cause.map(|cause| cause.headline()),
             why: explanation.map(|explanation| explanation.why(record)).unwrap_or_default(),
-            trails: explanation.map(|explanation| explanation.trails()).unwrap_or_default(),
-            risk: cause.and_then(|cause| cause.risk.as_deref()).filter(|_| harm.is_none()).map(visible),
+            risk: cause.and_then(|cause| cause.risk.as_deref()).filter(|_| !is_harmful).map(visible),
             harm: harm.map(|harm| (harm, seen)),
             exact: is_shortened.then(|| sentence.clone()),
             sentence: if cause.is_some() { String::new() } else { sentence },

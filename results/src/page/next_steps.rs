@@ -5,6 +5,7 @@ use crate::explain::witness::Witness;
 use crate::record::RunRecord;
 use crate::record::replay::ReplayCommand;
 use crate::record::trace::TraceLine;
+use crate::record::traffic::LEMMA_BROKEN;
 use crate::text::{clipped, seconds, visible};
 
 pub struct NextSteps {
@@ -31,7 +32,7 @@ impl NextSteps {
         let (from, to) = witness.mistake();
         let from = analysis.needed_faults().into_iter().fold(from, u64::min);
         // Every system reports these events, and from many places.
-        let is_specific = |event: &&TraceLine| !["role", "started", "stopped"].contains(&&*event.event);
+        let is_specific = |event: &&TraceLine| !["role", "started", "stopped", LEMMA_BROKEN].contains(&&*event.event);
 
         let replay = ReplayCommand::of(record);
         Some(NextSteps {

@@ -57,10 +57,8 @@ pub struct Scene<'a> {
     pub transactions: &'a [Transaction<'a>],
     /// The transaction that explains the failure.
     pub transaction: Option<&'a Transaction<'a>>,
-    /// The events that led to an anomaly without operations.
-    pub events: &'a [&'a TraceLine],
-    /// The events that prove the cause.
-    pub cited: &'a [&'a TraceLine],
+    /// The events that prove an anomaly without operations.
+    pub events: &'a [TraceLine],
     /// The end of the run.
     pub end: u64,
     /// True for the first chart on a page, which defines the fill patterns for all.
@@ -83,7 +81,7 @@ fn witness_chart(scene: &Scene<'_>, witness: &Witness, zones: &[ZoneRecord], edg
         _ if !witness.proofs.is_empty() => (witness.from, witness.to),
         (Some(transaction), ..) => transaction.span(witness.at),
         (None, Some(first), Some(at)) => {
-            let begins = first.time.max(witness.from);
+            let begins = first.time.min(at.saturating_sub(20_000_000));
             (begins, at + (at - begins) / 5)
         }
         _ => (witness.from, witness.to),

@@ -8,14 +8,10 @@ use super::analysis::{Analysis, Witnesses};
 use super::circumstances::Circumstances;
 use super::drawn::drawing;
 use super::picture::{self, Scene};
-use crate::explain::events::{self, Happening};
 use crate::explain::witness::{FaultRow, Proof, Witness};
-use crate::record::trace::TraceLine;
 use crate::record::{AnomalyRecord, RunRecord};
 use crate::text::{seconds, shortened, visible};
 
-/// The number of trace lines shown for an anomaly without operations.
-const LAST_WORDS: usize = 7;
 const CURVES: &str = "Blue: answers, attempts and medians. Dashed: the 99th percentile. Dotted: requests per second. The last \
                       curve is the latency of answered requests.";
 const UNTIMED: &str =
@@ -37,8 +33,6 @@ pub struct AnomalyProof {
     pub during_none: &'static str,
     /// The time of an anomaly without operations.
     pub moment: Option<String>,
-    /// The events that led to the anomaly, in plain words.
-    pub happened: Vec<Happening>,
     pub orders: Vec<OrderRow>,
     pub why: Vec<String>,
 }
@@ -94,9 +88,7 @@ fn is_overload(record: &RunRecord, anomaly: &AnomalyRecord, witness: &Witness) -
 fn prove(analysis: &Analysis<'_>, anomaly: &AnomalyRecord, witness: &Witness) -> AnomalyProof {
     let record = analysis.page.record;
     let moment = witness.at.filter(|_| witness.proofs.is_empty());
-    let leading = leading(analysis, moment);
-    let happened = events::distinct(&leading, &analysis.transactions);
-    let (picture, edges) = picture_of(analysis, anomaly, witness, &leading);
+    let (picture, edges) = picture_of(analysis, anomaly, witness);
     let circumstances = Circumstances::of(record, witness);
     let row = |fault| if record.nodes.is_empty() { FaultRow::recorded(fault) } else { FaultRow::from(fault) };
     let during = || circumstances.faults.iter().copied().map(row).collect();
@@ -109,7 +101,6 @@ fn prove(analysis: &Analysis<'_>, anomaly: &AnomalyRecord, witness: &Witness) ->
         during_none: circumstances.none,
         is_numbered: witness.is_numbered,
         moment: moment.map(seconds),
-        happened,
         orders: orders(anomaly, witness),
         why: why(anomaly),
         proofs_left_out: witness.proofs.len().saturating_sub(picture::OPERATIONS),
@@ -117,38 +108,20 @@ fn prove(analysis: &Analysis<'_>, anomaly: &AnomalyRecord, witness: &Witness) ->
     }
 }
 
-/// Returns the picture of a failure, and its edges in words. `leading` are the events that led to it.
-fn picture_of(
-    analysis: &Analysis<'_>,
-    anomaly: &AnomalyRecord,
-    witness: &Witness,
-    leading: &[&TraceLine],
-) -> (String, String) {
+/// Returns the picture of a failure, and its edges in words.
+fn picture_of(analysis: &Analysis<'_>, anomaly: &AnomalyRecord, witness: &Witness) -> (String, String) {
     let history = analysis.page.history;
-    // The lanes of the chart already show roles.
-    let marked: Vec<&TraceLine> = analysis.trigger().into_iter().filter(|event| event.event != "role").collect();
-    // An anomaly with operations has a picture of their times.
-    let events = if witness.proofs.is_empty() { leading } else { &[] };
-    let scene = &Scene { events, cited: &marked, ..analysis.scene() };
+    let events = match analysis.explanation {
+        Some(explanation) if witness.proofs.is_empty() => &explanation.cause.events[..],
+        _ => &[],
+    };
+    let scene = &Scene { events, ..analysis.scene() };
     if is_overload(analysis.page.record, anomaly, witness) {
         (picture::of_load(scene, history), String::new())
     } else if anomaly.name == NO_RECOVERY {
         (picture::of_run(scene, history), String::new())
     } else {
         drawing(scene, anomaly, witness, 1)
-    }
-}
-
-/// Returns the events before an anomaly without operations: those similar to its trigger, or else the last ones.
-fn leading<'a>(analysis: &Analysis<'a>, moment: Option<u64>) -> Vec<&'a TraceLine> {
-    let trace = analysis.page.trace;
-    match (analysis.explanation.map(|explanation| &explanation.cause.events), moment) {
-        (Some(events), _) if !events.is_empty() => events.iter().collect(),
-        (_, Some(at)) => {
-            let end = trace.partition_point(|line| line.time <= at);
-            trace[end.saturating_sub(LAST_WORDS)..end].iter().collect()
-        }
-        _ => Vec::new(),
     }
 }
 

@@ -2,12 +2,16 @@
 //!
 //! Recording them is slow, so a failing plan is run once more for it.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
+use crate::record::step::Step;
 use crate::record::trace::TraceLine;
 
 /// The event with which a planted defect marks its wrong branch. No real service has it, so explanations ignore it.
 pub const DEFECT_MARK: &str = "defect-bit";
+/// The event of a step that breaks a lemma of its protocol. Its fields are `lemma` and `fact`.
+pub const LEMMA_BROKEN: &str = "lemma-broken";
 /// The event of a real server whose answer to a transaction or a command is about to leave.
 pub const COMMITTED: &str = "server-committed";
 /// The event of a real server in which a statement waits. Its fields are `connection`, `lock` and `behind`.
@@ -74,6 +78,10 @@ pub struct Traffic {
     pub states: Vec<StateChange>,
     /// The tasks of a failed service.
     pub waits: Vec<TaskWait>,
+    /// In their true order. Only built-in systems record them.
+    pub steps: Vec<Step>,
+    /// The names of the transactions in these steps.
+    pub transactions: BTreeMap<u64, String>,
 }
 
 /// A place in the true order of a run.
@@ -124,8 +132,8 @@ pub struct StateChange {
     pub at: u64,
     /// See [`Instant::order`].
     pub order: u64,
-    /// Names with their values. Empty if the state is no longer known, as after a crash.
-    pub fields: Vec<(String, String)>,
+    /// Each field, its key if it is a table, and its value. Empty if the state is no longer known, as after a crash.
+    pub fields: Vec<[String; 3]>,
 }
 
 /// A task at an await.

@@ -89,12 +89,10 @@ pub(super) fn derived_explanation(
 
 /// The lines on the harm, the reason and the nearest run that passes.
 fn reasons(record: &RunRecord, explanation: &Explanation) -> Vec<String> {
-    let mut lines = match (explanation.harm(record), &explanation.cause.risk) {
-        (Some(harm), _) => labelled("Harm", &harm, 3),
-        (None, Some(risk)) => labelled("Risk", risk, 2),
-        (None, None) => Vec::new(),
-    };
-    lines.extend(explanation.trails().iter().flat_map(|trail| labelled("Value", trail, 3)));
+    let mut lines = Vec::from_iter(explanation.harm(record).iter().flat_map(|harm| labelled("Harm", harm, 3)));
+    if explanation.seen_harm(record).is_none() {
+        lines.extend(explanation.cause.risk.iter().flat_map(|risk| labelled("Risk", risk, 2)));
+    }
     let why = explanation.why(record);
     if !why.is_empty() {
         lines.extend(labelled("Why", &format!("{}.", why.join(". ")), usize::MAX));

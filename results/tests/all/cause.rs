@@ -112,7 +112,7 @@ fn a_reduced_run_reports_the_harm_of_the_original_one() {
     reduced.fingerprint = vec!["linearizable".to_owned()];
     let explanation = Explanation { original: Some(Original::of(&original)), ..Explanation::default() };
     let text = terminal::explained_failure(&reduced, None, Some(&explanation), "shakedown");
-    assert!(text.contains("Seen by clients: in the original run, it read 3") && !text.contains("held"), "{text}");
+    assert!(text.contains("Harm: in the original run, it read 3") && !text.contains("held"), "{text}");
 }
 
 #[test]

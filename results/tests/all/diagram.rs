@@ -3,6 +3,7 @@
 use serde_json::{Value as Json, json};
 use shakedown_results::explain::cause::Cause;
 use shakedown_results::explain::diagram::Diagram;
+use shakedown_results::explain::explanation::Explanation;
 use shakedown_results::record::traffic::{DiskSync, Label, Message, Origin, Subject, Traffic};
 
 use crate::fixtures::{self, Fixture, line};
@@ -40,7 +41,7 @@ fn panic() -> Fixture {
 
 fn diagram(fixture: &Fixture, traffic: &Traffic) -> Diagram {
     let cause = Cause { trigger: Some(line(2_107, "n2", "stopped", json!({}))), ..Cause::default() };
-    Diagram::of(&fixture.record, &fixture.history, &fixture.trace, traffic, &cause).unwrap()
+    Diagram::of(&fixture.record, &fixture.history, &fixture.trace, traffic, &Explanation::new(cause)).unwrap()
 }
 
 /// Returns the lines with single spaces.
@@ -51,7 +52,7 @@ fn lines(diagram: &Diagram) -> Vec<String> {
 #[test]
 fn a_passing_run_has_no_diagram() {
     let Fixture { record, history, trace, .. } = fixtures::valid();
-    assert_eq!(Diagram::of(&record, &history, &trace, &Traffic::default(), &Cause::default()), None);
+    assert_eq!(Diagram::of(&record, &history, &trace, &Traffic::default(), &Explanation::default()), None);
 }
 
 #[test]
@@ -104,7 +105,7 @@ fn the_wrong_read_is_shown_with_the_write_that_it_missed() {
         "0.873 s n2 -> n3, -x n1 Copy 7=5",
         "0.902 s n2 -> process 102 B ok: write 7=5",
         "1.201 s process 103 -> n1 C read 7",
-        "1.204 s n1 -> process 103 C WRONG ok: read 7=4 (leader, term 2)",
+        "1.204 s n1 -> process 103 C WRONG ok: read 7=4",
         "not shown: 1 message",
     ];
     assert_eq!(lines(&diagram(&fixture, &traffic)), expected);
@@ -126,14 +127,10 @@ fn the_attempts_to_send_a_value_are_not_folded_with_other_values() {
     let rows = json!(diagram)["rows"].take();
     let followed = rows.as_array().unwrap().iter().filter(|row| row["values"] == json!(["5"]));
     assert_eq!(followed.map(|row| &row["count"]).collect::<Vec<_>>(), [1, 3]);
-    assert_eq!(
-        json!(diagram)["trails"][0],
-        "5 reached n3. On its way to n1, it appears only in 3 lost messages, up to 1.073 s"
-    );
 }
 
 #[test]
-fn lost_messages_of_one_kind_share_a_row() {
+fn equal_lost_messages_share_a_row() {
     let missing = (0..5).map(|beat| lost(message(900 + 10 * beat, "n1", "n2", "Ping", "term=2")));
     let expected = ["0.900 s n1 -x n2 Ping term=2 (lost, ×5 until 0.940)", "2.107 s n2 FAILED: panic"];
     assert_eq!(lines(&diagram(&panic(), &traffic(missing.collect()))), expected);

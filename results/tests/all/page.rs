@@ -137,7 +137,6 @@ fn a_panic_is_shown_with_its_time_faults_and_trace() {
         "raft-kv in mode log: a node panicked",
         "index 41 is out of range (log.rs:88)",
         "Faults around 2.107 s",
-        "Events before it",
         "truncate-below-commit (planted)",
         "class=\"moment\"",
     ] {
@@ -240,12 +239,9 @@ fn a_client_with_a_new_process_number_keeps_its_lane() {
     }
 }
 
-/// In this run, n1 answers long after it was isolated.
 #[test]
-fn a_failure_shows_what_the_answering_node_could_not_know() {
+fn a_failure_without_a_replay_lists_its_messages() {
     let html = fixtures::invalid().html();
-    let known = "When n1 answered C at 1.203 s, no chain of messages between nodes had brought it news of the last 573 ms on n2 or the last 573 ms on n3.";
-    assert!(first_screen(&html).contains(known));
     assert!(unpacked(&html, "steps").contains("did not arrive"));
 }
 

@@ -21,6 +21,8 @@
 //! exception is [`Message::Accept`], which a leader sends while it writes its own vote (PML §4.2). The driver reports
 //! with [`Paxos::synced`] that the records are durable.
 
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::runtime::tuning::Tuning;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -187,10 +189,12 @@ impl<C: Command> Paxos<C> {
         match message {
             Message::Prepare { ballot, .. } | Message::Accept { ballot, .. } if ballot < self.memory.promised => {
                 let promised = self.memory.promised;
+                decide::here();
                 out.push(Output::Send(from, Message::Refusal { promised }));
             }
             Message::Prepare { ballot, after } => {
                 self.join(ballot, now, out);
+                decide::here();
                 out.push(Output::Send(from, self.promise(after)));
             }
             Message::Promise { ballot, learned, votes } if ballot == self.memory.promised => {
@@ -224,6 +228,7 @@ impl<C: Command> Paxos<C> {
             Message::State(snapshot) => self.install(snapshot, now, out),
             Message::Ping => {
                 let hears_leader = !matches!(self.role, Role::Follower { .. }) || self.election.hears_leader(now);
+                decide::here();
                 out.push(Output::Send(from, Message::Pong { hears_leader }));
             }
             Message::Pong { hears_leader } => self.election.answered(from, hears_leader, now),
@@ -251,12 +256,16 @@ impl<C: Command> Paxos<C> {
     }
 
     /// Changes the memory and the disk in the same way.
+    #[track_caller]
     fn write(&mut self, record: Record<C>, out: &mut Vec<Output<C>>) {
+        decide::here();
         self.memory.apply(record.clone());
         out.push(Output::Write(record));
     }
 
+    #[track_caller]
     fn broadcast(&self, message: &Message<C>, out: &mut Vec<Output<C>>) {
+        decide::here();
         out.extend(self.peers().map(|peer| Output::Send(peer, message.clone())));
     }
 
@@ -295,3 +304,15 @@ impl<C: Command> Paxos<C> {
 mod schedules;
 #[cfg(test)]
 mod tests;
+
+impl<C: std::hash::Hash + serde::Serialize> ShowState for Paxos<C> {
+    fn show_state(&self, state: &mut ShownState) {
+        let role = match self.role {
+            Role::Follower { .. } => "follower",
+            Role::Candidate(_) => "candidate",
+            Role::Leader(_) => "leader",
+        };
+        state.field("role", &role);
+        self.memory.show_state(state);
+    }
+}

@@ -33,6 +33,7 @@ use litemap::LiteMap;
 use rand::SeedableRng;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
+use crate::runtime::decide;
 use crate::runtime::stepped::unhashed::Unhashed;
 use crate::runtime::tuning::Tuning;
 use serde::Serialize;
@@ -393,8 +394,9 @@ impl<C: Command> Raft<C> {
         }
     }
 
+    #[track_caller]
     fn send(&self, to: NodeId, body: Body<C>, out: &mut Vec<Output<C>>) {
-        out.push(Output::Send(to, Message { term: self.state.term, body }));
+        out.push(Output::Send(to, decide::send(Message { term: self.state.term, body })));
     }
 }
 

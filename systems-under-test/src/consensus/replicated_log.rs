@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::consensus::raft::{
     Command, Entry, HardState, Index, Log, Message, NodeId, Output, Place, Raft, RaftEvent, Snapshot, Start, Term, Time,
 };
+use crate::description::state::{ShowState, ShownState};
 use crate::runtime::tuning::Tuning;
 
 /// A durable record of the log.
@@ -155,4 +156,10 @@ impl<C: Command> ReplicatedLog<C> {
 
 fn time(now: Duration) -> Time {
     Time { now, wall: now }
+}
+
+impl<C: Command + std::hash::Hash> ShowState for ReplicatedLog<C> {
+    fn show_state(&self, state: &mut ShownState) {
+        self.raft.show_state(state);
+    }
 }

@@ -36,41 +36,28 @@ pub const ELECTIONS: &[(&str, &str)] = &[
 ];
 
 pub const CATCH_UP: Meaning =
-    Meaning::new("catch-up", "Node left behind", "the cluster has one copy fewer, and tolerates fewer failures")
+    Meaning::untitled("catch-up", "the cluster has one copy fewer, and tolerates fewer failures")
         .with_rule("every node must catch up once the faults have ended");
 
 /// Invariants of replicated logs.
 pub const LOG_INVARIANTS: &[Meaning] = &[
-    Meaning::new("election-safety", "Two leaders", "both can accept writes, and those of one of them can be lost")
+    Meaning::untitled("election-safety", "both can accept writes, and those of one of them can be lost")
         .with_rule("a term may have only one leader"),
-    Meaning::new(
+    Meaning::untitled(
         "leader-completeness",
-        "Leader without committed data",
         "a new leader can replace the logs of the others by its own, and so lose committed writes",
     )
     .with_rule("a new leader must have all committed entries"),
-    Meaning::new("log-matching", "Logs differ", "from there on, nodes can apply different changes")
+    Meaning::untitled("log-matching", "from there on, nodes can apply different changes")
         .with_rule("two logs with the same entry must agree on everything before it"),
-    Meaning::new(
-        "persistent-state",
-        "Forgotten promise",
-        "others count on what a node has acknowledged, also after its restart",
-    )
-    .with_rule("a restarted node must have its vote and all entries that it acknowledged"),
-    Meaning::new(
-        "current-reads",
-        "Read allowed too early",
-        "the client can miss writes that had been acknowledged before it asked",
-    )
-    .with_rule("a read must wait for all entries applied before it arrived"),
-    Meaning::new(
-        "state-machine-safety",
-        "Committed entries differ or were removed",
-        "the data of the nodes can now differ",
-    )
-    .with_rule("all nodes must keep committed entries, and apply them in the same order with the same effects"),
-    Meaning::new("applies-in-order", "Entry applied out of order", "this node can miss a change, or apply one twice")
+    Meaning::untitled("persistent-state", "others count on what a node has acknowledged, also after its restart")
+        .with_rule("a restarted node must have its vote and all entries that it acknowledged"),
+    Meaning::untitled("current-reads", "the client can miss writes that had been acknowledged before it asked")
+        .with_rule("a read must wait for all entries applied before it arrived"),
+    Meaning::untitled("state-machine-safety", "the data of the nodes can now differ")
+        .with_rule("all nodes must keep committed entries, and apply them in the same order with the same effects"),
+    Meaning::untitled("applies-in-order", "this node can miss a change, or apply one twice")
         .with_rule("a node must apply each entry once, in the order of its log"),
-    Meaning::new("prefix-reads", "Read of a wrong state", "a client can see a state that never existed"),
+    Meaning::untitled("prefix-reads", "a client can see a state that never existed"),
     CATCH_UP,
 ];

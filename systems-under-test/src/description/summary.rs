@@ -1,8 +1,9 @@
-//! Summarises a packet for a message diagram, from the names that serde knows: `Append` with `term=2 prev=4 entries=1`.
+//! Summarises a packet for a message diagram, from the names that serde knows: `Append` with `term=2 prev=4 commit=3`.
 //!
 //! The kind is the outermost variant that is more than an envelope. The detail has the inner variants first, then the
-//! numbers, and as much of the last element of a list as fits.
+//! numbers, and as many of the last elements of a list as fit.
 
+mod subjects;
 mod texts;
 mod tree;
 
@@ -11,8 +12,9 @@ use serde::{Serialize, de::DeserializeOwned};
 use crate::system::{MessageSummary, WholeMessage};
 
 use crate::runtime::packet;
-use texts::{Texts, are_numbers, is_data};
-use tree::{Compound, Shape, Tree};
+use texts::{Texts, are_numbers, is_abort, is_data};
+pub use tree::Tree;
+use tree::{Compound, Shape};
 
 /// For a struct or variant, the names of its first fields, separated by spaces. `_` leaves a field out, and `.` shows
 /// it without a name. Fields without an entry keep the name that they have in the code.
@@ -26,13 +28,19 @@ const SHARED_NAMES: FieldNames = &[
     ("Entry", "_"),
     ("Put", "value _"),
     ("Change", ". _"),
-    ("Register", "stamp value"),
+    ("Conflict", "its_term"),
+    ("SnapshotHead", "index its_term"),
+    ("Yes", "at"),
+    ("Configuration", "voters outgoing learners _ _ _ _"),
 ];
+
+/// The names in a state, which has room for more than a message.
+const STATE_NAMES: FieldNames = &[("Entry", "term"), ("Coordinated", "."), ("ClientRequest", "_ _"), ("Batch", "_")];
 
 /// Variants that only say which layer a message belongs to.
 const ENVELOPES: &[&str] = &["Node", "Log", "Raft", "Paxos"];
 /// Variants that only say which type their content has.
-const WRAPPERS: &[&str] = &["Int", "List", "Command", "Ok", "Cell"];
+const WRAPPERS: &[&str] = &["Int", "List", "Command", "Ok", "Cell", "Number"];
 /// Fields that match answers to questions, or that only the receiver's bookkeeping needs.
 const BOOKKEEPING: &[&str] = &[
     "number",
@@ -50,10 +58,8 @@ const BOOKKEEPING: &[&str] = &[
     "previous_term",
     "digest",
 ];
-/// The length of a detail, in characters. Only its first word can make it longer.
-const LENGTH: usize = 72;
-/// The number of elements that are shown of a list of numbers.
-const ELEMENTS: usize = 4;
+/// The length of the elements that are shown of a list. Only the last one can make it longer.
+const LIST_LENGTH: usize = 64;
 
 /// Summarises a datagram that holds a packet of type `P`. A reduction may leave gaps in the names of the `nodes`.
 pub fn of_datagram<P: Serialize + DeserializeOwned>(
@@ -70,11 +76,20 @@ pub fn of_datagram<P: Serialize + DeserializeOwned>(
     }
 }
 
-/// Summarises a part of a packet or of a node's state.
-pub fn of_value(value: &impl Serialize, nodes: &[String]) -> String {
-    let mut summary = Summary { names: &[], texts: Texts { nodes }, kind: Some(""), words: Vec::new() };
-    summary.add("", &Tree::of(value), Rank::Field);
-    summary.words.into_iter().map(|(_, word)| word).collect::<Vec<_>>().join(" ")
+/// Summarises a variable of a node's state.
+pub fn of_value(value: &Tree, nodes: &[String]) -> String {
+    Summary { names: STATE_NAMES, texts: Texts { nodes }, kind: None, words: Vec::new() }.part(value)
+}
+
+/// Like [`of_value`], for the key of a table. An identifier is one word, as in messages.
+pub fn of_key(key: &Tree, nodes: &[String]) -> String {
+    let texts = Texts { nodes };
+    match key {
+        Tree::Compound(tuple) if tuple.name.is_empty() => {
+            Vec::from_iter(tuple.fields.iter().map(|(_, part)| of_key(part, nodes))).join(", ")
+        }
+        _ => texts.whole("key", key),
+    }
 }
 
 fn summarise(packet: &Tree, names: FieldNames, nodes: &[String]) -> WholeMessage {
@@ -83,13 +98,7 @@ fn summarise(packet: &Tree, names: FieldNames, nodes: &[String]) -> WholeMessage
     summary.add("", packet, Rank::Field);
     summary.words.sort_by_key(|(rank, _)| *rank);
 
-    let mut detail = String::new();
-    for (_, word) in &summary.words {
-        if !detail.is_empty() && detail.chars().count() + word.chars().count() >= LENGTH {
-            break;
-        }
-        detail.extend([if detail.is_empty() { "" } else { " " }, word]);
-    }
+    let detail = Vec::from_iter(summary.words.iter().map(|(_, word)| &**word)).join(" ");
     WholeMessage {
         summary: MessageSummary::new(summary.kind.unwrap_or("packet"), detail),
         content: texts.whole("", packet),
@@ -102,7 +111,7 @@ enum Rank {
     /// An inner variant with its fields, such as the operation of a request.
     Variant,
     Field,
-    /// The last element of a list.
+    /// A list of more than numbers.
     Element,
     /// A flag that is false, or an absent value.
     Unset,
@@ -118,6 +127,7 @@ struct Summary<'a> {
 impl Summary<'_> {
     fn add(&mut self, name: &str, value: &Tree, rank: Rank) {
         match value {
+            _ if is_abort(name, value) => self.words.push((Rank::Variant, "abort".to_owned())),
             Tree::Flag(true) if !name.is_empty() => self.words.push((rank, name.to_owned())),
             Tree::Flag(false) | Tree::None if rank == Rank::Field => {
                 self.push(Rank::Unset, name, &self.texts.whole(name, value))
@@ -140,10 +150,16 @@ impl Summary<'_> {
                 self.add_fields(compound, rank);
             }
             (Shape::Variant, [("", content)]) if WRAPPERS.contains(&compound.name) => self.add(name, content, rank),
+            (Shape::Variant, [(_, stamp), (_, value)]) if compound.name == "Register" => {
+                self.add("value", value, Rank::Variant);
+                self.add("stamp", stamp, rank);
+            }
             (Shape::Variant, _) => {
                 self.words.push((Rank::Variant, kebab_case(compound.name)));
                 self.add_fields(compound, Rank::Variant);
             }
+            // The incarnation of a writer is a long random number.
+            (Shape::Struct, [(_, node), _]) if compound.name == "Actor" => self.add("by", node, rank),
             (Shape::Struct, _) if let Some(word) = self.texts.word(name, compound) => self.push(rank, name, &word),
             (Shape::Struct, _) => self.add_fields(compound, rank),
         }
@@ -167,28 +183,33 @@ impl Summary<'_> {
     }
 
     fn add_list(&mut self, name: &str, list: &Compound, rank: Rank) {
-        let elements = &list.fields[..];
-        match elements {
-            [] if name.is_empty() || name == "value" => self.push(rank, name, "[]"),
-            [] => self.push(rank, name, "0"),
-            _ if is_data(list) => self.push(rank, name, &format!("{}B", elements.len())),
-            _ if are_numbers(elements) => {
-                let skipped = elements.len().saturating_sub(ELEMENTS);
-                let gap = if skipped > 0 { "…," } else { "" };
-                self.push(rank, name, &format!("[{gap}{}]", self.texts.joined(&elements[skipped..], ",")));
-            }
-            [earlier @ .., (_, last)] => {
-                if !name.is_empty() || !earlier.is_empty() {
-                    self.push(rank, if name.is_empty() { "count" } else { name }, &elements.len().to_string());
-                }
-                let mut element = Summary { kind: Some(""), words: Vec::new(), ..*self };
-                element.add("", last, Rank::Variant);
-                let words: Vec<&str> = element.words.iter().take(ELEMENTS).map(|(_, word)| &**word).collect();
-                let gap = if earlier.is_empty() { "" } else { "…, " };
-                let rank = if rank == Rank::Variant { rank } else { Rank::Element };
-                self.words.push((rank, format!("[{gap}{}]", words.join(" "))));
-            }
+        if is_data(list) {
+            return self.push(rank, name, &format!("{}B", list.fields.len()));
         }
+
+        let mut shown: Vec<String> = Vec::new();
+        let mut length = 0;
+        for (_, element) in list.fields.iter().rev() {
+            let words = self.part(element);
+            length += words.len() + 1;
+            if length > LIST_LENGTH && !shown.is_empty() {
+                shown.push(format!("{} more", list.fields.len() - shown.len()));
+                break;
+            }
+            shown.push(words);
+        }
+        shown.reverse();
+
+        let is_plain = are_numbers(&list.fields);
+        let rank = if is_plain || rank == Rank::Variant { rank } else { Rank::Element };
+        self.push(rank, name, &format!("[{}]", shown.join(if is_plain { "," } else { ", " })));
+    }
+
+    /// The words of a value, in the order of its fields.
+    fn part(&self, value: &Tree) -> String {
+        let mut part = Summary { kind: Some(""), words: Vec::new(), ..*self };
+        part.add("", value, Rank::Variant);
+        Vec::from_iter(part.words.into_iter().map(|(_, word)| word)).join(" ")
     }
 }
 

@@ -10,6 +10,8 @@ mod judge;
 use std::io;
 use std::time::Duration;
 
+use serde::{Serialize, de::DeserializeOwned};
+
 use self::alarm::Alarm;
 use self::disk_model::Change;
 use self::held::Held;
@@ -17,27 +19,34 @@ use self::judge::Judge;
 use super::context::{Context, Effect, Host};
 use super::proof::Promise;
 use super::protocol::{Boot, Durability, LAZY_SYNC, Needs, Protocol, Record, Save};
+use super::recorder::Recorder;
 use super::storage::{Recovered, Storage};
 use super::transport::Transport;
 use super::tuning::Switch;
 use crate::consensus::raft::Time;
-use crate::description::state::STATE;
-use crate::system::{Clock, Failure, Node};
+use crate::description::summary::Tree;
+use crate::system::{Address, Clock, Failure, Node};
 
 /// Runs a node until its process dies.
 pub(crate) async fn run<P: Protocol>(
     node: Node,
     mut transport: impl Transport<P::Packet>,
-    Recovered { storage, found }: Recovered<P::Storage>,
+    Recovered { mut storage, found }: Recovered<P::Storage>,
     config: P::Config,
 ) -> Result<(), Failure> {
     let host = Host::of(&node, transport.socket().address().port);
     let time = time_on(&node.clock);
     let mut effects = Vec::new();
+    let mut recorder = Recorder::start(&host, storage.journal().durable());
     let mut judge = Judge::start(&config, &found, &host, time.now);
     let protocol = P::recover(
         Boot { config, found, chance: node.rng() },
-        &mut Context { host: &host, time, effects: &mut effects, send: &mut |to, packet| transport.send(to, packet) },
+        &mut Context {
+            host: &host,
+            time,
+            effects: &mut effects,
+            send: &mut |to, packet| send(&mut transport, &mut recorder, to, packet),
+        },
     );
     judge.judge(&protocol, &mut effects, &host, time.now);
 
@@ -57,9 +66,9 @@ pub(crate) async fn run<P: Protocol>(
         requested: 0,
         lazy_sync: None,
         since_checkpoint: 0,
-        shows_state: tracing::enabled!(target: STATE, tracing::Level::DEBUG),
+        recorder,
     };
-    driver.show_state();
+    driver.record(|recorder, protocol| recorder.observe(protocol));
     driver.carry_out().await?;
 
     loop {
@@ -67,7 +76,22 @@ pub(crate) async fn run<P: Protocol>(
         driver.carry_out().await?;
         driver.maintain_journal().await?;
         driver.wait().await?;
+        if let Some(recorder) = &mut driver.recorder {
+            recorder.wake(driver.time.now >= driver.protocol.deadline(), !driver.held.is_empty());
+        }
     }
+}
+
+fn send<P: Serialize + DeserializeOwned>(
+    transport: &mut impl Transport<P>,
+    recorder: &mut Option<Box<Recorder>>,
+    to: &Address,
+    packet: &P,
+) {
+    if let Some(recorder) = recorder {
+        recorder.send(to, &Tree::of(packet));
+    }
+    transport.send(to, packet);
 }
 
 pub fn time_on(clock: &Clock) -> Time {
@@ -101,18 +125,20 @@ struct Driver<P: Protocol, T> {
     lazy_sync: Option<Duration>,
     /// The number of records since the last checkpoint.
     since_checkpoint: usize,
-    shows_state: bool,
+    recorder: Option<Box<Recorder>>,
 }
 
 impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
     fn step(&mut self, step: impl FnOnce(&mut P, &mut Context<P>)) {
         let earlier = self.effects.len();
         self.call(step);
+        self.record(|recorder, protocol| recorder.observe(protocol));
         self.judge.judge(&self.protocol, &mut self.effects[earlier..], &self.host, self.time.now);
     }
 
     fn call(&mut self, step: impl FnOnce(&mut P, &mut Context<P>)) {
-        let send = &mut |to: &_, packet: &_| self.transport.send(to, packet);
+        self.record(|recorder, _| recorder.discard_marks());
+        let send = &mut |to: &_, packet: &_| send(&mut self.transport, &mut self.recorder, to, packet);
         step(&mut self.protocol, &mut Context { host: &self.host, time: self.time, effects: &mut self.effects, send });
     }
 
@@ -121,40 +147,42 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
         self.judge.sent(promise, &self.host, self.time.now);
     }
 
-    fn show_state(&mut self) {
-        if self.shows_state {
-            self.protocol.show_state(&self.host);
-            self.show_disk();
+    /// Does nothing, except in the replay for a page.
+    fn record(&mut self, note: impl FnOnce(&mut Recorder, &P)) {
+        if let Some(recorder) = &mut self.recorder {
+            note(recorder, &self.protocol);
         }
     }
 
-    fn show_disk(&mut self) {
-        if self.shows_state {
-            let journal = self.storage.journal();
-            tracing::debug!(target: STATE, journal = if journal.durable() < journal.written() { "not synced" } else { "synced" });
+    fn record_sync(&mut self) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.sync(self.storage.journal().durable());
         }
     }
 
     fn take_input(&mut self) {
-        self.show_disk();
+        self.record_sync();
         while let Some((from, packet)) = self.transport.try_receive() {
+            if let Some(recorder) = &mut self.recorder {
+                recorder.receive(&self.host, &from, &Tree::of(&packet));
+            }
             self.judge.receive(&self.protocol, &from, &packet, &self.host, self.time.now);
             self.step(|protocol, cx| protocol.handle(from, packet, cx));
-            self.show_state();
         }
 
         if self.time.now >= self.protocol.deadline() {
+            self.record(|recorder, _| recorder.tick());
             self.step(P::tick);
         }
+        self.record(|recorder, _| recorder.settle());
         self.step(P::settle);
-        self.show_state();
     }
 
     /// Writes, syncs and emits until the protocol asks for nothing more.
     async fn carry_out(&mut self) -> Result<(), Failure> {
         while !self.effects.is_empty() || self.held.has_due(self.storage.journal().durable()) {
             let durability = self.write_batch().await?;
-            self.show_disk();
+            self.record_sync();
 
             if durability == Durability::LazyByDefect {
                 tracing::info!(event = "defect-bit");
@@ -173,7 +201,6 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
                 position = position.max(self.emit_due());
             }
             self.step(|protocol, cx| protocol.resume(position, cx));
-            self.show_state();
         }
         Ok(())
     }
@@ -210,6 +237,13 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
     async fn write_records(&mut self) -> io::Result<()> {
         if !self.records.is_empty() {
             let appended = self.storage.append(&self.records).await;
+            if let Some(recorder) = &mut self.recorder
+                && appended.is_ok()
+            {
+                self.records
+                    .iter()
+                    .for_each(|record| recorder.write(&Tree::of(record), self.storage.journal().written()));
+            }
             self.since_checkpoint += self.records.len();
             // Even a failed write may leave some of its records.
             self.records.drain(..).for_each(|record| self.judge.begin_change(Change::Record(record)));
@@ -223,6 +257,8 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
         self.write_records().await?;
         self.judge.begin_change(Change::Save(save.clone()));
         self.storage.persist(save).await?;
+        self.record_sync();
+        self.record(|recorder, _| recorder.saved());
         self.since_checkpoint = 0;
         self.after_wait();
         Ok(())
@@ -233,7 +269,7 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
         self.requested = self.storage.journal().written();
         if durability == Durability::Barrier || !self.host.terms.tuning.has(Switch::GroupCommit) {
             self.storage.journal().sync().await?;
-            self.show_disk();
+            self.record_sync();
             self.after_wait();
         }
         Ok(())

@@ -5,9 +5,9 @@ use std::time::Duration;
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::Context;
-use super::context::Host;
 use super::proof::Proof;
 use super::storage::Storage;
+use crate::description::state::ShowState;
 use crate::system::{Address, SeededRng};
 
 /// The delay of a [lazy](Durability::Lazy) sync.
@@ -24,7 +24,7 @@ pub(crate) type Found<P> = <<P as Protocol>::Storage as Storage>::Found;
 ///                      ▲                                              ▲──────────────┘         │
 ///                      └───────────────────────────────────────────────────────────────────────┘
 /// ```
-pub(crate) trait Protocol: Sized + 'static {
+pub(crate) trait Protocol: ShowState + Sized + 'static {
     /// The mode and the planted defect.
     type Config;
     type Packet: Clone + Serialize + DeserializeOwned;
@@ -56,9 +56,6 @@ pub(crate) trait Protocol: Sized + 'static {
     /// Called after a round of writes and outputs, with the greatest [tracked](Context::track) position that has just
     /// become durable.
     fn resume(&mut self, _durable: Option<u64>, _cx: &mut Context<Self>) {}
-
-    /// Emits the events for [`STATE`](crate::description::state::STATE).
-    fn show_state(&self, _host: &Host) {}
 
     /// The key of a record that concerns only one, for [`Needs::Key`].
     fn key_of(_record: &Record<Self>) -> Option<u64> {

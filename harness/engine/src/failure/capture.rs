@@ -8,6 +8,7 @@
 //!                      http, http2 (hpack), postgres, redis, plain (json)   ──► label
 //!
 //!   simulation/chronicle ──► order, marks   the true order, places in the code, states
+//!                        ──► steps          the steps of built-in systems
 //! ```
 
 mod connection;
@@ -24,6 +25,7 @@ mod order;
 mod plain;
 mod postgres;
 mod redis;
+mod steps;
 #[cfg(test)]
 mod tests;
 
@@ -67,6 +69,9 @@ pub fn run(pairing: &dyn Pairing, plan: Plan) -> Result<(JudgedRun, Traffic), Pl
     }
     traffic.messages = deliveries::messages(&tap, &judged.execution.passages, nodes, &places);
     marks::add_to(&mut traffic, &tap.chronicle, &places, nodes);
+    if tap.chronicle.has_all_steps() {
+        steps::add_to(&mut traffic, &tap.chronicle, nodes);
+    }
     Ok((judged, traffic))
 }
 

@@ -2,11 +2,12 @@
 //!
 //! ```text
 //!   failing run ──► cause          the violation in the system's words, and what the trace proves
-//!     its plan  ──► capture ──►    diagram: the messages that led to the failure
+//!     its plan  ──► capture ──►    diagram: the steps or messages that led to the failure
 //!               ──► experiments    the faults that it needs, and the nearest run that passes
 //! ```
 
 mod choices;
+mod slice;
 mod waits;
 
 use std::collections::BTreeSet;
@@ -33,7 +34,7 @@ pub fn investigate(pairing: &dyn Pairing, failing: &mut JudgedRun, threads: usiz
     let Some(explanation) = failing.explanation().cloned() else { return };
     // If the system is not deterministic, a second run says nothing about the first.
     let is_same_run = |(again, _): &(JudgedRun, _)| again.record.events_hash == failing.record.events_hash;
-    let Some((_, traffic)) = capture::run(pairing, failing.plan.clone()).ok().filter(is_same_run) else { return };
+    let Some((_, mut traffic)) = capture::run(pairing, failing.plan.clone()).ok().filter(is_same_run) else { return };
     let experiments::Results { experiments, nearest, timings } = experiments::run(pairing, failing, &traffic, threads);
 
     // An experiment keeps the other faults in their place, so it can find a smaller plan than the reduction.
@@ -42,12 +43,15 @@ pub fn investigate(pairing: &dyn Pairing, failing: &mut JudgedRun, threads: usiz
         shrunk.is_minimal &= !experiments.iter().any(is_smaller);
     }
 
-    let trace = &failing.described_trace();
-    let diagram = Diagram::of(&failing.record, &failing.execution.history, trace, &traffic, &explanation.cause);
+    slice::rank(&mut traffic, failing, &explanation.cause);
+    let transactions = std::mem::take(&mut traffic.transactions);
+    let explanation = Explanation { experiments, nearest, timings, transactions, ..explanation };
+    let diagram =
+        Diagram::of(&failing.record, &failing.execution.history, &failing.described_trace(), &traffic, &explanation);
 
-    let mut explanation = Explanation { experiments, nearest, timings, diagram, ..explanation };
-    explanation.name_transactions(trace);
-    failing.set_explanation(explanation);
+    failing.set_explanation(Explanation { diagram, ..explanation });
+    // The cause gets the new names of the transactions.
+    failing.explain();
 
     if failing.spec().harsh().is_some() {
         failing.add_facts(choices::facts(pairing, failing, &traffic));
@@ -74,12 +78,9 @@ pub fn need_for_strict_disk(pairing: &dyn Pairing, failing: &JudgedRun) -> Optio
 impl JudgedRun {
     /// Adds the cause of a failure to the record, once the rest of the record is complete.
     pub fn explain(&mut self) {
-        if let Some(cause) = self.cause() {
-            self.set_explanation(Explanation {
-                cause,
-                ..self.explanation().cloned().unwrap_or_else(|| Explanation::new(Cause::default()))
-            });
-        }
+        let Some(cause) = self.cause() else { return };
+        let known = self.explanation().cloned().unwrap_or_else(|| Explanation::new(Cause::default()));
+        self.set_explanation(Explanation { cause, ..known }.with_names(&self.trace()));
     }
 
     /// Like [`JudgedRun::explain`], with a diagram of the traffic of a run that can't be repeated.
@@ -89,8 +90,9 @@ impl JudgedRun {
         let mut trace = self.trace();
         // Logs of the start say nothing about the failure.
         trace.retain(|line| line.event != "log" || line.time > 0);
-        let diagram = Diagram::of(&self.record, &self.execution.history, &trace, traffic, &cause);
-        self.set_explanation(Explanation { diagram, ..Explanation::new(cause) });
+        let explanation = Explanation::new(cause).with_names(&trace);
+        let diagram = Diagram::of(&self.record, &self.execution.history, &trace, traffic, &explanation);
+        self.set_explanation(Explanation { diagram, ..explanation });
     }
 
     /// Adds measurements to the page of a real run. Without a failure, the page shows the first `messages`.
@@ -137,10 +139,9 @@ impl JudgedRun {
     /// The trace, with the words of the system's glossary. A planted defect must not give itself away, so its marks are
     /// left out.
     pub(crate) fn described_trace(&self) -> Vec<TraceLine> {
-        let trace = self.trace();
-        let mut described = trace.clone();
+        let mut described = self.trace();
         described.retain(|line| line.event != DEFECT_MARK);
-        describe_events(&mut described, &trace, self.execution.glossary.descriptions());
+        describe_events(&mut described, self.execution.glossary.descriptions());
         described
     }
 
@@ -160,22 +161,31 @@ impl JudgedRun {
         let so_far = record.anomalies.iter().filter(|other| other.claimed && other.at <= anomaly.at);
         let positions: BTreeSet<usize> = so_far.flat_map(|other| execution.evidence(&other.name)).collect();
         cause.evidence = positions.into_iter().filter_map(|position| events.get(position).cloned()).collect();
-        for lines in [cause.trigger.as_mut_slice(), &mut cause.evidence, &mut cause.events] {
-            describe_events(lines, &trace, execution.glossary.descriptions());
+        for lines in [cause.trigger.as_mut_slice(), &mut cause.evidence] {
+            describe_events(lines, execution.glossary.descriptions());
         }
+        cause.events =
+            if cause.evidence.is_empty() { Vec::from_iter(cause.trigger.clone()) } else { cause.evidence.clone() };
+        cause.is_internal = record.anomalies.iter().all(|other| !other.claimed || self.is_internal(other, &events));
+
         if let Some(meaning) = execution.glossary.meaning(&anomaly.name) {
-            cause.title = meaning.title.to_owned();
+            if !meaning.title.is_empty() {
+                cause.title = meaning.title.to_owned();
+            }
             (cause.rule, cause.risk) = (meaning.rule.map(str::to_owned), Some(meaning.risk.to_owned()));
         }
         cause.facts.extend(self.facts_of_the_system(anomaly, &trace));
-        if !execution.limits.is_empty() {
-            let limits: Vec<String> =
-                execution.limits.iter().map(|(name, limit)| format!("{name} = {limit}")).collect();
-            cause.facts.push(format!("This run changed size limits: {}", limits.join(", ")));
-        }
         let warnings = record.anomalies.iter().filter(|other| is_warning(other));
         cause.facts.extend(warnings.map(|warning| format!("In this run, {}", warning.sentence)));
         Some(cause)
+    }
+
+    /// True if only events of nodes prove a violation.
+    fn is_internal(&self, anomaly: &AnomalyRecord, events: &[TraceLine]) -> bool {
+        let evidence =
+            Vec::from_iter(self.execution.evidence(&anomaly.name).filter_map(|position| events.get(position)));
+        let is_of_nodes = !evidence.is_empty() && evidence.iter().all(|line| !line.fields.contains_key("operation"));
+        is_of_nodes && anomaly.operations.is_empty()
     }
 
     /// The event at which a process ended or an invariant broke.

@@ -150,7 +150,7 @@ fn requests_to_stand_ins_and_log_lines_are_recorded() {
     for expected in [insert, "INSERT 1", "1 row id=7 buyer='ann'", "SET seat 7", "PUT /seats/7 ann", "200 OK"] {
         assert!(has(&labels, expected), "{expected} is not among {labels:#?}");
     }
-    let state = traffic.states[0].fields.iter().map(|(name, value)| format!("{name} {value}"));
+    let state = traffic.states[0].fields.iter().map(|[name, _, value]| format!("{name} {value}"));
     assert_eq!(Vec::from_iter(state), ["seats [7, 8]", "api_key ***"]);
 
     let log = &traffic.logs[0];

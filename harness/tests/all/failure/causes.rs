@@ -26,11 +26,11 @@ fn the_terminal_shows_the_decisive_steps() {
         ("stale-read", "n3 answered as leader of term 1, although n2 had replaced it at 0.475 s"),
         ("stale-read", "The run passes without the partition (n3 (leader) | the others"),
         ("lease-outlived", "the clock jump (n2 (leader), -1500 ms"),
-        ("lost-write", "although it had acknowledged index 3"),
-        ("two-votes", "n3 voted for n4 in term 1"),
-        ("half-committed", "n1 ended transaction T1: abort"),
-        ("in-doubt", "did not know how transaction"),
-        ("write-skew", "n3 gave away the lock of key 1"),
+        ("lost-write", "log[3]: nil → term=2"),
+        ("two-votes", "vote: n3 → nil"),
+        ("half-committed", "shard[#0]: prepared → aborted"),
+        ("in-doubt", "shard[#6]: prepared → nil"),
+        ("write-skew", "locks[0]: [#0 shared] → nil"),
     ];
     for (name, step) in steps {
         let text = explained(name).finding("shakedown");
@@ -43,9 +43,8 @@ fn the_terminal_shows_the_decisive_steps() {
 fn a_violation_has_the_events_that_prove_it_as_data() {
     let run = explained("half-committed");
     let cause = &run.explanation().unwrap().cause;
-    assert_eq!(cause.title, "Atomic commitment violated");
-    assert_eq!(cause.trigger.as_ref().map(|event| &*event.event), Some("decided"));
-    assert!(cause.evidence.iter().any(|event| event.node == "n1" && event.event == "ended"));
+    assert_eq!(cause.trigger.as_ref().map(|event| &*event.event), Some("lemma-broken"));
+    assert!(cause.evidence.iter().any(|event| event.node == "n1" && event.fields["lemma"] == "binding-votes"));
 }
 
 #[test]

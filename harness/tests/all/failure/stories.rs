@@ -23,21 +23,27 @@ fn no_fault_is_blamed_if_other_latencies_pass_too() {
 }
 
 #[test]
-fn the_main_systems_show_their_states_and_read_messages_after_their_sending() {
+fn steps_show_their_changes_and_have_the_senders_of_their_messages_as_causes() {
     let shown = [
-        ("read-without-quorum", "log", "(term 2)"),
-        ("ack-before-sync", "journal", "not synced"),
-        ("no-write-back", "versions", "key "),
-        ("abort-after-yes", "shard", "voted yes"),
-        ("abort-after-yes", "locks", "held by"),
-        ("abort-after-yes", "coordinates", "collecting votes"),
+        ("read-without-quorum", "log", "term=2"),
+        ("no-write-back", "data", "value="),
+        ("abort-after-yes", "shard", "prepared"),
+        ("fence-lies", "fencing_device", "fails"),
+        ("last-report-wins", "votes", "ballot="),
+        ("compensates-empty", "sagas", "turned-back"),
     ];
     for (defect, field, words) in shown {
         let (pairing, plan) = plan_of(defect);
-        let (_, traffic) = capture::run(&*pairing, plan).expect("the plan is valid");
+        let (run, traffic) = capture::run(&*pairing, plan.clone()).expect("the plan is valid");
+        assert_eq!(run.record.events_hash, pairing.run(plan).expect("the plan is valid").record.events_hash);
 
-        let mut fields = traffic.states.iter().flat_map(|change| &change.fields);
-        assert!(fields.any(|(name, value)| name == field && value.contains(words)), "{defect}: {field}");
+        let changes = traffic.steps.iter().flat_map(|step| &step.changes).filter(|change| change.field == field);
+        assert!(changes.flat_map(|change| &change.after).any(|value| value.contains(words)), "{defect}: {field}");
+
+        for step in &traffic.steps {
+            let Some(input) = traffic.input(step).filter(|input| input.from != "clients") else { continue };
+            assert_eq!([&input.from, &input.to], [&traffic.steps[step.causes[0]].node, &step.node]);
+        }
 
         let read: Vec<_> = traffic.messages.iter().filter_map(|message| Some((message, message.read?))).collect();
         assert!(2 * read.len() > traffic.messages.len(), "{defect}");
@@ -47,6 +53,25 @@ fn the_main_systems_show_their_states_and_read_messages_after_their_sending() {
                 "{message:?}"
             );
         }
+    }
+}
+
+#[test]
+fn a_buffered_message_has_the_step_and_the_line_that_decided_it() {
+    let (pairing, plan) = plan_of("resolver-leaves-no-mark");
+    let story = investigated(&*pairing, plan, 1).1.diagram.expect("the run fails").lines().join("\n");
+
+    let (_, answer) = story.rsplit_once("InquirePeer id=#").expect(&story);
+    assert!(answer.contains("doubt.rs:") && answer.contains("Decided abort id=#"), "{story}");
+}
+
+#[test]
+fn a_report_says_whether_clients_saw_harm() {
+    for (defect, is_harmless) in [("entry-forgotten", true), ("locks-freed-at-vote", false)] {
+        let (pairing, plan) = plan_of(defect);
+        let mut run = pairing.run(plan).expect("the plan is valid");
+        run.explain();
+        assert_eq!(run.finding("shakedown").contains("clients saw no wrong result"), is_harmless, "{defect}");
     }
 }
 

@@ -1,6 +1,6 @@
 //! Draws the diagram as SVG: a column for each lane, and time downwards, not to scale.
 //!
-//! A row has a single label, which may extend over other lanes, so no two labels can overlap.
+//! Each label has a line of its own, and may extend over other lanes.
 
 mod columns;
 mod label;
@@ -21,6 +21,9 @@ const WIDTH: i32 = 860;
 const MARGIN: i32 = 50;
 const HEADER: i32 = 32;
 const ROW: i32 = 21;
+/// The heights of a line of a step's effects, and of its lost messages.
+const LINE: i32 = 13;
+const LOST: i32 = 12;
 /// The distance of an arrow from the top of its row. The label is above it.
 const ARROW: i32 = 16;
 
@@ -60,10 +63,11 @@ struct DrawnRow {
     step: Option<usize>,
     is_wrong: bool,
     top: i32,
+    height: i32,
     /// Empty if the previous row has the same time.
     time: String,
     shapes: Vec<Shape>,
-    label: Label,
+    labels: Vec<Label>,
 }
 
 pub fn html(short: &View<'_>, long: Option<&View<'_>>) -> String {
@@ -91,8 +95,8 @@ fn legend(view: &View<'_>) -> Vec<&'static str> {
     };
     let signs = [
         (has(&|row| !row.values.is_empty()), "highlighted: has a value of the proof"),
-        (has(&|row| row.is_needed), "needed: the run passes if it is lost"),
-        (has(&|row| row.has(Delivery::Lost)), "✕ lost"),
+        (has(&|row| row.kind == Kind::Step), "below a message: what its receiver did"),
+        (has(&|row| row.has(Delivery::Lost) || !row.lost.is_empty()), "✕ lost"),
         (has(&|row| row.has(Delivery::Late) || row.has(Delivery::Pending)), "dashed arrow: late, or still under way"),
         (has(&|row| row.kind == Kind::Log), "“log line”"),
         (is_in(Condition::Leading), "thick lane: leads"),
@@ -102,18 +106,25 @@ fn legend(view: &View<'_>) -> Vec<&'static str> {
     signs.into_iter().filter_map(|(is_used, words)| is_used.then_some(words)).collect()
 }
 
-fn top(position: usize) -> i32 {
-    HEADER + ROW * position as i32
-}
-
 fn rectangle(class: &'static str, x: i32, y: i32, width: i32, height: i32) -> Shape {
     Shape { class, path: format!("M{x} {y}h{width}v{height}h{}z", -width) }
 }
 
 fn picture(view: &View<'_>) -> Picture {
     let columns = Columns::of(view);
-    let mut background = bands(view, &columns);
-    background.extend(lifelines(view, &columns));
+    let mut tops = vec![HEADER];
+    for row in &view.rows {
+        let lines = Label::of_effects(row, &columns, 0).len() as i32;
+        tops.push(
+            tops[tops.len() - 1]
+                + ROW
+                + LINE * lines
+                + if row.lost.is_empty() { lines.min(1) * LOST / 2 } else { LOST },
+        );
+    }
+
+    let mut background = bands(view, &columns, &tops);
+    background.extend(lifelines(view, &columns, &tops));
     let rows = view.rows.iter().enumerate().map(|(position, row)| {
         let is_new_time = position == 0 || seconds(view.rows[position - 1].at) != seconds(row.at);
         DrawnRow {
@@ -122,16 +133,20 @@ fn picture(view: &View<'_>) -> Picture {
             selects: selection(row),
             step: row.step,
             is_wrong: row.is_wrong,
-            top: top(position),
+            top: tops[position],
+            height: tops[position + 1] - tops[position],
             time: if is_new_time { seconds(row.at) } else { String::new() },
-            shapes: shapes(row, &columns, top(position)),
-            label: Label::of(row, &columns, top(position)),
+            shapes: shapes(row, &columns, tops[position], tops[position + 1]),
+            labels: [Label::of(row, &columns, tops[position])]
+                .into_iter()
+                .chain(Label::of_effects(row, &columns, tops[position]))
+                .collect(),
         }
     });
     Picture {
         is_wide: columns.width > WIDTH,
         width: columns.width,
-        height: top(view.rows.len()) + 3,
+        height: tops[view.rows.len()] + 3,
         headings: columns.headings(view.rows.first().map_or(0, |row| row.at)),
         background,
         rows: rows.collect(),
@@ -148,25 +163,27 @@ fn selection(row: &Row) -> String {
 }
 
 /// Shades the rows of faults and of the failure, and the lanes of a fault's targets while it lasts.
-fn bands(view: &View<'_>, columns: &Columns<'_>) -> Vec<Shape> {
+fn bands(view: &View<'_>, columns: &Columns<'_>, tops: &[i32]) -> Vec<Shape> {
     let mut shapes = Vec::new();
     for (position, row) in view.rows.iter().enumerate() {
-        let across = |class| rectangle(class, 0, top(position) + 1, columns.width, ROW - 1);
-        if row.is_wrong {
+        let across = |class| rectangle(class, 0, tops[position] + 1, columns.width, ROW - 1);
+        if row.kind == Kind::Step {
+            shapes.push(rectangle("rule", 0, tops[position + 1] - 2, columns.width, 1));
+        } else if row.is_wrong {
             shapes.push(across("wrong-row"));
         } else if row.kind == Kind::Fault {
             shapes.push(across("fault-row"));
             let during =
                 view.rows[position + 1..].iter().take_while(|later| row.until.is_none_or(|end| later.at < end));
-            let height = ROW * during.count() as i32;
+            let height = tops[position + 1 + during.count()] - tops[position + 1];
             let targets = row.lanes.iter().map(|lane| columns.x(lane));
-            shapes.extend(targets.map(|x| rectangle("fault-row", x - 7, top(position + 1), 14, height)));
+            shapes.extend(targets.map(|x| rectangle("fault-row", x - 7, tops[position + 1], 14, height)));
         }
     }
     shapes
 }
 
-fn lifelines(view: &View<'_>, columns: &Columns<'_>) -> Vec<Shape> {
+fn lifelines(view: &View<'_>, columns: &Columns<'_>, tops: &[i32]) -> Vec<Shape> {
     let mut shapes = Vec::new();
     for (x, lane) in columns.all() {
         let conditions: Vec<Option<Condition>> =
@@ -179,7 +196,7 @@ fn lifelines(view: &View<'_>, columns: &Columns<'_>) -> Vec<Shape> {
                 Some(Condition::Down) => "life halted",
                 Some(Condition::Running) | None => "life",
             };
-            shapes.push(Shape { class, path: format!("M{x} {}V{}", top(position), top(position + stretch.len())) });
+            shapes.push(Shape { class, path: format!("M{x} {}V{}", tops[position], tops[position + stretch.len()]) });
             position += stretch.len();
         }
     }
@@ -195,20 +212,27 @@ fn condition_in(lane: &Lane, rows: &[&Row]) -> Option<Condition> {
     Some(lane.state_at(time)?.condition)
 }
 
-fn shapes(row: &Row, columns: &Columns<'_>, top: i32) -> Vec<Shape> {
+fn shapes(row: &Row, columns: &Columns<'_>, top: i32, bottom: i32) -> Vec<Shape> {
     let middle = top + ROW / 2;
     let marks = row.lanes.iter().map(|lane| columns.x(lane)).filter_map(|x| match row.kind {
         Kind::Fault => None,
         Kind::Sync => Some(rectangle("dot", x - 4, middle - 3, 8, 7)),
-        _ => Some(Shape { class: "dot", path: format!("M{} {middle}a3 3 0 1 0 6 0a3 3 0 1 0-6 0", x - 3) }),
+        _ => Some(dot(x, middle)),
     });
     // Longer arrows come first, so that they don't cover the tips of shorter ones.
     let mut arrows: Vec<&Arrow> = row.arrows.iter().collect();
     arrows.shared_sort_by_key(|arrow| -(columns.x(&arrow.to) - columns.x(&arrow.from)).abs());
-    marks.chain(arrows.into_iter().flat_map(|one| arrow(one, columns, top + ARROW))).collect()
+    let lost =
+        row.lost.iter().filter(|lost| columns.all().any(|(_, lane)| lane.is_some_and(|lane| lane.name == lost.to)));
+    let arrows = arrows.into_iter().map(|one| (one, top + ARROW)).chain(lost.map(|one| (one, bottom - LOST / 2)));
+    marks.chain(arrows.flat_map(|(one, y)| arrow(one, columns, y))).collect()
 }
 
-fn arrow(arrow: &Arrow, columns: &Columns<'_>, y: i32) -> [Shape; 2] {
+fn dot(x: i32, y: i32) -> Shape {
+    Shape { class: "dot", path: format!("M{} {y}a3 3 0 1 0 6 0a3 3 0 1 0-6 0", x - 3) }
+}
+
+fn arrow(arrow: &Arrow, columns: &Columns<'_>, y: i32) -> [Shape; 3] {
     let (from, to) = (columns.x(&arrow.from), columns.x(&arrow.to));
     let direction = if to < from { -1 } else { 1 };
     // A message that did not arrive ends short of its receiver. One between lanes that share a
@@ -221,5 +245,6 @@ fn arrow(arrow: &Arrow, columns: &Columns<'_>, y: i32) -> [Shape; 2] {
         Delivery::Late | Delivery::Pending => ("wire delayed", Shape { class: "head delayed", path: tip }),
         Delivery::Lost => ("wire lost", Shape { class: "cross", path: format!("M{} {}l7 7m0-7l-7 7", end - 3, y - 3) }),
     };
-    [Shape { class: line, path: format!("M{start} {y}.5H{end}") }, head]
+    // Without the dot, a broadcast from a middle lane would look like one arrow with two heads.
+    [Shape { class: line, path: format!("M{start} {y}.5H{end}") }, head, dot(start, y)]
 }

@@ -27,10 +27,6 @@ pub fn collect<'a>(scene: &'a Scene<'a>) -> Vec<Item<'a>> {
         }
         let Some(proof) = scene.proof(message.operation) else { continue };
         let delay = proof.to.zip(message.arrived).and_then(|(to, arrived)| to.checked_sub(arrived));
-        // A client that asks a node again has not taken its earlier response as the result.
-        if message.from == CLIENTS && answers.get(&proof.index).is_some_and(|answer| answer.node == message.to) {
-            believed.remove(&proof.index);
-        }
 
         if message.from == CLIENTS && !message.is_late && message.sent.saturating_sub(proof.from) <= REQUEST_DELAY {
             requests.entry(proof.index).or_insert(position);
@@ -44,6 +40,17 @@ pub fn collect<'a>(scene: &'a Scene<'a>) -> Vec<Item<'a>> {
         }
     }
     responses.extend(believed);
+    if !scene.traffic.steps.is_empty() {
+        // A request has the row of the step that reads it.
+        requests.clear();
+        responses.clear();
+        for proof in scene.proofs.iter().filter(|proof| proof.outcome != Outcome::Info) {
+            let last = scene.traffic.replies(proof.index).pop();
+            let last = last.filter(|last| messages[*last].read.map(|read| read.at) == proof.to);
+            responses.extend(last.map(|last| (proof.index, last)));
+        }
+    }
+
     let mut remaining: Vec<Option<&Message>> = messages.iter().map(Some).collect();
     let mut items = Vec::new();
     for proof in &scene.proofs {
@@ -55,7 +62,8 @@ pub fn collect<'a>(scene: &'a Scene<'a>) -> Vec<Item<'a>> {
             Item::new(source, instant, vec![place], Some(proof.index))
         };
 
-        let invoked = within(proof.from, request.map(sending));
+        let first = || messages.iter().find(|message| message.operation == Some(proof.index));
+        let invoked = within(proof.from, request.or_else(first).map(sending));
         items.push(item(Source::Invocation(proof, request), invoked, request));
         if let Some(to) = proof.to {
             let completed = within(to, response.and_then(|response| response.read)).max(invoked);
@@ -64,12 +72,20 @@ pub fn collect<'a>(scene: &'a Scene<'a>) -> Vec<Item<'a>> {
     }
 
     for message in remaining.into_iter().flatten() {
-        // A late message or a duplicate has its effect when it arrives.
-        let is_late = message.is_late || message.is_duplicate;
+        // A late message or a duplicate has its effect when it arrives. Beside steps, a reply stands where it is read.
+        let is_late =
+            message.is_late || message.is_duplicate || message.to == CLIENTS && !scene.traffic.steps.is_empty();
         let instant = reading(message).filter(|read| is_late && read.at <= scene.end).unwrap_or(sending(message));
         items.push(Item::new(Source::Message(message), instant, vec![link(scene, message)], message.operation));
     }
     items
+}
+
+/// Steps show all messages but those that clients read. A wrong result may rest on several of these.
+pub fn keep_last_replies(scene: &Scene<'_>, items: &mut Vec<Item<'_>>) {
+    let replies = scene.wrong.map(|wrong| scene.traffic.replies(wrong)).unwrap_or_default();
+    let is_reply = |message: &Message| replies.iter().any(|reply| scene.traffic.messages[*reply] == *message);
+    items.retain(|item| !matches!(item.source, Source::Message(message) if !is_reply(message)));
 }
 
 /// The instant of a message if it lies in this millisecond, or else the end of the millisecond.

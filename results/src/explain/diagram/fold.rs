@@ -1,4 +1,4 @@
-//! Gives the repetitions of a lost message, and the messages of a broadcast, one row.
+//! Gives the exact repetitions of a lost message, and the messages of a broadcast, one row.
 
 use std::collections::HashMap;
 
@@ -6,8 +6,8 @@ use super::items::{Item, Place, Source};
 use super::values::Carried;
 use super::{Delivery, Kind};
 
-/// The key of items that may be folded: their kind, name, place, operation, connection and values.
-type Series<'a> = (Kind, &'a str, Place<'a>, Option<u64>, Option<u32>, Carried);
+/// The key of items that may be folded: their name, detail, place, connection and values.
+type Series<'a> = (&'a str, &'a str, Place<'a>, Option<u32>, Carried);
 
 /// Returns the items of the story in order of time, each with its rank. A folded item keeps the time and the text of its
 /// first part.
@@ -24,7 +24,6 @@ pub fn fold<'a>(mut items: Vec<Item<'a>>, story: &[usize]) -> Vec<(usize, Item<'
 
 impl Item<'_> {
     fn absorb(&mut self, other: &Item<'_>) {
-        self.is_mixed |= other.is_mixed || !has_same_text(self, other);
         self.count += other.count;
         self.until = self.until.max(other.until);
         self.rank = self.rank.into_iter().chain(other.rank).min();
@@ -34,7 +33,8 @@ impl Item<'_> {
 /// Only attempts without an effect are folded, since a cause must stand right before its effect.
 fn series<'a>(item: &Item<'a>) -> Option<Series<'a>> {
     let is_in_vain = item.kind() == Kind::Message && item.has(Delivery::Lost);
-    is_in_vain.then(|| (item.kind(), item.name(), item.places[0], item.operation, connection(item), item.values))
+    let detail = &*item.message()?.label.detail;
+    is_in_vain.then(|| (item.name(), detail, item.places[0], connection(item), item.values))
 }
 
 fn repetitions<'a>(items: Vec<Item<'a>>) -> Vec<Item<'a>> {
@@ -70,9 +70,6 @@ fn has_same_text(one: &Item<'_>, other: &Item<'_>) -> bool {
             (&one.label.kind, &one.label.detail) == (&other.label.kind, &other.label.detail)
                 && one.is_duplicate == other.is_duplicate
         }
-        (Source::Sync(one), Source::Sync(other)) => {
-            one.node == other.node && one.file == other.file && !one.is_faulty && !other.is_faulty
-        }
         (Source::Event(one), Source::Event(other)) | (Source::Log(one), Source::Log(other)) => {
             one.event == other.event && one.fields == other.fields
         }
@@ -91,7 +88,7 @@ fn simultaneous(items: Vec<Item<'_>>) -> Vec<Item<'_>> {
             }
             _ => None,
         };
-        let key = (item.at, item.kind(), item.name(), sending);
+        let key = (item.at, item.until, item.kind(), item.name(), sending);
         // An event must not move above the message that has caused it.
         let is_in_order = |position: &&usize| {
             sending.is_some() || joined[**position + 1..].iter().all(|between| between.rank.is_none())

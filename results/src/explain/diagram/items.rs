@@ -1,6 +1,6 @@
 //! Collects the candidates for the rows of a diagram.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use shakedown_checkers::sorting::SharedSort;
 
@@ -11,8 +11,11 @@ use super::{Delivery, Kind, exchanges};
 use crate::explain::events::is_bookkeeping;
 use crate::explain::witness::Proof;
 use crate::record::FaultRecord;
+use crate::record::step::{Input, Step};
 use crate::record::trace::TraceLine;
-use crate::record::traffic::{COMMITTED, DiskSync, FileChange, Instant, Message, Origin, POSITION, THREAD_PREEMPTED};
+use crate::record::traffic::{
+    COMMITTED, DiskSync, FileChange, Instant, LEMMA_BROKEN, Message, Origin, POSITION, THREAD_PREEMPTED,
+};
 
 /// Events that get no row. The completion names the node that answered, and a response shows a commit.
 const HIDDEN: [&str; 2] = ["answered", COMMITTED];
@@ -20,6 +23,7 @@ const HIDDEN: [&str; 2] = ["answered", COMMITTED];
 #[derive(Clone, Copy)]
 pub enum Source<'a> {
     Message(&'a Message),
+    Step(&'a Step),
     Sync(&'a DiskSync),
     File(&'a FileChange),
     Event(&'a TraceLine),
@@ -64,8 +68,6 @@ pub struct Item<'a> {
     pub step: Option<usize>,
     /// The position in the story, if it belongs to it.
     pub rank: Option<usize>,
-    /// True if the repetitions have other texts.
-    pub is_mixed: bool,
 }
 
 impl<'a> Item<'a> {
@@ -90,13 +92,13 @@ impl<'a> Item<'a> {
             code: None,
             step: None,
             rank: None,
-            is_mixed: false,
         }
     }
 
     pub fn kind(&self) -> Kind {
         match self.source {
             Source::Message(_) => Kind::Message,
+            Source::Step(..) => Kind::Step,
             Source::Sync(_) => Kind::Sync,
             Source::File(..) => Kind::File,
             Source::Event(_) => Kind::Event,
@@ -158,6 +160,12 @@ impl<'a> Item<'a> {
         self.places.iter().any(|place| place.actor.is_client() || place.receiver.is_some_and(|(to, _)| to.is_client()))
     }
 
+    /// True if a client's connection opens or closes. The row of an operation stands for its whole exchange.
+    pub fn is_client_overhead(&self) -> bool {
+        let is_overhead = self.message().is_some_and(|message| message.is_overhead) && self.name() != "reset";
+        is_overhead && self.has_client() && !self.has(Delivery::Lost) && !self.has(Delivery::Late)
+    }
+
     pub fn has(&self, delivery: Delivery) -> bool {
         self.places.iter().any(|place| place.receiver.is_some_and(|(_, own)| own == delivery))
     }
@@ -199,8 +207,32 @@ pub fn collect<'a>(scene: &'a Scene<'a>, values: &Values) -> Vec<Item<'a>> {
         items.push(failure(scene, &items));
     }
 
+    add_steps(scene, &mut items);
     items.shared_sort_by_key(|item| (item.instant(), item.usual_order()));
     items
+}
+
+/// A step replaces the events that it reported, and the syncs that succeeded.
+fn add_steps<'a>(scene: &Scene<'a>, items: &mut Vec<Item<'a>>) {
+    let steps = &scene.traffic.steps;
+    let reported: HashSet<u64> = steps.iter().flat_map(|step| &step.events).copied().collect();
+    items.retain(|item| match item.source {
+        Source::Event(line) => !reported.contains(&item.order) || line.event == LEMMA_BROKEN,
+        Source::Sync(sync) => steps.is_empty() || sync.is_faulty || sync.ended.is_none(),
+        _ => true,
+    });
+
+    for step in steps {
+        let input = scene.traffic.input(step);
+        if step.has_effects() || input.is_some() || step.input == Input::Start {
+            let place = input.map_or(on(Actor::Machine(&step.node)), |input| {
+                let (actor, to) = scene.ends(input);
+                Place { actor, receiver: Some((to, if input.is_late { Delivery::Late } else { Delivery::Arrived })) }
+            });
+            let operation = input.and_then(|input| input.operation);
+            items.push(Item::new(Source::Step(step), step.instant, vec![place], operation));
+        }
+    }
 }
 
 /// Stands right after its trigger, unless it was detected later.
@@ -263,7 +295,10 @@ fn of_lines<'a>(
             vec![on(scene.actor(&line.node, operation))],
             operation,
         );
-        Item { code: origin.and_then(|origin| origin.source.as_deref()), ..item }
+        // A built-in system reports its events far from where it decides.
+        let code =
+            if scene.traffic.steps.is_empty() { origin.and_then(|origin| origin.source.as_deref()) } else { None };
+        Item { code, ..item }
     });
     items.collect()
 }

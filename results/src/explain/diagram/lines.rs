@@ -3,15 +3,16 @@
 //! ```text
 //!   0.300 s  fault            partition n2 | the others (until 0.677)
 //!   0.310 s  n2 -x n1 n3      Append term=1 (lost, ×34 until 0.670)
-//!   0.676 s  n2 -> process 3  B WRONG ok: read 1=nil (leader, term 1)
+//!   0.676 s  n2 -> process 3  B WRONG ok: read 1=nil
 //! ```
 
 use super::view::{View, columns, fitted};
 use super::{Diagram, Kind, Row};
-use crate::text::seconds;
+use crate::text::{seconds, visible};
 
 const LINES: usize = 12;
 const MOST_ESSENTIAL: usize = 48;
+const MAIN_STEPS: usize = 3;
 const WIDTH: usize = 78;
 /// The most columns for the sender and the receivers.
 const ROUTE: usize = 22;
@@ -30,10 +31,10 @@ pub fn lines(diagram: &Diagram) -> Vec<String> {
     lines.extend(view.left_out().map(|left_out| fitted(&format!("not shown: {left_out}"), WIDTH)));
     for listing in &diagram.listings {
         lines.push(String::new());
-        lines.extend(wrapped("", &format!("{}:", listing.heading())));
+        lines.extend(wrapped("", &format!("{}:", listing.heading()), WIDTH));
 
         let chosen = listing.marked_lines().into_iter().filter(|(_, is_chosen)| *is_chosen);
-        lines.extend(chosen.flat_map(|(line, _)| wrapped(QUOTED, &line)));
+        lines.extend(chosen.flat_map(|(line, _)| wrapped(QUOTED, &line, WIDTH)));
     }
     lines
 }
@@ -43,6 +44,10 @@ fn rows(view: &View<'_>) -> Vec<String> {
     let time_width = widest(|row| seconds(row.at));
     let route_width = widest(Row::route).min(ROUTE);
 
+    let mut main = Vec::from_iter(view.rows.iter().filter(|row| row.kind == Kind::Step).map(|row| row.rank));
+    main.sort_unstable();
+    main.truncate(MAIN_STEPS);
+
     let mut lines = Vec::new();
     for row in &view.rows {
         let route = fitted(&row.route(), route_width);
@@ -50,19 +55,49 @@ fn rows(view: &View<'_>) -> Vec<String> {
         let start = format!("{:>time_width$} s  {route}{padding}  ", seconds(row.at));
         let room = WIDTH.saturating_sub(columns(&start));
 
-        if view.diagram.essential.is_some() {
-            lines.extend(wrapped(&start, &label(view.diagram, row, WRAPPED * room * 5 / 6)));
+        if view.diagram.essential.is_some()
+            || main.contains(&row.rank)
+            || row.kind == Kind::Event && view.diagram.has_steps()
+        {
+            lines.extend(wrapped(&start, &label(row, WRAPPED * room * 5 / 6), WIDTH));
         } else {
-            lines.push(fitted((start + &label(view.diagram, row, room)).trim_end(), WIDTH));
+            lines.push(fitted((start + &label(row, room)).trim_end(), WIDTH));
+        }
+        lines.extend(effects(row, &" ".repeat(time_width + 6), main.contains(&row.rank)));
+    }
+    lines
+}
+
+/// The lines below a step. The most relevant rows get more of them.
+fn effects(row: &Row, indent: &str, is_main: bool) -> Vec<String> {
+    let room = WIDTH.saturating_sub(indent.len());
+    let most = if is_main { 3 } else { 1 };
+    let lines = [packed(&row.changes, room, most), packed(&row.outputs, room, most)].concat();
+    lines.into_iter().map(|line| format!("{indent}{line}")).collect()
+}
+
+/// Fills about `most` lines with whole parts, and counts the others.
+pub fn packed(parts: &[String], width: usize, most: usize) -> Vec<String> {
+    let room = width.saturating_sub(" (+99)".len());
+    let mut lines: Vec<String> = Vec::new();
+    for (nth, part) in parts.iter().map(|part| visible(part)).enumerate() {
+        let is_full = lines.len() >= most;
+        match lines.last_mut() {
+            Some(line) if columns(line) + 2 + columns(&part) <= room => *line += &format!("; {part}"),
+            Some(line) if is_full => {
+                *line += &format!(" (+{})", parts.len() - nth);
+                break;
+            }
+            _ => lines.extend(wrapped("", &fitted(&part, most * room), room)),
         }
     }
     lines
 }
 
 /// Breaks a text between its words, or else within one. Further lines begin below its first letter.
-fn wrapped(start: &str, text: &str) -> Vec<String> {
-    let room = WIDTH.saturating_sub(columns(start));
-    let mut start = fitted(start, WIDTH);
+fn wrapped(start: &str, text: &str, width: usize) -> Vec<String> {
+    let room = width.saturating_sub(columns(start));
+    let mut start = fitted(start, width);
     let mut rest = text.trim_end();
 
     let mut lines = Vec::new();
@@ -79,7 +114,7 @@ fn wrapped(start: &str, text: &str) -> Vec<String> {
     lines
 }
 
-fn label(diagram: &Diagram, row: &Row, width: usize) -> String {
+fn label(row: &Row, width: usize) -> String {
     let is_operation = matches!(row.kind, Kind::Invocation | Kind::Completion);
     let letter = if row.letter.is_empty() { String::new() } else { format!("[{}]", row.letter) };
     let parts: [&str; 3] = match row.kind {
@@ -89,16 +124,12 @@ fn label(diagram: &Diagram, row: &Row, width: usize) -> String {
         _ => [&letter, &row.title, &row.text],
     };
     let words = parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ");
-    let remark = answering_role(diagram, row).filter(|role| columns(&words) + columns(role) + 3 <= width);
-    let remark = remark.unwrap_or_else(|| row.remark());
+    let mut remark = row.remark();
+    let line = row.decided_at(1);
+    if !line.is_empty() && columns(&words) + columns(&remark) + columns(&line) + 5 <= width {
+        remark = if remark.is_empty() { line } else { format!("{remark}, {line}") };
+    }
     let ending = [row.result(width / 3), if remark.is_empty() { remark } else { format!("({remark})") }];
     let ending: String = ending.iter().filter(|part| !part.is_empty()).flat_map(|part| [" ", part]).collect();
     fitted(&words, width.saturating_sub(columns(&ending))) + &ending
-}
-
-/// Returns the role of the node that answered an operation. The page shows it on the lane.
-fn answering_role(diagram: &Diagram, row: &Row) -> Option<String> {
-    let node = &row.arrows.first().filter(|_| row.kind == Kind::Completion)?.from;
-    let state = diagram.lanes.iter().find(|lane| lane.name == *node)?.state_at(row.at)?;
-    (!state.words.is_empty()).then(|| state.words.clone())
 }

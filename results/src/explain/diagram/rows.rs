@@ -8,10 +8,9 @@ use shakedown_checkers::{Operation, Outcome, Value};
 use super::items::{Item, Source};
 use super::scene::{Actor, CLIENTS, Scene};
 use super::values::{Values, content_of};
-use super::{Arrow, Condition, Delivery, Diagram, Kind, LONG, Lane, LaneState, Row, statements, trails};
+use super::{Arrow, Condition, Delivery, Diagram, Kind, LONG, Lane, LaneState, Row, effects, statements};
 use crate::explain::events;
 use crate::explain::roles::{self, Band, State};
-use crate::explain::transactions::{ShortNames, Transaction, transactions};
 use crate::explain::witness::Proof;
 use crate::record::trace::TraceLine;
 use crate::record::traffic::{DiskSync, Message};
@@ -20,9 +19,9 @@ use crate::text;
 /// The number of characters that are kept of a text.
 const LONGEST: usize = 300;
 
-pub fn totals(items: &[Item<'_>]) -> BTreeMap<Kind, u64> {
+pub fn totals(scene: &Scene<'_>, items: &[Item<'_>]) -> BTreeMap<Kind, u64> {
     let mut totals = BTreeMap::new();
-    for item in items {
+    for item in items.iter().filter(|item| scene.traffic.steps.is_empty() || item.kind() != Kind::Event) {
         *totals.entry(item.kind()).or_default() += 1;
     }
     totals
@@ -30,18 +29,20 @@ pub fn totals(items: &[Item<'_>]) -> BTreeMap<Kind, u64> {
 
 pub fn diagram(scene: &Scene<'_>, values: &Values, items: &[(usize, Item<'_>)]) -> Diagram {
     let kept = || items.iter().filter(|(rank, _)| *rank < LONG);
-    let transactions = transactions(scene.trace);
-    let names = ShortNames::of(&transactions);
 
     let mut rows = Vec::new();
     for (rank, item) in kept() {
-        let row = row(scene, item, &transactions);
-        let [title, text] = [&row.title, &row.text].map(|words| text::clipped(&names.apply(words), LONGEST));
+        let row = row(scene, item);
+        let named = |words: &String| text::clipped(&scene.names.apply(words), LONGEST);
+        let [title, text] = [&row.title, &row.text].map(named);
+        let [changes, outputs] = [&row.changes, &row.outputs].map(|all| all.iter().map(named).collect());
         rows.push(Row {
             rank: *rank,
             title,
             text,
-            whole: names.apply(&row.whole),
+            changes,
+            outputs,
+            whole: scene.names.apply(&row.whole),
             values: values.names(item.values),
             ..row
         });
@@ -51,25 +52,11 @@ pub fn diagram(scene: &Scene<'_>, values: &Values, items: &[(usize, Item<'_>)]) 
     let actors = places.flat_map(|place| [Some(place.actor), place.receiver.map(|(to, _)| to)]).flatten().collect();
     let (statements, left_out) = statements::collect(scene);
     let statements_left_out = (left_out > 0).then_some(left_out);
-    Diagram {
-        lanes: lanes(scene, actors, &rows),
-        rows,
-        statements,
-        statements_left_out,
-        trails: trails::of(scene, values),
-        ..Diagram::default()
-    }
+    Diagram { lanes: lanes(scene, actors, &rows), rows, statements, statements_left_out, ..Diagram::default() }
 }
 
-pub fn row(scene: &Scene<'_>, item: &Item<'_>, transactions: &[Transaction<'_>]) -> Row {
-    let mut row = Row {
-        at: item.at,
-        kind: item.kind(),
-        count: item.count,
-        is_mixed: item.is_mixed,
-        step: item.step,
-        ..content(scene, item, transactions)
-    };
+pub fn row(scene: &Scene<'_>, item: &Item<'_>) -> Row {
+    let mut row = Row { at: item.at, kind: item.kind(), count: item.count, step: item.step, ..content(scene, item) };
     row.until = row.until.or((item.until > item.at).then_some(item.until));
 
     // An invariant that compares nodes does not say which of them is wrong.
@@ -93,7 +80,7 @@ pub fn row(scene: &Scene<'_>, item: &Item<'_>, transactions: &[Transaction<'_>])
 /// but is wrong if the sender handles several at once.
 fn certain_operation(item: &Item<'_>) -> Option<u64> {
     match item.source {
-        Source::Invocation(..) | Source::Completion(..) => item.operation,
+        Source::Invocation(..) | Source::Completion(..) | Source::Step(..) => item.operation,
         Source::Message(message) if message.from == CLIENTS || message.to == CLIENTS || message.session.is_some() => {
             item.operation
         }
@@ -102,7 +89,7 @@ fn certain_operation(item: &Item<'_>) -> Option<u64> {
 }
 
 /// The parts of a row that depend on its kind.
-fn content(scene: &Scene<'_>, item: &Item<'_>, transactions: &[Transaction<'_>]) -> Row {
+fn content(scene: &Scene<'_>, item: &Item<'_>) -> Row {
     let plain = |text: String| Row { text, ..Row::default() };
     let at = |source: Option<&str>, row: Row| Row { source: source.unwrap_or_default().to_owned(), ..row };
 
@@ -116,6 +103,7 @@ fn content(scene: &Scene<'_>, item: &Item<'_>, transactions: &[Transaction<'_>])
             }
             row
         }
+        Source::Step(step) => effects::row(scene, step),
         Source::Sync(sync) => Row {
             since: (sync.began < item.at && item.count == 1).then_some(sync.began),
             ..plain(sync_words(sync, item.at))
@@ -123,7 +111,7 @@ fn content(scene: &Scene<'_>, item: &Item<'_>, transactions: &[Transaction<'_>])
         Source::File(change) => plain(change.words.clone()),
         Source::Event(line) => {
             let whole = format!("{} {}", line.event, content_of(line));
-            at(item.code, Row { whole, ..plain(events::words(line, transactions)) })
+            at(item.code, Row { whole, ..plain(events::event_words(line)) })
         }
         Source::Log(line) => at(line.text("source"), Row { whole: content_of(line), ..plain(log_words(line)) }),
         Source::Fault(fault) => {

@@ -5,7 +5,9 @@ use std::collections::HashMap;
 use shakedown_checkers::{History, Operation};
 
 use super::Delivery;
-use crate::explain::cause::{Cause, wrong_operation};
+use crate::explain::cause::wrong_operation;
+use crate::explain::explanation::Explanation;
+use crate::explain::transactions::{ShortNames, transactions};
 use crate::explain::witness::{Proof, Witness};
 use crate::explain::{roles, verdict};
 use crate::record::trace::TraceLine;
@@ -53,6 +55,7 @@ pub struct Scene<'a> {
     pub trigger: Option<&'a TraceLine>,
     /// The events that prove violations of invariants.
     pub evidence: &'a [TraceLine],
+    pub names: ShortNames,
     /// The time of the failure.
     pub end: u64,
     /// All operations, by their index.
@@ -67,8 +70,9 @@ impl<'a> Scene<'a> {
         history: &'a History,
         trace: &'a [TraceLine],
         traffic: &'a Traffic,
-        cause: &'a Cause,
+        explanation: &'a Explanation,
     ) -> Option<Scene<'a>> {
+        let cause = &explanation.cause;
         let anomaly = verdict::failing(record)?;
         let proofs = Witness::of(anomaly, history, &roles::answers(trace)).map_or_else(Vec::new, |found| found.proofs);
         let wrong = wrong_operation(anomaly, history);
@@ -78,7 +82,9 @@ impl<'a> Scene<'a> {
         let proven_at = if cause.evidence.len() > 1 { trigger.map(|trigger| trigger.time) } else { None };
         let detected_at = trigger.map(|trigger| trigger.time).max(anomaly.at);
         let end = last.or(proven_at).or(detected_at).unwrap_or(record.phases.ended);
+
         Some(Scene {
+            names: ShortNames::of(&transactions(trace, Some(explanation))),
             record,
             trace,
             traffic,

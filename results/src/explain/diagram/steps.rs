@@ -7,7 +7,6 @@ use super::exchanges::{reading, sending};
 use super::items::{Item, Source, position_of};
 use super::scene::{Actor, CLIENTS, Scene};
 use super::{Kind, rows};
-use crate::explain::transactions::{ShortNames, Transaction, transactions};
 use crate::packed::{packed, unpacked};
 use crate::record::trace::MessageLine;
 use crate::record::traffic::{Instant, Message, Origin, Subject};
@@ -23,7 +22,7 @@ struct Steps {
     /// The number of steps in the whole run.
     total: usize,
     /// Each change with the step after which it holds, its node, and its fields.
-    states: Vec<(usize, String, Vec<[String; 2]>)>,
+    states: Vec<(usize, String, Vec<[String; 3]>)>,
 }
 
 #[derive(Default, Serialize)]
@@ -81,9 +80,7 @@ pub(super) fn of(scene: &Scene<'_>, items: &[Item<'_>]) -> (String, Vec<Option<u
     let end = all.len().min(MOST.max(failure + AFTER_FAILURE));
     let parts = &all[end.saturating_sub(MOST)..end];
 
-    let transactions = transactions(scene.trace);
-    let names = ShortNames::of(&transactions);
-    let shown = |text: &str| visible(&names.apply(text));
+    let shown = |text: &str| Vec::from_iter(scene.names.apply(text).lines().map(visible)).join("\n");
     let mut steps = Steps { total: all.len(), ..Steps::default() };
     let mut positions = vec![None; items.len()];
 
@@ -94,7 +91,7 @@ pub(super) fn of(scene: &Scene<'_>, items: &[Item<'_>]) -> (String, Vec<Option<u
             positions[item] = Some(steps.steps.len());
         }
 
-        let step = words(scene, items, &transactions, *part);
+        let step = words(scene, items, *part);
         let [route, text, whole, source] = [&step.route, &step.text, &step.whole, &step.source].map(|text| shown(text));
         let whole = if text.contains(&whole) { String::new() } else { whole };
         let place = scene.record.environment().map(|_| place_of(items, instant.at, *part));
@@ -104,7 +101,7 @@ pub(super) fn of(scene: &Scene<'_>, items: &[Item<'_>]) -> (String, Vec<Option<u
     for change in &scene.traffic.states {
         let instant = Instant { at: change.at, order: change.order };
         if all.get(end).is_none_or(|(next, _)| instant < *next) {
-            let fields = change.fields.iter().map(|(name, value)| [visible(name), shown(value)]).collect();
+            let fields = change.fields.iter().map(|parts| parts.each_ref().map(|part| shown(part))).collect();
             steps.states.push((
                 step_of_change(scene, items, parts, instant, &change.node),
                 visible(&change.node),
@@ -152,6 +149,7 @@ fn step_of_change(
     let is_own = parts[..next].last().is_some_and(|(before, part)| {
         before.at == instant.at
             && match *part {
+                Part::Item(item) if items[item].kind() == Kind::Step => before.order + 1 == instant.order,
                 Part::Item(item) => items[item].places.iter().any(|place| place.actor == scene.actor(node, None)),
                 Part::Sending(_, message) => message.from == node,
                 Part::Reading(_, message) => message.to == node,
@@ -171,7 +169,9 @@ fn parts<'a>(scene: &Scene<'a>, items: &[Item<'a>]) -> Vec<(Instant, Part<'a>)> 
         }
         if let Some(message) = item.message() {
             parts.extend((!message.is_duplicate).then_some((sending(message), Part::Sending(position, message))));
-            parts.extend(reading(message).map(|read| (read.max(sending(message)), Part::Reading(position, message))));
+            let is_step = |read: &Instant| scene.traffic.steps.binary_search_by_key(read, |step| step.instant).is_ok();
+            let read = reading(message).filter(|read| !is_step(read));
+            parts.extend(read.map(|read| (read.max(sending(message)), Part::Reading(position, message))));
         }
         if let Source::Sync(sync) = item.source
             && sync.began < item.at
@@ -188,11 +188,16 @@ fn parts<'a>(scene: &Scene<'a>, items: &[Item<'a>]) -> Vec<(Instant, Part<'a>)> 
             parts.push((Instant { at: origin.at, order: origin.order }, Part::Await(task, origin)));
         }
     }
-    parts.shared_sort_by_key(|(instant, _)| *instant);
+    parts.shared_sort_by_key(|(instant, part)| match part {
+        // Messages lie in memory in the order of the wire.
+        Part::Sending(_, message) | Part::Reading(_, message) => (*instant, std::ptr::from_ref(*message).addr()),
+        Part::Item(item) if matches!(items[*item].kind(), Kind::Completion | Kind::Failure) => (*instant, usize::MAX),
+        _ => (*instant, 0),
+    });
     parts
 }
 
-fn words(scene: &Scene<'_>, items: &[Item<'_>], transactions: &[Transaction<'_>], part: Part<'_>) -> Step {
+fn words(scene: &Scene<'_>, items: &[Item<'_>], part: Part<'_>) -> Step {
     let of_message = |message: &Message, text: String| {
         let (from, to) = scene.ends(message);
         let route = format!("{} -> {}", from.name(), to.name());
@@ -201,7 +206,7 @@ fn words(scene: &Scene<'_>, items: &[Item<'_>], transactions: &[Transaction<'_>]
 
     match part {
         Part::Item(item) => {
-            let row = rows::row(scene, &items[item], transactions);
+            let row = rows::row(scene, &items[item]);
             let letter = if row.kind == Kind::Failure { "FAILED:" } else { &row.letter };
             let text = [
                 letter,
@@ -210,13 +215,16 @@ fn words(scene: &Scene<'_>, items: &[Item<'_>], transactions: &[Transaction<'_>]
             ]
             .join(" ");
             Step {
-                at: 0,
                 kind: row.kind,
                 route: row.route(),
-                text: text.trim().to_owned(),
+                text: [text.trim()]
+                    .into_iter()
+                    .chain(row.changes.iter().chain(&row.outputs).map(String::as_str))
+                    .collect::<Vec<_>>()
+                    .join(" | "),
                 whole: row.whole,
                 source: row.source,
-                place: None,
+                ..Step::default()
             }
         }
         Part::Sending(_, message) => {

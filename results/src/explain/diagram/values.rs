@@ -28,10 +28,6 @@ impl Carried {
         self.0 != 0
     }
 
-    pub fn has(self, nth: usize) -> bool {
-        self.0 & 1 << nth != 0
-    }
-
     pub fn and(self, other: Carried) -> Carried {
         Carried(self.0 | other.0)
     }
@@ -39,7 +35,7 @@ impl Carried {
 
 pub struct Values {
     /// The values of the wrong operation come first.
-    pub followed: Vec<String>,
+    followed: Vec<String>,
     /// For each word of any operation, the invocation of the first one that has it.
     known_since: HashMap<String, u64>,
     /// For each kind of message or event, the fields that hold other numbers too.
@@ -91,15 +87,12 @@ fn values_of(operation: Operation<'_>) -> Vec<String> {
     [values_in(operation, operation.argument()), result].concat()
 }
 
-/// True if one operation wrote the value, and no other has it as a key or an argument.
-pub fn is_written_once(scene: &Scene<'_>, value: &str) -> bool {
-    let passes =
-        |one: &Operation<'_>| one.key().into_iter().chain([one.argument()]).any(|part| shows(&part.to_string(), value));
-    let passing: Vec<Operation<'_>> = scene.operations.values().copied().filter(passes).take(2).collect();
-    matches!(passing[..], [only] if values_in(only, only.argument()).iter().any(|written| written == value))
-}
-
 fn to_follow(scene: &Scene<'_>) -> Vec<String> {
+    // Recorded steps know their subjects.
+    if !scene.traffic.steps.is_empty() {
+        return Vec::new();
+    }
+
     let mut writers: HashMap<String, usize> = HashMap::new();
     for value in scene.operations.values().flat_map(|one| values_in(*one, one.argument())) {
         *writers.entry(value).or_default() += 1;
@@ -189,7 +182,7 @@ impl Values {
     }
 
     pub fn names(&self, carried: Carried) -> Vec<String> {
-        self.followed.iter().enumerate().filter(|(nth, _)| carried.has(*nth)).map(|(_, value)| value.clone()).collect()
+        (0..).zip(&self.followed).filter(|(nth, _)| carried.0 & 1 << nth != 0).map(|(_, one)| one.clone()).collect()
     }
 }
 

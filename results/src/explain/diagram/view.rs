@@ -31,6 +31,7 @@ impl<'a> View<'a> {
             (Kind::Completion, "result"),
             (Kind::Invocation, "invocation"),
             (Kind::Fault, "fault"),
+            (Kind::Step, "step"),
             (Kind::Message, "message"),
             (Kind::Sync, "sync"),
             (Kind::File, "file change"),
@@ -90,24 +91,22 @@ impl Row {
         let all = |delivery| !self.arrows.is_empty() && self.arrows.iter().all(|arrow| arrow.delivery == delivery);
         match self.since.map(seconds) {
             Some(since) if self.kind == Kind::Sync => parts.push(format!("since {since}")),
-            Some(since) => parts.push(format!("late, sent {since}")),
+            Some(since) if self.has(Delivery::Late) => parts.push(format!("late, sent {since}")),
+            Some(since) => parts.push(format!("sent {since}")),
             None if all(Delivery::Lost) => parts.push("lost".to_owned()),
             None if all(Delivery::Pending) => parts.push("still under way".to_owned()),
             None => {}
         }
 
-        if let (Some(read), Some([_, arrived])) = (self.read, self.transit)
-            && read.saturating_sub(arrived) >= LONG_QUEUE
+        if let Some(read) = self.read
+            && self.has_waited()
         {
             let by = if self.arrows.len() > 1 { " by one" } else { "" };
             parts.push(format!("read{by} at {}", seconds(read)));
         }
 
         let shown = (self.lanes.len() + self.arrows.len()).max(1) as u64;
-        let count = (self.count > shown).then(|| match self.is_mixed {
-            true => format!("with {} similar", grouped(self.count - shown)),
-            false => format!("×{}", grouped(self.count)),
-        });
+        let count = (self.count > shown).then(|| format!("×{}", grouped(self.count)));
         let until = self.until.filter(|until| *until > self.at).map(|until| format!("until {}", seconds(until)));
         parts.extend(match (count, until) {
             (Some(count), Some(until)) => Some(format!("{count} {until}")),
@@ -117,12 +116,22 @@ impl Row {
         let hidden = self.values.iter().filter(|value| !shows(&self.text, value) && !shows(&self.answer, value));
         let hidden: Vec<&str> = hidden.map(String::as_str).collect();
         parts.extend((!hidden.is_empty()).then(|| format!("has {}", fitted(&hidden.join(" "), 24))));
-        parts.extend(self.is_needed.then(|| "needed".to_owned()));
+        parts.extend(self.is_twin.then(|| "twin".to_owned()));
         // The places of messages and the long paths of built-in systems are left to the details.
         if !self.source.is_empty() && self.arrows.is_empty() && !self.source.contains('/') {
             parts.extend(self.source.split(' ').next().map(|line| fitted(line, 32)));
         }
         parts.join(", ")
+    }
+
+    pub fn has_waited(&self) -> bool {
+        self.read.zip(self.transit).is_some_and(|(read, [_, arrived])| read.saturating_sub(arrived) >= LONG_QUEUE)
+    }
+
+    /// The first lines at which a step decided, without their folders.
+    pub fn decided_at(&self, most: usize) -> String {
+        let lines = self.source.lines().take(if self.kind == Kind::Step { most } else { 0 });
+        Vec::from_iter(lines.filter_map(|line| line.rsplit('/').next())).join(" ")
     }
 
     /// The response to a statement, in at most `limit` columns. Example: `→ OK`.

@@ -3,10 +3,9 @@
 use super::labels::text_width;
 use super::shapes::{Rect, px};
 use super::{Canvas, LEFT, SMALL_CHARACTER, STRIP, Scene};
-use crate::explain::events::words;
+use crate::explain::events::event_words;
 use crate::explain::roles::{Band, State};
-use crate::explain::transactions::Transaction;
-use crate::record::trace::TraceLine;
+use crate::explain::transactions::{ShortNames, Transaction};
 use crate::text::clipped;
 
 /// The largest cluster of which all nodes are shown.
@@ -28,7 +27,7 @@ impl Canvas {
                 bands.iter().filter(|band| self.axis.shows(band.from, band.to) && band.from < band.to).collect();
             let telling =
                 |band: &&Band<'_>| band.version.is_some() || !matches!(band.state, State::Up | State::Usual(_));
-            if !all && !shown.iter().any(telling) {
+            if shown.is_empty() || !all && !shown.iter().any(telling) {
                 continue;
             }
             for (at, band) in shown.iter().enumerate().filter(|(_, band)| band.from as f64 > self.axis.from) {
@@ -41,7 +40,6 @@ impl Canvas {
             let newer = shown.iter().filter_map(|band| self.newer_version(band));
             let rects = shown.iter().map(|band| self.band(band.state.class(), band.from, band.to, &band.words()));
             let rects: Vec<Rect> = rects.chain(newer).collect();
-            let rects = if rects.is_empty() { self.events(node, scene) } else { rects };
             self.strip(node, rects);
         }
     }
@@ -59,27 +57,15 @@ impl Canvas {
         Some(below)
     }
 
-    /// Returns what a node without a role did: a mark for each event, with its text if there is room before the next one.
-    fn events(&self, node: &str, scene: &Scene<'_>) -> Vec<Rect> {
-        let own: Vec<&TraceLine> = scene.events.iter().copied().filter(|line| line.node == node).collect();
-        let ends = own.iter().skip(1).map(|next| self.axis.x(next.time)).chain([self.axis.right]);
-        let marked = own.iter().zip(ends).flat_map(|(line, end)| {
-            let words = words(line, scene.transactions);
-            let has_room = self.axis.x(line.time) + text_width(&words) <= end;
-            let text = has_room.then(|| self.beside(line.time, words.clone()));
-            text.into_iter().chain([self.band("cited", line.time, line.time, &words)])
-        });
-        marked.collect()
-    }
-
     /// Adds a row for each event that proves the cause: the node, a mark at its time, and what the node did.
     pub(super) fn cited(&mut self, scene: &Scene<'_>) {
         let room = ((self.axis.right - LEFT - 8.0) / SMALL_CHARACTER) as usize;
-        for line in scene.cited.iter().take(CITED) {
-            // On a phone, there is only room for the name of the event. The table below the chart has the rest.
+        // The lanes already show roles.
+        for line in scene.events.iter().rev().take(CITED).rev().filter(|line| line.event != "role") {
+            // On a phone, there is only room for the name of the event.
             let words = match self.picture.is_narrow {
                 true => line.event.replace('-', " "),
-                false => words(line, scene.transactions),
+                false => ShortNames::of(scene.transactions).apply(&event_words(line)),
             };
             let words = clipped(&words, room);
             let mark = self.band("cited", line.time, line.time, &words);

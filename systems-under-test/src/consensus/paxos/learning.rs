@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use super::{Ballot, Command, Message, NodeId, Output, Paxos, PaxosEvent, Record, Role, Slot, Snapshot, Vote};
+use crate::runtime::decide;
 
 /// The largest number of values in a message.
 const BATCH: Slot = 64;
@@ -27,6 +28,7 @@ impl<C: Command> Paxos<C> {
     pub(super) fn catch_up(&self, out: &mut Vec<Output<C>>) {
         let ((known, node), after) = (self.ahead, self.memory.learned);
         if known > after && !self.leads() {
+            decide::here();
             out.push(Output::Send(node, Message::Fetch { after }));
         }
     }
@@ -42,6 +44,7 @@ impl<C: Command> Paxos<C> {
                 Message::Chosen { after, upto, votes }
             }
         };
+        decide::here();
         out.push(Output::Send(to, message));
     }
 

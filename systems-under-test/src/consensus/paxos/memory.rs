@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{Ballot, Members, NodeId, Slot, Snapshot, Value, Vote};
+use crate::description::state::{ShowState, ShownState};
 
 /// A change of the memory.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -85,5 +86,15 @@ impl<C: Clone> Memory<C> {
     /// Returns the votes for all slots after one.
     pub fn votes_after(&self, slot: Slot) -> impl Iterator<Item = (Slot, Vote<C>)> {
         self.votes.range(slot + 1..).map(|(slot, vote)| (*slot, vote.clone()))
+    }
+}
+
+impl<C: std::hash::Hash + serde::Serialize> ShowState for Memory<C> {
+    fn show_state(&self, state: &mut ShownState) {
+        state.field("promised", &self.promised);
+        state.table("votes", "index", &self.votes);
+        state.field("learned", &self.learned);
+        state.field("members", &self.members.nodes);
+        state.field("snapshot_index", &self.snapshot.as_ref().map(|snapshot| snapshot.slot));
     }
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::{Ballot, Command, Members, Message, NodeId, Output, Paxos, PaxosEvent, Record, Role, Slot, Value, Vote};
+use crate::runtime::decide;
 use crate::system::limit;
 
 /// The time after which a proposal is sent again to nodes that have not accepted it.
@@ -80,6 +81,7 @@ impl<C: Command> Paxos<C> {
             let due: Vec<(Slot, Value<C>)> = due.filter_map(|(slot, _)| value(slot)).collect();
             for proposals in due.chunks(limit("batch", BATCH)) {
                 let message = Message::Accept { ballot, proposals: proposals.to_vec(), learned };
+                decide::here();
                 out.push(Output::Send(peer, message));
             }
         }
@@ -120,6 +122,7 @@ impl<C: Command> Paxos<C> {
                 self.write(Record::Vote(slot, Vote { ballot, value }), out);
             }
         }
+        decide::here();
         out.push(Output::Send(leader, Message::Accepted { ballot, slots }));
     }
 

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::runtime::process::NodeId;
 
 use super::checkpoints::{interval, window};
@@ -63,7 +65,7 @@ impl<S: Service> Replica<S> {
         }
         self.waiting.push(Waiting { request: request.clone(), since: now, arrived: now, proposed: None });
         if self.is_active && !self.leads() {
-            out.push(Output::Send(self.size.primary(self.view), Message::Relay(request)));
+            out.push(Output::Send(self.size.primary(self.view), decide::send(Message::Relay(request))));
         }
     }
 
@@ -80,7 +82,7 @@ impl<S: Service> Replica<S> {
                 return;
             }
             let proposal = Proposal { view, sequence, batch: Batch { at: time.wall.as_millis() as u64, requests } };
-            out.push(Output::Broadcast(Message::PrePrepare(proposal.clone())));
+            out.push(Output::Broadcast(decide::send(Message::PrePrepare(proposal.clone()))));
             self.accept(proposal, out);
         }
     }
@@ -131,12 +133,12 @@ impl<S: Service> Replica<S> {
         for waiting in self.waiting.iter_mut().filter(|waiting| proposal.batch.requests.contains(&waiting.request)) {
             waiting.proposed = Some(vote.view);
         }
-        out.push(Output::Write(Record::Accepted(proposal.clone())));
+        out.push(Output::Write(decide::write(Record::Accepted(proposal.clone()))));
         slot.accepted = Some((proposal, vote));
         slot.prepares.insert(self.size.primary(vote.view), vote);
         if self.size.primary(vote.view) != self.me {
             slot.prepares.insert(self.me, vote);
-            out.push(Output::Broadcast(Message::Prepare(vote)));
+            out.push(Output::Broadcast(decide::send(Message::Prepare(vote))));
         }
         self.advance(vote.sequence, out);
     }
@@ -174,9 +176,9 @@ impl<S: Service> Replica<S> {
                 out.push(Output::Tell(PbftEvent::DefectBit));
             }
             let certificate = Certificate { proposal: proposal.clone(), signers };
-            out.push(Output::Write(Record::Prepared(certificate.clone())));
+            out.push(Output::Write(decide::write(Record::Prepared(certificate.clone()))));
             out.push(Output::Tell(PbftEvent::Prepared(sequence)));
-            out.push(Output::Broadcast(Message::Commit(*vote)));
+            out.push(Output::Broadcast(decide::send(Message::Commit(*vote))));
             *prepared = Some(certificate);
             commits.insert(self.me, *vote);
         }
@@ -196,7 +198,7 @@ impl<S: Service> Replica<S> {
         let slot = self.slots.entry(sequence).or_default();
         if slot.prepared.as_ref().is_none_or(|known| known.proposal.view < certificate.proposal.view) {
             // A committed batch is also prepared. A restarted replica finds out from it how far it had come.
-            out.push(Output::Write(Record::Prepared(certificate.clone())));
+            out.push(Output::Write(decide::write(Record::Prepared(certificate.clone()))));
             slot.prepared = Some(certificate.clone());
         }
         slot.committed.get_or_insert(certificate);
@@ -228,4 +230,31 @@ impl<S: Service> Replica<S> {
             }
         }
     }
+}
+
+impl<S: Service<Request: std::hash::Hash> + ShowState> ShowState for Replica<S> {
+    fn show_state(&self, state: &mut ShownState) {
+        state.field("view", &self.view);
+        state.field("active", &self.is_active);
+
+        let slots = || self.slots.iter();
+        state.table(
+            "accepted",
+            "index",
+            slots().map(|(number, slot)| {
+                (number, slot.accepted.as_ref().map(|(proposal, _)| ("view", proposal.view, &proposal.batch.requests)))
+            }),
+        );
+        state.table("prepared", "index", slots().map(|(number, slot)| (number, slot.prepared.as_ref().map(shown))));
+        state.table("committed", "index", slots().map(|(number, slot)| (number, slot.committed.as_ref().map(shown))));
+
+        state.field("executed", &self.executed);
+        state.field("stable", &self.stable.checkpoint.sequence);
+        state.table("view_changes", "", self.changes.iter().map(|(node, change)| (node, change.view)));
+        self.service.show_state(state);
+    }
+}
+
+fn shown<R>(certificate: &Certificate<R>) -> impl std::hash::Hash + serde::Serialize {
+    ("view", certificate.proposal.view, "by", &certificate.signers)
 }

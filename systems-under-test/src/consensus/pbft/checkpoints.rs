@@ -1,5 +1,6 @@
 //! Checkpoints: a quorum proves the state after some sequence number, and replicas forget everything before it (§4.3).
 
+use crate::runtime::decide;
 use crate::runtime::process::NodeId;
 use crate::runtime::tuning::{Switch, Tuning};
 
@@ -50,7 +51,7 @@ impl<S: Service> Replica<S> {
         let state = self.service.state();
         let checkpoint = Checkpoint { sequence: self.executed, digest: digest(&state) };
         self.states.insert(self.executed, state);
-        out.push(Output::Broadcast(Message::Checkpoint(checkpoint)));
+        out.push(Output::Broadcast(decide::send(Message::Checkpoint(checkpoint))));
         self.count_checkpoint(self.me, checkpoint, out);
     }
 

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use crate::runtime::decide;
 use crate::runtime::process::NodeId;
 
 use super::message::{Message, Status};
@@ -19,7 +20,7 @@ impl<S: Service> Replica<S> {
     pub(super) fn report(&mut self, now: Duration, out: &mut Vec<Output<S::Request>>) {
         let (stable, executed) = (self.stable.checkpoint.sequence, self.executed);
         let status = Status { view: self.view, is_active: self.is_active, stable, executed };
-        out.push(Output::Broadcast(Message::Status(status)));
+        out.push(Output::Broadcast(decide::send(Message::Status(status))));
         self.waiting.retain(|waiting| now < waiting.arrived + FORGOTTEN);
         if self.is_active && !self.leads() {
             let primary = self.size.primary(self.view);
@@ -27,7 +28,9 @@ impl<S: Service> Replica<S> {
                 waiting.proposed != Some(self.view) && waiting.since + STATUS <= now
             };
             let late = self.waiting.iter().filter(is_late);
-            out.extend(late.map(|waiting| Output::Send(primary, Message::Relay(waiting.request.clone()))));
+            out.extend(
+                late.map(|waiting| Output::Send(primary, decide::send(Message::Relay(waiting.request.clone())))),
+            );
         }
     }
 
@@ -36,7 +39,7 @@ impl<S: Service> Replica<S> {
         if self.reports.insert(from, status) != Some(status) {
             return;
         }
-        let mut send = |message| out.push(Output::Send(from, message));
+        let mut send = |message| out.push(Output::Send(from, decide::send(message)));
         if (status.view, status.is_active) < (self.view, self.is_active) || !status.is_active && !self.is_active {
             match (&self.new_view, self.changes.get(&self.me)) {
                 (Some(new_view), _) if self.is_active => send(Message::NewView(new_view.clone())),

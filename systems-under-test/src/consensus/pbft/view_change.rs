@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use crate::runtime::decide;
 use crate::runtime::process::NodeId;
 
 use super::message::{Certificate, Message, NewView, Proposal, Sequence, Stable, View, ViewChange};
@@ -67,9 +68,9 @@ impl<S: Service> Replica<S> {
         if self.bug == Some(Bug::PreparedNotCarried) && self.slots.values().any(|slot| slot.prepared.is_some()) {
             out.push(Output::Tell(PbftEvent::DefectBit));
         }
-        out.push(Output::Write(Record::Leaves(view)));
+        out.push(Output::Write(decide::write(Record::Leaves(view))));
         out.push(Output::Tell(PbftEvent::Leaves(view)));
-        out.push(Output::Broadcast(Message::ViewChange(change.clone())));
+        out.push(Output::Broadcast(decide::send(Message::ViewChange(change.clone()))));
         self.changes.insert(self.me, change);
         self.try_begin(now, out);
     }
@@ -115,7 +116,7 @@ impl<S: Service> Replica<S> {
         if self.size.primary(self.view) == self.me && of_view.clone().count() >= self.quorum() {
             let changes = of_view.map(|(node, change)| (*node, change.clone())).collect();
             let new_view = NewView { view: self.view, changes };
-            out.push(Output::Broadcast(Message::NewView(new_view.clone())));
+            out.push(Output::Broadcast(decide::send(Message::NewView(new_view.clone()))));
             self.begin(new_view, now, out);
         }
     }
@@ -132,7 +133,7 @@ impl<S: Service> Replica<S> {
         let proposals = new_view.proposals();
         let end = new_view.end();
         (self.view, self.is_active) = (view, true);
-        out.push(Output::Write(Record::Enters(new_view.clone())));
+        out.push(Output::Write(decide::write(Record::Enters(new_view.clone()))));
         out.push(Output::Tell(PbftEvent::Enters(view, end)));
         self.new_view = Some(new_view);
         for waiting in &mut self.waiting {

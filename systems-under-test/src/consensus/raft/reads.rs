@@ -4,6 +4,8 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::{Body, Bug, Command, ELECTION_TIMEOUT, HEARTBEAT, Index, NodeId, Output, Raft, RaftEvent, Role, Time};
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 
 /// The largest difference between clock rates that a lease tolerates, as a fraction of one.
 pub const DRIFT_BOUND: f64 = 0.1;
@@ -113,6 +115,7 @@ impl<C: Command> Raft<C> {
                     self.begin_round(out)
                 };
                 let Role::Leader { reads, .. } = &mut self.role else { return };
+                decide::here();
                 reads.unconfirmed.extend(arrived.into_iter().map(|read| (round, commit, read)));
             }
         }
@@ -128,7 +131,9 @@ impl<C: Command> Raft<C> {
         }
     }
 
+    #[track_caller]
     fn decide(&mut self, read: Read, index: Index, out: &mut Vec<Output<C>>) {
+        decide::here();
         match read.from {
             None => self.decided.push((read.id, Some(index))),
             Some(follower) => self.send(follower, Body::ReadIndex { id: read.id, index }, out),
@@ -209,6 +214,19 @@ impl<C: Command> Raft<C> {
             _ => at.now.saturating_sub(sent.now),
         };
         age < lease_length()
+    }
+}
+
+impl Reads {
+    /// The time at which the latest confirmed round was sent.
+    pub(super) fn lease_from(&self) -> Option<Duration> {
+        self.confirmed.map(|(sent, _)| sent.now)
+    }
+}
+
+impl ShowState for Reads {
+    fn show_state(&self, state: &mut ShownState) {
+        state.table("reads", "", self.unconfirmed.iter().map(|(_, index, read)| (read.id, ("at index", index))));
     }
 }
 

@@ -4,6 +4,7 @@ use smallvec::SmallVec;
 
 use super::progress::{BATCH, BATCH_BYTES, Flow, Progress};
 use super::{Body, Bug, Command, Entry, Index, NodeId, Output, Payload, Raft, RaftEvent, Role, Term};
+use crate::runtime::decide;
 use crate::system::limit;
 
 impl<C: Command> Raft<C> {
@@ -101,7 +102,9 @@ impl<C: Command> Raft<C> {
         Body::Matched { index: verified, round, life }
     }
 
+    #[track_caller]
     fn truncate(&mut self, from: Index, out: &mut Vec<Output<C>>) {
+        decide::here();
         let count = self.log.truncate_from(from);
         self.synced = self.synced.min(self.log.last_index());
         out.push(Output::WriteTruncation(from));
@@ -119,18 +122,20 @@ impl<C: Command> Raft<C> {
         out.push(Output::Tell(self.state.term, RaftEvent::ConfigurationTruncated { from, in_force }));
     }
 
+    #[track_caller]
     fn push(&mut self, entry: Entry<C>, out: &mut Vec<Output<C>>) -> Index {
         let index = self.log.push(entry.clone());
         if let Payload::Configuration(configuration) = &entry.payload {
             self.configurations.push((index, (**configuration).clone()));
         }
         let chain = self.log.chain_at(index).unwrap_or_default();
-        out.push(Output::WriteEntry(index, chain, entry));
+        out.push(Output::WriteEntry(index, chain, decide::write(entry)));
         index
     }
 
     // Leader.
 
+    #[track_caller]
     pub(super) fn append(&mut self, payload: Payload<C>, out: &mut Vec<Output<C>>) -> Index {
         self.push(Entry { term: self.state.term, payload }, out)
     }
@@ -172,6 +177,7 @@ impl<C: Command> Raft<C> {
         }
     }
 
+    #[track_caller]
     fn send_append(&self, peer: NodeId, next: Index, entries: Vec<Entry<C>>, out: &mut Vec<Output<C>>) {
         let Role::Leader { reads, .. } = &self.role else { return };
         let previous_index = next - 1;
@@ -239,10 +245,12 @@ impl<C: Command> Raft<C> {
             out.push(Output::Tell(self.state.term, RaftEvent::OlderTermOnMajority));
             if self.bug == Some(Bug::CommitOlderTerm) {
                 out.push(Output::Tell(self.state.term, RaftEvent::DefectBit));
+                decide::here();
                 self.commit = held;
             }
         }
         if held > self.commit && is_own {
+            decide::here();
             self.commit = held;
         }
         self.advance_configuration(out);

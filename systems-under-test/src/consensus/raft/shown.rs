@@ -1,37 +1,49 @@
 //! The state of a Raft node, for the page of a failure.
 
-use serde::Serialize;
+use std::hash::Hash;
 
-use super::{Entry, Payload, Raft, Role};
-use crate::description::state::{STATE, cells, words};
-use crate::runtime::Host;
+use super::{Command, Log, Raft, Role};
+use crate::description::state::{ShowState, ShownState};
 
-impl<C: Clone + Serialize> Raft<C> {
-    pub(crate) fn show_state(&self, host: &Host) {
-        let base = self.log.base().index;
-        let snapshot = (base > 0).then(|| format!("snapshot up to {base}"));
-        let entries = (base + 1..=self.log.last_index()).filter_map(|index| {
-            let Entry { term, payload } = self.log.get(index)?;
-            let content = match payload {
-                Payload::Nothing => "no-op".to_owned(),
-                Payload::Command(command) => words(command, host),
-                Payload::Configuration(members) => format!("voters {}", host.names(&members.voters)),
-            };
-            Some(format!("{index} (term {term}) {content}"))
-        });
+impl<C: Command + Hash> ShowState for Raft<C> {
+    fn show_state(&self, state: &mut ShownState) {
+        let role = match self.role {
+            Role::Leader { .. } => "leader",
+            Role::Candidate { is_pre_vote: true, .. } => "pre-candidate",
+            Role::Candidate { .. } => "candidate",
+            Role::Follower { .. } => "follower",
+        };
+        state.field("role", &role);
+        state.field("term", &self.state.term);
+        state.field("vote", &self.state.vote);
+        self.log.show_state(state);
+        state.field("commit", &self.commit);
+        state.field("snapshot_index", &self.snapshot.as_ref().map(|snapshot| snapshot.index));
 
-        tracing::debug!(
-            target: STATE,
-            role = match self.role {
-                Role::Leader { .. } => "leader",
-                Role::Candidate { is_pre_vote: true, .. } => "pre-candidate",
-                Role::Candidate { .. } => "candidate",
-                Role::Follower { .. } => "follower",
-            },
-            term = self.state.term,
-            vote = self.state.vote.map_or("none", |candidate| host.name(candidate)),
-            commit = self.commit,
-            log = cells(snapshot.into_iter().chain(entries)),
-        );
+        let members = self.configuration();
+        for (field, nodes) in
+            [("voters", &members.voters), ("outgoing", &members.outgoing), ("learners", &members.learners)]
+        {
+            state.field(field, &(!nodes.is_empty()).then_some(nodes));
+        }
+
+        match &self.role {
+            Role::Leader { progress, reads, transfer, .. } => {
+                state.table("matched", "", progress.iter().map(|(peer, progress)| (peer, progress.matched)));
+                state.field("successor", &transfer.as_ref().map(|transfer| transfer.to));
+                reads.show_state(state);
+                if self.lease {
+                    state.field("lease_from", &reads.lease_from());
+                }
+            }
+            Role::Candidate { voters, .. } => state.field("votes", voters),
+            Role::Follower { .. } => {}
+        }
+    }
+}
+
+impl<C: Command + Hash> ShowState for Log<C> {
+    fn show_state(&self, state: &mut ShownState) {
+        state.table("log", "index", (self.base().index + 1..=self.last_index()).map(|index| (index, self.get(index))));
     }
 }

@@ -7,6 +7,7 @@ use super::progress::Flow;
 use super::{
     Body, Bug, Command, HEARTBEAT, Index, Log, NodeId, Output, Place, Raft, RaftEvent, Role, Snapshot, SnapshotHead,
 };
+use crate::runtime::decide;
 use crate::system::limit;
 
 /// The size of a snapshot piece in bytes. A UDP datagram carries at most 65,507.
@@ -41,6 +42,7 @@ impl<C: Command> Raft<C> {
         let base = index.saturating_sub(kept).min(self.needed_after(index));
         self.log.compact(base.max(self.log.base().index));
         self.forget_configurations_before(index);
+        decide::here();
         out.push(Output::WriteSnapshot(Box::new(snapshot.clone()), Some(self.log.base().index)));
         self.snapshot = Some(Arc::new(snapshot));
     }
@@ -167,6 +169,7 @@ impl<C: Command> Raft<C> {
             self.configurations = vec![(index, snapshot.configuration.clone())];
             self.synced = index;
         }
+        decide::here();
         out.push(Output::WriteSnapshot(Box::new(snapshot.clone()), agrees.then(|| self.log.base().index)));
         let installed = RaftEvent::SnapshotInstalled { index, chain, follows, commit: self.commit };
         out.push(Output::Tell(self.state.term, installed));

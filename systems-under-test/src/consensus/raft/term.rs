@@ -1,6 +1,7 @@
 //! **Terms** (paper §5.1): a newer term turns every node into a follower, and each term has at most one leader.
 
 use super::{Body, Bug, Command, Message, NodeId, Output, Raft, RaftEvent, Role, Term};
+use crate::runtime::decide;
 
 impl<C: Command> Raft<C> {
     /// Adopts the newer term of a message. Returns false if the message calls for an unnecessary election and must be
@@ -72,7 +73,9 @@ impl<C: Command> Raft<C> {
         out.push(Output::Tell(self.state.term, RaftEvent::Follows));
     }
 
+    #[track_caller]
     pub(super) fn persist_state(&self, out: &mut Vec<Output<C>>) {
+        decide::here();
         let mut state = self.state;
         if self.bug == Some(Bug::VoteNotPersisted) && state.vote.is_some() {
             out.push(Output::Tell(self.state.term, RaftEvent::DefectBit));

@@ -8,7 +8,7 @@ use super::{Body, Command, ELECTION_TIMEOUT, NodeId, Output, Raft, RaftEvent, Re
 /// A leadership transfer in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Transfer {
-    to: NodeId,
+    pub to: NodeId,
     /// The time at which the leader gives up and resumes normal leadership.
     until: Duration,
     /// True once the target was told to take over.

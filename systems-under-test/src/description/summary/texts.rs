@@ -34,9 +34,12 @@ impl Texts<'_> {
 
         let field = |(name, value): &(&str, Tree)| match *name {
             "" => self.whole(name, value),
+            _ if is_abort(name, value) => "abort".to_owned(),
             _ => format!("{name}={}", self.whole(name, value)),
         };
-        let fields = compound.fields.iter().map(field).collect::<Vec<_>>().join(" ");
+        // These hold the number of a client, which a page would take for that of a transaction.
+        let shown = compound.fields.iter().filter(|(name, _)| !matches!(*name, "client" | "age"));
+        let fields = shown.map(field).collect::<Vec<_>>().join(" ");
         match compound.shape {
             Shape::List => format!("[{fields}]"),
             Shape::Struct => format!("{{{fields}}}"),
@@ -50,12 +53,12 @@ impl Texts<'_> {
         match &compound.fields[..] {
             _ if compound.shape != Shape::Struct => None,
             [("secs", Tree::Number(seconds)), ("nanos", Tree::Number(nanos))] => {
+                if *seconds == u64::MAX.into() {
+                    return Some("forever".to_owned());
+                }
                 Some(format!("{}ms", seconds * 1_000 + nanos / 1_000_000))
             }
-            // As `TransactionId::code` has it.
-            [("coordinator", Tree::Byte(node)), ("epoch", Tree::Number(epoch)), ("number", Tree::Number(number))] => {
-                Some((i128::from(*node) << 56 | epoch << 32 | number).to_string())
-            }
+            _ if let Some(code) = compound.transaction() => Some(code.to_string()),
             // A named group of numbers is an identifier or a position, such as a ballot.
             fields if !name.is_empty() && fields.len() <= 3 && are_numbers(fields) => Some(self.joined(fields, ".")),
             _ => None,
@@ -65,6 +68,11 @@ impl Texts<'_> {
     pub fn joined(self, fields: &[(&str, Tree)], separator: &str) -> String {
         fields.iter().map(|(name, value)| self.whole(name, value)).collect::<Vec<_>>().join(separator)
     }
+}
+
+/// A decision on a transaction is its commit timestamp, if it has one.
+pub fn is_abort(name: &str, value: &Tree) -> bool {
+    name == "commit" && *value == Tree::None
 }
 
 pub fn are_numbers(fields: &[(&str, Tree)]) -> bool {

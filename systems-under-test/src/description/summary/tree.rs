@@ -5,7 +5,7 @@ use std::fmt;
 use serde::ser::{self, Serialize, Serializer};
 
 /// A value. Newtypes and `Some` are replaced by their content.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub enum Tree {
     None,
     Flag(bool),
@@ -24,7 +24,7 @@ pub enum Shape {
     Variant,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Compound {
     pub shape: Shape,
     /// The name of the struct or variant.
@@ -38,6 +38,18 @@ type Built<T = Tree> = Result<T, fmt::Error>;
 impl Tree {
     pub fn of<T: Serialize + ?Sized>(value: &T) -> Tree {
         value.serialize(Builder).unwrap_or(Tree::None)
+    }
+
+    pub fn contains(&self, part: &Tree) -> bool {
+        self == part || matches!(self, Tree::Compound(all) if all.fields.iter().any(|(_, field)| field.contains(part)))
+    }
+
+    /// The name of a record's variant or type.
+    pub fn kind(&self) -> &'static str {
+        match self {
+            Tree::Compound(Compound { name, .. }) if !name.is_empty() => name,
+            _ => "a record",
+        }
     }
 }
 

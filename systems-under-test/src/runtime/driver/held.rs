@@ -51,6 +51,10 @@ impl<T> Held<T> {
         }
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.outputs.is_empty()
+    }
+
     pub fn has_due(&self, durable: u64) -> bool {
         self.outputs.first_key_value().is_some_and(|(write, _)| *write <= durable)
     }

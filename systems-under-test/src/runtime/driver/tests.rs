@@ -7,6 +7,7 @@ use rand::SeedableRng;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::*;
+use crate::description::state::{ShowState, ShownState};
 use crate::runtime::journal::Journal;
 use crate::runtime::packet;
 use crate::system::tuning::{Terms, Tuning};
@@ -25,6 +26,10 @@ type Request = (u64, Option<(u64, Durability)>, Needs);
 
 /// Its packets are positions in the list of requests.
 struct Echo(Vec<Request>);
+
+impl ShowState for Echo {
+    fn show_state(&self, _: &mut ShownState) {}
+}
 
 impl Protocol for Echo {
     type Config = Vec<Request>;

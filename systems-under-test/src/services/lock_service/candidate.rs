@@ -13,6 +13,8 @@ use rand::Rng;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
 use crate::consensus::backoff;
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::runtime::stepped::unhashed::Unhashed;
 use crate::system::SeededRng;
 
@@ -225,6 +227,7 @@ impl Candidate {
                 let round = Round { is_complete: true, ..round };
                 self.state = State::Holding { claim: round.claim, until, round };
                 self.highest = self.highest.max(round.claim.token);
+                decide::here();
                 out.push(Output::Acquired(round.claim.token));
             }
             State::Asking(_) if is_won || is_over => self.withdraw(round, now, out),
@@ -241,7 +244,7 @@ impl Candidate {
     pub fn rejoin(&mut self, process: Process, now: Duration, out: &mut Vec<Output>) {
         match self.state {
             State::Holding { claim, .. } => {
-                out.extend(self.voters.iter().map(|voter| Output::Release(*voter, claim)));
+                out.extend(self.voters.iter().map(|voter| Output::Release(*voter, decide::send(claim))));
                 self.lose(now, out);
             }
             // Planted defect: if the claim is granted, fencing will cut off the old identifier instead of the new one.
@@ -265,7 +268,7 @@ impl Candidate {
     fn ask(&mut self, claim: Claim, now: Duration, out: &mut Vec<Output>) -> Round {
         self.rounds += 1;
         let first = self.voters.iter().filter(|voter| Some(**voter) != self.spare);
-        out.extend(first.map(|voter| Output::Claim(*voter, self.rounds, claim)));
+        out.extend(first.map(|voter| Output::Claim(*voter, self.rounds, decide::send(claim))));
         let is_complete = self.spare.is_none();
         Round { number: self.rounds, claim, sent: now, granted: 0, refused: 0, is_complete }
     }
@@ -273,18 +276,19 @@ impl Candidate {
     fn ask_spare(&mut self, out: &mut Vec<Output>) {
         if let (State::Asking(round) | State::Holding { round, .. }, Some(spare)) = (&mut self.state, self.spare) {
             round.is_complete = true;
-            out.push(Output::Claim(spare, round.number, round.claim));
+            out.push(Output::Claim(spare, round.number, decide::send(round.claim)));
         }
     }
 
     /// Withdraws a claim. Voters that granted it would otherwise refuse all others until the lease ends.
     fn withdraw(&mut self, round: Round, now: Duration, out: &mut Vec<Output>) {
-        out.extend(self.voters.iter().map(|voter| Output::Release(*voter, round.claim)));
+        out.extend(self.voters.iter().map(|voter| Output::Release(*voter, decide::send(round.claim))));
         self.highest = self.highest.max(round.claim.token);
         self.pause(now);
     }
 
     fn lose(&mut self, now: Duration, out: &mut Vec<Output>) {
+        decide::here();
         out.push(Output::Lost);
         self.pause(now);
     }
@@ -292,6 +296,23 @@ impl Candidate {
     fn pause(&mut self, now: Duration) {
         let more = self.chance.0.next_u64() % PAUSE.as_micros() as u64;
         self.state = State::Idle { next: now + PAUSE + Duration::from_micros(more) };
+    }
+}
+
+impl ShowState for Candidate {
+    fn show_state(&self, state: &mut ShownState) {
+        match &self.state {
+            State::Idle { .. } => state.field("lock", &"idle"),
+            State::Asking(round) => {
+                state.field("lock", &"asking");
+                state.field("token", &round.claim.token);
+            }
+            State::Holding { claim, until, .. } => {
+                state.field("lock", &"holding");
+                state.field("token", &claim.token);
+                state.field("holds_until", until);
+            }
+        }
     }
 }
 

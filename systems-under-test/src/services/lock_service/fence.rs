@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use super::Bug;
 use super::message::Process;
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 
 /// An attempt takes 10 ms plus a random time below this limit.
 const SLOW_MS: u64 = 200;
@@ -68,6 +70,7 @@ impl Device {
     pub fn tick(&mut self, now: Duration) -> Option<(Attempt, Fenced)> {
         let attempt = self.attempt.filter(|_| now >= self.due())?;
         self.attempt = None;
+        decide::here();
         let result = match attempt.fails {
             _ if now < attempt.ends => Fenced::TakenForDone,
             true if self.bug == Some(Bug::FenceLies) => Fenced::TakenForDone,
@@ -75,5 +78,14 @@ impl Device {
             false => Fenced::Done,
         };
         Some((attempt, result))
+    }
+}
+
+impl ShowState for Device {
+    fn show_state(&self, state: &mut ShownState) {
+        let attempt = self.attempt.map(|attempt| {
+            (attempt.target.node, (if attempt.fails { "fails at" } else { "succeeds at" }, attempt.ends))
+        });
+        state.table("fencing_device", "", attempt);
     }
 }

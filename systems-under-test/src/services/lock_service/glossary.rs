@@ -17,21 +17,18 @@ const EVENTS: &[(&str, &str)] = &[
 ];
 
 const INVARIANTS: &[Meaning] = &[
-    Meaning::new(
+    Meaning::untitled(
         "successor-waits",
-        "Two holders of a lock",
         "two nodes can work with the same data at once, and overwrite each other's changes",
     ),
-    Meaning::new(
+    Meaning::untitled(
         "one-holder",
-        "Two holders of a lock",
         "two nodes can work with the same data at once, and overwrite each other's changes",
     ),
-    Meaning::new("fenced", "Former holder not stopped", "a former holder can overwrite what its successor has done"),
-    Meaning::new("tokens-grow", "Token did not grow", "the data cannot tell a former holder from the current one"),
-    Meaning::new(
+    Meaning::untitled("fenced", "a former holder can overwrite what its successor has done"),
+    Meaning::untitled("tokens-grow", "the data cannot tell a former holder from the current one"),
+    Meaning::untitled(
         "one-side-lives",
-        "Node cut off without holding the lock",
         "both sides can be cut off from the data, until one rejoins under a new identity",
     ),
 ];

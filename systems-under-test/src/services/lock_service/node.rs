@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::description::state::{ShowState, ShownState};
 use crate::runtime::journal::Journal;
 use crate::runtime::stepped::unhashed::Unhashed;
 use crate::runtime::{Boot, Context, Durability, Needs, Protocol, driver, storage};
@@ -67,5 +68,11 @@ impl Protocol for LockNode {
 
     fn emit(&mut self, _: Answers, cx: &mut Context<Self>) {
         self.server.synced(&mut |to, packet| cx.send(to, &packet));
+    }
+}
+
+impl ShowState for LockNode {
+    fn show_state(&self, state: &mut ShownState) {
+        self.server.show_state(state);
     }
 }

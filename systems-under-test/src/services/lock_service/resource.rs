@@ -7,6 +7,8 @@ use std::collections::BTreeSet;
 use litemap::LiteMap;
 
 use super::message::{Access, Accessed, Process, Record, Token};
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 
 /// The state of the resource.
 #[derive(Clone, Debug, Default, Hash)]
@@ -50,6 +52,7 @@ impl Resource {
     ///
     /// Reads raise the greatest token too. Otherwise, an earlier holder could still write after a later one has read.
     pub fn access(&mut self, access: Access, records: &mut Vec<Record>) -> Option<Accessed> {
+        decide::here();
         if self.fenced.contains(&access.process) {
             return Some(Accessed::Fenced);
         }
@@ -72,6 +75,14 @@ impl Resource {
             records.push(record);
         }
         (access.number >= written).then_some(Accessed::Written)
+    }
+}
+
+impl ShowState for Resource {
+    fn show_state(&self, state: &mut ShownState) {
+        state.field("content", &self.content);
+        state.field("highest_token", &self.seen);
+        state.field("fenced", &self.fenced);
     }
 }
 

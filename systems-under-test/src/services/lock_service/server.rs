@@ -7,6 +7,8 @@ use rand::Rng;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
 use crate::consensus::raft::Time;
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::runtime::stepped::unhashed::Unhashed;
 use crate::runtime::tuning::Tuning;
 use crate::system::{Address, SeededRng};
@@ -199,7 +201,7 @@ impl Server {
                     tracing::info!(event = "lock-granted", holder, token = claim.token);
                 }
                 self.records.extend(record);
-                self.answers.push((from, Packet::Vote(round, vote)));
+                self.answers.push((from, decide::send(Packet::Vote(round, vote))));
             }
             (Packet::Release(claim), _) if is_fencing => self.fence_remotely(from, claim, now),
             (Packet::Release(claim), _) => {
@@ -216,7 +218,7 @@ impl Server {
             (Packet::Access(access), _) => {
                 let number = access.number;
                 let answer = self.access(access);
-                self.answers.extend(answer.map(|answer| (from, Packet::Accessed(number, answer))));
+                self.answers.extend(answer.map(|answer| (from, decide::send(Packet::Accessed(number, answer)))));
             }
             (Packet::Vote(round, vote), Some(holder)) => {
                 let voter = self.cluster.iter().position(|name| *name == from.host);
@@ -330,5 +332,17 @@ impl Server {
             Output::Began(token) => tracing::info!(event = "work-began", token),
             Output::DefectBit => tracing::info!(event = "defect-bit"),
         }
+    }
+}
+
+impl ShowState for Server {
+    fn show_state(&self, state: &mut ShownState) {
+        if let Some(holder) = &self.holder {
+            holder.candidate.show_state(state);
+            holder.worker.show_state(state);
+        }
+        self.device.show_state(state);
+        self.voter.show_state(state);
+        self.resource.show_state(state);
     }
 }

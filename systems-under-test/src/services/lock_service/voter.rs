@@ -5,6 +5,8 @@ use std::time::Duration;
 use super::LEASE;
 use super::message::{Claim, NodeId, Process, Record, Token, Vote};
 use super::policy::Policy;
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 
 /// The state of a voter.
 #[derive(Clone, Debug, Hash)]
@@ -38,6 +40,7 @@ impl Voter {
 
     /// Answers a claim. A new grant must be durable before the answer is sent, or the token could be granted twice.
     pub fn claim(&mut self, claim: Claim, now: Duration) -> (Vote, Option<Record>) {
+        decide::here();
         let is_known = self.granted == Some(claim);
         if !is_known && (now < self.until || self.keeps_tokens && claim.token <= self.highest()) {
             return (Vote::Refused(self.highest(), self.holder(now)), None);
@@ -49,6 +52,7 @@ impl Voter {
 
     /// Frees the lock, if this claim holds it. Returns true if its lease had not ended.
     pub fn release(&mut self, claim: Claim, now: Duration) -> bool {
+        decide::here();
         let was_held = self.granted == Some(claim) && now < self.until;
         if was_held {
             self.until = now;
@@ -85,6 +89,13 @@ impl Voter {
 
     fn holder(&self, now: Duration) -> Option<NodeId> {
         self.granted.filter(|_| now < self.until).map(|granted| granted.process.node)
+    }
+}
+
+impl ShowState for Voter {
+    fn show_state(&self, state: &mut ShownState) {
+        state.field("granted", &self.granted);
+        state.field("granted_until", &self.granted.map(|_| self.until));
     }
 }
 

@@ -9,6 +9,8 @@
 
 use std::time::Duration;
 
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::runtime::tuning::Tuning;
 use crate::system::Address;
 
@@ -109,7 +111,7 @@ impl Worker {
             Stage::Asked { access, sent } if now >= *sent + PATIENCE => {
                 if held == Some(access.token) {
                     *sent = now;
-                    out.push(Output::Access(access.clone()));
+                    out.push(Output::Access(decide::send(access.clone())));
                 } else {
                     // The write may have taken effect, so clients retry it.
                     self.stop(holder, out);
@@ -141,7 +143,7 @@ impl Worker {
             Accessed::Content(mut content) if held == Some(token) => {
                 let is_read = |job: &mut Job| job.operation == Operation::Read;
                 for job in self.current.extract_if(.., is_read) {
-                    out.push(Output::Reply(job.client, job.question, Reply::Content(content.clone())));
+                    out.push(Output::Reply(job.client, job.question, decide::send(Reply::Content(content.clone()))));
                 }
                 for job in &self.current {
                     if let Operation::Add(element) = job.operation
@@ -158,7 +160,7 @@ impl Worker {
             Accessed::Written => {
                 self.stage = Stage::Idle;
                 for job in self.current.drain(..) {
-                    out.push(Output::Reply(job.client, job.question, Reply::Added));
+                    out.push(Output::Reply(job.client, job.question, decide::send(Reply::Added)));
                 }
             }
             Accessed::Content(_) | Accessed::Refused(_) | Accessed::Fenced => self.stop(holder, out),
@@ -178,7 +180,7 @@ impl Worker {
     fn access(&mut self, token: Token, write: Option<Vec<i64>>, now: Duration, out: &mut Vec<Output>) {
         self.accesses += 1;
         let access = Access { process: self.process, token, number: self.accesses, write };
-        out.push(Output::Access(access.clone()));
+        out.push(Output::Access(decide::send(access.clone())));
         self.stage = Stage::Asked { access, sent: now };
     }
 
@@ -189,5 +191,18 @@ impl Worker {
 }
 
 fn refuse(jobs: &mut Vec<Job>, holder: Option<NodeId>, out: &mut Vec<Output>) {
-    out.extend(jobs.drain(..).map(|job| Output::Reply(job.client, job.question, Reply::NotHolder(holder))));
+    out.extend(
+        jobs.drain(..).map(|job| Output::Reply(job.client, job.question, decide::send(Reply::NotHolder(holder)))),
+    );
+}
+
+impl ShowState for Worker {
+    fn show_state(&self, state: &mut ShownState) {
+        let stage = match self.stage {
+            Stage::Idle => "idle",
+            Stage::Asked { .. } => "accessing",
+            Stage::Working { .. } => "working",
+        };
+        state.field("worker", &stage);
+    }
 }

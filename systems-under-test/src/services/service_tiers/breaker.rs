@@ -107,6 +107,16 @@ impl Breaker {
     }
 }
 
+impl Breaker {
+    pub(super) fn word(&self) -> &'static str {
+        match self.state {
+            State::Closed(..) => "closed",
+            State::Open(_) => "open",
+            State::HalfOpen(..) => "half-open",
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -12,7 +12,9 @@ use std::time::Duration;
 
 use tower::retry::budget::{Budget, TpsBudget};
 
-use crate::system::SeededRng;
+use crate::description::state::ShownState;
+use crate::runtime::decide;
+use crate::system::{Address, SeededRng};
 
 use super::Bug;
 use super::breaker::Breaker;
@@ -284,6 +286,7 @@ impl Caller {
             // Planted defect: each attempt gets a key of its own, so the database cannot recognise a retry.
             sent.key = request.key ^ u64::from(call.number - 1) << 48;
         }
+        decide::here();
         out.push(CallerOutput::Attempt(Attempt { callee, id: Some(attempt), number: call.number, request: sent }));
         self.due.insert((call.due, attempt));
         self.calls.insert(attempt, call);
@@ -314,6 +317,7 @@ impl Caller {
         let own = &mut self.callees[callee].health;
         if own.is_newer && !own.is_withdrawn && health.is_bad() {
             own.is_withdrawn = true;
+            decide::here();
             out.push(CallerOutput::Withdrawn(callee));
         }
     }
@@ -332,6 +336,7 @@ impl Caller {
             if end == End::Refused {
                 breaker.refused(started);
             } else if self.policy.has_breaker && breaker.ended(started, end == End::Ok, now) {
+                decide::here();
                 out.push(CallerOutput::Opened);
             }
         }
@@ -362,6 +367,16 @@ impl Caller {
         self.next += 1;
         self.due.insert((due, id));
         self.calls.insert(id, call);
+    }
+}
+
+impl Caller {
+    pub(super) fn show_state(&self, below: &[Address], state: &mut ShownState) {
+        let callees = || below.iter().map(|address| &*address.host).zip(&self.callees);
+        state.table("breaker", "", callees().map(|(name, callee)| (name, callee.breaker.word())));
+        state.table("ready", "", callees().map(|(name, callee)| (name, callee.is_ready)));
+        state.table("withdrawn", "", callees().map(|(name, callee)| (name, callee.health.is_withdrawn)));
+        state.field("calls", &self.calls.len());
     }
 }
 

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::description::state::{ShowState, ShownState};
+
 /// The charges of all objects, each with its idempotency key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Charges {
@@ -20,5 +22,11 @@ impl Charges {
     /// The number of charges of an object.
     pub fn balance(&self, object: u32) -> u64 {
         self.balances.get(&object).copied().unwrap_or(0)
+    }
+}
+
+impl ShowState for Charges {
+    fn show_state(&self, state: &mut ShownState) {
+        state.table("charges", "object", &self.balances);
     }
 }

@@ -16,26 +16,17 @@ const EVENTS: &[(&str, &str)] = &[
 ];
 
 const INVARIANTS: &[Meaning] = &[
-    Meaning::new("retries-spread", "Retries all at once", "the service can get the same burst of requests again"),
-    Meaning::new(
-        "retries-bounded",
-        "Too many retries",
-        "the repeated requests can keep an overloaded service overloaded",
+    Meaning::untitled("retries-spread", "the service can get the same burst of requests again"),
+    Meaning::untitled("retries-bounded", "the repeated requests can keep an overloaded service overloaded"),
+    Meaning::untitled("breaker-opens", "a failing service can get too many requests, or a recovered one none")
+        .with_rule(
+            "a breaker must open after repeated failures, and let a limited number of probes through after a pause",
+        ),
+    Meaning::untitled("canary-withdrawn", "a bad release can fail more requests than necessary").with_rule(
+        "while old nodes serve, a new version may get only a few of the requests, and none after ten failures",
     ),
-    Meaning::new(
-        "breaker-opens",
-        "Circuit breaker in the wrong state",
-        "a failing service can get too many requests, or a recovered one none",
-    )
-    .with_rule("a breaker must open after repeated failures, and let a limited number of probes through after a pause"),
-    Meaning::new(
-        "canary-withdrawn",
-        "Too many requests to a new release",
-        "a bad release can fail more requests than necessary",
-    )
-    .with_rule("while old nodes serve, a new version may get only a few of the requests, and none after ten failures"),
-    Meaning::new("deadline-kept", "Deadline ignored", "nodes can spend time on work that nobody waits for any more"),
-    Meaning::new("charged-once", "Not charged exactly once", "a client can pay more or less than it owes"),
+    Meaning::untitled("deadline-kept", "nodes can spend time on work that nobody waits for any more"),
+    Meaning::untitled("charged-once", "a client can pay more or less than it owes"),
 ];
 
 pub(super) fn glossary() -> Glossary {

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use tracing::Span;
 
 use crate::consensus::raft::Time;
+use crate::description::state::{ShowState, ShownState};
 use crate::runtime::journal::Journal;
 use crate::runtime::{Boot, Context, Durability, Host, Needs, Protocol, driver, storage};
 use crate::system::{Address, Clock, Failure, Node};
@@ -249,5 +250,11 @@ pub fn report(event: Event, below: &[Address]) {
         Event::ReleaseFailed => tracing::info!(event = "release-failed"),
         Event::CanaryEnded(callee) => tracing::info!(event = "canary-ended", callee = &*below[callee].host),
         Event::DefectBit => tracing::info!(event = "defect-bit"),
+    }
+}
+
+impl ShowState for TierNode {
+    fn show_state(&self, state: &mut ShownState) {
+        self.server.show_state(&self.below, state);
     }
 }

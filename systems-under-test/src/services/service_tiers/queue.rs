@@ -12,6 +12,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use crate::description::state::{ShowState, ShownState};
 use crate::system::Address;
 
 use super::Bug;
@@ -125,6 +126,12 @@ impl Queue {
     fn sheds(&self) -> bool {
         // Planted defect: only the length of the queue is limited, and the oldest request is always served first.
         self.policy.sheds && self.bug != Some(Bug::OldestFirst)
+    }
+}
+
+impl ShowState for Queue {
+    fn show_state(&self, state: &mut ShownState) {
+        state.field("queued", &self.waiting.len());
     }
 }
 

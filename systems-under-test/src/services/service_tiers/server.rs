@@ -11,7 +11,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::system::SeededRng;
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
+use crate::system::{Address, SeededRng};
 
 use super::Bug;
 use super::caller::{Attempt, Caller, CallerOutput, End};
@@ -268,7 +270,7 @@ impl Server {
             return false;
         }
         if !self.queue.offer(Job { origin: origin.clone(), request, is_plain, arrived: now }) {
-            out.push(Output::Answer(origin, Reply::Refused));
+            out.push(Output::Answer(origin, decide::send(Reply::Refused)));
         }
         self.assign(now, out);
         true
@@ -317,7 +319,7 @@ impl Server {
                 caller.set_ready(callee, false);
             }
             *missed += 1;
-            out.push(Output::Below(callee, Packet::Check));
+            out.push(Output::Below(callee, decide::send(Packet::Check)));
         }
     }
 
@@ -348,7 +350,7 @@ impl Server {
         }
         for job in dropped {
             out.push(Output::Event(Event::Dropped));
-            out.push(Output::Answer(job.origin, Reply::Refused));
+            out.push(Output::Answer(job.origin, decide::send(Reply::Refused)));
         }
     }
 
@@ -357,7 +359,7 @@ impl Server {
         let Job { origin, request, is_plain, .. } = job;
         if self.version > 1 && self.role == Role::Service && !is_plain && !origin.attempt.is_multiple_of(3) {
             out.push(Output::Event(Event::ReleaseFailed));
-            return out.push(Output::Answer(origin, Reply::Failed));
+            return out.push(Output::Answer(origin, decide::send(Reply::Failed)));
         }
         let has = |cached: &BTreeSet<u32>| cached.contains(&request.object);
         let is_cached = self.role == Role::Service && !request.writes && self.cached.as_ref().is_none_or(has);
@@ -365,7 +367,7 @@ impl Server {
             if self.role == Role::Database && request.writes && self.charges.book(request.key, request.object) {
                 out.push(Output::Book(request.key, request.object));
             }
-            out.push(Output::Answer(origin, Reply::Done(1)));
+            out.push(Output::Answer(origin, decide::send(Reply::Done(1))));
             return;
         }
         if self.role == Role::Service && !request.writes {
@@ -390,7 +392,7 @@ impl Server {
                     if let Some(id) = attempt.id {
                         let is_plain = self.flag == Some(false);
                         let ask = if is_plain { Packet::AskPlain } else { Packet::Ask };
-                        out.push(Output::Below(attempt.callee, ask(id, attempt.request)));
+                        out.push(Output::Below(attempt.callee, decide::send(ask(id, attempt.request))));
                     }
                 }
                 CallerOutput::Ended(attempt, end) => out.push(Output::Event(Event::Ended(attempt, end))),
@@ -408,7 +410,7 @@ impl Server {
                     if let (Reply::Done(_), Some(cached)) = (reply, &mut self.cached) {
                         cached.insert(request.object);
                     }
-                    out.push(Output::Answer(origin, reply));
+                    out.push(Output::Answer(origin, decide::send(reply)));
                 }
             }
         }
@@ -428,6 +430,21 @@ fn capacity(role: Role, peers: usize) -> (usize, [Duration; 2]) {
         Role::Database => [DATABASE_MS, 2 * DATABASE_MS],
     };
     (workers, times.map(Duration::from_millis))
+}
+
+impl Server {
+    pub(super) fn show_state(&self, below: &[Address], state: &mut ShownState) {
+        state.field("version", &self.version);
+        state.field("flag", &self.flag);
+        if let Some(caller) = &self.caller {
+            caller.show_state(below, state);
+        }
+        self.charges.show_state(state);
+        self.queue.show_state(state);
+        state.field("working", &self.working.len());
+        state.field("cached", &self.cached.as_ref().map(BTreeSet::len));
+        state.field("down_until", &self.down_until);
+    }
 }
 
 #[cfg(test)]

@@ -9,16 +9,16 @@ const EVENTS: &[(&str, &str)] = &[
     ("role", "counted as {role}, with its view number at {term}"),
     ("prepared", "agreed to batch {sequence}"),
     ("executed", "applied batch {sequence}[ of view {view}]"),
-    ("answer-believed", "believed an answer that {answers|node} had given, of {needed} needed"),
+    ("answer-believed", "counted {answers|equal answer}, of {needed} needed"),
     ("forgery-refused", "refused a request that no client had signed"),
     ("view-change", "asked for view {view}[, with batches up to {end}]"),
     ("view-entered", "entered view {view}[, with batches up to {end}]"),
 ];
 
 const INVARIANTS: &[Meaning] = &[
-    Meaning::new("agreement", "Agreement violated", "the data of the nodes can now differ"),
-    Meaning::new("commits-kept", "Committed batch dropped", "requests that the nodes had agreed on can be lost"),
-    Meaning::new("validity", "Invented request", "the data can contain something that nobody asked for"),
+    Meaning::untitled("agreement", "the data of the nodes can now differ"),
+    Meaning::untitled("commits-kept", "requests that the nodes had agreed on can be lost"),
+    Meaning::untitled("validity", "the data can contain something that nobody asked for"),
 ];
 
 pub(super) fn glossary() -> Glossary {

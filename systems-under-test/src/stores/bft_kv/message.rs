@@ -37,7 +37,8 @@ pub enum Packet {
 }
 
 /// The names under which message diagrams show fields.
-pub(crate) const FIELD_NAMES: FieldNames = &[("ClientRequest", "_ _"), ("Batch", "_"), ("State", ". _")];
+pub(crate) const FIELD_NAMES: FieldNames =
+    &[("ClientRequest", "_ _"), ("Batch", "_"), ("Reply", "_ _ name view"), ("State", ". _")];
 
 impl Packet {
     /// The kinds of datagrams that come from clients or go to them.

@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use crate::consensus::pbft::{self, Output, PbftEvent, Replica, Size, Start};
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::runtime::journal::Journal;
 use crate::runtime::link::Link;
 use crate::runtime::{Boot, Context, Durability, Needs, Protocol, driver, storage};
@@ -153,9 +155,12 @@ impl BftNode {
             _ => return,
         };
         for reply in liar::false_replies(request, cx.host.nodes()) {
-            cx.send(client, &answer(reply));
+            cx.send(client, &answer(decide::send(reply)));
         }
-        self.out.push(Output::Broadcast(pbft::Message::Relay(liar::forged(request, cx.host.name(cx.host.me)))));
+        self.out.push(Output::Broadcast(decide::send(pbft::Message::Relay(liar::forged(
+            request,
+            cx.host.name(cx.host.me),
+        )))));
     }
 
     fn answer_queries(&mut self, needs: Needs, cx: &mut Context<Self>) {
@@ -169,7 +174,7 @@ impl BftNode {
         let leads = self.replica.leads();
         for (client, request) in queries {
             if let Some(reply) = self.replica.service().query(&request, view) {
-                cx.output(needs, Action::AnswerQuery(client, Reply { leads, ..reply }));
+                cx.output(needs, Action::AnswerQuery(client, decide::send(Reply { leads, ..reply })));
             }
         }
     }
@@ -212,5 +217,11 @@ impl BftNode {
             PbftEvent::Restored(sequence) => tracing::info!(event = "state-fetched", sequence),
             PbftEvent::DefectBit => tracing::info!(event = "defect-bit"),
         }
+    }
+}
+
+impl ShowState for BftNode {
+    fn show_state(&self, state: &mut ShownState) {
+        self.replica.show_state(state);
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::consensus::pbft::{Batch, Digest, Service, View, digest};
+use crate::description::state::{ShowState, ShownState};
 use crate::runtime::process::NodeId;
 use crate::runtime::tuning::Tuning;
 use crate::stores::store::machine::{Applied, Machine};
@@ -126,5 +127,11 @@ impl Service for Store {
             (self.index, self.changed) = (index, changed);
             self.events.push(StoreEvent::Restored(self.index));
         }
+    }
+}
+
+impl ShowState for Store {
+    fn show_state(&self, state: &mut ShownState) {
+        self.machine.show_state(state);
     }
 }

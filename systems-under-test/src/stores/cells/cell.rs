@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Flaw;
 use super::version::{Actor, Context, Dotted, Joined, Stamp};
+use crate::runtime::decide;
 use crate::runtime::packet::bytewise::integers;
 
 /// A value.
@@ -44,6 +45,7 @@ pub type Digest = u64;
 impl Cell {
     /// Merges the cell of another replica. Cells of different kinds are left unchanged.
     pub fn join(&mut self, other: Cell, flaw: Option<Flaw>) -> Joined {
+        decide::here();
         let mut joined = Joined::default();
         match (self, other) {
             (Cell::Register(own, held), Cell::Register(stamp, value)) if *own < stamp => {

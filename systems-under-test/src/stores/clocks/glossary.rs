@@ -11,21 +11,12 @@ const EVENTS: &[(&str, &str)] = &[
 ];
 
 const INVARIANTS: &[Meaning] = &[
-    Meaning::new(
-        "causes-first",
-        "Effect not stamped after its cause",
-        "a write can lose to an older one that it should replace",
-    ),
-    Meaning::new(
+    Meaning::untitled("causes-first", "a write can lose to an older one that it should replace"),
+    Meaning::untitled(
         "concurrency-shown",
-        "False order of events",
         "the stamps claim an order that does not exist, so a concurrent write can be dropped as old",
     ),
-    Meaning::new(
-        "near-time",
-        "Stamp far ahead of the clock",
-        "other nodes can follow this stamp, and move away from their own clocks too",
-    ),
+    Meaning::untitled("near-time", "other nodes can follow this stamp, and move away from their own clocks too"),
 ];
 
 pub(super) fn glossary() -> Glossary {

@@ -19,7 +19,8 @@ pub enum Packet {
 }
 
 /// The names under which message diagrams show fields.
-pub(crate) const FIELD_NAMES: FieldNames = &[("Values", "values"), ("Request", "_ key write"), ("Reply", "_")];
+pub(crate) const FIELD_NAMES: FieldNames =
+    &[("Values", "values"), ("Request", "_ key write"), ("Reply", "_"), ("Cell", "value _")];
 
 /// The answer to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

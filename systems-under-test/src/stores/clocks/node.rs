@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::runtime::journal::Journal;
 use crate::runtime::process::NodeId;
 use crate::runtime::stepped::unhashed::Unhashed;
@@ -64,7 +66,10 @@ impl Protocol for ClocksNode {
         match packet {
             Packet::Request(number, key, value, known) => {
                 let (answer, known) = self.perform(key, value, known, cx);
-                cx.output(Needs::Key(key.into()), Output::Reply(from, Packet::Reply(number, answer, known)));
+                cx.output(
+                    Needs::Key(key.into()),
+                    Output::Reply(from, decide::send(Packet::Reply(number, answer, known))),
+                );
             }
             Packet::Values(cells) => self.store.merge(cells, milliseconds(cx)),
             Packet::Reply(..) => {}
@@ -134,4 +139,10 @@ fn report(key: u32, cell: &Cell, clock: u64) {
     let (stamp, known) = (&cell.known.stamp, list(&cell.known.writes));
     let (time, count, events) = (stamp.time, stamp.count, list(&stamp.events));
     tracing::info!(event = "write-stamped", key, writer = cell.node, time, count, events, known, clock);
+}
+
+impl ShowState for ClocksNode {
+    fn show_state(&self, state: &mut ShownState) {
+        self.store.show_state(state);
+    }
 }

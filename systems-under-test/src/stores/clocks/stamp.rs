@@ -13,6 +13,8 @@ use std::cmp::Ordering;
 use serde::{Deserialize, Serialize};
 
 use super::Bug;
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 
 /// The kind of a clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -106,6 +108,7 @@ impl Clock {
 
     /// Stamps an event. `now` is the time of the machine, in milliseconds.
     pub fn tick(&mut self, now: u64) -> Stamp {
+        decide::here();
         let Clock { kind, node, own, last, .. } = self;
         match kind {
             Kind::Wall => last.time = now,
@@ -122,6 +125,7 @@ impl Clock {
 
     /// Receives a stamp. Returns false if it is too far ahead, so that the message must be refused.
     pub fn receive(&mut self, stamp: &Stamp, now: u64) -> bool {
+        decide::here();
         let is_bounded = self.kind == Kind::Hybrid && self.bug != Some(Bug::BoundMissing);
         if is_bounded && stamp.time > now + MAX_AHEAD {
             return false;
@@ -137,6 +141,13 @@ impl Clock {
         if self.kind != Kind::Wall {
             self.last.include(stamp);
         }
+    }
+}
+
+impl ShowState for Clock {
+    fn show_state(&self, state: &mut ShownState) {
+        state.field("clock", &self.last);
+        state.field("own_events", &self.own);
     }
 }
 

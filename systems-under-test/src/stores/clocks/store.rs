@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::Bug;
 use super::stamp::{Clock, Kind, Stamp, raise};
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 
 /// A value with its stamp.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -105,10 +107,20 @@ impl Store {
         is_accepted
     }
 
+    #[track_caller]
     fn keep(&mut self, key: u32, cell: Cell) {
+        decide::here();
         if self.cells.get(&key).is_none_or(|known| known.rank() < cell.rank()) {
             self.cells.insert(key, cell);
         }
+    }
+}
+
+impl ShowState for Store {
+    fn show_state(&self, state: &mut ShownState) {
+        state.table("data", "key", self.cells.iter().map(|(key, cell)| (key, (cell.value, &cell.known.stamp))));
+        self.clock.show_state(state);
+        state.field("known_writes", &self.known.writes);
     }
 }
 

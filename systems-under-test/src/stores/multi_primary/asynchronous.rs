@@ -9,6 +9,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::consensus::raft::{NodeId, Time};
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::runtime::tuning::Tuning;
 use crate::stores::cells::cell::Cell;
 use crate::stores::cells::message::{CellAnswer, Change, Request};
@@ -114,7 +116,7 @@ impl Asynchronous {
         }
         out.extend(effect.defect_bit.then_some(Output::Tell(Event::DefectBit)));
         out.push(Output::Tell(Event::Applied(key, id)));
-        out.push(Output::Write(Record::Write(node, write)));
+        out.push(Output::Write(decide::write(Record::Write(node, write))));
         self.report_at.get_or_insert(now + REPORT);
     }
 
@@ -149,7 +151,7 @@ impl Asynchronous {
         if self.held_back.contains_key(&(from, nth)) {
             out.push(Output::Tell(Event::HeldBack(WriteId { node: from, nth })));
         }
-        out.push(Output::Send(from, Message::Confirmed(self.applied.of(from))));
+        out.push(Output::Send(from, decide::send(Message::Confirmed(self.applied.of(from)))));
     }
 
     /// Applies a record found on the disk.
@@ -213,7 +215,7 @@ impl Primary for Asynchronous {
         let Request { number, key, .. } = request;
         let answer = match self.clients.admit(request) {
             Action::Ignore => return,
-            Action::Reply(reply) => return out.push(Output::Reply(from, reply)),
+            Action::Reply(reply) => return out.push(Output::Reply(from, decide::send(reply))),
             Action::Change(change) => self.change(key, change, time, out),
             Action::Read => {
                 out.push(Output::Tell(Event::Read(key)));
@@ -226,7 +228,7 @@ impl Primary for Asynchronous {
                 }
             }
         };
-        out.push(Output::Reply(from, self.clients.reply(number, answer)));
+        out.push(Output::Reply(from, decide::send(self.clients.reply(number, answer))));
     }
 
     fn receive(&mut self, from: NodeId, message: Message, time: Time, out: &mut Out) {
@@ -239,7 +241,7 @@ impl Primary for Asynchronous {
 
     fn settle(&mut self, time: Time, out: &mut Out) {
         let due = self.outbox.due(time.now).into_iter();
-        out.extend(due.map(|(to, writes)| Output::Send(to, Message::Writes(writes))));
+        out.extend(due.map(|(to, writes)| Output::Send(to, decide::send(Message::Writes(writes)))));
         if self.report_at.take_if(|at| time.now >= *at).is_some() {
             let (writes, data) = self.digests();
             out.push(Output::Tell(Event::Holds(writes, data)));
@@ -263,6 +265,15 @@ impl Primary for Asynchronous {
         let all = Record::Checkpoint(self.values.clone(), self.applied.clone(), self.clock);
         let unconfirmed = self.outbox.unconfirmed().map(|write| Record::Write(self.start.me, write.clone()));
         [all].into_iter().chain(unconfirmed).collect()
+    }
+}
+
+impl ShowState for Asynchronous {
+    fn show_state(&self, state: &mut ShownState) {
+        self.values.show_state(state);
+        state.field("writes", &self.applied);
+        state.field("clock", &self.clock);
+        state.table("held_back", "", &self.held_back);
     }
 }
 

@@ -13,6 +13,8 @@ use std::time::Duration;
 
 use crate::consensus::raft::{Index, NodeId, Payload, Raft, Time};
 use crate::consensus::replicated_log::{self, Effect, Kept, ReplicatedLog};
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::runtime::tuning::Tuning;
 use crate::stores::cells::call::ATTEMPT;
 use crate::stores::cells::cell::Value;
@@ -124,7 +126,7 @@ impl Certifying {
         if self.log.raft().leads() {
             carry_out(self.log.step(|raft, out| _ = raft.propose(write_set, out)), out);
         } else if let Some(leader) = self.log.raft().leader() {
-            out.push(Output::Send(leader, Message::Propose(write_set)));
+            out.push(Output::Send(leader, decide::send(Message::Propose(write_set))));
         }
     }
 
@@ -145,7 +147,7 @@ impl Certifying {
         if is_refused {
             out.push(Output::Tell(Event::Conflict(key, entry(index), entry(written_at))));
         }
-        out.push(Output::Reply(client, self.clients.reply(number, answer)));
+        out.push(Output::Reply(client, decide::send(self.clients.reply(number, answer))));
     }
 
     /// Adopts a snapshot that is ahead of this node.
@@ -218,7 +220,7 @@ impl Primary for Certifying {
         let Request { number, key, .. } = request;
         let answer = match self.clients.admit(request) {
             Action::Ignore => return,
-            Action::Reply(reply) => return out.push(Output::Reply(from, reply)),
+            Action::Reply(reply) => return out.push(Output::Reply(from, decide::send(reply))),
             Action::Change(change) => match self.change(&from, (number, key), change, time.now, out) {
                 Some(answer) => answer,
                 None => return,
@@ -229,7 +231,7 @@ impl Primary for Certifying {
                 CellAnswer::Found { values, context: context(self.applied), stamp: None, collected: 0 }
             }
         };
-        out.push(Output::Reply(from, self.clients.reply(number, answer)));
+        out.push(Output::Reply(from, decide::send(self.clients.reply(number, answer))));
     }
 
     fn receive(&mut self, from: NodeId, message: Message, time: Time, out: &mut Out) {
@@ -276,6 +278,14 @@ impl Primary for Certifying {
 
     fn checkpoint(&self) -> Vec<Record> {
         self.log.records()
+    }
+}
+
+impl ShowState for Certifying {
+    fn show_state(&self, state: &mut ShownState) {
+        self.log.show_state(state);
+        state.field("applied", &self.applied);
+        state.table("data", "key", self.values.iter().map(|(key, (index, value))| (key, (value, "at index", index))));
     }
 }
 

@@ -12,8 +12,8 @@ const EVENTS: &[(&str, &str)] = &[
 ];
 
 const INVARIANTS: &[Meaning] = &[
-    Meaning::new("strong-convergence", "Replicas differ", "clients can now get different answers from different nodes"),
-    Meaning::new("later-writes-win", "Newer write without a later stamp", "an acknowledged write can be lost"),
+    Meaning::untitled("strong-convergence", "clients can now get different answers from different nodes"),
+    Meaning::untitled("later-writes-win", "an acknowledged write can be lost"),
 ];
 
 pub(super) fn glossary() -> Glossary {

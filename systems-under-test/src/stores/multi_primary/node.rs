@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::consensus::raft::RaftEvent;
+use crate::description::state::{ShowState, ShownState};
 use crate::runtime::journal::{Flaw, Journal};
 use crate::runtime::link::Link;
 use crate::runtime::{Boot, Context, Durability, Needs, Protocol, driver, storage};
@@ -26,7 +27,7 @@ pub async fn serve(node: Node, policy: Policy, bug: Option<Bug>) -> Result<(), F
     }
 }
 
-async fn run<P: Primary<Record: Clone + Send> + 'static>(
+async fn run<P: Primary<Record: Clone + Send> + ShowState + 'static>(
     node: Node,
     policy: Policy,
     bug: Option<Bug>,
@@ -42,7 +43,7 @@ pub(super) struct PrimaryNode<P> {
     pub primary: P,
 }
 
-impl<P: Primary<Record: Clone + Send> + 'static> Protocol for PrimaryNode<P> {
+impl<P: Primary<Record: Clone + Send> + ShowState + 'static> Protocol for PrimaryNode<P> {
     type Config = (Policy, Option<Bug>);
     type Packet = Packet;
     type Output = Output<P::Record>;
@@ -123,7 +124,7 @@ impl<P: Primary<Record: Clone + Send> + 'static> Protocol for PrimaryNode<P> {
     }
 }
 
-impl<P: Primary<Record: Clone + Send> + 'static> PrimaryNode<P> {
+impl<P: Primary<Record: Clone + Send> + ShowState + 'static> PrimaryNode<P> {
     fn submit(&self, out: Vec<Output<P::Record>>, of_replies: Needs, cx: &mut Context<Self>) {
         let end_of_log = self.primary.end_of_log();
         let mut holdings = None;
@@ -179,5 +180,11 @@ fn report(event: Event) {
         Event::Log(term, RaftEvent::Leads(end)) => tracing::info!(event = "role", role = "leader", term, end),
         Event::Log(..) => {}
         Event::DefectBit => tracing::info!(event = "defect-bit"),
+    }
+}
+
+impl<P: ShowState> ShowState for PrimaryNode<P> {
+    fn show_state(&self, state: &mut ShownState) {
+        self.primary.show_state(state);
     }
 }

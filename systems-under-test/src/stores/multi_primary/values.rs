@@ -6,6 +6,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use serde::{Deserialize, Serialize};
 
 use crate::consensus::raft::NodeId;
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::stores::cells::cell::{Cell, Value};
 use crate::stores::cells::version::{Actor, Context, Dot, Dotted};
 
@@ -49,6 +51,7 @@ impl Values {
 
     /// Applies a write of a node.
     pub fn apply(&mut self, node: NodeId, write: &Write, bug: Option<Bug>) -> Effect {
+        decide::here();
         let id = write.id(node);
         let Some(held) = self.0.get_mut(&write.key) else {
             let mut cell = match &write.update {
@@ -109,6 +112,12 @@ fn count(cell: &mut Cell, node: NodeId, update: &Update) {
     if let (Cell::Counter(counts), Update::Count(by)) = (cell, update) {
         let (added, taken) = counts.entry(actor(node)).or_default();
         *(if *by >= 0 { added } else { taken }) += by.unsigned_abs();
+    }
+}
+
+impl ShowState for Values {
+    fn show_state(&self, state: &mut ShownState) {
+        state.table("data", "key", self.0.iter().map(|(key, held)| (key, &held.cell)));
     }
 }
 

@@ -12,8 +12,7 @@ const EVENTS: &[(&str, &str)] = &[
     ("gap-filled", "filled entry {index}, for which nobody reported a value"),
 ];
 
-const INVARIANTS: &[Meaning] =
-    &[Meaning::new("agreement", "Agreement violated", "the data of the nodes can now differ")];
+const INVARIANTS: &[Meaning] = &[Meaning::untitled("agreement", "the data of the nodes can now differ")];
 
 pub(super) fn glossary() -> Glossary {
     Glossary::default()

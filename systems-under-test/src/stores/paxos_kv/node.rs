@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::consensus::paxos::{self, Ballot, Memory, Message, NodeId, PaxosEvent, Record, Slot, Start, Value};
 use crate::consensus::pbft::digest;
+use crate::description::state::{ShowState, ShownState};
 use crate::runtime::journal::Journal;
 use crate::runtime::link::Link;
 use crate::runtime::{Boot, Context, Durability, Host, Needs, Protocol, driver, storage};
@@ -239,5 +240,11 @@ fn report(event: &StoreEvent) {
         StoreEvent::SnapshotTaken(index) => tracing::info!(event = "snapshot-taken", index),
         StoreEvent::Refused => tracing::info!(event = "request-refused"),
         StoreEvent::DefectBit => tracing::info!(event = "defect-bit"),
+    }
+}
+
+impl ShowState for PaxosNode {
+    fn show_state(&self, state: &mut ShownState) {
+        self.server.show_state(state);
     }
 }

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::consensus::paxos::{self, Ballot, Members, Message, NodeId, Paxos, Slot, Start, Value};
 use crate::consensus::raft::Time;
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::runtime::tuning::Tuning;
 use crate::stores::raft_kv::message::{Ask, Told};
 use crate::stores::store::machine::Machine;
@@ -199,6 +201,12 @@ impl Server {
     ) {
         let mut from_paxos = Vec::new();
         step(&mut self.paxos, &mut from_paxos);
+        // Paxos cannot serialize its commands, so it marks only its lines.
+        for output in &from_paxos {
+            if let paxos::Output::Send(_, message) = output {
+                decide::send(message);
+            }
+        }
         out.extend(from_paxos.into_iter().map(Output::Paxos));
     }
 
@@ -250,6 +258,7 @@ impl Server {
         self.reply(to, request, StoreAnswer::Redirect(self.paxos.leader().filter(|leader| *leader != self.me)), out);
     }
 
+    #[track_caller]
     fn reply(&self, to: Address, request: &Request, answer: StoreAnswer, out: &mut Vec<Output>) {
         let reply = Reply {
             session: request.session,
@@ -260,7 +269,15 @@ impl Server {
             index: self.applied,
             answer,
         };
-        out.push(Output::Reply(to, reply));
+        out.push(Output::Reply(to, decide::send(reply)));
+    }
+}
+
+impl ShowState for Server {
+    fn show_state(&self, state: &mut ShownState) {
+        self.paxos.show_state(state);
+        state.field("applied", &self.applied);
+        self.machine.show_state(state);
     }
 }
 

@@ -12,15 +12,11 @@ const EVENTS: &[(&str, &str)] = &[
 ];
 
 const INVARIANTS: &[Meaning] = &[
-    Meaning::new("one-primary", "Two primaries", "the new primary can lack writes that the old one acknowledges"),
-    Meaning::new("loss-bounded", "Lost writes", "writes that were acknowledged to clients can be missing from now on"),
-    Meaning::new(
-        "copied-writes-kept",
-        "Lost writes",
-        "writes that were acknowledged to clients can be missing from now on",
-    ),
-    Meaning::new("shown-writes-kept", "Lost writes", "a value that a client has read can disappear"),
-    Meaning::new("writes-kept", "Lost writes", "writes that were acknowledged to clients can be missing from now on"),
+    Meaning::untitled("one-primary", "the new primary can lack writes that the old one acknowledges"),
+    Meaning::untitled("loss-bounded", "writes that were acknowledged to clients can be missing from now on"),
+    Meaning::untitled("copied-writes-kept", "writes that were acknowledged to clients can be missing from now on"),
+    Meaning::untitled("shown-writes-kept", "a value that a client has read can disappear"),
+    Meaning::untitled("writes-kept", "writes that were acknowledged to clients can be missing from now on"),
 ];
 
 pub(super) fn glossary() -> Glossary {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::consensus::raft::{Index, NodeId, Snapshot};
+use crate::description::state::{ShowState, ShownState};
 use crate::runtime::tuning::Tuning;
 
 use super::policy::Policy;
@@ -197,6 +198,14 @@ impl Leading {
             more => held.get(more - 2).map_or(0, |held| own.min(*held)),
         };
         if index < self.first { 0 } else { index }
+    }
+}
+
+impl ShowState for Leading {
+    fn show_state(&self, state: &mut ShownState) {
+        state.field("copied", &self.copied);
+        state.field("alone", &self.is_alone);
+        state.field("lease_until", &self.lease);
     }
 }
 

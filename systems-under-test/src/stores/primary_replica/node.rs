@@ -4,6 +4,8 @@
 use std::time::Duration;
 
 use crate::consensus::raft::{Index, NodeId};
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::runtime::journal::Journal;
 use crate::runtime::storage::Recovered;
 use crate::runtime::{Boot, Context, Durability, Needs, Protocol, driver, storage};
@@ -67,7 +69,7 @@ impl Protocol for WitnessNode {
     fn handle(&mut self, from: Address, packet: Packet, cx: &mut Context<Self>) {
         let (Packet::Report(report), Some(sender)) = (packet, cx.host.node_at(&from)) else { return };
         for (to, ruling) in self.witness.report(sender, report, cx.time.now) {
-            cx.output(Needs::Everything, WitnessOutput::Ruling(to, ruling));
+            cx.output(Needs::Everything, WitnessOutput::Ruling(to, decide::send(ruling)));
         }
     }
 
@@ -290,5 +292,17 @@ fn report(event: ReplicaEvent) {
         ReplicaEvent::ReadLocally(key, Some(value), index) => tracing::info!(event = "read-locally", key, value, index),
         ReplicaEvent::ReadLocally(key, None, index) => tracing::info!(event = "read-locally", key, index),
         ReplicaEvent::DefectBit => tracing::info!(event = "defect-bit"),
+    }
+}
+
+impl ShowState for WitnessNode {
+    fn show_state(&self, state: &mut ShownState) {
+        self.witness.show_state(state);
+    }
+}
+
+impl ShowState for DataNode {
+    fn show_state(&self, state: &mut ShownState) {
+        self.replica.show_state(state);
     }
 }

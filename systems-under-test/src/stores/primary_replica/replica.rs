@@ -11,6 +11,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use crate::consensus::raft::{Index, Log, NodeId, Payload, Snapshot};
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::runtime::tuning::Tuning;
 use crate::stores::store::machine::Machine;
 use crate::stores::store::message::{Command, Entry, Reply, Request, StoreAnswer, StoreOperation};
@@ -191,7 +193,7 @@ impl Replica {
                 self.send_piece(leading, replica, out);
             } else if !leading.needs_snapshot(replica, self.log.base().index) {
                 let append = self.append_after(leading.sent(replica), Vec::new());
-                out.push(Output::Send(replica, Packet::Append(append)));
+                out.push(Output::Send(replica, decide::send(Packet::Append(append))));
             }
         }
     }
@@ -206,6 +208,7 @@ impl Replica {
     fn join(&mut self, epoch: Epoch, out: &mut Vec<Output>) {
         self.epoch = epoch;
         (self.primary, self.matched) = (None, 0);
+        decide::here();
         out.push(Output::WriteEpoch(epoch));
         let Some(former) = self.leading.take() else { return };
         self.former = (self.bug == Some(Bug::ProgressKept)).then_some(former);
@@ -258,9 +261,10 @@ impl Replica {
         self.push(Entry { term: self.epoch, payload: Payload::Nothing }, out);
     }
 
+    #[track_caller]
     fn push(&mut self, entry: Entry, out: &mut Vec<Output>) -> Index {
         let index = self.log.push(entry.clone());
-        out.push(Output::WriteEntry(index, self.log.chain_at(index).unwrap_or_default(), entry));
+        out.push(Output::WriteEntry(index, self.log.chain_at(index).unwrap_or_default(), decide::write(entry)));
         index
     }
 
@@ -272,7 +276,7 @@ impl Replica {
         let is_late = append.epoch < self.epoch;
         let (matches, end) = if is_late { (false, Position::default()) } else { self.take(from, append, out) };
         let reply = Appended { epoch: self.epoch, matches, end };
-        out.push(Output::Send(from, Packet::Appended(reply)));
+        out.push(Output::Send(from, decide::send(Packet::Appended(reply))));
     }
 
     /// Appends entries of the current primary. Returns the fields of [`Appended`].
@@ -361,7 +365,7 @@ impl Replica {
             while let Some(next) = leading.next(replica).filter(|next| *next <= self.log.last_index()) {
                 let entries = self.log.from(next, limit("batch", BATCH.0), BATCH.1).to_vec();
                 leading.advance(replica, next + entries.len() as Index);
-                out.push(Output::Send(replica, Packet::Append(self.append_after(next - 1, entries))));
+                out.push(Output::Send(replica, decide::send(Packet::Append(self.append_after(next - 1, entries)))));
             }
         }
         self.leading = Some(leading);
@@ -427,5 +431,20 @@ impl Replica {
 
     fn entry_at(&self, index: Index) -> (Epoch, u32) {
         (self.log.term_at(index).unwrap_or_default(), self.log.chain_at(index).unwrap_or_default())
+    }
+}
+
+impl ShowState for Replica {
+    fn show_state(&self, state: &mut ShownState) {
+        state.field("role", &if self.leading.is_some() { "primary" } else { "replica" });
+        state.field("epoch", &self.epoch);
+        state.field("primary", &self.primary);
+        self.log.show_state(state);
+        state.field("commit", &self.commit);
+        state.field("applied", &self.applied);
+        self.machine.show_state(state);
+        if let Some(leading) = &self.leading {
+            leading.show_state(state);
+        }
     }
 }

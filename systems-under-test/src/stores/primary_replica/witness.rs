@@ -14,6 +14,8 @@ use litemap::LiteMap;
 use serde::{Deserialize, Serialize};
 
 use crate::consensus::raft::{DRIFT_BOUND, NodeId};
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 
 use super::Bug;
 use super::message::{Epoch, Position, Process, Report, Ruling};
@@ -89,7 +91,9 @@ impl Witness {
         rulings.into_iter().map(|(node, sent)| (node, Ruling { epoch, primary, sent })).collect()
     }
 
+    #[track_caller]
     fn renew(&mut self, report: Report, now: Duration) {
+        decide::here();
         self.until = now + granted();
         if report.epoch == self.grant.epoch {
             self.note_end(report.end);
@@ -103,7 +107,9 @@ impl Witness {
         }
     }
 
+    #[track_caller]
     fn begin_epoch(&mut self, now: Duration) {
+        decide::here();
         self.grant.epoch += 1;
         self.grant.primary = None;
         self.joined.clear();
@@ -125,6 +131,7 @@ impl Witness {
             // Planted defect: a node leads although it lacks more than the limit.
             tracing::info!(event = "defect-bit");
         }
+        decide::here();
         self.grant.primary = Some(Process { node, start: report.start });
         // It may be cut off before it reports again.
         self.note_end(report.end);
@@ -138,6 +145,15 @@ impl Witness {
         let Some(limit) = self.policy.lag_limit else { return true };
         let last = self.grant.end;
         end >= last || end.epoch == last.epoch && end.index + limit >= last.index
+    }
+}
+
+impl ShowState for Witness {
+    fn show_state(&self, state: &mut ShownState) {
+        state.field("epoch", &self.grant.epoch);
+        state.field("primary", &self.grant.primary.map(|process| process.node));
+        state.field("known_end", &self.grant.end);
+        state.table("joined", "", self.joined.iter().map(|(node, report)| (node, report.end)));
     }
 }
 

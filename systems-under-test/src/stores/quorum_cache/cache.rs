@@ -19,8 +19,8 @@ use super::defects::Bug;
 use super::message::CellAnswer;
 use super::ring::NodeId;
 use super::version::Stamp;
-use crate::description::state::{STATE, cells, words};
-use crate::runtime::Host;
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::runtime::tuning::Tuning;
 use crate::system::limit;
 
@@ -168,6 +168,7 @@ impl NearCache {
     /// Handles an invalidation from a replica. Without keys, it only announces the latest number. Returns true if an
     /// earlier invalidation was lost, in which case the cache has been emptied.
     pub fn invalidate(&mut self, from: NodeId, (life, nth): (u32, u64), keys: &[(u32, Stamp)], now: Duration) -> bool {
+        decide::here();
         let received = self.received.entry(from).or_insert_with(|| Received { life, ..Received::default() });
         let is_new = received.life != life;
         if is_new {
@@ -190,10 +191,21 @@ impl NearCache {
         }
         has_missed
     }
+}
 
-    pub(crate) fn show_state(&self, host: &Host) {
-        let entries = self.entries.iter().map(|(key, entry)| format!("key {key}: {}", words(&entry.answer, host)));
-        tracing::debug!(target: STATE, cached = cells(entries));
+impl ShowState for NearCache {
+    fn show_state(&self, state: &mut ShownState) {
+        state.table("cached", "key", self.entries.iter().map(|(key, entry)| (key, &entry.answer)));
+        state.table(
+            "cache_fills",
+            "key",
+            self.leases.iter().map(|(id, lease)| {
+                (
+                    (lease.key, id & 0xffff_ffff),
+                    (if lease.is_revoked { "revoked" } else { "open" }, "needs", lease.oldest_valid),
+                )
+            }),
+        );
     }
 }
 

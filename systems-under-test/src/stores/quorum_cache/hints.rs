@@ -11,8 +11,6 @@ use std::time::Duration;
 use super::cell::Cell;
 use super::ring::NodeId;
 use super::version::Stamp;
-use crate::description::state::{STATE, cells};
-use crate::runtime::Host;
 
 /// The lifetime of hints in modes that collect tombstones.
 pub const LIFE: Duration = Duration::from_millis(800);
@@ -116,10 +114,12 @@ impl Hints {
         old.iter().for_each(|place| _ = self.kept.remove(place));
         old
     }
+}
 
-    pub(crate) fn show_state(&self, host: &Host) {
-        let hints = self.kept.keys().map(|(node, key)| format!("key {key} for {}", host.name(*node)));
-        tracing::debug!(target: STATE, hints = cells(hints));
+impl Hints {
+    /// The cells by their keys and homes, for the page of a failure.
+    pub(super) fn shown(&self) -> impl Iterator<Item = ((u32, NodeId), &Cell)> {
+        self.kept.iter().map(|((home, key), hint)| ((*key, *home), &hint.cell))
     }
 }
 

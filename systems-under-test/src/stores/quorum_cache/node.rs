@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::description::state::{ShowState, ShownState};
 use crate::runtime::journal::Journal;
 use crate::runtime::link::Link;
 use crate::runtime::stepped::unhashed::Unhashed;
@@ -104,10 +105,6 @@ impl Protocol for CacheNode {
         self.submit(needs, cx);
     }
 
-    fn show_state(&self, host: &Host) {
-        self.server.show_state(host);
-    }
-
     fn deadline(&self) -> Duration {
         self.server.deadline()
     }
@@ -196,5 +193,11 @@ fn report(host: &Host, event: CacheEvent) {
         CacheEvent::HandedOver(home, key) => tracing::info!(event = "key-handed-over", home = name(home), key),
         CacheEvent::Refilled => tracing::info!(event = "refilled"),
         CacheEvent::DefectBit => tracing::info!(event = "defect-bit"),
+    }
+}
+
+impl ShowState for CacheNode {
+    fn show_state(&self, state: &mut ShownState) {
+        self.server.show_state(state);
     }
 }

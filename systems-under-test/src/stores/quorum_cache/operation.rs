@@ -18,6 +18,7 @@ use std::time::Duration;
 use litemap::LiteMap;
 
 use crate::consensus::node_set::NodeSet;
+use crate::runtime::decide;
 use crate::runtime::tuning::{Switch, Tuning};
 
 use super::cell::{Cell, Value};
@@ -196,12 +197,14 @@ impl CoordinatedOperation {
                     // At first one replica is asked for its value; a retry asks all of them.
                     let needs_value = how == How::Digest && (is_again || node == self.replicas.nearest);
                     let how = if needs_value { How::Cell } else { how };
+                    decide::here();
                     out.push(Step::Send(node, Message::Look { id, key, how }));
                 }
             }
             Phase::Store { cell, by, holders, .. } => {
                 for node in self.replicas.nodes().without(*holders).iter() {
                     let store = Message::Store { id, key, cell: cell.clone(), home: None, by: *by };
+                    decide::here();
                     out.push(Step::Send(node, store));
                 }
             }
@@ -325,7 +328,9 @@ impl CoordinatedOperation {
         }
     }
 
+    #[track_caller]
     fn answer(&mut self, answer: CellAnswer, out: &mut Vec<Step>) {
+        decide::here();
         self.is_answered = true;
         out.push(Step::Answer(answer));
     }
@@ -430,6 +435,7 @@ impl CoordinatedOperation {
                 stand_ins.extend(free.into_iter().zip(unrepresented));
                 for (node, home) in stand_ins.iter().filter(|(_, home)| missing.contains(**home)) {
                     let store = Message::Store { id, key, cell: cell.clone(), home: Some(*home), by: By::Write };
+                    decide::here();
                     out.push(Step::Send(*node, store));
                 }
             }
@@ -444,6 +450,24 @@ impl CoordinatedOperation {
                 self.check_stored(out);
             }
             (Phase::Store { .. }, _) => {}
+        }
+    }
+}
+
+/// The progress of an operation, for the page of a failure.
+#[derive(Hash, serde::Serialize)]
+pub(super) enum Progress {
+    Look { key: u32, seen: Vec<NodeId> },
+    Store { key: u32, stored: Vec<NodeId> },
+}
+
+impl CoordinatedOperation {
+    pub(super) fn shown(&self) -> Progress {
+        match &self.phase {
+            Phase::Look(responses) => {
+                Progress::Look { key: self.key, seen: responses.answers.keys().copied().collect() }
+            }
+            Phase::Store { holders, .. } => Progress::Store { key: self.key, stored: holders.iter().collect() },
         }
     }
 }

@@ -19,6 +19,7 @@ use super::merkle::Range;
 use super::message::Message;
 use super::ring::token;
 use super::version::Joined;
+use crate::runtime::decide;
 
 /// The cells of a node by key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -82,6 +83,7 @@ impl Replica {
 
     /// Merges a cell into the value of a key.
     pub fn join(&mut self, key: u32, cell: Cell, is_repair: bool) -> Joined {
+        decide::here();
         let Some(held) = self.cells.get_mut(&key) else {
             self.cells.insert(key, Held::new(cell));
             return Joined { changed: true, defect_bit: false };

@@ -9,8 +9,8 @@ use std::time::Duration;
 use litemap::LiteMap;
 
 use crate::consensus::node_set::NodeSet;
-use crate::description::state::{STATE, cells, words};
-use crate::runtime::Host;
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::runtime::process::Process;
 use crate::runtime::tuning::Tuning;
 use crate::system::Address;
@@ -203,7 +203,7 @@ impl Server {
             server.epochs.skip_earlier_machines(Process { node: me, start: nth });
             server.discard_data(out);
         } else if is_new {
-            out.push(Output::Write(server.all()));
+            out.push(Output::Write(decide::write(server.all())));
         }
         server
     }
@@ -241,7 +241,7 @@ impl Server {
             }
             _ => self.mint.replace_actor(Actor { node: self.me, life: self.epochs.of(self.me).disk() }),
         }
-        out.push(Output::Write(self.all()));
+        out.push(Output::Write(decide::write(self.all())));
         self.report_if_refilled(out);
     }
 
@@ -356,7 +356,7 @@ impl Server {
         for (key, given) in self.mint.take_unsaved() {
             let dot = self.mint.last_dot(given);
             out.extend(dot.map(|dot| Output::Tell(CacheEvent::Identified(key, dot))));
-            out.push(Output::Write(Record::Given(key, given)));
+            out.push(Output::Write(decide::write(Record::Given(key, given))));
         }
     }
 
@@ -378,11 +378,15 @@ impl Server {
         }
     }
 
+    #[track_caller]
     fn send(&mut self, to: NodeId, message: Message, out: &mut Vec<Output>) {
         if to == self.me {
             self.own.push_back(message);
         } else {
-            out.push(Output::Send(to, Envelope { epochs: self.epochs.clone(), view: self.view.version, message }));
+            out.push(Output::Send(
+                to,
+                decide::send(Envelope { epochs: self.epochs.clone(), view: self.view.version, message }),
+            ));
         }
     }
 
@@ -413,8 +417,9 @@ impl Server {
         }
     }
 
+    #[track_caller]
     fn reply(&self, client: Address, number: u64, answer: CellAnswer, out: &mut Vec<Output>) {
-        out.push(Output::Reply(client, Reply { number, node: self.me, life: self.life, answer }));
+        out.push(Output::Reply(client, decide::send(Reply { number, node: self.me, life: self.life, answer })));
     }
 
     fn store_hint(&mut self, home: NodeId, key: u32, cell: Cell, time: Time, out: &mut Vec<Output>) {
@@ -422,16 +427,24 @@ impl Server {
         if self.bug == Some(Bug::HintsInMemory) {
             out.push(Output::Tell(CacheEvent::DefectBit));
         } else {
-            out.push(Output::Write(Record::Hint(home, key, kept, time.now)));
+            out.push(Output::Write(decide::write(Record::Hint(home, key, kept, time.now))));
         }
         out.push(Output::Tell(CacheEvent::HintStored(home, key)));
     }
+}
 
-    pub(crate) fn show_state(&self, host: &Host) {
-        let versions =
-            Vec::from_iter(self.replica.cells().map(|(key, cell)| format!("key {key}: {}", words(cell, host))));
-        tracing::debug!(target: STATE, versions = cells(versions.into_iter()));
-        self.hints.show_state(host);
-        self.cache.show_state(host);
+impl ShowState for Server {
+    fn show_state(&self, state: &mut ShownState) {
+        state.table("data", "key", self.replica.cells());
+        state.table("hints", "key", self.hints.shown());
+        state.table("handover", "key", self.handover.shown());
+        self.cache.show_state(state);
+        state.field("view", &self.view);
+        state.field("missing_ranges", &self.lacking.len());
+        state.table(
+            "operations",
+            "",
+            self.operations.iter().map(|(id, open)| (id & 0xffff_ffff, open.operation.shown())),
+        );
     }
 }

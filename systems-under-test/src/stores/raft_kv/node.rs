@@ -6,6 +6,7 @@ use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
 use crate::consensus::raft::{self, AddedBug, Body, HardState, Index, Life, Message, NodeId, Term};
+use crate::description::state::{ShowState, ShownState};
 use crate::runtime::storage::Recovered;
 use crate::runtime::transport::Bounded;
 use crate::runtime::tuning::Switch;
@@ -126,10 +127,6 @@ impl Protocol for RaftNode {
             }
             _ => {}
         }
-    }
-
-    fn show_state(&self, host: &Host) {
-        self.server.show_state(host);
     }
 
     fn deadline(&self) -> Duration {
@@ -354,5 +351,11 @@ fn report(event: RaftKvEvent) {
         RaftKvEvent::Refused => tracing::info!(event = "request-refused"),
         RaftKvEvent::FeatureUsed => tracing::info!(event = "feature-used"),
         RaftKvEvent::DefectBit => tracing::info!(event = "defect-bit"),
+    }
+}
+
+impl ShowState for RaftNode {
+    fn show_state(&self, state: &mut ShownState) {
+        self.server.show_state(state);
     }
 }

@@ -5,8 +5,8 @@ mod versions;
 use std::collections::BTreeMap;
 
 use crate::consensus::raft::{self, AddedBug, Body, Change, Index, NodeId, Payload, Raft, Refusal, Start, Term, Time};
-use crate::description::state::STATE;
-use crate::runtime::Host;
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::runtime::tuning::Tuning;
 use crate::system::{Address, limit};
 
@@ -425,6 +425,7 @@ impl Server {
         self.reply(to, request, StoreAnswer::Redirect(self.raft.leader().filter(|leader| *leader != self.me)), out);
     }
 
+    #[track_caller]
     fn reply(&self, to: Address, request: &Request, answer: StoreAnswer, out: &mut Vec<Output>) {
         let reply = Reply {
             session: request.session,
@@ -435,12 +436,15 @@ impl Server {
             index: self.applied,
             answer,
         };
-        out.push(Output::Reply(to, reply));
+        out.push(Output::Reply(to, decide::send(reply)));
     }
+}
 
-    pub(crate) fn show_state(&self, host: &Host) {
-        self.raft.show_state(host);
-        tracing::debug!(target: STATE, applied = self.applied);
-        self.machine.show_state(host);
+impl ShowState for Server {
+    fn show_state(&self, state: &mut ShownState) {
+        self.raft.show_state(state);
+        state.field("applied", &self.applied);
+        self.machine.show_state(state);
+        self.release.show_state(state);
     }
 }

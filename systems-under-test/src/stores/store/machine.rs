@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::Flaw;
 use super::message::{Command, StoreAnswer, StoreOperation, Value};
-use crate::description::state::{STATE, cells, words};
-use crate::runtime::Host;
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::runtime::tuning::{Switch, Tuning};
 
 /// The idle time after which a session expires, in milliseconds of the leaders' clocks.
@@ -99,6 +99,7 @@ impl Machine {
     /// Applies the log entry at `index`. An operation of a session is applied once and its answer stored. `local` is
     /// the time on this node's clock; only a planted defect uses it.
     pub fn apply(&mut self, index: u64, command: &Command, local: u64) -> Applied {
+        decide::here();
         let Command { session, sequence, operation, at } = command;
         self.state.clock = self.state.clock.max(*at);
         let clock = self.state.clock;
@@ -200,6 +201,7 @@ impl Machine {
 
     /// Serializes the state for a snapshot.
     pub fn encode(&self) -> Vec<u8> {
+        decide::here();
         let mut state = self.state.clone();
         if self.flaw == Some(Flaw::SessionsNotInSnapshot) {
             state.sessions.clear();
@@ -209,6 +211,7 @@ impl Machine {
 
     /// Replaces the state with that of a snapshot. Returns false if it is malformed.
     pub fn restore(&mut self, state: &[u8]) -> bool {
+        decide::here();
         match postcard::from_bytes(state) {
             Ok(state) => self.state = state,
             Err(_) => return false,
@@ -221,10 +224,16 @@ impl Machine {
     pub fn digests(&self) -> impl Iterator<Item = (u32, i64)> {
         self.state.values.iter().map(|(key, value)| (*key, value.digest()))
     }
+}
 
-    pub(crate) fn show_state(&self, host: &Host) {
-        let values = self.state.values.iter().map(|(key, value)| format!("key {key}: {}", words(value, host)));
-        tracing::debug!(target: STATE, data = cells(values));
+impl ShowState for Machine {
+    fn show_state(&self, state: &mut ShownState) {
+        state.table("data", "key", &self.state.values);
+        state.table(
+            "sessions",
+            "",
+            self.state.sessions.iter().map(|(id, session)| (id, ("request", session.sequence))),
+        );
     }
 }
 

@@ -11,11 +11,8 @@ const EVENTS: &[(&str, &str)] = &[
     ("turned-back", "began to undo order {order}"),
 ];
 
-const INVARIANTS: &[Meaning] = &[Meaning::new(
-    "sagas-whole",
-    "Saga not done or undone correctly",
-    "an order can end with missing, repeated or unwanted effects",
-)];
+const INVARIANTS: &[Meaning] =
+    &[Meaning::untitled("sagas-whole", "an order can end with missing, repeated or unwanted effects")];
 
 pub(super) fn glossary() -> Glossary {
     Glossary::default().events(EVENTS).events(DISK).invariants(INVARIANTS)

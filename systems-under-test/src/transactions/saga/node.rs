@@ -8,6 +8,8 @@ use rand::Rng;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_workloads::saga::Step;
 
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::runtime::journal::Journal;
 use crate::runtime::stepped::unhashed::Unhashed;
 use crate::runtime::tuning::Switch;
@@ -113,7 +115,7 @@ impl Protocol for OrderNode {
             Packet::Place(id, order, refused) => self.orchestrator.place(from, (id, order, refused), now, out),
             Packet::Look(question, order, step) => {
                 let effects = Packet::Effects(question, self.shard.effects(order, step));
-                cx.output(Needs::Key(order.into()), Action::Send(from, effects));
+                cx.output(Needs::Key(order.into()), Action::Send(from, decide::send(effects)));
             }
             Packet::Opened(..) | Packet::Placed(..) | Packet::Effects(..) => {}
         }
@@ -186,9 +188,9 @@ impl OrderNode {
 
         let Some((answer, response, record)) = executed else { return };
         if let Some(record) = record {
-            cx.write(record, Durability::Forced);
+            cx.write(decide::write(record), Durability::Forced);
         }
-        cx.output(Needs::Everything, Action::Send(from, Packet::Answer(answer, response)));
+        cx.output(Needs::Everything, Action::Send(from, decide::send(Packet::Answer(answer, response))));
     }
 }
 
@@ -222,5 +224,12 @@ fn tell(event: orchestrator::OrchestratorEvent) {
         orchestrator::OrchestratorEvent::DefectBit => tracing::info!(event = "defect-bit"),
         orchestrator::OrchestratorEvent::Ended(order, true) => tracing::info!(event = "saga-completed", order),
         orchestrator::OrchestratorEvent::Ended(order, false) => tracing::info!(event = "saga-aborted", order),
+    }
+}
+
+impl ShowState for OrderNode {
+    fn show_state(&self, state: &mut ShownState) {
+        self.orchestrator.show_state(state);
+        self.shard.show_state(state);
     }
 }

@@ -15,6 +15,8 @@ use std::time::Duration;
 
 use shakedown_workloads::saga::Step;
 
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::runtime::tuning::Tuning;
 use crate::system::Address;
 
@@ -157,7 +159,7 @@ impl Orchestrator {
             self.openings.insert(self.last, now + OPENING);
             self.last
         });
-        out.push(Output::Reply(from, Packet::Opened(question, opened)));
+        out.push(Output::Reply(from, decide::send(Packet::Opened(question, opened))));
     }
 
     /// Handles a client's order, which may be a duplicate.
@@ -183,13 +185,13 @@ impl Orchestrator {
                 let progress = Progress::Begun(refused);
                 let clients = vec![from];
                 self.sagas.insert(id, Saga { clients, ..Saga::new(order, progress, now) });
-                out.push(Output::Force(Record::Saga(id, order, progress)));
+                out.push(Output::Force(decide::write(Record::Saga(id, order, progress))));
                 out.push(Output::Tell(OrchestratorEvent::Began(order)));
                 return self.begin_step(id, Step::Reserve, now, out);
             }
             None => Placed::Unknown,
         };
-        out.push(Output::Reply(from, Packet::Placed(id, placed)));
+        out.push(Output::Reply(from, decide::send(Packet::Placed(id, placed))));
     }
 
     /// Handles a shard's answer.
@@ -221,7 +223,7 @@ impl Orchestrator {
             Progress::Begun(_) if self.course == Course::TryConfirmCancel => {
                 if saga.waiting.is_empty() {
                     saga.progress = Progress::Confirming;
-                    out.push(Output::Force(Record::Saga(id, saga.order, saga.progress)));
+                    out.push(Output::Force(decide::write(Record::Saga(id, saga.order, saga.progress))));
                     self.begin_step(id, Step::Reserve, now, out);
                 }
             }
@@ -247,7 +249,7 @@ impl Orchestrator {
         if saga.failures == FAILURES {
             out.push(Output::Tell(OrchestratorEvent::KeepsFailing(saga.order, step)));
             let reply = Packet::Placed(id, Placed::Compensating);
-            out.extend(saga.clients.drain(..).map(|client| Output::Reply(client, reply.clone())));
+            out.extend(saga.clients.drain(..).map(|client| Output::Reply(client, decide::send(reply.clone()))));
         }
     }
 
@@ -281,7 +283,7 @@ impl Orchestrator {
     fn turn_back(&mut self, id: SagaId, from: Step, now: Duration, out: &mut Vec<Output>) {
         let Some(saga) = self.sagas.get_mut(&id) else { return };
         saga.progress = Progress::TurnedBack;
-        out.push(Output::Force(Record::Saga(id, saga.order, saga.progress)));
+        out.push(Output::Force(decide::write(Record::Saga(id, saga.order, saga.progress))));
         out.push(Output::Tell(OrchestratorEvent::TurnedBack(saga.order)));
         self.begin_step(id, from, now, out);
     }
@@ -302,7 +304,15 @@ impl Orchestrator {
         saga.compensates = command == Command::Undo;
         for step in &saga.waiting {
             let refuses = saga.progress == Progress::Begun(Some(*step));
-            out.push(Output::Ask(Message { id, order, step: *step, command, refuses, clock: self.clock, horizon }));
+            out.push(Output::Ask(decide::send(Message {
+                id,
+                order,
+                step: *step,
+                command,
+                refuses,
+                clock: self.clock,
+                horizon,
+            })));
         }
     }
 
@@ -316,10 +326,10 @@ impl Orchestrator {
     fn end(&mut self, id: SagaId, completed: bool, out: &mut Vec<Output>) {
         let Some(saga) = self.sagas.get_mut(&id) else { return };
         saga.progress = Progress::Ended(completed);
-        out.push(Output::Force(Record::Saga(id, saga.order, saga.progress)));
+        out.push(Output::Force(decide::write(Record::Saga(id, saga.order, saga.progress))));
         out.push(Output::Tell(OrchestratorEvent::Ended(saga.order, completed)));
         let reply = Packet::Placed(id, final_state(completed));
-        out.extend(saga.clients.drain(..).map(|client| Output::Reply(client, reply.clone())));
+        out.extend(saga.clients.drain(..).map(|client| Output::Reply(client, decide::send(reply.clone()))));
         self.forget();
     }
 
@@ -351,6 +361,13 @@ fn after(step: Step) -> Option<Step> {
 
 fn before(step: Step) -> Option<Step> {
     Step::ALL.into_iter().rev().find(|other| *other < step)
+}
+
+impl ShowState for Orchestrator {
+    fn show_state(&self, state: &mut ShownState) {
+        state.table("sagas", "order", self.sagas.iter().map(|(id, saga)| ((saga.order, id), saga.progress)));
+        state.table("awaited", "order", self.sagas.iter().map(|(id, saga)| ((saga.order, id), &saga.waiting)));
+    }
 }
 
 #[cfg(test)]

@@ -10,6 +10,8 @@ use shakedown_workloads::saga::{Effect, Step};
 
 use super::Bug;
 use super::message::{Command, Message, NodeId, Record, Response, SagaId, State};
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 
 /// The maximum number of consecutive failures of a compensation.
 pub const FAILURES: u8 = 3;
@@ -124,6 +126,7 @@ impl Shard {
         fails: bool,
         events: &mut Vec<ShardEvent>,
     ) -> Option<(Message, Response, Option<Record>)> {
+        decide::here();
         let Message { id, order, step, command, refuses, clock, horizon } = message;
         self.clock = self.clock.max(clock) + 1;
         self.forget_before(horizon);
@@ -196,6 +199,21 @@ fn next_state(command: Command, known: Option<State>, refuses: bool, events: &mu
         (Command::Undo, Some(State::Done | State::Tried)) => State::Undone,
         (Command::Confirm, None) => State::Refused,
         (_, Some(state)) => state,
+    }
+}
+
+impl ShowState for Shard {
+    fn show_state(&self, state: &mut ShownState) {
+        state.table(
+            "steps",
+            "order",
+            self.steps.iter().map(|((id, step), status)| ((status.order, id, step), status.state)),
+        );
+        state.table(
+            "effects",
+            "order",
+            self.effects.iter().map(|(key, effects)| (key, Vec::from_iter(effects.iter().map(|(_, effect)| effect)))),
+        );
     }
 }
 

@@ -12,7 +12,8 @@ use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
 use super::message::{Age, TransactionId};
-use crate::description::state::{STATE, cells};
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 
 /// The lock mode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -129,7 +130,9 @@ impl Locks {
     }
 
     /// Releases all locks of a transaction, and returns the transactions that were granted a lock as a result.
+    #[track_caller]
     pub fn release(&mut self, id: TransactionId) -> Vec<TransactionId> {
+        decide::here();
         let mut granted = Vec::new();
         for key in self.of.remove(&id).unwrap_or_default() {
             let Some(lock) = self.keys.get_mut(&key) else { continue };
@@ -151,20 +154,19 @@ impl Locks {
         };
         self.of.get(&id).into_iter().flatten().filter_map(mode).collect()
     }
+}
 
-    pub(crate) fn show_state(&self) {
-        let locks = self.keys.iter().flat_map(|(key, lock)| {
-            let owners = lock
-                .holders
-                .iter()
-                .map(|owner| (owner, "held"))
-                .chain(lock.queue.iter().map(|owner| (owner, "wanted")));
-            owners.map(move |(((_, id), mode), state)| {
-                let mode = if *mode == Mode::Shared { "shared" } else { "exclusive" };
-                format!("key {key} {state} by transaction {} ({mode})", id.code())
-            })
-        });
-        tracing::debug!(target: STATE, locks = cells(locks));
+impl ShowState for Locks {
+    fn show_state(&self, state: &mut ShownState) {
+        let owner = |((_, id), mode): &(Owner, Mode)| (*id, *mode);
+        state.table(
+            "locks",
+            "key",
+            self.keys.iter().map(|(key, lock)| (key, Vec::from_iter(lock.holders.iter().map(owner)))),
+        );
+
+        let contended = self.keys.iter().filter(|(_, lock)| !lock.queue.is_empty());
+        state.table("waiting", "key", contended.map(|(key, lock)| (key, Vec::from_iter(lock.queue.iter().map(owner)))));
     }
 }
 

@@ -477,7 +477,7 @@ pub enum Packet {
 }
 
 /// The names under which message diagrams show fields.
-pub(crate) const FIELD_NAMES: FieldNames = &[("Steps", "steps"), ("Yes", "at"), ("Agreed", "commit")];
+pub(crate) const FIELD_NAMES: FieldNames = &[("OtherEpoch", "epoch"), ("Agreed", "commit")];
 
 impl Packet {
     /// Returns the kind of the message, as used in the names of faults.

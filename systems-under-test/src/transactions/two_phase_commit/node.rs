@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::consensus::raft;
+use crate::description::state::{ShowState, ShownState};
 use crate::runtime::journal::Journal;
 use crate::runtime::stepped::unhashed::Unhashed;
 use crate::runtime::tuning::Retries;
@@ -81,10 +82,6 @@ impl Protocol for ShardNode {
             }
             _ => {}
         }
-    }
-
-    fn show_state(&self, host: &Host) {
-        self.server.show_state(host);
     }
 
     fn deadline(&self) -> Duration {
@@ -248,5 +245,11 @@ fn tell(host: &Host, event: &TransactionEvent) {
             tracing::info!(event = "role", role = "leader", term)
         }
         TransactionEvent::Raft(..) => {}
+    }
+}
+
+impl ShowState for ShardNode {
+    fn show_state(&self, state: &mut ShownState) {
+        self.server.show_state(state);
     }
 }

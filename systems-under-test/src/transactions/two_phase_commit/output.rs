@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use shakedown_workloads::txn::Step;
 
 use crate::consensus::{raft, replicated_log};
+use crate::runtime::decide;
 use crate::runtime::tuning::{Retries, Tuning};
 use crate::system::Address;
 
@@ -258,7 +259,7 @@ impl Context {
         self.clock = self.clock.max(timestamp);
         if self.bound.is_some_and(|bound| self.clock > bound) {
             self.bound = Some(self.clock + AHEAD);
-            self.out.push(Output::Force(Record::Clock(self.clock + AHEAD)));
+            self.out.push(Output::Force(decide::write(Record::Clock(self.clock + AHEAD))));
         }
     }
 
@@ -280,12 +281,15 @@ impl Context {
     }
 
     /// Sends a message about a transaction.
+    #[track_caller]
     pub fn send(&mut self, to: NodeId, id: TransactionId, body: Body) {
-        self.out.push(Output::Send(to, Message { id, clock: self.clock, body }));
+        self.out.push(Output::Send(to, decide::send(Message { id, clock: self.clock, body })));
     }
 
     /// Writes a record, and forces it if `force` is set.
+    #[track_caller]
     pub fn write(&mut self, record: Record, force: bool) {
+        let record = decide::write(record);
         self.out.push(if force { Output::Force(record) } else { Output::Write(record) });
     }
 

@@ -19,8 +19,7 @@ use super::message::{Age, Body, Ending, Epoch, Horizons, NodeId, Refusal, Timest
 use super::output::{Context, Prepared, Record, ShardState, TransactionEvent};
 use super::store::Store;
 use super::{Isolation, Settings};
-use crate::description::state::{STATE, cells};
-use crate::runtime::Host;
+use crate::description::state::{ShowState, ShownState};
 
 pub(crate) mod doubt;
 pub(crate) mod termination;
@@ -273,6 +272,7 @@ impl Participant {
     }
 
     /// Ends a prepared transaction.
+    #[track_caller]
     fn end(&mut self, id: TransactionId, commit: Option<Timestamp>, context: &mut Context) {
         let Some(open) = self.open.get(&id) else { return };
         context.write(Record::Ended(id, commit), self.settings.protocol.acknowledges(commit.is_some()));
@@ -290,23 +290,6 @@ impl Participant {
     /// Returns this shard's position among the participants.
     fn rank(&self, participants: &BTreeSet<NodeId>) -> u32 {
         participants.iter().take_while(|other| **other != self.me).count() as u32
-    }
-
-    pub(crate) fn show_state(&self, host: &Host) {
-        let ended = self.ended.iter().map(|(id, ending)| match ending {
-            Ending::Committed(_) => (id, "committed"),
-            Ending::Aborted => (id, "aborted"),
-            Ending::Untold => (id, "ended here"),
-        });
-        let open = self.open.iter().map(|(id, open)| match open.stage {
-            Stage::Working(_) => (id, "has no vote yet"),
-            Stage::Prepared(_) => (id, "voted yes"),
-        });
-
-        let transactions = ended.chain(open).map(|(id, state)| format!("transaction {}: {state}", id.code()));
-        tracing::debug!(target: STATE, shard = cells(transactions));
-        self.locks.show_state();
-        self.store.show_state(host);
     }
 }
 
@@ -355,5 +338,24 @@ impl ShardState {
             }
             _ => {}
         }
+    }
+}
+
+impl ShowState for Participant {
+    fn show_state(&self, state: &mut ShownState) {
+        let open = self.open.iter().map(|(id, open)| match &open.stage {
+            Stage::Working(_) => (id, "working"),
+            Stage::Prepared(doubt) if doubt.pre_committed.is_some() => (id, "pre-committed"),
+            Stage::Prepared(_) => (id, "prepared"),
+        });
+        let ended = self.ended.iter().filter(|(id, _)| !self.open.contains_key(id)).map(|(id, ending)| match ending {
+            Ending::Committed(_) => (id, "committed"),
+            Ending::Aborted => (id, "aborted"),
+            Ending::Untold => (id, "ended"),
+        });
+
+        state.table("shard", "", open.chain(ended));
+        self.store.show_state(state);
+        self.locks.show_state(state);
     }
 }

@@ -16,6 +16,7 @@ use litemap::LiteMap;
 
 use crate::consensus::backoff;
 use crate::consensus::node_set::NodeSet;
+use crate::description::state::{ShowState, ShownState};
 
 use super::message::{Ballot, Body, Horizon, Horizons, NodeId, Paxos, Timestamp, TransactionId, Vote};
 use super::output::{Accepted, Context, Record, TransactionEvent};
@@ -258,6 +259,13 @@ impl Acceptor {
             let votes = votes.clone();
             context.send(acceptor, id, Body::Paxos(Paxos::Accept { ballot, votes, horizon: Horizon::default() }));
         }
+    }
+}
+
+impl ShowState for Acceptor {
+    fn show_state(&self, state: &mut ShownState) {
+        state.table("acceptor", "", self.accepted.iter());
+        state.table("ballot", "", self.rounds.iter().map(|(id, round)| (id, round.ballot)));
     }
 }
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use crate::consensus::raft::{self, Index, Payload, Raft};
 use crate::consensus::replicated_log::{Effect, Kept, Record, ReplicatedLog};
+use crate::description::state::{ShowState, ShownState};
 use crate::runtime::tuning::Tuning;
 use crate::system::limit;
 
@@ -191,5 +192,11 @@ fn carry_out(effects: Vec<Effect<Decision>>, context: &mut Context) {
             Effect::Send(to, message) => context.out.push(Output::SendRaft(to, message)),
             Effect::Tell(term, event) => context.tell(TransactionEvent::Raft(term, event)),
         }
+    }
+}
+
+impl ShowState for Replicated {
+    fn show_state(&self, state: &mut ShownState) {
+        self.log.show_state(state);
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::consensus::raft;
 use crate::consensus::replicated_log::Kept;
-use crate::runtime::Host;
+use crate::description::state::{ShowState, ShownState};
 use crate::runtime::tuning::{Retries, Tuning};
 use crate::system::Address;
 
@@ -296,9 +296,16 @@ impl Server {
         self.coordinator.chosen(id, commit, &mut self.context);
         self.participant.resolved(id, commit, &mut self.context);
     }
+}
 
-    pub(crate) fn show_state(&self, host: &Host) {
-        self.coordinator.show_state(host);
-        self.participant.show_state(host);
+impl ShowState for Server {
+    fn show_state(&self, state: &mut ShownState) {
+        self.coordinator.show_state(state);
+        self.participant.show_state(state);
+        match &self.consensus {
+            Consensus::None => {}
+            Consensus::Log(log) => log.show_state(state),
+            Consensus::Votes(acceptor) => acceptor.show_state(state),
+        }
     }
 }

@@ -6,8 +6,7 @@ use serde::{Deserialize, Serialize};
 use shakedown_workloads::txn::{Found, Step};
 
 use super::message::Timestamp;
-use crate::description::state::{STATE, cells, words};
-use crate::runtime::Host;
+use crate::description::state::{ShowState, ShownState};
 
 /// The number of versions kept per key in modes with snapshots.
 const VERSIONS: usize = 12;
@@ -71,10 +70,15 @@ impl Store {
             }
         }
     }
+}
 
-    pub(crate) fn show_state(&self, host: &Host) {
-        let newest = self.keys.iter().filter_map(|(key, versions)| Some((key, &versions.kept.back()?.1)));
-        tracing::debug!(target: STATE, data = cells(newest.map(|(key, value)| format!("key {key}: {}", words(value, host)))));
+impl ShowState for Store {
+    fn show_state(&self, state: &mut ShownState) {
+        state.table(
+            "data",
+            "key",
+            self.keys.iter().map(|(key, versions)| (key, versions.kept.back().map(|(_, value)| value))),
+        );
     }
 }
 

@@ -59,11 +59,14 @@ pub fn add_to(traffic: &mut Traffic, chronicle: &Chronicle, places: &Places, nod
                 (Subject::Await { task: wait.task }, places.get(order).cloned())
             }
             Act::State(fields) => {
-                let fields = fields.iter().map(|(name, value)| ((*name).to_owned(), shown(name, value))).collect();
+                let fields = fields
+                    .iter()
+                    .map(|(name, value)| [(*name).to_owned(), String::new(), shown(name, value)])
+                    .collect();
                 traffic.states.push(StateChange { node, at: *time, order: *order, fields });
                 continue;
             }
-            Act::Sent(..) | Act::Read(_) => continue,
+            Act::Sent(..) | Act::Read(..) | Act::Step(..) => continue,
         };
         traffic.origins.push(Origin { node, at: *time, order: *order, subject, source });
     }

@@ -1,6 +1,8 @@
 //! Finds the messages in the chronicle, which knows them only by their first bytes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+use shakedown_system::steps::{Input, Note};
 
 use crate::run::runner::{MILLISECOND, Passage};
 use crate::simulation::host::Host;
@@ -34,14 +36,35 @@ impl<'a> Calls<'a> {
             tapped.arrivals.iter().for_each(|step| arrived.entry((passage.to, *step)).or_default().push(number));
         }
 
-        for mark in &tap.chronicle.marks {
+        // Several nodes may send equal bytes, but a step knows its sender. A process reads in the order of arrival, and
+        // an earlier process may have left datagrams unread, so the last read has the last arrival.
+        let mut known = BTreeSet::new();
+        for pair in tap.chronicle.marks.windows(2).rev() {
+            let mark = &pair[0];
+            let (Act::Read(head, _), Act::Step(_, Note::Began { input: Input::Packet { node, .. }, .. })) =
+                (&mark.act, &pair[1].act)
+            else {
+                continue;
+            };
+            let fits = |number: &usize| {
+                node.is_none_or(|node| passages[*number].from == node) && begins_with(tap, *number, head)
+            };
+
+            let mut steps = arrived.range_mut((mark.host, 0)..=(mark.host, mark.time / MILLISECOND)).rev();
+            let arrival =
+                steps.find_map(|((_, step), numbers)| Some((numbers.remove(numbers.iter().rposition(fits)?), *step)));
+            calls.readings.extend(arrival.map(|arrival| (arrival, mark)));
+            known.insert(mark.order);
+        }
+
+        for mark in tap.chronicle.marks.iter().filter(|mark| !known.contains(&mark.order)) {
             let now = (mark.host, mark.time / MILLISECOND);
             match &mark.act {
                 Act::Sent(head, _) => {
                     let number = sent.get_mut(&now).and_then(|numbers| claim(tap, numbers, head));
                     calls.sendings.extend(number.map(|number| (number, mark)));
                 }
-                Act::Read(head) => {
+                Act::Read(head, _) => {
                     let mut steps = arrived.range_mut((mark.host, 0)..=now).rev().take(BACKLOG);
                     let arrival = steps.find_map(|((_, step), numbers)| Some((claim(tap, numbers, head)?, *step)));
                     calls.readings.extend(arrival.map(|arrival| (arrival, mark)));
@@ -53,12 +76,17 @@ impl<'a> Calls<'a> {
     }
 }
 
-/// Removes the first of the passages that begins with these bytes. A call on a stream may cover more or less than a segment.
+/// Removes the first of the passages that begins with these bytes.
 fn claim(tap: &Tap, numbers: &mut Vec<usize>, head: &[u8]) -> Option<usize> {
-    let position = numbers.iter().position(|number| match &tap.messages[*number].content {
+    let position = numbers.iter().position(|number| begins_with(tap, *number, head))?;
+    Some(numbers.remove(position))
+}
+
+/// A call on a stream may cover more or less than a segment.
+fn begins_with(tap: &Tap, number: usize, head: &[u8]) -> bool {
+    match &tap.messages[number].content {
         Content::Datagram(bytes) | Content::Described(_, bytes) => bytes.starts_with(head),
         Content::Data(_, bytes) => !head.is_empty() && (bytes.starts_with(head) || head.starts_with(bytes)),
         _ => false,
-    })?;
-    Some(numbers.remove(position))
+    }
 }

@@ -24,6 +24,7 @@ impl Run {
         self.nemesis.take_hits();
         if depth == Depth::MessagesAndLogs {
             self.recording.keep_logs();
+            chronicle::follow_steps();
         }
     }
 

@@ -5,6 +5,8 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use shakedown_system::steps::{self, Note, StepId};
+
 use super::event::FieldValue;
 use super::spans::Fields;
 use super::stack::Stack;
@@ -34,7 +36,8 @@ pub struct Mark {
 pub enum Act {
     /// With the first bytes.
     Sent(Vec<u8>, Option<Stack>),
-    Read(Vec<u8>),
+    /// With the operation of the client that reads.
+    Read(Vec<u8>, Option<u64>),
     /// An event of the trace, with its place in the code.
     Event(&'static str, Option<String>),
     Log,
@@ -43,6 +46,7 @@ pub enum Act {
     /// The fields that have changed. None at all if the state is no longer known.
     State(Fields),
     Wait(Wait),
+    Step(StepId, Note),
 }
 
 #[derive(Clone, Debug, Default)]
@@ -68,8 +72,14 @@ pub fn begin() {
     CHRONICLE.set(Some(Chronicle::default()));
 }
 
+/// Also records the steps of built-in systems.
+pub fn follow_steps() {
+    steps::listen(Some(|step, fact| note(current::current(), || Act::Step(step, fact))));
+}
+
 /// Ends the recording.
 pub fn take() -> Chronicle {
+    steps::listen(None);
     CHRONICLE.take().unwrap_or_default()
 }
 
@@ -79,6 +89,11 @@ pub(super) fn with<R>(act: impl FnOnce(&mut Chronicle) -> R) -> Option<R> {
 }
 
 impl Chronicle {
+    /// False if the system records no steps, or the run has too many.
+    pub fn has_all_steps(&self) -> bool {
+        self.marks.len() < MOST_MARKS && self.marks.iter().any(|mark| matches!(mark.act, Act::Step(..)))
+    }
+
     pub fn has_states(&self) -> bool {
         self.marks.iter().any(|mark| matches!(mark.act, Act::State(_)))
     }
@@ -118,7 +133,7 @@ pub fn note_sending(bytes: &[u8]) {
 }
 
 pub fn note_reading(bytes: &[u8]) {
-    note(current::current(), || Act::Read(head(bytes)));
+    note(current::current(), || Act::Read(head(bytes), current::current_operation()));
 }
 
 fn head(bytes: &[u8]) -> Vec<u8> {

@@ -17,27 +17,17 @@ pub fn shows_the_defect(run: &JudgedRun) -> Option<bool> {
     assert!(!diagram["rows"].to_string().contains(DEFECT_MARK));
 
     let rows = list(&diagram["rows"]).filter(|row| row["rank"].as_u64() < Some(ROWS) && row["kind"] != "fault");
-    Some(rows.flat_map(steps_of).any(|step| marks.contains(&step)))
+    Some(rows.map(step_of).any(|step| marks.contains(&step)))
 }
 
 fn list(value: &Json) -> impl Iterator<Item = &Json> {
     value.as_array().into_iter().flatten()
 }
 
-/// A message shows the step that sent it and the one that read it. Of a broadcast, only the first receiver counts.
-fn steps_of(row: &Json) -> Vec<Json> {
-    let step = |lane: &Json, time: &Json| match lane.as_str() {
-        Some(name) if name.starts_with("process") => json!(["clients", time]),
-        _ => json!([lane, time]),
-    };
-
-    let mut steps: Vec<Json> =
-        list(&row["lanes"]).flat_map(|lane| [step(lane, &row["at"]), step(lane, &row["since"])]).collect();
-    if let Some(arrow) = list(&row["arrows"]).next() {
-        steps.push(step(&arrow["from"], &row["transit"][0]));
-        if arrow["delivery"] == "arrived" || arrow["delivery"] == "late" {
-            steps.push(step(&arrow["to"], row.get("read").unwrap_or(&row["transit"][1])));
-        }
+/// A step belongs to the receiver of its message.
+fn step_of(row: &Json) -> Json {
+    match row["arrows"][0]["to"].as_str().or(row["lanes"][0].as_str()) {
+        Some(name) if name.starts_with("process") => json!(["clients", row["at"]]),
+        name => json!([name, row["at"]]),
     }
-    steps
 }

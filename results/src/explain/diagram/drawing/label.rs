@@ -1,7 +1,8 @@
 //! The text of a row, and its place.
 
 use super::columns::Columns;
-use super::{MARGIN, ROW};
+use super::{LINE, MARGIN, ROW};
+use crate::explain::diagram::lines::packed;
 use crate::explain::diagram::view::{columns, fitted};
 use crate::explain::diagram::{Kind, Row};
 
@@ -51,12 +52,29 @@ impl Label {
         let y = top + if row.arrows.is_empty() { ROW / 2 + 4 } else { 11 };
         Label { x: x.min(last - width).max(first), y, width, plate, spans }
     }
+
+    /// The lines below a step, as near to the lane of its node as they fit.
+    pub fn of_effects(row: &Row, lanes: &Columns<'_>, top: i32) -> Vec<Label> {
+        let room = ((lanes.width - MARGIN - 2 * GAP) as f32 / CHARACTER) as usize;
+        let mut lines = Vec::new();
+        for (class, parts) in [("logged", &row.changes), ("aside", &row.outputs)] {
+            lines.extend(packed(parts, room, 3).into_iter().map(|line| (class, line)));
+        }
+
+        let width = lines.iter().map(|(_, line)| (columns(line) as f32 * CHARACTER) as i32).max().unwrap_or(0);
+        let x = (lanes.x(row.names().last().unwrap_or_default()) + GAP).min(lanes.width - 4 - width);
+        let label = |(nth, span)| Label { x, y: top + ROW - 3 + LINE * nth, width, plate: "plate", spans: vec![span] };
+        (1..).zip(lines).map(label).collect()
+    }
 }
 
 /// Returns the parts of a label in at most `room` columns. The details are shortened first.
 fn spans(row: &Row, room: usize) -> Vec<(&'static str, String)> {
     let is_operation = matches!(row.kind, Kind::Invocation | Kind::Completion);
     let letter = match row.letter.as_str() {
+        // The heads of the lanes may have scrolled away.
+        "" if row.kind == Kind::Step => row.route(),
+        letter if row.kind == Kind::Step => format!("{} [{letter}]", row.route()),
         "" => String::new(),
         letter if is_operation => letter.to_owned(),
         letter => format!("[{letter}]"),
@@ -74,10 +92,11 @@ fn spans(row: &Row, room: usize) -> Vec<(&'static str, String)> {
         (text_class, text),
         ("strong", row.result(room / 3)),
         ("remark", row.remark()),
+        ("aside", row.decided_at(2)),
     ];
     let mut room = room;
-    // Room goes to the verdict first, then to the remark, the result, the letter, the title and the details.
-    for part in [1, 5, 4, 0, 2, 3] {
+    // Room goes to the verdict first, then to the remark, the result, the letter, the title, the lines and the details.
+    for part in [1, 5, 4, 0, 2, 6, 3] {
         let text = &mut spans[part].1;
         // A single column stays free for the ellipsis of the details.
         *text = fitted(text, room.saturating_sub(if part == 3 { 1 } else { 3 }));

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::consensus::raft::{Index, Payload, Time};
+use crate::runtime::decide;
 use crate::stores::store::message::{Command, Entry, Reply, Request, StoreAnswer, StoreOperation, Value};
 use crate::system::Address;
 
@@ -131,6 +132,7 @@ impl Replica {
         }
     }
 
+    #[track_caller]
     fn reply(&self, client: Address, request: &Request, answer: StoreAnswer, out: &mut Vec<Output>) {
         let reply = Reply {
             session: request.session,
@@ -141,6 +143,6 @@ impl Replica {
             index: self.applied,
             answer,
         };
-        out.push(Output::Reply(client, reply));
+        out.push(Output::Reply(client, decide::send(reply)));
     }
 }

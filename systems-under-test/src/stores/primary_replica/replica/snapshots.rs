@@ -11,6 +11,7 @@
 use std::sync::Arc;
 
 use crate::consensus::raft::{Configuration, Index, Log, NodeId, Place, Snapshot, SnapshotHead};
+use crate::runtime::decide;
 use crate::stores::store::machine::Machine;
 use crate::stores::store::message::Command;
 
@@ -75,6 +76,7 @@ impl Replica {
     /// Removes all entries from an index on, and their effects.
     pub(super) fn rewind(&mut self, from: Index, out: &mut Vec<Output>) {
         let count = self.log.truncate_from(from);
+        decide::here();
         out.push(Output::WriteTruncation(from));
         out.push(Output::Tell(ReplicaEvent::Rewound(from, count, self.commit)));
         self.durable = self.durable.min(from - 1);
@@ -110,7 +112,7 @@ impl Replica {
             bytes: rest[..rest.len().min(PIECE)].to_vec(),
             is_last: rest.len() <= PIECE,
         };
-        out.push(Output::Send(replica, Packet::Piece(piece)));
+        out.push(Output::Send(replica, decide::send(Packet::Piece(piece))));
     }
 
     /// Handles a replica's request for the next piece.
@@ -136,20 +138,20 @@ impl Replica {
         let (epoch, index) = (self.epoch, piece.head.index);
         if piece.epoch < epoch {
             let refusal = Appended { epoch, matches: false, end: Position::default() };
-            return out.push(Output::Send(from, Packet::Appended(refusal)));
+            return out.push(Output::Send(from, decide::send(Packet::Appended(refusal))));
         }
         self.primary = Some(from);
         let known = self.matched.max(self.matching_base(index, out));
         if index > known && self.log.chain_at(index) != Some(piece.head.chain) {
             let Some(snapshot) = self.add_piece(piece) else {
                 let offset = self.incoming.as_ref().map_or(0, |incoming| incoming.state.len() as u64);
-                return out.push(Output::Send(from, Packet::Wanted(Wanted { epoch, index, offset })));
+                return out.push(Output::Send(from, decide::send(Packet::Wanted(Wanted { epoch, index, offset }))));
             };
             self.install(snapshot, out);
         }
         self.matched = known.max(index);
         let reply = Appended { epoch, matches: true, end: self.position(self.matched) };
-        out.push(Output::Send(from, Packet::Appended(reply)));
+        out.push(Output::Send(from, decide::send(Packet::Appended(reply))));
     }
 
     /// The end of the entries that were cut off, if they are known to match the primary's log; otherwise 0. A late piece

@@ -2,6 +2,7 @@
 
 use super::{CoordinatedOperation, OperationContext, Phase, RETRY_INTERVAL, Step};
 use crate::consensus::node_set::NodeSet;
+use crate::runtime::decide;
 use crate::stores::quorum_cache::cell::{Cell, Digest};
 use crate::stores::quorum_cache::defects::Bug;
 use crate::stores::quorum_cache::message::{By, CellAnswer, How, Message, Seen};
@@ -41,6 +42,7 @@ impl CoordinatedOperation {
             responses.answers.keys().copied().filter(|node| !responses.has_value_of(*node)).collect();
         for node in differing.iter() {
             if responses.asked_for_value.insert(node) {
+                decide::here();
                 out.push(Step::Send(node, Message::Look { id: self.id, key: self.key, how: How::Cell }));
             }
         }
@@ -65,6 +67,7 @@ impl CoordinatedOperation {
             return self.store(cell, By::Repair, holders, answer, cx, out);
         }
         for node in outdated_replicas(&self.phase, digest) {
+            decide::here();
             out.push(Step::Send(node, self.repair_message(cell.clone())));
         }
         self.answer(answer, out);
@@ -97,6 +100,7 @@ impl CoordinatedOperation {
             && let Some(newest) = &responses.newest
             && responses.answers.get(&from) != Some(&responses.digest())
         {
+            decide::here();
             out.push(Step::Send(from, self.repair_message(newest.clone())));
         }
     }

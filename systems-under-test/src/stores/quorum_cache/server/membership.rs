@@ -12,6 +12,7 @@
 //! given in.
 
 use crate::consensus::node_set::NodeSet;
+use crate::runtime::decide;
 
 use super::super::merkle::Range;
 use super::super::ring::token;
@@ -40,7 +41,7 @@ impl Server {
             out.push(Output::Tell(CacheEvent::DefectBit));
         }
         out.push(Output::Tell(CacheEvent::View(view.number(), view.members.len())));
-        out.push(Output::Write(Record::View(view.clone())));
+        out.push(Output::Write(decide::write(Record::View(view.clone()))));
         let was_removed = self.view.is_far_behind(&view);
         self.view = view;
         self.apply_view(time);
@@ -53,7 +54,7 @@ impl Server {
             self.lacking.retain(|(node, _)| members.contains(node));
             self.report_if_refilled(out);
         }
-        out.push(Output::Write(Record::Lacking(self.lacking.clone())));
+        out.push(Output::Write(decide::write(Record::Lacking(self.lacking.clone()))));
         self.redirect_hints(time, out);
         self.delete_foreign_keys(out);
         self.move_operations(out);
@@ -95,7 +96,7 @@ impl Server {
                 }
             }
             self.hints.remove(home, key);
-            out.push(Output::Write(Record::HintGone(home, key)));
+            out.push(Output::Write(decide::write(Record::HintGone(home, key))));
         }
     }
 
@@ -141,7 +142,7 @@ impl Server {
             self.replica.cells().map(|(key, _)| key).filter(|key| !self.homes(*key).contains(self.me)).collect();
         for key in foreign {
             self.replica.forget(key);
-            out.push(Output::Write(Record::Gone(key)));
+            out.push(Output::Write(decide::write(Record::Gone(key))));
         }
     }
 
@@ -198,7 +199,7 @@ impl Server {
         for (key, cell) in cells {
             self.join(key, cell, true, time, out);
         }
-        out.push(Output::Write(Record::Lacking(self.lacking.clone())));
+        out.push(Output::Write(decide::write(Record::Lacking(self.lacking.clone()))));
         self.report_if_refilled(out);
     }
 

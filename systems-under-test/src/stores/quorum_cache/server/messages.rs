@@ -9,6 +9,7 @@ use super::super::record::Record;
 use super::super::ring::NodeId;
 use super::super::{Caching, Hints as Hinting, Holds};
 use super::{CacheEvent, Open, Output, Server, Stamp};
+use crate::runtime::decide;
 
 impl Server {
     /// Handles a message from another node.
@@ -83,7 +84,7 @@ impl Server {
         }
         // Other changes of epochs matter only when a tombstone is collected, and are written at that time.
         if !replaced.is_empty() {
-            out.push(Output::Write(Record::Epochs(self.epochs.clone())));
+            out.push(Output::Write(decide::write(Record::Epochs(self.epochs.clone()))));
         }
     }
 
@@ -172,7 +173,7 @@ impl Server {
         let may_forget = self.may_forget(key, stamp);
         if may_forget && is_last {
             self.epochs.advance(self.me);
-            out.push(Output::Write(Record::Epochs(self.epochs.clone())));
+            out.push(Output::Write(decide::write(Record::Epochs(self.epochs.clone()))));
         }
         may_forget
     }
@@ -202,7 +203,7 @@ impl Server {
         let (true, Some(held)) = (joined.changed, self.replica.get(key)) else { return false };
         // A planted defect may have merged the cell in another way than a hint would.
         let change = (self.view.next.is_some() && self.bug.is_none()).then(|| cell.clone());
-        out.push(Output::Write(Record::Cell(key, cell)));
+        out.push(Output::Write(decide::write(Record::Cell(key, cell))));
         if let Cell::Register(stamp, _) = held {
             out.push(Output::Tell(CacheEvent::Stored(key, stamp.time)));
         }
@@ -224,7 +225,7 @@ impl Server {
     /// Handles the acknowledgement of a hint or of handed-over data.
     fn delivered(&mut self, home: NodeId, id: u64, out: &mut Vec<Output>) {
         if let Some(key) = self.hints.delivered(home, id) {
-            out.push(Output::Write(Record::HintGone(home, key)));
+            out.push(Output::Write(decide::write(Record::HintGone(home, key))));
             out.push(Output::Tell(CacheEvent::HintReplayed(home, key)));
         } else if let Some(key) = self.handover.delivered(home, id) {
             out.push(Output::Tell(CacheEvent::HandedOver(home, key)));

@@ -5,6 +5,7 @@ use smallvec::SmallVec;
 use super::super::collector::Need;
 use super::super::hints;
 use super::*;
+use crate::runtime::decide;
 
 /// The interval between comparisons with other nodes.
 pub(crate) const COMPARE_INTERVAL: Duration = Duration::from_millis(60);
@@ -56,7 +57,7 @@ impl Server {
         // Only registers have tombstones that are collected.
         if self.settings.holds == Holds::Register && self.bug != Some(Bug::HintOutlivesTombstone) {
             for (home, key) in self.hints.expire(time.now, hints::LIFE) {
-                out.push(Output::Write(Record::HintGone(home, key)));
+                out.push(Output::Write(decide::write(Record::HintGone(home, key))));
                 out.push(Output::Tell(CacheEvent::HintExpired(home, key)));
             }
         }
@@ -110,12 +111,12 @@ impl Server {
     pub(super) fn forget(&mut self, key: u32, stamp: Stamp, out: &mut Vec<Output>) {
         // A power failure may keep only the first record, and the tombstone must not go without these epochs.
         self.epochs.collect(stamp.time);
-        out.push(Output::Write(Record::Epochs(self.epochs.clone())));
+        out.push(Output::Write(decide::write(Record::Epochs(self.epochs.clone()))));
 
         let is_it = self.replica.get(key).is_some_and(|cell| cell.is_tombstone() && cell.stamp() == Some(stamp));
         if is_it {
             self.replica.forget(key);
-            out.push(Output::Write(Record::Gone(key)));
+            out.push(Output::Write(decide::write(Record::Gone(key))));
             out.push(Output::Tell(CacheEvent::TombstoneCollected(key, stamp.time)));
         }
     }

@@ -21,6 +21,8 @@ use std::fmt;
 
 use super::{Bug, Command, Output, Server, StoreOperation, Told};
 use crate::consensus::raft::{Configuration, Entry, Index, Life, NodeId, Payload, Snapshot};
+use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::stores::store::machine::{Applied, Machine};
 
 /// The first bytes of a snapshot in the new format. No snapshot of version 1 can begin with them, because they are no
@@ -163,6 +165,7 @@ impl fmt::Display for Unfit {
 impl Server {
     /// Handles a request to turn the flag on or off. The leader asks the nodes that have not agreed yet.
     pub(super) fn turn_flag(&mut self, on: bool, out: &mut Vec<Output>) -> Told {
+        decide::here();
         if !self.raft.leads() {
             return Told::Redirect(self.raft.leader().filter(|leader| *leader != self.me));
         }
@@ -199,6 +202,13 @@ impl Server {
             matches!(&entry.payload, Payload::Command(Command { operation: StoreOperation::Flag(_), .. }))
         };
         !(self.applied + 1..=log.last_index()).any(|index| log.get(index).is_some_and(is_flag))
+    }
+}
+
+impl ShowState for Release {
+    fn show_state(&self, state: &mut ShownState) {
+        state.field("version", &self.version);
+        state.field("flag", &self.flag);
     }
 }
 

@@ -2,6 +2,7 @@
 
 use shakedown_workloads::txn::Step;
 
+use crate::runtime::decide;
 use crate::system::Address;
 
 use super::super::Protocol;
@@ -131,6 +132,7 @@ impl Coordinator {
     }
 
     /// Answers the client's last request, unless that is already answered.
+    #[track_caller]
     pub(super) fn answer(&mut self, (client, sequence): (u64, u32), answer: TransactionAnswer, context: &mut Context) {
         let Some(session) = self.sessions.get_mut(&client).filter(|session| session.sequence == sequence) else {
             return;
@@ -143,6 +145,7 @@ impl Coordinator {
         }
     }
 
+    #[track_caller]
     fn reply(
         &self,
         to: &Address,
@@ -152,6 +155,6 @@ impl Coordinator {
         context: &mut Context,
     ) {
         let reply = Reply { client, sequence, part, node: self.me, transaction, answer };
-        context.out.push(Output::Reply(to.clone(), reply));
+        context.out.push(Output::Reply(to.clone(), decide::send(reply)));
     }
 }

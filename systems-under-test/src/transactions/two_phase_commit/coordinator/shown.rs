@@ -1,37 +1,41 @@
 //! The state of a coordinator, for the page of a failure.
 
-use super::{Coordinator, OpenTransaction, Stage, Vote};
-use crate::description::state::{STATE, cells};
-use crate::runtime::Host;
+use super::{Age, Coordinator, Stage};
+use crate::description::state::{ShowState, ShownState};
 
-impl Coordinator {
-    pub(crate) fn show_state(&self, host: &Host) {
-        let open = self.open.iter().map(|(id, open)| format!("transaction {}: {}", id.code(), open.words(host)));
-        tracing::debug!(target: STATE, coordinates = cells(open));
+/// A retry has a new identifier. Only its age tells the page to which request it belongs.
+#[derive(Hash, serde::Serialize)]
+struct Coordinated {
+    stage: &'static str,
+    age: Age,
+}
+
+impl ShowState for Coordinator {
+    fn show_state(&self, state: &mut ShownState) {
+        state.table(
+            "coordinator",
+            "",
+            self.open.iter().map(|(id, open)| (id, Coordinated { stage: open.stage.word(), age: open.age })),
+        );
+
+        let votes = self
+            .open
+            .iter()
+            .flat_map(|(id, open)| open.shards.iter().map(move |(node, shard)| ((id, node), shard.vote)));
+        state.table("vote_of", "", votes);
     }
 }
 
-impl OpenTransaction {
-    fn words(&self, host: &Host) -> String {
-        let stage = match self.stage {
+impl Stage {
+    fn word(&self) -> &'static str {
+        match self {
             Stage::Executing(_) | Stage::Resting | Stage::Idle => "executing",
-            Stage::Alone(_) => "left to its only shard",
-            Stage::Voting(_) => "collecting votes",
+            Stage::Alone(_) => "one-phase",
+            Stage::Voting(_) => "voting",
             Stage::PreCommitting(..) => "pre-committing",
-            Stage::Consulting(_) => "agreeing on the decision",
+            Stage::Consulting(_) => "consulting",
             Stage::Telling { commit: Some(_), .. } => "commit",
             Stage::Telling { commit: None, .. } => "abort",
-        };
-
-        let votes = self.shards.iter().map(|(node, shard)| {
-            let vote = match shard.vote {
-                Some(Vote::Yes(_)) => "yes",
-                Some(Vote::ReadOnly) => "read-only",
-                Some(Vote::No) => "no",
-                None => "?",
-            };
-            format!("{} {vote}", host.name(*node))
-        });
-        format!("{stage} ({})", Vec::from_iter(votes).join(", "))
+        }
     }
 }

@@ -66,6 +66,7 @@ impl Participant {
     }
 
     /// Sends the results of a round to the coordinator.
+    #[track_caller]
     fn answer(&self, id: TransactionId, round: u8, found: Result<Vec<Found>, Refusal>, context: &mut Context) {
         // The coordinator's oldest transaction that is still open here determines which epochs are settled.
         let oldest = self.open.range(TransactionId { epoch: 0, number: 0, ..id }..).next().map(|(open, _)| open);

@@ -1,0 +1,77 @@
+//! Puts a recorded step into words: what the node received, what changed, and what it wrote and sent.
+
+use super::scene::Scene;
+use super::{Arrow, Delivery, Row};
+use crate::record::step::{Change, Input, Step};
+use crate::record::traffic::Message;
+use crate::text::seconds;
+
+/// The number of changes of one table that a row lists. Its details have all of them.
+const LISTED: usize = 2;
+
+pub fn row(scene: &Scene<'_>, step: &Step) -> Row {
+    let titled = |title: &str| Row { title: title.to_owned(), ..Row::default() };
+    let mut row = match step.input {
+        Input::Message(message) => Row::of_message(&scene.traffic.messages[message]),
+        Input::Start => titled("start"),
+        Input::Timer => titled("timer"),
+        Input::Sync => titled("sync ends"),
+        Input::Batch => titled("continues"),
+    };
+    row.since = scene.traffic.input(step).filter(|input| input.is_late || row.has_waited()).map(|input| input.sent);
+
+    let sent = Vec::from_iter(step.sent.iter().map(|sent| &scene.traffic.messages[*sent]));
+    let broadcasts =
+        sent.chunk_by(|one, next| one.sent == next.sent && one.label.to_string() == next.label.to_string());
+    let writes = step.writes.chunk_by(PartialEq::eq).map(write_words);
+    let outputs = Vec::from_iter(broadcasts.map(|messages| send_words(scene, step, messages)).chain(writes));
+    let changes = step.changes.chunk_by(|one, next| one.field == next.field).flat_map(table_words);
+
+    let whole = [row.whole].into_iter().chain(step.changes.iter().map(change_words)).chain(outputs.clone());
+    let lost = sent.iter().filter(|message| message.arrived.is_none()).map(|message| scene.ends(message));
+    Row {
+        changes: changes.collect(),
+        outputs,
+        lost: lost.map(|(from, to)| Arrow { from: from.name(), to: to.name(), delivery: Delivery::Lost }).collect(),
+        whole: Vec::from_iter(whole).join("\n").trim_start().to_owned(),
+        source: step.sources.join("\n"),
+        is_twin: step.is_twin,
+        read: None,
+        ..row
+    }
+}
+
+/// Example: `data[7]: 88 → nil`.
+fn change_words(Change { field, key, before, after, .. }: &Change) -> String {
+    let [before, after] = [before, after].map(|value| value.as_deref().unwrap_or("nil"));
+    if key.is_empty() {
+        format!("{field}: {before} → {after}")
+    } else {
+        format!("{field}[{key}]: {before} → {after}")
+    }
+}
+
+fn table_words(changes: &[Change]) -> Vec<String> {
+    match changes.iter().max_by_key(|change| change.is_on_topic) {
+        Some(one) if changes.len() > LISTED => vec![format!("{} (1 of {})", change_words(one), changes.len())],
+        _ => changes.iter().map(change_words).collect(),
+    }
+}
+
+/// Example: `sent to n2, n3 (lost) at 0.048: Vote granted`.
+fn send_words(scene: &Scene<'_>, step: &Step, messages: &[&Message]) -> String {
+    let receivers = messages
+        .iter()
+        .map(|message| scene.ends(message).1.name() + if message.arrived.is_none() { " (lost)" } else { "" });
+    let Message { sent, label, .. } = messages[0];
+    let time = if *sent > step.instant.at { format!(" at {}", seconds(*sent)) } else { String::new() };
+    format!("sent to {}{time}: {label}", Vec::from_iter(receivers).join(", "))
+}
+
+/// Example: `wrote Entry ×2, synced at 0.048`.
+fn write_words(writes: &[(&str, Option<u64>)]) -> String {
+    let (kind, synced) = writes[0];
+    let count = if writes.len() > 1 { format!(" ×{}", writes.len()) } else { String::new() };
+    let sync = synced.map_or("unsynced".to_owned(), |at| format!("synced at {}", seconds(at)));
+    format!("wrote {kind}{count}, {sync}")
+}
