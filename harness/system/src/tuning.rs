@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::FaultName;
+
 /// One departure from a system's own behaviour. Its own sizes are small, so that a short run reaches them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -106,10 +108,8 @@ pub struct Terms {
     pub zones: Vec<usize>,
     /// Returns the policy of the clients while the load lasts. A short timeout must not fail the final reads.
     pub policy: Option<Box<dyn Fn() -> Option<ClientPolicy> + Send + Sync>>,
-    /// True if some syncs of the run succeed without persisting. Only the judges of a system may know that.
-    pub has_lying_syncs: bool,
-    /// True if some faults of the run change synced data, or what a read of it returns.
-    pub has_damaged_disks: bool,
+    /// The kind of each planned fault. Only the judges of a system may know them.
+    pub faults: Vec<FaultName>,
     pub judges: SharedValues,
 }
 

@@ -123,6 +123,9 @@ pub struct Experiment {
     /// True if the failure disappeared, but the changed plan has it again with other latencies.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fails_retimed: bool,
+    /// True if clients no longer saw harm, but a node still broke a lemma.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ends_harm: bool,
 }
 
 /// A change of a plan.

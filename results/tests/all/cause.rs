@@ -50,8 +50,11 @@ fn power_loss() -> FaultRecord {
 }
 
 fn why(faults: Vec<FaultRecord>, results: &[(Change, Trial)]) -> String {
-    let experiments =
-        results.iter().cloned().map(|(change, result)| Experiment { change, result, fails_retimed: false }).collect();
+    let experiments = results
+        .iter()
+        .cloned()
+        .map(|(change, result)| Experiment { change, result, fails_retimed: false, ends_harm: false })
+        .collect();
     Explanation { experiments, ..Explanation::default() }.why(&stale_read(faults).0).join(". ")
 }
 

@@ -6,12 +6,12 @@ use shakedown_results::RunRecord;
 /// The runs for which a campaign continues after its last wanted failure, if no client has seen harm yet.
 pub(super) const FURTHER_RUNS: usize = 20;
 
-fn has_harm(record: &RunRecord) -> bool {
+pub(crate) fn has_harm(record: &RunRecord) -> bool {
     record.anomalies.iter().any(|anomaly| anomaly.claimed && !anomaly.operations.is_empty())
 }
 
-pub(super) fn is_harmless_step(record: &RunRecord) -> bool {
-    record.figures.contains_key("broken-lemma") && !has_harm(record)
+pub(crate) fn is_harmless_step(record: &RunRecord) -> bool {
+    record.figures.contains_key("broken-lemma") && record.recovered && !has_harm(record)
 }
 
 /// True if clients saw no harm in this run, but in another one that breaks the same lemma.

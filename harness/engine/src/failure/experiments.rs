@@ -19,6 +19,7 @@ use shakedown_results::explain::explanation::{Change, Experiment, NearestPass, T
 use shakedown_results::record::traffic::Traffic;
 use shakedown_results::{FaultRecord, VerdictWord};
 
+use crate::campaign::harm;
 use crate::failure::capture;
 use crate::failure::shrink::{Failure, invocations, milder};
 use crate::failure::variants::retimed;
@@ -123,11 +124,13 @@ impl Bench<'_> {
 
     /// Also returns the changed plan if it passes under all timings.
     fn test(&self, change: &Change) -> (Experiment, Option<Plan>) {
-        let mut experiment = Experiment { change: change.clone(), result: Trial::Undecided, fails_retimed: false };
+        let mut experiment =
+            Experiment { change: change.clone(), result: Trial::Undecided, fails_retimed: false, ends_harm: false };
         let Some(run) = replay(self.pairing, self.failing, change) else { return (experiment, None) };
 
         let plan = run.spec();
         experiment.result = result(&self.failure, &run);
+        experiment.ends_harm = harm::has_harm(&self.failing.record) && harm::is_harmless_step(&run.record);
         experiment.fails_retimed =
             experiment.result != Trial::Failed && self.timings.iter().any(|nth| self.fails(plan, *nth));
         let passes = experiment.result == Trial::Passed && !experiment.fails_retimed;

@@ -8,8 +8,9 @@ use tempfile::TempDir;
 
 use super::{folder, shakedown, text};
 
-const BROKEN: &str = "run --defect read-without-quorum --workload kv";
-const FIXED: &str = "run raft-kv/read-index --workload kv";
+/// Without faults, this defect takes no wrong step.
+const BROKEN: &str = "run --defect maybe-reported-as-fail --workload kv";
+const FIXED: &str = "run raft-kv/log --workload kv";
 /// No run with these options fails.
 const CALM: &str = "--faults none --time 1s --seeds 2 --out calm";
 

@@ -24,7 +24,7 @@ fn explained(name: &str) -> JudgedRun {
 fn the_terminal_shows_the_decisive_steps() {
     let steps = [
         ("stale-read", "n3 answered as leader of term 1, although n2 had replaced it at 0.475 s"),
-        ("stale-read", "The run passes without the partition (n3 (leader) | the others"),
+        ("stale-read", "Clients see no harm without the partition (n3 (leader) | the others"),
         ("lease-outlived", "the clock jump (n2 (leader), -1500 ms"),
         ("lost-write", "log[3]: nil → term=2"),
         ("two-votes", "vote: n3 → nil"),

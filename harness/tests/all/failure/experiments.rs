@@ -93,7 +93,7 @@ fn the_experiments_of_every_planted_defect_replay() {
 
 #[test]
 fn the_explanation_does_not_depend_on_the_number_of_threads() {
-    for defect in ["ack-before-sync", "cas-as-read-then-write"] {
+    for defect in ["abort-after-yes", "cas-as-read-then-write"] {
         let (pairing, plan) = plan_of(defect);
         let [one, three] = [1, 3].map(|threads| investigated(&*pairing, plan.clone(), threads).1);
         assert!(one.nearest.is_some() && one.timings.is_some(), "{defect}");
@@ -126,7 +126,7 @@ fn a_power_loss_is_blamed_only_if_a_kill_passes() {
     let (pairing, plan) = plan_of("ack-before-sync");
     let nearest = investigated(&*pairing, plan, 1).1.experiments;
     let is_kill = |change: &Change| matches!(change, Change::Milder { kind, .. } if kind == "kill");
-    assert!(nearest.iter().any(|one| is_kill(&one.change) && one.result == Trial::Passed), "{nearest:?}");
+    assert!(nearest.iter().any(|one| is_kill(&one.change) && one.ends_harm), "{nearest:?}");
 
     let (pairing, mut plan) = plan_of("token-restarts");
     let mut kills = plan.faults.iter_mut().filter(|fault| fault.fault.name() == "kill");

@@ -2,7 +2,6 @@
 
 use shakedown::scenario::Scenario;
 use shakedown::shrink::{Effort, shrink};
-use shakedown_results::VerdictWord;
 
 use crate::defect_search::serving;
 
@@ -35,7 +34,8 @@ fn shrinking_gives_the_same_minimal_plan_with_any_number_of_threads() {
     for at in 0..one.plan.faults.len() {
         let mut plan = one.plan.clone();
         plan.faults.remove(at);
-        assert_eq!(kv.run(plan).expect("the plan is valid").record.verdict, VerdictWord::Valid, "without fault {at}");
+        let anomalies = kv.run(plan).expect("the plan is valid").record.anomalies;
+        assert!(anomalies.iter().all(|anomaly| anomaly.breaks != "linearizable"), "without fault {at}");
     }
 }
 

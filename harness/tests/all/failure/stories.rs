@@ -18,7 +18,7 @@ fn no_fault_is_blamed_if_other_latencies_pass_too() {
     for (failed, is_blamed) in [(3, true), (2, false)] {
         explanation.timings = Some(Timings { failed, tried: 10 });
         let why = explanation.sentence(&run.record);
-        assert_eq!(why.contains("passes without"), is_blamed, "{why}");
+        assert_eq!(why.contains("no harm without"), is_blamed, "{why}");
     }
 }
 

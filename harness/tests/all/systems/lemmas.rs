@@ -44,10 +44,10 @@ fn wrong_steps_of_the_quorum_cache_break_their_lemmas() {
         ["answer-of-old-ring", "abd", "current-answers"],
         ["no-write-back", "abd", "stable-answers"],
         ["ring-views-disjoint", "abd", "transfers"],
-        ["tombstone-reaped-early", "abd", "deletions-kept"],
         ["late-fill", "near-cache-invalidate", "cache-coherence"],
     ];
     assert_judged("quorum-cache", "registers", &rows);
+    assert_judged("quorum-cache", "registers-with-deletes", &[["tombstone-reaped-early", "abd", "deletions-kept"]]);
 }
 
 #[test]

@@ -129,7 +129,8 @@ fn an_item_whose_removal_every_replica_has_seen_stays_removed() {
     let faults = [homes_apart(), missed.to_vec()].concat();
     let planted = run(&*pairing, "crdt", Some("orset-keeps-removed"), &faults, &script);
     assert_eq!(planted.record.verdict, VerdictWord::Invalid, "the defect is not found");
-    assert_eq!(planted.record.anomalies[0].name, "resurrected-element");
+    assert_eq!(planted.record.anomalies[0].name, "merges");
+    assert!(planted.record.anomalies.iter().any(|anomaly| anomaly.name == "resurrected-element"));
     let without_defect = run(&*pairing, "crdt", None, &faults, &script);
     assert_eq!(without_defect.record.verdict, VerdictWord::Valid, "{:?}", without_defect.record.anomalies.first());
 }

@@ -27,14 +27,19 @@ pub fn sentences(record: &RunRecord, experiments: &[Experiment], control: Option
         });
         left_out.collect()
     };
-    let (passed, changed) = (without(Trial::Passed), without(Trial::FailedOtherwise));
+    let passed = without(Trial::Passed);
+    let changed = without(Trial::FailedOtherwise);
+    let (harmless, different): (Vec<_>, Vec<_>) = changed.iter().partition(|fault| {
+        experiments.iter().any(|one| one.ends_harm && one.change == Change::Without { fault: fault.id })
+    });
     let mut sentences = Vec::new();
     sentences.extend(without_each(&passed).map(|without| format!("The run passes {without}")));
-    sentences.extend(without_each(&changed).map(|without| format!("The run fails in another way {without}")));
+    sentences.extend(without_each(&harmless).map(|without| format!("Clients see no harm {without}")));
+    sentences.extend(without_each(&different).map(|without| format!("The run fails in another way {without}")));
     for experiment in experiments.iter().filter(|experiment| !experiment.fails_retimed) {
         let Change::Milder { fault, kind } = &experiment.change else { continue };
         let Some(fault) = passed.iter().chain(&changed).find(|needed| needed.id == *fault) else { continue };
-        sentences.extend(milder(fault, kind, experiment.result, passed.len() + changed.len() == 1));
+        sentences.extend(milder(fault, kind, experiment, passed.len() + changed.len() == 1));
     }
 
     let other = if sentences.is_empty() { "fault" } else { "other fault" };
@@ -49,14 +54,18 @@ pub fn sentences(record: &RunRecord, experiments: &[Experiment], control: Option
 }
 
 /// Says whether the difference between a fault and its milder kind matters.
-fn milder(fault: &FaultRecord, kind: &str, result: Trial, is_only: bool) -> Option<String> {
+fn milder(fault: &FaultRecord, kind: &str, experiment: &Experiment, is_only: bool) -> Option<String> {
     let place = match is_only {
         true => "in its place".to_owned(),
         false => format!("in place of the {} at {} s", fault_noun(&fault.kind), seconds(fault.began?)),
     };
     let milder = a_fault(kind);
 
-    match result {
+    match experiment.result {
+        _ if experiment.ends_harm => {
+            let detail = losses(fault).map(|losses| format!(": that needs {losses}"));
+            Some(format!("With {milder} {place}, clients see no harm{}", detail.unwrap_or_default()))
+        }
         Trial::Passed => {
             let detail = losses(fault).map(|losses| format!(": the failure needs {losses}"));
             Some(format!("With {milder} {place}, it passes too{}", detail.unwrap_or_default()))

@@ -9,22 +9,20 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::disk_model::{Change, DiskModel};
-use crate::consensus::node_set::NodeSet;
 use crate::runtime::context::{Effect, Host};
 use crate::runtime::process::NodeId;
 use crate::runtime::proof::{Judged, Lemma, PERSISTENT_STATE, Position, Promise, Proof, Step, require};
 use crate::runtime::protocol::{Found, Protocol};
 use crate::runtime::storage::Storage;
-use crate::system::Address;
+use crate::system::{Address, FaultName};
+
+const DAMAGES: [FaultName; 3] = [FaultName::Rot, FaultName::LostEntry, FaultName::Misread];
 
 /// What the processes of a run share.
 struct Ledger<P: Protocol> {
     proof: Option<P::Proof>,
     /// The disks of the nodes that are down.
     disks: BTreeMap<NodeId, DiskModel<P::Storage>>,
-    running: NodeSet,
-    /// True once a node has run two processes at once, which the lemmas assume never happens.
-    has_twins: bool,
     reported: Vec<&'static Lemma>,
 }
 
@@ -35,7 +33,8 @@ impl<P: Protocol> Ledger<P> {
             let is_news = if broken.lemma.is_theorem {
                 self.reported.iter().all(|known| known.name() != broken.lemma.name())
             } else {
-                !self.has_twins && self.reported.iter().all(|known| known.is_theorem)
+                // The lemmas assume one process for each node.
+                !step.host.terms.faults.contains(&FaultName::Twin) && self.reported.iter().all(|known| known.is_theorem)
             };
             if is_news {
                 self.reported.push(broken.lemma);
@@ -45,17 +44,19 @@ impl<P: Protocol> Ledger<P> {
     }
 
     fn judge_recovery(&mut self, found: &Found<P>, step: &mut Step) {
-        let me = step.host.me;
-        self.has_twins |= !self.running.insert(me);
-        let Some(disk) = self.disks.remove(&me) else { return };
+        let Some(disk) = self.disks.remove(&step.host.me) else { return };
+        let faults = &step.host.terms.faults;
+        let damages = faults.iter().filter(|fault| DAMAGES.contains(fault)).count();
 
         // What a node may do after it has lost everything depends on its protocol.
-        let terms = &step.host.terms;
-        let is_lost = P::Storage::is_blank(found) && (step.host.has_new_disk || terms.has_damaged_disks);
+        let is_lost = P::Storage::is_blank(found) && (step.host.has_new_disk || damages > 0);
+        // A journal can't notice the loss of a segment together with the note of its length.
+        let may_be_deceived =
+            faults.contains(&FaultName::LyingSync) || damages > 1 && faults.contains(&FaultName::LostEntry);
         require!(
             step,
             PERSISTENT_STATE,
-            is_lost || terms.has_lying_syncs || disk.may_yield(found),
+            is_lost || may_be_deceived || disk.may_yield(found),
             "restarted with other records than it had synced"
         );
     }
@@ -72,13 +73,7 @@ pub struct Judge<P: Protocol> {
 impl<P: Protocol> Judge<P> {
     pub fn start(config: &P::Config, found: &Found<P>, host: &Host, now: Duration) -> Judge<P> {
         let shared = host.terms.judges.get_or_insert_with(|| {
-            Mutex::new(Ledger::<P> {
-                proof: P::Proof::new(config, host),
-                disks: BTreeMap::new(),
-                running: NodeSet::default(),
-                has_twins: false,
-                reported: Vec::new(),
-            })
+            Mutex::new(Ledger::<P> { proof: P::Proof::new(config, host), disks: BTreeMap::new(), reported: Vec::new() })
         });
 
         let mut ledger = lock(&shared);
@@ -134,9 +129,7 @@ impl<P: Protocol> Judge<P> {
 impl<P: Protocol> Drop for Judge<P> {
     fn drop(&mut self) {
         let disk = std::mem::replace(&mut self.disk, DiskModel::new(Default::default()));
-        let mut ledger = lock(&self.ledger);
-        ledger.running.remove(self.me);
-        ledger.disks.insert(self.me, disk);
+        lock(&self.ledger).disks.insert(self.me, disk);
     }
 }
 

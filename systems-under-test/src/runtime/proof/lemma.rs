@@ -9,7 +9,6 @@ const BROKEN: &str = "lemma-broken";
 /// Holds for every protocol.
 pub const PERSISTENT_STATE: Lemma = Lemma::new(
     "persistent-state",
-    "Promise not on disk",
     "a node's disk must yield whatever its messages have promised",
     "others count on what a node has acknowledged, also after its restart",
 );
@@ -25,8 +24,8 @@ pub struct Lemma {
 }
 
 impl Lemma {
-    pub const fn new(name: &'static str, title: &'static str, statement: &'static str, risk: &'static str) -> Lemma {
-        Lemma { meaning: Meaning::new(name, title, risk).with_rule(statement), decides: None, is_theorem: false }
+    pub const fn new(name: &'static str, statement: &'static str, risk: &'static str) -> Lemma {
+        Lemma { meaning: Meaning::untitled(name, risk).with_rule(statement), decides: None, is_theorem: false }
     }
 
     pub const fn theorem(self) -> Lemma {

@@ -85,7 +85,9 @@ pub(super) struct CacheProcess {
 /// What the lemmas need to know about the cause of a step.
 #[derive(Clone, Default)]
 enum Input {
-    Recovery,
+    Recovery {
+        is_replaced: bool,
+    },
     #[default]
     Timer,
     /// A request, with the id that its operation would get.
@@ -145,7 +147,7 @@ impl Proof<CacheNode> for CacheProof {
         CacheProcess {
             transfers: Transfers::awaiting(written.lacking.clone()),
             written,
-            input: Input::Recovery,
+            input: Input::Recovery { is_replaced: found.is_empty() && step.host.has_new_disk },
             operations: LiteMap::new(),
             rounds: BTreeMap::new(),
             invalidations: FxHashMap::default(),
@@ -259,7 +261,7 @@ impl Judge<'_, '_> {
 
     fn judge_state(&mut self, input: &Input) {
         match input {
-            Input::Recovery => self.judge_recovery(),
+            Input::Recovery { is_replaced } => self.judge_recovery(*is_replaced),
             Input::Cells(cells, home) => self.judge_merges(cells, *home),
             Input::Invalidate(invalidation) => self.judge_invalidation(invalidation),
             _ => {}

@@ -16,14 +16,8 @@ const EVENTS: &[(&str, &str)] = &[
     ("feature-used", "used a feature of its new version"),
 ];
 
-const INVARIANTS: &[Meaning] = &[
-    CATCH_UP,
-    Meaning::new(
-        "features-known",
-        "New feature used too early",
-        "nodes of the older version can ignore or misread what they get",
-    ),
-];
+const INVARIANTS: &[Meaning] =
+    &[CATCH_UP, Meaning::untitled("features-known", "nodes of the older version can ignore or misread what they get")];
 
 pub(super) fn glossary() -> Glossary {
     Glossary::default()

@@ -22,21 +22,18 @@ use crate::system::Address;
 
 const APPLIES_IN_ORDER: Lemma = Lemma::new(
     "applies-in-order",
-    "Entry applied out of order",
     "a node applies only committed entries, in the order of its log (Raft §5.3)",
     "this node can show a change that is undone later, or apply one twice",
 );
 
 const REPLIES: Lemma = Lemma::new(
     "replies",
-    "Reply without an entry",
     "a reply is the result of the request's committed entry, and retries have no effect (Ongaro's thesis §6.3)",
     "the client can believe in an outcome that its operation does not have",
 );
 
 const PREFIX_READS: Lemma = Lemma::new(
     PREFIX_READS_RULE.name,
-    "Read of a wrong state",
     "a read returns the state after a prefix of the committed log, with sessions no shorter than the last (Ongaro's thesis §6.4.1)",
     "a client can see a state that never existed",
 ).theorem()

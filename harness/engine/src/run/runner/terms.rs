@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use shakedown_system::FaultName;
 use shakedown_system::tuning::{ClientPolicy, Switch, Terms, Tuning};
 
 use super::MILLISECOND;
-use crate::faults::AnyFault;
 use crate::plan::spec::RunSpec;
 use crate::plan::{EqualTerms, NextNode, Policy};
 use crate::simulation::host::host_context;
@@ -19,12 +19,8 @@ pub(super) fn of(spec: &RunSpec) -> Terms {
         zones.extend(nodes.map(|(number, node)| spec.deployment.region_of(node).unwrap_or(number % 2)));
     }
 
-    let has_lying_syncs = spec.faults.iter().any(|fault| matches!(fault.fault, AnyFault::LyingSync(_)));
-    let has_damaged_disks = spec
-        .faults
-        .iter()
-        .any(|fault| matches!(fault.fault, AnyFault::Rot(_) | AnyFault::LostEntry(_) | AnyFault::Misread(_)));
-    let terms = Terms { tuning, zones, has_lying_syncs, has_damaged_disks, ..Terms::default() };
+    let faults = spec.faults.iter().filter_map(|fault| FaultName::named(fault.kind().name())).collect();
+    let terms = Terms { tuning, zones, faults, ..Terms::default() };
 
     let Some(policy) = spec.terms.or(terms_of_clients(tuning)).map(client_policy) else {
         return terms;

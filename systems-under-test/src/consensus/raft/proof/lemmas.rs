@@ -4,21 +4,18 @@ use crate::runtime::proof::Lemma;
 
 pub const TERMS: Lemma = Lemma::new(
     "terms",
-    "Wrong term or count",
     "a node must adopt newer terms, and count or confirm only what its members say in its own term (Raft §5.1)",
     "a deposed leader can still seem to have a majority, or no election succeeds",
 );
 
 pub const VOTES: Lemma = Lemma::new(
     "votes",
-    "Wrong vote or election",
     "a machine votes once a term, for a log that is as new as its own, and a leader needs a majority (Raft §5.2, §5.4.1)",
     "a term can have two leaders, none, or one that lacks committed entries",
 );
 
 pub const ELECTION_SAFETY: Lemma = Lemma::new(
     "election-safety",
-    "Two leaders",
     "a term may have only one leader (Raft, figure 3)",
     "both can accept writes, and those of one of them can be lost",
 )
@@ -26,35 +23,30 @@ pub const ELECTION_SAFETY: Lemma = Lemma::new(
 
 pub const LEADER_APPEND_ONLY: Lemma = Lemma::new(
     "leader-append-only",
-    "Leader changed its log",
     "a leader only appends entries, and only of its own term (Raft, figure 3)",
     "writes that it has accepted can be lost",
 );
 
 pub const LOG_MATCHING: Lemma = Lemma::new(
     "log-matching",
-    "Wrong copy of the log",
     "a follower copies its leader's log, removes only conflicts, and acknowledges only what it compared (Raft §5.3)",
     "a leader can count a copy that does not exist, and nodes can apply different changes",
 );
 
 pub const COMMITMENT: Lemma = Lemma::new(
     "commitment",
-    "Unsafe commit",
     "a leader commits an entry of its term once a majority has synced it, and tells the followers (Raft §5.4.2)",
     "another leader can replace an entry that counts as committed",
 );
 
 pub const MEMBERSHIP: Lemma = Lemma::new(
     "membership",
-    "Unsafe membership",
     "a node uses the latest members in its log, and consecutive majorities overlap (Ongaro's thesis §4.1, §4.3)",
     "two majorities can decide without each other",
 );
 
 pub const LEADER_COMPLETENESS: Lemma = Lemma::new(
     "leader-completeness",
-    "Leader without committed data",
     "a new leader must have all committed entries (Raft §5.4.3)",
     "it can replace the logs of the others by its own, and so lose committed writes",
 )
@@ -62,7 +54,6 @@ pub const LEADER_COMPLETENESS: Lemma = Lemma::new(
 
 pub const STATE_MACHINE_SAFETY: Lemma = Lemma::new(
     "state-machine-safety",
-    "Departure from the committed log",
     "a node keeps committed entries, and its state and snapshots are their result (Raft §5.4.3, §7)",
     "nodes can give different answers",
 )
@@ -70,14 +61,12 @@ pub const STATE_MACHINE_SAFETY: Lemma = Lemma::new(
 
 pub const CURRENT_READS: Lemma = Lemma::new(
     "current-reads",
-    "Read allowed too early",
     "a read waits for all earlier commits, and for a later round of heartbeats or a lease (Ongaro's thesis §6.4)",
     "the client can miss writes that had been acknowledged before it asked",
 );
 
 pub const LEASES: Lemma = Lemma::new(
     "leases",
-    "Lease not respected",
     "after it has heard a leader, a node votes for nobody during an election timeout (Ongaro's thesis §4.2.3, §6.4.1)",
     "the old leader can still answer reads when a new one accepts writes",
 );

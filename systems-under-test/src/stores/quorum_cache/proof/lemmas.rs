@@ -4,49 +4,42 @@ use crate::runtime::proof::{Lemma, PERSISTENT_STATE};
 
 pub const MERGES: Lemma = Lemma::new(
     "merges",
-    "Wrong copy on a replica",
     "a replica holds and reports the least upper bound of all that it has received (Shapiro et al. 2011)",
     "a write can be lost or come back, and replicas can differ for ever",
 );
 
 pub const VERSIONS: Lemma = Lemma::new(
     "versions",
-    "Wrong version of a write",
     "each write has one version of its own, which is later than those that it must replace (Dynamo §4.4)",
     "replicas can take a new write for an old one, or apply one twice",
 );
 
 pub const CURRENT_ANSWERS: Lemma = Lemma::new(
     "current-answers",
-    "Outdated message can count",
     "a message counts only for its own request, view and epoch, and only among nodes that have their data",
     "a quorum can include a copy that does not exist",
 );
 
 pub const STABLE_ANSWERS: Lemma = Lemma::new(
     "stable-answers",
-    "Answer without a quorum",
     "an answer needs a quorum of each ring, and an atomic read first puts its value on a majority (Dynamo §4.5; ABD)",
     "a read can miss an earlier write",
 );
 
 pub const TRANSFERS: Lemma = Lemma::new(
     "transfers",
-    "Data not handed over",
     "data must reach its new holder before that one counts, and before the old one drops it (Dynamo §4.6, §4.9)",
     "an acknowledged write can be on fewer replicas than its quorum",
 );
 
 pub const DELETIONS: Lemma = Lemma::new(
     "deletions-kept",
-    "Unsafe collection of a tombstone",
     "a tombstone must stay until no node and no valid message has an older version",
     "the deleted value can come back, and spread to the other replicas",
 );
 
 pub const CACHE_COHERENCE: Lemma = Lemma::new(
     "cache-coherence",
-    "Stale cache",
     "a cache must not keep a value that has expired, or was invalidated since its read began (Nishtala et al. 2013, §3.2.1)",
     "clients can keep getting the old value from this cache",
 );

@@ -153,7 +153,7 @@ impl Judge<'_, '_> {
         written.last = position;
     }
 
-    pub fn judge_recovery(&mut self) {
+    pub fn judge_recovery(&mut self, is_replaced: bool) {
         let host = self.step.host;
         let memory = Written::of(&[self.server.all()], 0, host.nodes());
         if let Some(part) = self.process.written.difference(&memory, host.nodes()) {
@@ -163,7 +163,7 @@ impl Judge<'_, '_> {
         require!(
             self.step,
             PERSISTENT_STATE,
-            !host.has_new_disk || !memory.epochs.of(host.me).is_on_disk_of(Default::default()),
+            !is_replaced || !memory.epochs.of(host.me).is_on_disk_of(Default::default()),
             "lost its disk, but started as the same replica"
         );
     }
