@@ -309,3 +309,11 @@ fn a_late_answer_is_not_taken_for_one_to_a_later_question() {
         assert_eq!(record.verdict, VerdictWord::Valid, "seed {seed}: {:?}", record.anomalies.first());
     }
 }
+
+/// Fast clocks repeat proposals often, and this seed replicates few entries at a time.
+#[test]
+#[ignore = "long"]
+fn repeated_proposals_do_not_flood_the_replicated_log() {
+    let record = &run(&*serving(NAME, "saga"), &Scenario::new(NAME, "raft-coordinator"), 170..171, false)[0];
+    assert_eq!(record.verdict, VerdictWord::Valid, "{:?}", record.anomalies.first());
+}

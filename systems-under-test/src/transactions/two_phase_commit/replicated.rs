@@ -34,6 +34,9 @@ pub struct Replicated {
     decided: Vec<(TransactionId, Option<Timestamp>)>,
     /// Nodes that have proposed a decision to this one while it leads.
     asked: BTreeSet<(TransactionId, NodeId)>,
+    /// The transactions whose decision this leader has appended and not applied yet. If it appended each repeated
+    /// proposal, a backlog would cause ever more of them.
+    appended: BTreeSet<TransactionId>,
 }
 
 impl Replicated {
@@ -47,6 +50,7 @@ impl Replicated {
             wishes: BTreeMap::new(),
             decided: Vec::new(),
             asked: BTreeSet::new(),
+            appended: BTreeSet::new(),
         };
         replicated.restore();
         replicated
@@ -77,7 +81,9 @@ impl Replicated {
 
     fn ask(&mut self, decision: Decision, context: &mut Context) {
         if self.log.raft().leads() {
-            carry_out(self.log.step(|raft, out| _ = raft.propose(decision, out)), context);
+            if self.appended.insert(decision.id) {
+                carry_out(self.log.step(|raft, out| _ = raft.propose(decision, out)), context);
+            }
         } else if let Some(leader) = self.log.raft().leader() {
             context.send(leader, decision.id, Body::Propose(decision));
         }
@@ -138,6 +144,7 @@ impl Replicated {
         carry_out(self.log.step(Raft::replicate), context);
         if !self.log.raft().leads() {
             self.asked.clear();
+            self.appended.clear();
         }
         self.restore();
         while self.applied < self.log.raft().commit() {
@@ -158,6 +165,7 @@ impl Replicated {
 
     fn apply(&mut self, Decision { id, commit, horizon }: Decision, context: &mut Context) {
         self.grant(id);
+        self.appended.remove(&id);
         // A proposal that arrives after all nodes have forgotten the transaction has no effect.
         if !self.horizons.cover(id) {
             let commit = *self.outcomes.entry(id).or_insert(commit);

@@ -85,6 +85,8 @@ pub(crate) struct RunArguments {
     #[arg(long)]
     pub(crate) keep_data: bool,
     /// Stop after N failing runs [default: 3 with --defect]
+    ///
+    /// If they break only lemmas of a built-in system, up to 20 more runs look for harm to clients.
     #[arg(long, value_name = "N")]
     pub(crate) stop_after: Option<usize>,
     /// Run each plan twice and compare the results

@@ -21,7 +21,7 @@ impl CoordinatedOperation {
         let is_enough = match self.settings.hints {
             Hints::Count => {
                 let with_value = responses.answers.keys().filter(|node| responses.has_value_of(**node));
-                with_value.count() >= usize::from(self.settings.reads)
+                with_value.count() >= usize::from(self.settings.reads).min(self.replicas.nodes().len())
             }
             _ => self.replicas.have_quorum(self.settings.reads, self.local_nodes, |node| responses.has_value_of(node)),
         };

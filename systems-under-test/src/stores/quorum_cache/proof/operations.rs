@@ -210,7 +210,10 @@ impl<'a> Judge<'a, '_> {
         }
 
         if settings.hints == Hints::Count {
-            return nodes.len() >= settings.reads.into();
+            return self
+                .groups(operation.key)
+                .iter()
+                .all(|group| nodes.len() >= group.len().min(settings.reads.into()));
         }
         self.groups(operation.key).into_iter().all(|group| self.is_quorum(nodes, group, settings.reads.into()))
     }

@@ -46,11 +46,10 @@ impl StoreFacts {
                     "gave a read the id {id} again, so an answer to the earlier read can confirm it"
                 );
             }
+            Body::ReadIndex { .. } if judge.cluster.has_diverged() => {}
             Body::ReadIndex { id, index } if let Some(arrival) = reads.of_followers.get(&(to, id)) => {
-                if !judge.cluster.has_diverged() {
-                    judge.judge_confirmation(*arrival);
-                    judge.judge_read_index(*arrival, index);
-                }
+                judge.judge_confirmation(*arrival);
+                judge.judge_read_index(*arrival, index);
             }
             _ => {}
         }
