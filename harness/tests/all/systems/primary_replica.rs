@@ -137,3 +137,10 @@ fn rolled_back_twice() -> Pinned {
     let pinned = pinned("quorum-epoch", 6, faults);
     Pinned { scenario: Scenario { stop_ms: 3_500, ..pinned.scenario }, ..pinned }
 }
+
+/// In this seed, a restarted primary takes a replica for empty, before it has applied its own log.
+#[test]
+fn an_early_snapshot_does_not_replace_acknowledged_entries() {
+    let record = &run(&*serving(NAME, "append"), &Scenario::new(NAME, "semi-sync-after-sync"), 207..208, false)[0];
+    assert_eq!(record.verdict, VerdictWord::Valid, "{:?}", record.anomalies.first());
+}

@@ -360,6 +360,11 @@ impl Replica {
         let Some(mut leading) = self.leading.take() else { return };
         for replica in leading.replicas() {
             if leading.needs_snapshot(replica, self.log.base().index) {
+                // In these modes, a snapshot replaces even a longer log. So it must have all writes of earlier primaries,
+                // which a fallback applies at the latest.
+                if self.policy.falls_back && self.applied + 1 < leading.first {
+                    continue;
+                }
                 self.begin_snapshot(&mut leading, replica, out);
             }
             while let Some(next) = leading.next(replica).filter(|next| *next <= self.log.last_index()) {
