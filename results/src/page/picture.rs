@@ -178,31 +178,14 @@ impl Canvas {
         let (right, is_narrow) = (axis.right, axis.right < RIGHT);
         let picture = Picture {
             width: px(right + 1.0),
-            height: String::new(),
             left: px(LEFT),
             right: px(right),
             plot_width: px(right - LEFT),
             is_narrow,
             times: axis.times(),
-            title: "",
-            summary: String::new(),
             patterns: scene.first && !is_narrow,
-            strips: Vec::new(),
-            tints: Vec::new(),
-            edges: Vec::new(),
             ticks: axis.ticks(),
-            lanes: Vec::new(),
-            bars: Vec::new(),
-            arrows: Vec::new(),
-            levels: Vec::new(),
-            curves: Vec::new(),
-            density: Vec::new(),
-            density_label: None,
-            marks: Vec::new(),
-            legend: Vec::new(),
-            axis: String::new(),
-            axis_label: String::new(),
-            bottom: String::new(),
+            ..Picture::default()
         };
         let mut canvas = Canvas { axis, y: 2.0, strips_end: 0.0, picture };
         let is_shown = |fault: &&FaultRecord| {
@@ -252,24 +235,16 @@ impl Canvas {
         }
         let folded = strips.len().saturating_sub(FAULT_STRIPS);
         for (kind, faults) in strips.iter().take(FAULT_STRIPS) {
-            let bands = faults
-                .iter()
-                .filter_map(|fault| Some((fault.began?, until(fault), *fault)))
-                .filter(|(began, ended, _)| self.axis.shows(*began, *ended))
-                .map(|(began, ended, fault)| self.band("fault", began, ended, &fault.description))
-                .collect();
-            self.strip(kind, bands);
+            let band = |fault: &&FaultRecord| Some(self.band("fault", fault.began?, until(fault), &fault.description));
+            self.strip(kind, faults.iter().filter_map(band).collect());
         }
         if folded > 0 {
             let more = strips.iter().skip(FAULT_STRIPS).flat_map(|(_, faults)| faults);
-            let bands = more
-                .filter_map(|fault| Some((fault.began?, until(fault), *fault)))
-                .map(|(began, ended, fault)| {
-                    self.band("fault", began, ended, &format!("{} {}", fault.kind, fault.description))
-                })
-                .map(|band| Rect { text: String::new(), ..band })
-                .collect();
-            self.strip(&format!("{folded} more"), bands);
+            let bands = more.filter_map(|fault| {
+                let words = format!("{} {}", fault.kind, fault.description);
+                Some(Rect { text: String::new(), ..self.band("fault", fault.began?, until(fault), &words) })
+            });
+            self.strip(&format!("{folded} more"), bands.collect());
         }
         for fault in faults {
             let Some(began) = fault.began else { continue };
@@ -281,7 +256,8 @@ impl Canvas {
                 }
             }
             let (x, width) = self.extent(began, until(fault));
-            self.picture.tints.push(Rect { class: "tint", x: px(x), y: px(self.y), width: px(width), ..Rect::empty() });
+            let tint = Rect { class: "tint", x: px(x), y: px(self.y), width: px(width), ..Rect::default() };
+            self.picture.tints.push(tint);
         }
     }
 
@@ -336,16 +312,7 @@ impl Canvas {
     }
 
     fn line(&self, class: &'static str, time: u64) -> Line {
-        Line {
-            class,
-            x: px(self.axis.x(time)),
-            top: px(2.0),
-            bottom: String::new(),
-            text: String::new(),
-            text_x: String::new(),
-            text_y: String::new(),
-            anchor: "start",
-        }
+        Line { class, x: px(self.axis.x(time)), ..Line::default() }
     }
 
     /// Adds a vertical line. Its label stands to the left (`end`) or right (`start`).
@@ -389,7 +356,7 @@ impl Canvas {
                     y: px(bottom),
                     width: px(width - 0.5),
                     height: px(height),
-                    ..Rect::empty()
+                    ..Rect::default()
                 });
             }
         }
@@ -400,9 +367,6 @@ impl Canvas {
     fn finish(mut self, title: &'static str, summary: String) -> String {
         let bottom = self.y + 3.0;
         let picture = &mut self.picture;
-        for line in picture.edges.iter_mut().chain(&mut picture.marks) {
-            line.bottom = px(bottom);
-        }
         for tint in &mut picture.tints {
             let top: f64 = tint.y.parse().unwrap_or(0.0);
             tint.height = px(bottom - top);
@@ -410,7 +374,6 @@ impl Canvas {
         picture.legend = if picture.patterns { legend(picture) } else { Vec::new() };
         picture.bottom = px(bottom);
         picture.axis = px(bottom + 15.0);
-        picture.axis_label = px(bottom + 15.0);
         picture.height = px(bottom + AXIS);
         (picture.title, picture.summary) = (title, summary);
         self.picture.render().expect("writing to memory does not fail")

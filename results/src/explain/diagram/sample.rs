@@ -26,14 +26,8 @@ impl Diagram {
 
             let delivery = if message.arrived.is_some() { Delivery::Arrived } else { Delivery::Lost };
             let arrows = vec![Arrow { from: from.name(), to: to.name(), delivery }];
-            rows.push(Row {
-                at: message.sent,
-                rank,
-                kind: Kind::Message,
-                count: 1,
-                arrows,
-                ..Row::of_message(message)
-            });
+            let content = Row::of_message(message);
+            rows.push(Row { at: message.sent, rank, kind: Kind::Message, count: 1, arrows, ..content });
         }
 
         let lane = |actor: Actor<'_>| Lane { name: actor.name(), is_client: actor.is_client(), states: Vec::new() };

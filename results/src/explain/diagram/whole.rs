@@ -37,11 +37,8 @@ pub fn put_first(scene: &Scene<'_>, items: &[Item<'_>], story: &mut Vec<usize>) 
         // A command of the user may make hundreds of requests.
         if first.len() + members.len() > MOST_ITEMS {
             members.sort_by_key(|item| distance(&anchors, *item));
-            members.truncate(if class < Class::Read {
-                FEW_ITEMS.min(MOST_ITEMS.saturating_sub(first.len()))
-            } else {
-                0
-            });
+            let kept = if class < Class::Read { FEW_ITEMS } else { 0 };
+            members.truncate(kept.min(MOST_ITEMS.saturating_sub(first.len())));
         }
         first.extend(members);
     }

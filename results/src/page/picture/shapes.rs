@@ -2,7 +2,7 @@
 
 use askama::Template;
 
-#[derive(Template)]
+#[derive(Default, Template)]
 #[template(path = "picture.html")]
 pub struct Picture {
     pub width: String,
@@ -33,7 +33,6 @@ pub struct Picture {
     /// The colours that need an explanation, with their meanings.
     pub legend: Vec<(&'static str, &'static str)>,
     pub axis: String,
-    pub axis_label: String,
     pub bottom: String,
 }
 
@@ -54,6 +53,7 @@ pub struct Curve {
 }
 
 /// A rectangle with optional text.
+#[derive(Default)]
 pub struct Rect {
     pub class: &'static str,
     pub x: String,
@@ -66,11 +66,10 @@ pub struct Rect {
     pub title: String,
 }
 
+#[derive(Default)]
 pub struct Line {
     pub class: &'static str,
     pub x: String,
-    pub top: String,
-    pub bottom: String,
     pub text: String,
     pub text_x: String,
     pub text_y: String,
@@ -119,22 +118,6 @@ pub struct Arrow {
     pub plate_x: String,
     pub plate_y: String,
     pub plate_width: String,
-}
-
-impl Rect {
-    pub fn empty() -> Rect {
-        Rect {
-            class: "",
-            x: String::new(),
-            y: String::new(),
-            width: String::new(),
-            height: String::new(),
-            text: String::new(),
-            text_x: String::new(),
-            text_y: String::new(),
-            title: String::new(),
-        }
-    }
 }
 
 /// Formats a length for SVG.
