@@ -127,7 +127,6 @@ struct Report {
     drawn: Vec<Drawn>,
     drawn_left_out: usize,
     timeline: TimelineSection,
-    /// Describes the information that the answering node lacked.
     /// Compressed for the script.
     steps: Option<String>,
     turning: Option<Turning>,

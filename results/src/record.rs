@@ -180,7 +180,7 @@ impl RunRecord {
         self.shrunk.is_some() || self.run.ends_with(REDUCED)
     }
 
-    /// Returns true if the failure needs each of the remaining faults. Shrinking can end before it has tried to remove all
+    /// Returns true if the failure or its harm needs each remaining fault. Shrinking can end before it has tried to remove all
     /// of them. A shrunk plan that is replayed elsewhere counts as finished.
     pub fn is_minimal(&self) -> bool {
         self.shrunk.as_ref().map_or(self.is_reduced(), |shrunk| shrunk.is_minimal)
@@ -284,7 +284,7 @@ pub struct ShrunkRecord {
     pub nodes: [usize; 2],
     /// The number of smaller plans that were tried.
     pub runs: usize,
-    /// True if removing any single fault or operation makes this failure disappear.
+    /// True if removing any single fault or operation makes the failure or its harm disappear.
     pub is_minimal: bool,
     /// The faults that the failure doesn't need, as they were in the original run.
     #[serde(default)]
@@ -301,8 +301,8 @@ impl ShrunkRecord {
         match self.faults[1] + self.operations[1] {
             0 => "",
             _ if !self.is_minimal => "; fewer may be enough",
-            1 => "; under this timing, removing it makes this failure disappear",
-            _ => "; under this timing, removing any one of them makes this failure disappear",
+            1 => "; under this timing, removing it makes the failure or its harm disappear",
+            _ => "; under this timing, removing any one of them makes the failure or its harm disappear",
         }
     }
 
@@ -476,6 +476,11 @@ pub struct FaultRecord {
 }
 
 impl FaultRecord {
+    /// True if the times are those of an operator's requests, which the cluster carries out later or never.
+    pub(crate) fn is_request(&self) -> bool {
+        matches!(&*self.kind, "remove" | "reconfigure" | "transfer" | "flag" | "snapshot" | "compact" | "empty-cache")
+    }
+
     /// Returns true if the fault had an effect and overlapped an operation.
     pub fn was_felt(&self) -> bool {
         self.operations > 0 && self.took_effect()

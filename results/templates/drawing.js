@@ -154,7 +154,6 @@ class Drawing {
     run.nodes.forEach((node, n) => this.node(node, layout.nodeTop + n * NODE));
     this.values();
     if (this.decades) this.latencies();
-    this.taken = this.spoken();
     run.rowsOf.forEach((rows, n) => this.lane(rows, layout.laneTop + n * layout.lane));
     this.marks();
     this.highlights();
@@ -317,7 +316,6 @@ class Drawing {
       return;
     }
     const size = Math.min(11, layout.lane - 6);
-    const taken = this.taken[run.lane[rows[0]]] ?? [];
     for (let n = first; n < last; n += 1) {
       const row = rows[n];
       if (this.letters.has(row)) continue;
@@ -329,21 +327,9 @@ class Drawing {
       const row = rows[n];
       if (this.letters.has(row) || this.fades(row)) continue;
       const left = Math.max(GUTTER, this.x(run.start[row])), right = this.x(this.until(rows, n));
-      if (right - left > 26 && !taken.some(([from, to]) => from < right && left < to)) this.write(run.short(row), left + 4, top + height / 2 + 0.5, right - left - 7, run.outcome[row] === 0 ? c["ok-ink"] : c.ink, run.outcome[row] === 2 ? c["info-ground"] : null);
+      if (right - left > 26) this.write(run.short(row), left + 4, top + height / 2 + 0.5, right - left - 7, run.outcome[row] === 0 ? c["ok-ink"] : c.ink, run.outcome[row] === 2 ? c["info-ground"] : null);
     }
     pen.globalAlpha = 1;
-  }
-
-  /** Returns the areas covered by the labels of the witness, by lane. Labels of other operations must avoid them. */
-  spoken() {
-    const { run, pen, colours: c } = this;
-    const taken = run.rowsOf.map(() => []);
-    this.font(Math.min(11, this.layout.lane - 6), "600", c.mono);
-    for (const [row, letter] of this.letters) {
-      const right = this.x(this.until(run.rowsOf[run.lane[row]], run.place[row]));
-      taken[run.lane[row]].push([right, right + pen.measureText(`${letter} ${run.short(row)}`).width + 16]);
-    }
-    return taken;
   }
 
   /** Returns true if the operation is on another key than the selected one. */
@@ -448,8 +434,10 @@ class Drawing {
       pen.strokeRect(shown, top, width, height);
       this.font(Math.min(11, height - 2), "700", c.mono);
       const letters = pen.measureText(letter).width + 7;
-      const inside = width > letters + 12;
-      const badge = inside ? Math.max(shown, GUTTER) : right + 3;
+      // A label on the next bar would seem to describe that operation.
+      const free = (n + 1 < rows.length ? this.x(run.start[rows[n + 1]]) : Infinity) - right - 3;
+      const inside = width > letters + 12 || free < letters;
+      const badge = inside ? Math.max(shown + Math.min(0, (width - letters) / 2), GUTTER) : right + 3;
       pen.fillStyle = c.badge;
       pen.fillRect(badge, top, letters, height);
       pen.fillStyle = c["proof-ink"];
@@ -458,7 +446,7 @@ class Drawing {
       this.font(Math.min(11, height - 2), "600", c.mono);
       const text = run.short(row);
       if (inside && width - letters > 40) this.write(text, badge + letters + 4, top + height / 2 + 0.5, width - letters - 8, run.outcome[row] === 0 ? c["ok-ink"] : c.ink, run.outcome[row] === 2 ? c["info-ground"] : null);
-      else this.write(text, (inside ? right : badge + letters) + 4, top + height / 2 + 0.5, 160, c.ink, c.panel);
+      else if (free - letters > 26) this.write(text, (inside ? right : badge + letters) + 4, top + height / 2 + 0.5, Math.min(160, free - letters - 4), c.ink, c.panel);
     }
     if (this.range) {
       const [left, right] = this.range.map((time) => this.x(time));

@@ -14,9 +14,32 @@ function statesAfter(changes, step) {
   for (const [after, node, fields] of changes) {
     if (after > step) continue;
     if (!fields.length) states.forEach((table) => table.forEach((values) => values.delete(node)));
-    for (const [field, key, value] of fields) inner(inner(states, field), key).set(node, value);
+    // Earlier releases stored no keys.
+    for (const [field, ...rest] of fields) inner(inner(states, field), rest.at(-2) ?? "").set(node, rest.at(-1));
   }
   return states;
+}
+
+/** Splits a list or a map as Rust's `Debug` writes it. @param {string} text @returns {string[] | null} */
+function elementsOf(text) {
+  if (!/^[[{].*[\]}]$/.test(text)) return null;
+  const parts = [""];
+  let depth = 0;
+  for (const [piece] of text.slice(1, -1).matchAll(/"(?:\\.|[^"\\])*"|, |./gu)) {
+    if ("[{(".includes(piece)) depth += 1;
+    if ("]})".includes(piece)) depth -= 1;
+    if (piece === ", " && depth === 0) parts.push(""); else parts[parts.length - 1] += piece;
+  }
+  return parts.filter(Boolean);
+}
+
+/** Of a list, only the new and the removed elements are marked. @param {string} before @param {string} now */
+function drawChange(before, now) {
+  const gone = elementsOf(before), list = elementsOf(now);
+  if (!gone || !list?.some((part) => gone.includes(part))) return [element("del", "", before), " ", element("ins", "", now)];
+
+  const parts = list.map((part) => (gone.includes(part) ? gone.splice(gone.indexOf(part), 1)[0] : element("ins", "", part)));
+  return [now[0], ...parts.flatMap((part) => [", ", part]).slice(1), now.at(-1), " ", element("del", "", gone.join(", "))];
 }
 
 /** Neighbours that agree share a cell. @param {string} name @param {string[][]} values each node's earlier and present one */
@@ -25,7 +48,7 @@ function drawVariable(name, values) {
   values.forEach(([before, now], n) => {
     if (values[n - 1]?.[0] === before && values[n - 1][1] === now) cells.at(-1).colSpan += 1;
     else if (before === now) cells.push(element("td", now ? "" : "absent", now));
-    else cells.push(element("td", "", element("del", "", before), " ", element("ins", "", now)));
+    else cells.push(element("td", "", ...drawChange(before, now)));
   });
   return element("tr", "", Object.assign(element("th", "", name), { scope: "row" }), ...cells);
 }
@@ -41,7 +64,7 @@ function drawStates(changes, step, earlier) {
       const values = nodes.map((node) => both.map((states) => states.get(field)?.get(key)?.get(node) ?? ""));
       return values.flat().some(Boolean) ? [drawVariable(key ? `${field}[${key}]` : field, values)] : [];
     });
-    const folded = all.slice(0, -LAST_ROWS).filter((row) => !row.querySelector("ins"));
+    const folded = all.slice(0, -LAST_ROWS).filter((row) => !row.querySelector("ins, del"));
     if (folded.length < 2) return all;
 
     const more = element("tr", "", Object.assign(element("td", "", element("button", "", `${folded.length} more of ${field}`)), { colSpan: nodes.length + 1 }));

@@ -44,6 +44,15 @@ class Stepper {
   }
 
   listenToStory() {
+    // Parts of an SVG cannot be sticky.
+    for (const heads of document.querySelectorAll(".diagram .heads")) {
+      const pane = heads.closest("[data-tab]");
+      pane.addEventListener("scroll", () => {
+        const top = new DOMPoint(0, pane.getBoundingClientRect().top).matrixTransform(heads.closest("svg").getScreenCTM()?.inverse());
+        heads.setAttribute("transform", `translate(0 ${Math.max(0, top.y)})`);
+        heads.classList.toggle("pinned", top.y > 1);
+      });
+    }
     for (const row of document.querySelectorAll(".diagram .row")) {
       row.addEventListener("click", () => this.toRow(row));
       row.addEventListener("keydown", (/** @type {KeyboardEvent} */ event) => {

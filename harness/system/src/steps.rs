@@ -10,6 +10,14 @@ pub type Line = &'static Location<'static>;
 /// A thing that several steps can concern, such as `("key", 7)`.
 pub type Subject = (&'static str, u64);
 
+/// What a client's request and its replies have in common.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Exchange {
+    pub port: u16,
+    /// A hash of the numbers that a reply repeats.
+    pub request: u64,
+}
+
 /// The reason for a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Input {
@@ -17,7 +25,7 @@ pub enum Input {
     /// The datagram that the process has just read. `node` is `None` for that of a client.
     Packet {
         node: Option<usize>,
-        port: u16,
+        exchange: Exchange,
     },
     Timer,
     /// The end of a sync.
@@ -39,13 +47,13 @@ pub enum Note {
     Concerns(Vec<Subject>),
     Decided(Line),
     Set(Variable),
-    /// A record of this kind was appended to the journal.
-    Wrote(&'static str),
+    /// A record of this kind and content was appended to the journal.
+    Wrote(String, String),
     /// All records that the step has written so far are durable.
     Synced,
     /// The next datagrams of the process belong to the step.
     Sends {
-        port: u16,
+        exchange: Exchange,
         line: Option<Line>,
     },
 }

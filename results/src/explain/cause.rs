@@ -43,7 +43,7 @@ pub struct Cause {
     pub trigger: Option<TraceLine>,
     /// The events that prove the violations of invariants up to the failure, in order.
     pub evidence: Vec<TraceLine>,
-    /// The evidence, or else the trigger.
+    /// The trigger, and the earlier events that are most similar to it.
     pub events: Vec<TraceLine>,
     /// Sentences that the trace proves.
     pub facts: Vec<String>,
@@ -103,7 +103,7 @@ impl Explanation {
     pub fn harm(&self, record: &RunRecord) -> Option<String> {
         let none = match record.anomalies.iter().any(|anomaly| !anomaly.operations.is_empty()) {
             true => "clients saw only anomalies of kinds that this mode allows",
-            false => "none: clients saw no wrong result in this run",
+            false => "not proven: the clients' history breaks no guarantee",
         };
         self.seen_harm(record).or_else(|| self.cause.is_internal.then(|| none.to_owned()))
     }

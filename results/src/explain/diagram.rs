@@ -146,7 +146,13 @@ struct Row {
     /// True for the wrong result, or for the row of the failure if no operation is to blame.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     is_wrong: bool,
-    /// True for a step of a node's second process.
+    /// True if the repetitions have other texts than the first item. Only earlier releases fold these.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_mixed: bool,
+    /// True for a step that only the long version shows.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_unrelated: bool,
+    /// True for a step or a reply of a node's second process.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     is_twin: bool,
     /// What a step changed, and what it sent and wrote.
@@ -292,9 +298,9 @@ impl Diagram {
 
     /// Draws the most relevant rows, with a legend, and the longer version in a `<details>`.
     pub fn html(&self) -> String {
-        let short = SHORT.max(self.essential.unwrap_or(0));
-        let long = (self.rows.len() > short).then(|| View::of(self, LONG));
-        drawing::html(&View::of(self, short), long.as_ref())
+        let short = View::of(self, SHORT.max(self.essential.unwrap_or(0)));
+        let long = (self.rows.len() > short.rows.len()).then(|| View::of(self, LONG));
+        drawing::html(&short, long.as_ref())
     }
 
     /// Returns the diagram in at most twelve rows, or more for programs. Lines have at most 78 columns, so they can be

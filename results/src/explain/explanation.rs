@@ -74,11 +74,12 @@ impl Explanation {
     pub fn with_names(mut self, trace: &[TraceLine]) -> Explanation {
         let names = ShortNames::of(&transactions(trace, Some(&self)));
         let differences = self.nearest.iter_mut().flat_map(|nearest| &mut nearest.differences);
-        let actions = differences.flat_map(|difference| difference.failing.iter_mut().chain(&mut difference.passing));
+        // In the passing run, the same identifier may belong to another operation.
+        let sides = if self.transactions.is_empty() { 2 } else { 1 };
+        let actions = differences.flat_map(|one| [&mut one.failing, &mut one.passing].into_iter().take(sides));
+        let words = actions.flatten().map(|action| &mut action.words);
 
-        for text in
-            actions.map(|action| &mut action.words).chain(&mut self.cause.facts).chain([&mut self.cause.symptom])
-        {
+        for text in words.chain(&mut self.cause.facts).chain([&mut self.cause.symptom]) {
             *text = names.apply(text);
         }
         self

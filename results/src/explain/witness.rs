@@ -223,12 +223,14 @@ impl From<&FaultRecord> for FaultRow {
                 (None, _) => "never began".to_owned(),
             },
             effects: match (fault.began, did, fault.operations) {
+                (_, true, _) if fault.is_request() => format!("times of the requests; later, {effects}"),
+                (Some(_), false, _) if fault.is_request() => "requested, but never confirmed".to_owned(),
                 (_, true, 0) => format!("{effects}; no operation in progress"),
                 (_, true, operations) => format!("{effects}; during {}", crate::text::counted(operations, "operation")),
                 (Some(_), false, _) => "no effect".to_owned(),
                 (None, false, _) => "–".to_owned(),
             },
-            felt: fault.was_felt(),
+            felt: fault.was_felt() || did && fault.is_request(),
         }
     }
 }

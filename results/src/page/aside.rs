@@ -6,6 +6,7 @@ use shakedown_checkers::History;
 use super::RunPage;
 use super::analysis::Analysis;
 use crate::explain::explanation::Explanation;
+use crate::explain::transactions::ShortNames;
 use crate::explain::verdict::is_precaution;
 use crate::record::names::{both_names, common_name_in};
 use crate::record::replay::ReplayCommand;
@@ -75,6 +76,8 @@ pub struct Other {
     pub name: String,
     pub breaks: String,
     pub claimed: bool,
+    /// True for an invariant that stands for no guarantee.
+    pub is_invariant: bool,
     /// True if only an invariant that protects the guarantee was broken.
     pub is_risk: bool,
     pub sentence: String,
@@ -217,7 +220,7 @@ fn claims(record: &RunRecord, explanation: Option<&Explanation>) -> Vec<Claim> {
             summary: visible(&claim.summary),
             class: if was_broken(claim) { VerdictWord::Invalid } else { claim.verdict }.as_str(),
             verdict: match claim.verdict {
-                VerdictWord::Valid if was_broken(claim) => "✗ failed before shrinking",
+                VerdictWord::Valid if was_broken(claim) => "held here, ✗ broken before shrinking",
                 VerdictWord::Valid => "✓ held",
                 VerdictWord::Unknown if record.unexercised().any(|idle| idle == claim.claim) => "– not exercised",
                 VerdictWord::Unknown => "? undecided",
@@ -301,7 +304,7 @@ fn others(analysis: &Analysis<'_>) -> Vec<Other> {
             failing.is_some_and(|first| first.sentence == anomaly.sentence) && !anomaly.operations.is_empty();
         let sentence = match is_repeated {
             true => "in the same operations as the main failure".to_owned(),
-            false => shortened(&anomaly.sentence, 400),
+            false => shortened(&ShortNames::of(&analysis.transactions).apply(&anomaly.sentence), 400),
         };
         let same = others.iter_mut().find(|other| other.sentence == sentence && other.claimed == anomaly.claimed);
         if let Some(same) = same {
@@ -312,10 +315,12 @@ fn others(analysis: &Analysis<'_>) -> Vec<Other> {
             }
             continue;
         }
+        let is_claim = record.claims.iter().any(|claim| claim.claim == anomaly.breaks);
         others.push(Other {
             name,
             breaks,
             claimed: anomaly.claimed,
+            is_invariant: anomaly.claimed && anomaly.name == anomaly.breaks && !is_claim,
             is_risk: is_at_risk(record, &anomaly.breaks),
             sentence,
             indices: anomaly.operations.iter().copied().take(INDICES).collect(),

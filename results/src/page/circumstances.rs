@@ -23,7 +23,7 @@ impl<'a> Circumstances<'a> {
         // Those of a reduced plan belong to the failure even if they had ended.
         if record.is_reduced() {
             let title = if record.is_minimal() {
-                "Faults that the failure needs under this timing"
+                "Faults that the failure or its harm needs under this timing"
             } else {
                 "Remaining faults"
             };

@@ -86,8 +86,8 @@ impl<'a> Failure<'a> {
     /// invariant, before any client is affected.
     pub fn harm(&self) -> Option<String> {
         failing(self.shown()).filter(|anomaly| anomaly.operations.is_empty())?;
-        let here = harm_in(self.shown()).map(|harm| format!("Seen by clients: {harm}"));
-        here.or_else(|| Some(format!("Seen by clients in the original run: {}", harm_in(self.run)?)))
+        let here = harm_in(self.shown()).map(|harm| format!("Harm: {harm}"));
+        here.or_else(|| Some(format!("Harm in the original run: {}", harm_in(self.run)?)))
     }
 
     /// The headline, the anomaly and the harm in one line.

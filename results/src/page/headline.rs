@@ -3,6 +3,7 @@
 use super::analysis::Analysis;
 use super::sentences;
 use crate::explain::cause::{capitalised, seen_by_clients};
+use crate::explain::transactions::ShortNames;
 use crate::explain::verdict;
 use crate::record::AnomalyRecord;
 use crate::record::names::both_names;
@@ -47,9 +48,11 @@ impl Headline {
         let history = analysis.page.history;
         let is_coded = |anomaly: &&AnomalyRecord| cause.is_none() && anomaly.name.starts_with(char::is_uppercase);
         line.extend(failing.filter(is_coded).map(|anomaly| format!(": {}", both_names(anomaly, history))));
-        let sentence = sentences::sentence(record, failing);
-        let is_shortened =
-            cause.zip(failing).is_some_and(|(cause, failing)| !cause.symptom.ends_with(&failing.sentence));
+        let names = ShortNames::of(&analysis.transactions);
+        let sentence = names.apply(&sentences::sentence(record, failing));
+        let is_shortened = cause
+            .zip(failing)
+            .is_some_and(|(cause, failing)| !cause.symptom.ends_with(&names.apply(&failing.sentence)));
         let harm = explanation.and_then(|explanation| explanation.harm(record));
         let is_harmful = explanation.is_some_and(|explanation| explanation.seen_harm(record).is_some());
         let seen = seen_by_clients(record).iter().flat_map(|seen| &seen.operations).copied().take(LINKS).collect();

@@ -111,8 +111,9 @@ fn prove(analysis: &Analysis<'_>, anomaly: &AnomalyRecord, witness: &Witness) ->
 /// Returns the picture of a failure, and its edges in words.
 fn picture_of(analysis: &Analysis<'_>, anomaly: &AnomalyRecord, witness: &Witness) -> (String, String) {
     let history = analysis.page.history;
-    let events = match analysis.explanation {
-        Some(explanation) if witness.proofs.is_empty() => &explanation.cause.events[..],
+    let events = match analysis.explanation.map(|explanation| &explanation.cause) {
+        Some(cause) if witness.proofs.is_empty() && cause.evidence.is_empty() => cause.trigger.as_slice(),
+        Some(cause) if witness.proofs.is_empty() => &cause.evidence[..],
         _ => &[],
     };
     let scene = &Scene { events, ..analysis.scene() };

@@ -14,8 +14,7 @@ pub struct Step {
     pub instant: Instant,
     pub input: Input,
     pub changes: Vec<Change>,
-    /// The kinds of its records, each with the time at which the node saw its sync end.
-    pub writes: Vec<(&'static str, Option<u64>)>,
+    pub writes: Vec<Write>,
     pub sent: Vec<usize>,
     /// The lines at which the protocol decided.
     pub sources: Vec<String>,
@@ -28,12 +27,22 @@ pub struct Step {
     pub memory: Vec<(usize, Option<Subject>)>,
     /// Steps with lower ranks get their rows first. `None` after the failure.
     pub rank: Option<u32>,
+    pub is_unrelated: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Write {
+    pub kind: String,
+    pub content: String,
+    /// The time at which the node saw the sync end.
+    pub synced: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Input {
     Start,
     Message(usize),
+    UnknownMessage,
     Timer,
     Sync,
     /// The end of a batch of inputs.
@@ -55,17 +64,6 @@ pub struct Change {
 impl Traffic {
     pub fn input(&self, step: &Step) -> Option<&Message> {
         if let Input::Message(message) = step.input { self.messages.get(message) } else { None }
-    }
-
-    /// The messages that the client of an operation read after its last request, in that order.
-    pub fn replies(&self, operation: u64) -> Vec<usize> {
-        let own = self.messages.iter().enumerate().filter(|(_, message)| message.operation == Some(operation));
-        let (mut replies, requests): (Vec<_>, Vec<_>) = own.partition(|(_, message)| message.to == "clients");
-        let asked = requests.last().and_then(|(_, request)| request.order);
-
-        replies.retain(|(_, reply)| reply.read.map(|read| read.order) > asked);
-        replies.sort_by_key(|(_, reply)| reply.read);
-        replies.into_iter().map(|(position, _)| position).collect()
     }
 }
 

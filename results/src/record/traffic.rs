@@ -80,6 +80,8 @@ pub struct Traffic {
     pub waits: Vec<TaskWait>,
     /// In their true order. Only built-in systems record them.
     pub steps: Vec<Step>,
+    /// For each operation, the replies to its last request, in the order in which it read them.
+    pub replies: BTreeMap<u64, Vec<usize>>,
     /// The names of the transactions in these steps.
     pub transactions: BTreeMap<u64, String>,
 }

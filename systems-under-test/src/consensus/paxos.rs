@@ -258,7 +258,12 @@ impl<C: Command> Paxos<C> {
     /// Changes the memory and the disk in the same way.
     #[track_caller]
     fn write(&mut self, record: Record<C>, out: &mut Vec<Output<C>>) {
-        decide::here();
+        decide::write_kind(match record {
+            Record::Promise(_) => "Promise",
+            Record::Vote(..) => "Vote",
+            Record::Learned(_) => "Learned",
+            Record::Snapshot(..) => "Snapshot",
+        });
         self.memory.apply(record.clone());
         out.push(Output::Write(record));
     }

@@ -32,7 +32,7 @@ impl<T: Hash + Serialize> Shown for T {
 
 #[derive(Default)]
 pub(crate) struct ShownState {
-    nodes: Vec<String>,
+    pub nodes: Vec<String>,
     fields: Vec<&'static str>,
     /// By the position of the field and the digest of the key.
     known: FxHashMap<(usize, u64), Known>,

@@ -35,7 +35,12 @@ const SHARED_NAMES: FieldNames = &[
 ];
 
 /// The names in a state, which has room for more than a message.
-const STATE_NAMES: FieldNames = &[("Entry", "term"), ("Coordinated", "."), ("ClientRequest", "_ _"), ("Batch", "_")];
+const STATE_NAMES: FieldNames =
+    &[("Entry", "term"), ("Coordinated", "."), ("ClientRequest", "_ _"), ("Batch", "_"), ("Ended", "completed")];
+
+/// The names in the records of a journal.
+const RECORD_NAMES: FieldNames =
+    &[("State", "term vote _"), ("Truncate", "from"), ("Entry", "term"), ("Ended", "completed")];
 
 /// Variants that only say which layer a message belongs to.
 const ENVELOPES: &[&str] = &["Node", "Log", "Raft", "Paxos"];
@@ -79,6 +84,18 @@ pub fn of_datagram<P: Serialize + DeserializeOwned>(
 /// Summarises a variable of a node's state.
 pub fn of_value(value: &Tree, nodes: &[String]) -> String {
     Summary { names: STATE_NAMES, texts: Texts { nodes }, kind: None, words: Vec::new() }.part(value)
+}
+
+/// Returns the kind and the content of a journal's record.
+pub fn of_record(record: &Tree, nodes: &[String]) -> (String, String) {
+    if !matches!(record, Tree::Compound(Compound { shape: Shape::Variant, .. })) {
+        return (record.kind().to_owned(), of_value(record, nodes));
+    }
+
+    let mut summary = Summary { names: RECORD_NAMES, texts: Texts { nodes }, kind: None, words: Vec::new() };
+    summary.add("", record, Rank::Field);
+    let content = Vec::from_iter(summary.words.into_iter().map(|(_, word)| word)).join(" ");
+    (summary.kind.unwrap_or(record.kind()).to_owned(), content)
 }
 
 /// Like [`of_value`], for the key of a table. An identifier is one word, as in messages.

@@ -1,8 +1,8 @@
 //! Marks the lines at which a protocol decides, for the story of a failure. In other runs, these functions do nothing.
 //!
 //! Outputs pass through buffers, and may wait for a sync. The recorder recognises them by their content when they leave,
-//! and so learns their step and their line. An output without a mark belongs to the step in which it leaves. A helper
-//! with `#[track_caller]` passes on the line of its caller.
+//! and so learns their step and their line. An output without a mark belongs to the step that passes it to the
+//! driver. A helper with `#[track_caller]` passes on the line of its caller.
 
 use std::cell::RefCell;
 use std::panic::Location;
@@ -13,9 +13,19 @@ use crate::description::summary::Tree;
 use crate::system::steps::{self, Line};
 
 pub(super) enum Decision {
-    Send(Tree),
-    Write(Tree),
+    Send(Pattern),
+    /// Like `Send`, but the line of the mark has not decided.
+    Forward(Pattern),
+    Withdraw(Pattern),
+    Write(Pattern),
     Other,
+}
+
+/// The means by which an output is recognised.
+#[derive(PartialEq)]
+pub(super) enum Pattern {
+    Content(Tree),
+    Kind(&'static str),
 }
 
 thread_local! {
@@ -27,7 +37,7 @@ thread_local! {
 #[inline(always)]
 pub fn send<T: Serialize>(message: T) -> T {
     if steps::are_recorded() {
-        add(Decision::Send(Tree::of(&message)));
+        add(Decision::Send(Pattern::Content(Tree::of(&message))));
     }
     message
 }
@@ -37,9 +47,43 @@ pub fn send<T: Serialize>(message: T) -> T {
 #[inline(always)]
 pub fn write<T: Serialize>(record: T) -> T {
     if steps::are_recorded() {
-        add(Decision::Write(Tree::of(&record)));
+        add(Decision::Write(Pattern::Content(Tree::of(&record))));
     }
     record
+}
+
+/// Like [`send`], for a packet whose content is not complete yet. `kind` is the name of its variant.
+#[track_caller]
+#[inline]
+pub fn send_kind(kind: &'static str) {
+    if steps::are_recorded() {
+        add(Decision::Send(Pattern::Kind(kind)));
+    }
+}
+
+/// Like [`write()`], for a record that another layer builds. `kind` is the name of its variant or type.
+#[track_caller]
+#[inline]
+pub fn write_kind(kind: &'static str) {
+    if steps::are_recorded() {
+        add(Decision::Write(Pattern::Kind(kind)));
+    }
+}
+
+/// Assigns a message to the current step, without naming a line.
+#[inline]
+pub fn forward(message: &impl Serialize) {
+    if steps::are_recorded() {
+        add(Decision::Forward(Pattern::Content(Tree::of(message))));
+    }
+}
+
+/// Takes back the mark of a message that will not leave, such as one to the node itself.
+#[inline]
+pub fn withdraw(message: &impl Serialize) {
+    if steps::are_recorded() {
+        add(Decision::Withdraw(Pattern::Content(Tree::of(message))));
+    }
 }
 
 /// Marks any other decision.

@@ -19,13 +19,13 @@ use self::judge::Judge;
 use super::context::{Context, Effect, Host};
 use super::proof::Promise;
 use super::protocol::{Boot, Durability, LAZY_SYNC, Needs, Protocol, Record, Save};
-use super::recorder::Recorder;
+use super::recorder::{Origin, Recorder};
 use super::storage::{Recovered, Storage};
 use super::transport::Transport;
 use super::tuning::Switch;
 use crate::consensus::raft::Time;
 use crate::description::summary::Tree;
-use crate::system::{Address, Clock, Failure, Node};
+use crate::system::{Address, Clock, Failure, Node, steps};
 
 /// Runs a node until its process dies.
 pub(crate) async fn run<P: Protocol>(
@@ -68,7 +68,7 @@ pub(crate) async fn run<P: Protocol>(
         since_checkpoint: 0,
         recorder,
     };
-    driver.record(|recorder, protocol| recorder.observe(protocol));
+    driver.record_step();
     driver.carry_out().await?;
 
     loop {
@@ -76,6 +76,8 @@ pub(crate) async fn run<P: Protocol>(
         driver.carry_out().await?;
         driver.maintain_journal().await?;
         driver.wait().await?;
+        // The listener leaves once it has no more room.
+        driver.recorder.take_if(|_| !steps::are_recorded());
         if let Some(recorder) = &mut driver.recorder {
             recorder.wake(driver.time.now >= driver.protocol.deadline(), !driver.held.is_empty());
         }
@@ -99,7 +101,7 @@ pub fn time_on(clock: &Clock) -> Time {
 }
 
 enum Waiting<O> {
-    Output(O, Promise),
+    Output(O, Promise, Origin),
     Position(u64),
 }
 
@@ -132,25 +134,33 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
     fn step(&mut self, step: impl FnOnce(&mut P, &mut Context<P>)) {
         let earlier = self.effects.len();
         self.call(step);
-        self.record(|recorder, protocol| recorder.observe(protocol));
+        self.record_step();
         self.judge.judge(&self.protocol, &mut self.effects[earlier..], &self.host, self.time.now);
     }
 
     fn call(&mut self, step: impl FnOnce(&mut P, &mut Context<P>)) {
-        self.record(|recorder, _| recorder.discard_marks());
+        self.record(|recorder| recorder.discard_marks());
         let send = &mut |to: &_, packet: &_| send(&mut self.transport, &mut self.recorder, to, packet);
         step(&mut self.protocol, &mut Context { host: &self.host, time: self.time, effects: &mut self.effects, send });
     }
 
-    fn emit(&mut self, output: P::Output, promise: Promise) {
+    fn emit(&mut self, output: P::Output, promise: Promise, origin: Origin) {
+        self.record(|recorder| recorder.set_emitting(Some(origin)));
         self.call(|protocol, cx| protocol.emit(output, cx));
+        self.record(|recorder| recorder.set_emitting(None));
         self.judge.sent(promise, &self.host, self.time.now);
     }
 
     /// Does nothing, except in the replay for a page.
-    fn record(&mut self, note: impl FnOnce(&mut Recorder, &P)) {
+    fn record(&mut self, note: impl FnOnce(&mut Recorder)) {
         if let Some(recorder) = &mut self.recorder {
-            note(recorder, &self.protocol);
+            note(recorder);
+        }
+    }
+
+    fn record_step(&mut self) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.observe(&self.protocol, self.effects.len());
         }
     }
 
@@ -171,10 +181,10 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
         }
 
         if self.time.now >= self.protocol.deadline() {
-            self.record(|recorder, _| recorder.tick());
+            self.record(|recorder| recorder.tick());
             self.step(P::tick);
         }
-        self.record(|recorder, _| recorder.settle());
+        self.record(|recorder| recorder.settle());
         self.step(P::settle);
     }
 
@@ -211,6 +221,7 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
         let mut effects = std::mem::take(&mut self.effects);
 
         for effect in effects.drain(..) {
+            let origin = self.recorder.as_deref_mut().map(Recorder::take_effect).unwrap_or_default();
             match effect {
                 Effect::Write(record, durability) => {
                     strictest = strictest.max(durability);
@@ -218,10 +229,13 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
                         self.held.add_key(P::key_of(&record));
                     }
                     self.records.push(record);
+                    self.record(|recorder| recorder.queue_record(origin));
                 }
                 Effect::Save(save) => self.save(save).await?,
-                Effect::Output(Needs::Nothing, output, promise) => self.emit(output, promise),
-                Effect::Output(needs, output, promise) => self.waiting.push((needs, Waiting::Output(output, promise))),
+                Effect::Output(Needs::Nothing, output, promise) => self.emit(output, promise, origin),
+                Effect::Output(needs, output, promise) => {
+                    self.waiting.push((needs, Waiting::Output(output, promise, origin)))
+                }
                 Effect::Track(position) => self.waiting.push((Needs::Everything, Waiting::Position(position))),
                 Effect::DropHeld => self.held.clear(),
                 Effect::Exit(reason) => return Err(reason.into()),
@@ -258,7 +272,7 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
         self.judge.begin_change(Change::Save(save.clone()));
         self.storage.persist(save).await?;
         self.record_sync();
-        self.record(|recorder, _| recorder.saved());
+        self.record(|recorder| recorder.saved());
         self.since_checkpoint = 0;
         self.after_wait();
         Ok(())
@@ -297,8 +311,8 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
     fn release(&mut self, item: Waiting<P::Output>) -> Option<u64> {
         match item {
             Waiting::Position(position) => Some(position),
-            Waiting::Output(output, promise) => {
-                self.emit(output, promise);
+            Waiting::Output(output, promise, origin) => {
+                self.emit(output, promise, origin);
                 None
             }
         }

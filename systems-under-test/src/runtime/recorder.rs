@@ -3,18 +3,25 @@
 //! A step is the work on one [`Input`]. What the protocol does at the end of a batch belongs to the only step of that
 //! batch, or else is a step of its own.
 
+use std::collections::VecDeque;
+
 use super::Host;
-use super::decide::{self, Decision};
+use super::decide::{self, Decision, Pattern};
 use crate::description::state::{ShowState, ShownState};
-use crate::description::summary::Tree;
+use crate::description::summary::{self, Tree};
 use crate::system::Address;
-use crate::system::steps::{self, Input, Line, Note, StepId};
+use crate::system::steps::{self, Exchange, Input, Line, Note, StepId};
 
 pub struct Recorder {
     process: StepId,
     current: StepId,
     batch: Vec<StepId>,
     is_timer_due: bool,
+    wakeups: usize,
+    /// The origins of the driver's pending effects, of its unwritten records, and of the output that it emits.
+    effects: VecDeque<Origin>,
+    records: VecDeque<Origin>,
+    emitting: Option<Origin>,
     state: ShownState,
     sends: Vec<Intent>,
     writes: Vec<Intent>,
@@ -23,11 +30,18 @@ pub struct Recorder {
     durable: u64,
 }
 
+/// The step that made a decision, or passed an effect to the driver.
+#[derive(Clone, Copy, Default)]
+pub struct Origin {
+    step: StepId,
+    wakeup: usize,
+}
+
 /// A decision to send or to write.
 struct Intent {
-    step: StepId,
-    line: Line,
-    content: Tree,
+    origin: Origin,
+    line: Option<Line>,
+    pattern: Pattern,
     is_carried_out: bool,
 }
 
@@ -46,6 +60,10 @@ impl Recorder {
             current: process,
             batch: vec![process],
             is_timer_due: false,
+            wakeups: 0,
+            effects: VecDeque::new(),
+            records: VecDeque::new(),
+            emitting: None,
             state: ShownState::new(host),
             sends: Vec::new(),
             writes: Vec::new(),
@@ -64,14 +82,17 @@ impl Recorder {
     pub fn wake(&mut self, is_timer_due: bool, holds_outputs: bool) {
         self.batch.clear();
         self.is_timer_due = is_timer_due;
+        self.wakeups += 1;
 
-        // Some decisions never reach the driver, such as a message of a node to itself.
         self.writes.clear();
         self.sends.retain(|intent| holds_outputs && !intent.is_carried_out);
     }
 
     pub fn receive(&mut self, host: &Host, from: &Address, packet: &Tree) {
-        self.begin(Input::Packet { node: host.node_at(from).map(usize::from), port: from.port }, Vec::new());
+        self.begin(
+            Input::Packet { node: host.node_at(from).map(usize::from), exchange: exchange(from, packet) },
+            Vec::new(),
+        );
         steps::note(self.current, Note::Concerns(packet.subjects("")));
     }
 
@@ -92,8 +113,13 @@ impl Recorder {
         decide::take();
     }
 
-    /// Notes the decisions and the changes since the last call.
-    pub fn observe(&mut self, protocol: &dyn ShowState) {
+    fn origin(&self) -> Origin {
+        Origin { step: self.current, wakeup: self.wakeups }
+    }
+
+    /// Notes the decisions and the changes since the last call. `effects` counts the driver's pending effects.
+    pub fn observe(&mut self, protocol: &dyn ShowState, effects: usize) {
+        self.effects.resize(effects, self.origin());
         self.take_decisions();
         for variable in self.state.update(protocol) {
             steps::note(self.current, Note::Set(variable));
@@ -101,27 +127,57 @@ impl Recorder {
     }
 
     fn take_decisions(&mut self) {
+        let origin = self.origin();
         for (line, decision) in decide::take() {
-            steps::note(self.current, Note::Decided(line));
-            let intent = |content| Intent { step: self.current, line, content, is_carried_out: false };
+            // A start replays the journal through code that decides nothing then.
+            let is_replay = self.current == self.process && matches!(decision, Decision::Other);
+            if !is_replay && !matches!(decision, Decision::Forward(_) | Decision::Withdraw(_)) {
+                steps::note(self.current, Note::Decided(line));
+            }
+
+            let intent = |line, pattern| Intent { origin, line, pattern, is_carried_out: false };
             match decision {
-                Decision::Send(content) => self.sends.push(intent(content)),
-                Decision::Write(content) => self.writes.push(intent(content)),
+                Decision::Send(pattern) => self.sends.push(intent(Some(line), pattern)),
+                Decision::Forward(pattern) => self.sends.push(intent(None, pattern)),
+                Decision::Withdraw(pattern) => self.withdraw(&pattern),
+                Decision::Write(pattern) => self.writes.push(intent(Some(line), pattern)),
                 Decision::Other => {}
             }
         }
     }
 
+    fn withdraw(&mut self, pattern: &Pattern) {
+        if let Some(last) = self.sends.iter().rposition(|intent| !intent.is_carried_out && intent.pattern == *pattern) {
+            self.sends.remove(last);
+        }
+    }
+
+    /// Returns the origin of the oldest pending effect.
+    pub fn take_effect(&mut self) -> Origin {
+        self.effects.pop_front().unwrap_or(self.origin())
+    }
+
+    pub fn queue_record(&mut self, origin: Origin) {
+        self.records.push_back(origin);
+    }
+
+    pub fn set_emitting(&mut self, origin: Option<Origin>) {
+        self.emitting = origin;
+    }
+
     pub fn send(&mut self, to: &Address, packet: &Tree) {
         self.take_decisions();
-        let (step, line) = carry_out(&mut self.sends, packet).unzip();
-        steps::note(step.unwrap_or(self.current), Note::Sends { port: to.port, line });
+        let origin = self.emitting.unwrap_or(self.origin());
+        let (step, line) = carry_out(&mut self.sends, packet, origin);
+        steps::note(step, Note::Sends { exchange: exchange(to, packet), line });
     }
 
     /// `write` is the number of the journal's write that has the record.
     pub fn write(&mut self, record: &Tree, write: u64) {
-        let step = carry_out(&mut self.writes, record).map_or(self.current, |(step, _)| step);
-        steps::note(step, Note::Wrote(record.kind()));
+        let origin = self.records.pop_front().unwrap_or(self.origin());
+        let (step, _) = carry_out(&mut self.writes, record, origin);
+        let (kind, content) = summary::of_record(record, &self.state.nodes);
+        steps::note(step, Note::Wrote(kind, content));
         self.unsynced.push((write, step));
     }
 
@@ -147,12 +203,23 @@ impl Recorder {
     }
 }
 
-/// Finds the oldest open decision for an output. The packets of a broadcast may share one.
-fn carry_out(intents: &mut [Intent], output: &Tree) -> Option<(StepId, Line)> {
-    let open = intents.iter().position(|intent| !intent.is_carried_out && output.contains(&intent.content));
-    let position = open.or_else(|| intents.iter().rposition(|intent| output.contains(&intent.content)))?;
+fn exchange(peer: &Address, packet: &Tree) -> Exchange {
+    Exchange { port: peer.port, request: packet.request_id() }
+}
 
-    let intent = &mut intents[position];
+/// Finds the oldest open decision for an output. The packets of a broadcast may share one. Decisions of other wakeups
+/// do not count, since their outputs may have been dropped.
+fn carry_out(intents: &mut [Intent], output: &Tree, origin: Origin) -> (StepId, Option<Line>) {
+    let candidates =
+        intents.iter_mut().filter(|intent| intent.origin.wakeup == origin.wakeup && intent.origin.step <= origin.step);
+    let matches = candidates.filter(|intent| match &intent.pattern {
+        Pattern::Content(content) => output.contains(content),
+        Pattern::Kind(kind) => !intent.is_carried_out && output.is_of_kind(kind),
+    });
+    let (mut shared, open): (Vec<_>, Vec<_>) = matches.partition(|intent| intent.is_carried_out);
+
+    let oldest = open.into_iter().min_by_key(|intent| matches!(intent.pattern, Pattern::Kind(_)));
+    let Some(intent) = oldest.or(shared.pop()) else { return (origin.step, None) };
     intent.is_carried_out = true;
-    Some((intent.step, intent.line))
+    (intent.origin.step, intent.line)
 }

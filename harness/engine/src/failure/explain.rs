@@ -7,6 +7,7 @@
 //! ```
 
 mod choices;
+mod similar;
 mod slice;
 mod waits;
 
@@ -22,6 +23,9 @@ use shakedown_system::{FailedRun, Observation};
 use crate::failure::{capture, experiments};
 use crate::run::catalogue::{JudgedRun, Pairing};
 use crate::run::runner::is_warning;
+
+/// The greatest length of [`Cause::events`].
+const SIMILAR_EVENTS: usize = 7;
 
 /// Runs the plan of a failing run again, with and without changes, to explain its failure.
 pub fn investigate(pairing: &dyn Pairing, failing: &mut JudgedRun, threads: usize) {
@@ -161,11 +165,11 @@ impl JudgedRun {
         let so_far = record.anomalies.iter().filter(|other| other.claimed && other.at <= anomaly.at);
         let positions: BTreeSet<usize> = so_far.flat_map(|other| execution.evidence(&other.name)).collect();
         cause.evidence = positions.into_iter().filter_map(|position| events.get(position).cloned()).collect();
-        for lines in [cause.trigger.as_mut_slice(), &mut cause.evidence] {
+        let similar = cause.trigger.iter().flat_map(|trigger| similar::leading_to(&trace, trigger, SIMILAR_EVENTS));
+        cause.events = similar.cloned().collect();
+        for lines in [cause.trigger.as_mut_slice(), &mut cause.evidence, &mut cause.events] {
             describe_events(lines, execution.glossary.descriptions());
         }
-        cause.events =
-            if cause.evidence.is_empty() { Vec::from_iter(cause.trigger.clone()) } else { cause.evidence.clone() };
         cause.is_internal = record.anomalies.iter().all(|other| !other.claimed || self.is_internal(other, &events));
 
         if let Some(meaning) = execution.glossary.meaning(&anomaly.name) {

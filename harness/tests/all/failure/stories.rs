@@ -2,10 +2,13 @@
 
 use std::collections::HashSet;
 
+use serde_json::json;
 use shakedown::capture;
 use shakedown::faults::{FaultKind, Upgrade};
 use shakedown::scenario::Scenario;
+use shakedown_results::explain::diagram::Diagram;
 use shakedown_results::explain::explanation::Timings;
+use shakedown_results::record::step::Input;
 
 use super::experiments::{investigated, plan_of};
 use crate::defect_search::{at, serving};
@@ -28,7 +31,7 @@ fn steps_show_their_changes_and_have_the_senders_of_their_messages_as_causes() {
         ("read-without-quorum", "log", "term=2"),
         ("no-write-back", "data", "value="),
         ("abort-after-yes", "shard", "prepared"),
-        ("fence-lies", "fencing_device", "fails"),
+        ("fence-lies", "fencing_device", "would fail"),
         ("last-report-wins", "votes", "ballot="),
         ("compensates-empty", "sagas", "turned-back"),
     ];
@@ -66,12 +69,65 @@ fn a_buffered_message_has_the_step_and_the_line_that_decided_it() {
 }
 
 #[test]
+fn records_and_replies_belong_to_the_steps_and_operations_that_caused_them() {
+    for defect in [
+        "vote-not-persisted",
+        "answers-counted-by-name",
+        "bound-missing",
+        "fence-lies",
+        "compensates-empty",
+        "no-write-back",
+        "abort-after-yes",
+        "delta-replayed",
+    ] {
+        let (pairing, plan) = plan_of(defect);
+        let (_, traffic) = capture::run(&*pairing, plan).expect("the plan is valid");
+
+        for step in &traffic.steps {
+            assert_ne!(step.input, Input::UnknownMessage, "{defect}");
+            let is_passive = step.sources.is_empty() && matches!(step.input, Input::Sync | Input::Batch);
+            assert!(!is_passive || step.writes.is_empty(), "{defect}: {step:?}");
+
+            for reply in step
+                .sent
+                .iter()
+                .map(|sent| &traffic.messages[*sent])
+                .filter(|sent| sent.label.kind == "Reply" && sent.to == "clients")
+            {
+                let mut requests =
+                    traffic.messages.iter().filter(|one| one.from == "clients" && one.sent <= reply.sent);
+                assert!(!is_passive && requests.any(|one| one.operation == reply.operation), "{defect}: {reply:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_stored_row_of_different_messages_claims_no_repetition() {
+    let row = json!({"kind": "message", "title": "Ping", "count": 5, "is_mixed": true});
+    let diagram: Diagram = serde_json::from_value(json!({"rows": [row]})).unwrap();
+    assert!(diagram.lines()[0].ends_with("Ping (first of 5)"));
+}
+
+#[test]
+fn a_row_of_any_length_shows_its_value() {
+    for length in 0..300 {
+        let text = format!("wrote {} 4711 and more", "x".repeat(length));
+        let row = json!({"kind": "file", "lanes": ["n1"], "text": text, "values": ["4711"]});
+        let diagram: Diagram = serde_json::from_value(json!({"rows": [row], "essential": 1})).unwrap();
+
+        assert!(diagram.lines().concat().replace(' ', "").contains("4711"), "{:?}", diagram.lines());
+        assert!(diagram.html().split_once("<tspan").unwrap().1.contains("4711"), "{length}");
+    }
+}
+
+#[test]
 fn a_report_says_whether_clients_saw_harm() {
     for (defect, is_harmless) in [("entry-forgotten", true), ("locks-freed-at-vote", false)] {
         let (pairing, plan) = plan_of(defect);
         let mut run = pairing.run(plan).expect("the plan is valid");
         run.explain();
-        assert_eq!(run.finding("shakedown").contains("clients saw no wrong result"), is_harmless, "{defect}");
+        assert_eq!(run.finding("shakedown").contains("history breaks no guarantee"), is_harmless, "{defect}");
     }
 }
 

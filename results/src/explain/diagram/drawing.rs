@@ -10,7 +10,7 @@ use shakedown_checkers::sorting::SharedSort;
 
 use super::statements::{self, Table};
 use super::view::View;
-use super::{Arrow, Condition, Delivery, Kind, Lane, Listing, Row};
+use super::{Arrow, Condition, Delivery, Diagram, Kind, Lane, Row};
 use crate::text::{seconds, visible};
 use columns::{Columns, Heading};
 use label::Label;
@@ -29,13 +29,12 @@ const ARROW: i32 = 16;
 
 #[derive(Template)]
 #[template(path = "diagram.html")]
-struct Figure {
+struct Figure<'a> {
     short: Picture,
     long: Option<Picture>,
     legend: Vec<&'static str>,
     table: Table,
-    is_ordered: bool,
-    listings: Vec<Listing>,
+    diagram: &'a Diagram,
 }
 
 struct Picture {
@@ -74,15 +73,10 @@ pub fn html(short: &View<'_>, long: Option<&View<'_>>) -> String {
     if short.rows.is_empty() {
         return String::new();
     }
-    let table = statements::table(&short.diagram.statements, short.diagram.statements_left_out.unwrap_or(0));
-    let figure = Figure {
-        short: picture(short),
-        long: long.map(picture),
-        legend: legend(short),
-        table,
-        is_ordered: short.diagram.is_ordered,
-        listings: short.diagram.listings.clone(),
-    };
+
+    let diagram = short.diagram;
+    let table = statements::table(&diagram.statements, diagram.statements_left_out.unwrap_or(0));
+    let figure = Figure { short: picture(short), long: long.map(picture), legend: legend(short), table, diagram };
     figure.render().expect("writing to memory does not fail")
 }
 
@@ -115,18 +109,16 @@ fn picture(view: &View<'_>) -> Picture {
     let mut tops = vec![HEADER];
     for row in &view.rows {
         let lines = Label::of_effects(row, &columns, 0).len() as i32;
-        tops.push(
-            tops[tops.len() - 1]
-                + ROW
-                + LINE * lines
-                + if row.lost.is_empty() { lines.min(1) * LOST / 2 } else { LOST },
-        );
+        let below = if row.lost.is_empty() { lines.min(1) * LOST / 2 } else { LOST };
+        tops.push(tops[tops.len() - 1] + ROW + LINE * lines + below);
     }
 
     let mut background = bands(view, &columns, &tops);
     background.extend(lifelines(view, &columns, &tops));
     let rows = view.rows.iter().enumerate().map(|(position, row)| {
         let is_new_time = position == 0 || seconds(view.rows[position - 1].at) != seconds(row.at);
+        let mut labels = vec![Label::of(row, &columns, tops[position])];
+        labels.extend(Label::of_effects(row, &columns, tops[position]));
         DrawnRow {
             sentence: row.sentence(),
             whole: row.whole.lines().map(visible).collect::<Vec<_>>().join("\n"),
@@ -136,11 +128,8 @@ fn picture(view: &View<'_>) -> Picture {
             top: tops[position],
             height: tops[position + 1] - tops[position],
             time: if is_new_time { seconds(row.at) } else { String::new() },
-            shapes: shapes(row, &columns, tops[position], tops[position + 1]),
-            labels: [Label::of(row, &columns, tops[position])]
-                .into_iter()
-                .chain(Label::of_effects(row, &columns, tops[position]))
-                .collect(),
+            shapes: shapes(row, &labels[0], &columns, tops[position], tops[position + 1]),
+            labels,
         }
     });
     Picture {
@@ -212,8 +201,9 @@ fn condition_in(lane: &Lane, rows: &[&Row]) -> Option<Condition> {
     Some(lane.state_at(time)?.condition)
 }
 
-fn shapes(row: &Row, columns: &Columns<'_>, top: i32, bottom: i32) -> Vec<Shape> {
-    let middle = top + ROW / 2;
+fn shapes(row: &Row, label: &Label, columns: &Columns<'_>, top: i32, bottom: i32) -> Vec<Shape> {
+    let is_under_label = row.lanes.iter().any(|lane| (label.x..label.x + label.width).contains(&columns.x(lane)));
+    let middle = top + if is_under_label { ROW - 2 } else { ROW / 2 };
     let marks = row.lanes.iter().map(|lane| columns.x(lane)).filter_map(|x| match row.kind {
         Kind::Fault => None,
         Kind::Sync => Some(rectangle("dot", x - 4, middle - 3, 8, 7)),

@@ -45,7 +45,7 @@ pub fn collect<'a>(scene: &'a Scene<'a>) -> Vec<Item<'a>> {
         requests.clear();
         responses.clear();
         for proof in scene.proofs.iter().filter(|proof| proof.outcome != Outcome::Info) {
-            let last = scene.traffic.replies(proof.index).pop();
+            let last = scene.traffic.replies.get(&proof.index).and_then(|replies| replies.last().copied());
             let last = last.filter(|last| messages[*last].read.map(|read| read.at) == proof.to);
             responses.extend(last.map(|last| (proof.index, last)));
         }
@@ -53,7 +53,7 @@ pub fn collect<'a>(scene: &'a Scene<'a>) -> Vec<Item<'a>> {
 
     let mut remaining: Vec<Option<&Message>> = messages.iter().map(Some).collect();
     let mut items = Vec::new();
-    for proof in &scene.proofs {
+    for proof in scene.proofs.iter().chain(&scene.harm) {
         let mut take = |positions: &HashMap<u64, usize>| remaining[*positions.get(&proof.index)?].take();
         let request = take(&requests);
         let response = take(&responses);
@@ -83,7 +83,7 @@ pub fn collect<'a>(scene: &'a Scene<'a>) -> Vec<Item<'a>> {
 
 /// Steps show all messages but those that clients read. A wrong result may rest on several of these.
 pub fn keep_last_replies(scene: &Scene<'_>, items: &mut Vec<Item<'_>>) {
-    let replies = scene.wrong.map(|wrong| scene.traffic.replies(wrong)).unwrap_or_default();
+    let replies = scene.wrong.and_then(|wrong| scene.traffic.replies.get(&wrong).cloned()).unwrap_or_default();
     let is_reply = |message: &Message| replies.iter().any(|reply| scene.traffic.messages[*reply] == *message);
     items.retain(|item| !matches!(item.source, Source::Message(message) if !is_reply(message)));
 }

@@ -25,6 +25,7 @@ pub fn story(scene: &Scene<'_>, items: &[Item<'_>]) -> Vec<usize> {
             Source::Event(line) if Some(line) == scene.trigger || item.has_client() => continue,
             Source::Event(line) if line.event == LEMMA_BROKEN && scene.evidence.contains(line) => 0,
             Source::Event(line) if UNTOLD.contains(&&*line.event) => continue,
+            Source::Fault(_) if scene.record.is_minimal() => 0,
             Source::Completion(..) if item.operation == scene.wrong => 0,
             Source::Failure | Source::Completion(..) | Source::Fault(_) | Source::Message(_) if *nth < LEADING => 0,
             Source::Completion(..) | Source::Fault(_) => *nth * LEADING,

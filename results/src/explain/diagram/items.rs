@@ -196,12 +196,8 @@ pub fn collect<'a>(scene: &'a Scene<'a>, values: &Values) -> Vec<Item<'a>> {
         let usual = if scene.record.environment().is_some() { u64::MAX } else { 0 };
         let instant = Instant { at, order: origins.of_fault(fault).map_or(usual, |origin| origin.order) };
         let nodes = fault.targets.iter().filter(|target| scene.record.nodes.contains(target));
-        items.push(Item::new(
-            Source::Fault(fault),
-            instant,
-            nodes.map(|node| on(Actor::Machine(node))).collect(),
-            None,
-        ));
+        let places = nodes.map(|node| on(Actor::Machine(node))).collect();
+        items.push(Item::new(Source::Fault(fault), instant, places, None));
     }
     if scene.wrong.is_none() {
         items.push(failure(scene, &items));
@@ -250,7 +246,9 @@ pub fn until_failure<'a>(scene: &Scene<'a>, items: Vec<Item<'a>>, steps: &[Optio
     // A duplicate is no step until it arrives.
     let items = items
         .filter(|item| !(item.has(Delivery::Pending) && item.message().is_some_and(|message| message.is_duplicate)));
-    exchanges::with_answers(items.take_while(|item| item.at <= scene.end).collect())
+    let harmed = scene.harm.as_ref().and_then(|harm| harm.to);
+    let is_sequel = |item: &Item<'_>| matches!(item.kind(), Kind::Fault | Kind::Completion) && Some(item.at) <= harmed;
+    exchanges::with_answers(items.filter(|item| item.at <= scene.end || is_sequel(item)).collect())
 }
 
 pub fn on(actor: Actor<'_>) -> Place<'_> {
@@ -289,12 +287,8 @@ fn of_lines<'a>(
             Instant { at: line.time, order: origin.map(|origin| origin.order).or(position_of(line)).unwrap_or(usual) };
 
         let operation = line.number("operation");
-        let item = Item::new(
-            source(line),
-            time_of_print(scene, line).unwrap_or(previous),
-            vec![on(scene.actor(&line.node, operation))],
-            operation,
-        );
+        let instant = time_of_print(scene, line).unwrap_or(previous);
+        let item = Item::new(source(line), instant, vec![on(scene.actor(&line.node, operation))], operation);
         // A built-in system reports its events far from where it decides.
         let code =
             if scene.traffic.steps.is_empty() { origin.and_then(|origin| origin.source.as_deref()) } else { None };

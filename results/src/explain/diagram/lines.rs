@@ -31,10 +31,10 @@ pub fn lines(diagram: &Diagram) -> Vec<String> {
     lines.extend(view.left_out().map(|left_out| fitted(&format!("not shown: {left_out}"), WIDTH)));
     for listing in &diagram.listings {
         lines.push(String::new());
-        lines.extend(wrapped("", &format!("{}:", listing.heading()), WIDTH));
+        lines.extend(wrapped("", &format!("{}:", listing.heading()), WIDTH, WRAPPED));
 
         let chosen = listing.marked_lines().into_iter().filter(|(_, is_chosen)| *is_chosen);
-        lines.extend(chosen.flat_map(|(line, _)| wrapped(QUOTED, &line, WIDTH)));
+        lines.extend(chosen.flat_map(|(line, _)| wrapped(QUOTED, &line, WIDTH, WRAPPED)));
     }
     lines
 }
@@ -59,7 +59,7 @@ fn rows(view: &View<'_>) -> Vec<String> {
             || main.contains(&row.rank)
             || row.kind == Kind::Event && view.diagram.has_steps()
         {
-            lines.extend(wrapped(&start, &label(row, WRAPPED * room * 5 / 6), WIDTH));
+            lines.extend(wrapped(&start, &label(row, WRAPPED * room * 5 / 6), WIDTH, 2 * WRAPPED));
         } else {
             lines.push(fitted((start + &label(row, room)).trim_end(), WIDTH));
         }
@@ -72,7 +72,8 @@ fn rows(view: &View<'_>) -> Vec<String> {
 fn effects(row: &Row, indent: &str, is_main: bool) -> Vec<String> {
     let room = WIDTH.saturating_sub(indent.len());
     let most = if is_main { 3 } else { 1 };
-    let lines = [packed(&row.changes, room, most), packed(&row.outputs, room, most)].concat();
+    let changes = packed(&row.changes, room, most + usize::from(row.outputs.is_empty()));
+    let lines = [changes, packed(&row.outputs, room, most)].concat();
     lines.into_iter().map(|line| format!("{indent}{line}")).collect()
 }
 
@@ -88,20 +89,20 @@ pub fn packed(parts: &[String], width: usize, most: usize) -> Vec<String> {
                 *line += &format!(" (+{})", parts.len() - nth);
                 break;
             }
-            _ => lines.extend(wrapped("", &fitted(&part, most * room), room)),
+            _ => lines.extend(wrapped("", &fitted(&part, most * room), room, WRAPPED)),
         }
     }
     lines
 }
 
 /// Breaks a text between its words, or else within one. Further lines begin below its first letter.
-fn wrapped(start: &str, text: &str, width: usize) -> Vec<String> {
+fn wrapped(start: &str, text: &str, width: usize, most: usize) -> Vec<String> {
     let room = width.saturating_sub(columns(start));
     let mut start = fitted(start, width);
     let mut rest = text.trim_end();
 
     let mut lines = Vec::new();
-    while lines.len() + 1 < WRAPPED && columns(rest) > room {
+    while lines.len() + 1 < most && columns(rest) > room {
         let ends = rest.char_indices().map(|(at, _)| at);
         let end = ends.take_while(|at| columns(&rest[..*at]) <= room).last().unwrap_or(0);
         let (line, next) = rest.split_at(rest[..end].rfind(' ').filter(|space| *space > end / 3).unwrap_or(end));
@@ -124,7 +125,7 @@ fn label(row: &Row, width: usize) -> String {
         _ => [&letter, &row.title, &row.text],
     };
     let words = parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ");
-    let mut remark = row.remark();
+    let mut remark = row.remark_within(&words, &row.result(width / 3), width.saturating_sub("  ()".len()));
     let line = row.decided_at(1);
     if !line.is_empty() && columns(&words) + columns(&remark) + columns(&line) + 5 <= width {
         remark = if remark.is_empty() { line } else { format!("{remark}, {line}") };

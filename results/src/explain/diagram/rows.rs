@@ -36,16 +36,8 @@ pub fn diagram(scene: &Scene<'_>, values: &Values, items: &[(usize, Item<'_>)]) 
         let named = |words: &String| text::clipped(&scene.names.apply(words), LONGEST);
         let [title, text] = [&row.title, &row.text].map(named);
         let [changes, outputs] = [&row.changes, &row.outputs].map(|all| all.iter().map(named).collect());
-        rows.push(Row {
-            rank: *rank,
-            title,
-            text,
-            changes,
-            outputs,
-            whole: scene.names.apply(&row.whole),
-            values: values.names(item.values),
-            ..row
-        });
+        let whole = scene.names.apply(&row.whole);
+        rows.push(Row { rank: *rank, title, text, changes, outputs, whole, values: values.names(item.values), ..row });
     }
 
     let places = kept().flat_map(|(_, item)| &item.places);
@@ -72,6 +64,12 @@ pub fn row(scene: &Scene<'_>, item: &Item<'_>) -> Row {
     }
     if let Some(proof) = scene.proof(certain_operation(item)) {
         row.letter.clone_from(&proof.letter);
+    } else if row.kind == Kind::Completion {
+        row.letter = "HARM".to_owned();
+    }
+    if let Some(message) = item.message() {
+        let mut of_twins = scene.traffic.steps.iter().filter(|step| step.is_twin).flat_map(|step| &step.sent);
+        row.is_twin = of_twins.any(|sent| scene.traffic.messages[*sent].order == message.order);
     }
     row
 }
@@ -114,11 +112,14 @@ fn content(scene: &Scene<'_>, item: &Item<'_>) -> Row {
             at(item.code, Row { whole, ..plain(events::event_words(line)) })
         }
         Source::Log(line) => at(line.text("source"), Row { whole: content_of(line), ..plain(log_words(line)) }),
+        Source::Fault(fault) if fault.is_request() => {
+            let undone = fault.ended.filter(|ended| *ended > item.at).map(text::seconds);
+            let undone = undone.map(|at| format!("; undo requested at {at}")).unwrap_or_default();
+            let text = format!("{}, requested{undone}", fault.description);
+            Row { title: fault.kind.clone(), until: Some(item.at), ..plain(text) }
+        }
         Source::Fault(fault) => {
-            // The cluster carries these out later, or never.
-            let is_request = matches!(&*fault.kind, "remove" | "reconfigure" | "transfer");
-            let text = fault.description.clone() + if is_request { ", requested" } else { "" };
-            Row { title: fault.kind.clone(), until: fault.ended, ..plain(text) }
+            Row { title: fault.kind.clone(), until: fault.ended, ..plain(fault.description.clone()) }
         }
         Source::Invocation(proof, request) => of_operation(
             proof,
@@ -148,11 +149,12 @@ fn content(scene: &Scene<'_>, item: &Item<'_>) -> Row {
 impl Row {
     pub(super) fn of_message(message: &Message) -> Row {
         let Message { label, sent, arrived, .. } = message;
+        let has_kind = label.whole.contains(&format!("{}(", label.kind));
         let connection = message.session.map(|step| format!("c{} ", step.name())).unwrap_or_default();
         Row {
             title: connection + &label.kind,
             text: label.detail.clone(),
-            whole: format!("{} {}", label.kind, label.content()),
+            whole: if has_kind { label.whole.clone() } else { format!("{} {}", label.kind, label.content()) },
             transit: Some([*sent, arrived.unwrap_or(*sent)]),
             is_duplicate: message.is_duplicate,
             read: message.read.map(|read| read.at).filter(|read| Some(*read) > *arrived),
@@ -206,7 +208,7 @@ fn log_words(line: &TraceLine) -> String {
 }
 
 fn lanes(scene: &Scene<'_>, actors: HashSet<Actor<'_>>, rows: &[Row]) -> Vec<Lane> {
-    let bands = roles::bands(scene.record, scene.trace, scene.end);
+    let bands = roles::bands(scene.record, scene.trace, rows.iter().map(|row| row.at).fold(scene.end, u64::max));
     let position = |actor: &Actor<'_>| bands.iter().position(|(node, _)| Actor::Machine(node) == *actor);
     let mut actors: Vec<_> = actors.into_iter().map(|actor| (!actor.is_client(), position(&actor), actor)).collect();
     actors.shared_sort_by(Ord::cmp);

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use shakedown_checkers::{History, Operation};
 
 use super::Delivery;
-use crate::explain::cause::wrong_operation;
+use crate::explain::cause::{seen_by_clients, wrong_operation};
 use crate::explain::explanation::Explanation;
 use crate::explain::transactions::{ShortNames, transactions};
 use crate::explain::witness::{Proof, Witness};
@@ -46,6 +46,8 @@ pub struct Scene<'a> {
     pub anomaly: &'a AnomalyRecord,
     /// The operations of the anomaly.
     pub proofs: Vec<Proof>,
+    /// The operation that shows the harm of a wrong step. Only reduced runs with recorded steps have it.
+    pub harm: Option<Proof>,
     /// The index of the operation to blame.
     pub wrong: Option<u64>,
     /// The node whose event broke an invariant, or whose process ended.
@@ -82,8 +84,10 @@ impl<'a> Scene<'a> {
         let proven_at = if cause.evidence.len() > 1 { trigger.map(|trigger| trigger.time) } else { None };
         let detected_at = trigger.map(|trigger| trigger.time).max(anomaly.at);
         let end = last.or(proven_at).or(detected_at).unwrap_or(record.phases.ended);
+        let shows_harm = proofs.is_empty() && record.is_reduced() && !traffic.steps.is_empty();
 
         Some(Scene {
+            harm: if shows_harm { harm(record, history) } else { None },
             names: ShortNames::of(&transactions(trace, Some(explanation))),
             record,
             trace,
@@ -133,4 +137,11 @@ impl<'a> Scene<'a> {
             Some(_) => Delivery::Arrived,
         }
     }
+}
+
+fn harm(record: &RunRecord, history: &History) -> Option<Proof> {
+    // Of two replicas that disagree, either may be the wrong one.
+    let anomaly = seen_by_clients(record).filter(|anomaly| anomaly.name != "divergence")?;
+    let wrong = wrong_operation(anomaly, history)?.index();
+    Witness::of(anomaly, history, &HashMap::new())?.proofs.into_iter().find(|proof| proof.index == wrong)
 }

@@ -102,11 +102,8 @@ pub(super) fn of(scene: &Scene<'_>, items: &[Item<'_>]) -> (String, Vec<Option<u
         let instant = Instant { at: change.at, order: change.order };
         if all.get(end).is_none_or(|(next, _)| instant < *next) {
             let fields = change.fields.iter().map(|parts| parts.each_ref().map(|part| shown(part))).collect();
-            steps.states.push((
-                step_of_change(scene, items, parts, instant, &change.node),
-                visible(&change.node),
-                fields,
-            ));
+            let step = step_of_change(scene, items, parts, instant, &change.node);
+            steps.states.push((step, visible(&change.node), fields));
         }
     }
     (steps.packed(), positions)
@@ -189,10 +186,12 @@ fn parts<'a>(scene: &Scene<'a>, items: &[Item<'a>]) -> Vec<(Instant, Part<'a>)> 
         }
     }
     parts.shared_sort_by_key(|(instant, part)| match part {
-        // Messages lie in memory in the order of the wire.
-        Part::Sending(_, message) | Part::Reading(_, message) => (*instant, std::ptr::from_ref(*message).addr()),
-        Part::Item(item) if matches!(items[*item].kind(), Kind::Completion | Kind::Failure) => (*instant, usize::MAX),
-        _ => (*instant, 0),
+        // The traffic has its messages in the order of the wire.
+        Part::Sending(_, sent) | Part::Reading(_, sent) => (*instant, scene.traffic.messages.element_offset(sent)),
+        Part::Item(item) if matches!(items[*item].kind(), Kind::Completion | Kind::Failure) => {
+            (*instant, Some(usize::MAX))
+        }
+        _ => (*instant, None),
     });
     parts
 }
@@ -207,25 +206,14 @@ fn words(scene: &Scene<'_>, items: &[Item<'_>], part: Part<'_>) -> Step {
     match part {
         Part::Item(item) => {
             let row = rows::row(scene, &items[item]);
-            let letter = if row.kind == Kind::Failure { "FAILED:" } else { &row.letter };
-            let text = [
-                letter,
-                if row.kind == Kind::Failure { "" } else { &row.title },
-                if row.operation.is_some() { "" } else { &row.text },
-            ]
-            .join(" ");
-            Step {
-                kind: row.kind,
-                route: row.route(),
-                text: [text.trim()]
-                    .into_iter()
-                    .chain(row.changes.iter().chain(&row.outputs).map(String::as_str))
-                    .collect::<Vec<_>>()
-                    .join(" | "),
-                whole: row.whole,
-                source: row.source,
-                ..Step::default()
-            }
+            let head = match row.kind {
+                Kind::Failure => format!("FAILED: {}", row.text),
+                Kind::Invocation | Kind::Completion => format!("{} {}", row.letter, row.title),
+                _ => format!("{} {} {}", row.letter, row.title, row.text),
+            };
+            let route = row.route();
+            let text = [vec![head.trim().to_owned()], row.changes, row.outputs].concat().join(" | ");
+            Step { kind: row.kind, route, text, whole: row.whole, source: row.source, ..Step::default() }
         }
         Part::Sending(_, message) => {
             let verb = if message.arrived.is_some() { "sent" } else { "lost" };

@@ -8,6 +8,8 @@ use super::scene::Scene;
 use super::values::words;
 use crate::record::trace::TraceLine;
 
+/// A number with this many digits is an identifier, which messages may have under any name.
+const IDENTIFIER: usize = 8;
 /// A reduced run with at most this many planned operations needs each of them.
 const FEW_OPERATIONS: usize = 6;
 
@@ -85,5 +87,8 @@ fn is_about(subjects: &Subjects<'_>, line: &TraceLine) -> bool {
 
 /// Other small numbers, such as a term, are in every heartbeat.
 fn is_named(subjects: &Subjects<'_>, content: &str) -> bool {
-    words(content).any(|word| word.field == "key" && subjects.contains(&("key", word.text.to_owned())))
+    let mut candidates = words(content).filter(|word| word.field == "key" || word.text.len() >= IDENTIFIER);
+    candidates.any(|word| {
+        subjects.iter().any(|(name, value)| word.text == value && (word.field == "key") == (*name == "key"))
+    })
 }

@@ -3,7 +3,7 @@
 use shakedown_checkers::sorting::SharedSort;
 
 use super::values::shows;
-use super::{Condition, Delivery, Diagram, Kind, Lane, LaneState, Row};
+use super::{Condition, Delivery, Diagram, Kind, LONG, Lane, LaneState, Row};
 use crate::text::{counted, grouped, seconds, visible};
 
 /// A message that waits this long for its receiver is remarked on, in nanoseconds.
@@ -20,6 +20,7 @@ impl<'a> View<'a> {
     pub fn of(diagram: &'a Diagram, limit: usize) -> View<'a> {
         let mut positions: Vec<usize> = (0..diagram.rows.len()).collect();
         positions.shared_sort_by_key(|&position| diagram.rows[position].rank);
+        positions.retain(|&position| limit >= LONG || !diagram.rows[position].is_unrelated);
         positions.truncate(limit);
         positions.sort_unstable();
         View { diagram, rows: positions.into_iter().map(|position| &diagram.rows[position]).collect() }
@@ -85,8 +86,9 @@ impl Row {
         visible(&format!("{} {}", first.from, groups.collect::<Vec<_>>().join(", ")))
     }
 
-    /// Returns the part of the label that is never cut off. Example: `lost, ×34 until 0.676`.
-    pub fn remark(&self) -> String {
+    /// Returns the part of the label that is never cut off. Example: `lost, ×34 until 0.676`. It names the values
+    /// that `label`, the rest of the label, does not show.
+    fn remark(&self, label: &str) -> String {
         let mut parts: Vec<String> = self.is_duplicate.then(|| "duplicate".to_owned()).into_iter().collect();
         let all = |delivery| !self.arrows.is_empty() && self.arrows.iter().all(|arrow| arrow.delivery == delivery);
         match self.since.map(seconds) {
@@ -106,14 +108,15 @@ impl Row {
         }
 
         let shown = (self.lanes.len() + self.arrows.len()).max(1) as u64;
-        let count = (self.count > shown).then(|| format!("×{}", grouped(self.count)));
+        let sign = if self.is_mixed { "first of " } else { "×" };
+        let count = (self.count > shown).then(|| format!("{sign}{}", grouped(self.count)));
         let until = self.until.filter(|until| *until > self.at).map(|until| format!("until {}", seconds(until)));
         parts.extend(match (count, until) {
             (Some(count), Some(until)) => Some(format!("{count} {until}")),
             (count, until) => count.or(until),
         });
 
-        let hidden = self.values.iter().filter(|value| !shows(&self.text, value) && !shows(&self.answer, value));
+        let hidden = self.values.iter().filter(|value| !shows(label, value));
         let hidden: Vec<&str> = hidden.map(String::as_str).collect();
         parts.extend((!hidden.is_empty()).then(|| format!("has {}", fitted(&hidden.join(" "), 24))));
         parts.extend(self.is_twin.then(|| "twin".to_owned()));
@@ -122,6 +125,14 @@ impl Row {
             parts.extend(self.source.split(' ').next().map(|line| fitted(line, 32)));
         }
         parts.join(", ")
+    }
+
+    /// The remark for a text and a result that share `room` columns with it.
+    pub fn remark_within(&self, text: &str, result: &str, room: usize) -> String {
+        let room = room.saturating_sub(columns(result));
+        let usual = self.remark(&format!("{text} {result}"));
+        let kept = fitted(text, room.saturating_sub(columns(&usual)));
+        if self.remark(&format!("{kept} {result}")) == usual { usual } else { self.remark(result) }
     }
 
     pub fn has_waited(&self) -> bool {
@@ -146,16 +157,10 @@ impl Row {
             _ if self.is_wrong => "WRONG",
             _ => "",
         };
-        let parts = [
-            &seconds(self.at),
-            &self.route(),
-            &self.letter,
-            wrong,
-            &self.title,
-            &self.text,
-            &self.result(usize::MAX),
-            &self.remark(),
-        ];
+        let result = self.result(usize::MAX);
+        let remark = self.remark_within(&self.text, &result, usize::MAX);
+        let title = self.title.clone() + if self.is_wrong && !self.text.is_empty() { " ·" } else { "" };
+        let parts = [&seconds(self.at), &self.route(), &self.letter, wrong, &title, &self.text, &result, &remark];
         visible(&parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" "))
     }
 }

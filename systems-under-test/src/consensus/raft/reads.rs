@@ -43,6 +43,11 @@ impl Reads {
     pub fn round(&self) -> u64 {
         self.round
     }
+
+    /// The time at which the latest confirmed round was sent.
+    pub(super) fn lease_from(&self) -> Option<Duration> {
+        self.confirmed.map(|(sent, _)| sent.now)
+    }
 }
 
 impl<C: Command> Raft<C> {
@@ -214,13 +219,6 @@ impl<C: Command> Raft<C> {
             _ => at.now.saturating_sub(sent.now),
         };
         age < lease_length()
-    }
-}
-
-impl Reads {
-    /// The time at which the latest confirmed round was sent.
-    pub(super) fn lease_from(&self) -> Option<Duration> {
-        self.confirmed.map(|(sent, _)| sent.now)
     }
 }
 

@@ -104,7 +104,7 @@ impl<C: Command> Raft<C> {
 
     #[track_caller]
     fn truncate(&mut self, from: Index, out: &mut Vec<Output<C>>) {
-        decide::here();
+        decide::write_kind("Truncate");
         let count = self.log.truncate_from(from);
         self.synced = self.synced.min(self.log.last_index());
         out.push(Output::WriteTruncation(from));

@@ -75,7 +75,7 @@ impl<C: Command> Raft<C> {
 
     #[track_caller]
     pub(super) fn persist_state(&self, out: &mut Vec<Output<C>>) {
-        decide::here();
+        decide::write_kind("State");
         let mut state = self.state;
         if self.bug == Some(Bug::VoteNotPersisted) && state.vote.is_some() {
             out.push(Output::Tell(self.state.term, RaftEvent::DefectBit));

@@ -8,6 +8,23 @@ use super::tree::{Compound, Shape, Tree};
 use crate::system::steps::Subject;
 
 impl Tree {
+    /// Hashes the numbers by which a client matches a reply to its request: the first field of a packet, or the
+    /// counters in that field.
+    pub fn request_id(&self) -> u64 {
+        let Tree::Compound(packet) = self else { return 0 };
+        match packet.fields.first() {
+            Some((_, Tree::Number(number))) => FxBuildHasher.hash_one(number),
+            Some((_, Tree::Compound(content))) => {
+                let counters = content.fields.iter().filter_map(|field| match field {
+                    ("session" | "sequence" | "number", Tree::Number(number)) => Some(number),
+                    _ => None,
+                });
+                FxBuildHasher.hash_one(Vec::from_iter(counters))
+            }
+            _ => 0,
+        }
+    }
+
     /// `name` is that of the field that holds the value.
     pub fn subjects(&self, name: &str) -> Vec<Subject> {
         match self {

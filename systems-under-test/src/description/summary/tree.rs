@@ -44,6 +44,16 @@ impl Tree {
         self == part || matches!(self, Tree::Compound(all) if all.fields.iter().any(|(_, field)| field.contains(part)))
     }
 
+    /// True for a variant or type of this name, also inside the variants that wrap it.
+    pub fn is_of_kind(&self, kind: &str) -> bool {
+        let Tree::Compound(compound) = self else { return false };
+        match &compound.fields[..] {
+            _ if compound.name == kind => true,
+            [(_, inner @ Tree::Compound(Compound { shape: Shape::Variant, .. }))] => inner.is_of_kind(kind),
+            _ => false,
+        }
+    }
+
     /// The name of a record's variant or type.
     pub fn kind(&self) -> &'static str {
         match self {

@@ -18,7 +18,7 @@ use crate::runtime::decide;
 use crate::runtime::stepped::unhashed::Unhashed;
 use crate::system::SeededRng;
 
-use super::message::{Claim, NodeId, Process, Token, Vote};
+use super::message::{Claim, NodeId, Packet, Process, Token, Vote};
 use super::policy::Policy;
 use super::{Bug, Output};
 
@@ -244,7 +244,7 @@ impl Candidate {
     pub fn rejoin(&mut self, process: Process, now: Duration, out: &mut Vec<Output>) {
         match self.state {
             State::Holding { claim, .. } => {
-                out.extend(self.voters.iter().map(|voter| Output::Release(*voter, decide::send(claim))));
+                out.extend(self.voters.iter().map(|voter| send_release(*voter, claim)));
                 self.lose(now, out);
             }
             // Planted defect: if the claim is granted, fencing will cut off the old identifier instead of the new one.
@@ -268,7 +268,7 @@ impl Candidate {
     fn ask(&mut self, claim: Claim, now: Duration, out: &mut Vec<Output>) -> Round {
         self.rounds += 1;
         let first = self.voters.iter().filter(|voter| Some(**voter) != self.spare);
-        out.extend(first.map(|voter| Output::Claim(*voter, self.rounds, decide::send(claim))));
+        out.extend(first.map(|voter| send_claim(*voter, self.rounds, claim)));
         let is_complete = self.spare.is_none();
         Round { number: self.rounds, claim, sent: now, granted: 0, refused: 0, is_complete }
     }
@@ -276,13 +276,13 @@ impl Candidate {
     fn ask_spare(&mut self, out: &mut Vec<Output>) {
         if let (State::Asking(round) | State::Holding { round, .. }, Some(spare)) = (&mut self.state, self.spare) {
             round.is_complete = true;
-            out.push(Output::Claim(spare, round.number, decide::send(round.claim)));
+            out.push(send_claim(spare, round.number, round.claim));
         }
     }
 
     /// Withdraws a claim. Voters that granted it would otherwise refuse all others until the lease ends.
     fn withdraw(&mut self, round: Round, now: Duration, out: &mut Vec<Output>) {
-        out.extend(self.voters.iter().map(|voter| Output::Release(*voter, decide::send(round.claim))));
+        out.extend(self.voters.iter().map(|voter| send_release(*voter, round.claim)));
         self.highest = self.highest.max(round.claim.token);
         self.pause(now);
     }
@@ -297,6 +297,18 @@ impl Candidate {
         let more = self.chance.0.next_u64() % PAUSE.as_micros() as u64;
         self.state = State::Idle { next: now + PAUSE + Duration::from_micros(more) };
     }
+}
+
+#[track_caller]
+fn send_claim(voter: NodeId, round: u32, claim: Claim) -> Output {
+    decide::send(Packet::Claim(round, claim));
+    Output::Claim(voter, round, claim)
+}
+
+#[track_caller]
+fn send_release(voter: NodeId, claim: Claim) -> Output {
+    decide::send(Packet::Release(claim));
+    Output::Release(voter, claim)
 }
 
 impl ShowState for Candidate {

@@ -84,7 +84,7 @@ impl Device {
 impl ShowState for Device {
     fn show_state(&self, state: &mut ShownState) {
         let attempt = self.attempt.map(|attempt| {
-            (attempt.target.node, (if attempt.fails { "fails at" } else { "succeeds at" }, attempt.ends))
+            (attempt.target.node, (if attempt.fails { "would fail at" } else { "would succeed at" }, attempt.ends))
         });
         state.table("fencing_device", "", attempt);
     }

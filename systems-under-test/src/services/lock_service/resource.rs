@@ -60,7 +60,7 @@ impl Resource {
             return Some(Accessed::Refused(self.seen));
         }
         if access.token > self.seen {
-            records.push(Record::Seen(access.token));
+            records.push(decide::write(Record::Seen(access.token)));
             self.seen = access.token;
         }
         let written = self.written.get(&access.process).copied().unwrap_or(0);
@@ -72,7 +72,7 @@ impl Resource {
             let by = (access.process, access.number);
             let record = Record::Written { by, kept: kept as u32, new: new[kept..].to_vec() };
             self.replay(&record);
-            records.push(record);
+            records.push(decide::write(record));
         }
         (access.number >= written).then_some(Accessed::Written)
     }

@@ -200,7 +200,9 @@ impl Server {
                     let holder = &*self.cluster[usize::from(claim.process.node)];
                     tracing::info!(event = "lock-granted", holder, token = claim.token);
                 }
-                self.records.extend(record);
+                if let Some(record) = record {
+                    self.records.push(decide::write(record));
+                }
                 self.answers.push((from, decide::send(Packet::Vote(round, vote))));
             }
             (Packet::Release(claim), _) if is_fencing => self.fence_remotely(from, claim, now),
@@ -229,7 +231,7 @@ impl Server {
             (Packet::Accessed(number, answer), Some(holder)) => holder.accessed(number, answer, now, out),
             (Packet::Ask(question, operation), Some(holder)) => holder.worker.ask(from, question, operation),
             (Packet::Ask(question, _), None) => {
-                self.answers.push((from, Packet::Reply(question, Reply::NotHolder(None))));
+                self.answers.push((from, decide::send(Packet::Reply(question, Reply::NotHolder(None)))));
             }
             (Packet::Vote(..) | Packet::Accessed(..) | Packet::Reply(..), _) => {}
         }
@@ -288,7 +290,7 @@ impl Server {
     fn fence_remotely(&mut self, from: Address, claim: Claim, now: Duration) {
         if self.me == self.layout.resource {
             self.record_cut(claim.process);
-            self.answers.push((from, Packet::Release(claim)));
+            self.answers.push((from, decide::send(Packet::Release(claim))));
         } else if self.voter.is_held_by(claim.process, now) {
             tracing::info!(event = "fenced", holder = &*self.cluster[usize::from(claim.process.node)]);
             self.voter.fenced(claim.process, now);
@@ -299,7 +301,8 @@ impl Server {
         if self.fences_remotely {
             let host = Arc::clone(&self.cluster[usize::from(self.layout.resource)]);
             // A cut holds for every token of the process.
-            self.answers.push((Address { host, port: PORT }, Packet::Release(Claim { process, token: 0 })));
+            self.answers
+                .push((Address { host, port: PORT }, decide::send(Packet::Release(Claim { process, token: 0 }))));
         } else {
             self.fenced.push(process.node);
             self.record_cut(process);
@@ -309,7 +312,7 @@ impl Server {
     fn record_cut(&mut self, process: Process) {
         let record = Record::Fenced(process);
         self.resource.replay(&record);
-        self.records.push(record);
+        self.records.push(decide::write(record));
     }
 
     fn act(&self, output: Output, time: Time, send: &mut dyn FnMut(&Address, Packet)) {

@@ -105,9 +105,7 @@ impl Breaker {
             *until = now + OPEN;
         }
     }
-}
 
-impl Breaker {
     pub(super) fn word(&self) -> &'static str {
         match self.state {
             State::Closed(..) => "closed",

@@ -368,9 +368,7 @@ impl Caller {
         self.due.insert((due, id));
         self.calls.insert(id, call);
     }
-}
 
-impl Caller {
     pub(super) fn show_state(&self, below: &[Address], state: &mut ShownState) {
         let callees = || below.iter().map(|address| &*address.host).zip(&self.callees);
         state.table("breaker", "", callees().map(|(name, callee)| (name, callee.breaker.word())));

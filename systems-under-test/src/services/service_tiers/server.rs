@@ -365,6 +365,7 @@ impl Server {
         let is_cached = self.role == Role::Service && !request.writes && self.cached.as_ref().is_none_or(has);
         if self.role == Role::Database || is_cached {
             if self.role == Role::Database && request.writes && self.charges.book(request.key, request.object) {
+                decide::write_kind("Charge");
                 out.push(Output::Book(request.key, request.object));
             }
             out.push(Output::Answer(origin, decide::send(Reply::Done(1))));
@@ -415,6 +416,19 @@ impl Server {
             }
         }
     }
+
+    pub(super) fn show_state(&self, below: &[Address], state: &mut ShownState) {
+        state.field("version", &self.version);
+        state.field("flag", &self.flag);
+        if let Some(caller) = &self.caller {
+            caller.show_state(below, state);
+        }
+        self.charges.show_state(state);
+        self.queue.show_state(state);
+        state.field("working", &self.working.len());
+        state.field("cached", &self.cached.as_ref().map(BTreeSet::len));
+        state.field("down_until", &self.down_until);
+    }
 }
 
 /// The number of workers of a node that shares the work of its tier, the usual time for a request, and the time with the
@@ -430,21 +444,6 @@ fn capacity(role: Role, peers: usize) -> (usize, [Duration; 2]) {
         Role::Database => [DATABASE_MS, 2 * DATABASE_MS],
     };
     (workers, times.map(Duration::from_millis))
-}
-
-impl Server {
-    pub(super) fn show_state(&self, below: &[Address], state: &mut ShownState) {
-        state.field("version", &self.version);
-        state.field("flag", &self.flag);
-        if let Some(caller) = &self.caller {
-            caller.show_state(below, state);
-        }
-        self.charges.show_state(state);
-        self.queue.show_state(state);
-        state.field("working", &self.working.len());
-        state.field("cached", &self.cached.as_ref().map(BTreeSet::len));
-        state.field("down_until", &self.down_until);
-    }
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::consensus::pbft::{Batch, Digest, Service, View, digest};
 use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::runtime::process::NodeId;
 use crate::runtime::tuning::Tuning;
 use crate::stores::store::machine::{Applied, Machine};
@@ -111,6 +112,9 @@ impl Service for Store {
             }
             let client = Address { host: Arc::from(host.as_str()), port: *port };
             let reply = applied.answer.clone().map(|answer| (client, self.reply(request, view, answer)));
+            if reply.is_some() {
+                decide::send_kind("Reply");
+            }
             let done = Done { index: self.index, request: digest(request), applied, reply };
             self.events.push(StoreEvent::Executed(done));
         }

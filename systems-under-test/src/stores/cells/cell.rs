@@ -45,10 +45,10 @@ pub type Digest = u64;
 impl Cell {
     /// Merges the cell of another replica. Cells of different kinds are left unchanged.
     pub fn join(&mut self, other: Cell, flaw: Option<Flaw>) -> Joined {
-        decide::here();
         let mut joined = Joined::default();
         match (self, other) {
             (Cell::Register(own, held), Cell::Register(stamp, value)) if *own < stamp => {
+                decide::here();
                 if flaw == Some(Flaw::TieKeepsLocal) && own.time == stamp.time {
                     return Joined { changed: false, defect_bit: true };
                 }
@@ -56,9 +56,11 @@ impl Cell {
                 joined.changed = true;
             }
             (Cell::Siblings(own), Cell::Siblings(other)) => {
+                decide::here();
                 joined = own.join(other, flaw == Some(Flaw::OrsetKeepsRemoved));
             }
             (Cell::Counter(own), Cell::Counter(other)) => {
+                decide::here();
                 for (actor, (added, taken)) in other {
                     let counts = own.entry(actor).or_default();
                     joined.changed |= counts.0 < added || counts.1 < taken;

@@ -204,7 +204,7 @@ impl Server {
         // Paxos cannot serialize its commands, so it marks only its lines.
         for output in &from_paxos {
             if let paxos::Output::Send(_, message) = output {
-                decide::send(message);
+                decide::forward(message);
             }
         }
         out.extend(from_paxos.into_iter().map(Output::Paxos));

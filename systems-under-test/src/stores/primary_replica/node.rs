@@ -68,8 +68,13 @@ impl Protocol for WitnessNode {
 
     fn handle(&mut self, from: Address, packet: Packet, cx: &mut Context<Self>) {
         let (Packet::Report(report), Some(sender)) = (packet, cx.host.node_at(&from)) else { return };
+        let before = self.witness.grant();
         for (to, ruling) in self.witness.report(sender, report, cx.time.now) {
             cx.output(Needs::Everything, WitnessOutput::Ruling(to, decide::send(ruling)));
+        }
+
+        if self.witness.grant() != before {
+            decide::write(self.witness.grant());
         }
     }
 

@@ -186,6 +186,7 @@ impl Replica {
     /// Sends a report to the witness and heartbeats to the replicas.
     pub fn tick(&mut self, now: Duration, out: &mut Vec<Output>) {
         self.next_beat = now + BEAT;
+        decide::send_kind("Report");
         out.push(Output::Report);
         let Some(leading) = &self.leading else { return };
         for replica in leading.replicas() {
@@ -208,7 +209,7 @@ impl Replica {
     fn join(&mut self, epoch: Epoch, out: &mut Vec<Output>) {
         self.epoch = epoch;
         (self.primary, self.matched) = (None, 0);
-        decide::here();
+        decide::write_kind("State");
         out.push(Output::WriteEpoch(epoch));
         let Some(former) = self.leading.take() else { return };
         self.former = (self.bug == Some(Bug::ProgressKept)).then_some(former);
@@ -233,6 +234,7 @@ impl Replica {
         if ruling.epoch > self.epoch {
             self.join(ruling.epoch, out);
             // The witness chooses among the nodes that have joined.
+            decide::send_kind("Report");
             out.push(Output::Report);
         }
         let Some(primary) = ruling.primary.filter(|_| ruling.epoch == self.epoch) else { return };

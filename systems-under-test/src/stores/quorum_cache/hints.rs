@@ -114,9 +114,7 @@ impl Hints {
         old.iter().for_each(|place| _ = self.kept.remove(place));
         old
     }
-}
 
-impl Hints {
     /// The cells by their keys and homes, for the page of a failure.
     pub(super) fn shown(&self) -> impl Iterator<Item = ((u32, NodeId), &Cell)> {
         self.kept.iter().map(|((home, key), hint)| ((*key, *home), &hint.cell))

@@ -6,7 +6,7 @@ use crate::description::state::{ShowState, ShownState};
 use crate::runtime::journal::Journal;
 use crate::runtime::link::Link;
 use crate::runtime::stepped::unhashed::Unhashed;
-use crate::runtime::{Boot, Context, Durability, Host, Needs, Protocol, driver, storage};
+use crate::runtime::{Boot, Context, Durability, Host, Needs, Protocol, decide, driver, storage};
 use crate::system::{Address, Failure, Node, SystemWithModes, limit};
 
 use super::cell::Cell;
@@ -98,6 +98,7 @@ impl Protocol for CacheNode {
             Packet::Request(request) => self.server.request(from, request, time, out),
             Packet::Operate(number, view) => {
                 let (view, is_ready) = self.server.operate(view, time, out);
+                decide::send_kind("Told");
                 out.push(Output::Told(from, number, view, is_ready));
             }
             Packet::Reply(_) | Packet::Told(..) | Packet::Part(_) => {}

@@ -452,16 +452,7 @@ impl CoordinatedOperation {
             (Phase::Store { .. }, _) => {}
         }
     }
-}
 
-/// The progress of an operation, for the page of a failure.
-#[derive(Hash, serde::Serialize)]
-pub(super) enum Progress {
-    Look { key: u32, seen: Vec<NodeId> },
-    Store { key: u32, stored: Vec<NodeId> },
-}
-
-impl CoordinatedOperation {
     pub(super) fn shown(&self) -> Progress {
         match &self.phase {
             Phase::Look(responses) => {
@@ -470,4 +461,11 @@ impl CoordinatedOperation {
             Phase::Store { holders, .. } => Progress::Store { key: self.key, stored: holders.iter().collect() },
         }
     }
+}
+
+/// The progress of an operation, for the page of a failure.
+#[derive(Hash, serde::Serialize)]
+pub(super) enum Progress {
+    Look { key: u32, seen: Vec<NodeId> },
+    Store { key: u32, stored: Vec<NodeId> },
 }

@@ -439,6 +439,7 @@ impl ShowState for Server {
         state.table("hints", "key", self.hints.shown());
         state.table("handover", "key", self.handover.shown());
         self.cache.show_state(state);
+        state.field("epochs", &self.epochs);
         state.field("view", &self.view);
         state.field("missing_ranges", &self.lacking.len());
         state.table(

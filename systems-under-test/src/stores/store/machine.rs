@@ -99,7 +99,6 @@ impl Machine {
     /// Applies the log entry at `index`. An operation of a session is applied once and its answer stored. `local` is
     /// the time on this node's clock; only a planted defect uses it.
     pub fn apply(&mut self, index: u64, command: &Command, local: u64) -> Applied {
-        decide::here();
         let Command { session, sequence, operation, at } = command;
         self.state.clock = self.state.clock.max(*at);
         let clock = self.state.clock;
@@ -116,6 +115,7 @@ impl Machine {
         }
         let known = self.state.sessions.get_mut(session);
         if known.is_none() && !self.without_sessions {
+            decide::here();
             return Applied { answer: Some(StoreAnswer::NoSession), ..applied };
         }
         let latest = known.map(|known| {
@@ -130,8 +130,10 @@ impl Machine {
         }
         let retried = latest.filter(|(last, _)| last >= sequence);
         if let (Some((last, answer)), false) = (&retried, self.without_sessions) {
+            decide::here();
             return Applied { answer: (last == sequence).then(|| answer.clone()), repeated: true, ..applied };
         }
+        decide::here();
         let (answer, change) = self.perform(operation);
         if let Some(known) = self.state.sessions.get_mut(session) {
             (known.sequence, known.answer) = (*sequence, answer.clone());

@@ -6,6 +6,7 @@ use std::time::Duration;
 use crate::consensus::raft;
 use crate::consensus::replicated_log::Kept;
 use crate::description::state::{ShowState, ShownState};
+use crate::runtime::decide;
 use crate::runtime::tuning::{Retries, Tuning};
 use crate::system::Address;
 
@@ -200,6 +201,7 @@ impl Server {
             let is_own = |output: &mut Output| matches!(output, Output::Send(to, _) if *to == self.me);
             for output in out.extract_if(.., is_own) {
                 if let Output::Send(_, message) = output {
+                    decide::withdraw(&message);
                     self.own.push_back(message);
                 }
             }

@@ -50,11 +50,19 @@ impl<'a> Calls<'a> {
                 node.is_none_or(|node| passages[*number].from == node) && begins_with(tap, *number, head)
             };
 
-            let mut steps = arrived.range_mut((mark.host, 0)..=(mark.host, mark.time / MILLISECOND)).rev();
+            let mut steps =
+                arrived.range_mut((mark.host, 0)..=(mark.host, mark.time / MILLISECOND)).rev().take(BACKLOG);
             let arrival =
                 steps.find_map(|((_, step), numbers)| Some((numbers.remove(numbers.iter().rposition(fits)?), *step)));
             calls.readings.extend(arrival.map(|arrival| (arrival, mark)));
             known.insert(mark.order);
+
+            // Only unread arrivals count towards the backlog.
+            if let Some((_, step)) = arrival
+                && arrived[&(mark.host, step)].is_empty()
+            {
+                arrived.remove(&(mark.host, step));
+            }
         }
 
         for mark in tap.chronicle.marks.iter().filter(|mark| !known.contains(&mark.order)) {

@@ -2,13 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use shakedown_results::record::step::{Change, Input, Step, Subject};
+use shakedown_results::record::step::{Change, Input, Step, Subject, Write};
 use shakedown_results::record::traffic::{Instant, StateChange, Traffic};
-use shakedown_system::steps::{self as notes, Line, Note, StepId, Variable};
+use shakedown_system::steps::{self as notes, Exchange, Line, Note, StepId, Variable};
 
 use crate::simulation::trace::chronicle::{Act, Chronicle, Mark};
 
 const LAST_ROWS: usize = 3;
+/// The number of marks within which the other process of a node reads the same datagram.
+const TWIN_LAG: usize = 10_000;
 
 /// Adds the steps and the states. The messages must be complete.
 pub fn add_to(traffic: &mut Traffic, chronicle: &Chronicle, nodes: &[String]) {
@@ -18,6 +20,7 @@ pub fn add_to(traffic: &mut Traffic, chronicle: &Chronicle, nodes: &[String]) {
         messages: BTreeMap::new(),
         senders: BTreeMap::new(),
         operations: BTreeMap::new(),
+        exchanges: BTreeMap::new(),
         requesters: BTreeMap::new(),
         hosts: vec![HostState::default(); nodes.len()],
         memories: vec![Memory::default(); 2 * nodes.len()],
@@ -30,7 +33,9 @@ pub fn add_to(traffic: &mut Traffic, chronicle: &Chronicle, nodes: &[String]) {
         }
     }
 
+    linker.share_datagrams_of_twins(&chronicle.marks);
     chronicle.marks.iter().for_each(|mark| linker.follow(mark));
+    linker.drop_replies_to_earlier_requests();
     (0..linker.owners.len()).for_each(|step| linker.complete(step));
     linker.traffic.transactions = linker.names_of_transactions();
     traffic.states.sort_by_key(|change| change.order);
@@ -52,8 +57,10 @@ struct Linker<'a> {
     /// By the orders of their sending and of their reading. Duplicates share their sending.
     messages: BTreeMap<u64, Vec<usize>>,
     senders: BTreeMap<usize, StepId>,
-    /// The latest operation from each port of the clients.
-    operations: BTreeMap<u16, Option<u64>>,
+    /// The latest operation that made each request.
+    operations: BTreeMap<Exchange, Option<u64>>,
+    /// The exchange of each message that a node sent.
+    exchanges: BTreeMap<usize, Exchange>,
     /// The operation of each age that a request had.
     requesters: BTreeMap<Subject, u64>,
     hosts: Vec<HostState>,
@@ -70,7 +77,7 @@ struct HostState {
     process: Option<StepId>,
     current: Option<StepId>,
     last_read: u64,
-    sending: Option<(StepId, u16, Option<Line>)>,
+    sending: Option<(StepId, Exchange, Option<Line>)>,
 }
 
 #[derive(Clone, Default)]
@@ -80,13 +87,41 @@ struct Memory<'a> {
     by_subject: BTreeMap<Subject, StepId>,
 }
 
+/// A read that begins a step.
+struct Reading<'a> {
+    order: u64,
+    process: StepId,
+    /// The receiver, the sender and the first bytes.
+    datagram: (usize, notes::Input, &'a [u8]),
+}
+
+impl Reading<'_> {
+    fn of(pair: &[Mark]) -> Option<Reading<'_>> {
+        let [read, next] = pair else { return None };
+        let (Act::Read(head, _), Act::Step(_, Note::Began { process, input, .. })) = (&read.act, &next.act) else {
+            return None;
+        };
+        Some(Reading { order: read.order, process: *process, datagram: (read.host, *input, head) })
+    }
+}
+
 impl<'a> Linker<'a> {
+    /// Both processes of a node may read one datagram. The traffic has only the later read.
+    fn share_datagrams_of_twins(&mut self, marks: &[Mark]) {
+        for (position, pair) in marks.windows(2).enumerate() {
+            let Some(own) = Reading::of(pair).filter(|own| !self.messages.contains_key(&own.order)) else { continue };
+            let mut later = marks[position..].windows(2).take(TWIN_LAG).filter_map(Reading::of);
+            let twin = later.find(|other| other.process != own.process && other.datagram == own.datagram);
+
+            if let Some(messages) = twin.and_then(|twin| self.messages.get(&twin.order)) {
+                self.messages.insert(own.order, messages.clone());
+            }
+        }
+    }
+
     fn follow(&mut self, mark: &'a Mark) {
         let Some(host) = self.hosts.get_mut(mark.host) else {
-            if let (Act::Read(_, operation), Some(read)) = (&mark.act, self.messages.get(&mark.order)) {
-                self.traffic.messages[read[0]].operation = *operation;
-            }
-            return;
+            return self.follow_client(mark);
         };
 
         match &mark.act {
@@ -102,6 +137,27 @@ impl<'a> Linker<'a> {
             // Those of the simulation have no source.
             Act::Event(_, Some(_)) if let Some(step) = host.current => self.traffic.steps[step].events.push(mark.order),
             _ => {}
+        }
+    }
+
+    /// Collects the replies to the last request of each operation. A client also reads late replies to earlier ones.
+    fn follow_client(&mut self, mark: &Mark) {
+        let Some(&[position, ..]) = self.messages.get(&mark.order).map(Vec::as_slice) else { return };
+        let Some(operation) = self.traffic.messages[position].operation else { return };
+        let replies = self.traffic.replies.entry(operation).or_default();
+
+        match mark.act {
+            Act::Sent(..) => replies.clear(),
+            Act::Read(_, reader) if reader == Some(operation) => replies.push(position),
+            _ => {}
+        }
+    }
+
+    /// An operation can make several requests, such as one for a session. Its last reply tells which one completed it.
+    fn drop_replies_to_earlier_requests(&mut self) {
+        for replies in self.traffic.replies.values_mut() {
+            let last = replies.last().and_then(|last| self.exchanges.get(last));
+            replies.retain(|reply| self.exchanges.get(reply) == last);
         }
     }
 
@@ -126,9 +182,11 @@ impl<'a> Linker<'a> {
             Note::Decided(line) if step.sources.contains(&source(line)) => {}
             Note::Decided(line) => step.sources.push(source(line)),
             Note::Set(variable) => self.variables[id].push(variable),
-            Note::Wrote(kind) => step.writes.push((kind, None)),
-            Note::Synced => step.writes.iter_mut().for_each(|(_, synced)| _ = synced.get_or_insert(mark.time)),
-            Note::Sends { port, line } => self.hosts[mark.host].sending = Some((id, *port, *line)),
+            Note::Wrote(kind, content) => {
+                step.writes.push(Write { kind: kind.clone(), content: content.clone(), synced: None })
+            }
+            Note::Synced => step.writes.iter_mut().for_each(|write| _ = write.synced.get_or_insert(mark.time)),
+            Note::Sends { exchange, line } => self.hosts[mark.host].sending = Some((id, *exchange, *line)),
         }
     }
 
@@ -143,9 +201,9 @@ impl<'a> Linker<'a> {
         };
 
         step.input = match (input, self.messages.get(&host.last_read).map(|read| read[0])) {
-            (notes::Input::Packet { node, port }, Some(message)) => {
+            (notes::Input::Packet { node, exchange }, Some(message)) => {
                 if node.is_none() {
-                    let latest = self.operations.entry(port).or_default();
+                    let latest = self.operations.entry(exchange).or_default();
                     *latest = self.traffic.messages[message].operation.max(*latest);
                 }
                 step.instant.order = host.last_read;
@@ -155,7 +213,8 @@ impl<'a> Linker<'a> {
             (notes::Input::Start, _) => Input::Start,
             (notes::Input::Timer, _) => Input::Timer,
             (notes::Input::Sync, _) => Input::Sync,
-            (notes::Input::Batch | notes::Input::Packet { .. }, _) => Input::Batch,
+            (notes::Input::Batch, _) => Input::Batch,
+            (notes::Input::Packet { .. }, None) => Input::UnknownMessage,
         };
 
         // A panic can remove the notes of a step, which then stays empty.
@@ -166,13 +225,14 @@ impl<'a> Linker<'a> {
     }
 
     fn send(&mut self, mark: &Mark) {
-        let Some((step, port, line)) = self.hosts[mark.host].sending else { return };
+        let Some((step, exchange, line)) = self.hosts[mark.host].sending else { return };
         for position in self.messages.get(&mark.order).into_iter().flatten() {
             let message = &mut self.traffic.messages[*position];
             let is_reply = !self.nodes.contains(&message.to);
-            message.operation = if is_reply { self.operations.get(&port).copied().flatten() } else { None };
+            message.operation = if is_reply { self.operations.get(&exchange).copied().flatten() } else { None };
             message.source = line.map(source);
 
+            self.exchanges.insert(*position, exchange);
             self.senders.insert(*position, step);
             if !message.is_duplicate {
                 self.traffic.steps[step].sent.push(*position);

@@ -43,10 +43,13 @@ const NOUNS: [(&str, &str); 6] = [
 /// Sets [`Step::rank`] up to the failure, and marks the changes of the topic.
 pub fn rank(traffic: &mut Traffic, run: &JudgedRun, cause: &Cause) {
     let Some(slice) = Slice::of(traffic, run, cause) else { return };
-    let ranks = slice.ranks();
+    let distances = slice.distances();
+    let ranks = slice.ranks(&distances);
+    let unrelated = Vec::from_iter(slice.steps.iter().zip(distances).map(|(step, far)| slice.is_unrelated(step, far)));
     let topic = slice.topic;
 
-    for (step, rank) in traffic.steps.iter_mut().zip(ranks) {
+    for ((step, rank), is_unrelated) in traffic.steps.iter_mut().zip(ranks).zip(unrelated) {
+        step.is_unrelated = is_unrelated;
         step.rank = Some(rank);
         for change in &mut step.changes {
             change.is_on_topic = change.subjects.iter().any(|subject| topic.contains(subject));
@@ -87,7 +90,7 @@ impl<'a> Slice<'a> {
 
         let evidence = Vec::from_iter(cause.evidence.iter().filter_map(instant).map(|instant| instant.order));
         let answered = proof.iter().copied().chain(cause.evidence.iter().filter_map(|line| number(line, "operation")));
-        let replies = Vec::from_iter(answered.filter_map(|operation| traffic.replies(operation).pop()));
+        let replies = Vec::from_iter(answered.filter_map(|operation| traffic.replies.get(&operation)?.last().copied()));
         let is_root = |step: &Step| {
             step.events.iter().any(|order| evidence.contains(order))
                 || step.sent.iter().any(|sent| replies.contains(sent))
@@ -138,9 +141,20 @@ impl<'a> Slice<'a> {
             || step.changes.iter().any(|change| self.changes[change.field] * SELDOM < self.steps.len())
     }
 
-    fn ranks(&self) -> Vec<u32> {
+    /// True for a distant step off the topic that changes nothing, or concerns only other keys.
+    fn is_unrelated(&self, step: &Step, distance: u32) -> bool {
+        let is_late = self.input(step).is_some_and(|input| input.is_late);
+        if self.roots.is_empty() || distance < NOTABLE || is_late || self.is_notable(step) {
+            return false;
+        }
+
+        let is_key = |(noun, _): &Subject| *noun == "key";
+        step.changes.is_empty() || self.topic.iter().any(is_key) && step.subjects.iter().any(is_key)
+    }
+
+    fn ranks(&self, distances: &[u32]) -> Vec<u32> {
         let mut sorts: BTreeMap<Sort<'a>, Vec<(u32, Reverse<usize>)>> = BTreeMap::new();
-        for (position, (step, distance)) in self.steps.iter().zip(self.distances()).enumerate() {
+        for (position, (step, distance)) in self.steps.iter().zip(distances.iter().copied()).enumerate() {
             let age = (AGE * (self.steps.len() - position) / self.steps.len()) as u32;
             let wait = if distance == 0 { 0 } else { distance + age + DULLNESS * self.dullness(step) };
             sorts.entry(self.sort_of(step)).or_default().push((wait, Reverse(position)));

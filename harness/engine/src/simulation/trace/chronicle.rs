@@ -55,6 +55,7 @@ pub struct Chronicle {
     pub tasks: Tasks,
     states: BTreeMap<Host, BTreeMap<&'static str, FieldValue>>,
     state_bytes: usize,
+    has_overflowed: bool,
 }
 
 thread_local! {
@@ -91,7 +92,7 @@ pub(super) fn with<R>(act: impl FnOnce(&mut Chronicle) -> R) -> Option<R> {
 impl Chronicle {
     /// False if the system records no steps, or the run has too many.
     pub fn has_all_steps(&self) -> bool {
-        self.marks.len() < MOST_MARKS && self.marks.iter().any(|mark| matches!(mark.act, Act::Step(..)))
+        !self.has_overflowed && self.marks.iter().any(|mark| matches!(mark.act, Act::Step(..)))
     }
 
     pub fn has_states(&self) -> bool {
@@ -101,6 +102,9 @@ impl Chronicle {
     pub(super) fn add(&mut self, host: Host, act: Act) {
         if self.marks.len() < MOST_MARKS {
             self.marks.push(Mark { order: next_order(), time: current::now(), host, act });
+        } else {
+            self.has_overflowed = true;
+            steps::listen(None);
         }
     }
 

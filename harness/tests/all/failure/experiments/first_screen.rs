@@ -17,7 +17,7 @@ pub fn shows_the_defect(run: &JudgedRun) -> Option<bool> {
     assert!(!diagram["rows"].to_string().contains(DEFECT_MARK));
 
     let rows = list(&diagram["rows"]).filter(|row| row["rank"].as_u64() < Some(ROWS) && row["kind"] != "fault");
-    Some(rows.map(step_of).any(|step| marks.contains(&step)))
+    Some(rows.filter(|row| row["is_unrelated"] != true).map(step_of).any(|step| marks.contains(&step)))
 }
 
 fn list(value: &Json) -> impl Iterator<Item = &Json> {

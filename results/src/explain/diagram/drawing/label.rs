@@ -27,12 +27,8 @@ impl Label {
         let (first, last) = (MARGIN + 4, lanes.width - 4);
         let xs = || row.names().map(|name| lanes.x(name));
         let (left, right) = (xs().min().unwrap_or(first - GAP), xs().max().unwrap_or(first - GAP));
-        let is_beside = row.arrows.is_empty() && row.kind != Kind::Fault && row.values.is_empty();
         let (room_before, room_after) = (left - GAP - first, last - right - GAP);
-        // The label of an event stands beside its dots, unless that leaves less than 300 pixels. One with a value of the
-        // proof may take the whole row, so that the value is not cut off.
-        let room = Some(room_before.max(room_after)).filter(|room| is_beside && *room >= 300).unwrap_or(last - first);
-        let spans = spans(row, (room as f32 / CHARACTER) as usize);
+        let spans = spans(row, ((last - first) as f32 / CHARACTER) as usize);
         let width = (spans.iter().map(|(_, text)| columns(text)).sum::<usize>() as f32 * CHARACTER).ceil() as i32;
         let x = match row.arrows.first().map(|arrow| lanes.x(&arrow.from)) {
             Some(sender) if sender == right && left < right => right - GAP - width,
@@ -81,17 +77,20 @@ fn spans(row: &Row, room: usize) -> Vec<(&'static str, String)> {
     };
     let (text_class, text) = match row.kind {
         Kind::Log => ("logged", format!("“{}”", row.text)),
-        _ if is_operation && !row.text.is_empty() => ("aside", format!("· {}", row.text)),
+        _ if (is_operation || row.is_wrong) && !row.text.is_empty() => ("aside", format!("· {}", row.text)),
         _ => ("", row.text.clone()),
     };
     let verdict = if row.kind == Kind::Failure { "FAILED" } else { "WRONG" };
+    // Each of the other parts takes a space too.
+    let rest = room.saturating_sub(columns(&letter) + columns(&row.title) + 5);
+    let remark = row.remark_within(&text, &row.result(room / 3), rest);
     let mut spans = [
         (if is_operation { "mark" } else { "aside" }, letter),
         ("mark", if row.is_wrong { verdict.to_owned() } else { String::new() }),
         ("strong", row.title.clone()),
         (text_class, text),
         ("strong", row.result(room / 3)),
-        ("remark", row.remark()),
+        ("remark", remark),
         ("aside", row.decided_at(2)),
     ];
     let mut room = room;

@@ -76,7 +76,7 @@ impl Replica {
     /// Removes all entries from an index on, and their effects.
     pub(super) fn rewind(&mut self, from: Index, out: &mut Vec<Output>) {
         let count = self.log.truncate_from(from);
-        decide::here();
+        decide::write_kind("Truncate");
         out.push(Output::WriteTruncation(from));
         out.push(Output::Tell(ReplicaEvent::Rewound(from, count, self.commit)));
         self.durable = self.durable.min(from - 1);

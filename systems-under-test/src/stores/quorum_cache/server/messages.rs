@@ -89,46 +89,48 @@ impl Server {
     }
 
     pub(super) fn handle(&mut self, from: NodeId, message: Message, time: Time, out: &mut Vec<Output>) {
-        let answer = match message {
-            Message::Look { id, key, how } => Message::Seen { id, seen: self.look(key, how) },
+        match message {
+            Message::Look { id, key, how } => self.send(from, Message::Seen { id, seen: self.look(key, how) }, out),
             Message::Store { id, key, cell, home: Some(home), .. } if home != self.me => {
                 self.store_hint(home, key, cell, time, out);
-                Message::Stored { id, home: Some(home) }
+                self.send(from, Message::Stored { id, home: Some(home) }, out);
             }
             Message::Store { id, key, cell, home, by } => {
                 if self.join(key, cell, by == By::Repair, time, out) && by == By::Repair {
                     out.push(Output::Tell(CacheEvent::Repaired(key)));
                 }
-                Message::Stored { id, home }
+                self.send(from, Message::Stored { id, home }, out);
             }
             Message::Seen { id, seen } => {
                 let Some(Open { operation, .. }) = self.operations.get_mut(&id).map(Box::as_mut) else { return };
                 let (mut steps, key) = (Vec::new(), operation.key());
                 let context = OperationContext::new(time, self.epochs.collected(), &mut self.mint);
                 operation.seen(from, seen, context, &mut steps);
-                return self.carry_out_steps(id, key, steps, time, out);
+                self.carry_out_steps(id, key, steps, time, out);
             }
-            Message::Stored { id, home } if home == Some(from) => return self.delivered(from, id, out),
+            Message::Stored { id, home } if home == Some(from) => self.delivered(from, id, out),
             Message::Stored { id, home } => {
                 let Some(Open { operation, .. }) = self.operations.get_mut(&id).map(Box::as_mut) else { return };
                 let (mut steps, key) = (Vec::new(), operation.key());
                 operation.stored(from, home, &mut steps);
-                return self.carry_out_steps(id, key, steps, time, out);
+                self.carry_out_steps(id, key, steps, time, out);
             }
             Message::Compare(ranges) => {
                 let answers = self.replica.compared(ranges, &self.shared_with(from));
-                return answers.into_iter().for_each(|answer| self.send(from, answer, out));
+                answers.into_iter().for_each(|answer| self.send(from, answer, out));
             }
             Message::Keys(range, keys) => {
                 let answers = self.replica.exchange(range, &keys, &self.shared_with(from));
-                return answers.into_iter().for_each(|answer| self.send(from, answer, out));
+                answers.into_iter().for_each(|answer| self.send(from, answer, out));
             }
-            Message::Want(keys) => self.replica.send(&keys),
-            Message::Cells(cells) => return self.catch_up(cells, time, out),
-            Message::Refill(range) => Message::Refilled(range, self.belonging_to(from, range)),
-            Message::Refilled(range, cells) => return self.refill(from, range, cells, time, out),
-            Message::View(view) if view.version < self.view.version => Message::View(self.view.clone()),
-            Message::View(view) => return self.install_view(view, time, out),
+            Message::Want(keys) => self.send(from, self.replica.send(&keys), out),
+            Message::Cells(cells) => self.catch_up(cells, time, out),
+            Message::Refill(range) => self.send(from, Message::Refilled(range, self.belonging_to(from, range)), out),
+            Message::Refilled(range, cells) => self.refill(from, range, cells, time, out),
+            Message::View(view) if view.version < self.view.version => {
+                self.send(from, Message::View(self.view.clone()), out)
+            }
+            Message::View(view) => self.install_view(view, time, out),
             Message::Invalidate { life, nth, keys } => {
                 self.report_invalidated_reads(&keys, out);
                 if self.cache.invalidate(from, (life, nth), &keys, time.now)
@@ -136,18 +138,16 @@ impl Server {
                 {
                     out.push(Output::Tell(CacheEvent::CacheEmptied(from)));
                 }
-                return;
             }
             Message::Confirm { id, key, stamp, is_last } => {
                 if !self.confirm(key, stamp, is_last, time, out) {
                     return;
                 }
-                Message::Confirmed(id)
+                self.send(from, Message::Confirmed(id), out);
             }
-            Message::Confirmed(id) => return self.collector.confirmed(from, id),
-            Message::Forget(key, stamp) => return self.forget(key, stamp, out),
-        };
-        self.send(from, answer, out);
+            Message::Confirmed(id) => self.collector.confirmed(from, id),
+            Message::Forget(key, stamp) => self.forget(key, stamp, out),
+        }
     }
 
     /// Merges the data that a comparison found to be missing.
