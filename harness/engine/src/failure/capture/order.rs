@@ -1,8 +1,8 @@
 //! Finds the messages in the chronicle, which knows them only by their first bytes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use shakedown_system::steps::{Input, Note};
+use shakedown_system::steps::{Input, Note, StepId};
 
 use crate::run::runner::{MILLISECOND, Passage};
 use crate::simulation::host::Host;
@@ -39,9 +39,10 @@ impl<'a> Calls<'a> {
         // Several nodes may send equal bytes, but a step knows its sender. A process reads in the order of arrival, and
         // an earlier process may have left datagrams unread, so the last read has the last arrival.
         let mut known = BTreeSet::new();
+        let mut unshared: VecDeque<(StepId, (usize, u64))> = VecDeque::new();
         for pair in tap.chronicle.marks.windows(2).rev() {
             let mark = &pair[0];
-            let (Act::Read(head, _), Act::Step(_, Note::Began { input: Input::Packet { node, .. }, .. })) =
+            let (Act::Read(head, _), Act::Step(_, Note::Began { input: Input::Packet { node, .. }, process, .. })) =
                 (&mark.act, &pair[1].act)
             else {
                 continue;
@@ -50,12 +51,29 @@ impl<'a> Calls<'a> {
                 node.is_none_or(|node| passages[*number].from == node) && begins_with(tap, *number, head)
             };
 
+            known.insert(mark.order);
+
+            // A twin may have read the same arrival. This read must then not take an earlier one with equal bytes.
+            let shared = unshared.iter().position(|(reader, (number, step))| {
+                reader != process
+                    && passages[*number].to == mark.host
+                    && *step <= mark.time / MILLISECOND
+                    && fits(number)
+            });
+            if let Some(shared) = shared {
+                unshared.remove(shared);
+                continue;
+            }
+
             let mut steps =
                 arrived.range_mut((mark.host, 0)..=(mark.host, mark.time / MILLISECOND)).rev().take(BACKLOG);
             let arrival =
                 steps.find_map(|((_, step), numbers)| Some((numbers.remove(numbers.iter().rposition(fits)?), *step)));
             calls.readings.extend(arrival.map(|arrival| (arrival, mark)));
-            known.insert(mark.order);
+            unshared.extend(arrival.map(|arrival| (*process, arrival)));
+            if unshared.len() > BACKLOG {
+                unshared.pop_front();
+            }
 
             // Only unread arrivals count towards the backlog.
             if let Some((_, step)) = arrival

@@ -110,10 +110,10 @@ impl<'a> Linker<'a> {
     fn share_datagrams_of_twins(&mut self, marks: &[Mark]) {
         for (position, pair) in marks.windows(2).enumerate() {
             let Some(own) = Reading::of(pair).filter(|own| !self.messages.contains_key(&own.order)) else { continue };
-            let mut later = marks[position..].windows(2).take(TWIN_LAG).filter_map(Reading::of);
-            let twin = later.find(|other| other.process != own.process && other.datagram == own.datagram);
+            let later = marks[position..].windows(2).take(TWIN_LAG).filter_map(Reading::of);
+            let mut twins = later.filter(|other| other.process != own.process && other.datagram == own.datagram);
 
-            if let Some(messages) = twin.and_then(|twin| self.messages.get(&twin.order)) {
+            if let Some(messages) = twins.find_map(|twin| self.messages.get(&twin.order)) {
                 self.messages.insert(own.order, messages.clone());
             }
         }
