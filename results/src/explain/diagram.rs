@@ -242,6 +242,7 @@ impl Diagram {
         let items = items::collect(&scene, &values);
         let (steps, positions) = steps::of(&scene, &items);
 
+        let later_steps = items::count_steps_until_harm(&scene, &items);
         let mut items = items::until_failure(&scene, items, &positions);
         let mut story = if traffic.steps.is_empty() {
             topic::mark(&scene, &mut items);
@@ -252,7 +253,8 @@ impl Diagram {
         };
         story.retain(|item| !items[*item].is_client_overhead());
         let essential = Diagram::is_whole(record, history).then(|| whole::put_first(&scene, &items, &mut story));
-        let totals = rows::totals(&scene, &items);
+        let mut totals = rows::totals(&scene, &items);
+        totals.entry(Kind::Step).and_modify(|steps| *steps += later_steps);
 
         let folded = fold::fold(items, &story);
         let is_essential = |item: &items::Item<'_>| item.rank < essential;

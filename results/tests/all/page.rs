@@ -93,7 +93,7 @@ fn the_first_screen_of_a_failure_names_the_cause() {
         "8c1f0e5b77a9d2c4",
         "4711",
         "sequential, monotonic-reads",
-        ", which the mode does not promise",
+        ", which is not among the listed guarantees",
     ] {
         assert!(screen.contains(seen), "{seen} is missing");
     }

@@ -251,6 +251,13 @@ pub fn until_failure<'a>(scene: &Scene<'a>, items: Vec<Item<'a>>, steps: &[Optio
     exchanges::with_answers(items.filter(|item| item.at <= scene.end || is_sequel(item)).collect())
 }
 
+/// The story skips the steps between the failure and its harm.
+pub fn count_steps_until_harm(scene: &Scene<'_>, items: &[Item<'_>]) -> u64 {
+    let harmed = scene.harm.as_ref().and_then(|harm| harm.to);
+    let steps = items.iter().filter(|item| item.kind() == Kind::Step);
+    steps.filter(|step| step.at > scene.end && Some(step.at) <= harmed).count() as u64
+}
+
 pub fn on(actor: Actor<'_>) -> Place<'_> {
     Place { actor, receiver: None }
 }

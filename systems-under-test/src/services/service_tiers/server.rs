@@ -426,7 +426,10 @@ impl Server {
         self.charges.show_state(state);
         self.queue.show_state(state);
         state.field("working", &self.working.len());
-        state.field("cached", &self.cached.as_ref().map(BTreeSet::len));
+        match &self.cached {
+            Some(objects) => state.field("cached", &objects.len()),
+            None => state.field("cached", &"all"),
+        }
         state.field("down_until", &self.down_until);
     }
 }

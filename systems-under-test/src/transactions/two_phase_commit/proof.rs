@@ -267,7 +267,7 @@ impl<'a> Judge<'a, '_> {
                 self.step,
                 AGREEMENT,
                 first == commit,
-                "ended {id} with {}, but {} with {}",
+                "decided on {} for {id}, but {} had decided on {}",
                 outcome(commit),
                 host.name(node),
                 outcome(first)
