@@ -229,7 +229,7 @@ fn the_first_write_of_a_run_needs_its_quorum_too() {
     plan.clients = vec![ClientPlan { operations: vec![write] }];
 
     let anomalies = pairing.run(plan).expect("the plan is valid").record.anomalies;
-    assert!(anomalies.iter().any(|anomaly| anomaly.sentence.contains("only 1 of 3 replicas")), "{anomalies:?}");
+    assert!(anomalies.iter().any(|anomaly| anomaly.sentence.contains("for 1 of 3 replicas")), "{anomalies:?}");
 }
 
 /// A write asks the next replica for its stamp before the handover, and gets too old a stamp if that answer counts later.
