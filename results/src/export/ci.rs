@@ -12,6 +12,7 @@ use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use serde_json::{Value as Json, json};
 use shakedown_checkers::sorting::SharedSort;
 
+use crate::explain::cause::seen_by_clients;
 use crate::page::failures::{Failure, page_of};
 use crate::page::links::in_uri;
 use crate::record::kept::{self, KeptResult, KeptStatus};
@@ -239,7 +240,7 @@ impl<'a> Reports<'a> {
     }
 
     /// Returns one of the wanted runs for each [`identity`]: one that was reduced, or else the first. Reduced failures come
-    /// first and undecided runs last, because reports have room for only a few.
+    /// first, then those that clients saw, and undecided runs last, because reports have room for only a few.
     fn causes(&self, records: &'a [RunRecord], is_wanted: fn(&RunRecord) -> bool) -> Vec<Failure<'a>> {
         let reductions = self.reductions(records);
         let mut failures: Vec<Failure<'a>> = records
@@ -247,8 +248,10 @@ impl<'a> Reports<'a> {
             .filter(|run| is_wanted(run) && !run.is_accepted())
             .map(|run| reductions.failure(run))
             .collect();
-        failures
-            .shared_sort_by_key(|failure| (failure.reduced().is_none(), failure.run.verdict != VerdictWord::Invalid));
+        failures.shared_sort_by_key(|failure| {
+            let run = failure.run;
+            (failure.reduced().is_none(), run.verdict != VerdictWord::Invalid, seen_by_clients(run).is_none())
+        });
         let mut known = BTreeSet::new();
         failures.retain(|failure| known.insert(identity(failure.run)));
         failures

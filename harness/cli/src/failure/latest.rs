@@ -5,6 +5,7 @@ use std::fs::ReadDir;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use shakedown_engine::campaign::harm;
 use shakedown_results::VerdictWord;
 use shakedown_results::store::directory::{LATEST, newest, written_at};
 use shakedown_results::store::journal::{Journal, SUMMARY};
@@ -65,8 +66,8 @@ fn is_latest(typed: &Path) -> bool {
 fn reported_failure(out: &Path) -> Option<PathBuf> {
     let journal = Journal::read(out).ok()??;
     let worst = journal.runs.iter().map(|run| run.effect()).max().filter(|worst| *worst != VerdictWord::Valid)?;
-    let first = journal.runs.into_iter().find(|run| run.effect() == worst)?;
+    let first = journal.runs.iter().find(|run| run.effect() == worst && !harm::is_superseded(run, &journal.runs))?;
 
-    let first = found(vec![first], &journal.campaign, out).pop()?;
+    let first = found(vec![first.clone()], &journal.campaign, out).pop()?;
     stored_reduction(&first).unwrap_or(first).directory.map(PathBuf::from)
 }
