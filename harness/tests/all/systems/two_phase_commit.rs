@@ -317,3 +317,12 @@ fn repeated_proposals_do_not_flood_the_replicated_log() {
     let record = &run(&*serving(NAME, "saga"), &Scenario::new(NAME, "raft-coordinator"), 170..171, false)[0];
     assert_eq!(record.verdict, VerdictWord::Valid, "{:?}", record.anomalies.first());
 }
+
+#[test]
+#[ignore = "long"]
+fn a_lost_heuristic_abort_and_an_early_acknowledgement_break_no_lemma() {
+    for (mode, workload, seed) in [("heuristic", "rw-register", 344), ("presumed-nothing-cooperative", "saga", 367)] {
+        let record = &run(&*serving(NAME, workload), &Scenario::new(NAME, mode), seed..seed + 1, false)[0];
+        assert_eq!(record.verdict, VerdictWord::Valid, "{:?}", record.anomalies.first());
+    }
+}

@@ -110,8 +110,9 @@ impl Judge<'_, '_> {
 
         for (id, node) in covered.into_iter().flat_map(|range| in_doubt.range(range)) {
             let commit = self.process.written.decided.get(id).is_some_and(|(commit, _)| *commit);
-            // A shard may have lost the unforced record of a presumed outcome.
-            let is_presumed = (id.epoch < epoch && self.presumed().is_some() || self.presumed() == Some(commit))
+            // A shard may have lost the unforced record of a presumed outcome, which includes a heuristic abort.
+            let may_be_unforced = self.presumed() == Some(commit) || self.cluster.settings.is_heuristic;
+            let is_presumed = (id.epoch < epoch && self.presumed().is_some() || may_be_unforced)
                 && !self.server.coordinator.open.contains_key(id);
             let name = self.step.host.name(*node);
             require!(

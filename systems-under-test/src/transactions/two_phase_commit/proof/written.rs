@@ -21,16 +21,16 @@ pub struct Written {
     pub decided: FxHashMap<TransactionId, (bool, Position)>,
     /// The shards that may still ask for a decision which is not the presumed one.
     pub unacknowledged: BTreeMap<TransactionId, NodeSet>,
+    /// A shard can learn an abort before its record: from an earlier process, or from the coordinator's own shard.
+    acknowledged_early: BTreeMap<TransactionId, NodeSet>,
     pub accepted: FxHashMap<TransactionId, (Accepted, Position)>,
     pub clock: (Timestamp, Position),
     pub last: Position,
 }
 
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub struct Collecting {
     participants: NodeSet,
-    /// The shards that have acknowledged the abort of an earlier process, whose record was lost.
-    acknowledged: NodeSet,
     pub position: Position,
 }
 
@@ -78,14 +78,14 @@ impl Written {
     pub fn acknowledge(&mut self, id: TransactionId, shard: NodeId) {
         if let Some(waiting) = self.unacknowledged.get_mut(&id) {
             waiting.remove(shard);
-        } else if let Some(Collecting { acknowledged, .. }) = self.collecting.get_mut(&id) {
-            acknowledged.insert(shard);
+        } else if !self.decided.contains_key(&id) {
+            self.acknowledged_early.entry(id).or_default().insert(shard);
         }
     }
 
     fn collect(&mut self, id: TransactionId, participants: &BTreeSet<NodeId>, position: Position) {
         let participants = participants.iter().copied().collect();
-        self.collecting.insert(id, Collecting { participants, acknowledged: NodeSet::default(), position });
+        self.collecting.insert(id, Collecting { participants, position });
     }
 
     fn requests_to_vote(&self) -> impl Iterator<Item = (&TransactionId, NodeSet)> {
@@ -93,7 +93,8 @@ impl Written {
     }
 
     fn decide(&mut self, Outcome { id, commit, participants }: &Outcome, position: Position) {
-        let Collecting { acknowledged, .. } = self.collecting.remove(id).unwrap_or_default();
+        self.collecting.remove(id);
+        let acknowledged = self.acknowledged_early.remove(id).unwrap_or_default();
         self.decided.insert(*id, (commit.is_some(), position));
         if !participants.is_empty() {
             self.unacknowledged.insert(*id, NodeSet::from_iter(participants.iter().copied()).without(acknowledged));
