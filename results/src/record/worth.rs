@@ -181,16 +181,14 @@ impl Worth {
     }
 
     fn effects(&self) -> Option<String> {
-        let failovers = match self.failovers {
-            None => "no leader observed".to_owned(),
-            Some(0) if self.faults_at_leader > 0 => {
-                "no other node took over, although faults hit the leader".to_owned()
-            }
-            Some(0) => "no failover seen".to_owned(),
-            Some(count) => counted(count, "failover"),
-        };
+        // A single node has no leader, and neither have many clusters.
+        let failovers = self.failovers.map(|count| match count {
+            0 if self.faults_at_leader > 0 => "no other node took over, although faults hit the leader".to_owned(),
+            0 => "no failover seen".to_owned(),
+            count => counted(count, "failover"),
+        });
         if self.effective() == 0 {
-            return (self.failovers > Some(0)).then_some(failovers);
+            return if self.failovers > Some(0) { failovers } else { None };
         }
 
         let writes = match self.writes_read_back {
@@ -198,7 +196,7 @@ impl Worth {
             Some(0) => "no write is known to have been read back after a fault".to_owned(),
             Some(count) => format!("{} read back after a fault", counted(count, "acknowledged write")),
         };
-        Some(format!("{failovers}; {writes}"))
+        Some(failovers.into_iter().chain([writes]).collect::<Vec<_>>().join("; "))
     }
 }
 

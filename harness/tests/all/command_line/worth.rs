@@ -76,7 +76,7 @@ fn a_leader_that_outlasts_its_faults_is_named() {
     worth.faults_planned = 2;
     worth.faults_effective = [("pause".to_owned(), 1), ("loss".to_owned(), 0)].into();
     assert_eq!(worth.lines()[1], "Faults  1 of 2 took effect: pause; never: loss");
-    assert!(worth.lines()[2].contains("no leader observed"));
+    assert_eq!(worth.lines()[2], "Effects writes read back can't be counted here");
 
     worth.failovers = Some(0);
     worth.faults_at_leader = 1;
