@@ -54,6 +54,11 @@ impl<'a> Writes<'a> {
         Writes { history, keys }
     }
 
+    /// The number of keys with an acknowledged write.
+    pub fn keys(&self) -> usize {
+        self.keys.len()
+    }
+
     /// The time from the acknowledgement of the first write that a read missed to the start of the read, in
     /// nanoseconds. It is 0 for a current read.
     pub fn staleness(&self, read: Operation<'a>) -> u64 {

@@ -167,6 +167,9 @@ impl Results<'_> {
 
         let promises = self.totals.promises;
         let mut record = self.totals.finish();
+        if let Some(situation) = self.timeline_situation {
+            record.set_timeline_situation(situation);
+        }
         let headline = headline(self.mode, &record).unwrap_or_default();
         let Some((first, _)) = self.tests.first() else {
             return MeasuredMode { record, headline, ..MeasuredMode::default() };
@@ -245,9 +248,7 @@ fn add_risks(record: &mut ModeRecord, test: &LoadTest<'_>, samples: &[Sample]) {
     record.set_risks(&situation, &Vec::from_iter(samples.iter().filter_map(|sample| sample.risk)));
 
     let reads = Selection::measured(samples, test).only(|request| request.is_read).answers();
-    let all = samples.iter().flat_map(|sample| &sample.requests);
-    let writes = all.filter(|request| !request.is_read && request.latency_us.is_some()).count() as u64;
-    record.set_answers(&situation, reads, writes);
+    record.set_answers(&situation, reads, samples.iter().map(|sample| sample.checked_writes).sum());
 }
 
 /// Adds the write outage of `leader` or `bridge`, unless it lasted for the whole failure, and the tolerated nodes.

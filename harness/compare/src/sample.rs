@@ -71,10 +71,13 @@ fn true_microseconds(simulated: u64, steps_per_ms: u64) -> u64 {
 }
 
 /// The measurements of one run.
+#[derive(Default)]
 pub struct Sample {
     /// All requests of the load, in the order of their arrival.
     pub requests: Vec<Request>,
     pub lost_writes: Option<u64>,
+    /// The acknowledged writes whose loss would have been seen.
+    pub checked_writes: u64,
     pub blocked_ms: Option<u64>,
     pub risk: Option<Risk>,
     /// The region of the leader, or without regions its name.
@@ -119,10 +122,23 @@ impl Sample {
             _ => node.to_owned(),
         });
 
+        // The probes of the recovery and the final reads follow the planned operations.
+        let requests: Vec<Request> =
+            execution.history.operations().take(plan.operations()).filter_map(request).collect();
+        let counted_lost = counted_lost(record, test);
+        let acknowledged = requests.iter().filter(|request| !request.is_read && request.latency_us.is_some()).count();
+        let checked_writes = match &writes {
+            // A final read shows only the last write of a register.
+            Some(writes) if test.load.requests == Requests::Registers && counted_lost.is_none() => {
+                writes.keys().min(acknowledged)
+            }
+            _ => acknowledged,
+        };
+
         Sample {
-            // The probes of the recovery and the final reads follow the planned operations.
-            requests: execution.history.operations().take(plan.operations()).filter_map(request).collect(),
-            lost_writes: if test.load.record.reads < 1.0 { seen_lost.max(counted_lost(record, test)) } else { None },
+            requests,
+            lost_writes: if test.load.record.reads < 1.0 { seen_lost.max(counted_lost) } else { None },
+            checked_writes: checked_writes as u64,
             blocked_ms: blocked_ms(record, test),
             risk: risk::of(judged, test),
             leader,
@@ -198,7 +214,7 @@ fn blocked_ms(record: &RunRecord, test: &LoadTest<'_>) -> Option<u64> {
     Some(record.figures.get(blocked)? / MILLISECOND / test.setting.steps_per_ms)
 }
 
-/// For each region, true if the plan's partition leaves it on the side with fewer nodes.
+/// For each region, true if the plan's partition leaves it on the side with fewer nodes, or in the half that is cut off.
 fn minority(plan: &Plan, deployment: &Deployment) -> Vec<bool> {
     let nodes = |side: &&Vec<String>| side.iter().filter(|host| plan.nodes.contains(host)).count();
     let smaller = plan.faults.iter().find_map(|fault| match &fault.fault {
@@ -258,11 +274,7 @@ mod tests {
                 }
             };
             let requests = (0..200).map(request).collect();
-            Sample { requests, lost_writes: None, blocked_ms: None, risk: None, leader: None }.write_outage(
-                &(0..2_000),
-                30,
-                false,
-            )
+            Sample { requests, ..Sample::default() }.write_outage(&(0..2_000), 30, false)
         };
 
         assert_eq!(outage(|nth| (!(50..90).contains(&nth), 0)), 405);

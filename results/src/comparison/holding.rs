@@ -6,8 +6,11 @@
 //!   lease-fenced  [ n2 5 ====][ n4 6 ========]
 //! ```
 
-use super::{HeldRecord, LateRecord, ModeRecord, Study, TimelineRecord};
+use super::{HeldRecord, LateRecord, MeasuredMode, ModeRecord, Situation, Study, TimelineRecord, distinct};
 use crate::text::{clipped, visible};
+
+/// The figure with the index of the situation that the timeline shows. The released records have no field for it.
+const SITUATION: &str = "timeline-situation";
 
 /// The time for which a node held the role under one token or epoch.
 struct Tenure<'a> {
@@ -66,6 +69,20 @@ pub(super) struct Bar {
     pub title: String,
 }
 
+impl ModeRecord {
+    #[doc(hidden)]
+    pub fn set_timeline_situation(&mut self, index: usize) {
+        self.figures.insert(SITUATION.to_owned(), index as u64);
+    }
+}
+
+impl MeasuredMode {
+    fn timeline_situation(&self) -> Option<&Situation> {
+        self.timeline.as_ref()?;
+        self.situations.get(*self.figures.get(SITUATION)? as usize)
+    }
+}
+
 impl Study {
     /// Returns the chart of all modes with such a role, or `None` without any.
     pub(super) fn holding(&self) -> Option<Chart> {
@@ -88,21 +105,43 @@ impl Study {
         let step = (end / 8_000.0).ceil().max(0.5) * 1_000.0;
         let ticks = (0..=(end / step) as u32).map(|nth| f64::from(nth) * step);
         let ticks = ticks.map(|time| (x(time), format!("{:.1}", time / 1e3))).collect();
-        let (is_lock, has_late) = (role == "holder", modes.iter().any(|(_, timeline)| !timeline.late.is_empty()));
+
+        let is_lock = role == "holder";
         let title = if is_lock { "Who held the lock, and when" } else { "Who was primary, and when" };
-        let believed = if is_lock { "held the lock" } else { "was the primary" };
-        let number = if is_lock { "token" } else { "epoch" };
-        let late = if has_late { LATE } else { "" };
-        let sentence = format!(
-            "Each bar is the time for which a node believed that it {believed}, with the number of its {number}. In the \
-             orange frames, two nodes believed it at once. In hatched parts, the node was paused, and could not notice that \
-             it had been replaced.{late} All modes ran this plan, the first of the comparison."
-        );
+        let sentence = self.caption(&lanes, is_lock);
         Some(Chart { title, height: y + 20.0, bottom: y, ticks, modes: lanes, sentence })
+    }
+
+    /// Explains the marks that the lanes have, and names their failure.
+    fn caption(&self, lanes: &[Lane], is_lock: bool) -> String {
+        let (believed, number) = if is_lock { ("held the lock", "token") } else { ("was the primary", "epoch") };
+        let mut sentences = vec![format!(
+            "Each bar is the time for which a node believed that it {believed}, with the number of its {number}."
+        )];
+
+        if lanes.iter().any(|lane| !lane.several.is_empty()) {
+            sentences.push("In an orange frame, two nodes believed it at once.".to_owned());
+        }
+        if lanes.iter().flat_map(|lane| &lane.bars).any(|bar| bar.class == PAUSED) {
+            sentences.push("In a hatched part, the node was paused, and could not notice a successor.".to_owned());
+        }
+        if lanes.iter().any(|lane| !lane.late.is_empty()) {
+            sentences.push(LATE.to_owned());
+        }
+
+        let situations = self.modes.iter().filter_map(MeasuredMode::timeline_situation);
+        let failures = distinct(situations.map(|situation| visible(&situation.description)));
+        sentences.push(if failures.is_empty() {
+            "The chart shows the first plan.".to_owned()
+        } else {
+            format!("The chart shows the first plan of this failure: {}.", failures.join("; or, for other modes: "))
+        });
+        sentences.join(" ")
     }
 }
 
-const LATE: &str = " A cross is an access by a node that had already been replaced: red if the resource accepted it, which \
+const PAUSED: &str = "paused";
+const LATE: &str = "A cross is an access by a node that had already been replaced: red if the resource accepted it, which \
                     can undo the work of the successor.";
 
 impl Lane {
@@ -155,7 +194,7 @@ impl Tenure<'_> {
         let room = ((held.width - 6.0) / CHARACTER).max(0.0) as usize;
         let title = format!("{}: {words}, {}", visible(mode), span(self.from, self.to));
         let text = [words, node].into_iter().find(|text| text.chars().count() <= room).unwrap_or_default();
-        let pauses = self.pauses.iter().map(|(from, to)| bar("paused".to_owned(), *from, *to));
+        let pauses = self.pauses.iter().map(|(from, to)| bar(PAUSED.to_owned(), *from, *to));
         std::iter::once(Bar { text, title, ..held }).chain(pauses).collect()
     }
 }
@@ -261,6 +300,7 @@ mod tests {
         assert_eq!((rows(lease), rows(stonith)), (2, 1));
         assert_eq!((&*lease.overlap, &*stonith.overlap), ("two at once: 1.00 s", ""));
         assert_eq!(lease.several.len(), 1);
+        assert!(chart.sentence.contains("hatched") && !chart.sentence.contains("cross"), "{}", chart.sentence);
         assert!(Study::default().holding().is_none());
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::cell::{Cell, milliseconds};
+use super::cell::{Cell, DASH, milliseconds};
 use super::respects::some_of;
 use super::table::Table;
 use super::{MeasuredMode, Report, distinct};
@@ -50,7 +50,8 @@ impl Report<'_> {
         for kind in KINDS {
             let cell = |mode: &MeasuredMode| match self.path(mode, kind) {
                 Some(path) => Cell { range: path.figures(), class: "path", ..Cell::text(&path.words) },
-                None => Cell::default(),
+                None if self.paths.contains_key(&mode.name()) => Cell::text(DASH),
+                None => Cell { class: "path", ..Cell::text("not declared") },
             };
             if table.rows.iter().any(|row| self.path(row.mode, kind).is_some()) {
                 table.add(["path without", "a failure"], "", kind, &cell);

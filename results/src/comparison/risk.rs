@@ -11,7 +11,7 @@ const MEAN_AT_RISK: &str = "mean-thousandths-at-risk";
 const RPO: &str = "rpo-ns";
 const WITHOUT_COPY: &str = "writes-without-copy";
 const READS: &str = "answered-reads";
-const WRITES: &str = "acknowledged-writes";
+const WRITES: &str = "checked-writes";
 const NEVER_STALE: &str = "never-stale";
 const NEVER_LOST: &str = "never-lost";
 /// The end of the name of an exclusion with that condition.

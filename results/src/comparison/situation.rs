@@ -47,7 +47,7 @@ pub struct Service {
 /// The service for a group of clients.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Group {
-    /// `all`, the name of a region, `majority` or `minority`.
+    /// `all`, the name of a region, `majority` or `minority`. An even split has `other half` and, for example, `eu's half`.
     pub name: String,
     /// Requests that change nothing.
     pub reads: Service,

@@ -1,7 +1,7 @@
 //! The answer of a comparison on one screen of the terminal. If it is too long, it leaves out what matters least.
 
 use super::conditions::Conditions;
-use super::table::Table;
+use super::table::{Table, meanings};
 use super::text::{MODES, NARROW, joined, lines};
 use super::workloads::Workload;
 use super::{MeasuredMode, Report, distinct};
@@ -41,6 +41,13 @@ struct Shown<'a> {
     left_out: Vec<&'a MeasuredMode>,
 }
 
+/// Some columns of a table, as text.
+struct Block {
+    text: String,
+    /// True for the measurements that only its system has.
+    is_own: bool,
+}
+
 impl Report<'_> {
     /// Returns the answer in 80 columns, on one screen. Of many modes, it shows the most important ones.
     pub fn summary(&self) -> String {
@@ -60,10 +67,9 @@ impl Report<'_> {
         let conditions = Conditions::of(shown.iter().flat_map(|(_, modes)| modes).map(|mode| &mode.record));
 
         // A sweep is the question, so its blocks are the last to go.
-        let mut blocks = self.sweep_blocks(NARROW);
+        let mut blocks =
+            Vec::from_iter(self.sweep_blocks(NARROW).into_iter().map(|text| Block { text, is_own: false }));
         let mut results = self.sweep_sentences();
-        let mut below: Vec<String> = conditions.notes().into_iter().collect();
-        let mut own_blocks = Vec::new();
         let mut lacks_figures = false;
         for (workload, modes) in &shown {
             let mut tables = self.first_screen(modes, &conditions);
@@ -71,9 +77,7 @@ impl Report<'_> {
                 tables.iter_mut().for_each(|table| lacks_figures |= table.remove_minor());
             }
             blocks.extend(self.blocks_of(workload, &tables));
-            own_blocks.extend(tables[1..].iter().flat_map(|table| table.blocks(NARROW)));
 
-            below.extend(tables.iter().flat_map(Table::explanations));
             if extent.has_paths {
                 results.extend(self.deciding_paths(modes));
             }
@@ -82,12 +86,9 @@ impl Report<'_> {
             results.extend(tables.into_iter().filter_map(|table| table.result));
         }
         lacks_figures |= blocks.len() > extent.blocks;
-        while blocks.len() > extent.blocks {
-            // A system's own measurements are what sets its modes apart.
-            let general = blocks.iter().rposition(|block| !own_blocks.contains(block));
-            blocks.remove(general.filter(|at| *at > 0).unwrap_or(blocks.len() - 1));
-        }
+        let blocks = most_important(blocks, extent.blocks);
 
+        let mut below = footnotes(&blocks, &conditions);
         below.extend(self.scenario.notes.iter().map(|note| visible(note)));
         let mut below = joined(distinct(below.into_iter()));
         below.extend(omissions(&left_out, lacks_figures));
@@ -119,12 +120,15 @@ impl Report<'_> {
     }
 
     /// The first block says what sets its tables apart.
-    fn blocks_of(&self, workload: &Workload<'_>, tables: &[Table<'_>]) -> Vec<String> {
-        let mut blocks: Vec<String> = tables.iter().flat_map(|table| table.blocks(NARROW)).collect();
-        let title = lines(self.sweep.iter().map(|sweep| sweep.scope()).chain(workload.apart.clone()));
+    fn blocks_of(&self, workload: &Workload<'_>, tables: &[Table<'_>]) -> Vec<Block> {
+        let mut blocks = Vec::new();
+        for (at, table) in tables.iter().enumerate() {
+            blocks.extend(table.blocks(NARROW).into_iter().map(|text| Block { text, is_own: at > 0 }));
+        }
 
+        let title = lines(self.sweep.iter().map(|sweep| sweep.scope()).chain(workload.apart.clone()));
         if let Some((title, first)) = title.zip(blocks.first_mut()) {
-            *first = format!("{title}\n{first}");
+            first.text = format!("{title}\n{}", first.text);
         }
         blocks
     }
@@ -165,6 +169,22 @@ impl Report<'_> {
         selected.truncate(most);
         all().filter(|at| selected.contains(at)).map(|at| modes[at]).collect()
     }
+}
+
+/// Keeps the first block longest, and then a system's own measurements, which set its modes apart.
+fn most_important(mut blocks: Vec<Block>, most: usize) -> Vec<String> {
+    while blocks.len() > most {
+        let general = blocks.iter().rposition(|block| !block.is_own);
+        blocks.remove(general.filter(|at| *at > 0).unwrap_or(blocks.len() - 1));
+    }
+    blocks.into_iter().map(|block| block.text).collect()
+}
+
+/// Explains the marks and signs that these blocks show.
+fn footnotes(blocks: &[String], conditions: &Conditions) -> Vec<String> {
+    let words = || blocks.iter().flat_map(|block| block.split_whitespace());
+    let shown = conditions.footnotes().filter(|(mark, _)| words().any(|word| word.ends_with(*mark)));
+    shown.map(|(_, note)| note).chain(meanings(|sign| words().any(|word| word == sign))).collect()
 }
 
 /// Example: `6 more modes of raft-kv, and more figures: see the report`.

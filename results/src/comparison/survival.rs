@@ -108,6 +108,11 @@ impl MeasuredMode {
         )
     }
 
+    /// True if, in some plan, only the end of a failure ended its outage.
+    pub(super) fn has_endless_outage(&self) -> bool {
+        self.failures().iter().any(|failure| failure.plans_without_writes() != Plans::None)
+    }
+
     fn fails_in(&self, failure: &Situation) -> bool {
         self.situation(&failure.name).is_some_and(Situation::is_fatal)
     }
@@ -124,20 +129,16 @@ impl Report<'_> {
         }
     }
 
-    /// In a sweep, the tables are those of its first value.
-    fn scoped(&self, sentence: String) -> String {
-        match &self.sweep {
-            Some(sweep) => format!("{}: {sentence}", sweep.scope()),
-            None => sentence,
-        }
-    }
-
     fn candidates(&self) -> Vec<&MeasuredMode> {
         self.modes.iter().filter(|mode| !mode.situations.is_empty() && self.is_chosen(mode)).collect()
     }
 
     /// Example: `No mode survives the loss of eu`.
     pub(super) fn no_survivor(&self) -> Option<String> {
+        if let Some(sweep) = &self.sweep {
+            return sweep.no_survivor();
+        }
+
         let candidates = self.candidates();
         let failures = situations(&candidates).into_iter().skip(1);
         let fatal: Vec<&Situation> = failures.filter(|one| candidates.iter().all(|mode| mode.fails_in(one))).collect();
@@ -149,11 +150,15 @@ impl Report<'_> {
         } else {
             "None of the nearest modes"
         };
-        Some(self.scoped(format!("{subject} {} {}", self.verb("s"), losses(fatal)?)))
+        Some(format!("{subject} {} {}", self.verb("s"), losses(fatal)?))
     }
 
     /// Names the modes that do not survive a failure which others do.
     pub(super) fn casualties(&self) -> Vec<String> {
+        if let Some(sweep) = &self.sweep {
+            return sweep.casualties();
+        }
+
         let candidates = self.candidates();
         let failures = &situations(&candidates)[..];
         let failing = |failure: &Situation| -> Vec<String> {
@@ -163,7 +168,7 @@ impl Report<'_> {
         let sentence = |names: Vec<String>| {
             let losses = losses(failures.iter().copied().filter(|failure| failing(failure) == names))?;
             let verb = if names.len() == 1 { "does" } else { "do" };
-            Some(self.scoped(format!("{} {verb} not {} {losses}", some_of(names), self.verb(""))))
+            Some(format!("{} {verb} not {} {losses}", some_of(names), self.verb("")))
         };
         let groups = distinct(failures.iter().map(|failure| failing(failure))).into_iter();
         groups.filter(|names| (1..candidates.len()).contains(&names.len())).filter_map(sentence).collect()

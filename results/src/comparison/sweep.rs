@@ -2,11 +2,11 @@
 
 use serde::Serialize;
 
-use super::cell::Cell;
+use super::cell::{Cell, DASH};
 use super::overview::POOLED_MEDIAN;
 use super::respects::CLEAR_FACTOR;
 use super::table::{Table, Topic};
-use super::{Figure, Group, Lead, MeasuredMode, Report, Service, Study};
+use super::{Figure, Group, Lead, MeasuredMode, Report, Service, Study, distinct};
 use crate::text::{listed, visible};
 
 #[derive(Serialize)]
@@ -30,6 +30,9 @@ pub struct SweepPoint {
     /// Says that no mode survives a failure.
     #[serde(skip_serializing_if = "Option::is_none")]
     no_survivor: Option<String>,
+    /// Names the modes that do not survive a failure which others do.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    casualties: Vec<String>,
     /// The modes of the main table that qualify.
     modes: Vec<SweptMode>,
 }
@@ -40,6 +43,8 @@ pub(super) struct SweptMode {
     latency_ms: Option<Figure>,
     p99_ms: Option<Figure>,
     write_outage_ms: Option<Figure>,
+    /// If true, `write_outage_ms` depends on the length of the failure, and is only a lower bound.
+    has_endless_outage: bool,
     availability: Option<Figure>,
     /// The clients of each region, without a failure.
     regions: Vec<Group>,
@@ -51,24 +56,34 @@ pub(super) struct Quantity {
     pub of: fn(&SweptMode) -> Option<Figure>,
     /// The factor from the figure to the unit of the topic.
     pub scale: f64,
-    cell: fn(Option<Figure>) -> Cell,
+    cell: fn(&SweptMode) -> Cell,
 }
 
 const QUANTITIES: [Quantity; 4] = [
-    Quantity { topic: ["mean", "latency, ms"], of: |mode| mode.latency_ms, scale: 1.0, cell: Cell::latency },
+    Quantity {
+        topic: ["mean", "latency, ms"],
+        of: |mode| mode.latency_ms,
+        scale: 1.0,
+        cell: |mode| Cell::latency(mode.latency_ms),
+    },
     Quantity {
         topic: ["p99 of reads or writes,", "whichever is slower, ms"],
         of: |mode| mode.p99_ms,
         scale: 1.0,
-        cell: Cell::latency,
+        cell: |mode| Cell::latency(mode.p99_ms),
     },
     Quantity {
         topic: ["mean outage in the", "worst failure, s"],
-        of: |mode| mode.write_outage_ms,
+        of: |mode| if mode.has_endless_outage { None } else { mode.write_outage_ms },
         scale: 1e-3,
-        cell: Cell::seconds,
+        cell: SweptMode::outage,
     },
-    Quantity { topic: ["answered in", "failures, %"], of: |mode| mode.availability, scale: 100.0, cell: Cell::percent },
+    Quantity {
+        topic: ["answered in", "failures, %"],
+        of: |mode| mode.availability,
+        scale: 100.0,
+        cell: |mode| Cell::percent(mode.availability),
+    },
 ];
 
 impl SweptMode {
@@ -80,8 +95,17 @@ impl SweptMode {
             latency_ms: Figure::of(calm.mean_latencies_ms.iter().copied()).filter(|_| !mode.is_withheld()),
             p99_ms: tails.max_by(|one, other| one.mean.total_cmp(&other.mean)),
             write_outage_ms: mode.worst(|situation| situation.write_outage_ms),
+            has_endless_outage: mode.has_endless_outage(),
             availability: mode.availability(),
             regions: calm.regions.clone(),
+        }
+    }
+
+    fn outage(&self) -> Cell {
+        if self.has_endless_outage {
+            Cell { class: "poor", ..Cell::text("endless") }
+        } else {
+            Cell::seconds(self.write_outage_ms)
         }
     }
 }
@@ -104,6 +128,7 @@ impl SweepPoint {
         SweepPoint {
             value,
             no_survivor: report.no_survivor(),
+            casualties: report.casualties(),
             best: modes.iter().find(is_best).map(|mode| mode.name()),
             fastest: modes
                 .iter()
@@ -145,10 +170,6 @@ impl SweepPoint {
     }
 
     pub(super) fn winner(&self) -> String {
-        if let Some(sentence) = &self.no_survivor {
-            return sentence.clone();
-        }
-
         visible(&match (&self.best, &self.fastest) {
             (Some(best), _) => format!("{best} is best"),
             (None, Some(fastest)) => format!("no clear winner, {fastest} is fastest"),
@@ -182,6 +203,25 @@ impl Sweep {
         format!("At --{} {}", self.option, self.points[0].value())
     }
 
+    pub(super) fn no_survivor(&self) -> Option<String> {
+        let sentences = self.scoped(|point| point.no_survivor.as_slice());
+        (!sentences.is_empty()).then(|| sentences.join(". "))
+    }
+
+    pub(super) fn casualties(&self) -> Vec<String> {
+        self.scoped(|point| &point.casualties)
+    }
+
+    /// Returns each sentence of the points once, with the values at which it holds.
+    fn scoped(&self, sentences: fn(&SweepPoint) -> &[String]) -> Vec<String> {
+        let with_values = |sentence: &String| {
+            let points = self.points.iter().filter(|point| sentences(point).contains(sentence));
+            let values: Vec<String> = points.map(SweepPoint::value).collect();
+            format!("At --{} {}: {sentence}", self.option, listed(&values))
+        };
+        distinct(self.points.iter().flat_map(sentences)).into_iter().map(with_values).collect()
+    }
+
     pub(super) fn sentences(&self) -> Vec<String> {
         self.winners().into_iter().chain(self.fastest_leader()).collect()
     }
@@ -206,8 +246,9 @@ impl Sweep {
             return Vec::new();
         }
 
-        let winners = points.chunk_by(|one, other| one.winner() == other.winner()).map(|alike| {
-            let values: Vec<String> = alike.iter().map(SweepPoint::value).collect();
+        let survived: Vec<&SweepPoint> = points.iter().filter(|point| point.no_survivor.is_none()).collect();
+        let winners = survived.chunk_by(|one, other| one.winner() == other.winner()).map(|alike| {
+            let values: Vec<String> = alike.iter().map(|point| point.value()).collect();
             format!("At --{option} {}: {}", listed(&values), alike[0].winner())
         });
         let changes = self.changes().into_iter().map(|[before, after]| {
@@ -226,8 +267,10 @@ impl Report<'_> {
         }
         for quantity in sweep.quantities() {
             for point in &sweep.points {
-                let cell =
-                    |mode: &MeasuredMode| Cell { wide_range: None, ..(quantity.cell)(point.figure(mode, quantity)) };
+                let cell = |mode: &MeasuredMode| match point.mode(mode) {
+                    Some(swept) => Cell { wide_range: None, ..(quantity.cell)(swept) },
+                    None => Cell::text(DASH),
+                };
                 table.add(quantity.topic, "", &point.value(), &cell);
             }
         }

@@ -149,10 +149,8 @@ impl<'a> Table<'a> {
 
     /// Returns the legend, which also explains dashes and footnotes.
     pub fn explanations(&self) -> Vec<String> {
-        let signs = [[DASH, NOT_MEASURED], NEVER_WITH_CLOCKS];
         let is_used = |sign: &str| self.columns.iter().flat_map(|column| &column.cells).any(|cell| cell.text == sign);
-        let used = signs.into_iter().filter(|[sign, _]| is_used(sign)).map(|[_, meaning]| meaning.to_owned());
-        self.legend.iter().cloned().chain(used).collect()
+        self.legend.iter().cloned().chain(meanings(is_used)).collect()
     }
 
     /// Divides the columns into tables that fit the page. A topic is split only if it is too wide by itself.
@@ -248,6 +246,12 @@ impl<'a> Table<'a> {
         };
         blocks.into_iter().map(text).collect()
     }
+}
+
+/// Explains the signs that cells have in place of a figure.
+pub(super) fn meanings(is_used: impl Fn(&str) -> bool) -> impl Iterator<Item = String> {
+    let signs = [[DASH, NOT_MEASURED], NEVER_WITH_CLOCKS].into_iter();
+    signs.filter(move |[sign, _]| is_used(sign)).map(|[_, meaning]| meaning.to_owned())
 }
 
 fn same_group(one: &Column, other: &Column) -> bool {

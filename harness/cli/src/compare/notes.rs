@@ -10,13 +10,20 @@ use super::runs::Outcome;
 
 pub(super) fn of(question: &Question, outcomes: &[Outcome]) -> Vec<String> {
     let (plans, nodes) = (question.plans(), question.setting.nodes);
-    let loads = || outcomes.iter().filter_map(|outcome| outcome.mode.load.as_ref());
     let mut notes = Vec::from_iter(provenance(outcomes));
     notes.extend(question.rounding.sentence());
     let has_failures = outcomes.iter().any(|outcome| outcome.mode.situations.len() > 1);
-    let do_turns_matter = has_failures || question.setting.leader.is_none();
-    if plans < nodes && do_turns_matter && loads().next().is_some() {
-        notes.push(format!("Not every node had its turn to lead and to fail: use --seeds {nodes}"));
+    let has_leaders = outcomes.iter().flat_map(|outcome| &outcome.mode.situations).any(|one| !one.leaders.is_empty());
+    let turns = match (has_leaders && question.setting.leader.is_none(), has_failures) {
+        (true, true) => Some("to lead and to fail"),
+        (true, false) => Some("to lead"),
+        (false, true) => Some("to fail"),
+        (false, false) => None,
+    };
+    if plans < nodes
+        && let Some(turns) = turns
+    {
+        notes.push(format!("Not every node had its turn {turns}: use --seeds {nodes}"));
     }
     let short = outcomes
         .iter()

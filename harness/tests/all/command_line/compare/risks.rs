@@ -37,6 +37,12 @@ fn never_differs_from_not_seen() {
 }
 
 #[test]
+fn only_the_last_write_of_a_register_can_show_a_loss() {
+    let text = words("raft-kv/lazy-sync --nodes 3 --lose none --seeds 2 --time 1s --rate 300 --keys 7");
+    assert!(text.contains(" 0 of 14 "), "{text}");
+}
+
+#[test]
 fn a_slow_leader_delays_writes_and_a_slow_follower_does_not() {
     let study = study("raft-kv/log --nodes 3 --rtt 2ms --sync 2ms --lose slow-node,slow-sync --seeds 1 --time 500ms");
     let median = |name: &str| situation(&study.modes[0], name).all.writes.p50_ms.unwrap().mean;

@@ -36,3 +36,21 @@ fn the_region_of_the_leader_can_be_swept() {
     // The client's round trip is 6 ms on average. Only a has a majority of its own.
     assert!(words.join(" ").contains("latency, ms b a lease 17 9"), "{answer}");
 }
+
+#[test]
+fn an_even_split_has_no_majority() {
+    let study = study("raft-kv/log --regions a=2,b=2 --rtt a-b=10ms --seeds 1 --time 500ms --lose partition:b");
+    let sides = &situation(&study.modes[0], "partition:b").sides;
+
+    assert_eq!([&sides[0].name, &sides[1].name], ["other half", "b's half"]);
+    assert_eq!(sides[1].writes, situation(&study.modes[0], "partition:b").regions[1].writes);
+}
+
+#[test]
+fn a_sweep_names_each_value_at_which_an_outage_does_not_end() {
+    let answer = output("raft-kv/log --sweep nodes=1,2,3 --lose node --seeds 1 --time 500ms --lose-for 1s");
+    let words = Vec::from_iter(answer.split_whitespace()).join(" ");
+
+    assert!(answer.starts_with("At --nodes 1 and 2: No mode survives the loss of a node"), "{answer}");
+    assert!(words.contains("log endless endless 0."), "{answer}");
+}
