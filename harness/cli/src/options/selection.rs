@@ -34,7 +34,7 @@ pub(crate) struct ScenarioArguments {
     /// The mode of the system [default: all modes]
     #[arg(long, alias = "modes")]
     pub(crate) mode: Option<String>,
-    /// The operations that clients invoke [default: all workloads of the system; with --defect or real processes the first one]
+    /// The operations that clients invoke [default: all workloads of the system; with --defect the first one; for real processes the first ones that can judge all claims]
     #[arg(long, short)]
     pub(crate) workload: Option<String>,
     /// The kinds of faults to inject: `all`, `none`, or a comma-separated list of names and groups (network, process,

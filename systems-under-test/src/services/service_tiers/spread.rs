@@ -9,7 +9,7 @@ use shakedown_checkers::requests::{Attempt, AttemptOutcome};
 /// Random pauses keep callers from returning together.
 pub const RETRIES_SPREAD: Rule = Rule {
     name: "retries-spread",
-    summary: "requests that failed at the same moment are not retried at the same moment",
+    summary: "the pauses before retries differ, so that requests which failed together do not return together",
 };
 
 /// Pauses within a period of this length count as equal, in nanoseconds.

@@ -14,6 +14,7 @@ const BUSY_PERCENT: u64 = 70;
 const WAITING_PERCENT: u64 = 25;
 /// All messages pass through the driver, so they queue if it is this busy.
 const DRIVER_PERCENT: u64 = 75;
+/// The machine is stalled if timers are overdue for this share of the time.
 const LATE_PERCENT: u64 = 50;
 
 /// The samples of one run.

@@ -22,6 +22,7 @@ pub const TICK_MICROS: u64 = 100_000;
 
 /// A loop of calls costs a million stops for each simulated second.
 const LONGEST_BUSY_SECONDS: i64 = 2;
+/// A host with this many signals or retried calls, and no completed call, is in an endless loop.
 const MOST_FRUITLESS_STOPS: u32 = 100_000;
 
 const FIRST_INTERRUPT_CENTIS: u64 = 15;
