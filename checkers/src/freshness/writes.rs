@@ -55,7 +55,7 @@ impl<'a> Writes<'a> {
     }
 
     /// The number of keys with an acknowledged write.
-    pub fn keys(&self) -> usize {
+    pub fn key_count(&self) -> usize {
         self.keys.len()
     }
 

@@ -62,7 +62,7 @@ pub struct Traits {
     pub is_read_only: bool,
 }
 
-/// The newest this many steps are asked a second time, as are up to as many older ones.
+/// The number of recent steps that are asked a second time. A sample of older steps has at most the same size.
 const REPEATED: usize = 256;
 const TIME_TO_REPEAT: Duration = Duration::from_secs(1);
 /// The number of steps in one question grows up to this, as long as the answer takes less than [`QUICK`].

@@ -244,17 +244,6 @@ impl Failure {
         }
     }
 
-    /// For a partition, the names of the larger and the smaller side. In an even split, the region comes second.
-    pub fn sides(&self, setting: &Setting) -> Option<[String; 2]> {
-        let Failure::Partition(region) = self else { return None };
-
-        let mut sizes = setting.regions.iter().flat_map(|regions| regions.sizes());
-        Some(match sizes.find(|(name, nodes)| Some(name) == region.as_ref() && 2 * nodes == setting.nodes) {
-            Some((half, _)) => ["other half".to_owned(), format!("{half}'s half")],
-            None => ["majority".to_owned(), "minority".to_owned()],
-        })
-    }
-
     /// The kind of its faults.
     pub fn kind(&self) -> Option<&'static str> {
         match self {

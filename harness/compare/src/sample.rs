@@ -130,7 +130,7 @@ impl Sample {
         let checked_writes = match &writes {
             // A final read shows only the last write of a register.
             Some(writes) if test.load.requests == Requests::Registers && counted_lost.is_none() => {
-                writes.keys().min(acknowledged)
+                writes.key_count().min(acknowledged)
             }
             _ => acknowledged,
         };

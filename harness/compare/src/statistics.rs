@@ -190,8 +190,8 @@ pub fn situation(samples: &[Sample], test: &LoadTest<'_>) -> Situation {
     let LoadTest { setting, failure, .. } = *test;
     let all = Selection::measured(samples, test);
     let region = |(at, name): (usize, &str)| all.only(|request| request.region == at).group(name);
-    let side =
-        |(name, is_minority): (String, bool)| all.only(|request| request.is_in_minority == is_minority).group(&name);
+    let side = |(is_minority, name)| all.only(|request| request.is_in_minority == is_minority).group(name);
+    let sides = [(false, "majority"), (true, "minority")].into_iter();
     let of_plans =
         |count: &dyn Fn(&Sample) -> Option<u64>| Figure::of(samples.iter().filter_map(count).map(|count| count as f64));
     let [reads, writes] = all.reads_and_writes();
@@ -205,7 +205,7 @@ pub fn situation(samples: &[Sample], test: &LoadTest<'_>) -> Situation {
         description: failure.description(setting),
         all: all.group("all"),
         regions: setting.region_names().into_iter().enumerate().map(region).collect(),
-        sides: failure.sides(setting).into_iter().flatten().zip([false, true]).map(side).collect(),
+        sides: sides.filter(|_| matches!(failure, Failure::Partition(_))).map(side).collect(),
         write_outage_ms: of_plans(&|sample| has_outage.then(|| outage(sample))),
         lost_writes: of_plans(&|sample| sample.lost_writes),
         stale_reads: reads.share(|read| read.staleness_us.map(|age| age > 0)),

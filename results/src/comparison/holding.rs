@@ -130,11 +130,9 @@ impl Study {
         }
 
         let situations = self.modes.iter().filter_map(MeasuredMode::timeline_situation);
-        let failures = distinct(situations.map(|situation| visible(&situation.description)));
-        sentences.push(if failures.is_empty() {
-            "The chart shows the first plan.".to_owned()
-        } else {
-            format!("The chart shows the first plan of this failure: {}.", failures.join("; or, for other modes: "))
+        sentences.push(match &distinct(situations.map(|situation| &situation.description))[..] {
+            [failure] => format!("The chart shows the first plan of this failure: {}.", visible(failure)),
+            _ => "The chart shows one plan for each mode.".to_owned(),
         });
         sentences.join(" ")
     }

@@ -49,7 +49,7 @@ impl Study {
         let failures: Vec<&Situation> = failures.iter().copied().filter(|failure| !has_roles(failure)).collect();
         let mut legend: Vec<String> = failures.iter().map(|failure| failure.legend(&failures)).collect();
         for failure in &failures {
-            legend.extend(table.add_failure(failure).into_iter().map(str::to_owned));
+            legend.extend(table.add_failure(self, failure).into_iter().map(str::to_owned));
         }
 
         if has_harm {
@@ -83,7 +83,7 @@ impl Table<'_> {
     }
 
     /// Returns the explanations that its columns need.
-    fn add_failure(&mut self, failure: &Situation) -> Vec<&'static str> {
+    fn add_failure(&mut self, study: &Study, failure: &Situation) -> Vec<&'static str> {
         let [above, below] = failure.heading();
         let topic = [above.as_str(), below.as_str()];
         let mut legend = Vec::new();
@@ -103,7 +103,7 @@ impl Table<'_> {
             self.add_clients(topic, "answered, %", failure, &failure.all, ANSWERED);
         }
         for side in &failure.sides {
-            self.add_clients(topic, &format!("{}, %", side.name), failure, side, ANSWERED);
+            self.add_clients(topic, &format!("{}, %", study.group_label(failure, side)), failure, side, ANSWERED);
         }
 
         type Select = fn(Service) -> Option<Figure>;

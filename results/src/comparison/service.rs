@@ -89,6 +89,20 @@ pub(super) fn situations<'a>(modes: &[&'a MeasuredMode]) -> Vec<&'a Situation> {
 }
 
 impl Study {
+    /// The heading of a group of clients. An even split has no majority, whatever its released names say.
+    pub(super) fn group_label(&self, situation: &Situation, group: &Group) -> String {
+        let is_half = |(name, nodes): &&(String, usize)| {
+            situation.name == format!("partition:{name}") && 2 * nodes == self.nodes as usize
+        };
+        let is_side = situation.sides.contains(group);
+
+        match self.scenario.regions.iter().find(is_half) {
+            Some((region, _)) if is_side && group.name == "minority" => format!("{region}'s half"),
+            Some(_) if is_side => "other half".to_owned(),
+            _ => group.name.clone(),
+        }
+    }
+
     /// Returns all figures of one situation.
     pub(super) fn details<'a>(&self, modes: &[&'a MeasuredMode], situation: &Situation) -> Table<'a> {
         let modes: Vec<&MeasuredMode> =
@@ -101,7 +115,9 @@ impl Study {
             (["p99", "latency, ms"], TAIL),
         ];
         for (topic, quantity) in quantities {
-            situation.groups().for_each(|group| table.add_clients(topic, &group.name, situation, group, quantity));
+            for group in situation.groups() {
+                table.add_clients(topic, &self.group_label(situation, group), situation, group, quantity);
+            }
         }
 
         let measures: [(&str, Measure); 2] =

@@ -47,7 +47,7 @@ pub struct Service {
 /// The service for a group of clients.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Group {
-    /// `all`, the name of a region, `majority` or `minority`. An even split has `other half` and, for example, `eu's half`.
+    /// `all`, the name of a region, `majority` or `minority`. In an even split, `minority` is the region that is cut off.
     pub name: String,
     /// Requests that change nothing.
     pub reads: Service,

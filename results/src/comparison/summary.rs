@@ -88,9 +88,8 @@ impl Report<'_> {
         lacks_figures |= blocks.len() > extent.blocks;
         let blocks = most_important(blocks, extent.blocks);
 
-        let mut below = footnotes(&blocks, &conditions);
-        below.extend(self.scenario.notes.iter().map(|note| visible(note)));
-        let mut below = joined(distinct(below.into_iter()));
+        let mut below = joined(footnotes(&blocks, &conditions));
+        below.extend(joined(distinct(self.scenario.notes.iter().map(|note| visible(note)))));
         below.extend(omissions(&left_out, lacks_figures));
         below.extend(self.hint());
 

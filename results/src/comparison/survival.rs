@@ -153,6 +153,15 @@ impl Report<'_> {
         Some(format!("{subject} {} {}", self.verb("s"), losses(fatal)?))
     }
 
+    /// In a sweep, a value without a sentence would seem to be survived.
+    pub(super) fn unjudged_survival(&self) -> Option<String> {
+        let mut failures = self.candidates().into_iter().flat_map(MeasuredMode::failures);
+        let is_unjudged = |failure: &Situation| {
+            failure.all.writes.requests > 0 && failure.all.writes.availability.is_none() && !failure.is_fatal()
+        };
+        failures.any(is_unjudged).then(|| "Too few requests to judge survival".to_owned())
+    }
+
     /// Names the modes that do not survive a failure which others do.
     pub(super) fn casualties(&self) -> Vec<String> {
         if let Some(sweep) = &self.sweep {

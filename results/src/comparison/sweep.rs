@@ -30,7 +30,7 @@ pub struct SweepPoint {
     /// Says that no mode survives a failure.
     #[serde(skip_serializing_if = "Option::is_none")]
     no_survivor: Option<String>,
-    /// Names the modes that do not survive a failure which others do.
+    /// Names the modes that do not survive a failure which others do, or says that survival was not judged.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     casualties: Vec<String>,
     /// The modes of the main table that qualify.
@@ -128,7 +128,7 @@ impl SweepPoint {
         SweepPoint {
             value,
             no_survivor: report.no_survivor(),
-            casualties: report.casualties(),
+            casualties: report.casualties().into_iter().chain(report.unjudged_survival()).collect(),
             best: modes.iter().find(is_best).map(|mode| mode.name()),
             fastest: modes
                 .iter()
@@ -188,7 +188,7 @@ impl Sweep {
 
     pub(super) fn quantities(&self) -> impl Iterator<Item = &'static Quantity> {
         let modes = || self.points.iter().flat_map(|point| &point.modes);
-        QUANTITIES.iter().filter(move |quantity| modes().any(|mode| (quantity.of)(mode).is_some()))
+        QUANTITIES.iter().filter(move |quantity| modes().any(|mode| !(quantity.cell)(mode).is_dash()))
     }
 
     /// The indices of the two points around each change of the winner. Those between them have none.

@@ -12,9 +12,9 @@ pub(super) fn of(question: &Question, outcomes: &[Outcome]) -> Vec<String> {
     let (plans, nodes) = (question.plans(), question.setting.nodes);
     let mut notes = Vec::from_iter(provenance(outcomes));
     notes.extend(question.rounding.sentence());
-    let has_failures = outcomes.iter().any(|outcome| outcome.mode.situations.len() > 1);
-    let has_leaders = outcomes.iter().flat_map(|outcome| &outcome.mode.situations).any(|one| !one.leaders.is_empty());
-    let turns = match (has_leaders && question.setting.leader.is_none(), has_failures) {
+    let situations = || outcomes.iter().flat_map(|outcome| &outcome.mode.situations);
+    let leaders_rotate = question.setting.leader.is_none() && situations().any(|one| !one.leaders.is_empty());
+    let turns = match (leaders_rotate, situations().any(|one| hits_nodes_in_turn(&one.name))) {
         (true, true) => Some("to lead and to fail"),
         (true, false) => Some("to lead"),
         (false, true) => Some("to fail"),
@@ -59,6 +59,11 @@ pub(super) fn of(question: &Question, outcomes: &[Outcome]) -> Vec<String> {
         ));
     }
     notes
+}
+
+/// True for a failure that names no node, role or region.
+fn hits_nodes_in_turn(failure: &str) -> bool {
+    ["node", "partition", "slow-node", "slow-sync", "bridge"].contains(&failure) || failure.starts_with("nodes:")
 }
 
 /// Says which figures are of real servers, if any are.

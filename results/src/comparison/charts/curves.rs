@@ -38,7 +38,8 @@ struct Curve {
 impl Curves {
     pub fn all(report: &Report) -> Vec<Curves> {
         let Some(sweep) = &report.sweep else { return Vec::new() };
-        sweep.quantities().map(|quantity| Curves::of(report, sweep, quantity)).collect()
+        let charts = sweep.quantities().map(|quantity| Curves::of(report, sweep, quantity));
+        charts.filter(|chart| !chart.curves.is_empty()).collect()
     }
 
     fn of(report: &Report, sweep: &Sweep, quantity: &Quantity) -> Curves {

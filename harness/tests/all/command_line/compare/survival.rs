@@ -39,11 +39,8 @@ fn the_region_of_the_leader_can_be_swept() {
 
 #[test]
 fn an_even_split_has_no_majority() {
-    let study = study("raft-kv/log --regions a=2,b=2 --rtt a-b=10ms --seeds 1 --time 500ms --lose partition:b");
-    let sides = &situation(&study.modes[0], "partition:b").sides;
-
-    assert_eq!([&sides[0].name, &sides[1].name], ["other half", "b's half"]);
-    assert_eq!(sides[1].writes, situation(&study.modes[0], "partition:b").regions[1].writes);
+    let answer = output("raft-kv/log --regions a=2,b=2 --rtt a-b=10ms --seeds 1 --time 500ms --lose partition:b");
+    assert!(answer.contains("b's half, %") && !answer.contains("majority"), "{answer}");
 }
 
 #[test]
@@ -53,4 +50,12 @@ fn a_sweep_names_each_value_at_which_an_outage_does_not_end() {
 
     assert!(answer.starts_with("At --nodes 1 and 2: No mode survives the loss of a node"), "{answer}");
     assert!(words.contains("log endless endless 0."), "{answer}");
+}
+
+#[test]
+fn a_sweep_names_the_values_at_which_survival_was_not_judged() {
+    let answer = output("raft-kv/log --nodes 2 --sweep rate=100,600 --lose node --seeds 1 --time 500ms --lose-for 1s");
+
+    assert!(answer.contains("At --rate 100: Too few requests to judge survival"), "{answer}");
+    assert!(answer.contains("endless"), "{answer}");
 }
