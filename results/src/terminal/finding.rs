@@ -122,7 +122,7 @@ pub(super) fn nearest(record: &RunRecord, explanation: &Explanation) -> Vec<Stri
 fn faults(record: &RunRecord, anomaly: &AnomalyRecord, history: Option<&History>) -> Vec<String> {
     let (during, before) = faults_around(record, anomaly, history);
     let (listed, earlier) = if record.is_reduced() { ([before, during].concat(), 0) } else { (during, before.len()) };
-    let earlier = (earlier > 0).then(|| format!("{} had ended before", counted(earlier as u64, "fault")));
+    let earlier = (earlier > 0).then(|| format!("{} had ended before the failure", counted(earlier as u64, "fault")));
     let parts: Vec<String> = listed.into_iter().map(described).chain(earlier).collect();
     if parts.is_empty() { Vec::new() } else { labelled("Faults", &parts.join("; "), 2) }
 }

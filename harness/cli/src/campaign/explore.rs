@@ -77,10 +77,10 @@ fn search(
     let system = &explorer.system().name;
     if !json {
         let claims = match &judged(&mode.claims)[..] {
-            [] => "no guarantee that single steps can break, only invariants".to_owned(),
+            [] => "invariants only, since single steps can break none of its guarantees".to_owned(),
             claims => claims.join(", "),
         };
-        print(format_args!("{system} {}: {claims}", mode.name));
+        print(format_args!("{system} {}, judged by: {claims}", mode.name));
     }
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
