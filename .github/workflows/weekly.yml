@@ -14,7 +14,7 @@ jobs:
         include:
           - { rust: 1.95.0, stages: trials clone }
           - { rust: 1.95.0, stages: platforms versions release }
-          - { rust: 1.95.0, stages: containers conformance }
+          - { rust: 1.95.0, stages: containers conformance tutorial }
           - { rust: stable, stages: clone servers long }
           - { rust: beta, stages: clone servers long }
     runs-on: ubuntu-latest
