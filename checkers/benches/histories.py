@@ -234,6 +234,7 @@ def main() -> None:
     # "Checking histories" uses Jepsen's events, which adya also reads.
     for name, history, model, level in [
         ("register-100k-30-clients", simulate(registers(), 100_000, clients=30), "kv", "linearizable"),
+        ("registers-1m-events", simulate(registers(keys=1_000), 1_000_000, clients=30), "kv", "linearizable"),
         ("queue-10k", simulate(queue()), "fifo-queue", "linearizable"),
         ("txn-lists-100k", simulate(transactions(lists=True), 100_000), "list-append", "strict-serializable"),
         ("txn-registers-100k", simulate(transactions(lists=False), 100_000), "rw-register", "strict-serializable"),
