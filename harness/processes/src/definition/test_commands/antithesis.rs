@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+#[cfg(unix)]
 use shakedown_engine::stand_ins::installed::is_executable;
 
 use super::{TestCommand, TestTable, When};
@@ -54,6 +55,7 @@ fn template(folder: &Path, qualifier: &str, table: &TestTable) -> Result<Vec<Tes
     let mut commands = Vec::new();
     for (name, path) in entries(folder)?.into_iter().filter(|(_, path)| !path.is_dir()) {
         let Some(&(_, when)) = PREFIXES.iter().find(|(prefix, _)| name.starts_with(prefix)) else { continue };
+        #[cfg(unix)]
         if !is_executable(&path) {
             return Err(format!(
                 "{} is not executable: run `chmod +x` on it, or rename it to {HELPER}…",
