@@ -6,15 +6,16 @@ use std::fmt::Write as _;
 /// Returns text that can neither start a line, send an escape code to a terminal, nor change the text direction.
 ///
 /// ASCII control characters become their Unicode pictures (`␊`, `␛`), and other invisible characters their code point
-/// (`<202E>`). Escaping twice changes nothing.
+/// (`<202E>`). `##[` becomes `##\[`, because GitHub's runner obeys it anywhere in a line. Escaping twice changes nothing.
 pub fn printable(text: &str) -> Cow<'_, str> {
-    if !text.contains(is_invisible) {
+    if !text.contains(is_invisible) && !text.contains("##[") {
         return Cow::Borrowed(text);
     }
     let mut shown = String::with_capacity(text.len());
     for character in text.chars() {
         match character {
             '\0'..='\u{1f}' => shown.extend(char::from_u32(0x2400 + character as u32)),
+            '[' if shown.ends_with("##") => shown.push_str("\\["),
             '\u{7f}' => shown.push('\u{2421}'),
             // Direction marks keep the code readable inside right-to-left text.
             _ if is_invisible(character) => _ = write!(shown, "\u{200e}<{:04X}>\u{200e}", character as u32),
@@ -29,7 +30,7 @@ fn is_invisible(character: char) -> bool {
     character.is_control()
         || matches!(
             character,
-            '\u{61c}' | '\u{200b}'..='\u{200d}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}'
+            '\u{61c}' | '\u{200b}'..='\u{200d}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}'
         )
 }
 

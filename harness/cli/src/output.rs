@@ -25,16 +25,16 @@ pub(crate) fn first_error() -> Option<&'static str> {
 }
 
 /// Makes user-supplied text safe to print in a CI job: GitHub runs lines that begin with `::` as commands, even after
-/// blanks.
+/// blanks, and `##[` anywhere. The escape of that bracket keeps a line of JSON valid.
 pub(crate) fn inert(text: &str) -> Cow<'_, str> {
     let is_command = |line: &str| anstream::adapter::strip_str(line).to_string().trim_start().starts_with("::");
     let is_control = |char: char| char.is_control() && !matches!(char, '\n' | '\t' | '\u{1b}');
-    let has_command = text.contains("::") && text.split(['\n', '\r']).any(is_command);
+    let has_command = text.contains("::") && text.split(['\n', '\r']).any(is_command) || text.contains("##[");
     if !has_command && !text.contains(is_control) {
         return Cow::Borrowed(text);
     }
     let lines = text.split('\n').map(|line| {
-        let line = line.replace(is_control, "\u{fffd}");
+        let line = line.replace(is_control, "\u{fffd}").replace("##[", "##\\u005b");
         if is_command(&line) { line.replacen("::", "\\::", 1) } else { line }
     });
     Cow::Owned(lines.collect::<Vec<_>>().join("\n"))
