@@ -8,7 +8,7 @@ use std::task::Waker;
 use std::time::Duration;
 
 use crate::files::{FileChange, Layer, Listed};
-use crate::{Boot, Clocks, Command, Error, Journal, Machines, ProgramId, Released, Setup, Turn, World};
+use crate::{Boot, Clocks, Command, Error, Journal, Limit, Machines, ProgramId, Released, Setup, Turn, World};
 
 const OBSTACLE: &str = "that needs Linux with glibc on x86-64";
 
@@ -92,6 +92,16 @@ impl Supervisor {
 
     #[doc(hidden)]
     pub fn release(&mut self, _: usize) -> Result<StoppedHost, Error> {
+        match self.0 {}
+    }
+
+    #[doc(hidden)]
+    pub fn reached_limit(&mut self) -> Option<Limit> {
+        match self.0 {}
+    }
+
+    #[doc(hidden)]
+    pub fn write_script(&mut self, _: &Path, _: &str) -> Result<(), Error> {
         match self.0 {}
     }
 

@@ -16,6 +16,12 @@ pub const DIRECTORY: &str = "/run/shakedown";
 /// A directory whose files stay empty: each write there becomes an [`Event::Reported`].
 pub const REPORTS: &str = "/run/shakedown-reports";
 
+/// The most processes and threads that the programs of a run may have at a time.
+#[doc(hidden)]
+pub const MOST_PROCESSES: usize = 2_000;
+#[doc(hidden)]
+pub const MOST_THREADS: usize = 20_000;
+
 /// The settings of one run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Setup {
@@ -120,6 +126,25 @@ pub enum FileUse {
     Emptied,
     /// It was to be opened, but did not exist.
     Missed,
+}
+
+/// The death of a process by a signal that reports a bug, such as SIGSEGV.
+#[doc(hidden)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Crash {
+    /// That of its executable.
+    pub name: String,
+    pub signal: i32,
+}
+
+/// A limit that has ended a run with [`Error::Unsupported`].
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Limit {
+    /// Of memory, files or processes. Real time would not help.
+    Size,
+    /// Of the time that a thread computes without a call. The thread is stopped, and can be released.
+    Computing,
 }
 
 /// A process that the supervisor has stopped and released.
@@ -229,6 +254,10 @@ pub trait World {
     /// Called once for each gap of a host, at the end of its turn.
     #[doc(hidden)]
     fn note_gap(&self, _gap: Gap) {}
+
+    /// Called at the end of the turn, for a descendant of a program.
+    #[doc(hidden)]
+    fn note_crash(&self, _program: ProgramId, _crash: Crash) {}
 
     /// Called at the end of the turn.
     #[doc(hidden)]

@@ -19,7 +19,10 @@ use linux as platform;
 mod platform;
 
 #[doc(hidden)]
-pub use interface::{Boot, FileNote, FileUse, Gap, GapKind, Machines, Released, SwitchNote, Switches, split_point};
+pub use interface::{
+    Boot, Crash, FileNote, FileUse, Gap, GapKind, Limit, MOST_PROCESSES, MOST_THREADS, Machines, Released, SwitchNote,
+    Switches, split_point,
+};
 pub use interface::{Clocks, Command, DIRECTORY, Error, Event, ProgramId, REPORTS, Setup, Stream, Turn, World};
 pub use journal::Journal;
 #[doc(hidden)]

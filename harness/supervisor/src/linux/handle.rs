@@ -17,7 +17,7 @@ use std::time::Duration;
 use super::protocol::{Notice, Order, PREEMPTION_WINDOW, Report, Start};
 use super::{Context, owners, table};
 use crate::files::{FileChange, Intent, Layer, Listed};
-use crate::{Boot, Clocks, Command, Error, Event, Journal, Machines, ProgramId, Setup, Turn, World};
+use crate::{Boot, Clocks, Command, Error, Event, Journal, Limit, Machines, ProgramId, Setup, Turn, World};
 use connection::Connection;
 use sockets::Sockets;
 pub use stopped_host::StoppedHost;
@@ -142,6 +142,12 @@ impl Supervisor {
         self.ask(Order::WriteFile(path.to_owned(), bytes.to_vec())).map(drop)
     }
 
+    /// Like [`Supervisor::write_file`], for a file that the programs can run.
+    #[doc(hidden)]
+    pub fn write_script(&mut self, path: &Path, text: &str) -> Result<(), Error> {
+        self.ask(Order::WriteScript(path.to_owned(), text.to_owned())).map(drop)
+    }
+
     /// Removes the contents of a directory that the programs see.
     pub fn empty_directory(&mut self, path: &Path) -> Result<(), Error> {
         self.ask(Order::EmptyDirectory(path.to_owned())).map(drop)
@@ -234,6 +240,7 @@ impl Supervisor {
                 }
                 Report::Turn {
                     notices,
+                    crashes,
                     gaps,
                     changes,
                     next,
@@ -249,6 +256,7 @@ impl Supervisor {
                     files.into_iter().for_each(|note| world.note_file(note));
                     switches.into_iter().for_each(|note| world.note_switch(note));
                     gaps.into_iter().for_each(|gap| world.note_gap(gap));
+                    crashes.into_iter().for_each(|(program, crash)| world.note_crash(program, crash));
                     changes.into_iter().for_each(|change| world.mirror(change));
                     self.sockets.close(&closed);
                     for woken in woken_hosts {
@@ -281,6 +289,13 @@ impl Supervisor {
             return Err(Error::Failed("the stopped processes were not sent".to_owned()));
         };
         StoppedHost::open(self.connection.process(), processes).context("opening the namespaces of a host")
+    }
+
+    /// The limit behind the last error, if it was one.
+    #[doc(hidden)]
+    pub fn reached_limit(&mut self) -> Option<Limit> {
+        self.orders.clear();
+        if let Ok(Report::Limit(limit)) = self.ask(Order::TellLimit) { limit } else { None }
     }
 
     fn keep_statuses(&mut self, notices: &[Notice]) {

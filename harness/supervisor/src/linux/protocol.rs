@@ -19,7 +19,8 @@ use serde::{Deserialize, Serialize};
 use super::sys::descriptors;
 use crate::files::{FileChange, Layer, Listed, SyncCall, bytes};
 use crate::{
-    Boot, Clocks, Command, Error, FileNote, Gap, Journal, Machines, ProgramId, Released, Setup, Stream, SwitchNote,
+    Boot, Clocks, Command, Crash, Error, FileNote, Gap, Journal, Limit, Machines, ProgramId, Released, Setup, Stream,
+    SwitchNote,
 };
 
 /// The first argument of a supervisor process.
@@ -54,6 +55,7 @@ pub enum Order {
 
     // Each of these ends its batch, and is answered.
     WriteFile(PathBuf, Vec<u8>),
+    WriteScript(PathBuf, String),
     EmptyDirectory(PathBuf),
     Scan(PathBuf),
     Restore(PathBuf, Vec<Listed>),
@@ -63,6 +65,7 @@ pub enum Order {
     Keep(String),
     Run { host: usize, clocks: Clocks, changes: Vec<(SocketId, Readiness)>, watches_files: bool },
     Release(usize),
+    TellLimit,
     TakeJournal,
 }
 
@@ -76,8 +79,10 @@ pub enum Report {
     Changes(Vec<FileChange>),
     Paths(Vec<PathBuf>),
     Released(Vec<Released>),
+    Limit(Option<Limit>),
     Turn {
         notices: Vec<Notice>,
+        crashes: Vec<(ProgramId, Crash)>,
         gaps: Vec<Gap>,
         changes: Vec<FileChange>,
         next: Option<Duration>,

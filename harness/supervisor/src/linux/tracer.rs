@@ -35,7 +35,7 @@ use super::protocol::{Channel, MARKER, Order, Report, Start};
 use super::sandbox::views::Views;
 use super::sys::tracee::{self, Tid};
 use super::{Context, Privileged, sandbox, sys, table, trees};
-use crate::{Boot, Error, FileNote, Journal, Machines, ProgramId, SwitchNote};
+use crate::{Boot, Crash, Error, FileNote, Journal, Limit, Machines, ProgramId, SwitchNote};
 use host::Host;
 use instructions::Cpu;
 use programs::Program;
@@ -72,6 +72,11 @@ pub struct Tracer {
     /// The notes of the current turn.
     switch_notes: Vec<SwitchNote>,
     file_notes: Vec<FileNote>,
+    crashes: Vec<(ProgramId, Crash)>,
+    /// The limit that has ended the run.
+    limit: Option<Limit>,
+    /// True once a thread was parked although no cycle was found.
+    has_parked_by_force: bool,
     programs: BTreeMap<ProgramId, Program>,
     /// New threads whose first stop came before their creator reported them.
     early_children: BTreeSet<Tid>,
@@ -133,6 +138,9 @@ impl Tracer {
             ends_turn: false,
             watches_files: false,
             preempts: false,
+            crashes: Vec::new(),
+            limit: None,
+            has_parked_by_force: false,
             programs: BTreeMap::new(),
             early_children: BTreeSet::new(),
             cpu: Cpu::new().needing(Right::Call("prctl"))?,
@@ -191,6 +199,7 @@ impl Tracer {
             Order::WriteFile(path, bytes) => {
                 trees::write_file(&path, &bytes).context(&format!("writing {}", path.display()))?
             }
+            Order::WriteScript(path, text) => trees::write_script(&path, &text).context("writing a script")?,
             Order::EmptyDirectory(path) => {
                 trees::empty_directory(&path).context(&format!("emptying {}", path.display()))?
             }
@@ -212,6 +221,7 @@ impl Tracer {
                 return self.run_turn(host, clocks);
             }
             Order::Release(host) => return self.release(host).map(Report::Released).context("releasing a host"),
+            Order::TellLimit => return Ok(Report::Limit(self.limit)),
             Order::TakeJournal => return Ok(Report::Journal(std::mem::take(&mut self.journal))),
         }
         Ok(Report::Done)
@@ -253,7 +263,11 @@ fn host_of_paths(order: &Order) -> Option<usize> {
     match *order {
         Order::Spawn { host, .. } | Order::Run { host, .. } | Order::WriteBack(host) => Some(host),
         Order::TakeSharedChanges(host) | Order::Release(host) => Some(host),
-        Order::WriteFile(..) | Order::EmptyDirectory(_) | Order::Scan(_) | Order::Restore(..) => Some(0),
+        Order::WriteFile(..)
+        | Order::WriteScript(..)
+        | Order::EmptyDirectory(_)
+        | Order::Scan(_)
+        | Order::Restore(..) => Some(0),
         _ => None,
     }
 }

@@ -21,6 +21,11 @@ pub fn write_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
     fs::write(path, bytes)
 }
 
+pub fn write_script(path: &Path, text: &str) -> io::Result<()> {
+    write_file(path, text.as_bytes())?;
+    fs::set_permissions(path, std::os::unix::fs::PermissionsExt::from_mode(0o755))
+}
+
 pub fn empty_directory(path: &Path) -> io::Result<()> {
     fs::create_dir_all(path)?;
 

@@ -42,6 +42,7 @@ impl Tracer {
             rustix::io::retry_on_intr(|| tracee::wait(Some(child)))?;
         }
 
+        self.check_count()?;
         let call = self.read_call(creator)?;
         let flags = if call.number == SYS_clone { call.int(0) } else { 0 };
         if flags & (CLONE_NEWUSER | CLONE_NEWPID) != 0 {

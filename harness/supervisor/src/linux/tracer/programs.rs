@@ -22,7 +22,7 @@ use crate::linux::sys::descriptors::is_ready;
 use crate::linux::sys::process::Launch;
 use crate::linux::sys::tracee::{self, Tid};
 use crate::linux::{Context, Privileged};
-use crate::{Command, Error, ProgramId, Stream};
+use crate::{Command, Crash, Error, ProgramId, Stream};
 
 /// The size of the stack decides where libraries are mapped. A core limit of 1 also stops dumps into a pipe.
 const LIMITS: &[(u32, u64)] = &[(RLIMIT_STACK, 8 << 20), (RLIMIT_NOFILE, 65_536), (RLIMIT_CORE, 1)];
@@ -195,6 +195,12 @@ impl Tracer {
     /// Reports the end of a program, if the death of this process decides it.
     pub(super) fn note_death_in_program(&mut self, id: Tid, process: &Process, status: i32) {
         let Some(program) = self.programs.get_mut(&process.program) else { return };
+        let is_crash = WIFSIGNALED(status) && CRASHES.contains(&WTERMSIG(status));
+        if is_crash && id != program.group {
+            let name = self.journal.program_names[usize::from(process.name)].clone();
+            self.crashes.push((process.program, Crash { name, signal: WTERMSIG(status) }));
+        }
+
         let is_sigterm = WIFSIGNALED(status) && WTERMSIG(status) == libc::SIGTERM;
         let has_others = self.processes.values().any(|other| other.program == process.program);
 
@@ -235,6 +241,9 @@ impl Tracer {
         self.hosts[program.host].notices.push(Notice::Ended { program: id, result, status });
     }
 }
+
+/// The signals that report a bug of the process itself.
+const CRASHES: [i32; 5] = [libc::SIGSEGV, libc::SIGBUS, libc::SIGILL, libc::SIGFPE, libc::SIGABRT];
 
 /// A status of `wait`, as a shell reports it.
 fn as_in_shell(status: i32) -> i32 {

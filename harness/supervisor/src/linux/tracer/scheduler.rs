@@ -39,6 +39,7 @@ impl Tracer {
 
         Ok(Report::Turn {
             notices: std::mem::take(&mut self.hosts[host].notices),
+            crashes: std::mem::take(&mut self.crashes),
             gaps: self.hosts[host].gaps.take_new(),
             changes: std::mem::take(&mut self.disks.changes),
             next: next.map(|uptime| Duration::from_nanos(uptime as u64)),

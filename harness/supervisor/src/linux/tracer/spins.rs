@@ -3,6 +3,8 @@
 //! The watchdog interrupts a thread at some real time. If single steps then bring its state back, it is in a cycle. It
 //! is parked at a point that depends only on the cycle, so the run still repeats. Otherwise nothing changes.
 //! The state omits the heap, so a loop that only counts there is parked at a count that depends on real time.
+//!
+//! A wait can also be too involved for that search. So after some seconds, the thread is parked wherever it is.
 
 use rustix::io::Errno;
 use xxhash_rust::xxh3::Xxh3;
@@ -22,6 +24,9 @@ const LONGEST_CYCLE: usize = 1_000;
 
 /// The pauses double, to about a second in all. After them, the thread spins until the watchdog ends the run.
 const MOST_PAUSES: u32 = 10;
+
+/// The CPU time after which a thread is parked without a cycle. Such a run may not repeat anyway, so it does not wait again.
+const PATIENCE_CENTIS: u64 = 900;
 
 /// The part of the stack that counts as state begins this far below its pointer.
 const RED_ZONE: u64 = 128;
@@ -83,6 +88,12 @@ impl Tracer {
 
             match self.park_in_cycle(thread, pauses) {
                 Ok(()) => break,
+                Err(NoCycle::Computes)
+                    if (self.has_parked_by_force || watch.centis >= PATIENCE_CENTIS) && !is_in_call(thread)? =>
+                {
+                    self.has_parked_by_force = true;
+                    break;
+                }
                 Err(NoCycle::Computes) => {}
                 Err(NoCycle::Stopped(stop)) => {
                     self.steps += 1;
@@ -98,8 +109,7 @@ impl Tracer {
     }
 
     fn park_in_cycle(&mut self, thread: Tid, earlier_pauses: u32) -> Result<(), NoCycle> {
-        let is_in_call = thread.registers()?.orig_rax as i64 >= 0;
-        if is_in_call {
+        if is_in_call(thread)? {
             return Err(NoCycle::Computes);
         }
 
@@ -138,6 +148,10 @@ impl Tracer {
             other => Err(NoCycle::Stopped(other)),
         }
     }
+}
+
+fn is_in_call(thread: Tid) -> Result<bool, Errno> {
+    Ok(thread.registers()?.orig_rax as i64 >= 0)
 }
 
 fn state_hash(thread: Tid) -> Result<u64, Errno> {

@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | at each stop | a host stops again and again without completing a call |
 //! | after each slice | a host never rests |
+//! | at each new thread | there are too many |
 //! | after each turn | the files are too large |
 //! | ten times in a real second | a thread computes or sleeps without a stop, or its host uses too much memory |
 
@@ -11,12 +12,12 @@ use std::collections::BTreeMap;
 
 use super::Tracer;
 use super::clock::{Nanos, SECOND};
-use crate::Error;
 use crate::linux::calls::machine::TOTAL_MEMORY;
 use crate::linux::sandbox::views::MOST_BYTES;
 use crate::linux::sys::descriptors::is_ready;
-use crate::linux::sys::tracee::Tid;
+use crate::linux::sys::tracee::{self, Tid};
 use crate::linux::table;
+use crate::{Error, Limit, MOST_PROCESSES, MOST_THREADS};
 
 pub const TICK_MICROS: u64 = 100_000;
 
@@ -26,7 +27,7 @@ const LONGEST_BUSY_SECONDS: i64 = 2;
 const MOST_FRUITLESS_STOPS: u32 = 100_000;
 
 const FIRST_INTERRUPT_CENTIS: u64 = 15;
-const LONGEST_SPIN_SECONDS: u64 = 10;
+const LONGEST_SPIN_SECONDS: u64 = 20;
 /// A thread that waits for a CPU or a disk does not count as sleeping, so load can't reach this limit.
 const LONGEST_SLEEP_TICKS: u32 = 100;
 
@@ -53,6 +54,8 @@ pub struct Watch {
     /// The CPU time after which the thread is next interrupted, to see whether it spins.
     interrupt_centis: Option<u64>,
     first_cpu_centis: Option<u64>,
+    /// The CPU time for which the thread has run so far.
+    pub centis: u64,
     sleeping_ticks: u32,
 }
 
@@ -107,29 +110,52 @@ impl Tracer {
         Some(format!("`{program}` mostly called `{}`", table::name(call.into())))
     }
 
-    pub(super) fn check_files(&self) -> Result<(), Error> {
+    fn too_large(&mut self, what: String) -> Error {
+        self.limit = Some(Limit::Size);
+        Error::Unsupported(what)
+    }
+
+    pub(super) fn check_files(&mut self) -> Result<(), Error> {
         if self.views.are_overfull() {
-            return Err(Error::Unsupported(format!("more than {} GiB of files", MOST_BYTES >> 30)));
+            return Err(self.too_large(format!("more than {} GiB of files", MOST_BYTES >> 30)));
         }
         Ok(())
     }
 
+    /// Called before a thread is added.
+    pub(super) fn check_count(&mut self) -> Result<(), Error> {
+        if self.processes.len() >= MOST_PROCESSES || self.threads.len() >= MOST_THREADS {
+            return Err(self.too_large(format!("more than {MOST_PROCESSES} processes or {MOST_THREADS} threads")));
+        }
+        Ok(())
+    }
+
+    /// Stops a thread that computes without end, so that a debugger can show its stack.
+    fn give_up_on(&mut self, thread: Tid, host: usize) -> Error {
+        if thread.interrupt().is_ok() && rustix::io::retry_on_intr(|| tracee::wait(Some(thread))).is_ok() {
+            self.hosts[host].held = Some(thread);
+            self.limit = Some(Limit::Computing);
+        }
+        self.stuck(thread, &format!("made no system call for {LONGEST_SPIN_SECONDS} CPU seconds"))
+    }
+
     /// Called at each tick while a thread runs.
-    pub(super) fn check_thread(&self, thread: Tid, watch: &mut Watch) -> Result<(), Error> {
+    pub(super) fn check_thread(&mut self, thread: Tid, watch: &mut Watch) -> Result<(), Error> {
         if is_ready(self.channel.stream(), libc::POLLRDHUP) {
             return Err(Error::Failed("the run has ended".to_owned()));
         }
 
         let (Some(state), Some(usage)) = (self.threads.get(&thread), Usage::of(thread)) else { return Ok(()) };
-        self.check_memory(state.host)?;
+        let host = state.host;
+        self.check_memory(host)?;
 
-        let first = *watch.first_cpu_centis.get_or_insert(usage.cpu_centis);
-        if usage.cpu_centis >= first + 100 * LONGEST_SPIN_SECONDS {
-            return Err(self.stuck(thread, &format!("made no system call for {LONGEST_SPIN_SECONDS} CPU seconds")));
+        watch.centis = usage.cpu_centis - *watch.first_cpu_centis.get_or_insert(usage.cpu_centis);
+        if watch.centis >= 100 * LONGEST_SPIN_SECONDS {
+            return Err(self.give_up_on(thread, host));
         }
 
         if let Some(due) = &mut watch.interrupt_centis
-            && usage.cpu_centis >= first + *due
+            && watch.centis >= *due
         {
             *due *= 2;
             watch.has_interrupted = thread.interrupt().is_ok();
@@ -144,7 +170,7 @@ impl Tracer {
         Ok(())
     }
 
-    fn check_memory(&self, host: usize) -> Result<(), Error> {
+    fn check_memory(&mut self, host: usize) -> Result<(), Error> {
         let processes = self.processes_of(host);
         let exceeds = |file, label| {
             let kib: i64 = processes.iter().map(|process| size_in_kib(&process.proc_text(file), label)).sum();
@@ -153,7 +179,7 @@ impl Tracer {
 
         // The first sum is cheap, but it counts a shared page for each process.
         if exceeds("status", "VmRSS:") && exceeds("smaps_rollup", "Pss:") {
-            return Err(Error::Unsupported(format!("a host that uses more than {} GiB of memory", TOTAL_MEMORY >> 30)));
+            return Err(self.too_large(format!("a host that uses more than {} GiB of memory", TOTAL_MEMORY >> 30)));
         }
         Ok(())
     }
