@@ -8,7 +8,7 @@ pub mod otlp;
 pub mod perfetto;
 pub mod shiviz;
 
-#[doc(hidden)]
-pub use ci::annotations_of_kept;
 pub use ci::{Reports, annotations, code_quality, in_markdown, junit, junit_of, markdown, markdown_of, sarif};
+#[doc(hidden)]
+pub use ci::{annotations_of_evidence, annotations_of_kept};
 pub use drawing::{Drawing, draw, draw_final_metrics, trace_of};

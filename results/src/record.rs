@@ -5,6 +5,8 @@
 
 mod example;
 #[doc(hidden)]
+pub mod exercise;
+#[doc(hidden)]
 pub mod kept;
 #[doc(hidden)]
 pub mod names;
@@ -22,6 +24,7 @@ pub mod saturation;
 pub mod spans;
 #[doc(hidden)]
 pub mod step;
+mod sufficiency;
 pub mod tally;
 pub mod trace;
 #[doc(hidden)]

@@ -41,6 +41,7 @@ pub use waterfall::waterfall;
 
 const BAD: Style = AnsiColor::Red.on_default().bold();
 const GOOD: Style = AnsiColor::Green.on_default().bold();
+const UNSURE: Style = AnsiColor::Yellow.on_default().bold();
 const DIM: Style = Style::new().dimmed();
 
 /// Returns the summary of a failed or undecided run. `program` is the command name to show in the replay command.

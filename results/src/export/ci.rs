@@ -27,7 +27,7 @@ pub use description::Reports;
 /// Returns a JUnit report with a suite for each system, mode and workload, and a test case for each run. Undecided runs
 /// are errors, not failures.
 pub fn junit(records: &[RunRecord]) -> String {
-    Reports::default().junit_report(records, std::iter::empty(), &[])
+    Reports::default().junit_report(records, std::iter::empty(), Vec::new())
 }
 
 /// Like [`junit`], for a campaign of any length. Runs that are not listed share one test case for each kind.
@@ -79,17 +79,21 @@ impl<'a> Reports<'a> {
     /// Like [`junit_of`], with the reduced failures.
     pub fn junit(&self, tally: &'a Tally) -> String {
         let unlisted = tally.weighted().filter(|(_, runs)| *runs > 1);
-        self.junit_report(tally.listed(), unlisted.map(|(like, runs)| TestedRuns::Later(runs - 1, like)), tally.kept())
+        let unlisted = unlisted.map(|(like, runs)| TestedRuns::Later(runs - 1, like));
+
+        let mut suites = vec![suite_of_kept(tally.kept()), suite_of_evidence(tally)];
+        suites.retain(|suite| !suite.test_cases.is_empty());
+        self.junit_report(tally.listed(), unlisted, suites)
     }
 
+    /// The suites of the runs follow the given ones.
     fn junit_report(
         &self,
         listed: &'a [RunRecord],
         unlisted: impl Iterator<Item = TestedRuns<'a>>,
-        kept: &[KeptResult],
+        mut suites: Vec<TestSuite>,
     ) -> String {
         let reductions = self.reductions(listed);
-        let mut suites = Vec::from_iter((!kept.is_empty()).then(|| suite_of_kept(kept)));
         let mut namesakes: HashMap<(String, u64), usize> = HashMap::new();
         listed.iter().for_each(|run| *namesakes.entry((subject(run), run.seed)).or_default() += 1);
 
@@ -130,7 +134,9 @@ impl<'a> Reports<'a> {
         }
         let mut report = Report::new("shakedown");
         report.add_test_suites(suites);
-        report.to_string().expect("a report has an XML form")
+
+        // No escape lets XML hold these two.
+        report.to_string().expect("a report has an XML form").replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}")
     }
 
     /// Like [`markdown_of`], with the reduced failures.
@@ -139,7 +145,11 @@ impl<'a> Reports<'a> {
         let undecided = tally.with_verdict(VerdictWord::Unknown);
         let trouble = tally.kept_trouble().map(|(_, words)| format!("; {words}")).unwrap_or_default();
         let runs = plural(tally.totals().runs, "run");
-        let mut text = format!("### Shakedown: {runs}, {failed} failed, {undecided} undecided{trouble}\n\n");
+        let shortfalls = tally.shortfalls();
+        let doubt = if shortfalls.is_empty() { "" } else { "; too little was tested" };
+
+        let mut text = format!("### Shakedown: {runs}, {failed} failed, {undecided} undecided{trouble}{doubt}\n\n");
+        text.extend(shortfalls.iter().chain(&tally.weaknesses()).map(|sentence| in_markdown(sentence) + "\n\n"));
         text.extend(kept::lines(tally.kept()).iter().map(|line| in_markdown(line) + "\n\n"));
         text.extend(tally.unexercised_note().map(|note| in_markdown(&note) + "\n\n"));
         let mut groups: LiteMap<String, Group<'_>> = LiteMap::new();
@@ -285,6 +295,33 @@ fn suite_of_kept(results: &[KeptResult]) -> TestSuite {
     suite
 }
 
+/// A shortfall is an error, like an undecided run. A weakness of the tests shows as a skipped case.
+fn suite_of_evidence(tally: &Tally) -> TestSuite {
+    const NAME: &str = "evidence";
+
+    let mut suite = TestSuite::new(NAME);
+    for (title, mut status, sentences) in [
+        ("the runs tested enough", TestCaseStatus::non_success(NonSuccessKind::Error), tally.shortfalls()),
+        ("the tests can fail", TestCaseStatus::skipped(), tally.weaknesses()),
+    ] {
+        let Some(first) = sentences.first() else { continue };
+        status.set_message(first).set_description(sentences.join("\n"));
+
+        let mut case = TestCase::new(title, status);
+        case.set_classname(NAME);
+        suite.add_test_case(case);
+    }
+    suite
+}
+
+/// Returns a GitHub annotation for each shortfall of a campaign, and for each weakness of its tests.
+#[doc(hidden)]
+pub fn annotations_of_evidence(tally: &Tally) -> impl Iterator<Item = String> {
+    let errors = tally.shortfalls().into_iter().map(|sentence| ("error title=too little was tested", sentence));
+    let warnings = tally.weaknesses().into_iter().map(|sentence| ("warning title=weak tests", sentence));
+    errors.chain(warnings).map(|(command, sentence)| format!("::{command}::{}", escaped(&sentence)))
+}
+
 /// Returns a GitHub annotation for each kept failure that needs attention.
 #[doc(hidden)]
 pub fn annotations_of_kept(results: &[KeptResult]) -> impl Iterator<Item = String> {
@@ -335,7 +372,7 @@ fn in_html(text: &str) -> String {
 }
 
 fn escaped(text: &str) -> String {
-    text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
+    text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A").replace("##[", "##\\[")
 }
 
 fn property(text: &str) -> String {

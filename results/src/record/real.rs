@@ -5,7 +5,7 @@ use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, Level};
 
 use crate::record::names::common_name_in;
-use crate::record::{AnomalyRecord, RunRecord};
+use crate::record::{AnomalyRecord, RunRecord, VerdictWord};
 use crate::text::{anomaly_words, shortened};
 
 /// The figure of [`RealRun::startup_ns`]. Every real run has it.
@@ -164,6 +164,18 @@ impl RunRecord {
     /// The mistake of the system file or of the client that ended a real run.
     pub fn abort_reason(&self) -> Option<&str> {
         if RealRun::decode(self)?.is_aborted { self.undecided.as_deref() } else { None }
+    }
+
+    /// True if such a mistake ended the run before it had shown a failure.
+    #[doc(hidden)]
+    pub fn is_void(&self) -> bool {
+        self.abort_reason().is_some() && self.effect() != VerdictWord::Invalid
+    }
+
+    /// True if the run began a fault before such a mistake ended it. Other seeds may then get further.
+    #[doc(hidden)]
+    pub fn is_aborted_after_fault(&self) -> bool {
+        self.abort_reason().is_some() && self.applied_faults.iter().any(|fault| fault.began.is_some())
     }
 
     /// The waits of a real run.

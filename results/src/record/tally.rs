@@ -8,11 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use litemap::LiteMap;
 
-use crate::plural;
 use crate::record::kept::{KeptResult, KeptStatus};
 use crate::record::saturation::{Saturation, States};
+use crate::record::sufficiency::Sufficiency;
 use crate::record::worth::Worth;
 use crate::record::{RunRecord, VerdictWord};
+use crate::{plural, visible};
 
 /// The number of runs at the start of a campaign that are all listed.
 pub const LISTED: usize = 5_000;
@@ -30,6 +31,8 @@ pub struct Tally {
     reach: LiteMap<Setup, LiteMap<String, Reached>>,
     /// For each system and mode, its claims, each with true if some run exercised it.
     claims: LiteMap<(String, String), LiteMap<String, bool>>,
+    /// Only for runs of programs.
+    sufficiency: LiteMap<Setup, Sufficiency>,
     states: States,
     totals: Totals,
     systems: LiteMap<String, (Totals, Worth)>,
@@ -102,6 +105,10 @@ impl Tally {
         worth.add(run);
         self.worth.add(run);
         self.states.add(run);
+        if run.has_programs() {
+            self.sufficiency.entry(setup(run)).or_default().add(run);
+        }
+
         let claims = self.claims.entry((run.system.clone(), run.mode.clone())).or_default();
         // An undecided run does not tell which claims it exercised.
         for claim in run.claims.iter().filter(|claim| run.undecided.is_none() || claim.verdict != VerdictWord::Unknown)
@@ -223,6 +230,47 @@ impl Tally {
             self.unexercised().map(|[system, mode, claim]| format!("{claim} in {system}/{mode}")).collect();
         let noun = if claims.len() == 1 { "guarantee" } else { "guarantees" };
         (!claims.is_empty()).then(|| format!("No run exercised the {noun} {}.", claims.join(", ")))
+    }
+
+    /// The reasons why a campaign without a new failure or an undecided run has tested too little to pass.
+    #[doc(hidden)]
+    pub fn shortfalls(&self) -> Vec<String> {
+        self.unless_troubled(|sufficiency| sufficiency.shortfalls().collect())
+    }
+
+    /// The reasons why the tests of such a campaign prove less than they seem to.
+    #[doc(hidden)]
+    pub fn weaknesses(&self) -> Vec<String> {
+        self.unless_troubled(|sufficiency| sufficiency.weaknesses().collect())
+    }
+
+    /// The sentences of all setups. If there are several, each sentence names its own.
+    fn unless_troubled(&self, sentences: fn(&Sufficiency) -> Vec<String>) -> Vec<String> {
+        if self.sufficiency.is_empty() || self.count(|run| run.effect() != VerdictWord::Valid) > 0 {
+            return Vec::new();
+        }
+
+        let mut all = Vec::new();
+        for ((system, mode, workload, _), sufficiency) in &self.sufficiency {
+            let place = if self.sufficiency.len() > 1 {
+                visible(&format!("{system}/{mode} {workload}: "))
+            } else {
+                String::new()
+            };
+            all.extend(sentences(sufficiency).into_iter().map(|sentence| format!("{place}{sentence}")));
+        }
+        all
+    }
+
+    /// The words for a pass that has [weaknesses](Tally::weaknesses).
+    pub(crate) fn weak_pass(&self) -> Option<&'static str> {
+        if self.weaknesses().is_empty() {
+            None
+        } else if self.sufficiency.values().any(Sufficiency::is_blind) {
+            Some("the tests passed, but cannot see lost data")
+        } else {
+            Some("the tests passed, but may hide failures")
+        }
     }
 
     /// Estimates what further runs would find. `None` if there are too few runs.

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use crate::record::RunRecord;
+use crate::record::exercise::Exercise;
 use crate::record::rigour::Rigour;
 use crate::text::{counted, grouped, visible, wrap_words};
 
@@ -34,6 +35,9 @@ pub struct Worth {
     pub operations_run: u64,
     pub operations_ok: u64,
     pub faults_planned: u64,
+    /// Further faults, which programs never met because they had lost their service or failed.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub faults_dropped: u64,
     /// For each planned kind, the number of faults that took effect.
     pub faults_effective: BTreeMap<String, u64>,
     /// `None` if no leader was observed.
@@ -58,6 +62,7 @@ impl Worth {
             operations_run: *figures.get(RUN)?,
             operations_ok: *figures.get(OK)?,
             faults_planned: record.faults as u64,
+            faults_dropped: Exercise::decode(figures).dropped_faults,
             faults_effective: kinds.collect(),
             failovers: figures.get(FAILOVERS).copied(),
             faults_at_leader: figures.get(AT_LEADER).copied().unwrap_or(0),
@@ -91,6 +96,7 @@ impl Worth {
         increase(&mut self.operations_run, run.operations_run);
         increase(&mut self.operations_ok, run.operations_ok);
         increase(&mut self.faults_planned, run.faults_planned);
+        increase(&mut self.faults_dropped, run.faults_dropped);
         increase(&mut self.faults_at_leader, run.faults_at_leader);
 
         for (kind, count) in run.faults_effective {
@@ -173,6 +179,9 @@ impl Worth {
         if !idle.is_empty() {
             text += &format!("; never: {}", idle.join(", "));
         }
+        if self.faults_dropped > 0 {
+            text += &format!("; {} more were dropped", grouped(self.faults_dropped));
+        }
         visible(&text)
     }
 
@@ -200,12 +209,18 @@ impl Worth {
     }
 }
 
+fn is_zero(count: &u64) -> bool {
+    *count == 0
+}
+
 /// The figures of a journal may have any size.
 fn increase(sum: &mut u64, count: u64) {
     *sum = sum.saturating_add(count);
 }
 
-fn labelled(label: &str, text: &str) -> Vec<String> {
+/// Wraps a text at 80 columns, behind a label of up to seven letters.
+#[doc(hidden)]
+pub fn labelled(label: &str, text: &str) -> Vec<String> {
     let words: Vec<String> = text.split(' ').map(str::to_owned).collect();
     format!("{label:<8}{}", wrap_words(&words, 8, 8, 80)).lines().map(str::to_owned).collect()
 }

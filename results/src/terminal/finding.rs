@@ -142,7 +142,8 @@ pub fn what_failed(record: &RunRecord) -> String {
     };
     let planted = if record.defect.is_some() { " (planted bug)" } else { "" };
     let Some(anomaly) = failing(record) else {
-        let reason = record.undecided.as_deref().unwrap_or("no reason recorded").replace("\n  |", " |");
+        let reason =
+            record.undecided.as_deref().unwrap_or("no reason recorded").replace("\n  |", " |").replace('\n', ". ");
         return format!("{subject}{planted}: {}", visible(&reason));
     };
     let words = anomaly_words(&anomaly.name);

@@ -5,10 +5,10 @@ use std::collections::{BTreeSet, HashSet};
 use std::fmt::Write as _;
 
 use super::finding::COLUMNS;
-use super::{DIM, GOOD, clipped, headline};
+use super::{DIM, GOOD, UNSURE, clipped, headline};
 use crate::explain::verdict::allowed_overload;
 use crate::record::tally::Tally;
-use crate::record::worth::Worth;
+use crate::record::worth::{Worth, labelled};
 use crate::record::{ONLY_MODE, RunRecord, VerdictWord};
 use crate::text::{counted, visible};
 
@@ -43,7 +43,7 @@ impl Overview<'_> {
         let counts = visible(&self.counts());
         let mut notes: Vec<String> = self.notes.iter().map(|note| visible(note)).collect();
         let Some(finding) = self.finding else {
-            let mut lines: Vec<String> = vec![format!("{GOOD}{counts}{GOOD:#}")];
+            let mut lines = self.opening(&counts);
             lines.extend(self.runs.worth().into_iter().flat_map(Worth::lines));
             lines.push(String::new());
 
@@ -96,6 +96,21 @@ impl Overview<'_> {
         format!("{GOOD}PASSED{GOOD:#}  {}", self.text())
     }
 
+    /// The first line of a campaign without failures, and the sentences that qualify it.
+    fn opening(&self, counts: &str) -> Vec<String> {
+        let shortfalls = self.runs.shortfalls();
+        let first = if shortfalls.is_empty() {
+            format!("{GOOD}{counts}{GOOD:#}")
+        } else {
+            format!("{UNSURE}UNDECIDED{UNSURE:#}  {counts}")
+        };
+
+        let mut lines = vec![first];
+        lines.extend(shortfalls.iter().flat_map(|sentence| labelled("Why", sentence)));
+        lines.extend(self.runs.weaknesses().iter().flat_map(|sentence| labelled("Weak", sentence)));
+        lines
+    }
+
     /// Example: `160 runs, 40 modes: every guarantee held`.
     fn counts(&self) -> String {
         let modes: HashSet<(&str, &str)> = self.runs.listed().iter().map(|run| (&*run.system, &*run.mode)).collect();
@@ -115,6 +130,11 @@ impl Overview<'_> {
         parts.extend((accepted > 0).then(|| format!("{accepted} with accepted failures")));
         parts.extend((accepted == 0 && self.runs.has_accepted_kept()).then(|| "a kept failure is accepted".to_owned()));
         parts.extend(self.runs.kept_trouble().map(|(_, words)| words));
+        if self.runs.shortfalls().is_empty() {
+            parts.extend(self.runs.weak_pass().map(str::to_owned));
+        } else {
+            parts.insert(0, "too little was tested".to_owned());
+        }
 
         match &parts[..] {
             [] if self.runs.listed().is_empty() => "no runs".to_owned(),

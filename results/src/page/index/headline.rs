@@ -45,8 +45,14 @@ impl Headline {
             (0, 0) if !gaps.unreached.is_empty() => {
                 (VerdictWord::Unknown, "Undecided", format!("a required coverage point was not reached in {runs}"))
             }
+            (0, 0) if !tally.shortfalls().is_empty() => {
+                (VerdictWord::Unknown, "Undecided", format!("too little was tested in {runs}"))
+            }
             (0, 0) if accepted > 0 => {
                 (VerdictWord::Valid, "Passed", format!("only accepted failures, in {}", share(accepted)))
+            }
+            (0, 0) if let Some(words) = tally.weak_pass() => {
+                (VerdictWord::Valid, "Passed", format!("{words}, in {runs}"))
             }
             (0, 0) => match defect.map(visible) {
                 Some(defect) => (VerdictWord::Unknown, "Not found", format!("the planted bug {defect}, in {runs}")),
@@ -78,6 +84,8 @@ impl Headline {
                 .iter()
                 .map(|state| format!("No run reached the required coverage point {}.", visible(state))),
         );
+        notes.extend(tally.shortfalls());
+        notes.extend(tally.weaknesses());
         notes.extend(tally.unexercised_note().map(|note| visible(&note)));
         notes.extend(kept::lines(tally.kept()));
         if verdict == VerdictWord::Valid && accepted == 0 {

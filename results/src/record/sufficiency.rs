@@ -1,0 +1,136 @@
+//! Decides whether a campaign of programs has tested enough for a pass. Each run counts only for its
+//! [`Exercise`]. A *shortfall* makes the campaign undecided, and a *weakness* of its tests only qualifies the pass.
+
+use std::collections::BTreeMap;
+
+use super::RunRecord;
+use super::exercise::{Erasure, Exercise, TestUse};
+use super::worth::Worth;
+use crate::text::{counted, visible};
+
+/// A single kill may come after the last request of a test.
+const LEAST_KILLS: u64 = 2;
+/// The number of commands that a sentence names.
+const NAMED: usize = 3;
+
+const FOR_LOST_SERVICE: &str = "If the system is only slow to recover, raise `ready_ms`";
+const FOR_ACCEPTED: &str = "Fix that failure, work around it with `repair`, or leave its fault out of --faults";
+
+/// The sums over the runs of one system, mode and workload.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Sufficiency {
+    all: Runs,
+    /// For each kind of fault, the runs that met it. Only those that ended with it count as cut short.
+    by_fault: BTreeMap<String, Runs>,
+    tests: BTreeMap<String, TestUse>,
+    erasure: Option<Erasure>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Runs {
+    count: u64,
+    /// Those that an accepted failure has cut short.
+    ended: u64,
+    /// Those that lost their service, and so dropped their faults.
+    stalled: u64,
+}
+
+impl Runs {
+    fn add(&mut self, run: &RunRecord, is_cut_short: bool) {
+        self.count += 1;
+        self.ended += u64::from(is_cut_short && run.is_accepted());
+        self.stalled += u64::from(is_cut_short && !run.is_accepted());
+    }
+
+    /// Most runs must be whole. `which` continues "runs".
+    fn shortfall(self, which: &str) -> Option<String> {
+        let Runs { count, ended, stalled } = self;
+        if 2 * (ended + stalled) < count {
+            return None;
+        }
+
+        let runs = format!("{}{which}", counted(count, "run"));
+        let of_accepted = format!("An accepted failure cut {ended} of {runs} short. {FOR_ACCEPTED}.");
+        let of_service = format!(
+            "In {stalled} of {runs}, the service was lost, and the other faults were dropped. {FOR_LOST_SERVICE}."
+        );
+        Some(if ended >= stalled { of_accepted } else { of_service })
+    }
+}
+
+impl Sufficiency {
+    pub fn add(&mut self, run: &RunRecord) {
+        let Exercise { dropped_faults, last_faults, tests, erasure } = Exercise::decode(&run.figures);
+        self.all.add(run, dropped_faults > 0 || run.is_accepted() && run.undecided.is_some());
+
+        for (kind, effective) in Worth::of(run).unwrap_or_default().faults_effective {
+            let is_last = last_faults.contains(&kind);
+            if effective > 0 {
+                self.by_fault.entry(kind).or_default().add(run, is_last);
+            }
+        }
+
+        for (name, used) in tests {
+            self.tests.entry(name).or_default().add(used);
+        }
+        self.erasure = self.erasure.or(erasure);
+    }
+
+    /// The reasons why the runs have tested too little, each with its remedy.
+    pub fn shortfalls(&self) -> impl Iterator<Item = String> {
+        let mut of_kinds =
+            self.by_fault.iter().filter_map(|(kind, runs)| runs.shortfall(&format!(" with {}", visible(kind))));
+        let of_faults = self.all.shortfall("").or_else(|| of_kinds.next());
+
+        let of_finals = self.tests_where(|used| used.as_final > 0 && used.starts == 0).map(|names| {
+            format!(
+                "No run started the final command {names}. Use more --seeds: they take turns, and a `finally_` \
+                 command needs a run in which no command has reached its `timeout_ms`."
+            )
+        });
+        of_faults.into_iter().chain(of_finals)
+    }
+
+    pub fn is_blind(&self) -> bool {
+        self.erasure == Some(Erasure::Unnoticed)
+    }
+
+    /// The reasons to distrust the tests, each with its remedy.
+    pub fn weaknesses(&self) -> impl Iterator<Item = String> {
+        let of_erasure = match self.erasure {
+            Some(Erasure::Unnoticed) => Some(
+                "These tests cannot see lost data: they still passed after all nodes were erased. So restarts and \
+                 recovery were judged, but no data. Write some in a test with when = \"first\", and read it in one \
+                 with when = \"finally\".",
+            ),
+            Some(Erasure::Untried) => Some(
+                "These tests may not see lost data: the trial that erases all nodes under them could not be finished.",
+            ),
+            Some(Erasure::Noticed) | None => None,
+        };
+
+        // A test that retries by itself need not fail, as long as it can.
+        let can_fail =
+            |used: &TestUse| used.failures > 0 || used.excused == 0 && self.erasure == Some(Erasure::Noticed);
+        let of_kills = self.tests_where(|used| used.kills >= LEAST_KILLS && !can_fail(used)).map(|names| {
+            format!(
+                "No start of {names} failed, although its server was killed. Check that it exits with an error status."
+            )
+        });
+        let of_skips = self
+            .tests_where(|used| used.more_skips > 0)
+            .map(|names| format!("The test {names} skipped more after the faults than before. Make it fail instead."));
+        of_erasure.map(str::to_owned).into_iter().chain(of_kills).chain(of_skips)
+    }
+
+    /// Names some tests, if there are any.
+    fn tests_where(&self, is_wanted: impl Fn(&TestUse) -> bool) -> Option<String> {
+        let wanted = self.tests.iter().filter(|(_, used)| is_wanted(used));
+        let mut names: Vec<String> = wanted.map(|(name, _)| visible(name)).collect();
+        if names.len() > NAMED {
+            let others = names.split_off(NAMED).len();
+            names.push(format!("and {others} more"));
+        }
+        (!names.is_empty()).then(|| names.join(", "))
+    }
+}
