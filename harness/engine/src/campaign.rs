@@ -57,6 +57,9 @@ pub struct Campaign<'a> {
 /// Number of failing runs with the same cause whose files are kept.
 pub const KEPT_PER_CAUSE: usize = 3;
 
+/// A campaign ends at this many runs that an error has ended after a fault. Before any fault, one is enough.
+const MOST_ABORTED: usize = 3;
+
 /// The number of notable runs so far, by their cause and by whether they passed.
 #[derive(Default)]
 struct Examples(BTreeMap<(String, bool, bool), usize>);
@@ -112,6 +115,7 @@ impl Campaign<'_> {
         let waiting = jobs.iter().take_while(|_| !is_interrupted() && !has_enough());
         let mut examples = Examples::default();
         let mut failures = 0;
+        let mut aborted = 0;
         let mut further_runs = harm::FURTHER_RUNS;
 
         parallel::for_each(
@@ -134,9 +138,12 @@ impl Campaign<'_> {
                 if self.is_telling(&judged.record) {
                     further_runs = 0;
                 }
+                aborted += usize::from(is_aborted);
+                let is_hopeless = is_aborted && (aborted >= MOST_ABORTED || !judged.record.is_aborted_after_fault());
+
                 finished(judged, unwritten);
                 match self.stop_after {
-                    _ if is_aborted => ControlFlow::Break(()),
+                    _ if is_hopeless => ControlFlow::Break(()),
                     Some(0) => ControlFlow::Break(()),
                     Some(enough) if failures >= enough && further_runs == 0 => ControlFlow::Break(()),
                     Some(enough) if failures >= enough => {
@@ -169,6 +176,9 @@ impl Campaign<'_> {
             Some(again) => judged.record_repetition(again),
             None if self.reduces_failures && judged.record.effect() == VerdictWord::Invalid => {}
             None => judged.verify_repetition(job.pairing, is_first_seed),
+        }
+        if is_first_seed && judged.record.effect() == VerdictWord::Valid {
+            job.pairing.test_the_tests(&mut judged);
         }
 
         judged.record.place = job.scenario.place.clone();

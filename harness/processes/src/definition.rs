@@ -64,6 +64,8 @@ pub struct Definition {
     /// Whether the sync of a simulated file also makes its name durable. New plans assume so; those of earlier releases
     /// do not.
     pub(crate) sync_keeps_name: Option<bool>,
+    /// Whether a simulated power loss may leave zeros. By default, it may in a few seeds.
+    pub(crate) zeros_after_power_loss: Option<bool>,
     /// Folders, relative to the file, whose files outlive a simulated run.
     pub(crate) keep_folders: Vec<PathBuf>,
     /// The value of `--simulate`, which overrides the file.
@@ -122,6 +124,7 @@ impl Default for Definition {
             keep_data: false,
             simulate: false,
             sync_keeps_name: None,
+            zeros_after_power_loss: None,
             keep_folders: Vec::new(),
             simulate_option: None,
             node: None,

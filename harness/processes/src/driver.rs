@@ -8,9 +8,9 @@ pub mod doubts;
 mod downtimes;
 mod ending;
 mod monitor;
+mod notes;
 mod recorder;
 pub mod rigour;
-mod slow_start;
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -66,6 +66,11 @@ pub trait Nodes {
     /// True if a node did not get ready again after its power loss, or after its own exits.
     fn has_lost_node(&self) -> bool {
         false
+    }
+
+    /// The role of a node that did not get ready after the faults.
+    fn unready_role(&self) -> Option<&str> {
+        None
     }
 
     /// True if the final reads should be repeated for a node that may catch up.
@@ -142,10 +147,13 @@ impl Driver<'_> {
         let Some(time) = nemesis.time_in_plan() else { return };
         let has_time_left = nemesis.needs_more_time();
         let has_exited = recorder.findings.borrow().iter().any(|finding| finding.name == EXIT);
+        let is_over = has_exited || self.nodes.are_tests_done();
+        recorder.has_lost_load.update(|before| before || is_over && has_time_left && recorder.has_failed());
+
         nemesis.observe_progress(Progress {
             steps: recorder.steps_of_load.get(),
             are_nodes_ready: self.nodes.are_ready(),
-            is_over: has_exited || self.nodes.are_tests_done(),
+            is_over,
             unanswered_ms: if has_time_left { recorder.clients.agenda.dispatch(time) } else { None },
             is_busy: recorder.clients.agenda.has_open_operation(),
         });

@@ -69,4 +69,4 @@ pub use protocol::dialogue::Dialogue;
 pub use protocol::own_model::own_model;
 pub use reduce::repeat::{Repeated, repeat, shrink};
 #[doc(hidden)]
-pub use verdict::{OUT_OF_REACH, REFUSALS, RESTARTS};
+pub use verdict::{ALLOWED_CRASHES, OUT_OF_REACH, REFUSALS, RESTARTS};

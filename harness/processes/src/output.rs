@@ -68,6 +68,24 @@ pub fn shortened(line: &str) -> String {
     }
 }
 
+/// The words of some lines that stay the same from run to run: without numbers, dates and folders.
+pub fn gist<'a>(lines: impl IntoIterator<Item = &'a str>) -> String {
+    const DATES: &str = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec Mon Tue Wed Thu Fri Sat Sun AM PM";
+    let is_steady = |word: &&str| word.chars().all(char::is_alphabetic) && DATES.split(' ').all(|date| date != *word);
+
+    let mut gists: Vec<String> = Vec::new();
+    for line in lines {
+        let plain = anstream::adapter::strip_str(line).to_string();
+        let without_folders = plain.split_whitespace().filter_map(|part| part.rsplit('/').next());
+        let words = without_folders.flat_map(|part| part.split(|c: char| !c.is_alphanumeric()));
+        let gist = Vec::from_iter(words.filter(|word| !word.is_empty()).filter(is_steady)).join(" ");
+        if !gist.is_empty() && !gists.contains(&gist) {
+            gists.push(gist);
+        }
+    }
+    gists.iter().map(|gist| shortened(gist)).collect::<Vec<_>>().join("; ")
+}
+
 /// The last lines of a program, for an error message.
 #[derive(Default)]
 pub struct Tail(VecDeque<String>);
@@ -78,6 +96,10 @@ impl Tail {
             self.0.pop_front();
         }
         self.0.push_back(line[..line.floor_char_boundary(8 * SHOWN)].to_owned());
+    }
+
+    pub fn lines(&self) -> impl DoubleEndedIterator<Item = &str> {
+        self.0.iter().map(String::as_str)
     }
 
     pub fn last(&self) -> String {

@@ -21,6 +21,7 @@ use shakedown_engine::run::judge::{judge_by, judged_claims};
 use shakedown_engine::run::reproduce::Reproducer;
 use shakedown_engine::search::{Profile, Scenario};
 use shakedown_history::internal::quoted;
+use shakedown_results::record::exercise::Exercise;
 use shakedown_results::{RunRecord, VerdictWord};
 use shakedown_system::{Constant, Design, ModeInfo, Properties, SystemInfo};
 use shakedown_workloads::lost_commits::{Commits, LOST_COMMIT};
@@ -129,7 +130,13 @@ impl Definition {
         } else {
             Recovery::Expected
         };
-        Terms { state: state.awaiting_agreement(), convergence_ms: self.converge_ms, recovery, has_faketime }
+        Terms {
+            state: state.awaiting_agreement(),
+            convergence_ms: self.converge_ms,
+            recovery,
+            has_faketime,
+            may_hide_replicas: true,
+        }
     }
 
     fn invalid(&self, problem: String) -> PlanError {
@@ -235,36 +242,11 @@ impl<W: Served> Pairing for RealPair<W> {
     }
 
     fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
-        let definition = &*self.definition;
-        let template = definition.template_of(seed);
-        let starts = Starts::of(definition, &RunSpec { template: template.clone(), ..RunSpec::default() });
-        let scenario = &starts.fit(scenario);
-        let choices = plans::choices(definition, scenario).map_err(|problem| definition.invalid(problem))?;
-        let kinds: Vec<Kind> = choices.iter().map(|choice| choice.kind).collect();
-        let workload = self.workload.in_mode(&scenario.mode).with_tests(&starts.repeated());
+        self.draw_for(scenario, seed, &Profile::default()).map(RunSpec::sealed)
+    }
 
-        let mut plan =
-            RunSpec { name: self.run_name(scenario, &seed.to_string()), ..plans::empty(definition, scenario, seed) };
-        plan.workload = self.workload().to_owned();
-        plan.template = template;
-        plan.validate()?;
-        let mode = plan.mode_in(&self.info, self.workload())?;
-
-        if definition.is_simulated() {
-            simulated::draw(&mut plan, definition, scenario, &choices, &starts, &workload);
-        } else {
-            let nodes = Some(plan.nodes.len() as u32);
-            let calm = Scenario { nodes, stop_ms: plan.stop_ms, faults: Some(Vec::new()), ..scenario.clone() };
-            let RunSpec { clients, workload_parameters, .. } =
-                calm.draw(&workload, seed, &self.info, &Profile::default());
-            plan = RunSpec { clients, workload_parameters, ..plan };
-            plans::add_timetable(&mut plan, definition, mode, &choices);
-        }
-        starts.add_to(&mut plan);
-
-        cluster::check(definition, &plan, &kinds).map_err(|problem| definition.invalid(problem))?;
-        plan.validate()?;
-        Ok(plan.sealed())
+    fn draw_for(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<RunSpec, PlanError> {
+        Ok(profile.placed(self.draw_plan(scenario, seed, profile.has_chosen_clients(scenario))?))
     }
 
     /// Some programs break under libfaketime alone. So if a plan with faults of the clock fails, it runs without them,
@@ -285,6 +267,13 @@ impl<W: Served> Pairing for RealPair<W> {
             blame_faketime(&mut judged.record);
         }
         Ok(judged)
+    }
+
+    fn test_the_tests(&self, passed: &mut JudgedRun) {
+        if self.definition.has_only_tests() {
+            let erasure = Some(cluster::erase_under_tests(&self.definition, passed.spec()));
+            passed.record.figures.extend(Exercise { erasure, ..Exercise::default() }.figures());
+        }
     }
 }
 
@@ -308,6 +297,39 @@ fn blame_faketime(record: &mut RunRecord) {
 }
 
 impl<W: Served> RealPair<W> {
+    fn draw_plan(&self, scenario: &Scenario, seed: u64, has_chosen_clients: bool) -> Result<RunSpec, PlanError> {
+        let definition = &*self.definition;
+        let template = definition.template_of(seed);
+        let mut starts = Starts::of(definition, &RunSpec { template: template.clone(), ..RunSpec::default() });
+        let scenario = &starts.fit(scenario, has_chosen_clients);
+        let choices = plans::choices(definition, scenario).map_err(|problem| definition.invalid(problem))?;
+        let kinds: Vec<Kind> = choices.iter().map(|choice| choice.kind).collect();
+        let workload = self.workload.in_mode(&scenario.mode).with_tests(&starts.repeated());
+
+        let mut plan =
+            RunSpec { name: self.run_name(scenario, &seed.to_string()), ..plans::empty(definition, scenario, seed) };
+        plan.workload = self.workload().to_owned();
+        plan.template = template;
+        plan.validate()?;
+        let mode = plan.mode_in(&self.info, self.workload())?;
+
+        if definition.is_simulated() {
+            simulated::draw(&mut plan, definition, scenario, &choices, &starts, &workload);
+        } else {
+            let nodes = Some(plan.nodes.len() as u32);
+            let calm = Scenario { nodes, stop_ms: plan.stop_ms, faults: Some(Vec::new()), ..scenario.clone() };
+            let RunSpec { clients, workload_parameters, .. } =
+                calm.draw(&workload, seed, &self.info, &Profile::default());
+            plan = RunSpec { clients, workload_parameters, ..plan };
+            plans::add_timetable(&mut plan, definition, mode, &choices);
+        }
+        starts.add_to(&mut plan, definition);
+
+        cluster::check(definition, &plan, &kinds).map_err(|problem| definition.invalid(problem))?;
+        plan.validate()?;
+        Ok(plan)
+    }
+
     fn run_once(&self, mut plan: Plan, has_faketime: bool) -> Result<JudgedRun, PlanError> {
         let definition = &*self.definition;
         let mut spec = RunSpec::of(&plan)?;

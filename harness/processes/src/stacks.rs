@@ -10,6 +10,9 @@ use shakedown_engine::plan::Plan;
 use shakedown_engine::run::catalogue::Pairing;
 use shakedown_engine::run::reproduce::{Effort, Reduction, Repetitions, Replay, Reproducer, RunError};
 
+#[cfg(unix)]
+pub use tools::of_held_thread;
+
 /// The reproducer of simulated programs.
 pub struct WithStacks;
 

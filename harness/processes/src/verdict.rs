@@ -22,6 +22,9 @@ pub const EXIT: &str = "failure";
 /// The figure that counts the exits after which a server's policy has started it again.
 pub const RESTARTS: &str = "real-restarts";
 
+/// The figure that counts the crashes of child processes which did not fail the run.
+pub const ALLOWED_CRASHES: &str = "real-allowed-crashes";
+
 /// The figure that counts the nodes which have refused their damaged files.
 pub const REFUSALS: &str = "real-refusals";
 

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use crate::project::Project;
 
-const RUN: &str = "run --system store/tests.toml --seed 0 --faults kill --keep none";
+pub const RUN: &str = "run --system store/tests.toml --seed 0 --faults kill --keep none";
 const NODE: &str = r#"nodes = 1
 ready_ms = 4000
 quiet_ms = 10
@@ -19,11 +19,11 @@ const SHELL: &str = r#"#!/bin/bash
 set -e
 ask() { exec 3<>/dev/tcp/$SHAKEDOWN_HOST/$SHAKEDOWN_PORT; echo "$@" >&3; read -r -u 3 answer; }
 "#;
-const WRITES: &str = "ask PUT 1 $SHAKEDOWN_SEED; sleep 0.05; ask GET 1; [ $answer = $SHAKEDOWN_SEED ]";
-const FALSE: &str = r#"'{"antithesis_assert": {"assert_type": "always", "message": "sane", "hit": true, "must_hit": true, "condition": false}}'"#;
+pub const WRITES: &str = "ask PUT 1 $SHAKEDOWN_SEED; sleep 0.05; ask GET 1; [ $answer = $SHAKEDOWN_SEED ]";
+pub const FALSE: &str = r#"'{"antithesis_assert": {"assert_type": "always", "message": "sane", "hit": true, "must_hit": true, "condition": false}}'"#;
 
 /// The starter's store with these tables, and with scripts for the shell.
-fn store(tables: &str, scripts: &[(&str, &str)]) -> Project {
+pub fn store(tables: &str, scripts: &[(&str, &str)]) -> Project {
     let project = Project::new("python");
     fs::write(project.path("store/tests.toml"), format!("{NODE}{tables}")).unwrap();
     for (name, script) in scripts {
@@ -35,12 +35,12 @@ fn store(tables: &str, scripts: &[(&str, &str)]) -> Project {
     project
 }
 
-fn suite(keys: &str, script: &str) -> Project {
+pub fn suite(keys: &str, script: &str) -> Project {
     store(&format!("[tests.suite]\nrun = ['./suite']\n{keys}"), &[("suite", script)])
 }
 
 #[track_caller]
-fn expect_in_both_times(project: &Project, status: i32, part: &str) {
+pub fn expect_in_both_times(project: &Project, status: i32, part: &str) {
     project.expect(&format!("{RUN} --time 2s"), status, part);
     if cfg!(target_arch = "x86_64") {
         project.expect(&format!("{RUN} --time 1s --simulate"), status, part);
@@ -50,7 +50,7 @@ fn expect_in_both_times(project: &Project, status: i32, part: &str) {
 #[test]
 #[ignore = "needs Python and namespaces"]
 fn only_a_declared_test_may_fail_under_faults() {
-    expect_in_both_times(&suite("may_fail = true", WRITES), 0, "every guarantee held");
+    expect_in_both_times(&suite("may_fail = true", WRITES), 0, "PASSED");
     expect_in_both_times(&suite("", WRITES), 1, "a fault, and has no `may_fail = true`");
 }
 
@@ -129,7 +129,7 @@ fn a_template_of_antithesis_runs_in_its_order() {
     let project = store("[tests.all]\nfolder = 'v1'", &scripts.each_ref().map(|(name, script)| (&**name, *script)));
 
     let letters_of = |seed: u64| {
-        project.expect(&format!("run --system store/tests.toml --seed {seed} --faults pause --time 2s"), 0, "held");
+        project.expect(&format!("run --system store/tests.toml --seed {seed} --faults pause --time 2s"), 0, "PASSED");
         let log = project.read(&format!("{}/servers/tests.output.log", project.run()));
         let marks = log.lines().filter_map(|line| line.split_once("| main/")?.1.split_once(", "));
         let letter = |(name, what): (&str, &str)| {

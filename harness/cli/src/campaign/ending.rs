@@ -88,10 +88,11 @@ impl Ending<'_> {
         }
         let Some(reason) = aborted else { return Ok(status) };
 
-        let status = real::print_error(reason);
+        let of_error = real::print_error(reason);
         let mut runs = self.runs.listed().iter().filter(|run| run.abort_reason().is_some());
         runs.find_map(real::logs).into_iter().for_each(warn);
-        Ok(status)
+        // An error must not hide a failure.
+        Ok(if status == Status::Broken { status } else { of_error })
     }
 
     /// Prints the first failure, and a short summary of the results.
@@ -198,6 +199,9 @@ struct Summary<'a> {
     saturation: Option<Saturation>,
     /// System, mode and claim.
     unexercised: Vec<[&'a str; 3]>,
+    /// The reasons why too little was tested, and those to distrust the tests.
+    shortfalls: Vec<String>,
+    weaknesses: Vec<String>,
     worth: Option<&'a Worth>,
     kept: &'a [KeptResult],
 }
@@ -225,6 +229,8 @@ impl<'a> Summary<'a> {
             causes,
             saturation: tally.saturation(),
             unexercised: tally.unexercised().collect(),
+            shortfalls: tally.shortfalls(),
+            weaknesses: tally.weaknesses(),
             worth: tally.worth(),
             kept: tally.kept(),
         }
@@ -232,7 +238,7 @@ impl<'a> Summary<'a> {
 
     fn status(&self) -> Status {
         let of_runs = match (self.invalid - self.accepted, self.undecided) {
-            (0, 0) if !self.interrupted && self.runs > 0 => VerdictWord::Valid,
+            (0, 0) if !self.interrupted && self.runs > 0 && self.shortfalls.is_empty() => VerdictWord::Valid,
             (0, _) => VerdictWord::Unknown,
             _ => VerdictWord::Invalid,
         };
@@ -262,6 +268,8 @@ impl<'a> Summary<'a> {
             }
         }
         runs.unexercised_note().as_deref().into_iter().chain(exclusions).for_each(|note| print(visible(note)));
+        self.shortfalls.iter().for_each(|sentence| print(format_args!("too little was tested: {sentence}")));
+        self.weaknesses.iter().for_each(print);
         real::notes(runs).into_iter().for_each(print_line);
         if let Some(interruption) = self.interruption(out.is_some()) {
             print(interruption);
@@ -292,6 +300,7 @@ fn report_to_ci(runs: &Tally, reports: &Reports<'_>, since: Option<&[String]>, j
     }
     if std::env::var_os("GITHUB_ACTIONS").is_some() && !json {
         export::annotations_of_kept(runs.kept()).for_each(print_command);
+        export::annotations_of_evidence(runs).for_each(print_command);
         reports.annotations(runs.listed()).into_iter().for_each(print_command);
     }
     Ok(())

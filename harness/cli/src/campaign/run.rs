@@ -558,7 +558,10 @@ fn shrink_failures(
         }
         match shrunk.save(out, &campaign::replay) {
             Ok(reduced) => warn_if_unlinked(directory::link_reduction(Path::new(folder), &reduced)),
-            Err(error) => warn(format_args!("error: {} was not saved: {error}", shrunk.record.run)),
+            Err(error) => {
+                warn(format_args!("error: {} was not saved: {error}", shrunk.record.run));
+                shrunk.record.replay.clone_from(&record.replay);
+            }
         }
         if arguments.verbose {
             print("shrunk run:");

@@ -12,7 +12,8 @@ use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::search::Scenario;
 use shakedown_processes::{
-    Definition, INCLUDED, OUT_OF_REACH, Origin, Programs, REFUSALS, RESTARTS, keep_open_logs, missing_namespaces,
+    ALLOWED_CRASHES, Definition, INCLUDED, OUT_OF_REACH, Origin, Programs, REFUSALS, RESTARTS, keep_open_logs,
+    missing_namespaces,
 };
 use shakedown_results::record::worth::Worth;
 use shakedown_results::store::directory;
@@ -267,7 +268,9 @@ fn exits(runs: &[(&RunRecord, usize)]) -> impl Iterator<Item = String> {
         |figure, noun| Some(plural(*runs.iter().filter_map(|(run, _)| run.figures.get(figure)).max()? as usize, noun));
     let restarts = most(RESTARTS, "exit").map(|exits| format!("`restart` started a server again after {exits}"));
     let refusals = most(REFUSALS, "node").map(|nodes| format!("{nodes} stayed down with damaged files"));
-    restarts.into_iter().chain(refusals).map(|text| format!("Exits   {text}, in the worst run"))
+    let crashes =
+        most(ALLOWED_CRASHES, "time").map(|times| format!("a child process crashed {times}, which is allowed"));
+    restarts.into_iter().chain(refusals).chain(crashes).map(|text| format!("Exits   {text}, in the worst run"))
 }
 
 /// Real runs are few, and each may have another reason.
@@ -278,8 +281,9 @@ fn reasons_for_undecided(runs: &[(&RunRecord, usize)]) -> Vec<String> {
     let mut lines = Vec::new();
     for (run, _) in undecided.clone().take(MOST) {
         lines.push(format!("UNDECIDED  {}", visible(&run.run)));
-        let reason = wrapped(&visible(run.undecided.as_deref().unwrap_or_default()));
-        lines.extend(reason.lines().map(|line| format!("    {line}")));
+        for part in run.undecided.as_deref().unwrap_or_default().lines() {
+            lines.extend(wrapped(&visible(part)).lines().map(|line| format!("    {line}")));
+        }
     }
     let more = undecided.count().saturating_sub(MOST);
     lines

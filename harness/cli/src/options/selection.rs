@@ -9,7 +9,7 @@ use clap::builder::{StringValueParser, TypedValueParser};
 use shakedown_engine::faults::{Group, Kind, Runner};
 use shakedown_engine::plan::{MOST_NODES, Network};
 use shakedown_engine::run::catalogue::{Deployed, Pairing};
-use shakedown_engine::search::{Rollout, Scenario, is_damaging, programs};
+use shakedown_engine::search::{Rollout, Scenario, USUAL_CLIENTS, is_damaging, programs};
 use shakedown_processes::{Definition, INCLUDED, Origin};
 use shakedown_results::plural;
 use shakedown_system::{DefectInfo, ModeInfo, SystemInfo};
@@ -56,9 +56,9 @@ pub(crate) struct ScenarioArguments {
     /// with a host for each node [default: direct; the default suite uses both]
     #[arg(long, value_name = "WAY")]
     pub(crate) network: Option<String>,
-    /// Number of clients. With the default, each seed of simulated programs draws its own
-    #[arg(long, visible_alias = "concurrency", default_value_t = 10, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
-    pub(crate) clients: u32,
+    /// Number of clients [default: 10; each seed of simulated programs draws its own]
+    #[arg(long, visible_alias = "concurrency", value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
+    pub(crate) clients: Option<u32>,
     /// Number of operations for each client [default: 40 for each second of --time]. Under a constant load, no more
     /// than arrive in that time. Simulated programs get further ones around each fault
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
@@ -193,8 +193,10 @@ pub(crate) fn wanted<'a>(
             // The regions state the number of nodes, in the name and the command of a run too.
             scenario.nodes = None;
         }
-        let pairing =
-            Deployed::new(pairing, regions.clone()).with_longer_timeouts().with_network(network.unwrap_or_default());
+        let pairing = Deployed::new(pairing, regions.clone())
+            .with_longer_timeouts()
+            .with_network(network.unwrap_or_default())
+            .with_clients(arguments.clients);
         // A plan with one operation is enough to check that the system supports the other settings.
         pairing.draw(&Scenario { clients: 1, operations: Some(1), ..scenario.clone() }, 0)?;
         selected.push((pairing, scenario));
@@ -213,7 +215,7 @@ fn combinations<'a>(
     let stop_ms = simulated_time(&arguments.time)?;
     let operations = arguments.operations.map(|operations| operations as usize);
     let each = Scenario { stop_ms, operations, ..Scenario::new("", "") }.operations_per_client();
-    limits::check_options(arguments.nodes, arguments.clients, each as u64)?;
+    limits::check_options(arguments.nodes, arguments.clients.unwrap_or(USUAL_CLIENTS), each as u64)?;
     let rollout = arguments.rollout.as_deref().map(rollout_named).transpose()?;
     let least_nodes = least_nodes(arguments)?;
     let needed = || workload_for_defect(arguments.defect.as_deref()?);
@@ -325,7 +327,7 @@ fn scenario_of(
     }
     let scenario = Scenario {
         defect: arguments.defect.clone(),
-        clients: arguments.clients,
+        clients: arguments.clients.unwrap_or(USUAL_CLIENTS),
         operations: arguments.operations.map(|operations| operations as usize),
         faults,
         heal_all: arguments.heal_all,

@@ -62,7 +62,7 @@ impl ScenarioArguments {
             regions: row.regions,
             rtt: row.rtt,
             network: row.network,
-            clients: row.clients.unwrap_or(10),
+            clients: row.clients,
             operations: row.operations,
             time: row.time.unwrap_or_else(|| "6s".to_owned()),
             rollout: row.rollout,

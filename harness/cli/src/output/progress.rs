@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::io::IsTerminal;
 use std::time::{Duration, Instant};
 
-use indicatif::{ProgressBar, ProgressState, ProgressStyle};
+use indicatif::{HumanDuration, ProgressBar, ProgressState, ProgressStyle};
 use shakedown_engine::plan::Plan;
 use shakedown_results::{RunRecord, VerdictWord, plural};
 
@@ -52,10 +52,18 @@ impl Progress {
         self.bar.inc(1);
         self.bar.set_message(format!("{} failing", self.failing));
         let elapsed = self.begun.elapsed();
-        if self.plain && elapsed >= self.next {
+        if self.plain && elapsed >= self.next && self.finished < self.planned {
             self.next = elapsed + elapsed.min(MOST_SILENT);
             let speed = speed(self.finished, elapsed);
-            anstream::eprintln!("{}/{} runs  {} failing  {speed}", self.finished, self.planned, self.failing);
+            let left = HumanDuration(
+                elapsed.mul_f64(self.planned.saturating_sub(self.finished) as f64 / self.finished as f64),
+            );
+            anstream::eprintln!(
+                "{}/{} runs  {} failing  {speed}  {left:#} left",
+                self.finished,
+                self.planned,
+                self.failing
+            );
         }
     }
 

@@ -11,6 +11,7 @@ impl JudgedRun {
     pub fn verify_repetition(&mut self, pairing: &dyn Pairing, is_first_seed: bool) {
         let is_due = is_first_seed || self.record.verdict == VerdictWord::Invalid;
         if is_due
+            && !self.execution.programs.has_reached_limit
             && self.execution.system_calls.is_some()
             && let Ok(again) = pairing.run(self.plan.clone())
         {
@@ -20,7 +21,7 @@ impl JudgedRun {
 
     /// The verdict stands in any case, because the programs did give these answers.
     pub(crate) fn record_repetition(&mut self, again: &JudgedRun) {
-        if self.execution.system_calls.is_some() {
+        if self.execution.system_calls.is_some() && !self.execution.programs.has_reached_limit {
             self.record.set_second_run(self.first_difference(again));
         }
     }

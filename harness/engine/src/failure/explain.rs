@@ -21,6 +21,7 @@ use shakedown_results::{AnomalyRecord, TraceLine, VerdictWord, describe_events};
 use shakedown_system::{FailedRun, Observation};
 
 use crate::failure::{capture, experiments};
+use crate::plan::spec::RunSpec;
 use crate::run::catalogue::{JudgedRun, Pairing};
 use crate::run::runner::is_warning;
 
@@ -81,16 +82,29 @@ fn examine(
 /// Says so if a failure needs a disk on which a synced file may lose its name.
 #[doc(hidden)]
 pub fn need_for_strict_disk(pairing: &dyn Pairing, failing: &JudgedRun) -> Option<String> {
-    let usual = pairing.run(failing.spec().with_names_kept()?.encode()).ok()?;
-    let (needs, result) = match usual.record.verdict {
-        VerdictWord::Valid => ("needs", "passes"),
-        // A shrunk plan often has too few operations for a pass.
-        VerdictWord::Unknown => ("may need", "shows none"),
-        VerdictWord::Invalid => return None,
-    };
+    let (needs, result) = control(pairing, failing.spec().with_names_kept()?)?;
     Some(format!(
         "The failure {needs} `sync_keeps_name` to be false: the run {result} if a synced file keeps its name, as on ext4 and XFS"
     ))
+}
+
+/// Says so if a failure of programs needs the zeros that a power loss rarely leaves.
+pub(crate) fn need_for_zeros(pairing: &dyn Pairing, failing: &JudgedRun) -> Option<String> {
+    let (needs, result) = control(pairing, failing.spec().without_zeros()?)?;
+    Some(format!(
+        "The failure {needs} zeros at the end of a file, which a real power loss leaves only rarely: the run {result} without \
+         them. `zeros_after_power_loss = false` turns them off"
+    ))
+}
+
+/// Runs a plan that lacks one trait of a failing one. Unless it fails too, returns the verbs for the need and the run.
+fn control(pairing: &dyn Pairing, plan: RunSpec) -> Option<(&'static str, &'static str)> {
+    match pairing.run(plan.encode()).ok()?.record.verdict {
+        VerdictWord::Valid => Some(("needs", "passes")),
+        // A shrunk plan often has too few operations for a pass.
+        VerdictWord::Unknown => Some(("may need", "shows none")),
+        VerdictWord::Invalid => None,
+    }
 }
 
 impl JudgedRun {

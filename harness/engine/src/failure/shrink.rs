@@ -125,6 +125,7 @@ fn finish_programs(
     }
 
     shrunk.add_facts(Vec::from_iter(explain::need_for_strict_disk(pairing, shrunk)));
+    shrunk.add_facts(Vec::from_iter(explain::need_for_zeros(pairing, shrunk)));
     shrunk.record_repetition(best);
     pairing.reproducer().add_stacks(pairing, shrunk);
 }
@@ -474,7 +475,8 @@ impl Attempt {
 fn stands_for(smaller: &JudgedRun, larger: &JudgedRun, failure: &Failure) -> bool {
     // The new failure of a program must not turn into one that the user has accepted.
     let is_accepted = smaller.has_programs() && smaller.record.is_accepted() && !larger.record.is_accepted();
-    failure.is_kept_by(smaller, larger) && !is_accepted && smaller.record.abort_reason().is_none()
+    let adds_error = smaller.record.abort_reason().is_some() && larger.record.abort_reason().is_none();
+    failure.is_kept_by(smaller, larger) && !is_accepted && !adds_error
 }
 
 /// A small plan may have too few operations for a pass.

@@ -122,8 +122,19 @@ impl RunSpec {
 
     /// The same plan on the usual disk, if this one has asked for a disk on which a synced file may lose its name.
     pub fn with_names_kept(&self) -> Option<RunSpec> {
-        let is_strict = self.harsh()?.disk.is_some_and(|disk| !disk.sync_keeps_name);
-        is_strict.then(|| self.edited(|plan| plan.edit_harsh(|harsh| harsh.disk = Some(DiskSpec::USUAL))))
+        let disk = self.harsh()?.disk?;
+        (!disk.sync_keeps_name).then(|| self.with_disk(DiskSpec { sync_keeps_name: true, ..disk }))
+    }
+
+    /// The same plan without zeros, if it has a power loss that may leave some.
+    pub fn without_zeros(&self) -> Option<RunSpec> {
+        let disk = self.harsh()?.disk?;
+        let loses_power = self.faults.iter().any(|fault| fault.kind() == crate::faults::Kind::PowerLoss);
+        (disk.leaves_zeros && loses_power).then(|| self.with_disk(DiskSpec { leaves_zeros: false, ..disk }))
+    }
+
+    fn with_disk(&self, disk: DiskSpec) -> RunSpec {
+        self.edited(|plan| plan.edit_harsh(|harsh| harsh.disk = Some(disk)))
     }
 
     /// The clients that probe the recovery.

@@ -19,7 +19,7 @@ use crate::run::ending::FinalState;
 use crate::run::judge;
 use crate::run::reproduce::Reproducer;
 use crate::run::runner::{self, Execution, Options, Supervisor};
-use crate::search::{Profile, Scenario, regions};
+use crate::search::{Profile, Scenario};
 use crate::simulation::host::machine::{self, Schedules};
 use crate::simulation::scheduling::admission;
 use crate::simulation::trace::tap;
@@ -105,12 +105,7 @@ pub trait Pairing: Send + Sync {
     /// Like [`Pairing::draw`], in the typed form. A pairing that draws its own plans follows only the profile's regions.
     #[doc(hidden)]
     fn draw_for(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<RunSpec, PlanError> {
-        let mut plan = RunSpec::decode(&self.draw(scenario, seed)?)?;
-        if let Some(regions) = &profile.regions {
-            plan.deployment = regions.place(&plan.nodes);
-            regions::cut_off(&mut plan, regions.nodes());
-        }
-        Ok(plan)
+        Ok(profile.placed(RunSpec::decode(&self.draw(scenario, seed)?)?))
     }
     /// Runs a plan and judges the result.
     ///
@@ -125,6 +120,9 @@ pub trait Pairing: Send + Sync {
         _ = (traces, is_kept);
         self.run(plan)
     }
+    /// If the user's own tests have judged this run, records whether they would notice lost data. That takes another run.
+    #[doc(hidden)]
+    fn test_the_tests(&self, _passed: &mut JudgedRun) {}
     /// Judges a recorded execution as if this plan had produced it. This allows changing the mode or what the clients
     /// observed.
     ///
@@ -186,8 +184,13 @@ impl JudgedRun {
     /// If a file cannot be written. The run has no directory then.
     pub fn save(&mut self, out: &Path, replay: &dyn Fn(&Path) -> String) -> Result<PathBuf, WriteError> {
         let folder = directory::place(out, &self.record.run);
+        let without_files = self.record.replay.clone();
         self.settle(&folder, replay(&folder));
-        self.write(out).inspect_err(|_| self.record.directory = None)
+
+        self.write(out).inspect_err(|_| {
+            self.record.directory = None;
+            self.record.replay = without_files;
+        })
     }
 
     /// Writes the directory of the run.

@@ -75,6 +75,8 @@ pub struct Ending {
     pub is_patient: bool,
     /// True if one right round is not enough after a wrong one.
     pub is_wary: bool,
+    /// True if a stale read of the load counts as a hint that some replica stays wrong.
+    pub suspects_replicas: bool,
     /// For a service that may have background work: the time for which a round is repeated while some is open.
     pub open_work_ms: Option<u64>,
     /// The idle time before the late round. With 0, there is none.
@@ -160,6 +162,9 @@ impl Ending {
         streak.begin();
         steps.settle().await;
         steps.read_round().await;
+        if self.suspects_replicas && streak.is_first_series() {
+            streak.demand(self.state.rounds_to_meet_all_replicas(steps.shared().history.borrow_mut().for_checking()));
+        }
 
         let mut progress = Progress::new(steps.now_ms());
         let mut pause_ms = LEAST_PAUSE_MS.max(2 * self.quiet_ms);

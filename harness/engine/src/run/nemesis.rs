@@ -16,6 +16,7 @@ use crate::simulation::host::Host;
 
 mod action;
 mod calls;
+mod calm;
 mod effects;
 #[doc(hidden)]
 pub mod excuses;
@@ -81,6 +82,8 @@ pub struct Nemesis {
     timetable: Option<Timetable>,
     /// Present if the plan has a timeline.
     windows: Option<Windows>,
+    /// The end of the [calm] that programs have asked for.
+    calm_until: u64,
 }
 
 struct ActiveFault {
@@ -199,6 +202,7 @@ impl Nemesis {
             idle_until: 0,
             timetable: None,
             windows: None,
+            calm_until: 0,
         }
     }
 
@@ -268,6 +272,10 @@ impl Nemesis {
             return actions;
         }
 
+        if now < self.calm_until && self.keep_calm(&mut actions) {
+            return actions;
+        }
+
         self.close_window();
         if now >= self.idle_until {
             self.advance_faults(&mut actions);
@@ -279,7 +287,7 @@ impl Nemesis {
     fn advance_faults(&mut self, actions: &mut Vec<Action>) {
         let now = self.now;
         for at in 0..self.faults.len() {
-            if self.is_left_out(&self.faults[at]) {
+            if self.is_left_out(&self.faults[at]) || self.is_due_in_calm(at) {
                 self.faults[at].due = None;
             }
             if self.is_due(at) {
@@ -333,7 +341,7 @@ impl Nemesis {
     /// Starts the faults that follow an event without delay, before any message sent after the event is delivered.
     pub fn follow_at_once(&mut self) -> Vec<Action> {
         let mut actions = Vec::new();
-        if self.healed.is_some() || self.now < self.idle_until {
+        if self.healed.is_some() || self.now < self.idle_until.max(self.calm_until) {
             return actions;
         }
         for at in 0..self.faults.len() {

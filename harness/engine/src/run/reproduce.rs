@@ -107,10 +107,12 @@ impl RunError {
     }
 }
 
-/// Returns the run, or the mistake of a real program that ended it.
+/// Returns the run, or the mistake of a real program that ended it before any failure.
 pub fn unless_aborted(run: JudgedRun) -> Result<JudgedRun, RunError> {
     match run.record.abort_reason() {
-        Some(reason) => Err(RunError::Aborted { system: run.record.system.clone(), reason: reason.to_owned() }),
-        None => Ok(run),
+        Some(reason) if run.record.is_void() => {
+            Err(RunError::Aborted { system: run.record.system.clone(), reason: reason.to_owned() })
+        }
+        _ => Ok(run),
     }
 }

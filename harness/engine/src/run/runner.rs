@@ -67,7 +67,7 @@ use triggers::Triggers;
 
 pub use execution::{Execution, Finding, SystemCalls};
 pub use hosts::names as host_names;
-pub use program_hosts::{ProgramHosts, Wiretap};
+pub use program_hosts::{Exchanges, ProgramHosts, Wiretap};
 pub(crate) use warnings::{HUNG_REQUEST, SHORTEST_HANG, THREAD_PANIC, WARNINGS, is_warning};
 
 /// The name of the finding that the setup of the workload did not complete.

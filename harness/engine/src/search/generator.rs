@@ -53,6 +53,23 @@ pub struct Profile {
     pub(crate) schedules: Schedules,
     /// The resources that a run without faults has used in the harsh simulation. `None` selects the mild simulation.
     pub(crate) usage: Option<Usage>,
+    /// True if the user has asked for the usual number of clients, which simulated programs would replace.
+    pub(crate) keeps_clients: bool,
+}
+
+impl Profile {
+    pub fn has_chosen_clients(&self, scenario: &Scenario) -> bool {
+        self.keeps_clients || scenario.clients != USUAL_CLIENTS
+    }
+
+    /// Puts a plan into the regions, after it was drawn without them.
+    pub fn placed(&self, mut plan: RunSpec) -> RunSpec {
+        if let Some(regions) = &self.regions {
+            plan.deployment = regions.place(&plan.nodes);
+            regions::cut_off(&mut plan, regions.nodes());
+        }
+        plan
+    }
 }
 
 impl Scenario {

@@ -85,7 +85,7 @@ impl Generator<'_> {
         let seed = Seed(plan.seed).below("harsh");
         let mut harsh = Harsh { chances: self.chances(style, &mut seed.stream("chances")), ..Harsh::default() };
         harsh.chances.extend(self.chances_of_results(plan, &mut seed.stream("results")));
-        harsh.disk = Some(DiskSpec { sync_keeps_name: !self.profile.sync_may_lose_name });
+        harsh.disk = Some(DiskSpec { sync_keeps_name: !self.profile.sync_may_lose_name, ..DiskSpec::USUAL });
         if !self.has_open_load {
             harsh.not_before_ms = waves(plan, &self.scenario, style, &mut seed.stream("waves"));
         }

@@ -14,7 +14,7 @@ mod style;
 use rand::RngExt;
 use shakedown_workloads::Workload;
 
-use super::{Scenario, USUAL_CLIENTS, pick};
+use super::{Scenario, pick};
 use crate::faults::{Kind, Runner};
 use crate::plan::spec::{DiskSpec, EngineSpec, Harsh, RunSpec, SwitchSpec, Timeline};
 use crate::simulation::chance::Seed;
@@ -51,6 +51,8 @@ pub struct Programs {
     pub overlap: Option<bool>,
     /// The time after which a client gives up.
     pub timeout_ms: u64,
+    /// `None` if each seed may draw the number.
+    pub clients: Option<u32>,
     pub disk: DiskSpec,
     pub load: Load,
 }
@@ -95,8 +97,7 @@ impl Programs {
 
     fn draw_with(&self, plan: &mut RunSpec, scenario: &Scenario, supply: &dyn Supply) {
         let seed = Seed(plan.seed);
-        // The default is that of all runners. Any other number was chosen on purpose.
-        let clients = (scenario.clients != USUAL_CLIENTS || self.faults.is_empty()).then_some(scenario.clients);
+        let clients = self.clients.or(self.faults.is_empty().then_some(scenario.clients));
         let style = Style::draw(self, plan.seed, clients);
 
         let has_reads = operations::has_reads(supply, seed, style.clients);

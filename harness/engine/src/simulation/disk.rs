@@ -198,7 +198,8 @@ impl SimulatedDisk {
             file.content.append(&mut file.cut);
             file.durable = file.content.len();
         }
-        let appends = if self.spec.is_some() { Appends::MayLeaveZeros } else { Appends::Ordered };
+        let appends =
+            if self.spec.is_some_and(|spec| spec.leaves_zeros) { Appends::MayLeaveZeros } else { Appends::Ordered };
         lost + file_system.lose_power(appends, chance)
     }
 

@@ -30,5 +30,11 @@ fn tar(host: &Rc<dyn Host>, directory: &Path, arguments: &[&str]) -> io::Result<
     let mut words = vec![tar.display().to_string()];
     words.extend(arguments.iter().map(|word| (*word).to_owned()));
 
-    Rc::clone(host).run(&Program { words, env: [].into(), unset: Vec::new(), directory: directory.to_owned() })
+    Rc::clone(host).run(&Program {
+        words,
+        env: [].into(),
+        unset: Vec::new(),
+        directory: directory.to_owned(),
+        home: None,
+    })
 }

@@ -141,7 +141,7 @@ impl ClientPool {
         self.unpaused(client).await;
         let host = client as usize % self.hosts.len();
         let started = Rc::clone(&self.hosts[host]).run(&self.programs[&node]);
-        let Running { input, output, errors, ended } =
+        let Running { input, output, errors, ended, .. } =
             started.map_err(|error| format!("the client can't start: {error}"))?;
         let tail = Rc::<RefCell<Tail>>::default();
         let mut process = ClientProcess {
@@ -184,7 +184,7 @@ impl ClientPool {
     }
 
     fn abort(&self, error: String) -> NoReply {
-        self.recorder.abort(error);
+        self.recorder.abort(followed_by(error, self.recorder.last_fault()));
         NoReply::Aborted("the client failed")
     }
 

@@ -6,8 +6,10 @@ use std::rc::Rc;
 use std::time::Duration;
 use std::{fmt, io};
 
+use shakedown_supervisor::Crash;
 use shakedown_system::Local;
 use tokio::io::AsyncWrite;
+use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::keeper::protocol::{Answer, Order, Program, Reply};
@@ -33,6 +35,11 @@ pub trait Host {
         None
     }
 
+    /// The last connection of this host that was refused since the last call. Only the simulation knows.
+    fn take_refusal(&self) -> Option<Refusal> {
+        None
+    }
+
     /// Like [`Host::query`], for an order that returns no text.
     fn ask(&self, order: &Order) -> Local<'static, Reply> {
         let answer = self.query(order);
@@ -51,6 +58,12 @@ pub enum Symptom {
     Hang,
 }
 
+pub struct Refusal {
+    pub sentence: String,
+    /// True if no node has ever listened on that port, so that no fault explains it.
+    pub is_misaddressed: bool,
+}
+
 pub type Input = Box<dyn AsyncWrite + Unpin>;
 
 /// A started program. Dropping `ended` kills it.
@@ -59,6 +72,8 @@ pub struct Running {
     pub output: Lines,
     pub errors: Lines,
     pub ended: Local<'static, Ended>,
+    /// Those of its descendants. Only the simulation sees them.
+    pub crashes: mpsc::UnboundedReceiver<Crash>,
 }
 
 /// Passes on each line of a program's outputs until it ends. One of its children may keep the pipes open, and gets the
@@ -85,7 +100,7 @@ pub type Ended = Result<(), Failed>;
 pub const SIGNALLED: i32 = 128;
 
 /// The end of a program that did not exit with 0.
-#[derive(Debug)]
+#[derive(Debug, PartialEq)]
 pub enum Failed {
     Status(i32),
     Signal(i32),

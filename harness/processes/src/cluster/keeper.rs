@@ -9,6 +9,7 @@ mod programs;
 pub mod protocol;
 mod segments;
 mod syncs;
+mod tunnels;
 
 use std::io::{self, BufRead};
 use std::net::TcpStream;
@@ -33,6 +34,7 @@ use programs::Programs;
 use protocol::{ARGUMENT, Answer, Order, Program, Site};
 use segments::Segments;
 use syncs::Syncs;
+use tunnels::Relays;
 
 /// Acts as a keeper or a supervisor and exits, if a run has started this process as one. Call it before any thread is started.
 pub fn serve_if_keeper() {
@@ -125,6 +127,7 @@ struct Keeper {
     has_data: Option<bool>,
     /// `None` in namespaces, which take their segments with them.
     segments: Option<Segments>,
+    relays: Relays,
 }
 
 impl Keeper {
@@ -142,6 +145,7 @@ impl Keeper {
             namespaces,
             replies,
             programs: Programs::default(),
+            relays: Relays::default(),
             capacity: None,
             has_data: None,
             is_paused: false,
@@ -166,7 +170,15 @@ impl Keeper {
                 any(self.signal_all(Signal::TERM))
             }
             Order::Kill => any(self.kill_all()),
-            Order::Wipe => empty(&self.site.directory),
+            Order::Wipe | Order::Erase => empty(&self.site.directory),
+            // Without namespaces, all hosts have the same `localhost`.
+            Order::Publish if self.namespaces.is_none() => return self.reply(id, Answer::Ok("{}".to_owned())),
+            Order::Publish => {
+                let published =
+                    self.relays.publish(self.site.address).map(|tunnels| serde_json::json!(tunnels).to_string());
+                return self.reply(id, published);
+            }
+            Order::Forward(tunnels) => return self.relays.forward(tunnels),
             Order::Write(name, content) => self.write(&name, &content),
             // The copy of a power loss has all earlier writes.
             Order::Settle => Ok(()),

@@ -120,6 +120,7 @@ impl Host for KeptHost {
             output: Lines::new(pipe::Receiver::from_owned_fd(output.into())?),
             errors: Lines::new(pipe::Receiver::from_owned_fd(errors.into())?),
             ended,
+            crashes: tokio::sync::mpsc::unbounded_channel().1,
         })
     }
 }

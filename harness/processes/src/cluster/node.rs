@@ -1,5 +1,6 @@
 //! The life of a real node: its setup, its processes and their output, and the probes for readiness and leadership.
 
+mod crashes;
 mod exits;
 mod steps;
 
@@ -18,6 +19,7 @@ use super::evidence::Log;
 use super::host::{Ended, Failed, Host, LAST_LINES, Running, read_until_end};
 use super::keeper::protocol::{Order, Program, Reply};
 use super::recipe::{Probe, Recipe};
+use super::reports::Reports;
 use crate::driver::{Recorder, followed_by, until};
 use crate::output::{Tail, shortened};
 use exits::{Exit, Symptoms};
@@ -34,6 +36,8 @@ pub struct Node {
     pub host: Rc<dyn Host>,
     pub recipe: Recipe,
     recorder: Rc<Recorder>,
+    /// `None` in simulated time.
+    reports: Option<Rc<Reports>>,
     state: RefCell<State>,
     log: RefCell<Log>,
     steps: Steps,
@@ -68,12 +72,20 @@ struct State {
 }
 
 impl Node {
-    pub fn new(position: usize, host: Rc<dyn Host>, recipe: Recipe, recorder: Rc<Recorder>, log: Log) -> Rc<Node> {
+    pub fn new(
+        position: usize,
+        host: Rc<dyn Host>,
+        recipe: Recipe,
+        recorder: Rc<Recorder>,
+        reports: Option<Rc<Reports>>,
+        log: Log,
+    ) -> Rc<Node> {
         Rc::new(Node {
             position,
             host,
             recipe,
             recorder,
+            reports,
             state: RefCell::default(),
             log: RefCell::new(log),
             steps: Steps::default(),
@@ -97,6 +109,11 @@ impl Node {
 
     pub fn name(&self) -> &str {
         &self.recorder.nodes[self.position]
+    }
+
+    /// Its name among nodes that are alike.
+    pub fn role(&self) -> &str {
+        if self.recipe.role.is_empty() { "a node" } else { &self.recipe.role }
     }
 
     pub fn start(self: &Rc<Node>) {
@@ -186,12 +203,15 @@ impl Node {
             }
             self.host.ask(&Order::Settle).await?;
             self.set_up_at.set(SystemTime::now());
+        } else if !self.is_damaged.get() {
+            self.run_all(&self.recipe.repair, "repair").await?;
         }
 
         let mut servers = JoinSet::new();
-        for program in self.servers() {
+        for mut program in self.servers() {
             let node = Rc::clone(self);
             servers.spawn_local(async move {
+                let _reports = node.reports.as_ref().map(|reports| reports.open(&mut program, node.name()));
                 let ended = node.run(&program, true, |line| node.log(line)).await;
                 node.exit_of_server(&program, ended)
             });
@@ -222,9 +242,14 @@ impl Node {
             return unpacked.map_err(|error| format!("`tar` could not copy the result of its setup ({error})"));
         }
 
-        for program in &self.recipe.setup {
+        self.run_all(&self.recipe.setup, "setup").await
+    }
+
+    /// Runs the commands of a key.
+    async fn run_all(&self, programs: &[Program], key: &str) -> Reply {
+        for program in programs {
             let ended = self.run(program, false, |line| self.log(line)).await;
-            ended.map_err(|how| format!("its setup `{}` failed ({how})", program.name()))?;
+            ended.map_err(|how| format!("its {key} `{}` failed ({how})", program.name()))?;
         }
         Ok(())
     }
@@ -260,7 +285,7 @@ impl Node {
         let started = Rc::clone(&self.host)
             .run(program)
             .map_err(|error| format!("`{}` can't be started: {error}", program.name()));
-        let Running { input, output, errors, ended } =
+        let Running { input, output, errors, ended, crashes } =
             started.inspect_err(|error| self.recorder.abort(error.clone())).map_err(Failed::Other)?;
         let _input = is_server.then_some(input);
         if self.state.borrow().is_paused {
@@ -273,7 +298,11 @@ impl Node {
             let waits = self.state.borrow().is_terminating && (!is_server || self.is_clean(result));
             if waits { Duration::MAX } else { LAST_LINES }
         };
-        read_until_end([output, errors], ended, take, patience).await
+        tokio::select! {
+            biased;
+            ended = read_until_end([output, errors], ended, take, patience) => ended,
+            never = self.watch_children(crashes), if is_server => match never {},
+        }
     }
 
     /// Names the user in errors, because `nobody` may lack access to the files of root.
@@ -292,7 +321,7 @@ impl Node {
         let mut state = self.state.borrow_mut();
         state.has_logged_ready |= matches!(&self.recipe.ready, Probe::Log(text) if line.contains(text));
         state.tail.push(line);
-        state.symptoms.push(line);
+        state.symptoms.push(line, Instant::now());
         state.lines += 1;
         match state.lines {
             ..MOST_LINES => self.recorder.emit_text(self.position, "log", "message", state.tail.last()),

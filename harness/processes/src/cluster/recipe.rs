@@ -25,10 +25,14 @@ const PROXIES: [&str; 4] = ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "GRPC_PROX
 const SETTINGS: [&str; 5] = ["ETCD", "PG", "PSQL", "MYSQL_", "MARIADB_"];
 
 pub struct Recipe {
+    /// Empty if the file has no roles.
+    pub role: String,
     pub setup: Vec<Program>,
     /// An archive of the setup's result, if that is the same for all runs.
     pub files_of_setup: Option<Arc<[u8]>>,
     pub prepare: Vec<Program>,
+    /// They run before each start but the first.
+    pub repair: Vec<Program>,
     pub files: Table,
     /// The server, and then its sidecars.
     pub servers: Vec<Program>,
@@ -39,6 +43,7 @@ pub struct Recipe {
     pub migrate: Option<Program>,
     pub restart: Restart,
     pub exits_after_sigterm: Vec<i32>,
+    pub children_may_crash: bool,
     pub has_sync_filter: bool,
     pub runs_as_nobody: bool,
     pub commands: BTreeMap<String, OwnCommand>,
@@ -165,6 +170,8 @@ impl Recipe {
             servers: start.into_iter().chain(sidecars.unwrap_or_default()).map(on_node).collect::<Result<_, _>>()?,
             setup: setup.into_iter().flatten().map(on_node).collect::<Result<_, _>>()?,
             prepare: keys.prepare.into_iter().flatten().map(on_node).collect::<Result<_, _>>()?,
+            repair: keys.repair.into_iter().flatten().map(on_node).collect::<Result<_, _>>()?,
+            role: role.name.clone(),
             files_of_setup: None,
             files,
             ready: ready.map_or(Ok(Probe::Port(address.ports[0])), probe)?,
@@ -174,6 +181,7 @@ impl Recipe {
             migrate: if role.migrations.is_empty() { None } else { keys.migrate.map(on_node).transpose()? },
             restart: keys.restart.unwrap_or_default(),
             exits_after_sigterm: keys.exits_after_sigterm.into_iter().flatten().map(i32::from).collect(),
+            children_may_crash: keys.children_may_crash.unwrap_or_default(),
             has_sync_filter: values.run.has_sync_faults,
             runs_as_nobody: role.refuses_root && values.run.shared_with_nobody.is_some(),
             commands,
@@ -204,7 +212,7 @@ fn tests(values: Placeholders<'_>) -> Result<Vec<Program>, String> {
     for test in &definition.tests {
         let mut program = program(values, &test.run, &test.env, &definition.here)?;
         program.env = usual.clone().into_iter().chain(program.env).collect();
-        programs.push(program);
+        programs.push(Program { home: Some(own), ..program });
     }
     Ok(programs)
 }
@@ -217,7 +225,7 @@ fn program(values: Placeholders<'_>, words: &[String], env: &Table, directory: &
     let mut words: Words = words.iter().map(|word| values.expand(word)).collect::<Result<_, _>>()?;
     let first = words.first_mut().ok_or("a command has no words")?;
     *first = find(values, first)?;
-    Ok(Program { words, env: table(values, env)?, unset: unset(values), directory: directory.to_owned() })
+    Ok(Program { words, env: table(values, env)?, unset: unset(values), directory: directory.to_owned(), home: None })
 }
 
 /// Copies an included client for a node that runs as `nobody`, who can't enter the home of root.

@@ -7,7 +7,7 @@ use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
 use shakedown_engine::plan::spec::RunSpec;
-use shakedown_engine::run::runner::MILLISECOND;
+use shakedown_engine::run::runner::{Exchanges, MILLISECOND};
 use shakedown_engine::simulation::chance::mix;
 use shakedown_engine::simulation::host::{Delivery, LinkRules};
 use shakedown_results::Messages;
@@ -46,7 +46,7 @@ impl Router {
             (latencies(spec, links.len()), links.into_iter().map(register).collect::<io::Result<_>>()?);
         let (arrivals, delayed) = Default::default();
         let router = Rc::new(Router { recorder: Rc::clone(recorder), links, latencies, arrivals, delayed });
-        recorder.have_clients_sent.set((!router.links.is_empty()).then_some(false));
+        recorder.exchanges.set((!router.links.is_empty()).then(Exchanges::default));
         for from in 0..router.links.len() {
             tokio::task::spawn_local(Rc::clone(&router).serve(from));
         }
@@ -65,9 +65,11 @@ impl Router {
     }
 
     fn route(&self, from: usize, to: usize, packet: &[u8]) {
-        let nodes = self.recorder.nodes.len();
-        if from >= nodes && to < nodes && self.recorder.began.get().is_some() && has_data(packet) {
-            self.recorder.have_clients_sent.set(Some(true));
+        if let Some(mut exchanges) = self.recorder.exchanges.get()
+            && has_data(packet)
+        {
+            exchanges.count(from, to, self.recorder.nodes.len());
+            self.recorder.exchanges.set(Some(exchanges));
         }
 
         let (packets, mut nemesis) = (&self.recorder.packets, self.recorder.nemesis.borrow_mut());

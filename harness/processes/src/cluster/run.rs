@@ -1,15 +1,16 @@
 //! Runs a plan on the servers of a system file, and keeps only the effects that its faults really had.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::{fs, io};
 
 use shakedown_engine::faults::AnyFault;
 use shakedown_engine::plan::Step;
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::clients::{Pace, Repeatable, Shared};
 use shakedown_engine::run::runner::Execution;
+use shakedown_results::record::exercise::{Erasure, Exercise};
 use shakedown_results::{FaultRecord, visible};
 use shakedown_workloads::interned;
 
@@ -23,7 +24,7 @@ use crate::definition::Definition;
 use crate::definition::terms::Terms;
 use crate::driver::{Downtimes, Driver, Error, Recorder, doubts, on_own_thread, rigour};
 use crate::protocol::session::Clients;
-use crate::verdict::{REFUSALS, RESTARTS, Ran};
+use crate::verdict::{ALLOWED_CRASHES, REFUSALS, RESTARTS, Ran};
 use crate::workloads::further_load::FurtherLoad;
 use crate::workloads::served::OWN;
 
@@ -65,14 +66,25 @@ pub fn execute(
             ran.execution.server_files = Some(evidence.folder);
         }
 
-        let counts = [(RESTARTS, recorder.restarts.get()), (REFUSALS, recorder.refusals.get())];
+        let counts = [
+            (RESTARTS, recorder.restarts.get()),
+            (REFUSALS, recorder.refusals.get()),
+            (ALLOWED_CRASHES, recorder.allowed_crashes.get()),
+        ];
         ran.execution.figures.extend(counts.into_iter().filter(|(_, count)| *count > 0));
         ran.doubt = ran.doubt.or_else(|| misaddressed(definition, spec));
         ran.doubt = ran.doubt.or(discount(spec, &mut ran.execution.faults, recorder.spoiled.take()));
         ran.doubt = ran.doubt.or_else(|| unreached_sites(spec, &ran.execution));
+        ran.doubt = ran.doubt.or_else(|| only_calm(&recorder));
+
+        let mut exercise = recorder.exercise.take();
         if spec.has_windows() {
+            if ran.facts.waited.missed_service || recorder.has_lost_load.get() {
+                count_dropped(&ran.execution.faults, &mut exercise);
+            }
             drop_left_out(&mut ran.execution.faults);
         }
+        ran.execution.figures.extend(exercise.figures().into_iter().map(|(name, count)| (interned(&name), count)));
 
         let has_episodes = spec.has_windows() && !spec.faults.is_empty();
         let downtimes = if has_episodes { Downtimes::throughout() } else { recorder.downtimes.take() };
@@ -85,6 +97,48 @@ pub fn execute(
         ran.execution.figures.extend(rigour.figures().map(|(name, count)| (interned(&name), count)));
         ran
     })
+}
+
+/// Tries whether the tests of a plan notice that all nodes have lost their data.
+pub fn erase_under_tests(definition: &Definition, spec: &RunSpec) -> Erasure {
+    let try_out = || -> Result<Erasure, Error> {
+        let recorder = &Rc::new(Recorder::new(spec, Shared::new(0, 0)));
+        let evidence = Evidence::new(definition, &spec.name)?;
+        let mut hosts = hosts_of(definition, spec, recorder, None)?;
+        let simulation = hosts.simulation.clone();
+
+        let main = async {
+            let servers = Servers::new(definition, spec, recorder, &mut hosts, &evidence, false)?;
+            tokio::select! {
+                biased;
+                () = recorder.tick_until_aborted(drop, || {}) => Ok(Erasure::Untried),
+                erasure = servers.erase_under_tests() => erasure,
+            }
+        };
+        block_on(recorder, simulation.as_deref(), main)?
+    };
+    on_own_thread(|| try_out().unwrap_or(Erasure::Untried))
+}
+
+/// Counts the faults after the last one that began. Those of a timeline are in the order of their times.
+fn count_dropped(faults: &[FaultRecord], exercise: &mut Exercise) {
+    let (reached, dropped) =
+        faults.split_at(faults.iter().rposition(|fault| fault.began.is_some()).map_or(0, |at| at + 1));
+    exercise.dropped_faults = dropped.len() as u64;
+
+    if let (Some(last), [_, ..]) = (reached.last(), dropped) {
+        let overlapping = reached
+            .iter()
+            .filter(|fault| fault.began.is_some() && fault.ended.is_none_or(|end| Some(end) >= last.began));
+        exercise.last_faults = overlapping.map(|fault| fault.kind.clone()).collect();
+    }
+}
+
+fn only_calm(recorder: &Recorder) -> Option<String> {
+    let nemesis = recorder.nemesis.borrow();
+    let has_lost_all = recorder.was_asked_for_calm.get() && !nemesis.records().is_empty() && !nemesis.has_begun_fault();
+    has_lost_all
+        .then(|| "ANTITHESIS_STOP_FAULTS has left no time for a fault: ask for less, or use more --time".to_owned())
 }
 
 /// A timeline has more faults than any run needs. One stays of each kind that never began, so that the summary names it.
@@ -152,8 +206,7 @@ fn drive(
 ) -> Result<Driven, Error> {
     recipe::check(definition, spec, &spec.faults.iter().map(|fault| fault.kind()).collect::<Vec<_>>())?;
     let evidence = Evidence::new(definition, &spec.name)?;
-    let mut hosts =
-        if spec.is_harsh() { simulate_hosts(definition, spec, recorder, stop)? } else { open_hosts(definition, spec)? };
+    let mut hosts = hosts_of(definition, spec, recorder, stop)?;
     let simulation = hosts.simulation.clone();
 
     let main = async {
@@ -172,11 +225,24 @@ fn drive(
         }
         Ok::<_, Error>(servers.misled.take())
     };
-    let misled = match &simulation {
-        Some(simulation) => simulation.block_on(main)??,
-        None => recorder.block_on(main)??,
-    };
+    let misled = block_on(recorder, simulation.as_deref(), main)??;
     Ok(Driven { misled, evidence, simulation })
+}
+
+fn block_on<T>(recorder: &Recorder, simulation: Option<&Simulation>, main: impl Future<Output = T>) -> io::Result<T> {
+    match simulation {
+        Some(simulation) => simulation.block_on(main),
+        None => recorder.block_on(main),
+    }
+}
+
+fn hosts_of(
+    definition: &Definition,
+    spec: &RunSpec,
+    recorder: &Rc<Recorder>,
+    stop: Option<Stop>,
+) -> Result<Hosts, Error> {
+    if spec.is_harsh() { simulate_hosts(definition, spec, recorder, stop) } else { open_hosts(definition, spec) }
 }
 
 fn open_hosts(definition: &Definition, spec: &RunSpec) -> Result<Hosts, Error> {

@@ -11,6 +11,7 @@ use shakedown_engine::faults::AnyFault;
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::nemesis::Action;
 use shakedown_engine::run::runner::MILLISECOND;
+use shakedown_results::record::exercise::Erasure;
 use shakedown_system::Local;
 use tokio::task::{JoinSet, spawn_local};
 use tokio::time::{Instant, sleep, timeout};
@@ -24,6 +25,7 @@ use super::host::Symptom;
 use super::keeper::protocol::{Order, SyncFault};
 use super::node::{Node, Step};
 use super::recipe::Recipe;
+use super::reports::Reports;
 use super::router::Router;
 use super::simulation::Simulation;
 use super::tester::{Aftermath, Tester};
@@ -45,7 +47,10 @@ pub struct Servers<'a> {
     evidence: &'a Evidence,
     pub misled: RefCell<Misled>,
     nodes: Vec<Rc<Node>>,
-    has_lost_node: Cell<bool>,
+    /// The position of a node that did not get ready after the faults.
+    unready: Cell<Option<usize>>,
+    /// `None` in simulated time.
+    reports: Option<Rc<Reports>>,
     /// Empty unless the plan moves a clock.
     clocks: Vec<Clock>,
     /// Each node whose disk is full, with the fault.
@@ -92,18 +97,22 @@ impl<'a> Servers<'a> {
         );
         let mut pool =
             ClientPool::new(recorder, spec, &hosts.all[count..], programs, timeout, definition.client.reconnects);
+
+        let reports = match hosts.simulation {
+            Some(_) => None,
+            None => Some(Rc::new(Reports::create(recorder, hosts.addresses[0].directory.with_file_name("reports.d"))?)),
+        };
         if !definition.tests.is_empty() {
-            let directories = hosts.addresses.iter().map(|address| address.directory.clone());
-            let of_clients = hosts.all.iter().cloned().zip(directories).skip(count).collect();
+            let log = evidence.log("tests.output")?;
             pool.tester =
-                Some(Tester::new(definition, spec, recorder, &recipes, of_clients, evidence.log("tests.output")?));
+                Some(Tester::new(definition, spec, recorder, &recipes, &hosts.all[count..], reports.clone(), log));
         }
 
         let mut nodes = Vec::new();
         for (at, mut recipe) in recipes.into_iter().enumerate() {
             recipe.files_of_setup = hosts.files_of_setups.get(at).cloned().flatten();
             let log = evidence.add_node(&spec.nodes[at], &recipe)?;
-            nodes.push(Node::new(at, Rc::clone(&hosts.all[at]), recipe, Rc::clone(recorder), log));
+            nodes.push(Node::new(at, Rc::clone(&hosts.all[at]), recipe, Rc::clone(recorder), reports.clone(), log));
         }
         let network = match &hosts.simulation {
             Some(simulation) => Network::Simulated(Rc::clone(simulation)),
@@ -116,7 +125,8 @@ impl<'a> Servers<'a> {
             recorder,
             evidence,
             misled: RefCell::default(),
-            has_lost_node: Cell::new(false),
+            unready: Cell::new(None),
+            reports,
             nodes,
             clocks,
             full: RefCell::default(),
@@ -142,6 +152,21 @@ impl<'a> Servers<'a> {
         Ok(())
     }
 
+    /// Runs the tests without faults, and erases all nodes under them.
+    pub async fn erase_under_tests(&self) -> Result<Erasure, Error> {
+        let tester = self.pool.tester.as_ref().ok_or("the file has no tests")?;
+        self.start_servers().await?;
+        tester.begin().await?;
+        tester.try_erasure(&async || self.erase().await).await
+    }
+
+    /// Replaces all nodes by new ones.
+    async fn erase(&self) -> Result<(), Error> {
+        self.nodes.iter().for_each(|node| node.kill(true));
+        try_join_all(self.nodes.iter().map(|node| node.host.ask(&Order::Erase))).await?;
+        self.start_servers().await
+    }
+
     /// Waits until all are ready, and prepares the cluster.
     async fn start_servers(&self) -> Result<(), Error> {
         let roles = &self.definition.roles;
@@ -155,7 +180,9 @@ impl<'a> Servers<'a> {
             try_join_all(self.nodes.iter().map(|node| node.host.ask(&Order::Settle))).await?;
         }
 
-        self.nodes.iter().for_each(|node| _ = spawn_local(Rc::clone(node).watch_role()));
+        if let (Some(tester), Network::Routed(_)) = (&self.pool.tester, &self.network) {
+            tester.localhost.publish(self.nodes.iter().map(|node| &node.host)).await?;
+        }
         Ok(())
     }
 
@@ -260,6 +287,7 @@ impl Nodes for Servers<'_> {
     fn start(&self) -> Local<'_, Result<(), Error>> {
         Box::pin(async {
             self.start_servers().await?;
+            self.nodes.iter().for_each(|node| _ = spawn_local(Rc::clone(node).watch_role()));
             if let Some(tester) = &self.pool.tester {
                 tester.begin().await?;
             }
@@ -319,6 +347,7 @@ impl Nodes for Servers<'_> {
         if let Network::Routed(router) = &self.network {
             router.flush();
         }
+        self.reports.iter().for_each(|reports| reports.read_requests());
     }
 
     /// Each process of the client program belongs to one node. Under an open load, clients change their node.
@@ -339,7 +368,11 @@ impl Nodes for Servers<'_> {
     }
 
     fn has_lost_node(&self) -> bool {
-        self.has_lost_node.get()
+        self.unready.get().is_some_and(|node| self.nodes[node].must_come_back.get())
+    }
+
+    fn unready_role(&self) -> Option<&str> {
+        Some(self.nodes[self.unready.get()?].role())
     }
 
     fn excuse_for_outage(&self) -> Option<String> {
@@ -359,7 +392,7 @@ impl Nodes for Servers<'_> {
         Box::pin(async move {
             for node in &self.nodes {
                 let readiness = node.ready(deadline).await;
-                self.has_lost_node.set(readiness.is_err() && node.must_come_back.get());
+                self.unready.set(readiness.is_err().then_some(node.position));
                 readiness.map_err(|problem| format!("after the faults, {problem}"))?;
                 self.recorder.refusals.update(|count| count + u64::from(node.has_refused()));
             }

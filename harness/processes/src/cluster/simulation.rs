@@ -33,12 +33,12 @@ use shakedown_engine::run::nemesis::Action;
 use shakedown_engine::run::runner::{ProgramHosts, SystemCalls, host_names};
 use shakedown_results::record::traffic::FileChange;
 use shakedown_supervisor::files::Layer;
-use shakedown_supervisor::{Clocks, Event, Journal, Machines, Setup, Supervisor, Switches};
+use shakedown_supervisor::{Clocks, Event, Journal, Limit, Machines, REPORTS, Setup, Supervisor, Switches};
 use shakedown_workloads::interned;
 
 use super::evidence::Evidence;
 use super::host::{Failed, Host};
-use crate::driver::{Error, Recorder};
+use crate::driver::{Error, Recorder, assertions};
 use crate::verdict::{OUT_OF_REACH, Ran, Simulated};
 use disks::Disks;
 use environment::Environment;
@@ -87,6 +87,7 @@ pub struct Simulation {
     /// The start, unless it is the usual one.
     moved_date: Option<Duration>,
     has_failed: Cell<bool>,
+    has_reached_limit: Cell<bool>,
     /// The parked threads: the milliseconds of each, and its instruction.
     switches: RefCell<Vec<(Range<u64>, String)>>,
     /// True if the plan names the instructions. Otherwise, the switches are too many for the trace.
@@ -149,7 +150,9 @@ impl Simulation {
             notes_files: !spec.has_windows(),
             stop_at: if let Some(Stop { at: StopAt::Position(position), .. }) = stop { Some(position) } else { None },
         };
-        let supervisor = Supervisor::start_with(&setup, &machines)?;
+        let mut supervisor = Supervisor::start_with(&setup, &machines)?;
+        let script = assertions::script_to_stop_faults(Path::new(REPORTS));
+        supervisor.write_script(&directory().join(assertions::STOP_FAULTS), &script)?;
 
         let mut hosts = ProgramHosts::new(spec);
         let moved_date = (earliest_date > hosts.start_date).then_some(earliest_date);
@@ -169,6 +172,7 @@ impl Simulation {
             is_steady,
             moved_date,
             has_failed: Cell::new(false),
+            has_reached_limit: Cell::new(false),
             switches: RefCell::default(),
             lists_sites,
             elapsed: Cell::new(0),
@@ -254,7 +258,7 @@ impl Simulation {
             return self.visit_nodes();
         }
         self.hosts.borrow_mut().end_step(&mut self.recorder.nemesis.borrow_mut());
-        self.recorder.have_clients_sent.set(Some(self.hosts.borrow().have_clients_sent));
+        self.recorder.exchanges.set(Some(self.hosts.borrow().exchanges));
 
         if self.recorder.began.get().is_some() {
             self.recorder.steps_of_load.update(|steps| steps + self.steps() - before);
@@ -322,13 +326,21 @@ impl Simulation {
 
     fn fail(&self, host: usize, error: shakedown_supervisor::Error) {
         self.has_failed.set(true);
-        match error {
-            shakedown_supervisor::Error::Unsupported(what) => self.recorder.give_up(format!(
-                "on {}, the simulation does not support {what}. Real time works: --simulate=false",
-                self.slots[host].name
-            )),
-            other => self.recorder.abort(other.to_string()),
-        }
+        let shakedown_supervisor::Error::Unsupported(what) = error else {
+            return self.recorder.abort(error.to_string());
+        };
+
+        let limit = self.supervisor.borrow_mut().reached_limit();
+        self.has_reached_limit.set(limit.is_some());
+
+        let sentence = format!("on {}, the simulation does not support {what}", self.slots[host].name);
+        self.recorder.give_up(match limit {
+            Some(Limit::Size) => format!("{sentence}. Give the programs less work, or look for a leak"),
+            Some(Limit::Computing) => {
+                format!("{sentence}. If it is not stuck, use --simulate=false{}", self.stack_of_held(host))
+            }
+            None => format!("{sentence}. Real time works: --simulate=false"),
+        });
     }
 
     /// Adds the messages, the system calls and a description of the environment to the recording of the run.
@@ -352,6 +364,7 @@ impl Simulation {
         let environment = xxhash_rust::xxh3::xxh3_64(description.as_bytes()) as u32;
         let wiretap = self.hosts.borrow_mut().finish(&mut ran.execution);
         ran.execution.programs.steps = self.steps();
+        ran.execution.programs.has_reached_limit = self.has_reached_limit.get();
         ran.execution.programs.switches = self.switches.take();
         ran.simulated = Some(Simulated { environment, wiretap, files: self.files.take() });
         ran.execution.system_calls = Some(Arc::new(Calls(journal)));

@@ -7,16 +7,22 @@
 //! ```
 
 mod attempt;
+mod company;
 mod ending;
+mod erasure;
+mod first_success;
+mod skips;
 
 use std::cell::{Cell, RefCell};
-use std::path::PathBuf;
+use std::collections::BTreeSet;
 use std::rc::Rc;
+use std::time::Duration;
 
 use shakedown_checkers::Value;
 use shakedown_engine::plan::spec::RunSpec;
-use shakedown_engine::run::runner::{Finding, MILLISECOND};
+use shakedown_engine::run::runner::{Exchanges, MILLISECOND};
 use shakedown_engine::simulation::chance::Seed;
+use shakedown_results::record::exercise::TestUse;
 use shakedown_results::visible;
 use shakedown_workloads::{Outcome, interned};
 use tokio::sync::RwLock;
@@ -24,30 +30,44 @@ use tokio::sync::RwLock;
 use super::evidence::Log;
 use super::host::{Host, Symptom};
 use super::keeper::protocol::Program;
+use super::localhost::Localhost;
 use super::recipe::Recipe;
+use super::reports::Reports;
 use crate::definition::Definition;
 use crate::definition::test_commands::{FAILED, HANGING, TESTS_PASS, TestCommand, When};
-use crate::driver::{Recorder, followed_by};
+use crate::driver::Recorder;
+use crate::output::{Tail, gist};
 use crate::protocol::starts::Start;
 use crate::workloads::served::draw_start;
-use attempt::{Attempt, End};
+use attempt::{Attempt, End, Stakes};
 pub use ending::Aftermath;
 
 pub struct Tester {
     recorder: Rc<Recorder>,
     seed: Seed,
     tests: Vec<Test>,
-    /// Each host of the clients, with its directory.
-    hosts: Vec<(Rc<dyn Host>, PathBuf)>,
+    /// The hosts of the clients.
+    hosts: Vec<Rc<dyn Host>>,
+    pub localhost: Localhost,
+    /// `None` in simulated time.
+    reports: Option<Rc<Reports>>,
     /// True if the system file has no client, so that only the tests send requests.
     is_whole_load: bool,
     has_faults: bool,
+    /// The time in which a test must succeed for the first time.
+    ready: Duration,
     /// A serial command has it alone, and parallel ones share it.
     turn: RwLock<()>,
     log: RefCell<Log>,
     starts: Cell<u32>,
+    /// The starts that have not ended.
+    running: Cell<u32>,
+    /// The packets that went to the nodes before the load.
+    early_requests: Cell<u64>,
     /// True once a planned test has run during a fault. `None` until the first planned test has ended.
     has_met_fault: Cell<Option<bool>>,
+    /// True once a start was killed at its time limit.
+    has_killed: Cell<bool>,
     has_failed: Cell<bool>,
     doubt: RefCell<Option<String>>,
 }
@@ -59,7 +79,14 @@ struct Test {
     /// False for a command of a template that this seed does not use.
     is_chosen: bool,
     has_ended: Cell<bool>,
-    has_succeeded: Cell<bool>,
+    /// The positions in `programs`.
+    succeeded_at: RefCell<BTreeSet<usize>>,
+    /// The shortest time of a success.
+    quickest: Cell<Option<Duration>>,
+    /// True once it has succeeded while no other command ran.
+    works_alone: Cell<bool>,
+    /// The most cases that a success before the first fault has skipped.
+    usual_skips: Cell<Option<u64>>,
 }
 
 impl Tester {
@@ -68,7 +95,8 @@ impl Tester {
         spec: &RunSpec,
         recorder: &Rc<Recorder>,
         recipes: &[Recipe],
-        hosts: Vec<(Rc<dyn Host>, PathBuf)>,
+        hosts: &[Rc<dyn Host>],
+        reports: Option<Rc<Reports>>,
         log: Log,
     ) -> Tester {
         let chosen = definition.tests_of(spec);
@@ -77,20 +105,38 @@ impl Tester {
             programs: recipes.iter().filter_map(|recipe| recipe.tests.get(nth).cloned()).collect(),
             is_chosen: chosen.iter().any(|other| other.name == command.name),
             has_ended: Cell::new(false),
-            has_succeeded: Cell::new(false),
+            succeeded_at: RefCell::default(),
+            quickest: Cell::new(None),
+            works_alone: Cell::new(false),
+            usual_skips: Cell::new(None),
         });
+
+        for TestCommand { name, when, may_fail, .. } in &definition.tests {
+            let used = TestUse {
+                as_final: (*when == When::Finally).into(),
+                excused: (*may_fail).into(),
+                ..TestUse::default()
+            };
+            recorder.exercise.borrow_mut().tests.insert(name.clone(), used);
+        }
 
         Tester {
             recorder: Rc::clone(recorder),
             seed: Seed(spec.seed),
             tests: tests.collect(),
-            hosts,
+            hosts: hosts.to_vec(),
+            localhost: Localhost::default(),
+            reports,
             is_whole_load: definition.has_only_tests(),
             has_faults: !spec.faults.is_empty(),
+            ready: Duration::from_millis(definition.ready_ms),
             turn: RwLock::new(()),
             log: RefCell::new(log),
             starts: Cell::new(0),
+            running: Cell::new(0),
+            early_requests: Cell::new(0),
             has_met_fault: Cell::new(None),
+            has_killed: Cell::new(false),
             has_failed: Cell::new(false),
             doubt: RefCell::default(),
         }
@@ -103,20 +149,33 @@ impl Tester {
     /// A seed for a start that is not in the plan. It leads to this one of the nodes that serve.
     fn seed_for(&self, test: &Test, node: usize) -> u32 {
         let name = &test.command.name;
-        let attempt = self.starts.get();
-        let seed = draw_start(name, &mut self.seed.stream(&format!("test/{name}/{node}/{attempt}"))).seed;
-        seed - seed % test.programs.len() as u32 + node as u32
+        let chance = &mut self.seed.stream(&format!("test/{name}/{node}/{}", self.starts.get()));
+        draw_start(name, chance).at_node(node, test.programs.len()).seed
+    }
+
+    /// True before the first fault.
+    fn is_calm(&self) -> bool {
+        !self.recorder.nemesis.borrow().has_begun_fault()
+    }
+
+    fn exchanges(&self) -> Option<Exchanges> {
+        self.recorder.exchanges.get()
+    }
+
+    /// Changes the counts of a test in this run.
+    fn count<T>(&self, test: &Test, change: impl FnOnce(&mut TestUse) -> T) -> T {
+        change(self.recorder.exercise.borrow_mut().tests.get_mut(&test.command.name).expect("each test has counts"))
     }
 
     /// Runs the commands that precede the load.
     pub async fn begin(&self) -> Result<(), String> {
         for test in self.chosen(|when| when == When::First) {
             self.recorder.await_start(format!("the test {}", test.name()));
-            let Attempt { end, output, .. } = self.attempt(test, self.seed_for(test, 0), 0).await;
-            if end != End::Passed {
-                return Err(followed_by(format!("the test {} {end}{output}", test.name()), self.hosts[0].0.gaps()));
-            }
+            let attempt = self.attempt(test, self.seed_for(test, 0), 0, Stakes::Low).await;
+            self.await_first_success(test, attempt).await?;
         }
+
+        self.early_requests.set(self.exchanges().unwrap_or_default().requests);
         Ok(())
     }
 
@@ -131,27 +190,25 @@ impl Tester {
     /// Runs a start of the plan.
     pub async fn run(&self, client: u32, start: &Start) -> Outcome<Value> {
         let test = self.tests.iter().find(|test| test.command.name == start.test).expect("the plan was checked");
-        let began = self.recorder.now();
-        let attempt = self.attempt(test, start.seed, client as usize % self.hosts.len()).await;
-        self.has_met_fault.update(|before| before.max(Some(attempt.has_met_fault)));
+        let began_ms = self.recorder.now() / MILLISECOND;
+        let attempt = self.attempt_planned(test, start.seed, client as usize % self.hosts.len()).await;
 
+        test.has_ended.set(true);
+        self.has_met_fault.update(|before| before.max(Some(attempt.has_met_fault)));
         if attempt.end == End::Passed {
-            if self.is_whole_load {
-                self.recorder.nemesis.borrow_mut().observe_write(began / MILLISECOND);
-            }
+            self.show_service(began_ms);
             return Outcome::Ok(Value::Int(start.seed.into()));
         }
 
-        let is_calm = !self.recorder.nemesis.borrow().has_begun_fault();
         let is_once = test.command.when == When::Once;
         match attempt.end {
-            _ if is_calm => self.report(test, &attempt, " before any fault"),
+            _ if self.is_calm() => self.report(test, &attempt, &self.circumstance_in_calm(test)),
             _ if test.command.may_fail => {}
             // A test without timeouts waits for ever on a connection that a fault has broken.
             End::TimedOut(_) => {
                 let remedy = if is_once { "" } else { ", or set `may_fail = true`" };
                 let sentence = format!("the test {} {} under faults", test.name(), attempt.end);
-                self.doubt(format!("{sentence}. Give it timeouts of its own{remedy}"));
+                self.doubt(format!("{sentence}. Give it timeouts of its own, or raise its `timeout_ms`{remedy}"));
             }
             _ => {
                 let time = if attempt.has_met_fault { "during" } else { "after" };
@@ -162,25 +219,57 @@ impl Tester {
         Outcome::Info(attempt.end.to_string())
     }
 
+    /// Tells the nemesis that a start has succeeded.
+    fn show_service(&self, began_ms: u64) {
+        let has_unproven = self.chosen(When::is_repeated).any(|test| !test.has_succeeded());
+        // In real time, the first fault waits for nothing else.
+        let holds_first_fault = has_unproven && !self.recorder.is_simulated() && self.is_calm();
+
+        let mut nemesis = self.recorder.nemesis.borrow_mut();
+        nemesis.observe_command();
+        if self.is_whole_load && !holds_first_fault {
+            nemesis.observe_write(began_ms);
+        }
+    }
+
+    fn circumstance_in_calm(&self, test: &Test) -> String {
+        let is_second = self.count(test, |used| used.starts == 2 && used.failures == 1);
+        let hint = ". Its first start passed: if it can't be repeated on the same data, make it clean up";
+        format!(" before any fault{}", if is_second { hint } else { "" })
+    }
+
     /// Fails the run, unless the simulation or a short timeout may be to blame.
     fn report(&self, test: &Test, attempt: &Attempt, circumstance: &str) {
-        // A command that can't start is a mistake in the system file.
+        // An error has ended the run, and is no failure of the system.
         if self.recorder.error.get().is_some() {
             return;
         }
 
         let sentence = format!("the test {} {}{circumstance}", test.name(), attempt.end);
-        let hangs = matches!(attempt.end, End::TimedOut(_));
-        let (host, _) = &self.hosts[attempt.host];
+        if let Some(suspicion) = self.suspicion(attempt) {
+            return self.recorder.give_up(format!("{sentence}. {suspicion}"));
+        }
 
-        if let Some(gap) = host.suspect_gap(if hangs { Symptom::Hang } else { Symptom::Exit }) {
-            let advice = "If it needs that, use --simulate=false";
-            return self.recorder.give_up(format!("{sentence}. The simulation had refused {gap}. {advice}"));
+        let hangs = matches!(attempt.end, End::TimedOut(_));
+        if hangs && (attempt.is_slow || !test.has_succeeded()) {
+            let advice = if attempt.is_slow { "It was still making progress, so" } else { "If it is only slow," };
+            let doubt = attempt.explained(format!("{sentence}. {advice} raise its `timeout_ms`"));
+            // Each further start would take as long.
+            let is_hopeless = self.is_calm() && !self.recorder.has_failed();
+            return if is_hopeless { self.recorder.give_up(doubt) } else { self.doubt(doubt) };
         }
-        if hangs && !test.has_succeeded.get() {
-            return self.doubt(format!("{sentence}. If it is only slow, raise its `timeout_ms`{}", attempt.output));
+
+        if attempt.is_mistaken() && !test.has_succeeded() {
+            return self.recorder.abort(attempt.explained(format!(
+                "the test {} {}, and never succeeded",
+                test.name(),
+                attempt.end
+            )));
         }
-        if self.has_failed.replace(true) {
+
+        // A broken assertion or an exit may be the reason why a test has never succeeded.
+        let is_symptom = self.recorder.has_failed() && self.is_calm() && !test.has_succeeded();
+        if self.has_failed.replace(true) || is_symptom {
             return;
         }
 
@@ -190,8 +279,15 @@ impl Tester {
         self.recorder.add_listing(attempt.output.listing(title, is_telling));
 
         let name = interned(&format!("{}{}", if hangs { HANGING } else { FAILED }, test.name()));
-        let at = self.recorder.now();
-        self.recorder.findings.borrow_mut().push(Finding { name, claim: Some(TESTS_PASS.into()), sentence, at });
+        let reason = format!("{}: {}", attempt.end, message_of(&attempt.output));
+        self.recorder.fail(name, Some(TESTS_PASS.into()), sentence, reason);
+    }
+
+    /// A sentence on the refusal of the simulation that may explain the end of an attempt.
+    fn suspicion(&self, attempt: &Attempt) -> Option<String> {
+        let symptom = if matches!(attempt.end, End::TimedOut(_)) { Symptom::Hang } else { Symptom::Exit };
+        let gap = self.hosts[attempt.host].suspect_gap(symptom)?;
+        Some(format!("The simulation had refused {gap}. If it needs that, use --simulate=false"))
     }
 
     fn doubt(&self, reason: String) {
@@ -200,6 +296,15 @@ impl Tester {
 }
 
 impl Test {
+    /// The position in `programs` that a seed chooses.
+    fn node_of(&self, seed: u32) -> usize {
+        seed as usize % self.programs.len()
+    }
+
+    fn has_succeeded(&self) -> bool {
+        !self.succeeded_at.borrow().is_empty()
+    }
+
     fn is_of_template(&self) -> bool {
         self.command.template.is_some()
     }
@@ -207,6 +312,17 @@ impl Test {
     fn name(&self) -> String {
         visible(&self.command.name)
     }
+}
+
+/// The [`gist`] of the last lines that say what went wrong, or else of the very last one.
+fn message_of(output: &Tail) -> String {
+    const MOST: usize = 4;
+
+    let mut lines = Vec::from_iter(output.lines().rev().filter(|line| is_telling(line)).take(MOST));
+    if lines.is_empty() {
+        lines.extend(output.lines().next_back());
+    }
+    gist(lines.into_iter().rev())
 }
 
 /// True if a line of a test's output probably says what went wrong. Later words are often those of quoted code.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use shakedown_engine::faults::Kind;
 use shakedown_engine::plan::spec::RunSpec;
+use shakedown_results::record::exercise::Erasure;
 
 use crate::definition::Definition;
 use crate::definition::terms::Terms;
@@ -43,5 +44,9 @@ pub fn check_simulation() -> Result<(), String> {
 }
 
 pub fn execute(_: &Definition, _: &RunSpec, _: &Arc<dyn Clients>, _: Option<FurtherLoad>, _: &Terms) -> Ran {
+    unreachable!("`check` refuses every plan")
+}
+
+pub fn erase_under_tests(_: &Definition, _: &RunSpec) -> Erasure {
     unreachable!("`check` refuses every plan")
 }

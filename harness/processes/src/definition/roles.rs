@@ -26,6 +26,8 @@ pub struct Node {
     pub restart: Option<Restart>,
     /// Further statuses that mean a clean shutdown.
     pub exits_after_sigterm: Option<Vec<u8>>,
+    pub children_may_crash: Option<bool>,
+    pub repair: Option<Vec<Words>>,
     pub prepare: Option<Vec<Words>>,
     /// The command that runs the file `migration.sql`.
     pub migrate: Option<Words>,
@@ -72,6 +74,8 @@ impl Node {
             version: self.version.or(usual.version),
             restart: self.restart.or(usual.restart),
             exits_after_sigterm: self.exits_after_sigterm.or(usual.exits_after_sigterm),
+            children_may_crash: self.children_may_crash.or(usual.children_may_crash),
+            repair: self.repair.or(usual.repair),
             prepare: self.prepare.or(usual.prepare),
             migrate: self.migrate.or(usual.migrate),
             ..self

@@ -14,6 +14,8 @@ pub struct Terms {
     pub recovery: Recovery,
     /// True if the servers read the date through libfaketime.
     pub has_faketime: bool,
+    /// True if one address may lead to several replicas, so that a round of reads can miss one.
+    pub may_hide_replicas: bool,
 }
 
 /// The outages after the faults that fail a run. The others leave it undecided.

@@ -63,6 +63,8 @@ pub struct TestCommand {
     pub timeout_ms: u64,
     /// The folder of a command of Antithesis.
     pub template: Option<String>,
+    /// True if it starts only after all other commands have ended by themselves.
+    pub needs_clean_ends: bool,
 }
 
 impl TestTable {
@@ -77,6 +79,7 @@ impl TestTable {
             env: self.env.clone(),
             timeout_ms,
             template: None,
+            needs_clean_ends: false,
         }
     }
 

@@ -8,6 +8,7 @@ use serde::{Deserialize, Deserializer};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use shakedown_engine::run::runner::Finding;
+use shakedown_history::internal::quoted;
 use shakedown_workloads::interned;
 
 use crate::output::shortened;
@@ -15,17 +16,35 @@ use crate::output::shortened;
 /// The variable that names the file for those lines.
 const VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
 
-/// Makes a program write its assertions into a folder, unless the user has turned them off.
-pub fn direct_to(folder: &Path, env: &mut BTreeMap<String, String>) {
-    if env.get(VARIABLE).is_none_or(|file| file != "/dev/null") {
-        env.insert(VARIABLE.to_owned(), folder.join("assertions.jsonl").display().to_string());
+/// The names of the script with which a program asks for a time without faults, and of the file that it writes.
+pub const STOP_FAULTS: &str = "stop-faults.sh";
+pub const REQUESTS: &str = "stop-faults.jsonl";
+
+/// Makes a program write its assertions into a folder, unless the user has turned them off. `scripts` is the folder of
+/// [`STOP_FAULTS`].
+pub fn direct_to(folder: &Path, scripts: &Path, env: &mut BTreeMap<String, String>) {
+    let is_off = env.get(VARIABLE).is_some_and(|file| file == "/dev/null");
+    let mut set = |name: &str, path: &Path| env.insert(name.to_owned(), path.display().to_string());
+
+    set("ANTITHESIS_STOP_FAULTS", &scripts.join(STOP_FAULTS));
+    set("ANTITHESIS_OUTPUT_DIR", folder);
+    if !is_off {
+        set(VARIABLE, &folder.join("assertions.jsonl"));
     }
+}
+
+/// Its argument is a number of seconds. It writes a [`Line`] into this folder.
+pub fn script_to_stop_faults(folder: &Path) -> String {
+    let file = quoted(&folder.join(REQUESTS).display().to_string());
+    format!("#!/bin/sh\nprintf '{{\"shakedown_stop_faults\": %s}}\\n' \"$1\" >> {file}\n")
 }
 
 /// Other lines describe the SDK, or are events and hints for a search.
 #[derive(Deserialize)]
 struct Line {
     antithesis_assert: Option<Assertion>,
+    /// In seconds.
+    shakedown_stop_faults: Option<f64>,
 }
 
 #[derive(Deserialize)]
@@ -102,6 +121,8 @@ impl Assertion {
 pub struct Assertions {
     /// The number of times that each state was reported as reached.
     pub reach: BTreeMap<String, u64>,
+    /// The longest time without faults that was asked for, since this was last taken.
+    pub calm_ms: Option<u64>,
     broken: BTreeSet<String>,
     /// The beginning of the next line of each process.
     unfinished: BTreeMap<i32, Vec<u8>>,
@@ -124,7 +145,12 @@ impl Assertions {
 
             let text = String::from_utf8_lossy(&line);
             match serde_json::from_str(&text) {
-                Ok(Line { antithesis_assert: Some(assertion) }) => violations.extend(self.judge(&assertion, host, at)),
+                Ok(Line { antithesis_assert: Some(assertion), .. }) => {
+                    violations.extend(self.judge(&assertion, host, at))
+                }
+                Ok(Line { shakedown_stop_faults: Some(seconds), .. }) => {
+                    self.calm_ms = self.calm_ms.max(Some((seconds * 1e3) as u64));
+                }
                 Ok(_) => {}
                 Err(_) if text.trim().is_empty() => {}
                 Err(error) if error.is_eof() && !text.ends_with('\n') => _ = self.unfinished.insert(process, line),

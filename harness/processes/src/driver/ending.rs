@@ -13,7 +13,7 @@ use shakedown_checkers::{Claim, Outcome};
 use shakedown_engine::faults::{Group, Kind};
 use shakedown_engine::run::clients::{ClientRun, Inspector, Phase, Shared};
 use shakedown_engine::run::ending::{Ending, NO_RECOVERY, Steps};
-use shakedown_engine::run::runner::{Finding, MILLISECOND};
+use shakedown_engine::run::runner::MILLISECOND;
 use shakedown_engine::run::untyped::Planned;
 use shakedown_results::{FaultRecord, visible};
 use tokio::task::JoinHandle;
@@ -80,6 +80,7 @@ impl Driver<'_> {
             is_patient: true,
             // The simulated plans of earlier releases must keep their bytes.
             is_wary: self.spec.timeline.is_some() || !self.spec.is_harsh(),
+            suspects_replicas: self.terms.may_hide_replicas && !self.spec.deployment.open_load,
             open_work_ms,
             late_ms: self.spec.ending.late_ms,
             late_setting: "`converge_ms`",
@@ -148,12 +149,8 @@ impl Driver<'_> {
             _ if self.has_never_served() => return format!("{problem}. {FOR_NO_SUCCESS}").into(),
             Recovery::Expected | Recovery::NotExpected => return format!("{problem}. {FOR_OUTAGE}").into(),
         };
-        self.recorder.findings.borrow_mut().push(Finding {
-            name: NO_RECOVERY,
-            claim,
-            sentence,
-            at: self.recorder.now(),
-        });
+        let reason = self.nodes.unready_role().map_or("no service".to_owned(), |role| format!("{role} is not ready"));
+        self.recorder.fail(NO_RECOVERY, claim, sentence, reason);
         problem.into()
     }
 

@@ -4,9 +4,13 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
+
+use shakedown_supervisor::{MOST_PROCESSES, MOST_THREADS};
 
 use crate::verdict::overload::{Demand, Sample, Worker};
 
@@ -20,6 +24,7 @@ const CLOCK_TICK_NS: u64 = 10_000_000;
 pub struct Monitor {
     stop: mpsc::Sender<()>,
     sampling: JoinHandle<Vec<Sample>>,
+    is_crowded: Arc<AtomicBool>,
 }
 
 impl Monitor {
@@ -27,7 +32,19 @@ impl Monitor {
     pub fn start(launched: Instant) -> Monitor {
         let driver = fs::canonicalize("/proc/thread-self").ok();
         let (stop, stopped) = mpsc::channel();
-        Monitor { stop, sampling: thread::spawn(move || sample(driver.as_deref(), launched, &stopped)) }
+        let is_crowded = Arc::<AtomicBool>::default();
+
+        let flag = Arc::clone(&is_crowded);
+        Monitor {
+            stop,
+            sampling: thread::spawn(move || sample(driver.as_deref(), launched, &stopped, &flag)),
+            is_crowded,
+        }
+    }
+
+    /// True once the run has had too many processes or threads.
+    pub fn is_crowded(&self) -> bool {
+        self.is_crowded.load(Ordering::Relaxed)
     }
 
     pub fn finish(self) -> Vec<Sample> {
@@ -36,7 +53,12 @@ impl Monitor {
     }
 }
 
-fn sample(driver: Option<&Path>, launched: Instant, stopped: &mpsc::Receiver<()>) -> Vec<Sample> {
+fn sample(
+    driver: Option<&Path>,
+    launched: Instant,
+    stopped: &mpsc::Receiver<()>,
+    is_crowded: &AtomicBool,
+) -> Vec<Sample> {
     let mut samples = Vec::new();
     let mut before = Snapshot::default();
     let mut from = 0;
@@ -48,6 +70,9 @@ fn sample(driver: Option<&Path>, launched: Instant, stopped: &mpsc::Receiver<()>
         let late_ns = due.elapsed().as_nanos() as u64;
 
         let now = driver.map(Snapshot::below).unwrap_or_default();
+        is_crowded
+            .fetch_or(now.workers.len() > MOST_PROCESSES || now.threads as usize > MOST_THREADS, Ordering::Relaxed);
+
         let to = launched.elapsed().as_nanos() as u64;
         samples.push(Sample { period: from..to, late_ns, demands: now.demands_since(&before) });
         if is_last {

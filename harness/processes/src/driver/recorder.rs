@@ -12,22 +12,24 @@ use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{Claim, History};
 use shakedown_engine::faults::DiskLoss;
 use shakedown_engine::plan::spec::RunSpec;
-use shakedown_engine::run::clients::Shared;
+use shakedown_engine::run::clients::{Phase, Shared};
 use shakedown_engine::run::ending::Ended;
 use shakedown_engine::run::nemesis::{Action, Nemesis};
-use shakedown_engine::run::runner::{Execution, Finding, MILLISECOND, TraceEvent};
+use shakedown_engine::run::runner::{Exchanges, Execution, Finding, MILLISECOND, TraceEvent};
 use shakedown_engine::simulation::host::host_context::{self, FieldValue, Recording};
 use shakedown_results::explain::diagram::Listing;
+use shakedown_results::record::exercise::Exercise;
 use shakedown_results::record::real::RealRun;
 use shakedown_results::record::traffic::{Message, Traffic};
-use shakedown_results::{Messages, Phases};
+use shakedown_results::{Messages, Phases, visible};
+use shakedown_supervisor::{MOST_PROCESSES, MOST_THREADS};
 use tokio::task::LocalSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 use super::assertions::Assertions;
 use super::downtimes::Downtimes;
 use super::monitor::Monitor;
-use super::slow_start::SlowStart;
+use super::notes::{Notes, Stage};
 use crate::verdict::Ran;
 use crate::verdict::overload::{AssumedLoad, Load};
 
@@ -48,8 +50,17 @@ pub struct Recorder {
     /// The output that belongs to the findings.
     listings: RefCell<Vec<Listing>>,
     pub packets: Cell<Messages>,
-    /// True once a host of the clients has sent data to a node. `None` while nobody watches the network.
-    pub have_clients_sent: Cell<Option<bool>>,
+    /// `None` while nobody watches the network.
+    pub exchanges: Cell<Option<Exchanges>>,
+    /// See [`OfPrograms::reasons`](shakedown_engine::run::runner::OfPrograms::reasons).
+    reasons: RefCell<BTreeMap<String, String>>,
+    pub exercise: RefCell<Exercise>,
+    /// True if a failure has ended the load before its time.
+    pub has_lost_load: Cell<bool>,
+    /// True once a program has asked for a time without faults.
+    pub was_asked_for_calm: Cell<bool>,
+    /// For each node, the number of times that a fault has killed it.
+    pub kills: Vec<Cell<u32>>,
     /// True if a `finally` test has failed. Such a test may also fail because too few operations came before it.
     pub may_blame_load: Cell<bool>,
     /// The requests and replies of the clients.
@@ -82,6 +93,8 @@ pub struct Recorder {
     pub spoiled: RefCell<BTreeMap<u32, String>>,
     /// The exits after which a server's policy has started it again.
     pub restarts: Cell<u64>,
+    /// The crashes of child processes that the system file or a fault allows.
+    pub allowed_crashes: Cell<u64>,
     /// The nodes that have refused their damaged files.
     pub refusals: Cell<u64>,
     pub downtimes: RefCell<Downtimes>,
@@ -97,8 +110,8 @@ pub struct Recorder {
     changed_at: Cell<u64>,
     /// The same for faults alone.
     disturbed_at: Cell<Option<u64>>,
-    monitor: Cell<Option<Monitor>>,
-    start: RefCell<SlowStart>,
+    monitor: RefCell<Option<Monitor>>,
+    pub notes: RefCell<Notes>,
 }
 
 impl Recorder {
@@ -116,7 +129,12 @@ impl Recorder {
             assertions: RefCell::default(),
             listings: RefCell::default(),
             packets: Cell::default(),
-            have_clients_sent: Cell::new(None),
+            exchanges: Cell::new(None),
+            reasons: RefCell::default(),
+            exercise: RefCell::default(),
+            has_lost_load: Cell::new(false),
+            was_asked_for_calm: Cell::new(false),
+            kills: vec![Cell::new(0); spec.nodes.len()],
             may_blame_load: Cell::new(false),
             messages: RefCell::default(),
             error: OnceCell::new(),
@@ -134,6 +152,7 @@ impl Recorder {
             moved: RefCell::default(),
             spoiled: RefCell::default(),
             restarts: Cell::new(0),
+            allowed_crashes: Cell::new(0),
             refusals: Cell::new(0),
             downtimes: RefCell::default(),
             hangs_before_power_loss: spec.harsh().is_none_or(|harsh| harsh.hangs_before_power_loss),
@@ -144,8 +163,8 @@ impl Recorder {
             simulated: spec.is_harsh().then(Cell::default),
             changed_at: Cell::new(0),
             disturbed_at: Cell::new(None),
-            monitor: Cell::new((!spec.is_harsh()).then(|| Monitor::start(launched.into_std()))),
-            start: RefCell::new(SlowStart::new(&spec.name)),
+            monitor: RefCell::new((!spec.is_harsh()).then(|| Monitor::start(launched.into_std()))),
+            notes: RefCell::new(Notes::new(spec)),
         }
     }
 
@@ -203,10 +222,35 @@ impl Recorder {
 
     /// Judges the bytes that a process has written for its assertions.
     pub fn read_assertions(&self, process: i32, bytes: &[u8], host: &str) {
-        match self.assertions.borrow_mut().read(process, bytes, host, self.now()) {
+        let mut assertions = self.assertions.borrow_mut();
+        match assertions.read(process, bytes, host, self.now()) {
             Ok(violations) => self.findings.borrow_mut().extend(violations),
             Err(error) => self.give_up(format!("on {host}, {error}")),
         }
+
+        if let Some(milliseconds) = assertions.calm_ms.take() {
+            self.was_asked_for_calm.set(true);
+            self.nemesis.borrow_mut().ask_for_calm(milliseconds);
+        }
+    }
+
+    /// Fails the run. An acceptance of this failure covers only others with the same name and reason.
+    pub fn fail(&self, name: &'static str, claim: Option<Claim>, sentence: String, reason: String) {
+        self.reasons.borrow_mut().insert(sentence.clone(), reason);
+        self.findings.borrow_mut().push(Finding { name, claim, sentence, at: self.now() });
+    }
+
+    pub fn has_failed(&self) -> bool {
+        !self.findings.borrow().is_empty()
+    }
+
+    /// A sentence that names the last fault, if one has begun.
+    pub fn last_fault(&self) -> Option<String> {
+        let faults = self.nemesis.borrow().records();
+        let (began, last) =
+            faults.iter().filter_map(|fault| Some((fault.began?, fault))).max_by_key(|(began, _)| *began)?;
+        let fault = visible(&format!("{} {}", last.kind, last.description));
+        Some(format!("The last fault was {fault}, at {:.3} s", began as f64 / 1e9))
     }
 
     /// True if a fault may be the reason why a program has got no answer for this time. TCP may stay silent for as long as
@@ -275,12 +319,22 @@ impl Recorder {
 
     /// Names what the start of the run waits for from now on.
     pub fn await_start(&self, awaited: String) {
-        self.start.borrow_mut().awaited = awaited;
+        self.notes.borrow_mut().awaited = awaited;
     }
 
     /// Starts the clock.
     pub fn begin(&self) {
         _ = self.began.set(self.since_launch());
+        self.notes.borrow_mut().begin_load();
+    }
+
+    fn stage(&self) -> Stage {
+        let of_time = || (self.step.get() as f64 / self.end_of_load_ms().max(1) as f64).min(1.0);
+        match self.began.get() {
+            None => Stage::Start,
+            Some(_) if self.clients.phase.get() > Phase::Faults => Stage::Ending,
+            Some(_) => Stage::Load(self.nemesis.borrow().share_done().unwrap_or_else(of_time)),
+        }
     }
 
     /// Advances the nemesis through every millisecond, because periodic faults count them.
@@ -297,8 +351,12 @@ impl Recorder {
                 actions.into_iter().filter_map(|action| self.record(action)).for_each(&perform);
                 self.step.update(|step| step + 1);
             }
-            if self.began.get().is_none() {
-                self.start.borrow_mut().remind(self.simulated.as_ref().map(Cell::get));
+
+            self.notes.borrow_mut().remind(self.simulated.as_ref().map(Cell::get), || self.stage());
+            if self.monitor.borrow().as_ref().is_some_and(Monitor::is_crowded) {
+                self.give_up(format!(
+                    "the programs have more than {MOST_PROCESSES} processes or {MOST_THREADS} threads"
+                ));
             }
             each_tick();
             ticks.tick().await;
@@ -318,7 +376,9 @@ impl Recorder {
         let Action::Note { function, value } = action else { return Some(action) };
         self.clients.note(function, &value);
         self.changed_at.set(self.now());
-        self.disturbed_at.set(Some(self.now()));
+        if self.nemesis.borrow().has_begun_fault() {
+            self.disturbed_at.set(Some(self.now()));
+        }
         None
     }
 
@@ -333,6 +393,7 @@ impl Recorder {
             _ => return,
         };
         events.iter().for_each(|event| self.emit(node, event, Vec::new()));
+        self.kills[node].update(|kills| kills + u32::from(matches!(action, Action::Stop { .. })));
     }
 
     /// The recording. An aborted run has the reason as its doubt.
@@ -345,6 +406,7 @@ impl Recorder {
         execution.judged_inside.extend(self.judged.take());
         execution.programs.stop_ms = self.end_of_load_ms();
         execution.programs.may_blame_load = self.may_blame_load.get();
+        execution.programs.reasons = self.reasons.take();
         execution.invoked_steps = self.clients.take_steps();
         execution.invoked_steps.shared_sort_by_key(|step| step.index);
 

@@ -103,7 +103,7 @@ impl Node {
 
     /// Runs the process until it makes a mistake, which the result describes.
     async fn live(self: &Rc<Node>, limit: Duration) -> String {
-        let Running { input, output, errors, ended } = match Rc::clone(&self.host).run(&self.program) {
+        let Running { input, output, errors, ended, .. } = match Rc::clone(&self.host).run(&self.program) {
             Ok(running) => running,
             Err(error) => return format!("can't be started: {error}"),
         };

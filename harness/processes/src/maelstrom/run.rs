@@ -193,7 +193,7 @@ fn create_node(network: &Rc<Network>, position: usize, launch: Launch, place: &P
     words.extend(options.arguments.clone());
 
     let env = [("SHAKEDOWN_DATA_DIR".to_owned(), directory.display().to_string())].into();
-    Ok(Node::new(position, host, Program { words, env, unset: Vec::new(), directory }, Rc::clone(network)))
+    Ok(Node::new(position, host, Program { words, env, unset: Vec::new(), directory, home: None }, Rc::clone(network)))
 }
 
 struct MaelstromNodes<'a> {

@@ -11,6 +11,9 @@ use crate::definition::included::INCLUDED;
 use crate::definition::{Choice, Definition, Role};
 use crate::workloads::served::OWN;
 
+/// One in this many seeds has zeros after a power loss, since a server that refuses them shows nothing else. The number is
+/// prime, so that these seeds meet all themes and templates.
+const SEEDS_PER_ZEROS: u64 = 7;
 /// The idle time after which the user's rules are judged again. Most leases of jobs have expired then.
 const LATE_MS: u64 = 120_000;
 
@@ -25,7 +28,7 @@ pub fn draw(
     if plan.workload == OWN {
         plan.ending.late_ms = definition.converge_ms.unwrap_or(LATE_MS);
     }
-    describe(definition, scenario, choices, starts, &plan.nodes).draw(plan, scenario, workload);
+    describe(definition, scenario, choices, starts, plan).draw(plan, scenario, workload);
 }
 
 fn describe(
@@ -33,8 +36,9 @@ fn describe(
     scenario: &Scenario,
     choices: &[Choice<'_>],
     starts: &Starts<'_>,
-    nodes: &[String],
+    plan: &RunSpec,
 ) -> Programs {
+    let nodes = &plan.nodes;
     let members = |role: &Role| nodes[role.among(nodes.len())].to_vec();
     let candidate = |choice: &Choice<'_>| Candidate {
         kind: choice.kind,
@@ -55,6 +59,10 @@ fn describe(
         overlap: definition.overlaps(&scenario.mode),
         timeout_ms: starts.timeout_ms().unwrap_or(definition.client.timeout_ms),
         load: starts.load(),
-        disk: DiskSpec { sync_keeps_name: definition.sync_keeps_name.unwrap_or(true) },
+        clients: starts.clients,
+        disk: DiskSpec {
+            sync_keeps_name: definition.sync_keeps_name.unwrap_or(true),
+            leaves_zeros: definition.zeros_after_power_loss.unwrap_or(plan.seed.is_multiple_of(SEEDS_PER_ZEROS)),
+        },
     }
 }

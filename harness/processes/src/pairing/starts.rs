@@ -4,13 +4,12 @@ use rand::{Rng, RngExt};
 use serde_json::json;
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::plan::{ClientPlan, Step};
+use shakedown_engine::search::Scenario;
 use shakedown_engine::search::programs::Load;
-use shakedown_engine::search::{Scenario, USUAL_CLIENTS};
 use shakedown_engine::simulation::chance::Seed;
 
 use crate::definition::Definition;
 use crate::definition::test_commands::{TestCommand, When};
-use crate::protocol::starts::Start;
 use crate::workloads::served::{Commands, draw_start};
 
 /// The number of commands at a time, if they may run beside each other.
@@ -24,11 +23,13 @@ const PAUSE_MS: u64 = 200;
 pub struct Starts<'a> {
     tests: Vec<&'a TestCommand>,
     is_whole_load: bool,
+    /// The number of clients, unless each seed may draw it.
+    pub clients: Option<u32>,
 }
 
 impl<'a> Starts<'a> {
     pub fn of(definition: &'a Definition, plan: &RunSpec) -> Starts<'a> {
-        Starts { tests: definition.tests_of(plan), is_whole_load: definition.has_only_tests() }
+        Starts { tests: definition.tests_of(plan), is_whole_load: definition.has_only_tests(), clients: None }
     }
 
     pub fn repeated(&self) -> Vec<String> {
@@ -55,16 +56,14 @@ impl<'a> Starts<'a> {
     }
 
     /// The scenario with as many clients as the tests can use, unless the user has chosen that number.
-    pub fn fit(&self, scenario: &Scenario) -> Scenario {
-        let mut scenario = scenario.clone();
-        if self.is_whole_load && scenario.clients == USUAL_CLIENTS {
-            scenario.clients = if self.has(&[When::Parallel, When::Anytime]) { PARALLEL } else { 1 };
-        }
-        scenario
+    pub fn fit(&mut self, scenario: &Scenario, is_chosen: bool) -> Scenario {
+        let of_tests = if self.has(&[When::Parallel, When::Anytime]) { PARALLEL } else { 1 };
+        self.clients = if is_chosen { Some(scenario.clients) } else { self.is_whole_load.then_some(of_tests) };
+        Scenario { clients: self.clients.unwrap_or(scenario.clients), ..scenario.clone() }
     }
 
     /// Adds the starts that the workload of the plan has not drawn.
-    pub fn add_to(&self, plan: &mut RunSpec) {
+    pub fn add_to(&self, plan: &mut RunSpec, definition: &Definition) {
         let chance = &mut Seed(plan.seed).stream("tests");
 
         let commands = Commands { repeated: self.repeated() };
@@ -78,14 +77,37 @@ impl<'a> Starts<'a> {
             }
         }
 
+        let serving = definition.serving_role().among(plan.nodes.len()).len();
+        let first_ms = self.add_first_starts(plan, serving, chance);
+
         for test in self.tests.iter().filter(|test| test.when == When::Once) {
-            plan.clients.push(ClientPlan { operations: vec![at_once(draw_start(&test.name, chance))] });
+            let step = Step { after_ms: first_ms, operation: json!(draw_start(&test.name, chance)) };
+            plan.clients.push(ClientPlan { operations: vec![step] });
         }
     }
-}
 
-fn at_once(start: Start) -> Step {
-    Step { after_ms: 0, operation: json!(start) }
+    /// Each repeated test, and each of the nodes that serve, gets a start before the first fault. It tells a mistake in
+    /// the setup from a failure of the system. Returns the time by which the rest of the plan has moved.
+    fn add_first_starts(&self, plan: &mut RunSpec, serving: usize, chance: &mut impl Rng) -> u64 {
+        let repeated = Vec::from_iter(self.tests.iter().filter(|test| test.when.is_repeated()));
+        let count = repeated.len().max(serving);
+        // The load itself begins with one.
+        if repeated.is_empty() || plan.faults.is_empty() || self.is_whole_load && count == 1 {
+            return 0;
+        }
+
+        let stop_ms = plan.stop_ms;
+        for nth in (0..count).rev() {
+            let test = repeated[nth % repeated.len()];
+            let start = draw_start(&test.name, chance).at_node(nth % serving, serving);
+            if plan.timeline.is_some() {
+                plan.begin_with(json!(start), plan.recovery_ms + 3 * test.timeout_ms);
+            } else if let Some(client) = plan.clients.last_mut() {
+                client.operations.insert(0, Step { after_ms: 0, operation: json!(start) });
+            }
+        }
+        plan.stop_ms - stop_ms
+    }
 }
 
 /// A timeline skips most of its time, so only the operations tell where a start would meet a fault.

@@ -28,6 +28,11 @@ impl Start {
         Start::deserialize(&step.operation).ok()
     }
 
+    /// Changes the seed, so that it chooses this one of the nodes that serve.
+    pub fn at_node(self, node: usize, serving: usize) -> Start {
+        Start { seed: self.seed - self.seed % serving as u32 + node as u32, ..self }
+    }
+
     pub fn invocation(&self) -> Invocation {
         Invocation {
             function: interned(&format!("test:{}", self.test)),

@@ -98,7 +98,10 @@ pub fn stack(stopped: &Stopped<'_>, threads: Threads, moment: &str) -> Option<Li
         if count > 1 {
             lines.push(format!("Process {}, {}", process.id, process.executable.display()));
         }
-        lines.extend(dump(stopped, process, is_one).map_or_else(|advice| vec![advice], |text| frames(&text)));
+        lines.extend(
+            dump(stopped, process, tools_for(&process.executable), is_one)
+                .map_or_else(|advice| vec![advice], |text| frames(&text)),
+        );
     }
     if stopped.project.parent().is_some() {
         let project = format!("{}/", stopped.project.display());
@@ -108,6 +111,22 @@ pub fn stack(stopped: &Stopped<'_>, threads: Threads, moment: &str) -> Option<Li
     let noun = if is_one { "stack" } else { "stacks" };
     let title = format!("The {noun} of {} at {:.3} s, {moment}", stopped.node, stopped.time as f64 / 1e9);
     Some(Listing { title, chosen: own_frames(&lines), lines: lines.iter().map(|line| shortened(line)).collect() })
+}
+
+/// The top frames of a thread that computes. It may do so in a library, which only a native debugger shows.
+pub fn of_held_thread(stopped: &Stopped<'_>) -> Vec<String> {
+    const NATIVE: &[Tool] = &[GDB, EU_STACK];
+
+    let Some(process) = stopped.processes().first() else { return Vec::new() };
+    let own = tools_for(&process.executable);
+    let kinds = if own.iter().any(|tool| tool.program == GDB.program) { &[own][..] } else { &[NATIVE, own] };
+
+    let mut lines = Vec::new();
+    for tools in kinds {
+        let frames = dump(stopped, process, tools, true).map_or_else(|advice| vec![advice], |text| frames(&text));
+        lines.extend(frames.iter().take(MOST_CHOSEN).map(|line| shortened(line)));
+    }
+    lines
 }
 
 /// The positions of the first distinct frames in the user's code, or else of any, and of the headings between them.
@@ -132,8 +151,7 @@ fn own_frames(lines: &[String]) -> Vec<usize> {
 }
 
 /// The output of the first tool that works, or else a sentence for the user.
-fn dump(stopped: &Stopped<'_>, process: &Released, is_one: bool) -> Result<String, String> {
-    let tools = tools_for(&process.executable);
+fn dump(stopped: &Stopped<'_>, process: &Released, tools: &[Tool], is_one: bool) -> Result<String, String> {
     let mut problem = None;
     for tool in tools {
         let Some(program) = find_program(Path::new(tool.program)) else { continue };

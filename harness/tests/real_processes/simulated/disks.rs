@@ -51,8 +51,11 @@ fn data_that_no_power_loss_reaches_is_named() {
 #[ignore = "needs Python and namespaces"]
 fn an_append_can_leave_zeros_or_a_part_of_itself() {
     let project = durable();
-    project.expect(&format!("{RUN} --mode minds-zeros --seeds 24 --stop-after 1 --keep none"), 1, "n1 exited");
     project.expect(&format!("{RUN} --mode large --faults full --seeds 4 --stop-after 1 --keep none"), 1, "writes-kept");
+
+    let minds_zeros = format!("{RUN} --mode minds-zeros --seeds 8 --stop-after 1");
+    project.expect(&minds_zeros, 1, "zeros at the end of a file");
+    project.edit("durable.toml", "nodes", "zeros_after_power_loss = false\nnodes").expect(&minds_zeros, 0, "PASSED");
 }
 
 #[test]

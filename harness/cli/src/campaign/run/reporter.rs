@@ -67,7 +67,7 @@ impl<'a> Reporter<'a> {
             self.progress.aside(|| warn(format_args!("error: {} was not saved: {error}", record.run)));
         }
         // `--resume` must repeat a run that a mistake has aborted.
-        let journal = self.journal.as_mut().filter(|_| record.abort_reason().is_none());
+        let journal = if record.is_void() { None } else { self.journal.as_mut() };
         if let Some(error) = journal.and_then(|journal| journal.append(record).err()) {
             // Reports a broken journal once. `--resume` repeats the runs that are missing from the journal.
             self.unwritten += 1;

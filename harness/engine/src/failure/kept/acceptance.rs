@@ -27,6 +27,15 @@ pub struct Acceptance {
 }
 
 impl Acceptance {
+    fn covers(&self, symptom: &Symptom) -> bool {
+        self.anomalies.iter().any(|listed| listed.covers(symptom))
+    }
+
+    /// True if it covers a failure of this run only because it lacks its reason.
+    pub(super) fn is_too_wide_for(&self, run: &JudgedRun) -> bool {
+        Symptom::all_of(run).any(|symptom| self.covers(&symptom) && !self.anomalies.contains(&symptom))
+    }
+
     /// True if the run leads with a listed anomaly. A tally knows no more of all its runs.
     fn counts(&self, run: &RunRecord) -> bool {
         let (VerdictWord::Invalid, Some(first)) = (run.verdict, run.anomalies.first()) else { return false };
@@ -61,7 +70,7 @@ impl KeptFile {
         let (Some(accepted), Ok(variants)) = (&self.failure.accepted, self.failure.variants(pairing)) else {
             return false;
         };
-        let has_it = |run: JudgedRun| Symptom::all_of(&run).any(|symptom| accepted.anomalies.contains(&symptom));
+        let has_it = |run: JudgedRun| Symptom::all_of(&run).any(|symptom| accepted.covers(&symptom));
 
         // A variant can meet another bug, and only a rate would reveal that.
         let mut plans = variants.filter(|(nth, _)| *nth == 0 || !accepted.rates.is_empty());
@@ -112,7 +121,7 @@ impl<'a> Accepting<'a> {
         self.files.iter().any(|KeptFile { failure, .. }| {
             let Plan { system, mode, defect, .. } = &failure.plan;
             (system, mode, defect) == (&plan.system, &plan.mode, &plan.defect)
-                && failure.accepted.as_ref().is_some_and(|accepted| accepted.anomalies.contains(symptom))
+                && failure.accepted.as_ref().is_some_and(|accepted| accepted.covers(symptom))
         })
     }
 }

@@ -21,6 +21,8 @@ pub struct Trial {
     /// The runs up to the first one that failed.
     pub runs: usize,
     pub finding: Finding,
+    /// True if the acceptance also covers other failures than those of these runs.
+    pub is_too_wide: bool,
 }
 
 pub enum Finding {
@@ -71,10 +73,10 @@ impl KeptFailure {
     pub fn try_again(&self, pairing: &dyn Pairing, threads: usize) -> Trial {
         let variants = match self.variants(pairing) {
             Ok(variants) => variants,
-            Err(error) => return Trial { runs: 0, finding: Finding::Unfit(error.to_string()) },
+            Err(error) => return Trial { runs: 0, finding: Finding::Unfit(error.to_string()), is_too_wide: false },
         };
 
-        let mut trial = Trial { runs: 0, finding: Finding::Passes };
+        let mut trial = Trial { runs: 0, finding: Finding::Passes, is_too_wide: false };
         let mut missing = self.needs.clone();
         let mut has_passed = false;
         parallel::for_each(
@@ -86,6 +88,8 @@ impl KeptFailure {
                 trial.finding = match run {
                     Ok(run) if run.record.is_accepted() => {
                         trial.finding = Finding::Accepted;
+                        trial.is_too_wide |=
+                            self.accepted.as_ref().is_some_and(|accepted| accepted.is_too_wide_for(&run));
                         return ControlFlow::Continue(());
                     }
                     Ok(run) if run.record.verdict == VerdictWord::Invalid => Finding::Fails(Box::new(run)),
@@ -151,7 +155,7 @@ fn distinct(mut names: Vec<&str>) -> Vec<String> {
 impl KeptFile {
     /// Runs the failure. `report` gets a failing run that is not accepted, after its reduction, and returns its text.
     pub fn run(&self, pairing: &dyn Pairing, effort: Effort, report: &dyn Fn(&mut JudgedRun) -> String) -> KeptResult {
-        let Trial { runs, finding } = self.failure.try_again(pairing, effort.threads);
+        let Trial { runs, finding, is_too_wide } = self.failure.try_again(pairing, effort.threads);
         let all = plural(runs, "run");
 
         match (finding, &self.failure.accepted) {
@@ -165,7 +169,12 @@ impl KeptFile {
             }
             (Finding::Accepted, accepted) => {
                 let reason = accepted.as_ref().map_or("another file lists its anomalies", |accepted| &accepted.reason);
-                result(&self.path, KeptStatus::Accepted, format!("fails, which is accepted: {reason}"))
+                let mut sentence = format!("fails, which is accepted: {reason}");
+                if is_too_wide {
+                    sentence += ". That acceptance is too wide: it covers any role, status and message. To narrow it, \
+                                 run `keep` on this file with --accept";
+                }
+                result(&self.path, KeptStatus::Accepted, sentence)
             }
             (Finding::Fails(run), _) => {
                 let mut run = self.reduced(pairing, *run, effort);

@@ -38,9 +38,16 @@ impl Symptom {
         }
     }
 
-    /// Also tells a stale read from a lost write.
+    /// Also tells a stale read from a lost write, and the exits of programs from each other.
     pub fn exact(anomaly: &AnomalyRecord, run: &JudgedRun) -> Symptom {
-        Symptom { name: Some(anomaly.name.clone()), ..Symptom::of(anomaly, run) }
+        let Symptom { breaks, reason, .. } = Symptom::of(anomaly, run);
+        let reason = reason.or_else(|| run.execution.programs.reasons.get(&anomaly.sentence).cloned());
+        Symptom { breaks, name: Some(anomaly.name.clone()), reason }
+    }
+
+    /// Earlier releases stored no reasons for programs.
+    pub fn covers(&self, other: &Symptom) -> bool {
+        self.breaks == other.breaks && self.name == other.name && (self.reason.is_none() || self.reason == other.reason)
     }
 
     pub fn all_of(run: &JudgedRun) -> impl Iterator<Item = Symptom> {

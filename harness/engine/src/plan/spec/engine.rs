@@ -56,16 +56,23 @@ pub struct SwitchSpec {
     pub sites: Option<Vec<String>>,
 }
 
-/// A disk that behaves as ext4 and XFS do.
+/// A disk with a page cache, like those of Linux.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DiskSpec {
     /// True if the sync of a file also makes its name durable. POSIX does not promise that.
     pub sync_keeps_name: bool,
+    /// True if a power loss may keep the length of an unsynced append without its data.
+    #[serde(default = "leaves_zeros_by_default", skip_serializing_if = "Clone::clone")]
+    pub leaves_zeros: bool,
+}
+
+fn leaves_zeros_by_default() -> bool {
+    DiskSpec::USUAL.leaves_zeros
 }
 
 impl DiskSpec {
-    pub const USUAL: DiskSpec = DiskSpec { sync_keeps_name: true };
+    pub const USUAL: DiskSpec = DiskSpec { sync_keeps_name: true, leaves_zeros: true };
 }
 
 /// The mask of the CPUs is one word.

@@ -11,7 +11,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::plan::{PlanError, Setting};
+use super::RunSpec;
+use crate::plan::{Moment, PlanError, Setting, Step};
 
 /// The budget ends no run before this number of [`Until::Write`]. A pass needs as many reads and writes.
 pub(crate) const LEAST_ROUNDS: u32 = 5;
@@ -49,6 +50,8 @@ pub enum Until {
     Read,
     /// The same for a successful write.
     Write,
+    /// A command of `[tests]` has succeeded. Otherwise the load ends with the window.
+    Command,
     /// All nodes are ready.
     Ready,
     /// A node is known to lead.
@@ -82,6 +85,30 @@ impl Until {
             | Until::Recovery { node, .. } => Some(node),
             _ => None,
         }
+    }
+}
+
+impl RunSpec {
+    /// Puts the start of a test before all else on the timeline, and waits at most this time for its success.
+    pub fn begin_with(&mut self, start: serde_json::Value, longest_ms: u64) {
+        let Some(Timeline { windows, .. }) = &mut self.timeline else { return };
+        for window in &mut *windows {
+            window.from_ms += longest_ms;
+            window.to_ms += longest_ms;
+        }
+        windows.insert(0, Window { from_ms: 0, to_ms: longest_ms, until: Until::Command });
+
+        for fault in &mut self.faults {
+            if let Moment::At { at_ms } = &mut fault.begins {
+                *at_ms += longest_ms;
+            }
+        }
+        for first in self.clients.iter_mut().filter_map(|client| client.operations.first_mut()) {
+            first.after_ms += longest_ms;
+        }
+
+        self.stop_ms += longest_ms;
+        self.clients[0].operations.insert(0, Step { after_ms: 0, operation: start });
     }
 }
 

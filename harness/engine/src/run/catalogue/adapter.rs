@@ -100,6 +100,10 @@ impl<A: Adapter> Pairing for A {
         Ok(self.review(self.base().run_drawn(plan, traces, is_kept || A::NEEDS_WHOLE_TRACE)?))
     }
 
+    fn test_the_tests(&self, passed: &mut JudgedRun) {
+        self.base().test_the_tests(passed);
+    }
+
     fn judge(&self, plan: Plan, execution: Execution) -> Result<JudgedRun, PlanError> {
         Ok(self.review(self.base().judge(plan, execution)?))
     }

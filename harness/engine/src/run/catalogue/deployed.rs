@@ -5,7 +5,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::{Adapter, Pairing};
 use crate::plan::spec::{EngineSpec, RunSpec};
 use crate::plan::{LASTING_MS, Network, PlanError, Regions, invalid_at};
-use crate::search::{Profile, Scenario};
+use crate::search::{Profile, Scenario, USUAL_CLIENTS};
 
 /// A pairing whose plans place the nodes in regions, or name a network. Otherwise, it draws the plans of its base.
 #[doc(hidden)]
@@ -15,17 +15,25 @@ pub struct Deployed<'a> {
     regions: Option<Regions>,
     timeout_factor: u32,
     network: Network,
+    /// See [`Profile::keeps_clients`].
+    keeps_clients: bool,
 }
 
 impl<'a> Deployed<'a> {
     /// Keeps the timeouts of the system. The regions must be [valid](Regions::check), and override [`Scenario::nodes`].
     pub fn new(base: &'a dyn Pairing, regions: Option<Regions>) -> Deployed<'a> {
-        Deployed { base, regions, timeout_factor: 1, network: Network::Direct }
+        Deployed { base, regions, timeout_factor: 1, network: Network::Direct, keeps_clients: false }
     }
 
     #[must_use]
     pub fn with_network(self, network: Network) -> Deployed<'a> {
         Deployed { network, ..self }
+    }
+
+    /// Takes the number of clients that the user has typed, if any. A scenario can't tell the usual one from none.
+    #[must_use]
+    pub fn with_clients(self, typed: Option<u32>) -> Deployed<'a> {
+        Deployed { keeps_clients: typed == Some(USUAL_CLIENTS) && self.is_real(), ..self }
     }
 
     /// Lengthens the timeouts to suit the round trips. Plans are stretched alike, so that as much happens in a run.
@@ -53,7 +61,9 @@ impl<'a> Deployed<'a> {
 
     /// The command-line options for a real system, the regions and the network.
     pub fn arguments(&self) -> String {
-        self.real_options().unwrap_or_default()
+        let clients = if self.keeps_clients { format!(" --clients {USUAL_CLIENTS}") } else { String::new() };
+        clients
+            + &self.real_options().unwrap_or_default()
             + &self.region_arguments()
             + if self.network == Network::Turmoil { " --network turmoil" } else { "" }
     }
@@ -98,7 +108,12 @@ impl Adapter for Deployed<'_> {
     }
 
     fn name_of(&self, scenario: &Scenario, seed: &str) -> String {
-        let name = self.base.run_name(scenario, seed) + if self.network == Network::Turmoil { "-turmoil" } else { "" };
+        let mut name =
+            self.base.run_name(scenario, seed) + if self.network == Network::Turmoil { "-turmoil" } else { "" };
+        if self.keeps_clients {
+            name += &format!("-c{USUAL_CLIENTS}");
+        }
+
         match self.regions {
             // All regions and round trips would be too long for the name of a directory.
             Some(_) => format!("{name}-regions-{:08x}", xxh3_64(self.region_arguments().as_bytes()) as u32),
@@ -111,7 +126,7 @@ impl Adapter for Deployed<'_> {
     }
 
     fn plan(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<RunSpec, PlanError> {
-        let profile = Profile { regions: self.regions.clone(), ..profile.clone() };
+        let profile = Profile { regions: self.regions.clone(), keeps_clients: self.keeps_clients, ..profile.clone() };
         let mut plan = self.base.draw_for(&self.sized(scenario), seed, &profile)?;
         plan.name = self.run_name(scenario, &seed.to_string());
         if self.timeout_factor > 1 {

@@ -63,7 +63,7 @@ impl Lane {
             && let Some(mut next) = self.steps.pop_front_if(|next| next.slot.due_ms <= time.now_ms)
         {
             self.open_ms = Some(next.slot.due_ms);
-            next.slot.due_ms = time.now_ms - time.skipped_ms;
+            next.slot.due_ms = time.run_ms;
             _ = self.inbox.send(next);
         }
 

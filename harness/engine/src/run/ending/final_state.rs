@@ -1,11 +1,14 @@
 //! Decides whether a round shows the state to which a system promises to converge. It asks the workload's own checks, as
 //! if the run had ended with that round.
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use rustc_hash::FxHashMap;
 use shakedown_checkers::history::EventPosition;
-use shakedown_checkers::{Anomaly, Budget, Claim, History, Level, Outcome, Subject, Verdict, convergence, read_rounds};
+use shakedown_checkers::{
+    Anomaly, Budget, Claim, Consistency, History, Level, Outcome, Question, Subject, Verdict, check, convergence,
+    read_rounds,
+};
 use shakedown_system::ModeInfo;
 use shakedown_workloads::set::WRITES_KEPT;
 use shakedown_workloads::{Check, Judge, Workload};
@@ -16,10 +19,17 @@ use crate::run::judge::{BUDGET, checks_of};
 /// waiting can't repair and probes can't hide. The judge of the run gives it the whole budget.
 const SHORT_SEARCH: Budget = Budget::of_configurations(20_000);
 
+/// After a stale read, the final reads get this many chances to meet a wrong replica, in this range of rounds. Sixty rounds
+/// miss one replica of ten in 1 of 500 runs.
+const READS_AFTER_STALE: u32 = 240;
+const ROUNDS_AFTER_STALE: RangeInclusive<u32> = 3..=60;
+
 /// The conditions on the final state. The default has none.
 #[derive(Clone, Default)]
 pub struct FinalState {
     conditions: Vec<Condition>,
+    /// The kind of objects, if the mode allows stale reads of them.
+    objects: Option<Subject>,
 }
 
 #[derive(Clone)]
@@ -56,9 +66,13 @@ impl FinalState {
         let is_current = [Level::Linearizable, Level::StrictSerializable].map(Claim::Level).into_iter().any(is_claimed);
 
         let mut conditions = Vec::new();
+        let mut objects = None;
         for check in checks {
             let (claim, judge) = match check {
-                Check::Levels(Subject::Objects(_)) if !is_current => (Claim::Level(Level::Eventual), None),
+                Check::Levels(subject @ Subject::Objects(_)) if !is_current => {
+                    objects = Some(subject);
+                    (Claim::Level(Level::Eventual), None)
+                }
                 Check::Claim { claim, .. } if is_current && claim == Claim::Rule(WRITES_KEPT) => continue,
                 Check::Claim { claim: claim @ Claim::Rule(_), judge, follows_from: [] } => (claim, Some(judge)),
                 // Without a level that implies it, the rule may hold only in the end, as for sagas.
@@ -71,7 +85,7 @@ impl FinalState {
             };
             conditions.push(Condition { claim, judge, is_claimed: is_claimed(claim), is_awaited: is_claimed(claim) });
         }
-        FinalState { conditions }
+        FinalState { conditions, objects }
     }
 
     /// Also waits for replicas that do not claim to agree. Real ones may lag for seconds, which would be reported as a
@@ -87,6 +101,23 @@ impl FinalState {
     /// True if no check gives the nodes time to converge.
     pub fn is_immediate(&self) -> bool {
         self.conditions.is_empty()
+    }
+
+    /// The number of right rounds that make it unlikely that a replica is still wrong. It is 0 if no read was stale.
+    pub(super) fn rounds_to_meet_all_replicas(&self, history: &History) -> u32 {
+        let is_claimed = self.conditions.iter().any(|condition| condition.is_claimed);
+        let (true, Some(subject), Some(round)) = (is_claimed, self.objects, read_rounds::last(history)) else {
+            return 0;
+        };
+
+        let question = Question::new(subject, Consistency::Level(Level::Linearizable));
+        let answer = shakedown_machine::unsimulated(|| check(history, &question, &SHORT_SEARCH));
+        if answer.is_ok_and(|answer| *answer.verdict() == Verdict::Valid) {
+            return 0;
+        }
+
+        let reads = history.operations().filter(|read| round.contains(&read.invoked())).count() as u32;
+        (READS_AFTER_STALE / reads.max(1)).clamp(*ROUNDS_AFTER_STALE.start(), *ROUNDS_AFTER_STALE.end())
     }
 
     pub(super) fn assess(&self, history: &History) -> Assessment {

@@ -32,6 +32,9 @@ pub(super) struct Progress {
 pub(super) struct Streak {
     right: u32,
     needed: u32,
+    /// The least number of right rounds in this series.
+    demanded: u32,
+    series: u32,
 }
 
 /// The limit that has ended a wait.
@@ -88,6 +91,16 @@ impl Streak {
     /// Begins another series of rounds.
     pub fn begin(&mut self) {
         self.right = 0;
+        self.demanded = 0;
+        self.series += 1;
+    }
+
+    pub fn is_first_series(&self) -> bool {
+        self.series == 1
+    }
+
+    pub fn demand(&mut self, rounds: u32) {
+        self.demanded = rounds;
     }
 
     pub fn observe(&mut self, is_right: bool) {
@@ -98,7 +111,7 @@ impl Streak {
     }
 
     pub fn is_short(&self) -> bool {
-        self.right < self.needed
+        self.right < self.needed.max(self.demanded)
     }
 }
 

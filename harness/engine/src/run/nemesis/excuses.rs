@@ -67,7 +67,7 @@ impl Nemesis {
     }
 
     /// True if a fault would explain this death now.
-    pub(crate) fn excuses(&self, node: Host, death: Death) -> bool {
+    pub fn excuses(&self, node: Host, death: Death) -> bool {
         let is_of_disk = Excuse::FaultyDisk.covers(death) && self.disk_fault_on(node, death.may_be_of_disk()).is_some();
         if self.is_in_grace(node) {
             Excuse::Sigterm.covers(death) || is_of_disk && death.may_be_of_disk()

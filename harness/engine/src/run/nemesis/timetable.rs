@@ -228,7 +228,7 @@ impl Nemesis {
         self.timetable = Some(timetable);
     }
 
-    fn postpone_faults(&mut self) {
+    pub(super) fn postpone_faults(&mut self) {
         for fault in &mut self.faults {
             if fault.is_active() {
                 fault.spec.lasts_ms += 1;

@@ -13,6 +13,9 @@ use crate::plan::spec::{LEAST_ROUNDS, Timeline, Until, Window};
 use crate::plan::{ExactCall, Moment, Trigger};
 use crate::simulation::host::Host;
 
+/// The longest time for which a timeline stands still in all. A program may ask for calm without end.
+const LONGEST_HOLD_MS: u64 = 600_000;
+
 /// The state of a run that only its driver knows.
 #[derive(Clone, Copy, Default)]
 pub struct Progress {
@@ -47,6 +50,8 @@ pub(crate) struct Strike {
 pub struct PlannedTime {
     pub now_ms: u64,
     pub skipped_ms: u64,
+    /// The same moment in the time of the run.
+    pub run_ms: u64,
     /// The last edge of a window. Earlier operations are left out.
     pub edge_ms: u64,
 }
@@ -103,7 +108,19 @@ impl Windows {
     }
 
     pub fn has_time_left(&self, now: u64) -> bool {
-        now + self.skipped_ms < self.stop_ms
+        self.planned(now) < self.stop_ms
+    }
+
+    /// A time of the run as one of the plan.
+    fn planned(&self, now: u64) -> u64 {
+        now + self.skipped_ms - self.waited.total_ms
+    }
+
+    /// Lets the plan's time stand still for a millisecond, if it may.
+    pub fn hold(&mut self) -> bool {
+        let may_hold = self.next < self.timeline.windows.len() && self.waited.total_ms < LONGEST_HOLD_MS;
+        self.waited.total_ms += u64::from(may_hold);
+        may_hold
     }
 
     /// The most steps of one load. A dearer one would leave none for the faults.
@@ -119,7 +136,7 @@ impl Windows {
         if self.awaited() == Some(until)
             && let Some(open) = &mut self.open
         {
-            open.has_come |= sent_ms > open.since_ms;
+            open.has_come |= sent_ms > open.since_ms || *until == Until::Command;
         }
     }
 
@@ -132,7 +149,8 @@ impl Windows {
 
         let is_spent = self.rounds >= LEAST_ROUNDS && self.timeline.budget.is_some_and(|all| self.progress.steps > all);
         self.waited.missed_leader |= !is_met && matches!(until, Until::Leader | Until::Failover);
-        self.waited.missed_service |= !is_met && matches!(until, Until::Ready | Until::Read | Until::Write);
+        self.waited.missed_service |=
+            !is_met && matches!(until, Until::Ready | Until::Read | Until::Write | Until::Command);
 
         // A further fault could revive a system that is stuck, and hide that from the ending.
         if self.waited.missed_service || is_spent && *until == Until::Write { self.stop_ms } else { to_ms }
@@ -156,6 +174,13 @@ impl Nemesis {
         }
     }
 
+    /// Observes the success of a test.
+    pub fn observe_command(&mut self) {
+        if let Some(windows) = &mut self.windows {
+            windows.observe_answer(&Until::Command, self.now);
+        }
+    }
+
     pub(crate) fn observe_link(&mut self, from: Host, to: Host) {
         if let Some(windows) = &mut self.windows {
             windows.links.insert((from, to));
@@ -163,8 +188,9 @@ impl Nemesis {
     }
 
     pub fn time_in_plan(&self) -> Option<PlannedTime> {
-        let Windows { skipped_ms, edge_ms, .. } = *self.windows.as_ref()?;
-        Some(PlannedTime { now_ms: self.now + skipped_ms, skipped_ms, edge_ms })
+        let windows = self.windows.as_ref()?;
+        let Windows { skipped_ms, edge_ms, .. } = *windows;
+        Some(PlannedTime { now_ms: windows.planned(self.now), skipped_ms, run_ms: self.now, edge_ms })
     }
 
     pub fn has_active_fault(&self) -> bool {
@@ -173,6 +199,15 @@ impl Nemesis {
 
     pub fn has_begun_fault(&self) -> bool {
         self.faults.iter().any(|fault| fault.began.is_some())
+    }
+
+    /// The share of the load that is over, by its time or its budget.
+    pub fn share_done(&self) -> Option<f64> {
+        let windows = self.windows.as_ref()?;
+        let of_time = windows.planned(self.now) as f64 / windows.stop_ms.max(1) as f64;
+        let of_budget = windows.timeline.budget.map_or(0.0, |all| windows.progress.steps as f64 / all.max(1) as f64);
+        let of_rounds = f64::from(windows.rounds) / f64::from(LEAST_ROUNDS);
+        Some(of_time.max(of_budget.min(of_rounds)).min(1.0))
     }
 
     fn leader(&self) -> Option<Host> {
@@ -235,7 +270,7 @@ impl Nemesis {
     /// Called before the faults of a millisecond begin and end.
     pub(super) fn close_window(&mut self) {
         let Some(mut windows) = self.windows.take() else { return };
-        let now_ms = self.now + windows.skipped_ms;
+        let now_ms = windows.planned(self.now);
 
         if let Some(open) = &windows.open {
             let is_met = self.is_met(&windows, open);
@@ -268,7 +303,7 @@ impl Nemesis {
             }
             Until::Exit => self.in_grace.is_empty(),
             Until::Steps(most) => steps >= *most || !self.has_active_fault(),
-            Until::Call { .. } | Until::RareCall { .. } => open.has_come,
+            Until::Command | Until::Call { .. } | Until::RareCall { .. } => open.has_come,
             Until::Share { .. } => open.has_come || !progress.is_busy && !progress.has_work_before(*to_ms),
             Until::Recovery { node, .. } => {
                 let is_halted = |host| self.faults.iter().any(|fault| fault.is_active() && fault.halts(host));
@@ -282,7 +317,7 @@ impl Nemesis {
     }
 
     fn skip_to(&mut self, windows: &mut Windows, to_ms: u64) {
-        let by_ms = to_ms - (self.now + windows.skipped_ms);
+        let by_ms = to_ms - windows.planned(self.now);
         windows.skipped_ms += by_ms;
         windows.edge_ms = to_ms;
         self.idle_until = 0;
@@ -308,7 +343,7 @@ impl Nemesis {
         let Some(windows) = self.windows.as_mut().filter(|windows| windows.open.is_none()) else { return };
 
         if let Some(window) = windows.timeline.windows.get(windows.next)
-            && window.from_ms <= self.now + windows.skipped_ms
+            && window.from_ms <= windows.planned(self.now)
         {
             windows.edge_ms = window.from_ms;
             windows.calls.open_window(&window.until);

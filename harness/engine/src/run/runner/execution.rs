@@ -41,6 +41,10 @@ pub struct OfPrograms {
     pub switches: Vec<(Range<u64>, String)>,
     /// True if the failure is that of a check which might also fail because too few operations came before it.
     pub may_blame_load: bool,
+    /// True if a limit of the simulation has ended the run, at a moment that depends on the real machine.
+    pub has_reached_limit: bool,
+    /// For the sentence of a finding, the part of it that tells it from other failures of the same name.
+    pub reasons: BTreeMap<String, String>,
     pub(crate) strikes: Vec<Strike>,
 }
 

@@ -38,6 +38,7 @@ impl Limits {
             convergence_ms: recovery_ms,
             setting: ".recovery(…)",
             is_patient: patient,
+            suspects_replicas: false,
             is_wary: false,
             open_work_ms: None,
             late_ms,

@@ -4,7 +4,7 @@
 //! Programs take time to start. The hosts count it, whereas the times of a plan and its run begin with the load.
 
 use std::cell::RefCell;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -50,14 +50,28 @@ pub struct ProgramHosts {
     pub disks: Vec<Arc<SimulatedDisk>>,
     watches: RefCell<Vec<Watch>>,
     strikes: RefCell<Vec<Strike>>,
-    /// True once a client has sent anything to a node.
-    pub have_clients_sent: bool,
+    pub exchanges: Exchanges,
     /// The number of messages that the nemesis knows.
     observed: usize,
     /// The milliseconds since the hosts started.
     step: u64,
     /// The step in which the load began.
     began: Option<u64>,
+}
+
+/// The numbers of packets with data between the hosts of the clients and the nodes.
+#[derive(Clone, Copy, Default)]
+pub struct Exchanges {
+    pub requests: u64,
+    pub answers: u64,
+}
+
+impl Exchanges {
+    /// Counts a packet with data. The nodes are the first hosts.
+    pub fn count(&mut self, from: Host, to: Host, nodes: usize) {
+        self.requests += u64::from(from >= nodes && to < nodes);
+        self.answers += u64::from(from < nodes && to >= nodes);
+    }
 }
 
 /// The content of the messages of a run.
@@ -96,7 +110,7 @@ impl ProgramHosts {
             disks: hosts::disks(spec, &names[..nodes]),
             watches: RefCell::new(triggers.iter().map(|trigger| Watch::of(trigger, spec)).collect()),
             strikes: RefCell::default(),
-            have_clients_sent: false,
+            exchanges: Exchanges::default(),
             observed: 0,
             step: 0,
             began: None,
@@ -141,6 +155,21 @@ impl ProgramHosts {
 
     pub fn is_listening(&self, host: Host, port: u16) -> bool {
         kernel::with(|kernel| kernel.is_listening(host, port)) == Some(true)
+    }
+
+    /// The ports on which a host has ever listened.
+    pub fn served_ports(&self, host: Host) -> Vec<u16> {
+        kernel::with(|kernel| kernel.served_ports(host)).unwrap_or_default()
+    }
+
+    /// The address of a host's last connection that has failed at once, since the last call.
+    pub fn take_refused(&self, host: Host) -> Option<SocketAddr> {
+        kernel::with(|kernel| kernel.take_refused(host))?
+    }
+
+    /// Leads the `localhost` of a program and its children to a node.
+    pub fn set_home(&self, program: u32, node: Host) {
+        kernel::with(|kernel| kernel.homes.insert(program, node));
     }
 
     pub fn has_carried_messages(&self) -> bool {
@@ -223,8 +252,9 @@ impl ProgramHosts {
         for passage in &self.fabric.passages[self.observed..] {
             nemesis.observe_link(passage.from, passage.to);
             // A refused connection has packets too.
-            let is_request = passage.bytes > 0 && passage.from >= self.disks.len() && passage.to < self.disks.len();
-            self.have_clients_sent |= is_request && self.began.is_some();
+            if passage.bytes > 0 {
+                self.exchanges.count(passage.from, passage.to, self.disks.len());
+            }
         }
         self.observed = self.fabric.passages.len();
 

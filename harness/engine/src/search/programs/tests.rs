@@ -25,6 +25,7 @@ fn programs(kinds: &[Kind]) -> Programs {
         fault_ms: None,
         overlap: None,
         timeout_ms: 500,
+        clients: None,
         disk: DiskSpec::USUAL,
     }
 }

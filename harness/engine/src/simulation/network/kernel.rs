@@ -9,6 +9,7 @@
 //! remove a socket without closing it.
 
 mod calls;
+mod localhost;
 mod network;
 mod packet;
 mod ports;
@@ -19,7 +20,7 @@ mod wire;
 use std::cell::RefCell;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use shakedown_machine::kernel::{Keepalive, Options};
@@ -72,6 +73,8 @@ pub struct Kernel {
     woken: Vec<Host>,
     /// The operation for which each client program works. Its writes belong to that operation.
     pub operations: BTreeMap<u32, SpanContext>,
+    /// The programs whose [`localhost`] leads to a node, each with that node.
+    pub homes: BTreeMap<u32, Host>,
 }
 
 struct Machine {
@@ -82,6 +85,10 @@ struct Machine {
     /// The keepalive of all sockets that do not ask for an earlier one.
     keepalive: Option<Keepalive>,
     ports: Ports,
+    /// The ports on which it has ever listened.
+    served_ports: BTreeSet<u16>,
+    /// The address of its last connection that was refused, or had no route.
+    refused: Option<SocketAddr>,
     sockets_opened: u32,
 }
 
@@ -94,6 +101,8 @@ impl Kernel {
             has_power: true,
             keepalive: (host >= own_nodes).then_some(KEEPALIVE_OF_OTHERS),
             ports: Ports::default(),
+            served_ports: BTreeSet::new(),
+            refused: None,
             sockets_opened: 0,
         });
 
@@ -108,6 +117,7 @@ impl Kernel {
             timers: BinaryHeap::new(),
             woken: Vec::new(),
             operations: BTreeMap::new(),
+            homes: BTreeMap::new(),
         }
     }
 
@@ -222,9 +232,20 @@ impl Kernel {
 
     /// True if a socket accepts connections to this port of the host's address.
     pub fn is_listening(&self, host: Host, port: u16) -> bool {
-        let machine = &self.machines[host];
-        let mut bound = machine.ports.bound_to((machine.address, port).into());
+        self.has_listener(host, (self.machines[host].address, port).into())
+    }
+
+    fn has_listener(&self, host: Host, address: SocketAddr) -> bool {
+        let mut bound = self.machines[host].ports.bound_to(address);
         bound.any(|id| matches!(self.sockets[id.0].as_deref(), Some(Socket { role: Role::Listener(_), .. })))
+    }
+
+    pub fn served_ports(&self, host: Host) -> Vec<u16> {
+        self.machines[host].served_ports.iter().copied().collect()
+    }
+
+    pub fn take_refused(&mut self, host: Host) -> Option<SocketAddr> {
+        self.machines[host].refused.take()
     }
 
     pub fn take_woken(&mut self) -> Vec<Host> {
@@ -329,7 +350,7 @@ impl Kernel {
     fn receiver_of(&self, packet: &Packet) -> Option<SocketId> {
         let Route { from, to, .. } = packet.route;
         let mut candidates = Vec::new();
-        for id in self.machines[to.host].ports.bound_to(to.address) {
+        for id in self.machines[to.host].ports.bound_to(self.address_at_receiver(packet.route)) {
             match (&self.sockets[id.0].as_ref()?.role, packet.kind) {
                 (Role::Listener(_), Kind::Syn) | (Role::Datagrams(Datagrams { peer: None, .. }), Kind::Datagram) => {
                     candidates.push(id)
@@ -388,6 +409,9 @@ impl Kernel {
     }
 
     fn refuse(&mut self, packet: &Packet, link: &mut dyn Link) {
+        if packet.kind == Kind::Syn {
+            self.machines[packet.route.from.host].refused = Some(packet.route.to.address);
+        }
         if packet.kind != Kind::Data {
             link.arrived(packet);
         }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, IoSlice, IoSliceMut, Write};
 use std::mem::MaybeUninit;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
@@ -57,6 +57,8 @@ pub struct Program {
     /// The variables that it does not inherit.
     pub unset: Vec<String>,
     pub directory: PathBuf,
+    /// For a test, the position of the node to which its `localhost` leads.
+    pub home: Option<usize>,
 }
 
 impl Program {
@@ -80,6 +82,12 @@ pub enum Order {
     Kill,
     /// Empties the directory.
     Wipe,
+    /// Like [`Order::Wipe`], and a simulated host also loses its other files.
+    Erase,
+    /// Makes each port of the host reachable for other hosts. The answer is a [`Tunnels`].
+    Publish,
+    /// Leads these ports of the host's `localhost` elsewhere.
+    Forward(Tunnels),
     /// Writes a file in the directory.
     Write(String, String),
     /// Declares the content of the directory durable.
@@ -124,6 +132,9 @@ pub enum PowerCut {
     /// For this reason, the files stay as they are.
     OnlyKilled(String),
 }
+
+/// For some ports, the address at which their servers are reached.
+pub type Tunnels = BTreeMap<u16, SocketAddr>;
 
 /// A reply with the text that some orders return.
 pub type Answer = Result<String, String>;

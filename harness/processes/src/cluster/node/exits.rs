@@ -1,25 +1,37 @@
 //! The end of a server that no fault has killed. Its status and its log tell the kind of [`Death`], and the engine's
 //! rule decides whether a fault excuses it.
 
+use std::collections::VecDeque;
+use std::time::Duration;
+
 use rustix::process::Signal;
 use shakedown_engine::run::nemesis::excuses::{CLEAN_STATUSES, Death, Excuse, RESTART_MS};
-use shakedown_engine::run::runner::Finding;
+use shakedown_results::visible;
+use shakedown_supervisor::Crash;
+use tokio::time::Instant;
 
 use super::{Node, State};
 use crate::cluster::host::{Ended, Failed, SIGNALLED, Symptom};
 use crate::cluster::keeper::protocol::Program;
 use crate::definition::Restart;
 use crate::driver::followed_by;
-use crate::output::{Tail, shortened};
+use crate::output::{Tail, gist, shortened};
 use crate::verdict::EXIT;
 
 /// The statuses after a panic of Go, of Rust, and of either if it aborts.
 const PANIC_STATUSES: [i32; 3] = [2, 101, SIGNALLED + Signal::ABORT.as_raw()];
 /// The words of C, Go and SQLite for ENOSPC and EIO. The first letters vary in case.
 const DISK_ERRORS: [&str; 5] = ["o space left", "nput/output error", "I/O error", "disk is full", "ENOSPC"];
+/// The parts of a line that reports an error, in lower case.
+const ERRORS: [&str; 7] = ["error", "fatal", "panic", "assert", "exception", "fail", "abort"];
+/// The message of an exit is in the last errors of this time.
+const LAST_WORDS: Duration = Duration::from_secs(1);
+const MOST_ERRORS: usize = 2;
 
 pub struct Exit {
-    description: String,
+    pub description: String,
+    /// The [`gist`] of its last words.
+    message: String,
     /// As a shell reports it. `None` if no server ran.
     status: Option<i32>,
     death: Death,
@@ -38,14 +50,36 @@ impl Exit {
 pub struct Symptoms {
     last_panic: Option<String>,
     has_disk_error: bool,
+    last_errors: VecDeque<(Instant, String)>,
+    last_line: Option<(Instant, String)>,
 }
 
 impl Symptoms {
-    pub fn push(&mut self, line: &str) {
+    pub fn push(&mut self, line: &str, now: Instant) {
+        let start = line[..line.floor_char_boundary(400)].to_owned();
+        // Rust prints the message of a panic below its place.
+        let follows_panic = self.last_line.as_ref().is_some_and(|(_, last)| last.contains(" panicked at "));
+        let lower = start.to_lowercase();
+        if follows_panic || ERRORS.iter().any(|error| lower.contains(error)) {
+            self.last_errors.push_back((now, start.clone()));
+            self.last_errors.drain(..self.last_errors.len().saturating_sub(MOST_ERRORS));
+        }
+        self.last_line = Some((now, start));
+
         if line.starts_with("panic: ") || line.starts_with("fatal error: ") || line.contains(" panicked at ") {
             self.last_panic = Some(shortened(line.trim_end_matches(':')));
         }
         self.has_disk_error |= DISK_ERRORS.iter().any(|error| line.contains(error));
+    }
+
+    /// Without an error, the last line counts, unless a signal came at an arbitrary moment.
+    fn message(&self, death: Death, now: Instant) -> String {
+        let is_recent = |(at, _): &&(Instant, String)| now - *at <= LAST_WORDS;
+        let mut lines = Vec::from_iter(self.last_errors.iter().filter(is_recent));
+        if lines.is_empty() && !matches!(death, Death::Crash | Death::BusError) {
+            lines.extend(self.last_line.iter().filter(is_recent));
+        }
+        gist(lines.into_iter().map(|(_, line)| line.as_str()))
     }
 
     fn fatal_panic(&self, status: Option<i32>) -> Option<&String> {
@@ -92,13 +126,44 @@ impl Node {
         let may_be_orphan = self.state.borrow().is_terminating && death != Death::Clean;
         let which = if may_be_orphan { "a process of " } else { "" };
         let description = format!("{which}`{}` ended ({})", program.name(), ended.err().unwrap_or(Failed::Status(0)));
-        Exit { description, status, death, panic: symptoms.fatal_panic(status).cloned() }
+        let message = symptoms.message(death, Instant::now());
+        Exit { description, message, status, death, panic: symptoms.fatal_panic(status).cloned() }
+    }
+
+    pub(super) fn exit_of_child(&self, Crash { name, signal }: &Crash) -> Exit {
+        let symptoms = &self.state.borrow().symptoms;
+        let status = Some(SIGNALLED + signal);
+        let death = symptoms.death(status);
+
+        let description = format!("its child process `{}` ended ({})", visible(name), Failed::Signal(*signal));
+        let message = symptoms.message(death, Instant::now());
+        Exit { description, message, status, death, panic: symptoms.fatal_panic(status).cloned() }
+    }
+
+    /// True if the system file allows the crash of a child, or would allow the same exit of the server.
+    pub(super) fn allows_crash(&self, exit: &Exit) -> bool {
+        self.recipe.children_may_crash
+            || self.excuse_for(exit).is_some()
+            || self.recorder.nemesis.borrow().excuses(self.position, exit.death)
+            || self.policy_allows(exit)
+    }
+
+    pub(super) fn report_crash(&self, exit: &Exit) {
+        let tail = &self.state.borrow().tail;
+        let reason = exit.panic.clone().unwrap_or_else(|| tail.last());
+        let sentence = format!("on {}, {}: {reason}", self.name(), exit.description);
+
+        match self.suspicion(Symptom::Exit) {
+            Some(suspicion) => self.recorder.give_up(format!("{sentence}. {suspicion}")),
+            None => self.fail(exit, tail, format!("{sentence}. If that is harmless, set `children_may_crash = true`")),
+        }
     }
 
     /// A setup that SIGTERM interrupts has to fail, and starts over.
     pub(super) fn exit_of_setup(&self, description: String) -> Exit {
         let death = if self.state.borrow().is_terminating { Death::Clean } else { Death::PossibleDiskError };
-        Exit { description, status: None, death, panic: None }
+        let message = self.state.borrow().symptoms.message(death, Instant::now());
+        Exit { description, message, status: None, death, panic: None }
     }
 
     pub(super) fn exited(&self, exit: &Exit) {
@@ -216,9 +281,15 @@ impl Node {
             sentence +=
                 &format!(". If that is a clean shutdown, set `exits_after_sigterm = [{status}]` beside its `start`");
         }
-        let sentence = followed_by(sentence, self.host.gaps());
-        recorder.add_listing(tail.listing(format!("The last lines of {} before its exit", self.name()), |_| false));
-        recorder.findings.borrow_mut().push(Finding { name: EXIT, claim: None, sentence, at: recorder.now() });
+        self.fail(exit, tail, sentence);
+    }
+
+    fn fail(&self, exit: &Exit, tail: &Tail, sentence: String) {
+        let title = format!("The last lines of {} before its exit", self.name());
+        self.recorder.add_listing(tail.listing(title, |_| false));
+
+        let reason = format!("{}: {}: {}", self.role(), exit.description, exit.message);
+        self.recorder.fail(EXIT, None, followed_by(sentence, self.host.gaps()), reason);
     }
 
     /// A sentence on the refusal that may explain a symptom.
@@ -244,8 +315,25 @@ mod tests {
             (139, "No space left on device", Death::Crash),
         ] {
             let mut symptoms = Symptoms::default();
-            symptoms.push(line);
+            symptoms.push(line, Instant::now());
             assert_eq!(symptoms.death(Some(status)), death, "{line}");
         }
+    }
+
+    #[test]
+    fn the_message_of_an_exit_has_its_errors_without_their_details() {
+        let message = |log: &str, death| {
+            let mut symptoms = Symptoms::default();
+            log.lines().for_each(|line| symptoms.push(line, Instant::now()));
+            symptoms.message(death, Instant::now())
+        };
+
+        let refusal = "04 Jan 10:15 [71] FATAL: /tmp/xyz/db/pid is empty\nshutting down";
+        assert_eq!(message(refusal, Death::PossibleDiskError), "FATAL pid is empty");
+        assert_eq!(message("served /a\nthe lock is stale", Death::PossibleDiskError), "the lock is stale");
+        assert_eq!(message("served /a", Death::Crash), "");
+
+        let panic = "thread 'main' panicked at src/log.rs:2:5:\nno entry 7\nnote: run with a backtrace";
+        assert_eq!(message(panic, Death::Panic), "thread main panicked at log rs; no entry");
     }
 }

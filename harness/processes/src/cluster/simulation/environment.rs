@@ -50,7 +50,7 @@ impl Environment {
         env.insert("PWD".to_owned(), directory.display().to_string());
 
         let mut own = program.env.clone();
-        assertions::direct_to(Path::new(REPORTS), &mut own);
+        assertions::direct_to(Path::new(REPORTS), super::directory(), &mut own);
         env.extend(own);
         Command { words, env, directory: directory.clone() }
     }

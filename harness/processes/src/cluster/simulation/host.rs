@@ -13,7 +13,7 @@ use tokio::io::AsyncWrite;
 
 use super::Simulation;
 use super::pipes::Receivers;
-use crate::cluster::host::{Failed, Host, Running, Symptom};
+use crate::cluster::host::{Failed, Host, Refusal, Running, Symptom};
 use crate::cluster::keeper::protocol::{Answer, Order, PowerCut, Program};
 use crate::driver::Error;
 
@@ -53,11 +53,12 @@ impl SimulatedHost {
                 // As with SIGSTOP, the pause ends with its processes.
                 slot.is_paused.set(false);
             }
-            Order::Wipe => {
+            Order::Wipe if simulation.time_under_load().is_none() => {
                 self.order(|supervisor| supervisor.empty_directory(&directory))?;
-                if simulation.time_under_load().is_some() {
-                    self.reboot(Boot::Fresh)?;
-                }
+            }
+            Order::Wipe | Order::Erase => {
+                self.order(|supervisor| supervisor.empty_directory(&directory))?;
+                self.reboot(Boot::Fresh)?;
             }
             Order::Write(name, content) => simulation.write_file(&directory.join(name), content)?,
             Order::Connect(port) if simulation.hosts.borrow().is_listening(position, *port) => {}
@@ -103,20 +104,43 @@ impl Host for SimulatedHost {
     fn run(self: Rc<Self>, program: &Program) -> io::Result<Running> {
         self.simulation.hosts.borrow().set_power(self.position, true);
         let command = self.simulation.environment.borrow_mut().command(program);
+        let home = program.home;
         let program = self.order(|supervisor| supervisor.spawn(self.position, &command));
+
         self.attribute(program);
-        let Receivers { output, errors, exit } = self.simulation.pipes.borrow_mut().open(self.position, program);
+        if let Some(node) = home {
+            self.simulation.hosts.borrow().set_home(program.number(), node);
+        }
+        let Receivers { output, errors, exit, crashes } =
+            self.simulation.pipes.borrow_mut().open(self.position, program);
 
         let guard = Guard { host: Rc::clone(&self), program };
         let ended = Box::pin(async move {
             let _guard = guard;
             exit.await.unwrap_or(Err(Failed::Signal(Signal::KILL.as_raw())))
         });
-        Ok(Running { input: Box::new(Input { host: self, program }), output, errors, ended })
+        Ok(Running { input: Box::new(Input { host: self, program }), output, errors, ended, crashes })
     }
 
     fn suspect_gap(&self, symptom: Symptom) -> Option<String> {
         self.simulation.slots[self.position].gaps.borrow().suspect(symptom, self.simulation.time_under_load())
+    }
+
+    fn take_refusal(&self) -> Option<Refusal> {
+        let hosts = self.simulation.hosts.borrow();
+        let address = hosts.take_refused(self.position)?;
+
+        let mut served = Vec::new();
+        let mut is_misaddressed = true;
+        for (node, name) in self.simulation.recorder.nodes.iter().enumerate() {
+            let ports = hosts.served_ports(node);
+            served.extend(ports.iter().map(|port| format!("{name}:{port}")));
+            is_misaddressed &= !ports.contains(&address.port());
+        }
+
+        let served = if served.is_empty() { "no port".to_owned() } else { served.join(", ") };
+        let sentence = format!("Its connection to {address} was refused; the nodes have listened on {served}");
+        Some(Refusal { sentence, is_misaddressed })
     }
 
     fn gaps(&self) -> Option<String> {

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::task::{Context, Waker};
 
-use shakedown_supervisor::{ProgramId, Stream};
+use shakedown_supervisor::{Crash, ProgramId, Stream};
 use tokio::io::{AsyncWrite, DuplexStream, duplex};
-use tokio::sync::oneshot;
+use tokio::sync::{mpsc, oneshot};
 
 use crate::cluster::host::Ended;
 use crate::output::{LONGEST_LINE, Lines};
@@ -22,12 +22,14 @@ struct Senders {
     /// By [`Stream`].
     streams: [Option<DuplexStream>; 2],
     exit: Option<oneshot::Sender<Ended>>,
+    crashes: mpsc::UnboundedSender<Crash>,
 }
 
 pub struct Receivers {
     pub output: Lines,
     pub errors: Lines,
     pub exit: oneshot::Receiver<Ended>,
+    pub crashes: mpsc::UnboundedReceiver<Crash>,
 }
 
 impl Pipes {
@@ -35,10 +37,12 @@ impl Pipes {
         let (its_output, output) = duplex(MOST_UNREAD);
         let (its_errors, errors) = duplex(MOST_UNREAD);
         let (its_exit, exit) = oneshot::channel();
+        let (its_crashes, crashes) = mpsc::unbounded_channel();
 
         self.0.retain(|_, senders| senders.exit.is_some() || senders.streams.iter().any(Option::is_some));
-        self.0.insert(program, Senders { host, streams: [Some(its_output), Some(its_errors)], exit: Some(its_exit) });
-        Receivers { output: Lines::new(output), errors: Lines::new(errors), exit }
+        let streams = [Some(its_output), Some(its_errors)];
+        self.0.insert(program, Senders { host, streams, exit: Some(its_exit), crashes: its_crashes });
+        Receivers { output: Lines::new(output), errors: Lines::new(errors), exit, crashes }
     }
 
     pub fn write(&mut self, program: ProgramId, stream: Stream, bytes: &[u8]) {
@@ -56,6 +60,12 @@ impl Pipes {
     pub fn end(&mut self, program: ProgramId, result: Ended) {
         if let Some(exit) = self.0.get_mut(&program).and_then(|senders| senders.exit.take()) {
             _ = exit.send(result);
+        }
+    }
+
+    pub fn note_crash(&self, program: ProgramId, crash: Crash) {
+        if let Some(senders) = self.0.get(&program) {
+            _ = senders.crashes.send(crash);
         }
     }
 

@@ -107,6 +107,15 @@ impl Simulation {
         matches!(self.stop, Some(Stop { at: StopAt::Time(wanted), .. }) if next >= Some(wanted))
     }
 
+    /// Continues a sentence with the stack of the thread that has ended a host's turn. No turn may follow.
+    pub(super) fn stack_of_held(&self, host: usize) -> String {
+        let Ok(released) = self.supervisor.borrow_mut().release(host) else { return String::new() };
+        let stopped =
+            Stopped { node: &self.slots[host].name, time: self.recorder.now(), project: &self.project, host: released };
+        let frames = crate::stacks::of_held_thread(&stopped);
+        frames.iter().fold(". Its stack:".to_owned(), |text, frame| format!("{text}\n  | {frame}"))
+    }
+
     /// Ends the run.
     pub(super) fn visit_nodes(&self) {
         let Stop { at, nodes, visit } = self.stop.as_ref().expect("the run has reached its stop");

@@ -10,7 +10,7 @@ use shakedown_machine::Socket;
 use shakedown_results::record::traffic::{POSITION, THREAD_PREEMPTED};
 use shakedown_results::visible;
 use shakedown_supervisor::files::{FileChange, Intent, SyncCall, SyncReply};
-use shakedown_supervisor::{FileNote, Gap, GapKind, ProgramId, SwitchNote, World, split_point};
+use shakedown_supervisor::{Crash, FileNote, Gap, GapKind, ProgramId, SwitchNote, World, split_point};
 
 use super::{Simulation, file_uses, gaps};
 use crate::verdict::STRUCK;
@@ -133,6 +133,10 @@ impl World for OfHost<'_> {
         {
             files.push(file_uses::describe(node, recorder.now(), note));
         }
+    }
+
+    fn note_crash(&self, program: ProgramId, crash: Crash) {
+        self.simulation.pipes.borrow().note_crash(program, crash);
     }
 
     fn note_gap(&self, gap: Gap) {

@@ -1,8 +1,7 @@
 //! One start of a test, up to its end.
 
-use std::cell::RefCell;
-use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::cell::{Cell, RefCell};
+use std::pin::{Pin, pin};
 use std::rc::Rc;
 use std::time::Duration;
 use std::{fmt, fs};
@@ -10,14 +9,13 @@ use std::{fmt, fs};
 use shakedown_engine::faults::CLIENTS;
 use shakedown_engine::simulation::host::host_context::{FieldValue, current_operation};
 use shakedown_results::record::traffic::{TEST_ENDED, TEST_STARTED};
-use shakedown_supervisor::REPORTS;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
-use super::{Test, Tester};
-use crate::cluster::host::{Failed, LAST_LINES, Running, read_until_end};
+use super::{Test, Tester, skips};
+use crate::cluster::host::{Failed, LAST_LINES, Refusal, Running, read_until_end};
 use crate::cluster::keeper::protocol::Program;
 use crate::definition::test_commands::When;
-use crate::driver::assertions;
+use crate::driver::followed_by;
 use crate::output::Tail;
 
 /// An interpreter computes for about as long as this number of steps takes, before it runs the first test.
@@ -30,13 +28,42 @@ pub struct Attempt {
     pub end: End,
     pub output: Tail,
     pub has_met_fault: bool,
+    /// False if no node has got anything from it.
+    pub has_reached: bool,
+    /// True if it has exceeded its time, but did not hang.
+    pub is_slow: bool,
+    pub refusal: Option<Refusal>,
+    /// The number of cases that it has skipped.
+    pub skips: u64,
+}
+
+impl Attempt {
+    /// True if it has failed in a way that no system can cause: a shell lacks its program, or its address is wrong.
+    pub fn is_mistaken(&self) -> bool {
+        let is_misaddressed = !self.has_reached && self.refusal.as_ref().is_some_and(|refusal| refusal.is_misaddressed);
+        matches!(self.end, End::Failed(Failed::Status(126 | 127)))
+            || matches!(self.end, End::Failed(_)) && is_misaddressed
+    }
+
+    /// Adds the refused address and the last lines to a message.
+    pub fn explained(&self, message: String) -> String {
+        followed_by(message, self.refusal.as_ref().map(|refusal| refusal.sentence.clone())) + &self.output.to_string()
+    }
+}
+
+/// The consequence of exceeding the time limit.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Stakes {
+    /// Another attempt may follow.
+    Low,
+    /// It would fail the run.
+    High,
 }
 
 #[derive(PartialEq)]
 pub enum End {
     Passed,
-    /// With its status, in words.
-    Failed(String),
+    Failed(Failed),
     TimedOut(Duration),
 }
 
@@ -52,71 +79,119 @@ impl fmt::Display for End {
 }
 
 impl Tester {
-    pub(super) async fn attempt(&self, test: &Test, seed: u32, host: usize) -> Attempt {
+    /// Starts a test when it has its turn.
+    pub(super) async fn attempt(&self, test: &Test, seed: u32, host: usize, stakes: Stakes) -> Attempt {
         let _alone = if test.command.when == When::Serial { Some(self.turn.write().await) } else { None };
         let _shared = if test.command.when == When::Parallel { Some(self.turn.read().await) } else { None };
 
+        let attempt = self.attempt_now(test, seed, host, stakes);
+        if test.may_need_company() { self.with_company(test, seed, host, attempt).await } else { attempt.await }
+    }
+
+    pub(super) async fn attempt_now(&self, test: &Test, seed: u32, host: usize, stakes: Stakes) -> Attempt {
+        let program = &test.programs[test.node_of(seed)];
+        let kills = &self.recorder.kills[program.home.expect("a test has a node")];
+        let earlier_kills = kills.get();
+        let began = Instant::now();
+        let really_began = std::time::Instant::now();
+
+        let was_alone = self.running.replace(self.running.get() + 1) == 0;
         self.starts.update(|starts| starts + 1);
         let number = self.starts.get();
+        let attempt = self.observe(test, seed, host, stakes).await;
+        self.running.update(|running| running - 1);
+
+        self.count(test, |used| {
+            used.starts += 1;
+            used.failures += u64::from(attempt.end != End::Passed);
+            used.kills += u64::from(kills.get() > earlier_kills);
+        });
+        if attempt.end == End::Passed {
+            if self.is_whole_load
+                && self.recorder.is_simulated()
+                && test.command.when.is_repeated()
+                && !test.has_succeeded()
+            {
+                self.recorder.notes.borrow().estimate(&test.name(), really_began.elapsed());
+            }
+
+            test.succeeded_at.borrow_mut().insert(test.node_of(seed));
+            test.quickest.update(|quickest| Some(quickest.unwrap_or(Duration::MAX).min(began.elapsed())));
+            test.works_alone.update(|before| before || was_alone && self.starts.get() == number);
+            test.usual_skips.update(|usual| if self.is_calm() { usual.max(Some(attempt.skips)) } else { usual });
+        }
+        attempt
+    }
+
+    /// Runs the start that was counted last.
+    async fn observe(&self, test: &Test, seed: u32, host: usize, stakes: Stakes) -> Attempt {
+        let number = self.starts.get();
+        let mut program = test.programs[test.node_of(seed)].clone();
+        program.env.insert("SHAKEDOWN_SEED".to_owned(), seed.to_string());
+
+        let _reports = self.reports.as_ref().map(|reports| reports.open(&mut program, CLIENTS));
+        self.localhost.lead(&*self.hosts[host], program.home.expect("a test has a node"));
         self.recorder.charge(STEPS_OF_START);
-        let reports = self.folder_for_reports(host, number);
-        let program = test.program(seed, &reports);
 
         let began = Instant::now();
+        let requests = self.exchanges().map(|all| all.requests);
         self.announce(test, number, TEST_STARTED, ("seed", seed.to_string()));
+
         let output = RefCell::<Tail>::default();
+        let skips = Cell::new(0_u64);
         let take = |line: &str| {
             self.log.borrow_mut().push(&format!("{number}| {line}"));
             output.borrow_mut().push(line);
+            skips.update(|skips| skips.saturating_add(skips::count_in(line)));
         };
-
-        let limit = Duration::from_millis(test.command.timeout_ms);
-        let end = tokio::select! {
-            biased;
-            end = self.run_to_end(&program, host, take) => end,
-            () = self.outwait(limit) => End::TimedOut(limit),
-        };
+        let (end, is_slow) = self.await_end(test, stakes, pin!(self.run_to_end(&program, host, take))).await;
         self.announce(test, number, TEST_ENDED, ("result", end.to_string()));
-        test.has_ended.set(true);
-        test.has_succeeded.update(|before| before || end == End::Passed);
 
-        if !self.recorder.is_simulated() {
-            self.read_reports(&reports, number);
+        Attempt {
+            seed,
+            host,
+            end,
+            output: output.take(),
+            has_met_fault: self.recorder.time_since_fault().is_some_and(|time| time < began.elapsed()),
+            has_reached: requests.is_none() || self.exchanges().map(|all| all.requests) > requests,
+            is_slow,
+            refusal: self.hosts[host].take_refusal(),
+            skips: skips.get(),
         }
-
-        let has_met_fault = self.recorder.time_since_fault().is_some_and(|time| time < began.elapsed());
-        Attempt { seed, host, end, output: output.take(), has_met_fault }
     }
 
-    /// The simulation reads the assertions of all programs by itself.
-    fn folder_for_reports(&self, host: usize, start: u32) -> PathBuf {
-        if self.recorder.is_simulated() {
-            return REPORTS.into();
+    /// Also returns true if the test was only slow. Before a test is said to hang, it gets twice its time again.
+    async fn await_end(
+        &self,
+        test: &Test,
+        stakes: Stakes,
+        mut running: Pin<&mut impl Future<Output = End>>,
+    ) -> (End, bool) {
+        let limit = Duration::from_millis(test.command.timeout_ms);
+        tokio::select! {
+            biased;
+            end = &mut running => return (end, false),
+            () = self.outwait(limit) => {}
         }
 
-        let folder = self.hosts[host].1.join(format!("start-{start}"));
-        fs::create_dir(&folder).unwrap_or_else(|error| self.recorder.abort(format!("{}: {error}", folder.display())));
-        folder
-    }
-
-    /// A command that was killed may have left half a line, so each start counts as another process.
-    fn read_reports(&self, folder: &Path, start: u32) {
-        let files = BTreeSet::from_iter(fs::read_dir(folder).into_iter().flatten().flatten().map(|file| file.path()));
-        for file in &files {
-            if file.symlink_metadata().is_ok_and(|facts| facts.is_dir()) {
-                self.read_reports(file, start);
-                continue;
-            }
-            match fs::read(file) {
-                Ok(lines) => self.recorder.read_assertions(start as i32, &lines, CLIENTS),
-                Err(error) => self.recorder.give_up(format!("{}: {error}", file.display())),
+        let may_hang = test.has_succeeded() && (stakes == Stakes::High || self.is_calm());
+        let mut has_answers = false;
+        for _ in 0..if may_hang { 2 } else { 0 } {
+            let answers = self.exchanges().map(|all| all.answers);
+            match timeout(limit, &mut running).await {
+                Ok(End::Passed) => return (End::TimedOut(limit), true),
+                Ok(end) => return (end, false),
+                Err(_) => has_answers = self.exchanges().map(|all| all.answers) > answers,
             }
         }
+
+        self.has_killed.set(true);
+        (End::TimedOut(limit), has_answers)
     }
 
     async fn run_to_end(&self, program: &Program, host: usize, take: impl Fn(&str)) -> End {
-        let ended = match Rc::clone(&self.hosts[host].0).run(program) {
-            Ok(Running { input, output, errors, ended }) => {
+        let ended = match Rc::clone(&self.hosts[host]).run(program) {
+            Ok(Running { input, output, errors, ended, .. }) => {
                 drop(input);
                 read_until_end([output, errors], ended, take, |_| LAST_LINES).await
             }
@@ -131,9 +206,9 @@ impl Tester {
                     program.name(),
                     flaw_of_script(program)
                 ));
-                End::Failed(reason)
+                End::Failed(Failed::Other(reason))
             }
-            Err(how) => End::Failed(how.to_string()),
+            Err(how) => End::Failed(how),
         }
     }
 
@@ -154,16 +229,6 @@ impl Tester {
         let mut fields = vec![("test", FieldValue::Text(test.name())), (field, FieldValue::Text(text))];
         fields.extend(current_operation().map(|index| ("operation", FieldValue::Number(index))));
         recorder.emit(recorder.nodes.len(), event, fields);
-    }
-}
-
-impl Test {
-    fn program(&self, seed: u32, reports: &Path) -> Program {
-        let mut program = self.programs[seed as usize % self.programs.len()].clone();
-        program.env.insert("SHAKEDOWN_SEED".to_owned(), seed.to_string());
-        program.env.insert("ANTITHESIS_OUTPUT_DIR".to_owned(), reports.display().to_string());
-        assertions::direct_to(reports, &mut program.env);
-        program
     }
 }
 

@@ -4,12 +4,10 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::attempt::End;
+use super::attempt::{End, Stakes};
+use super::first_success::{FIRST_PAUSE, GROWTH};
 use super::{Test, Tester};
 use crate::definition::test_commands::{TESTS_PASS, When};
-
-/// The pause between two attempts begins with this time, and grows fast.
-const FIRST_PAUSE: Duration = Duration::from_secs(1);
 
 /// The state of a system after its faults.
 pub struct Aftermath {
@@ -31,15 +29,14 @@ impl Tester {
         // The commands of the ending must not count as a load.
         let weakness = self.weakness_of_load();
 
-        if self.recorder.findings.borrow().is_empty() && self.end(aftermath).await.is_ok() {
+        if !self.recorder.has_failed() && self.end(aftermath).await.is_ok() {
             self.recorder.judged.borrow_mut().push(TESTS_PASS.into());
         }
         self.note_reach();
 
-        let has_failed = !self.recorder.findings.borrow().is_empty();
         match self.doubt.take() {
             Some(doubt) => Err(doubt),
-            None if has_failed => Ok(()),
+            None if self.recorder.has_failed() => Ok(()),
             None => weakness.map_or(Ok(()), |weakness| Err(weakness.to_owned())),
         }
     }
@@ -52,7 +49,7 @@ impl Tester {
         }
 
         // The later commands may depend on its work, so their failure would prove nothing.
-        if let Some(test) = self.chosen(|when| when == When::Once).find(|test| !test.has_succeeded.get()) {
+        if let Some(test) = self.chosen(|when| when == When::Once).find(|test| !test.has_succeeded()) {
             self.doubt(format!("the test {} never succeeded", test.name()));
             return Err(Stuck);
         }
@@ -75,6 +72,10 @@ impl Tester {
             }
         }
         for test in self.chosen(|when| when == When::Finally) {
+            if test.command.needs_clean_ends && self.has_killed.get() {
+                continue;
+            }
+
             let patience = if test.command.may_fail { recovery } else { Duration::ZERO };
             // The commands of Antithesis know all nodes, and may rely on a single start.
             for node in if test.is_of_template() { &nodes[any..=any] } else { nodes } {
@@ -96,14 +97,24 @@ impl Tester {
         let mut pause = FIRST_PAUSE;
         let failed = loop {
             let is_last = Instant::now() >= deadline;
-            let attempt = self.attempt(test, self.seed_for(test, node), 0).await;
+            let seed = self.seed_for(test, node);
+            let attempt = match is_last {
+                true if self.is_calm() && test.command.when.is_repeated() => self.attempt_planned(test, seed, 0).await,
+                true => self.attempt(test, seed, 0, Stakes::High).await,
+                false => self.attempt(test, seed, 0, Stakes::Low).await,
+            };
+
             match attempt.end {
-                _ if !self.recorder.findings.borrow().is_empty() => return Err(Stuck),
-                End::Passed => return Ok(()),
+                _ if self.recorder.has_failed() => return Err(Stuck),
+                End::Passed => {
+                    let skips_more = test.usual_skips.get().is_some_and(|usual| attempt.skips > usual);
+                    self.count(test, |used| used.more_skips = skips_more.into());
+                    return Ok(());
+                }
                 _ if is_last => break attempt,
                 _ => sleep_until(deadline.min(Instant::now() + pause)).await,
             }
-            pause *= 4;
+            pause *= GROWTH;
         };
 
         match &aftermath.excuse {
@@ -125,7 +136,7 @@ impl Tester {
     fn note_reach(&self) {
         let reach = &mut self.recorder.assertions.borrow_mut().reach;
         for test in &self.tests {
-            reach.insert(format!("{} succeeds", test.name()), test.has_succeeded.get().into());
+            reach.insert(format!("{} succeeds", test.name()), test.has_succeeded().into());
         }
     }
 
@@ -133,7 +144,7 @@ impl Tester {
         match self.has_met_fault.get() {
             _ if !self.is_whole_load => None,
             None => Some("the plan has no start of a test"),
-            Some(_) if self.recorder.have_clients_sent.get() == Some(false) => {
+            Some(_) if self.exchanges().is_some_and(|all| all.requests == self.early_requests.get()) => {
                 Some("no test of the load sent anything to a node: give the tests {host} and {port} in their `env`")
             }
             Some(false) if self.has_faults => {

@@ -18,8 +18,10 @@ const PREFIXES: [(&str, When); 7] = [
     ("singleton_driver_", When::Once),
     ("anytime_", When::Anytime),
     ("eventually_", When::Finally),
-    ("finally_", When::Finally),
+    (FINALLY, When::Finally),
 ];
+/// Antithesis starts this kind only if no command was killed.
+const FINALLY: &str = "finally_";
 const HELPER: &str = "helper_";
 
 /// The folder may be a template, and may have templates.
@@ -65,7 +67,8 @@ fn template(folder: &Path, qualifier: &str, table: &TestTable) -> Result<Vec<Tes
 
         let command = table.command(&format!("{qualifier}{name}"), vec![path.display().to_string()], when);
         let template = Some(folder.display().to_string());
-        commands.push(TestCommand { may_fail: table.may_fail && when.is_repeated(), template, ..command });
+        let may_fail = table.may_fail && when.is_repeated();
+        commands.push(TestCommand { may_fail, template, needs_clean_ends: name.starts_with(FINALLY), ..command });
     }
 
     if !commands.is_empty() && commands.iter().all(|command| matches!(command.when, When::First | When::Finally)) {

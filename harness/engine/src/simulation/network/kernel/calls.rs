@@ -91,10 +91,11 @@ impl Kernel {
         }
 
         let (host, own_ip) = if to.ip().is_loopback() {
-            (socket.host, Ipv4Addr::LOCALHOST.into())
+            (self.node_behind(socket, to).unwrap_or(socket.host), Ipv4Addr::LOCALHOST.into())
         } else {
             let host = self.machines.iter().position(|machine| machine.address == to.ip());
             if host.is_none() && socket.is_stream() {
+                self.machines[socket.host].refused = Some(to);
                 return Err(ErrorKind::NetworkUnreachable.into());
             }
             (host.unwrap_or(NOBODY), self.machines[socket.host].address)
@@ -104,7 +105,7 @@ impl Kernel {
         let mut from = Endpoint { host: socket.host, address: socket.address };
         if from.address.ip().is_unspecified() {
             from.address.set_ip(own_ip);
-        } else if from.address.ip().is_loopback() && host != socket.host {
+        } else if from.address.ip().is_loopback() && host != socket.host && !to.ip().is_loopback() {
             return Err(ErrorKind::InvalidInput.into());
         }
         Ok(Route { sender: id, from, to: Endpoint { host, address: to } })
@@ -173,7 +174,10 @@ impl shakedown_machine::Socket for Descriptor {
                 Role::Listener(_) => {}
                 Role::Stream(_) | Role::Datagrams(_) => return Err(ErrorKind::InvalidInput.into()),
             }
-            kernel.bind_if_needed(self.0, socket)
+
+            kernel.bind_if_needed(self.0, socket)?;
+            kernel.machines[socket.host].served_ports.insert(socket.address.port());
+            Ok(())
         })?
     }
 

@@ -1,0 +1,64 @@
+//! A parallel command may wait for a partner, as a player does for an opponent. Where it would run alone, others join it.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use tokio::time::sleep;
+
+use super::attempt::{Attempt, Stakes};
+use super::{Test, Tester};
+use crate::definition::test_commands::When;
+
+/// The time after which the next companion joins.
+const LONELY: Duration = Duration::from_secs(1);
+const MOST_COMPANIONS: usize = 4;
+
+impl Test {
+    pub(super) fn may_need_company(&self) -> bool {
+        self.command.when == When::Parallel && !self.works_alone.get()
+    }
+}
+
+impl Tester {
+    /// Companions join an attempt that takes longer than the quickest success. They run to their ends, and only their
+    /// assertions count.
+    pub(super) async fn with_company(
+        &self,
+        test: &Test,
+        seed: u32,
+        host: usize,
+        attempt: impl Future<Output = Attempt>,
+    ) -> Attempt {
+        let mut candidates = self.companions_of(test);
+        let mut attempt = pin!(attempt);
+        let mut next = pin!(sleep(LONELY + test.quickest.get().unwrap_or_default()));
+        let mut companions = FuturesUnordered::new();
+
+        let attempt = loop {
+            tokio::select! {
+                biased;
+                attempt = &mut attempt => break attempt,
+                Some(_) = companions.next() => {}
+                () = &mut next => {
+                    next.set(sleep(LONELY));
+                    let is_disturbed = self.recorder.nemesis.borrow().has_active_fault();
+                    if !is_disturbed && let Some(other) = candidates.next() {
+                        companions.push(self.attempt_now(other, self.seed_for(other, test.node_of(seed)), host, Stakes::Low));
+                    }
+                }
+            }
+        };
+
+        while companions.next().await.is_some() {}
+        attempt
+    }
+
+    /// Other parallel commands take turns with the test itself.
+    fn companions_of<'a>(&'a self, test: &'a Test) -> impl Iterator<Item = &'a Test> {
+        let others = self.chosen(|when| when == When::Parallel).filter(|other| other.command.name != test.command.name);
+        let all = Vec::from_iter(others.take(MOST_COMPANIONS - 1).chain([test]));
+        all.into_iter().cycle().take(MOST_COMPANIONS)
+    }
+}
