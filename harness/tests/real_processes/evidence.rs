@@ -154,7 +154,7 @@ fn the_output_of_a_test_stays_text() {
 #[ignore = "needs Python and namespaces"]
 fn the_number_of_processes_has_a_limit() {
     let project = suite("", "while true; do sleep 100 & done");
-    expect_simulated(&project, 3, "more than 2000 processes");
+    expect_simulated(&project, 3, "more than 2000 processes or 20000 threads Replay");
 }
 
 #[test]

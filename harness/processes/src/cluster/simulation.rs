@@ -335,7 +335,7 @@ impl Simulation {
 
         let sentence = format!("on {}, the simulation does not support {what}", self.slots[host].name);
         self.recorder.give_up(match limit {
-            Some(Limit::Size) => format!("{sentence}. Give the programs less work, or look for a leak"),
+            Some(Limit::Size) => sentence,
             Some(Limit::Computing) => {
                 format!("{sentence}. If it is not stuck, use --simulate=false{}", self.stack_of_held(host))
             }

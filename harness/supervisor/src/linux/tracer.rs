@@ -164,17 +164,19 @@ impl Tracer {
 
     /// Returns once the handle is gone. After an error, only the journal can still be taken.
     fn serve_orders(&mut self) -> io::Result<()> {
-        let mut report = Report::Done;
-        loop {
-            self.channel.send(&report)?;
+        self.channel.send(&Report::Done)?;
 
+        let mut failure: Option<Error> = None;
+        loop {
             let orders: Vec<Order> = self.channel.receive()?;
-            if !matches!(report, Report::Failed(_)) || matches!(orders[..], [Order::TakeJournal]) {
-                report = orders
-                    .into_iter()
-                    .try_fold(Report::Done, |_, order| self.obey(order))
-                    .unwrap_or_else(Report::Failed);
-            }
+            let examines = matches!(orders[..], [Order::TellLimit | Order::Release(_) | Order::TakeJournal]);
+
+            let report = match &failure {
+                Some(error) if !examines => Err(error.clone()),
+                _ => orders.into_iter().try_fold(Report::Done, |_, order| self.obey(order)),
+            };
+            failure = failure.or_else(|| report.as_ref().err().cloned());
+            self.channel.send(&report.unwrap_or_else(Report::Failed))?;
         }
     }
 

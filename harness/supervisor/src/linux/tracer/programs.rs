@@ -60,7 +60,10 @@ impl Tracer {
             command.env.entry("OPENSSL_ia32cap".to_owned()).or_insert_with(|| OPENSSL_MASK.to_owned());
         }
 
-        let program = self.fork(id, host, &command).context("starting a program")?;
+        let program = match self.fork(id, host, &command) {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Err(self.out_of_processes()),
+            forked => forked.context("starting a program")?,
+        };
         let child = program.group;
         child.seize().needing(Right::Tracing)?;
 

@@ -10,6 +10,8 @@
 
 use std::collections::BTreeMap;
 
+use rustix::process::{Resource, getrlimit};
+
 use super::Tracer;
 use super::clock::{Nanos, SECOND};
 use crate::linux::calls::machine::TOTAL_MEMORY;
@@ -127,7 +129,17 @@ impl Tracer {
         if self.processes.len() >= MOST_PROCESSES || self.threads.len() >= MOST_THREADS {
             return Err(self.too_large(format!("more than {MOST_PROCESSES} processes or {MOST_THREADS} threads")));
         }
+
+        // A `fork` that the real machine refuses would look like a bug. The user's other programs need a share too.
+        let allowed = getrlimit(Resource::Nproc).current.unwrap_or(u64::MAX);
+        if self.threads.len() as u64 >= allowed / 4 * 3 {
+            return Err(self.out_of_processes());
+        }
         Ok(())
+    }
+
+    pub(super) fn out_of_processes(&mut self) -> Error {
+        self.too_large("more processes and threads than `ulimit -u` leaves room for".to_owned())
     }
 
     /// Stops a thread that computes without end, so that a debugger can show its stack.
