@@ -76,14 +76,21 @@ pub fn gist<'a>(lines: impl IntoIterator<Item = &'a str>) -> String {
     let mut gists: Vec<String> = Vec::new();
     for line in lines {
         let plain = anstream::adapter::strip_str(line).to_string();
-        let without_folders = plain.split_whitespace().filter_map(|part| part.rsplit('/').next());
-        let words = without_folders.flat_map(|part| part.split(|c: char| !c.is_alphanumeric()));
+        let words =
+            plain.split_whitespace().map(without_folders).flat_map(|part| part.split(|c: char| !c.is_alphanumeric()));
         let gist = Vec::from_iter(words.filter(|word| !word.is_empty()).filter(is_steady)).join(" ");
         if !gist.is_empty() && !gists.contains(&gist) {
             gists.push(gist);
         }
     }
     gists.iter().map(|gist| shortened(gist)).collect::<Vec<_>>().join("; ")
+}
+
+/// Folders differ between machines and runs. The path of a request stays.
+fn without_folders(word: &str) -> &str {
+    let name = word.rsplit('/').next().unwrap_or(word);
+    let is_file = name.trim_end_matches('.').contains('.') || word.contains("/tmp/") || word.contains("shakedown");
+    if is_file { name } else { word }
 }
 
 /// The last lines of a program, for an error message.
@@ -96,10 +103,6 @@ impl Tail {
             self.0.pop_front();
         }
         self.0.push_back(line[..line.floor_char_boundary(8 * SHOWN)].to_owned());
-    }
-
-    pub fn lines(&self) -> impl DoubleEndedIterator<Item = &str> {
-        self.0.iter().map(String::as_str)
     }
 
     pub fn last(&self) -> String {

@@ -63,6 +63,15 @@ fn only_a_test_without_progress_hangs() {
     later("sleep 0.8")(3, "raise its `timeout_ms`");
     later("while ask GET 1; do sleep 0.1; done")(3, "raise its `timeout_ms`");
     later("sleep 1000")(1, "hanging test");
+
+    let tables = "[tests.fill]\nrun = ['./fill']\nwhen = 'first'\n[tests.polls]\nrun = ['./polls']\nmay_fail = true";
+    let scripts = [("fill", "ask PUT 1 7"), ("polls", "until ask GET 1 && [ $answer = 7 ]; do sleep 1; done")];
+    let forgets = store(tables, &scripts).edit(
+        "store/server.py",
+        "os.chdir(directory)",
+        "os.chdir(__import__('tempfile').mkdtemp())",
+    );
+    expect_simulated(&forgets, 1, "hanging test: polls");
 }
 
 #[test]
@@ -72,10 +81,12 @@ fn localhost_leads_to_the_node_and_meets_its_faults() {
     expect_in_both_times(&suite("may_fail = true", &script), 0, "PASSED");
 
     let impatient =
-        suite("", "timeout 0.3 bash -c 'exec 3<>/dev/tcp/localhost/7000; echo GET 1 >&3; read -u 3'; sleep 0.02");
-    let only_loopback = impatient
-        .edit("store/tests.toml", "400\n[node]", "1000\n[node]\nready = { log = 'listening' }")
-        .edit("store/tests.toml", "\"{host}\"", "\"127.0.0.1\"");
+        suite("", "timeout 0.3 bash -c 'exec 3<>/dev/tcp/localhost/6379; echo GET 1 >&3; read -u 3'; sleep 0.02");
+    let only_loopback = impatient.edit("store/tests.toml", "fault_ms = 400", "fault_ms = 1000").edit(
+        "store/tests.toml",
+        "\"{host}\", \"{port}\"",
+        "\"127.0.0.1\", \"6379\"",
+    );
     for time in ["--simulate=false", "--simulate"].into_iter().take(1 + usize::from(cfg!(target_arch = "x86_64"))) {
         let run = format!("run --system store/tests.toml --seed 0 --time 3s --keep none {time} --faults");
         only_loopback.expect(&format!("{run} none"), 0, "PASSED");

@@ -38,7 +38,7 @@ pub struct TestUse {
 /// The result of erasing the data of all nodes under the tests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Erasure {
-    /// The trial did not get that far.
+    /// The trial did not get that far, or a test may have failed at the mere restart.
     Untried,
     Unnoticed,
     Noticed,
@@ -68,7 +68,7 @@ impl Erasure {
 }
 
 impl Exercise {
-    pub(super) fn decode(figures: &BTreeMap<String, u64>) -> Exercise {
+    pub fn decode(figures: &BTreeMap<String, u64>) -> Exercise {
         let mut tests: BTreeMap<String, TestUse> = BTreeMap::new();
         for (figure, value) in figures {
             let Some((wanted, test)) = figure.strip_prefix(OF_TEST).and_then(|rest| rest.split_once(':')) else {

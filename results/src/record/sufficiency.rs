@@ -76,19 +76,20 @@ impl Sufficiency {
         self.erasure = self.erasure.or(erasure);
     }
 
-    /// The reasons why the runs have tested too little, each with its remedy.
-    pub fn shortfalls(&self) -> impl Iterator<Item = String> {
+    /// The first reason why the runs have tested too little, with its remedy.
+    /// Other shards may have run the final commands that a shard lacks.
+    pub fn shortfall(&self, is_shard: bool) -> Option<String> {
         let mut of_kinds =
             self.by_fault.iter().filter_map(|(kind, runs)| runs.shortfall(&format!(" with {}", visible(kind))));
         let of_faults = self.all.shortfall("").or_else(|| of_kinds.next());
 
-        let of_finals = self.tests_where(|used| used.as_final > 0 && used.starts == 0).map(|names| {
+        let of_finals = self.tests_where(|used| !is_shard && used.as_final > 0 && used.starts == 0).map(|names| {
             format!(
                 "No run started the final command {names}. Use more --seeds: they take turns, and a `finally_` \
                  command needs a run in which no command has reached its `timeout_ms`."
             )
         });
-        of_faults.into_iter().chain(of_finals)
+        of_faults.or(of_finals)
     }
 
     pub fn is_blind(&self) -> bool {
@@ -103,9 +104,9 @@ impl Sufficiency {
                  recovery were judged, but no data. Write some in a test with when = \"first\", and read it in one \
                  with when = \"finally\".",
             ),
-            Some(Erasure::Untried) => Some(
-                "These tests may not see lost data: the trial that erases all nodes under them could not be finished.",
-            ),
+            Some(Erasure::Untried) => {
+                Some("These tests may not see lost data: the trial that erases all nodes under them proved nothing.")
+            }
             Some(Erasure::Noticed) | None => None,
         };
 
@@ -114,7 +115,7 @@ impl Sufficiency {
             |used: &TestUse| used.failures > 0 || used.excused == 0 && self.erasure == Some(Erasure::Noticed);
         let of_kills = self.tests_where(|used| used.kills >= LEAST_KILLS && !can_fail(used)).map(|names| {
             format!(
-                "No start of {names} failed, although its server was killed. Check that it exits with an error status."
+                "No start of {names} failed, although its server was killed. Unless it retries by itself, check that it exits with an error status."
             )
         });
         let of_skips = self

@@ -38,6 +38,7 @@ pub struct Tally {
     systems: LiteMap<String, (Totals, Worth)>,
     worth: Worth,
     kept: Vec<KeptResult>,
+    is_shard: bool,
 }
 
 /// The system, the mode, the workload and the defect of a run.
@@ -154,6 +155,12 @@ impl Tally {
         Tally { kept, ..self }
     }
 
+    /// Says whether these runs are only a shard of their campaign.
+    #[doc(hidden)]
+    pub fn of_shard(self, is_shard: bool) -> Tally {
+        Tally { is_shard, ..self }
+    }
+
     #[doc(hidden)]
     pub fn kept(&self) -> &[KeptResult] {
         &self.kept
@@ -235,7 +242,13 @@ impl Tally {
     /// The reasons why a campaign without a new failure or an undecided run has tested too little to pass.
     #[doc(hidden)]
     pub fn shortfalls(&self) -> Vec<String> {
-        self.unless_troubled(|sufficiency| sufficiency.shortfalls().collect())
+        self.unless_troubled(|sufficiency| Vec::from_iter(sufficiency.shortfall(self.is_shard)))
+    }
+
+    /// True if the runs with the setup of this one have tested too little.
+    pub(crate) fn has_shortfall_like(&self, run: &RunRecord) -> bool {
+        run.has_programs()
+            && self.sufficiency.get(&setup(run)).is_some_and(|sums| sums.shortfall(self.is_shard).is_some())
     }
 
     /// The reasons why the tests of such a campaign prove less than they seem to.
@@ -245,7 +258,7 @@ impl Tally {
     }
 
     /// The sentences of all setups. If there are several, each sentence names its own.
-    fn unless_troubled(&self, sentences: fn(&Sufficiency) -> Vec<String>) -> Vec<String> {
+    fn unless_troubled(&self, sentences: impl Fn(&Sufficiency) -> Vec<String>) -> Vec<String> {
         if self.sufficiency.is_empty() || self.count(|run| run.effect() != VerdictWord::Valid) > 0 {
             return Vec::new();
         }

@@ -99,7 +99,7 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
         run_missing(arguments, json, begun, &request, &of, &mut destination)?;
     acceptances::add_jumps(&request.regressions.in_force, &runs, &mut kept);
 
-    let runs = runs.with_kept(kept);
+    let runs = runs.with_kept(kept).of_shard(request.shard.1 > 1);
     let out = destination.out;
     let smaller = match out {
         Some(out) if !json => shrink_failures(runs.listed(), at_hand, out, &request, arguments),

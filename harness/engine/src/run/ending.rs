@@ -162,7 +162,7 @@ impl Ending {
         streak.begin();
         steps.settle().await;
         steps.read_round().await;
-        if self.suspects_replicas && streak.is_first_series() {
+        if self.is_wary && self.suspects_replicas && streak.is_first_series() {
             streak.demand(self.state.rounds_to_meet_all_replicas(steps.shared().history.borrow_mut().for_checking()));
         }
 

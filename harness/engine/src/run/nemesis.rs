@@ -84,6 +84,7 @@ pub struct Nemesis {
     windows: Option<Windows>,
     /// The end of the [calm] that programs have asked for.
     calm_until: u64,
+    lost_to_calm: usize,
 }
 
 struct ActiveFault {
@@ -203,6 +204,7 @@ impl Nemesis {
             timetable: None,
             windows: None,
             calm_until: 0,
+            lost_to_calm: 0,
         }
     }
 
@@ -287,7 +289,7 @@ impl Nemesis {
     fn advance_faults(&mut self, actions: &mut Vec<Action>) {
         let now = self.now;
         for at in 0..self.faults.len() {
-            if self.is_left_out(&self.faults[at]) || self.is_due_in_calm(at) {
+            if self.is_left_out(&self.faults[at]) || self.loses_to_calm(at) {
                 self.faults[at].due = None;
             }
             if self.is_due(at) {

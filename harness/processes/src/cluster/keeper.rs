@@ -31,7 +31,7 @@ use signal_hook::iterator::Signals;
 use super::router::MTU;
 use crate::process_tree;
 use programs::Programs;
-use protocol::{ARGUMENT, Answer, Order, Program, Site};
+use protocol::{ARGUMENT, Answer, NO_PORT, Order, Program, Site};
 use segments::Segments;
 use syncs::Syncs;
 use tunnels::Relays;
@@ -186,6 +186,8 @@ impl Keeper {
             Order::Connect(port) => {
                 TcpStream::connect_timeout(&(self.site.address, port).into(), Duration::from_millis(100)).map(drop)
             }
+            Order::FindPort if self.relays.ports_of_programs().is_empty() => Err(io::Error::other(NO_PORT)),
+            Order::FindPort => Ok(()),
             Order::HoldSyncs => self.hold_syncs(),
             Order::CutPower(load_began) => {
                 let cut = self.cut_power(load_began).map(|cut| serde_json::json!(cut).to_string());

@@ -337,6 +337,7 @@ impl Node {
             Probe::Port(port) => {
                 self.host.ask(&Order::Connect(*port)).await.map_err(|error| format!("its port {port}: {error}"))
             }
+            Probe::AnyPort => self.host.ask(&Order::FindPort).await,
             Probe::Log(text) => require(self.state.borrow().has_logged_ready, format!("it has not logged {text:?}")),
             Probe::Command(program, text) => {
                 let (has_printed, last) = (Cell::new(text.is_empty()), Cell::new(String::new()));

@@ -63,6 +63,7 @@ pub struct OwnCommand {
 
 pub enum Probe {
     Port(u16),
+    AnyPort,
     /// The server has printed this text since its start.
     Log(String),
     /// The command succeeds, and prints this text.
@@ -164,17 +165,23 @@ impl Recipe {
             }
         }
 
-        let serves = definition.serving_role().name == role.name;
         // The servers come first, so that no client is built for a server that is missing.
+        let servers: Vec<Program> =
+            start.into_iter().chain(sidecars.unwrap_or_default()).map(on_node).collect::<Result<_, _>>()?;
+        let has_fixed_port =
+            !definition.tests.is_empty() && !values.run.is_exposed && !is_told(address.ports[0], &servers[0], &files);
+        let usual_probe = if has_fixed_port { Probe::AnyPort } else { Probe::Port(address.ports[0]) };
+
+        let serves = definition.serving_role().name == role.name;
         Ok(Recipe {
-            servers: start.into_iter().chain(sidecars.unwrap_or_default()).map(on_node).collect::<Result<_, _>>()?,
+            servers,
             setup: setup.into_iter().flatten().map(on_node).collect::<Result<_, _>>()?,
             prepare: keys.prepare.into_iter().flatten().map(on_node).collect::<Result<_, _>>()?,
             repair: keys.repair.into_iter().flatten().map(on_node).collect::<Result<_, _>>()?,
             role: role.name.clone(),
             files_of_setup: None,
             files,
-            ready: ready.map_or(Ok(Probe::Port(address.ports[0])), probe)?,
+            ready: ready.map_or(Ok(usual_probe), probe)?,
             leader: leader.map(probe).transpose()?,
             first_start: keys.first_start.map(on_node).transpose()?,
             version: keys.version.map(on_node).transpose()?,
@@ -192,6 +199,11 @@ impl Recipe {
                 .transpose()?,
         })
     }
+}
+
+/// False for a server that keeps a port of its own, as for tests that are tied to it.
+fn is_told(port: u16, server: &Program, files: &Table) -> bool {
+    server.words.iter().chain(server.env.values()).chain(files.values()).any(|text| text.contains(&port.to_string()))
 }
 
 fn tests(values: Placeholders<'_>) -> Result<Vec<Program>, String> {

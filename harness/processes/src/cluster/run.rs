@@ -72,10 +72,11 @@ pub fn execute(
             (ALLOWED_CRASHES, recorder.allowed_crashes.get()),
         ];
         ran.execution.figures.extend(counts.into_iter().filter(|(_, count)| *count > 0));
+        // Other doubts would only be its symptoms.
+        ran.doubt = if ran.is_cut_short { ran.doubt } else { too_calm(&recorder).or(ran.doubt) };
         ran.doubt = ran.doubt.or_else(|| misaddressed(definition, spec));
         ran.doubt = ran.doubt.or(discount(spec, &mut ran.execution.faults, recorder.spoiled.take()));
         ran.doubt = ran.doubt.or_else(|| unreached_sites(spec, &ran.execution));
-        ran.doubt = ran.doubt.or_else(|| only_calm(&recorder));
 
         let mut exercise = recorder.exercise.take();
         if spec.has_windows() {
@@ -99,8 +100,8 @@ pub fn execute(
     })
 }
 
-/// Tries whether the tests of a plan notice that all nodes have lost their data.
-pub fn erase_under_tests(definition: &Definition, spec: &RunSpec) -> Erasure {
+/// Tries whether the tests of a plan that has passed notice that all nodes have lost their data.
+pub fn erase_under_tests(definition: &Definition, spec: &RunSpec, passed: &Exercise) -> Erasure {
     let try_out = || -> Result<Erasure, Error> {
         let recorder = &Rc::new(Recorder::new(spec, Shared::new(0, 0)));
         let evidence = Evidence::new(definition, &spec.name)?;
@@ -112,7 +113,7 @@ pub fn erase_under_tests(definition: &Definition, spec: &RunSpec) -> Erasure {
             tokio::select! {
                 biased;
                 () = recorder.tick_until_aborted(drop, || {}) => Ok(Erasure::Untried),
-                erasure = servers.erase_under_tests() => erasure,
+                erasure = servers.erase_under_tests(passed) => erasure,
             }
         };
         block_on(recorder, simulation.as_deref(), main)?
@@ -134,11 +135,10 @@ fn count_dropped(faults: &[FaultRecord], exercise: &mut Exercise) {
     }
 }
 
-fn only_calm(recorder: &Recorder) -> Option<String> {
-    let nemesis = recorder.nemesis.borrow();
-    let has_lost_all = recorder.was_asked_for_calm.get() && !nemesis.records().is_empty() && !nemesis.has_begun_fault();
-    has_lost_all
-        .then(|| "ANTITHESIS_STOP_FAULTS has left no time for a fault: ask for less, or use more --time".to_owned())
+fn too_calm(recorder: &Recorder) -> Option<String> {
+    let advice = if recorder.is_simulated() { "ask for less time" } else { "ask for less time, or use --simulate" };
+    let is_too_calm = recorder.was_asked_for_calm.get() && recorder.nemesis.borrow().is_too_calm();
+    is_too_calm.then(|| format!("ANTITHESIS_STOP_FAULTS has dropped at least half of the faults: {advice}"))
 }
 
 /// A timeline has more faults than any run needs. One stays of each kind that never began, so that the summary names it.

@@ -11,7 +11,7 @@ use shakedown_engine::faults::AnyFault;
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::nemesis::Action;
 use shakedown_engine::run::runner::MILLISECOND;
-use shakedown_results::record::exercise::Erasure;
+use shakedown_results::record::exercise::{Erasure, Exercise};
 use shakedown_system::Local;
 use tokio::task::{JoinSet, spawn_local};
 use tokio::time::{Instant, sleep, timeout};
@@ -153,18 +153,20 @@ impl<'a> Servers<'a> {
     }
 
     /// Runs the tests without faults, and erases all nodes under them.
-    pub async fn erase_under_tests(&self) -> Result<Erasure, Error> {
+    pub async fn erase_under_tests(&self, passed: &Exercise) -> Result<Erasure, Error> {
         let tester = self.pool.tester.as_ref().ok_or("the file has no tests")?;
         self.start_servers().await?;
-        tester.begin().await?;
-        tester.try_erasure(&async || self.erase().await).await
+        tester.try_erasure(passed, &async || self.erase().await).await
     }
 
     /// Replaces all nodes by new ones.
     async fn erase(&self) -> Result<(), Error> {
         self.nodes.iter().for_each(|node| node.kill(true));
         try_join_all(self.nodes.iter().map(|node| node.host.ask(&Order::Erase))).await?;
-        self.start_servers().await
+        self.start_servers().await?;
+
+        self.recorder.await_start("its tests, after all nodes were erased".to_owned());
+        Ok(())
     }
 
     /// Waits until all are ready, and prepares the cluster.

@@ -11,6 +11,7 @@ mod company;
 mod ending;
 mod erasure;
 mod first_success;
+mod message;
 mod skips;
 
 use std::cell::{Cell, RefCell};
@@ -36,7 +37,6 @@ use super::reports::Reports;
 use crate::definition::Definition;
 use crate::definition::test_commands::{FAILED, HANGING, TESTS_PASS, TestCommand, When};
 use crate::driver::Recorder;
-use crate::output::{Tail, gist};
 use crate::protocol::starts::Start;
 use crate::workloads::served::draw_start;
 use attempt::{Attempt, End, Stakes};
@@ -62,8 +62,8 @@ pub struct Tester {
     starts: Cell<u32>,
     /// The starts that have not ended.
     running: Cell<u32>,
-    /// The packets that went to the nodes before the load.
-    early_requests: Cell<u64>,
+    /// An error that describes the last planned start, until one has sent anything to a node.
+    reach: RefCell<Result<(), String>>,
     /// True once a planned test has run during a fault. `None` until the first planned test has ended.
     has_met_fault: Cell<Option<bool>>,
     /// True once a start was killed at its time limit.
@@ -83,8 +83,10 @@ struct Test {
     succeeded_at: RefCell<BTreeSet<usize>>,
     /// The shortest time of a success.
     quickest: Cell<Option<Duration>>,
-    /// True once it has succeeded while no other command ran.
-    works_alone: Cell<bool>,
+    /// The longest one before the first fault.
+    slowest_in_calm: Cell<Option<Duration>>,
+    /// The longest one while no other command ran.
+    slowest_alone: Cell<Option<Duration>>,
     /// The most cases that a success before the first fault has skipped.
     usual_skips: Cell<Option<u64>>,
 }
@@ -107,7 +109,8 @@ impl Tester {
             has_ended: Cell::new(false),
             succeeded_at: RefCell::default(),
             quickest: Cell::new(None),
-            works_alone: Cell::new(false),
+            slowest_in_calm: Cell::new(None),
+            slowest_alone: Cell::new(None),
             usual_skips: Cell::new(None),
         });
 
@@ -134,7 +137,7 @@ impl Tester {
             log: RefCell::new(log),
             starts: Cell::new(0),
             running: Cell::new(0),
-            early_requests: Cell::new(0),
+            reach: RefCell::new(Err(String::new())),
             has_met_fault: Cell::new(None),
             has_killed: Cell::new(false),
             has_failed: Cell::new(false),
@@ -175,7 +178,6 @@ impl Tester {
             self.await_first_success(test, attempt).await?;
         }
 
-        self.early_requests.set(self.exchanges().unwrap_or_default().requests);
         Ok(())
     }
 
@@ -195,6 +197,13 @@ impl Tester {
 
         test.has_ended.set(true);
         self.has_met_fault.update(|before| before.max(Some(attempt.has_met_fault)));
+        if attempt.has_reached {
+            *self.reach.borrow_mut() = Ok(());
+        } else if let Err(explanation) = &mut *self.reach.borrow_mut() {
+            let advice =
+                "give the tests {host} and {port} in their `env`, or start the server on the port that they use";
+            *explanation = attempt.explained(format!("no test of the load sent anything to a node: {advice}"));
+        }
         if attempt.end == End::Passed {
             self.show_service(began_ms);
             return Outcome::Ok(Value::Int(start.seed.into()));
@@ -234,7 +243,7 @@ impl Tester {
 
     fn circumstance_in_calm(&self, test: &Test) -> String {
         let is_second = self.count(test, |used| used.starts == 2 && used.failures == 1);
-        let hint = ". Its first start passed: if it can't be repeated on the same data, make it clean up";
+        let hint = ". Its first start passed, so it may be flaky, or need to clean up its data";
         format!(" before any fault{}", if is_second { hint } else { "" })
     }
 
@@ -252,7 +261,7 @@ impl Tester {
 
         let hangs = matches!(attempt.end, End::TimedOut(_));
         if hangs && (attempt.is_slow || !test.has_succeeded()) {
-            let advice = if attempt.is_slow { "It was still making progress, so" } else { "If it is only slow," };
+            let advice = if attempt.is_slow { "It did not stand still, so" } else { "If it is only slow," };
             let doubt = attempt.explained(format!("{sentence}. {advice} raise its `timeout_ms`"));
             // Each further start would take as long.
             let is_hopeless = self.is_calm() && !self.recorder.has_failed();
@@ -278,8 +287,9 @@ impl Tester {
         let title = format!("The output of {} with seed {}", test.name(), attempt.seed);
         self.recorder.add_listing(attempt.output.listing(title, is_telling));
 
+        let sentence = if attempt.has_reached { sentence } else { format!("{sentence}. It sent nothing to a node") };
         let name = interned(&format!("{}{}", if hangs { HANGING } else { FAILED }, test.name()));
-        let reason = format!("{}: {}", attempt.end, message_of(&attempt.output));
+        let reason = format!("{}: {}", attempt.end, attempt.message.text());
         self.recorder.fail(name, Some(TESTS_PASS.into()), sentence, reason);
     }
 
@@ -312,17 +322,6 @@ impl Test {
     fn name(&self) -> String {
         visible(&self.command.name)
     }
-}
-
-/// The [`gist`] of the last lines that say what went wrong, or else of the very last one.
-fn message_of(output: &Tail) -> String {
-    const MOST: usize = 4;
-
-    let mut lines = Vec::from_iter(output.lines().rev().filter(|line| is_telling(line)).take(MOST));
-    if lines.is_empty() {
-        lines.extend(output.lines().next_back());
-    }
-    gist(lines.into_iter().rev())
 }
 
 /// True if a line of a test's output probably says what went wrong. Later words are often those of quoted code.

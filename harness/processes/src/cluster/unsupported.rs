@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use shakedown_engine::faults::Kind;
 use shakedown_engine::plan::spec::RunSpec;
-use shakedown_results::record::exercise::Erasure;
+use shakedown_results::record::exercise::{Erasure, Exercise};
 
 use crate::definition::Definition;
 use crate::definition::terms::Terms;
@@ -47,6 +47,6 @@ pub fn execute(_: &Definition, _: &RunSpec, _: &Arc<dyn Clients>, _: Option<Furt
     unreachable!("`check` refuses every plan")
 }
 
-pub fn erase_under_tests(_: &Definition, _: &RunSpec) -> Erasure {
+pub fn erase_under_tests(_: &Definition, _: &RunSpec, _: &Exercise) -> Erasure {
     unreachable!("`check` refuses every plan")
 }

@@ -15,6 +15,10 @@ use crate::output::shortened;
 
 /// The variable that names the file for those lines.
 const VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
+/// The variable that names a folder for such files. Programs may also put their logs there.
+const FOLDER: &str = "ANTITHESIS_OUTPUT_DIR";
+/// The keys of the lines that must be understood.
+const KEYS: [&str; 2] = ["\"antithesis_assert\"", "\"shakedown_stop_faults\""];
 
 /// The names of the script with which a program asks for a time without faults, and of the file that it writes.
 pub const STOP_FAULTS: &str = "stop-faults.sh";
@@ -24,10 +28,13 @@ pub const REQUESTS: &str = "stop-faults.jsonl";
 /// [`STOP_FAULTS`].
 pub fn direct_to(folder: &Path, scripts: &Path, env: &mut BTreeMap<String, String>) {
     let is_off = env.get(VARIABLE).is_some_and(|file| file == "/dev/null");
+    let keeps_folder = is_off && env.contains_key(FOLDER);
     let mut set = |name: &str, path: &Path| env.insert(name.to_owned(), path.display().to_string());
 
     set("ANTITHESIS_STOP_FAULTS", &scripts.join(STOP_FAULTS));
-    set("ANTITHESIS_OUTPUT_DIR", folder);
+    if !keeps_folder {
+        set(FOLDER, folder);
+    }
     if !is_off {
         set(VARIABLE, &folder.join("assertions.jsonl"));
     }
@@ -129,7 +136,7 @@ pub struct Assertions {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[error("a line in {VARIABLE} was not understood ({cause}): {line}")]
+#[error("a line in {VARIABLE} or {FOLDER} was not understood ({cause}): {line}")]
 pub struct Malformed {
     cause: serde_json::Error,
     line: String,
@@ -152,8 +159,8 @@ impl Assertions {
                     self.calm_ms = self.calm_ms.max(Some((seconds * 1e3) as u64));
                 }
                 Ok(_) => {}
-                Err(_) if text.trim().is_empty() => {}
                 Err(error) if error.is_eof() && !text.ends_with('\n') => _ = self.unfinished.insert(process, line),
+                Err(_) if !KEYS.iter().any(|key| text.contains(key)) => {}
                 Err(cause) => return Err(Malformed { cause, line: shortened(text.trim()) }),
             }
         }

@@ -80,8 +80,11 @@ impl Notes {
         let all = took * self.expected_starts;
         if all >= PATIENCE {
             let start = format!("a start of {test} took {:.1} s", took.as_secs_f64());
-            let run =
-                format!("a run has about {} starts, so expect {} s for each", self.expected_starts, all.as_secs());
+            let run = format!(
+                "a run has about {} starts, so expect {} s for each, and the first seed runs twice",
+                self.expected_starts,
+                all.as_secs()
+            );
             ONCE.call_once(|| _ = writeln!(std::io::stderr(), "note: {start}; {run}"));
         }
     }

@@ -37,9 +37,12 @@ pub struct WorstVerdict {
 }
 
 impl WorstVerdict {
-    fn of(group: &Group<'_>) -> WorstVerdict {
+    fn of(tally: &Tally, group: &Group<'_>) -> WorstVerdict {
         let count = |verdict| group.with_verdict(verdict) as u64;
         let (verdict, words) = match (count(VerdictWord::Invalid), count(VerdictWord::Unknown)) {
+            (0, 0) if group.0.iter().any(|(run, _)| tally.has_shortfall_like(run)) => {
+                (VerdictWord::Unknown, "? too little tested".to_owned())
+            }
             (0, 0) => (VerdictWord::Valid, "✓ held".to_owned()),
             (0, undecided) => (VerdictWord::Unknown, format!("? {} undecided", grouped(undecided))),
             (failed, _) => (VerdictWord::Invalid, format!("✗ {} failed", grouped(failed))),
@@ -62,21 +65,21 @@ fn system_row(tally: &Tally, system: &str, group: &Group<'_>) -> SystemRow {
     for &(run, runs) in &group.0 {
         modes.entry(&run.mode).or_default().0.push((run, runs));
     }
-    let modes: Vec<ModeRow> = modes.into_iter().map(|(mode, group)| mode_row(mode, &group)).collect();
+    let modes: Vec<ModeRow> = modes.into_iter().map(|(mode, group)| mode_row(tally, mode, &group)).collect();
     let allowing = modes.iter().filter(|mode| !mode.allowed.is_empty()).count() as u64;
     let totals = tally.tested(Some(system));
     let counts =
         [(modes.len(), "mode"), (totals.runs, "run"), (totals.operations, "operation"), (totals.faults, "fault")];
     SystemRow {
         name: visible(system),
-        result: WorstVerdict::of(group),
+        result: WorstVerdict::of(tally, group),
         counts: counts.map(|(count, noun)| counted(count as u64, noun)),
         allowing: (allowing > 0).then(|| format!("allowed anomalies in {}", counted(allowing, "mode"))),
         modes,
     }
 }
 
-fn mode_row(mode: &str, group: &Group<'_>) -> ModeRow {
+fn mode_row(tally: &Tally, mode: &str, group: &Group<'_>) -> ModeRow {
     let allowed: Vec<String> =
         group.allowed().iter().map(|(name, runs)| format!("{} ({})", broken(name), grouped(*runs as u64))).collect();
     let claims: BTreeSet<&str> = group.0.iter().flat_map(|(run, _)| &run.claims).map(|claim| &*claim.claim).collect();
@@ -86,7 +89,7 @@ fn mode_row(mode: &str, group: &Group<'_>) -> ModeRow {
     };
     ModeRow {
         name: if mode == ONLY_MODE { "default".to_owned() } else { visible(mode) },
-        result: WorstVerdict::of(group),
+        result: WorstVerdict::of(tally, group),
         claims: visible(&claims.into_iter().map(label).collect::<Vec<_>>().join(", ")),
         runs: grouped(group.runs() as u64),
         allowed: allowed.join(", "),

@@ -24,8 +24,16 @@ impl Nemesis {
         stands_still
     }
 
-    /// True if a fault is due while none may begin.
-    pub(super) fn is_due_in_calm(&self, at: usize) -> bool {
-        self.now < self.calm_until && self.is_due(at)
+    /// Counts a fault, and returns true, if it is due while none may begin.
+    pub(super) fn loses_to_calm(&mut self, at: usize) -> bool {
+        let is_lost = self.now < self.calm_until && self.is_due(at);
+        self.lost_to_calm += usize::from(is_lost);
+        is_lost
+    }
+
+    /// True if at least half of the faults that were due could not begin.
+    pub fn is_too_calm(&self) -> bool {
+        let begun = self.faults.iter().filter(|fault| fault.began.is_some()).count();
+        self.lost_to_calm >= begun.max(1)
     }
 }

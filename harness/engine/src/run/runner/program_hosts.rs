@@ -157,6 +157,10 @@ impl ProgramHosts {
         kernel::with(|kernel| kernel.is_listening(host, port)) == Some(true)
     }
 
+    pub fn has_any_listener(&self, host: Host) -> bool {
+        kernel::with(|kernel| kernel.has_any_listener(host)) == Some(true)
+    }
+
     /// The ports on which a host has ever listened.
     pub fn served_ports(&self, host: Host) -> Vec<u16> {
         kernel::with(|kernel| kernel.served_ports(host)).unwrap_or_default()

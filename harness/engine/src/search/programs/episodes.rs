@@ -63,6 +63,8 @@ pub(super) struct Episodes<'a> {
     lag_ms: u64,
     /// True if a node has got a new process in this episode.
     has_restarted: bool,
+    /// True once the plan has a kill.
+    has_killed: bool,
     /// The places of the strikes among the usual calls, and in a recovery.
     of_calls: Sweep,
     of_recovery: Sweep,
@@ -94,6 +96,7 @@ impl<'a> Episodes<'a> {
             silent_ms: 0,
             lag_ms: 0,
             has_restarted: false,
+            has_killed: false,
             of_calls,
             of_recovery,
         }
@@ -213,7 +216,12 @@ impl<'a> Episodes<'a> {
     }
 
     fn any_candidate(&mut self) -> Candidate {
-        pick(&self.style.faults, &mut self.script.chance)
+        let drawn = pick(&self.style.faults, &mut self.script.chance);
+
+        // Tests may write their data only once, before the load. A graceful stop would save it from all later kills.
+        let would_save = self.script.has_commands && !self.has_killed && drawn.kind == Kind::GracefulStop;
+        let kill = self.style.faults.iter().find(|other| would_save && matches!(other.kind, Kind::Kill | Kind::Crash));
+        kill.cloned().unwrap_or(drawn)
     }
 
     /// A node that no active fault is about, if there is one, or the leader.
@@ -240,6 +248,7 @@ impl<'a> Episodes<'a> {
 
         self.subjects.push(subject.to_owned());
         self.has_restarted |= candidate.stops();
+        self.has_killed |= candidate.kind.has(Tag::Kills);
         let has_failover = is_alone && self.await_failover(candidate, subject);
         self.dwell(candidate);
         if let Some(outer) = outer {

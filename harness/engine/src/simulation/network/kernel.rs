@@ -240,6 +240,13 @@ impl Kernel {
         bound.any(|id| matches!(self.sockets[id.0].as_deref(), Some(Socket { role: Role::Listener(_), .. })))
     }
 
+    pub fn has_any_listener(&self, host: Host) -> bool {
+        self.machines[host]
+            .served_ports
+            .iter()
+            .any(|port| self.has_listener(host, (Ipv4Addr::UNSPECIFIED, *port).into()))
+    }
+
     pub fn served_ports(&self, host: Host) -> Vec<u16> {
         self.machines[host].served_ports.iter().copied().collect()
     }

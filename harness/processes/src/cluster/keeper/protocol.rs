@@ -96,6 +96,8 @@ pub enum Order {
     Fill(bool),
     /// Tries whether a port of the host accepts connections.
     Connect(u16),
+    /// Tries whether the host listens on any port.
+    FindPort,
     /// Begins or ends the fault with this number. The answer is the number of syncs that it has met.
     Syncs(u32, Option<SyncFault>),
     /// Copies the directory, and lets no sync return until the processes are killed.
@@ -135,6 +137,8 @@ pub enum PowerCut {
 
 /// For some ports, the address at which their servers are reached.
 pub type Tunnels = BTreeMap<u16, SocketAddr>;
+
+pub const NO_PORT: &str = "it listens on no port";
 
 /// A reply with the text that some orders return.
 pub type Answer = Result<String, String>;

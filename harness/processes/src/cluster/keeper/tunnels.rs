@@ -21,10 +21,17 @@ pub struct Relays {
 }
 
 impl Relays {
+    /// The ports on which a node's programs listen.
+    pub fn ports_of_programs(&self) -> Vec<u16> {
+        let mut ports = listening_ports();
+        ports.retain(|port| self.published.values().all(|own| own.port() != *port));
+        ports
+    }
+
     /// Opens a port at the node's address for each of its listeners. It stays open while the server is down.
     pub fn publish(&mut self, address: Ipv4Addr) -> io::Result<&Tunnels> {
-        for port in listening_ports() {
-            if self.published.contains_key(&port) || self.published.values().any(|own| own.port() == port) {
+        for port in self.ports_of_programs() {
+            if self.published.contains_key(&port) {
                 continue;
             }
 

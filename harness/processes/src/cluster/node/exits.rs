@@ -72,11 +72,11 @@ impl Symptoms {
         self.has_disk_error |= DISK_ERRORS.iter().any(|error| line.contains(error));
     }
 
-    /// Without an error, the last line counts, unless a signal came at an arbitrary moment.
+    /// The last errors and the last line. That line is arbitrary after a signal, and in the stacks of a panic.
     fn message(&self, death: Death, now: Instant) -> String {
         let is_recent = |(at, _): &&(Instant, String)| now - *at <= LAST_WORDS;
         let mut lines = Vec::from_iter(self.last_errors.iter().filter(is_recent));
-        if lines.is_empty() && !matches!(death, Death::Crash | Death::BusError) {
+        if self.last_panic.is_none() && !matches!(death, Death::Crash | Death::BusError) {
             lines.extend(self.last_line.iter().filter(is_recent));
         }
         gist(lines.into_iter().map(|(_, line)| line.as_str()))
@@ -151,11 +151,12 @@ impl Node {
     pub(super) fn report_crash(&self, exit: &Exit) {
         let tail = &self.state.borrow().tail;
         let reason = exit.panic.clone().unwrap_or_else(|| tail.last());
-        let sentence = format!("on {}, {}: {reason}", self.name(), exit.description);
+        let sentence =
+            format!("on {}, {}, and `children_may_crash` is not set: {reason}", self.name(), exit.description);
 
         match self.suspicion(Symptom::Exit) {
             Some(suspicion) => self.recorder.give_up(format!("{sentence}. {suspicion}")),
-            None => self.fail(exit, tail, format!("{sentence}. If that is harmless, set `children_may_crash = true`")),
+            None => self.fail(exit, tail, sentence),
         }
     }
 
@@ -329,7 +330,7 @@ mod tests {
         };
 
         let refusal = "04 Jan 10:15 [71] FATAL: /tmp/xyz/db/pid is empty\nshutting down";
-        assert_eq!(message(refusal, Death::PossibleDiskError), "FATAL pid is empty");
+        assert_eq!(message(refusal, Death::PossibleDiskError), "FATAL pid is empty; shutting down");
         assert_eq!(message("served /a\nthe lock is stale", Death::PossibleDiskError), "the lock is stale");
         assert_eq!(message("served /a", Death::Crash), "");
 

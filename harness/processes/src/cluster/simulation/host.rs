@@ -14,7 +14,7 @@ use tokio::io::AsyncWrite;
 use super::Simulation;
 use super::pipes::Receivers;
 use crate::cluster::host::{Failed, Host, Refusal, Running, Symptom};
-use crate::cluster::keeper::protocol::{Answer, Order, PowerCut, Program};
+use crate::cluster::keeper::protocol::{Answer, NO_PORT, Order, PowerCut, Program};
 use crate::driver::Error;
 
 pub struct SimulatedHost {
@@ -63,6 +63,8 @@ impl SimulatedHost {
             Order::Write(name, content) => simulation.write_file(&directory.join(name), content)?,
             Order::Connect(port) if simulation.hosts.borrow().is_listening(position, *port) => {}
             Order::Connect(_) => return Err(io::Error::from(io::ErrorKind::ConnectionRefused).into()),
+            Order::FindPort if simulation.hosts.borrow().has_any_listener(position) => {}
+            Order::FindPort => return Err(NO_PORT.into()),
             Order::Fill(is_full) => self.order(|supervisor| supervisor.fill_disk(position, *is_full)),
             Order::Settle => self.order(|supervisor| simulation.disks.borrow_mut().settle(position, supervisor))?,
             Order::Syncs(fault, what) => {

@@ -11,6 +11,7 @@ use shakedown_engine::simulation::host::host_context::{FieldValue, current_opera
 use shakedown_results::record::traffic::{TEST_ENDED, TEST_STARTED};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::message::Message;
 use super::{Test, Tester, skips};
 use crate::cluster::host::{Failed, LAST_LINES, Refusal, Running, read_until_end};
 use crate::cluster::keeper::protocol::Program;
@@ -20,6 +21,8 @@ use crate::output::Tail;
 
 /// An interpreter computes for about as long as this number of steps takes, before it runs the first test.
 const STEPS_OF_START: u64 = 4_000;
+/// A start is quick if its time limit is this many times as long.
+const QUICK: u32 = 10;
 
 pub struct Attempt {
     pub seed: u32,
@@ -27,6 +30,7 @@ pub struct Attempt {
     pub host: usize,
     pub end: End,
     pub output: Tail,
+    pub message: Message,
     pub has_met_fault: bool,
     /// False if no node has got anything from it.
     pub has_reached: bool,
@@ -85,7 +89,11 @@ impl Tester {
         let _shared = if test.command.when == When::Parallel { Some(self.turn.read().await) } else { None };
 
         let attempt = self.attempt_now(test, seed, host, stakes);
-        if test.may_need_company() { self.with_company(test, seed, host, attempt).await } else { attempt.await }
+        if test.command.when == When::Parallel {
+            self.with_company(test, seed, host, attempt).await
+        } else {
+            attempt.await
+        }
     }
 
     pub(super) async fn attempt_now(&self, test: &Test, seed: u32, host: usize, stakes: Stakes) -> Attempt {
@@ -117,8 +125,13 @@ impl Tester {
 
             test.succeeded_at.borrow_mut().insert(test.node_of(seed));
             test.quickest.update(|quickest| Some(quickest.unwrap_or(Duration::MAX).min(began.elapsed())));
-            test.works_alone.update(|before| before || was_alone && self.starts.get() == number);
-            test.usual_skips.update(|usual| if self.is_calm() { usual.max(Some(attempt.skips)) } else { usual });
+            if was_alone && self.starts.get() == number && !attempt.has_met_fault {
+                test.slowest_alone.update(|slowest| slowest.max(Some(began.elapsed())));
+            }
+            if self.is_calm() {
+                test.usual_skips.update(|usual| usual.max(Some(attempt.skips)));
+                test.slowest_in_calm.update(|slowest| slowest.max(Some(began.elapsed())));
+            }
         }
         attempt
     }
@@ -138,10 +151,12 @@ impl Tester {
         self.announce(test, number, TEST_STARTED, ("seed", seed.to_string()));
 
         let output = RefCell::<Tail>::default();
+        let message = RefCell::<Message>::default();
         let skips = Cell::new(0_u64);
         let take = |line: &str| {
             self.log.borrow_mut().push(&format!("{number}| {line}"));
             output.borrow_mut().push(line);
+            message.borrow_mut().push(line);
             skips.update(|skips| skips.saturating_add(skips::count_in(line)));
         };
         let (end, is_slow) = self.await_end(test, stakes, pin!(self.run_to_end(&program, host, take))).await;
@@ -152,6 +167,7 @@ impl Tester {
             host,
             end,
             output: output.take(),
+            message: message.take(),
             has_met_fault: self.recorder.time_since_fault().is_some_and(|time| time < began.elapsed()),
             has_reached: requests.is_none() || self.exchanges().map(|all| all.requests) > requests,
             is_slow,
@@ -185,8 +201,10 @@ impl Tester {
             }
         }
 
+        // A test that was quick before the faults now polls for something that they have destroyed.
+        let polls = !self.is_calm() && test.slowest_in_calm.get().is_some_and(|slowest| QUICK * slowest < limit);
         self.has_killed.set(true);
-        (End::TimedOut(limit), has_answers)
+        (End::TimedOut(limit), has_answers && !polls)
     }
 
     async fn run_to_end(&self, program: &Program, host: usize, take: impl Fn(&str)) -> End {

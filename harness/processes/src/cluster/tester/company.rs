@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::attempt::{Attempt, Stakes};
 use super::{Test, Tester};
@@ -16,14 +16,15 @@ const LONELY: Duration = Duration::from_secs(1);
 const MOST_COMPANIONS: usize = 4;
 
 impl Test {
-    pub(super) fn may_need_company(&self) -> bool {
-        self.command.when == When::Parallel && !self.works_alone.get()
+    /// The time that a start may take without waiting for anyone.
+    fn usual_time(&self) -> Duration {
+        self.slowest_alone.get().map(|slowest| 2 * slowest).or(self.quickest.get()).unwrap_or_default()
     }
 }
 
 impl Tester {
-    /// Companions join an attempt that takes longer than the quickest success. They run to their ends, and only their
-    /// assertions count.
+    /// Companions join an attempt that takes longer than usual, unless a fault may be the reason. They run to their
+    /// ends, and only their assertions count.
     pub(super) async fn with_company(
         &self,
         test: &Test,
@@ -33,7 +34,8 @@ impl Tester {
     ) -> Attempt {
         let mut candidates = self.companions_of(test);
         let mut attempt = pin!(attempt);
-        let mut next = pin!(sleep(LONELY + test.quickest.get().unwrap_or_default()));
+        let mut next = pin!(sleep(LONELY + test.usual_time()));
+        let began = Instant::now();
         let mut companions = FuturesUnordered::new();
 
         let attempt = loop {
@@ -43,7 +45,7 @@ impl Tester {
                 Some(_) = companions.next() => {}
                 () = &mut next => {
                     next.set(sleep(LONELY));
-                    let is_disturbed = self.recorder.nemesis.borrow().has_active_fault();
+                    let is_disturbed = self.recorder.time_since_fault().is_some_and(|time| time < began.elapsed());
                     if !is_disturbed && let Some(other) = candidates.next() {
                         companions.push(self.attempt_now(other, self.seed_for(other, test.node_of(seed)), host, Stakes::Low));
                     }

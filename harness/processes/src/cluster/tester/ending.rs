@@ -37,7 +37,7 @@ impl Tester {
         match self.doubt.take() {
             Some(doubt) => Err(doubt),
             None if self.recorder.has_failed() => Ok(()),
-            None => weakness.map_or(Ok(()), |weakness| Err(weakness.to_owned())),
+            None => weakness.map_or(Ok(()), Err),
         }
     }
 
@@ -108,7 +108,7 @@ impl Tester {
                 _ if self.recorder.has_failed() => return Err(Stuck),
                 End::Passed => {
                     let skips_more = test.usual_skips.get().is_some_and(|usual| attempt.skips > usual);
-                    self.count(test, |used| used.more_skips = skips_more.into());
+                    self.count(test, |used| used.more_skips |= u64::from(skips_more));
                     return Ok(());
                 }
                 _ if is_last => break attempt,
@@ -140,17 +140,15 @@ impl Tester {
         }
     }
 
-    fn weakness_of_load(&self) -> Option<&'static str> {
-        match self.has_met_fault.get() {
+    fn weakness_of_load(&self) -> Option<String> {
+        match (self.has_met_fault.get(), &*self.reach.borrow()) {
             _ if !self.is_whole_load => None,
-            None => Some("the plan has no start of a test"),
-            Some(_) if self.exchanges().is_some_and(|all| all.requests == self.early_requests.get()) => {
-                Some("no test of the load sent anything to a node: give the tests {host} and {port} in their `env`")
+            (None, _) => Some("the plan has no start of a test".to_owned()),
+            (_, Err(explanation)) => Some(explanation.clone()),
+            (Some(false), _) if self.has_faults => {
+                Some("no test ran during a fault: the tests must take longer, or be repeated".to_owned())
             }
-            Some(false) if self.has_faults => {
-                Some("no test ran during a fault: the tests must take longer, or be repeated")
-            }
-            Some(_) => None,
+            _ => None,
         }
     }
 }

@@ -8,8 +8,8 @@
 
 use std::time::Duration;
 
-use shakedown_results::record::exercise::Erasure;
-use tokio::time::sleep;
+use shakedown_results::record::exercise::{Erasure, Exercise};
+use tokio::time::{Instant, sleep};
 
 use super::attempt::{End, Stakes};
 use super::{Test, Tester};
@@ -18,65 +18,87 @@ use crate::driver::Error;
 
 /// The answers that a command gets before the erasure, if it runs only once, so that its length is unknown.
 const ANSWERS_OF_ONCE: u64 = 10;
+/// New nodes get this time to serve, on top of twice the time that the old ones and their tests took.
+const ELECTION: Duration = Duration::from_secs(5);
 
 impl Tester {
-    pub async fn try_erasure(&self, erase: &impl AsyncFn() -> Result<(), Error>) -> Result<Erasure, Error> {
+    /// `passed` describes a run of the same tests under faults.
+    pub async fn try_erasure(
+        &self,
+        passed: &Exercise,
+        erase: &impl AsyncFn() -> Result<(), Error>,
+    ) -> Result<Erasure, Error> {
+        let began = Instant::now();
+        self.begin().await?;
+        self.recorder.await_start("its tests, before it erases all nodes".to_owned());
+
         let mut strict = Vec::from_iter(self.chosen(|when| when == When::Once).map(|test| (test, ANSWERS_OF_ONCE)));
         for test in self.chosen(When::is_repeated) {
             let answers = self.answers();
-            if !self.passes(test).await {
+            if !self.passes(test, self.ready).await {
                 return Ok(Erasure::Untried);
             }
             strict.extend((!test.command.may_fail).then(|| (test, (self.answers() - answers).div_ceil(2))));
         }
+        let patience = self.ready.min(ELECTION + 2 * began.elapsed());
 
+        let mut otherwise = Erasure::Unnoticed;
         for (test, answers) in strict {
-            if let Some(erasure) = self.erase_during(test, answers, erase).await? {
-                return Ok(erasure);
+            if self.passes_through(test, answers, erase).await? {
+                continue;
             }
+            if passed.tests.get(&test.command.name).is_some_and(|used| used.kills > 0) {
+                return Ok(Erasure::Noticed);
+            }
+            // It might fail at any restart.
+            otherwise = Erasure::Untried;
         }
 
         erase().await?;
-        // The seeds take turns with the final commands of a template.
-        let template = self.tests.iter().filter(|test| test.is_chosen).find_map(|test| test.command.template.as_ref());
-        let is_final = |test: &&Test| {
-            test.command.when == When::Finally && (test.is_chosen || test.command.template.as_ref() == template)
-        };
-        for test in self.chosen(When::is_repeated).chain(self.tests.iter().filter(is_final)) {
-            if !self.passes(test).await {
+        for test in self.chosen(When::is_repeated).chain(self.finals_of_template()) {
+            if !self.passes(test, patience).await {
                 return Ok(Erasure::Noticed);
             }
         }
-        Ok(Erasure::Unnoticed)
+        Ok(otherwise)
     }
 
-    /// Returns the result, unless the test has passed.
-    async fn erase_during(
+    /// The chosen final commands, and those with which they take turns.
+    fn finals_of_template(&self) -> impl Iterator<Item = &Test> {
+        let template = self.chosen(|_| true).find_map(|test| test.command.template.as_ref());
+        let finals = self.tests.iter().filter(|test| test.command.when == When::Finally);
+        finals.filter(move |test| test.is_chosen || test.command.template.as_ref() == template)
+    }
+
+    /// Erases the nodes once a test has got this many answers, unless it ends before.
+    async fn passes_through(
         &self,
         test: &Test,
         answers: u64,
         erase: &impl AsyncFn() -> Result<(), Error>,
-    ) -> Result<Option<Erasure>, Error> {
+    ) -> Result<bool, Error> {
         let due = self.answers() + answers;
         let mut attempt = Box::pin(self.attempt(test, self.seed_for(test, 0), 0, Stakes::Low));
 
         while self.answers() < due {
             tokio::select! {
                 biased;
-                attempt = &mut attempt => return Ok((attempt.end != End::Passed).then_some(Erasure::Untried)),
+                attempt = &mut attempt => {
+                    return if attempt.end == End::Passed { Ok(true) } else { Err("a test has failed by itself".into()) };
+                }
                 () = sleep(Duration::from_millis(1)) => {}
             }
         }
 
         let (attempt, erased) = tokio::join!(biased; attempt, erase());
         erased?;
-        Ok((attempt.end != End::Passed || self.recorder.has_failed()).then_some(Erasure::Noticed))
+        Ok(attempt.end == End::Passed && !self.recorder.has_failed())
     }
 
-    /// New nodes may first have to elect a leader. A broken assertion counts as a failure.
-    async fn passes(&self, test: &Test) -> bool {
+    /// A broken assertion counts as a failure.
+    async fn passes(&self, test: &Test, patience: Duration) -> bool {
         let attempt = self.attempt(test, self.seed_for(test, 0), 0, Stakes::Low).await;
-        self.retry(test, attempt).await.end == End::Passed && !self.recorder.has_failed()
+        self.retry(test, attempt, patience).await.end == End::Passed && !self.recorder.has_failed()
     }
 
     fn answers(&self) -> u64 {

@@ -26,7 +26,7 @@ impl Tester {
         }
 
         let retries = async {
-            let last = self.retry(test, attempt).await;
+            let last = self.retry(test, attempt, self.ready).await;
             match last.end {
                 End::Passed if test.command.when.is_repeated() => self.attempt(test, seed, host, Stakes::Low).await,
                 End::Failed(_) => self.blame_setup(test, last),
@@ -42,7 +42,7 @@ impl Tester {
 
     /// Like [`Tester::attempt_planned`], before the load. An error names the mistake.
     pub(super) async fn await_first_success(&self, test: &Test, attempt: Attempt) -> Result<(), String> {
-        let last = self.retry(test, attempt).await;
+        let last = self.retry(test, attempt, self.ready).await;
         match last.end {
             End::Passed => return Ok(()),
             End::TimedOut(_) => self.report(test, &last, ""),
@@ -52,12 +52,12 @@ impl Tester {
     }
 
     /// Repeats a test that has failed, until it succeeds or its time is over. Returns the last attempt.
-    pub(super) async fn retry(&self, test: &Test, mut last: Attempt) -> Attempt {
+    pub(super) async fn retry(&self, test: &Test, mut last: Attempt, patience: Duration) -> Attempt {
         let began = Instant::now();
         let mut pause = FIRST_PAUSE;
 
         while matches!(last.end, End::Failed(_)) && !self.recorder.has_failed() {
-            let deadline = began + if last.has_reached { self.ready } else { self.ready.min(UNREACHED) };
+            let deadline = began + if last.has_reached { patience } else { patience.min(UNREACHED) };
             if Instant::now() >= deadline {
                 break;
             }
