@@ -34,7 +34,9 @@ fn the_starters_in_other_languages_pass() {
 #[ignore = "needs Python"]
 fn kill_pause_and_sigterm_work_with_and_without_namespaces() {
     for namespaces in ["on", "off"] {
-        let handler = "import sys, signal\nsignal.signal(signal.SIGTERM, lambda *_: sys.exit(print('goodbye')))";
+        // `sys.exit` can strike while the server starts a thread, and Python then exits with 1.
+        let handler = "import sys, signal
+signal.signal(signal.SIGTERM, lambda *_: (os.write(1, b'goodbye\\n'), os._exit(0)))";
         let mut project = Project::new("python").edit(SERVER, "import sys", handler);
         project.namespaces = namespaces;
         assert!(under(&project, "kill").contains("Connection refused"));
