@@ -1,5 +1,5 @@
 //! The parts of its plan that a run of programs has really exercised. It is stored among the figures of the run, and
-//! [`sufficiency`](super::sufficiency) judges its sum over a campaign.
+//! `sufficiency.rs` judges its sum over a campaign.
 
 use std::collections::{BTreeMap, BTreeSet};
 
