@@ -14,7 +14,7 @@ use crate::plan::{ExactCall, Moment, Trigger};
 use crate::simulation::host::Host;
 
 /// The longest time for which a timeline stands still in all. A program may ask for calm without end.
-const LONGEST_HOLD_MS: u64 = 600_000;
+const LONGEST_HOLD_MS: u64 = 3_600_000;
 
 /// The state of a run that only its driver knows.
 #[derive(Clone, Copy, Default)]
