@@ -98,7 +98,14 @@ impl Sufficiency {
 
     /// The reasons to distrust the tests, each with its remedy.
     pub fn weaknesses(&self) -> impl Iterator<Item = String> {
-        let of_erasure = match self.erasure {
+        // A final command that no run has started may have failed in that trial for any reason.
+        let has_untried_final = self.tests.values().any(|used| used.as_final > 0 && used.starts == 0);
+        let erasure = match self.erasure {
+            Some(Erasure::Noticed) if has_untried_final => Some(Erasure::Untried),
+            other => other,
+        };
+
+        let of_erasure = match erasure {
             Some(Erasure::Unnoticed) => Some(
                 "These tests cannot see lost data: they still passed after all nodes were erased. So restarts and \
                  recovery were judged, but no data. Write some in a test with when = \"first\", and read it in one \

@@ -31,7 +31,7 @@ pub struct Recipe {
     /// An archive of the setup's result, if that is the same for all runs.
     pub files_of_setup: Option<Arc<[u8]>>,
     pub prepare: Vec<Program>,
-    /// They run before each start but the first.
+    /// They run before each restart on the old files.
     pub repair: Vec<Program>,
     pub files: Table,
     /// The server, and then its sidecars.
