@@ -22,7 +22,8 @@
 //!
 //! *Cost:* near-linear if few operations overlap. A transfer of unknown outcome may take effect at any later time. With
 //! more than 36 pending transfers, only subsets of one or two transfers are considered, and the result may be
-//! undecided. A second, narrow search then looks only for an order in which such transfers take effect soon, or never.
+//! undecided. Two narrow searches then look only for an order in which such transfers take effect one or two at a time,
+//! or else soon or never.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -30,7 +31,7 @@ use crate::history::{EventPosition, NEVER, Operation, Outcome, Value};
 use crate::sorting::SharedSort;
 use crate::verdict::Anomaly;
 
-use super::selection::{MOST_AMOUNTS, all, small};
+use super::selection::{MOST_AMOUNTS, all, small, with_one_of};
 use super::{Account, balances};
 use crate::invariants::objects::{Object, anomaly};
 
@@ -46,10 +47,19 @@ const REDUCED: usize = 36;
 /// Returns the anomaly in the reads of a bank, or an error with the reason if the search gave up.
 pub(super) fn judge(object: &Object<'_>) -> Result<Option<Anomaly>, String> {
     let ledger = Ledger::of(object)?;
+
+    // With that many, the full search would spend its whole budget.
+    let unknown = ledger.steps.iter().filter(|step| step.completed == NEVER).count();
+    if unknown > MOST_AMOUNTS
+        && let SearchResult::Order = Search::new(&ledger.steps, Breadth::FewUnknown).run(ledger.opening)
+    {
+        return Ok(None);
+    }
+
     match search(&ledger.steps, ledger.opening) {
         SearchResult::Order => Ok(None),
         SearchResult::NoOrder(read) => Ok(Some(ledger.explain(read, &object.name()))),
-        SearchResult::GaveUp => match Search::new(&ledger.steps, true).run(ledger.opening) {
+        SearchResult::GaveUp => match Search::new(&ledger.steps, Breadth::NewestUnknown).run(ledger.opening) {
             SearchResult::Order => Ok(None),
             _ => Err(format!(
                 "too many transfers{} of unknown outcome may explain the reads. Let the client report those that it never \
@@ -277,22 +287,31 @@ struct Search<'a> {
     events: Vec<(EventPosition, u32, bool)>,
     listed: u64,
     is_complete: bool,
-    /// True if it leaves out most transfers of unknown outcome, so that only an order that it finds means something.
-    is_narrow: bool,
+    breadth: Breadth,
+}
+
+/// The transfers of unknown outcome that a search tries between two reads. Unless it tries all, only an order that it
+/// finds means something.
+#[derive(Clone, Copy, PartialEq)]
+enum Breadth {
+    All,
+    /// One of them with any others, or two alone.
+    FewUnknown,
+    NewestUnknown,
 }
 
 /// Searches for an order of the steps that starts with the given balances.
 fn search(steps: &[Step<'_>], opening: Option<u128>) -> SearchResult {
-    Search::new(steps, false).run(opening)
+    Search::new(steps, Breadth::All).run(opening)
 }
 
 impl<'a> Search<'a> {
-    fn new(steps: &'a [Step<'a>], is_narrow: bool) -> Search<'a> {
+    fn new(steps: &'a [Step<'a>], breadth: Breadth) -> Search<'a> {
         let begins = steps.iter().zip(0..).map(|(step, at)| (step.invoked, at, true));
         let ends = steps.iter().zip(0..).filter(|(step, _)| step.completed != NEVER);
         let mut events: Vec<_> = begins.chain(ends.map(|(step, at)| (step.completed, at, false))).collect();
         events.sort_unstable();
-        Search { steps, events, listed: 0, is_complete: true, is_narrow }
+        Search { steps, events, listed: 0, is_complete: true, breadth }
     }
 
     fn run(mut self, opening: Option<u128>) -> SearchResult {
@@ -380,12 +399,17 @@ impl<'a> Search<'a> {
             // A subset with the completing transfer is not needed: the read can also come after that transfer.
             let mut open: Vec<usize> =
                 (0..state.transfers.len()).filter(|at| state.transfers[*at].0 != closes).collect();
-            if self.is_narrow {
+            if self.breadth == Breadth::NewestUnknown || self.breadth == Breadth::FewUnknown && !with_all {
                 self.narrow(&mut open, state, with_all);
             }
             let amounts: Vec<u128> = open.iter().map(|at| self.steps[state.transfers[*at].0 as usize].sum).collect();
             let wanted = sum.wrapping_sub(held);
-            let found = if with_all || self.is_narrow {
+            let found = if with_all && self.breadth == Breadth::FewUnknown {
+                let is_unknown = |at: &usize| self.steps[state.transfers[open[*at]].0 as usize].completed == NEVER;
+                let (unknown, certain): (Vec<usize>, Vec<usize>) = (0..open.len()).partition(is_unknown);
+                self.listed += (unknown.len() as u64) << (certain.len().min(MOST_AMOUNTS) / 2);
+                [with_one_of(&unknown, &certain, &amounts, wanted), small(&amounts, wanted)].concat()
+            } else if with_all || self.breadth != Breadth::All {
                 let selections = all(&amounts, wanted);
                 self.is_complete &= selections.is_complete;
                 self.listed += 1 << (amounts.len().min(36) / 2);

@@ -33,6 +33,21 @@ pub(super) fn small(amounts: &[u128], wanted: u128) -> Vec<Vec<usize>> {
     found
 }
 
+/// Returns the subsets with this sum that have one of the `single` indices, and any of the `others`.
+pub(super) fn with_one_of(single: &[usize], others: &[usize], amounts: &[u128], wanted: u128) -> Vec<Vec<usize>> {
+    let of_others = Vec::from_iter(others.iter().map(|at| amounts[*at]));
+
+    let mut found = Vec::new();
+    for &one in single {
+        for rest in all(&of_others, wanted.wrapping_sub(amounts[one])).found {
+            let mut subset = Vec::from_iter(rest.into_iter().map(|at| others[at]).chain([one]));
+            subset.sort_unstable();
+            found.push(subset);
+        }
+    }
+    found
+}
+
 /// Returns the minimal subsets with this sum: those without a proper subset of the same sum.
 pub(super) fn all(amounts: &[u128], wanted: u128) -> Selections {
     if amounts.len() > MOST_AMOUNTS {
