@@ -1,9 +1,9 @@
 //! Persistent storage of a node: its log in a [journal](crate::runtime::journal), and snapshots.
 //!
 //! ```text
-//!   wal-00000001   hard state, entries and truncations, in the order of writing
-//!   wal-00000002   …
-//!   snap-00000300  the state after entry 300
+//!   wal-00000001     hard state, entries and truncations, in the order of writing
+//!   wal-00000002     …
+//!   snap-00000300-…  the state after entry 300, with the digest of the log
 //! ```
 //!
 //! A node that finds synced data damaged discards its whole disk and asks to be admitted as a new machine.
@@ -123,6 +123,11 @@ impl Records {
     }
 }
 
+/// After an asynchronous failover, two snapshots can have the same index. Neither may overwrite the other.
+fn snapshot_name(index: Index, chain: u32) -> String {
+    format!("snap-{index:08}-{chain:08x}")
+}
+
 impl Storage {
     /// Reads the disk.
     ///
@@ -151,8 +156,8 @@ impl Storage {
         let mut storage =
             Storage { disk, flaw, journal, segment_starts, state: all.state, has_given_up, end: all.end() };
         let snapshot = storage.newest_snapshot(&all.heads)?;
-        if snapshot.as_ref().is_some_and(|snapshot| all.is_replaced_by(snapshot)) {
-            storage.sync_newest_snapshot().await?;
+        if let Some(snapshot) = snapshot.as_ref().filter(|snapshot| all.is_replaced_by(snapshot)) {
+            storage.sync_snapshot(&snapshot_name(snapshot.index, snapshot.chain)).await?;
         }
         let state = all.state;
         let log = storage.log_after(snapshot.as_ref(), all)?;
@@ -167,11 +172,19 @@ impl Storage {
     /// The latest complete snapshot. An incomplete one can be deleted: the log that it replaces is kept until the
     /// snapshot is durable.
     fn newest_snapshot(&self, heads: &[SnapshotHead]) -> Result<Option<Snapshot>, Corruption> {
-        let names = self.disk.list().into_iter().filter(|name| name.starts_with("snap-"));
-        for name in names.rev() {
+        let mut files = Vec::new();
+        for name in self.disk.list().into_iter().filter(|name| name.starts_with("snap-")) {
+            match heads.iter().rposition(|head| snapshot_name(head.index, head.chain) == name) {
+                Some(place) => files.push((heads[place].index, place, name)),
+                None => self.disk.remove(&name)?,
+            }
+        }
+        files.sort();
+
+        for (_, place, name) in files.into_iter().rev() {
+            let head = &heads[place];
             let whole = frame::first::<(Index, Vec<u8>)>(&self.disk.read(&name)?);
-            let of = |index| heads.iter().rev().find(|head| head.index == index);
-            let Some((head, state)) = whole.and_then(|((index, state), _)| Some((of(index)?, state))) else {
+            let Some(((_, state), _)) = whole else {
                 self.disk.remove(&name)?;
                 continue;
             };
@@ -214,10 +227,10 @@ impl Storage {
 
     /// Makes a snapshot durable that an earlier process wrote. That process may have died before its sync, or the sync
     /// may have failed. After a failed sync, only data that is written again reaches the disk.
-    async fn sync_newest_snapshot(&self) -> io::Result<()> {
-        let Some(name) = self.disk.list().into_iter().rfind(|name| name.starts_with("snap-")) else { return Ok(()) };
-        self.disk.write_at(&name, 0, &self.disk.read(&name)?)?;
-        self.disk.sync(&name).await
+    async fn sync_snapshot(&self, name: &str) -> io::Result<()> {
+        let Ok(content) = self.disk.read(name) else { return Ok(()) };
+        self.disk.write_at(name, 0, &content)?;
+        self.disk.sync(name).await
     }
 
     /// Appends records. They are durable after the next [`Storage::sync`].
@@ -255,6 +268,16 @@ impl Storage {
         self.journal.sync().await.map(drop)
     }
 
+    /// The log may already rely on an equal file, so a power failure must leave that one whole.
+    fn write_snapshot(&self, name: &str, content: &[u8]) -> io::Result<()> {
+        match self.disk.read(name) {
+            Ok(present) if present == content => return self.disk.write_at(name, 0, content),
+            Ok(_) => self.disk.remove(name)?,
+            Err(_) => {}
+        }
+        self.disk.append(name, content)
+    }
+
     /// Saves a snapshot, then deletes the data that it replaces. The retained log starts after `base`; with `None`, the
     /// whole log is discarded.
     ///
@@ -263,11 +286,8 @@ impl Storage {
     pub async fn save(&mut self, snapshot: &Snapshot, base: Option<Index>) -> io::Result<()> {
         self.write(&[Record::Snapshot(snapshot.head().into())]).await?;
         self.sync().await?;
-        let name = format!("snap-{:08}", snapshot.index);
-        if self.disk.list().contains(&name) {
-            self.disk.remove(&name)?;
-        }
-        self.disk.append(&name, &frame::encode(&[(snapshot.index, &snapshot.state)]))?;
+        let name = snapshot_name(snapshot.index, snapshot.chain);
+        self.write_snapshot(&name, &frame::encode(&[(snapshot.index, &snapshot.state)]))?;
         self.disk.sync(&name).await?;
         self.disk.sync_directory().await?;
         let (was_discarded, base) = (base.is_none(), base.unwrap_or(snapshot.index));
