@@ -14,6 +14,7 @@ pub mod logs;
 pub mod machine;
 pub mod message;
 pub mod storage;
+pub(crate) mod waiting;
 
 use crate::runtime::journal;
 

@@ -1,7 +1,5 @@
 //! A node of the store as a pure state machine: agreement, the replicated state, and pending client requests.
 
-use std::collections::BTreeMap;
-
 use crate::consensus::paxos::{self, Ballot, Members, Message, NodeId, Paxos, Slot, Start, Value};
 use crate::consensus::raft::Time;
 use crate::description::state::{ShowState, ShownState};
@@ -10,6 +8,7 @@ use crate::runtime::tuning::Tuning;
 use crate::stores::raft_kv::message::{Ask, Told};
 use crate::stores::store::machine::Machine;
 use crate::stores::store::message::{Command, Reply, Request, StoreAnswer, StoreOperation};
+use crate::stores::store::waiting::{Waiting, WaitingClients};
 use crate::system::{Address, limit};
 
 use super::Bug;
@@ -60,25 +59,20 @@ pub struct Server {
     applied: Slot,
     me: NodeId,
     bug: Option<Bug>,
-    /// The clients that wait for a slot. They wait even after this node is deposed, since their command may still be
-    /// chosen.
-    waiting: BTreeMap<Slot, Waiting>,
+    waiting: WaitingClients<Proposal>,
 }
 
-/// A client that waits for its command.
+/// The proposal of a client's command.
 #[derive(Clone, Debug, Hash)]
-struct Waiting {
-    client: Address,
-    request: Request,
+struct Proposal {
+    ballot: Ballot,
     /// The time in the command. It differs in the command that another leader has proposed for a retry.
     at: u64,
 }
 
-impl Waiting {
-    fn is_for(&self, value: &Value<Command>) -> bool {
-        let Value::Command(Command { session, sequence, at, .. }) = value else { return false };
-        (*session, *sequence, *at) == (self.request.session, self.request.sequence, self.at)
-    }
+fn is_awaited(value: &Value<Command>, Waiting { request, proposal, .. }: &Waiting<Proposal>) -> bool {
+    let Value::Command(Command { session, sequence, at, .. }) = value else { return false };
+    (*session, *sequence, *at) == (request.session, request.sequence, proposal.at)
 }
 
 impl Server {
@@ -87,7 +81,7 @@ impl Server {
         let me = start.me;
         let paxos = Paxos::new(start, time.now);
         let machine = Machine::new(false, None);
-        let mut server = Server { paxos, machine, applied: 0, me, bug, waiting: BTreeMap::new() };
+        let mut server = Server { paxos, machine, applied: 0, me, bug, waiting: WaitingClients::default() };
         server.restore(out);
         server
     }
@@ -125,6 +119,10 @@ impl Server {
 
     /// Handles a client's request.
     pub fn request(&mut self, client: Address, request: Request, time: Time, out: &mut Vec<Output>) {
+        let ballot = self.paxos.memory().promised;
+        if self.paxos.leads() && self.waiting.proposal_of(&request).is_some_and(|earlier| earlier.ballot == ballot) {
+            return;
+        }
         if self.waiting.len() >= self.paxos.tuning.capacity(MAX_WAITING) {
             out.push(Output::Tell(StoreEvent::Refused));
             return self.reply(client, &request, StoreAnswer::Refused, out);
@@ -145,7 +143,7 @@ impl Server {
             out.push(Output::Tell(StoreEvent::ReadAnswered(slot, self.applied)));
             return self.reply(client, &request, StoreAnswer::Done(value), out);
         }
-        self.waiting.insert(slot, Waiting { client, request, at });
+        self.waiting.insert(slot, Waiting { client, request, proposal: Proposal { ballot, at } });
     }
 
     /// Completes a batch of inputs: sends proposals, and applies chosen values. Call it once after each batch.
@@ -220,8 +218,7 @@ impl Server {
         self.applied = snapshot.slot;
         out.push(Output::Tell(StoreEvent::Restored(self.applied)));
         // The retries of these clients are answered from the sessions in the snapshot.
-        let later = self.waiting.split_off(&(self.applied + 1));
-        for Waiting { client, request, .. } in std::mem::replace(&mut self.waiting, later).into_values() {
+        for Waiting { client, request, .. } in self.waiting.remove_up_to(self.applied) {
             self.redirect(client, &request, out);
         }
     }
@@ -239,7 +236,7 @@ impl Server {
             };
             out.extend(applied.repeated.then_some(Output::Tell(StoreEvent::AnsweredFromSession)));
             // For this slot, another leader may have proposed a retry of the client's command, or a different command.
-            let waiting = self.waiting.remove(&slot).map(|waiting| (waiting.is_for(&value), waiting));
+            let waiting = self.waiting.remove(slot).map(|waiting| (is_awaited(&value, &waiting), waiting));
             out.push(Output::Tell(StoreEvent::Applied(slot, ballot, value, applied.change)));
             match (waiting, applied.answer) {
                 (Some((true, Waiting { client, request, .. })), Some(answer)) => {

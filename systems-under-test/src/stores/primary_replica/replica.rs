@@ -7,7 +7,7 @@
 mod clients;
 mod snapshots;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use crate::consensus::raft::{Index, Log, NodeId, Payload, Snapshot};
@@ -16,6 +16,7 @@ use crate::runtime::decide;
 use crate::runtime::tuning::Tuning;
 use crate::stores::store::machine::Machine;
 use crate::stores::store::message::{Command, Entry, Reply, Request, StoreAnswer, StoreOperation};
+use crate::stores::store::waiting::{self, WaitingClients};
 use crate::system::{Address, limit};
 
 use super::Bug;
@@ -113,7 +114,7 @@ pub struct Replica {
     /// The state that the primary is sending.
     incoming: Option<Incoming>,
     /// The clients whose entries are not applied yet, by index.
-    waiting: BTreeMap<Index, (Address, Request)>,
+    waiting: WaitingClients<()>,
     /// The answers for clients whose entries are applied, but may lack copies.
     answers: VecDeque<clients::Answer>,
     /// The reads that wait until an index is applied.
@@ -151,7 +152,7 @@ impl Replica {
             checkpoint: None,
             span: snapshots::SPAN,
             incoming: None,
-            waiting: BTreeMap::new(),
+            waiting: WaitingClients::default(),
             answers: VecDeque::new(),
             reads: Vec::new(),
             lease_has_ended: false,
@@ -386,7 +387,7 @@ impl Replica {
         while self.applied < self.commit {
             let (answer, change) = self.apply_next(out);
             let index = self.applied;
-            let Some((client, request)) = self.waiting.remove(&index) else { continue };
+            let Some(waiting::Waiting { client, request, .. }) = self.waiting.remove(index) else { continue };
             let answer = answer.unwrap_or(StoreAnswer::Redirect(None));
             self.answers.push_back(clients::Answer { index, client, request, answer, is_write: change.is_some() });
         }

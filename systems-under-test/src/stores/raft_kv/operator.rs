@@ -63,22 +63,24 @@ pub async fn operate<P: OperatorPacket>(client: Client, command: Command) -> Res
     let until = client.clock.now() + if matches!(ask, Ask::Flag(_)) { FLAG_PATIENCE } else { PATIENCE };
     // Later commands have higher numbers, so that an old one that arrives late cannot undo a newer one.
     let number = client.clock.now().as_micros() as u64;
+    // Removed nodes may name each other as the leader for ever. So each node gets its turn, whatever the others say.
+    let mut in_turn = first;
     while client.clock.now() < until {
         let accept = |packet: P| packet.into_told().filter(|(answered, _)| *answered == number).map(|(_, told)| told);
         // All attempts have the same number. Duplicated responses would pile up, and each would count for a later attempt.
         asker.discard_received();
         let told = asker.ask(usize::from(node), &P::ask(number, ask.clone()), ATTEMPT, accept).await;
-        let another = (node + 1) % client.cluster.len() as NodeId;
         match told {
             Some(Told::Done) => return Ok(()),
             Some(Told::Refused) => return Err("the command was refused".into()),
-            Some(Told::Redirect(Some(leader))) => node = leader,
+            Some(Told::Redirect(Some(leader))) if node == in_turn => node = leader,
             // A snapshot must be taken by the requested node, so no other is asked.
-            Some(Told::Redirect(None)) | None if ask != Ask::Snapshot => {
+            Some(Told::Redirect(_)) | None if ask != Ask::Snapshot => {
                 client.clock.sleep(PAUSE).await;
-                node = another;
+                in_turn = (in_turn + 1) % client.cluster.len() as NodeId;
+                node = in_turn;
             }
-            Some(Told::NotYet | Told::Redirect(None)) | None => client.clock.sleep(PAUSE).await,
+            Some(Told::NotYet | Told::Redirect(_)) | None => client.clock.sleep(PAUSE).await,
         }
     }
     Err("the command timed out".into())

@@ -14,6 +14,7 @@ use super::defects::Bug;
 use super::message::{Ask, Command, Message, Reply, Request, StoreAnswer, StoreOperation, Told};
 use super::{Reads, Settings};
 use crate::stores::store::machine::Machine;
+use crate::stores::store::waiting::{Waiting, WaitingClients};
 use versions::Release;
 pub use versions::Unfit;
 
@@ -73,16 +74,6 @@ pub enum RaftKvEvent {
     DefectBit,
 }
 
-/// A client that waits for a log entry. It waits even after this node is deposed, since the entry may still be
-/// committed.
-#[derive(Clone, Debug, Hash)]
-struct Waiting {
-    /// The term in which the entry was proposed.
-    term: Term,
-    client: Address,
-    request: Request,
-}
-
 /// A node of the store. Equal hashes mean equal states, except for future random election timeouts.
 #[derive(Clone, Debug, Hash)]
 pub struct Server {
@@ -93,8 +84,8 @@ pub struct Server {
     settings: Settings,
     bug: Option<Bug>,
     release: Release,
-    /// The waiting clients by log index.
-    waiting: BTreeMap<Index, Waiting>,
+    /// Each with the term in which its entry was proposed.
+    waiting: WaitingClients<Term>,
     /// The reads that wait for a decision of the consensus module, by id.
     undecided_reads: BTreeMap<u64, (Address, Request)>,
     /// The id of the latest read. It starts at a random number, since a leader's response to the previous process may
@@ -125,7 +116,7 @@ impl Server {
             settings,
             bug,
             release,
-            waiting: BTreeMap::new(),
+            waiting: WaitingClients::default(),
             undecided_reads: BTreeMap::new(),
             reads: seed,
             ready_reads: Vec::new(),
@@ -177,6 +168,9 @@ impl Server {
                 Reads::Leader | Reads::Follower => return self.read_locally(from, request, out),
             }
         }
+        if self.raft.leads() && self.waiting.proposal_of(&request) == Some(&self.raft.term()) {
+            return;
+        }
         if self.waiting.len() >= self.raft.tuning.capacity(MAX_WAITING) {
             out.push(Output::Tell(RaftKvEvent::Refused));
             return self.reply(from, &request, StoreAnswer::Refused, out);
@@ -190,7 +184,7 @@ impl Server {
         match index {
             Some(index) => {
                 out.extend(is_new.then_some(Output::Tell(RaftKvEvent::FeatureUsed)));
-                self.waiting.insert(index, Waiting { term: self.raft.term(), client: from, request });
+                self.waiting.insert(index, Waiting { client: from, request, proposal: self.raft.term() });
             }
             None => self.redirect(from, &request, out),
         }
@@ -251,7 +245,7 @@ impl Server {
         self.apply(time, out);
         self.answer_reads(out);
         if !self.raft.leads() && self.bug == Some(Bug::MaybeReportedAsFail) {
-            for Waiting { client, request, .. } in std::mem::take(&mut self.waiting).into_values() {
+            for Waiting { client, request, .. } in self.waiting.remove_up_to(Index::MAX) {
                 // Planted defect: reports a definite failure, although the entry may still be committed.
                 out.push(Output::Tell(RaftKvEvent::DefectBit));
                 self.reply(client, &request, StoreAnswer::Mismatch, out);
@@ -301,8 +295,7 @@ impl Server {
             out.push(Output::Tell(RaftKvEvent::Restored(self.applied)));
             // The snapshot replaces the entries that these clients wait for. Their retries are answered from the
             // sessions in it.
-            let later = self.waiting.split_off(&(self.applied + 1));
-            for Waiting { client, request, .. } in std::mem::replace(&mut self.waiting, later).into_values() {
+            for Waiting { client, request, .. } in self.waiting.remove_up_to(self.applied) {
                 self.redirect(client, &request, out);
             }
         }
@@ -344,7 +337,7 @@ impl Server {
                 out.push(Output::Tell(RaftKvEvent::SessionsExpired(applied.expired)));
             }
             out.push(Output::Tell(RaftKvEvent::Applied(index, term, chain, applied.change)));
-            let Some(Waiting { term: proposed_in, client, request }) = self.waiting.remove(&index) else { continue };
+            let Some(Waiting { client, request, proposal: proposed_in }) = self.waiting.remove(index) else { continue };
             let is_its_own = proposed_in == term;
             if !is_its_own && self.bug == Some(Bug::SuccessOnTermChange) {
                 out.push(Output::Tell(RaftKvEvent::DefectBit));

@@ -1,6 +1,7 @@
 //! The client of the store: connects a [`Caller`] to the network and implements the workloads.
 
 use std::marker::PhantomData;
+use std::time::Duration;
 
 use serde::{Serialize, de::DeserializeOwned};
 use shakedown_workloads::{
@@ -81,6 +82,8 @@ pub struct StoreClient<P, T = TrustsEachNode> {
     caller: Caller,
     nodes: NodeId,
     trust: T,
+    /// The longest pause after a compare-and-set that another client has won.
+    backoff: Duration,
     packets: PhantomData<fn(P) -> P>,
 }
 
@@ -100,7 +103,8 @@ impl<P: StorePacket, T: Trust<P>> StoreClient<P, T> {
         let mut caller = Caller::new(number, nodes, options, home).with_route(route);
         caller.tuning = context.terms().tuning;
 
-        StoreClient { asker: Asker::new(&context, PORT), context, caller, nodes, trust, packets: PhantomData }
+        let asker = Asker::new(&context, PORT);
+        StoreClient { asker, context, caller, nodes, trust, backoff: Duration::ZERO, packets: PhantomData }
     }
 
     /// Runs an operation to its end.
@@ -145,6 +149,16 @@ impl<P: StorePacket, T: Trust<P>> StoreClient<P, T> {
             }
             None => self.time_out(),
         }
+    }
+
+    /// Of all clients that have read the same value, only one can replace it. If the others tried again at once, their
+    /// attempts would fill the log, and delay each other until they time out.
+    async fn back_off(&mut self, attempt: Duration) {
+        let longest_us = self.backoff.as_micros() as u64;
+        self.backoff = (2 * self.backoff).max(attempt).min(LONGEST_BACKOFF);
+
+        let pause_us = self.context.chance.next_u64() % (longest_us + 1);
+        self.context.clock.sleep(Duration::from_micros(pause_us)).await;
     }
 
     /// Records which node answered, for the reports.
@@ -259,6 +273,9 @@ serves!(
 /// The maximum number of attempts of a transfer. One fails if another transfer changed the accounts after they were
 /// read.
 const TRANSFERS: u32 = 20;
+/// No attempt begins after this time.
+const TRANSFER_PATIENCE: Duration = Duration::from_secs(2);
+const LONGEST_BACKOFF: Duration = Duration::from_secs(1);
 
 /// All accounts are stored under one key. A transfer reads them and replaces them with a compare-and-set.
 impl<P: StorePacket, T: Trust<P>> Invoke<Bank> for StoreClient<P, T> {
@@ -270,7 +287,14 @@ impl<P: StorePacket, T: Trust<P>> Invoke<Bank> for StoreClient<P, T> {
                 read => map(read, elements),
             };
         }
+
+        let until = self.context.clock.now() + TRANSFER_PATIENCE;
         for _ in 0..TRANSFERS {
+            let began = self.context.clock.now();
+            if began >= until {
+                break;
+            }
+
             let known = match self.perform(read.clone()).await {
                 Outcome::Ok(known) => known,
                 // Nothing has been written, so the operation has failed for certain.
@@ -294,8 +318,12 @@ impl<P: StorePacket, T: Trust<P>> Invoke<Bank> for StoreClient<P, T> {
             match self.perform(StoreOperation::Cas { key: 0, expected: known, new: Value::List(new) }).await {
                 // The node that rejected the write has newer data than the one that answered the read.
                 Outcome::Fail(why) if why == MISMATCH => self.caller.read_at_leader(),
-                ended => return map(ended, |_| Vec::new()),
+                ended => {
+                    self.backoff /= 2;
+                    return map(ended, |_| Vec::new());
+                }
             }
+            self.back_off(self.context.clock.now().saturating_sub(began)).await;
         }
         Outcome::Fail("others were faster".to_owned())
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use crate::consensus::raft::{Index, Payload, Time};
 use crate::runtime::decide;
 use crate::stores::store::message::{Command, Entry, Reply, Request, StoreAnswer, StoreOperation, Value};
+use crate::stores::store::waiting::Waiting;
 use crate::system::Address;
 
 use super::super::Bug;
@@ -51,13 +52,17 @@ impl Replica {
             }
             return self.read(client, &request, out);
         }
+        // A node that is deposed redirects all waiting clients.
+        if self.waiting.proposal_of(&request).is_some() || self.answers.iter().any(|answer| answer.request == request) {
+            return;
+        }
         if self.waiting.len() >= self.tuning.capacity(MAX_WAITING) {
             return self.reply(client, &request, StoreAnswer::Refused, out);
         }
         let Request { session, sequence, ref operation, .. } = request;
         let command = Command { session, sequence, operation: operation.clone(), at: time.wall.as_millis() as u64 };
         let index = self.push(Entry { term: self.epoch, payload: Payload::Command(command) }, out);
-        self.waiting.insert(index, (client, request));
+        self.waiting.insert(index, Waiting { client, request, proposal: () });
     }
 
     /// Answers a read from the node's own state.
@@ -121,7 +126,8 @@ impl Replica {
     /// Redirects all waiting clients. Their operations may still take effect, so they repeat them.
     pub(super) fn give_up_waiting(&mut self, out: &mut Vec<Output>) {
         let applied = std::mem::take(&mut self.answers).into_iter().map(|answer| (answer.client, answer.request));
-        for (client, request) in applied.chain(std::mem::take(&mut self.waiting).into_values()) {
+        let unapplied = self.waiting.remove_up_to(Index::MAX).into_iter().map(|it| (it.client, it.request));
+        for (client, request) in applied.chain(unapplied) {
             let mut answer = StoreAnswer::Redirect(None);
             if self.bug == Some(Bug::CancelledWaitIsOk) && request.operation != StoreOperation::OpenSession {
                 // Planted defect: the write has too few copies, and the new primary may lack it.
