@@ -28,9 +28,9 @@ pub enum Record<C> {
 /// The state recovered from the disk.
 #[derive(Clone, Debug, Hash)]
 pub struct Kept<C> {
-    pub(crate) state: HardState,
+    state: HardState,
     snapshot: Option<Snapshot>,
-    pub(crate) log: Log<C>,
+    log: Log<C>,
 }
 
 impl<C> Default for Kept<C> {

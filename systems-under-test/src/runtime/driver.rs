@@ -186,6 +186,7 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
         }
         self.record(|recorder| recorder.settle());
         self.step(P::settle);
+        self.judge.judge_duties(&self.protocol, &self.host, self.time.now);
     }
 
     /// Writes, syncs and emits until the protocol asks for nothing more.

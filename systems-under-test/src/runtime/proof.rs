@@ -2,13 +2,17 @@
 //! not meet the further faults that would harm a client.
 //!
 //! ```text
-//!   start ──► receive ──► judge ──► receive ──► judge ──► …
-//!   the disk  a packet    the state after the step, its records and its outputs
+//!   start ──► receive ──► judge ──► receive ──► judge ──► … ──► judge_duties ──► receive ──► …
+//!   the disk  a packet    the state after the step,             what the node has not done
+//!                         its records and its outputs
 //! ```
 //!
 //! A proof keeps history variables, like one in TLA+. It reads the state of a node, but calls none of the functions that
 //! make its decisions.
 
+#[cfg(test)]
+pub(crate) mod bench;
+mod duties;
 mod lemma;
 
 use std::fmt;
@@ -18,7 +22,8 @@ use super::context::{Effect, Host};
 use super::protocol::{Found, Protocol, Record, Save};
 use crate::system::Address;
 
-pub(crate) use lemma::{Broken, Lemma, PERSISTENT_STATE, meanings, released_invariant};
+pub(crate) use duties::{Duties, Duty};
+pub(crate) use lemma::{Broken, DUTIES, Lemma, PERSISTENT_STATE, meanings, released_invariant};
 
 /// The number of a record or a save among those of its process, from 1. What the process found on its disk has 0.
 pub(crate) type Position = u64;
@@ -39,6 +44,9 @@ pub(crate) trait Proof<P: Protocol>: Clone + Send + 'static {
 
     /// Called after the recovery and after each step.
     fn judge(&mut self, process: &mut Self::Process, node: &P, acts: Acts<P>, step: &mut Step);
+
+    /// Called when the node has handled all its packets, and all timers that are due.
+    fn judge_duties(&mut self, process: &mut Self::Process, node: &P, step: &mut Step);
 }
 
 impl<P: Protocol> Proof<P> for () {
@@ -53,6 +61,8 @@ impl<P: Protocol> Proof<P> for () {
     fn receive(&mut self, (): &mut (), _: &P, _: &Address, _: &P::Packet, _: &mut Step) {}
 
     fn judge(&mut self, (): &mut (), _: &P, _: Acts<P>, _: &mut Step) {}
+
+    fn judge_duties(&mut self, (): &mut (), _: &P, _: &mut Step) {}
 }
 
 /// The circumstances of a step, and the lemmas that it breaks.

@@ -167,7 +167,7 @@ fn time_of(clocks: Clocks) -> Time {
     Time { now: clocks.monotonic, wall: clocks.wall }
 }
 
-fn host_of(begin: Begin, has_new_disk: bool) -> Host {
+pub(super) fn host_of(begin: Begin, has_new_disk: bool) -> Host {
     let cluster: Arc<[Arc<str>]> = (1..=begin.nodes).map(|number| format!("n{number}").into()).collect();
     Host {
         me: begin.node,
@@ -181,14 +181,14 @@ fn host_of(begin: Begin, has_new_disk: bool) -> Host {
     }
 }
 
-fn address_of(host: &Host, party: Party) -> Address {
+pub(super) fn address_of(host: &Host, party: Party) -> Address {
     match party {
         Party::Node(node) => host.addresses[usize::from(node)].clone(),
         Party::Client(client) => Address { host: Arc::from(CLIENTS), port: client.into() },
     }
 }
 
-fn party_at(host: &Host, address: &Address) -> Party {
+pub(super) fn party_at(host: &Host, address: &Address) -> Party {
     host.node_at(address).map_or(Party::Client(address.port as u8), Party::Node)
 }
 

@@ -6,8 +6,10 @@
 //!   members     changes of the configuration
 //!   reads       rounds of heartbeats, and leases
 //!   promises    what messages say about the disk, and recovery
+//!   duties      what a node must do of its own accord
 //! ```
 
+mod duties;
 mod elections;
 pub(crate) mod lemmas;
 mod logs;
@@ -22,12 +24,13 @@ use std::time::Duration;
 use litemap::LiteMap;
 use rustc_hash::FxHashMap;
 
+use self::duties::RaftDuty;
 use self::logs::Chains;
 use self::promises::Written;
 use self::reads::Rounds;
 use super::{Body, Command, Configuration, HardState, Index, Life, Message, NodeId, Place, Raft, Role, Term};
 use crate::consensus::node_set::NodeSet;
-use crate::runtime::proof::Step;
+use crate::runtime::proof::{Duties, Step};
 
 pub(crate) use promises::Change;
 pub(crate) use reads::Arrival;
@@ -75,6 +78,7 @@ pub(crate) struct RaftProcess {
     quiet_since: Duration,
     is_recovering: bool,
     written: Written,
+    duties: Duties<RaftDuty>,
 }
 
 /// The variables of figure 2.
@@ -94,6 +98,8 @@ struct InTerm {
     candidacy: Option<(Place, bool)>,
     votes: NodeSet,
     answers: LiteMap<NodeId, Answered>,
+    /// The nodes that have answered since a majority last had.
+    contacts: NodeSet,
     /// The index up to which this follower has compared its log with the leader's.
     verified: Index,
     rounds: Rounds,
@@ -259,6 +265,7 @@ impl<C: Command> Judge<'_, '_, C> {
         let answered = self.process.in_term.answers.entry(from).or_default();
         *answered = Answered { index: index.max(answered.index), round: round.max(answered.round) };
         self.renew_lease();
+        self.note_contact(from);
     }
 
     /// Judges the state after a step. `answer` is the last message that the step has made, if it handled one.
@@ -275,6 +282,9 @@ impl<C: Command> Judge<'_, '_, C> {
             }
         }
         self.note_round();
+        if after.leads != self.process.before.leads {
+            self.process.duties = Duties::default();
+        }
 
         if let Some(input) = self.process.input.take() {
             self.judge_reaction(input, answer);
@@ -287,10 +297,12 @@ impl<C: Command> Judge<'_, '_, C> {
         match input.kind {
             _ if self.cluster.has_diverged => {}
             Kind::PreVoteRequest { .. } | Kind::VoteRequest { .. } => self.judge_refusal(input, answer),
-            Kind::FromLeader { last, round, .. } if input.term == self.raft.state.term => {
+            Kind::FromLeader { last, commit, round } if input.term == self.raft.state.term => {
                 self.process.quiet_since = self.step.now;
                 self.machine().leader_heard = Some(self.step.now);
+                self.process.duties.fulfil(RaftDuty::Stand(input.term));
                 self.judge_acknowledgement(last, round, answer);
+                self.judge_following(input.from, last.min(commit), answer);
             }
             Kind::FromLeader { .. } | Kind::Response | Kind::Foreign => self.judge_counts(input, answer),
             Kind::TimeoutNow | Kind::Other => {}

@@ -93,6 +93,10 @@ impl<P: Protocol> Judge<P> {
         self.prove(host, now, |proof, judged, step| judged.judge(proof, node, effects, step));
     }
 
+    pub fn judge_duties(&mut self, node: &P, host: &Host, now: Duration) {
+        self.prove(host, now, |proof, judged, step| proof.judge_duties(&mut judged.process, node, step));
+    }
+
     fn prove(&mut self, host: &Host, now: Duration, check: impl FnOnce(&mut P::Proof, &mut Judged<P>, &mut Step)) {
         let Some(judged) = &mut self.judged else { return };
         let mut ledger = lock(&self.ledger);

@@ -13,6 +13,13 @@ pub const PERSISTENT_STATE: Lemma = Lemma::new(
     "others count on what a node has acknowledged, also after its restart",
 );
 
+/// The lemma about omissions. Each proof has its own list of duties.
+pub const DUTIES: Lemma = Lemma::new(
+    "duties",
+    "a node must take the steps that its messages and its timers call for",
+    "nodes can wait for ever, or stay out of date until other traffic repairs that",
+);
+
 /// One step of the argument why a protocol is safe.
 #[derive(Clone, Copy)]
 pub struct Lemma {

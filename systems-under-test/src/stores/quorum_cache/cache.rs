@@ -32,7 +32,7 @@ const CAPACITY: usize = 64;
 /// The capacity in keys of a cache whose entries expire by time. Most workloads use more keys, so entries are evicted.
 const TTL_CAPACITY: usize = 6;
 /// The time to wait for an invalidation that later ones have overtaken.
-const REORDERING_LIMIT: Duration = Duration::from_millis(30);
+pub(super) const REORDERING_LIMIT: Duration = Duration::from_millis(30);
 
 /// The cached reads of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -40,7 +40,7 @@ pub struct NearCache {
     pub(super) entries: BTreeMap<u32, Entry>,
     /// The leases by operation.
     leases: BTreeMap<u64, Lease>,
-    pub(super) received: LiteMap<NodeId, Received>,
+    received: LiteMap<NodeId, Received>,
     uses: u64,
     capacity: usize,
     bug: Option<Bug>,
@@ -48,15 +48,15 @@ pub struct NearCache {
 
 /// The invalidations received from one node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Received {
+struct Received {
     /// The node's process.
-    pub life: u32,
+    life: u32,
     /// The number up to which all invalidations have arrived.
-    pub complete_up_to: u64,
+    complete_up_to: u64,
     /// The latest known number.
     last: u64,
     /// The numbers received after a gap, and the time at which the gap was noticed.
-    pub after_gap: BTreeSet<u64>,
+    after_gap: BTreeSet<u64>,
     gap_since: Option<Duration>,
 }
 

@@ -8,15 +8,21 @@
 //!   written     the result of a node's records, which its memory must match
 //!   replica     what a replica may accept, answer and drop
 //!   operations  the answers that a coordinator may count, and when they suffice
+//!   merged      reads of cells without stamps
 //!   transfers   data on its way to another node: hints, a new ring, a new disk
 //!   tombstones  the two rounds before a tombstone is collected
 //!   caches      near caches
+//!   duties      hints, read repair and anti-entropy, which a node must not omit
 //! ```
 
 mod caches;
+mod duties;
 pub(crate) mod lemmas;
+mod merged;
 mod operations;
 mod replica;
+#[cfg(test)]
+mod tests;
 mod tombstones;
 mod transfers;
 mod version;
@@ -28,11 +34,12 @@ use litemap::LiteMap;
 use rustc_hash::{FxHashMap, FxHashSet};
 use smallvec::SmallVec;
 
-use self::caches::Invalidation;
+use self::caches::Stream;
+use self::duties::{CacheDuty, Sent, Spreading};
 use self::operations::Operation;
 use self::tombstones::Round;
 use self::transfers::{Handover, Transfers};
-use self::version::Version;
+use self::version::{Outline, Version};
 use self::written::Written;
 use super::cell::Digest;
 use super::merkle::Range;
@@ -45,7 +52,7 @@ use super::version::{Dot, Stamp};
 use super::{Hints, QuorumCache};
 use crate::consensus::node_set::NodeSet;
 use crate::runtime::Host;
-use crate::runtime::proof::{Act, Acts, Promise, Proof, Step};
+use crate::runtime::proof::{Act, Acts, Duties, Promise, Proof, Step};
 use crate::system::Address;
 
 /// The history variables of a cluster.
@@ -55,6 +62,8 @@ pub(super) struct CacheProof {
     /// The stamp behind each digest of a register, and the digest of each stamp.
     stamps: FxHashMap<Digest, Stamp>,
     digests: FxHashMap<Stamp, Digest>,
+    /// The version behind each digest that a replica has reported.
+    outlines: FxHashMap<Digest, Outline>,
     /// The operation that has used each dot of a key.
     dots: FxHashMap<(u32, Dot), u64>,
     /// The process that has used each id of a node.
@@ -80,6 +89,11 @@ pub(super) struct CacheProcess {
     invalidations: FxHashMap<u32, Vec<(u64, Stamp)>>,
     /// The id of the last operation before the node gave up on an invalidation.
     last_before_gap: u64,
+    streams: LiteMap<NodeId, Stream>,
+    /// The registers that this step has changed, each with the nodes that it has not told.
+    unannounced: Vec<(u32, Stamp, NodeSet)>,
+    spreading: Vec<Spreading>,
+    duties: Duties<CacheDuty>,
 }
 
 /// The cause of a step, as far as the lemmas depend on it.
@@ -114,7 +128,8 @@ enum Input {
         is_last: bool,
     },
     Forget(u32, Stamp),
-    Invalidate(Invalidation),
+    /// The keys whose cached values may have become invalid.
+    Invalidate(SmallVec<[u32; 4]>),
     Other,
 }
 
@@ -124,6 +139,7 @@ struct Judge<'a, 'h> {
     process: &'a mut CacheProcess,
     server: &'a Server,
     step: &'a mut Step<'h>,
+    sent: Sent,
 }
 
 impl Proof<CacheNode> for CacheProof {
@@ -134,6 +150,7 @@ impl Proof<CacheNode> for CacheProof {
             system: *system,
             stamps: FxHashMap::default(),
             digests: FxHashMap::default(),
+            outlines: FxHashMap::from_iter([(0, Outline::MISSING)]),
             dots: FxHashMap::default(),
             ids: FxHashMap::default(),
             changes: FxHashSet::default(),
@@ -152,6 +169,10 @@ impl Proof<CacheNode> for CacheProof {
             rounds: BTreeMap::new(),
             invalidations: FxHashMap::default(),
             last_before_gap: 0,
+            streams: LiteMap::new(),
+            unannounced: Vec::new(),
+            spreading: Vec::new(),
+            duties: Duties::default(),
         }
     }
 
@@ -166,7 +187,7 @@ impl Proof<CacheNode> for CacheProof {
         let server = &node.server;
         process.input = match *packet {
             Packet::Node(ref envelope) if let Some(peer) = step.host.node_at(from) => {
-                Judge { cluster: self, process, server, step }.receive(peer, envelope)
+                Judge::new(self, process, server, step).receive(peer, envelope)
             }
             Packet::Request(Request { client, number, key, ref ask, seen }) => {
                 let is_local = matches!(ask, Ask::Read { local: true });
@@ -183,7 +204,7 @@ impl Proof<CacheNode> for CacheProof {
         }
 
         let input = std::mem::take(&mut process.input);
-        let mut judge = Judge { cluster: self, process, server: &node.server, step };
+        let mut judge = Judge::new(self, process, &node.server, step);
         judge.begin_operation(&input);
         for act in acts {
             match act {
@@ -194,9 +215,22 @@ impl Proof<CacheNode> for CacheProof {
         }
         judge.judge_state(&input);
     }
+
+    fn judge_duties(&mut self, process: &mut CacheProcess, node: &CacheNode, step: &mut Step) {
+        Judge::new(self, process, &node.server, step).judge_duties();
+    }
 }
 
-impl Judge<'_, '_> {
+impl<'a, 'h> Judge<'a, 'h> {
+    fn new(
+        cluster: &'a mut CacheProof,
+        process: &'a mut CacheProcess,
+        server: &'a Server,
+        step: &'a mut Step<'h>,
+    ) -> Judge<'a, 'h> {
+        Judge { cluster, process, server, step, sent: Sent::default() }
+    }
+
     fn receive(&mut self, from: NodeId, envelope: &Envelope) -> Input {
         if let Some(reason) = self.reason_to_ignore(from, envelope) {
             return Input::Void(from, reason);
@@ -238,6 +272,7 @@ impl Judge<'_, '_> {
     }
 
     fn judge_message(&mut self, to: NodeId, envelope: &Envelope, promise: &mut Promise, input: &Input) {
+        self.note_message(to, &envelope.message);
         match (&envelope.message, input) {
             (Message::View(_) | Message::Look { .. }, _) => {}
             (_, Input::Void(from, reason)) => self.report_effect(*from, reason),
@@ -251,10 +286,7 @@ impl Judge<'_, '_> {
                 self.judge_confirmation(*key, *stamp, *is_last, promise);
             }
             (Message::Forget(key, stamp), _) => self.judge_end_of_rounds(*key, *stamp),
-            (Message::Invalidate { keys, .. }, _) => {
-                self.note_invalidations(keys);
-                keys.iter().for_each(|(key, _)| self.judge_cached(*key));
-            }
+            (Message::Invalidate { keys, .. }, _) => self.note_announcement(to, keys),
             _ => {}
         }
     }
@@ -263,12 +295,14 @@ impl Judge<'_, '_> {
         match input {
             Input::Recovery { is_replaced } => self.judge_recovery(*is_replaced),
             Input::Cells(cells, home) => self.judge_merges(cells, *home),
-            Input::Invalidate(invalidation) => self.judge_invalidation(invalidation),
+            Input::Invalidate(keys) => keys.iter().for_each(|key| self.judge_cached(*key)),
             _ => {}
         }
         self.judge_memory();
         self.judge_transfers();
         self.judge_operations(input);
+        self.judge_announcements();
+        self.judge_answer(input);
     }
 
     /// The replicas of a key in each ring of the view. The ring is taken as given: any placement is safe.

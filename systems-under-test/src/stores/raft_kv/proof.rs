@@ -3,6 +3,8 @@
 
 mod model;
 mod replies;
+#[cfg(test)]
+mod tests;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -16,7 +18,7 @@ use crate::consensus::raft::proof::lemmas::{self, CURRENT_READS, LEASES};
 use crate::consensus::raft::proof::{Arrival, Change, Judge, RaftProcess, RaftProof};
 use crate::consensus::raft::{self, HardState, Index, NodeId};
 use crate::runtime::Host;
-use crate::runtime::proof::{Act, Acts, Lemma, PERSISTENT_STATE, Proof, Step, require};
+use crate::runtime::proof::{Act, Acts, DUTIES, Lemma, PERSISTENT_STATE, Proof, Step, require};
 use crate::stores::store::storage::{Found, Record, Save};
 use crate::system::Address;
 
@@ -42,7 +44,8 @@ const PREFIX_READS: Lemma = Lemma::new(
 pub(super) fn lemmas() -> Vec<Lemma> {
     let of_commits = lemmas::OF_COMMITS.into_iter().chain([APPLIES_IN_ORDER, PERSISTENT_STATE]);
     let of_commits = of_commits.map(|lemma| lemma.deciding(WRITES_KEPT, "applied"));
-    lemmas::OF_TERMS.into_iter().chain(of_commits).chain([REPLIES, PREFIX_READS, CURRENT_READS, LEASES]).collect()
+    let others = [REPLIES, PREFIX_READS, CURRENT_READS, LEASES, DUTIES];
+    lemmas::OF_TERMS.into_iter().chain(of_commits).chain(others).collect()
 }
 
 #[derive(Clone)]
@@ -165,6 +168,11 @@ impl Proof<RaftNode> for StoreProof {
         if node.out.is_empty() {
             judge.judge_records();
         }
+    }
+
+    fn judge_duties(&mut self, process: &mut StoreProcess, node: &RaftNode, step: &mut Step) {
+        let mut judge = Judge { cluster: &mut self.raft, process: &mut process.raft, raft: node.server.raft(), step };
+        judge.judge_duties(node.server.applied);
     }
 }
 

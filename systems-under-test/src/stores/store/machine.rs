@@ -40,12 +40,12 @@ struct State {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct Session {
+pub(crate) struct Session {
     /// The number of the latest operation.
-    sequence: u64,
-    answer: StoreAnswer,
+    pub sequence: u64,
+    pub answer: StoreAnswer,
     /// The time of the latest operation.
-    active: u64,
+    pub active: u64,
 }
 
 /// The result of applying an entry.
@@ -86,8 +86,8 @@ impl Machine {
         self.state.clock
     }
 
-    pub(crate) fn sessions(&self) -> usize {
-        self.state.sessions.len()
+    pub(crate) fn sessions(&self) -> &BTreeMap<u64, Session> {
+        &self.state.sessions
     }
 
     /// The least number of entries between two snapshots. It grows with the sessions, which every snapshot copies, so

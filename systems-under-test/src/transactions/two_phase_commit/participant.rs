@@ -40,12 +40,12 @@ pub struct Participant {
     pub(super) epoch: Epoch,
     settings: Settings,
     bug: Option<Bug>,
-    store: Store,
+    pub(super) store: Store,
     pub(super) locks: Locks,
     pub(super) open: BTreeMap<TransactionId, Open>,
     /// The outcomes that other nodes may still ask for.
     pub(super) ended: BTreeMap<TransactionId, Ending>,
-    pub(super) horizons: Horizons,
+    horizons: Horizons,
     /// Transactions that may have been granted the lock they waited for.
     ready: VecDeque<TransactionId>,
     /// Transactions in doubt for so long that consensus must decide them.

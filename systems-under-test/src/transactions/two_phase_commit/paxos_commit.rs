@@ -35,7 +35,7 @@ pub struct Acceptor {
     me: NodeId,
     nodes: NodeId,
     accepted: LiteMap<TransactionId, Accepted>,
-    pub(super) horizons: Horizons,
+    horizons: Horizons,
     rounds: BTreeMap<TransactionId, Round>,
     /// A planted defect.
     pub(super) has_fixed_limit: bool,

@@ -8,27 +8,35 @@
 //!   isolation    locks and snapshots
 //!   shard        votes, and the end of a prepared transaction
 //!   coordinator  results, decisions, and when they may be forgotten
+//!   horizons     the transactions that have ended everywhere
 //!   consensus    Paxos Commit, and the replicated log
+//!   duties       what a node must not omit
 //! ```
 
 mod consensus;
 mod coordinator;
+mod duties;
+mod horizons;
 mod isolation;
 pub(crate) mod lemmas;
 mod shard;
+#[cfg(test)]
+mod tests;
 mod written;
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use self::consensus::{Ballots, DecisionLog};
 use self::coordinator::Coordinated;
+use self::duties::{CommitDuty, Reaction};
+use self::horizons::Reported;
 use self::isolation::Executions;
 use self::lemmas::{AGREEMENT, EPOCHS};
 use self::shard::Heard;
 use self::written::Written;
-use super::message::{Body, Epoch, Message, NodeId, Packet, Paxos, TransactionId};
+use super::message::{Ballot, Body, Epoch, Message, NodeId, Packet, Paxos, Request, TransactionId, Vote};
 use super::node::{Config, ShardNode};
 use super::output::{Output, Record};
 use super::server::Server;
@@ -36,7 +44,7 @@ use super::{Protocol, Settings};
 use crate::consensus::raft::Index;
 use crate::consensus::raft::proof::RaftProcess;
 use crate::runtime::Host;
-use crate::runtime::proof::{Act, Acts, Position, Promise, Proof, Step, require};
+use crate::runtime::proof::{Act, Acts, Duties, Position, Promise, Proof, Step, require};
 use crate::system::Address;
 
 /// The history variables of a cluster.
@@ -45,6 +53,11 @@ pub(super) struct CommitProof {
     settings: Settings,
     /// The first durable outcome of each transaction, with its node. True is a commit.
     outcomes: FxHashMap<TransactionId, (bool, NodeId)>,
+    /// The transactions that a node has decided to commit, even if that is not durable.
+    commits: FxHashSet<TransactionId>,
+    reported: Reported,
+    /// The votes that each ballot has proposed to another node.
+    proposals: FxHashMap<(TransactionId, Ballot), BTreeMap<NodeId, Vote>>,
     /// The shards whose records leave a transaction in doubt.
     in_doubt: BTreeSet<(TransactionId, NodeId)>,
     /// The shards that have aborted on their own after a yes. A crash can remove the record of that.
@@ -70,16 +83,27 @@ pub(super) struct CommitProcess {
     /// The number of the node's buffered outputs before the step.
     buffered: usize,
     input: Option<Input>,
+    /// The requests of this batch that continue a transaction.
+    requests: Vec<Continued>,
+    reactions: Vec<Reaction>,
+    duties: Duties<CommitDuty>,
     /// False if the node may have changed since its state was judged.
     is_judged: bool,
     has_started: bool,
+}
+
+/// A reply about a closed transaction names only its request.
+#[derive(Clone, Copy)]
+struct Continued {
+    client: u64,
+    sequence: u32,
+    id: TransactionId,
 }
 
 /// A packet whose effect is judged right after its step.
 #[derive(Clone, Copy)]
 enum Input {
     Results(NodeId, TransactionId),
-    Request(TransactionId),
     /// A participant asks about a transaction of which the shard knows nothing.
     UnknownInquiry(TransactionId),
 }
@@ -88,7 +112,6 @@ impl Input {
     fn of(peer: Option<NodeId>, packet: &Packet, server: &Server) -> Option<Input> {
         let shard = &server.participant;
         match packet {
-            Packet::Request(request) => request.transaction.map(Input::Request),
             Packet::Node(Message { id, body: Body::Executed { .. }, .. }) => Some(Input::Results(peer?, *id)),
             Packet::Node(Message { id, body: Body::InquirePeer { .. }, .. })
                 if !shard.open.contains_key(id) && !shard.ended.contains_key(id) =>
@@ -116,6 +139,9 @@ impl Proof<ShardNode> for CommitProof {
         Some(CommitProof {
             settings,
             outcomes: FxHashMap::default(),
+            commits: FxHashSet::default(),
+            reported: Reported::default(),
+            proposals: FxHashMap::default(),
             in_doubt: BTreeSet::new(),
             gave_up: BTreeSet::new(),
             epochs: vec![0; host.nodes().into()],
@@ -148,11 +174,17 @@ impl Proof<ShardNode> for CommitProof {
         let peer = step.host.node_at(from);
         process.buffered = node.server.context.out.len();
         process.input = Input::of(peer, packet, &node.server);
+        if let Packet::Request(Request { client, sequence, transaction: Some(id), .. }) = *packet {
+            process.requests.push(Continued { client, sequence, id });
+        }
         let Some(peer) = peer else { return };
 
         let mut judge = Judge { cluster: self, process, server: &node.server, step };
         match packet {
-            Packet::Node(message) => judge.receive(peer, message),
+            Packet::Node(message) => {
+                judge.receive(peer, message);
+                judge.expect_reaction(message.id, &message.body);
+            }
             Packet::Raft(message) if let Some(mut raft) = judge.of_raft() => raft.receive(peer, message),
             _ => {}
         }
@@ -166,7 +198,6 @@ impl Proof<ShardNode> for CommitProof {
         judge.judge_log();
         match judge.process.input.take() {
             Some(Input::Results(from, id)) => judge.judge_results(from, id),
-            Some(Input::Request(id)) => judge.judge_late_reply(id),
             Some(Input::UnknownInquiry(id)) => judge.judge_ignorance(id),
             None => {}
         }
@@ -181,11 +212,14 @@ impl Proof<ShardNode> for CommitProof {
         }
 
         // While outputs are buffered, the state is ahead of the records.
-        if !judge.process.is_judged && node.server.context.out.is_empty() {
-            judge.judge_shard();
-            judge.process.is_judged = true;
+        if node.server.context.out.is_empty() {
+            judge.end_batch();
         }
         judge.judge_agreement();
+    }
+
+    fn judge_duties(&mut self, process: &mut CommitProcess, node: &ShardNode, step: &mut Step) {
+        Judge { cluster: self, process, server: &node.server, step }.judge_duties();
     }
 }
 
@@ -193,6 +227,21 @@ impl<'a> Judge<'a, '_> {
     /// The last output of the step that has handled a packet.
     fn answer(&self) -> Option<&'a Output> {
         self.server.context.out.get(self.process.buffered..)?.last()
+    }
+
+    fn end_batch(&mut self) {
+        self.process.requests.clear();
+        if self.process.is_judged {
+            return;
+        }
+        self.process.is_judged = true;
+
+        self.judge_shard();
+        self.judge_store();
+        self.judge_reactions();
+        if let Some(mut raft) = self.of_raft() {
+            raft.judge_records();
+        }
     }
 
     fn judge_start(&mut self) {
@@ -254,7 +303,11 @@ impl<'a> Judge<'a, '_> {
             Body::PreCommitted => self.judge_pre_committed(id, promise),
             Body::AskState { .. } => self.ask_for_state(to, id),
             Body::State { progress, .. } => self.judge_progress(id, progress, promise),
-            Body::Decided { commit, .. } => self.judge_announcement(id, commit, promise),
+            Body::Decided { commit, .. } => {
+                self.process.duties.fulfil(CommitDuty::Tell(id, to));
+                self.judge_announcement(id, commit, promise);
+            }
+            Body::Inquire { .. } => self.process.duties.fulfil(CommitDuty::Inquire(id)),
             Body::Acknowledged => self.judge_acknowledgement(id, promise),
             Body::Propose(decision) => self.judge_proposal(&decision),
             _ => {}

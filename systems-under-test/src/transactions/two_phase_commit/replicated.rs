@@ -28,7 +28,7 @@ pub struct Replicated {
     pub(super) applied: Index,
     pub(super) outcomes: BTreeMap<TransactionId, Option<Timestamp>>,
     /// Taken from the log itself, so that replicas with equal logs forget the same transactions.
-    pub(super) horizons: Horizons,
+    horizons: Horizons,
     /// The decisions that this node has proposed, and when to repeat them.
     wishes: BTreeMap<TransactionId, (Decision, Duration)>,
     decided: Vec<(TransactionId, Option<Timestamp>)>,

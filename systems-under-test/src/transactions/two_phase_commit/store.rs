@@ -14,13 +14,13 @@ const VERSIONS: usize = 12;
 /// The committed values of a shard.
 #[derive(Clone, Debug, Default, PartialEq, Hash, Serialize, Deserialize)]
 pub struct Store {
-    keys: BTreeMap<u32, Versions>,
+    pub(super) keys: BTreeMap<u32, Versions>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Hash, Serialize, Deserialize)]
-struct Versions {
+pub(super) struct Versions {
     /// Values with their commit timestamps, newest last.
-    kept: VecDeque<(Timestamp, Found)>,
+    pub kept: VecDeque<(Timestamp, Found)>,
     /// True once old versions have been dropped.
     is_cut: bool,
 }

@@ -41,7 +41,7 @@ pub const COMMITMENT: Lemma = Lemma::new(
 
 pub const MEMBERSHIP: Lemma = Lemma::new(
     "membership",
-    "a node uses the latest members in its log, and consecutive majorities overlap (Ongaro's thesis §4.1, §4.3)",
+    "a node uses the latest members in its log, and consecutive majorities overlap (Ongaro's thesis §3.8, §4.1, §4.3; corrected in 2015)",
     "two majorities can decide without each other",
 );
 
@@ -67,7 +67,7 @@ pub const CURRENT_READS: Lemma = Lemma::new(
 
 pub const LEASES: Lemma = Lemma::new(
     "leases",
-    "after it has heard a leader, a node votes for nobody during an election timeout (Ongaro's thesis §4.2.3, §6.4.1)",
+    "after it has heard a leader, a node votes for nobody during an election timeout (after Ongaro's thesis §4.2.3, §6.4.1)",
     "the old leader can still answer reads when a new one accepts writes",
 );
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use super::lemmas::{COMMITMENT, LEADER_APPEND_ONLY, LOG_MATCHING, STATE_MACHINE_SAFETY};
 use super::members::has_majority;
 use super::{Judge, Kind, Summary};
-use crate::consensus::raft::{Body, Command, Entry, Index, Log, Message, Payload, Place};
-use crate::runtime::proof::require;
+use crate::consensus::raft::{Body, Command, Entry, Index, Log, Message, NodeId, Payload, Place};
+use crate::runtime::proof::{DUTIES, require};
 
 /// A log without its content: the digest up to each index, from its base on.
 #[derive(Clone)]
@@ -216,6 +216,23 @@ impl<C: Command> Judge<'_, '_, C> {
                 LOG_MATCHING,
                 self.raft.log.chain_at(*index) == self.of_leader(*index),
                 "acknowledged index {index}, although its log differs from the leader's up to there"
+            );
+        }
+    }
+
+    /// A follower answers each message of its leader, and commits the matching entries up to the index `told`.
+    pub(super) fn judge_following(&mut self, leader: NodeId, told: Index, answer: Option<&Message<C>>) {
+        let name = self.step.host.name(leader);
+        require!(self.step, DUTIES, answer.is_some(), "did not answer a message of its leader {name}");
+
+        if let Some(Message { body: Body::Matched { index, .. }, .. }) = answer {
+            let proven = told.min(*index);
+            require!(
+                self.step,
+                DUTIES,
+                self.raft.commit >= proven,
+                "kept the commit index {}, although {name} had committed its entries up to index {proven}",
+                self.raft.commit
             );
         }
     }

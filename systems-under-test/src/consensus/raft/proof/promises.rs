@@ -3,11 +3,12 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use super::duties::RaftDuty;
 use super::lemmas::{LEASES, LOG_MATCHING, MEMBERSHIP, STATE_MACHINE_SAFETY, VOTES};
 use super::logs::{Chains, end_of};
 use super::{InTerm, Judge, Machine, RaftProcess, RaftProof, Summary};
 use crate::consensus::raft::{Body, Command, ELECTION_TIMEOUT, HardState, Index, Log, Message, NodeId, Snapshot};
-use crate::runtime::proof::{PERSISTENT_STATE, Position, Promise, Step, require};
+use crate::runtime::proof::{Duties, PERSISTENT_STATE, Position, Promise, Step, require};
 
 /// The effect of a record on the durable variables.
 pub(crate) enum Change<'a> {
@@ -49,6 +50,7 @@ impl<C: Command> RaftProof<C> {
             quiet_since: step.now,
             is_recovering: true,
             written: Written { state, of_state: 0, end: end.index, entries: VecDeque::new() },
+            duties: Duties::default(),
         }
     }
 }
@@ -171,6 +173,22 @@ impl<C: Command> Judge<'_, '_, C> {
         );
     }
 
+    /// Judges the result of records that replace all earlier ones.
+    pub fn judge_checkpoint(&mut self, state: HardState, log: &Log<C>, snapshot: Option<&Snapshot>) {
+        let parts = [
+            ("term or vote", state == self.process.written.state.unwrap_or_default()),
+            ("log", end_of(log) == self.process.before.end),
+            ("snapshot", snapshot.map_or(0, |snapshot| snapshot.index) >= log.base().index),
+        ];
+        for (part, is_kept) in parts {
+            require!(self.step, PERSISTENT_STATE, is_kept, "made a checkpoint with another {part} than its records");
+        }
+
+        if let Some(snapshot) = snapshot {
+            self.judge_snapshot(snapshot);
+        }
+    }
+
     /// Called when the node has asked for all records of its steps so far.
     pub fn judge_records(&mut self) {
         let end = self.process.before.end.index;
@@ -187,6 +205,16 @@ impl<C: Command> Judge<'_, '_, C> {
         let written = self.process.written.state.unwrap_or_default();
         require!(self.step, PERSISTENT_STATE, *term <= written.term, "used term {term} without a record of it");
         promise.relies_on(self.process.written.of_state, "its term or vote");
+
+        match body {
+            Body::Append { .. } | Body::InstallSnapshot { .. } => {
+                self.process.duties.fulfil(RaftDuty::Heartbeat(*term, self.process.configuration.0, to));
+            }
+            Body::AskPreVote { .. } | Body::RequestVote { .. } | Body::Vote { granted: true, .. } => {
+                self.process.duties.fulfil(RaftDuty::Stand(*term));
+            }
+            _ => {}
+        }
 
         // Later steps of the same batch may have ended the term of the message.
         let is_current = *term == self.raft.state.term;

@@ -1,51 +1,103 @@
 //! Near caches (Nishtala et al. 2013, §3.2.1). A cached value is as old as the start of the read that found it.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
-
-use smallvec::SmallVec;
 
 use super::lemmas::CACHE_COHERENCE;
 use super::{Input, Judge};
 use crate::runtime::proof::require;
 use crate::stores::quorum_cache::Caching;
-use crate::stores::quorum_cache::cache::{Entry, TTL};
+use crate::stores::quorum_cache::cache::{Entry, REORDERING_LIMIT, TTL};
+use crate::stores::quorum_cache::cell::Cell;
 use crate::stores::quorum_cache::message::CellAnswer;
 use crate::stores::quorum_cache::ring::NodeId;
 use crate::stores::quorum_cache::version::Stamp;
 
-#[derive(Clone)]
-pub struct Invalidation {
-    from: NodeId,
-    keys: SmallVec<[u32; 4]>,
-    /// The number up to which all have arrived, or `None` if the sender has restarted.
-    complete_up_to: Option<u64>,
+/// The numbered invalidations that one process has sent to this node.
+#[derive(Clone, Default)]
+pub struct Stream {
+    life: u32,
+    /// The highest number that it has announced.
+    last: u64,
+    missing: BTreeMap<u64, Gap>,
+}
+
+/// The moment at which the node learnt that it lacks an invalidation.
+#[derive(Clone, Copy)]
+struct Gap {
+    since: Duration,
+    last_operation: u64,
+}
+
+impl Stream {
+    /// Takes in a message. Returns the latest gap whose invalidation now counts as lost.
+    fn receive(&mut self, life: u32, nth: u64, has_keys: bool, now: Gap) -> Option<Gap> {
+        // Nothing tells how many invalidations the earlier process had sent.
+        if life != self.life {
+            *self = Stream { life, last: nth, missing: BTreeMap::new() };
+            return Some(now);
+        }
+
+        self.missing.extend((self.last + 1..=nth).map(|number| (number, now)));
+        self.last = self.last.max(nth);
+        if has_keys {
+            self.missing.remove(&nth);
+        }
+
+        let lost = self.missing.extract_if(.., |_, gap| gap.since + REORDERING_LIMIT <= now.since);
+        lost.last().map(|(_, gap)| gap)
+    }
 }
 
 impl Judge<'_, '_> {
     pub fn receive_invalidation(&mut self, from: NodeId, life: u32, nth: u64, keys: &[(u32, Stamp)]) -> Input {
         self.note_invalidations(keys);
 
-        let known = self.server.cache.received.get(&from);
-        let has_arrived =
-            |number: u64| number == nth && !keys.is_empty() || known.is_some_and(|it| it.after_gap.contains(&number));
-        let complete_up_to = match known {
-            Some(known) if known.life != life => None,
-            _ => (known.map_or(0, |it| it.complete_up_to)..u64::MAX).find(|number| !has_arrived(number + 1)),
+        let now = Gap { since: self.step.now, last_operation: self.server.last };
+        let stream = self.process.streams.entry(from).or_insert_with(|| Stream { life, ..Stream::default() });
+        let Some(lost) = stream.receive(life, nth, !keys.is_empty(), now) else {
+            return Input::Invalidate(keys.iter().map(|(key, _)| *key).collect());
         };
-        Input::Invalidate(Invalidation { from, keys: keys.iter().map(|(key, _)| *key).collect(), complete_up_to })
+
+        // A lost invalidation may have concerned any key.
+        self.process.last_before_gap = self.process.last_before_gap.max(lost.last_operation);
+        Input::Invalidate(self.server.cache.entries.keys().copied().collect())
     }
 
-    /// An invalidation that will never arrive may have concerned any key.
-    pub fn judge_invalidation(&mut self, Invalidation { from, keys, complete_up_to }: &Invalidation) {
-        let cache = &self.server.cache;
-        if cache.received.get(from).map(|it| it.complete_up_to) > *complete_up_to {
-            self.process.last_before_gap = self.server.last;
-            cache.entries.keys().for_each(|key| self.judge_cached(*key));
+    /// A replica that changes a register must tell all caches, its own included.
+    pub fn expect_invalidation(&mut self, key: u32, cell: &Cell, input: &Input) {
+        // After a command of the operator, that may wait for the next step.
+        if self.cluster.system.settings.caching != Caching::Invalidated || matches!(input, Input::Other) {
+            return;
         }
-        keys.iter().for_each(|key| self.judge_cached(*key));
+        let Some(stamp) = cell.stamp() else { return };
+
+        let me = self.step.host.me;
+        let others = (0..self.step.host.nodes()).filter(|node| *node != me);
+        self.process.unannounced.push((key, stamp, others.collect()));
     }
 
-    pub fn note_invalidations(&mut self, keys: &[(u32, Stamp)]) {
+    pub fn note_announcement(&mut self, to: NodeId, keys: &[(u32, Stamp)]) {
+        for (key, stamp, uninformed) in &mut self.process.unannounced {
+            if keys.contains(&(*key, *stamp)) {
+                uninformed.remove(to);
+            }
+        }
+    }
+
+    pub fn judge_announcements(&mut self) {
+        while let Some((key, stamp, uninformed)) = self.process.unannounced.pop() {
+            if let Some(node) = uninformed.iter().next() {
+                let name = self.step.host.name(node);
+                let fact = format_args!("changed key {key} without an invalidation for the cache of {name}");
+                self.step.breaks(&CACHE_COHERENCE, fact);
+            }
+            self.note_invalidations(&[(key, stamp)]);
+            self.judge_cached(key);
+        }
+    }
+
+    fn note_invalidations(&mut self, keys: &[(u32, Stamp)]) {
         for (key, stamp) in keys {
             let announced = self.process.invalidations.entry(*key).or_default();
             // An earlier announcement of no newer stamp adds nothing.

@@ -1,6 +1,6 @@
 //! The lemmas of the quorum cache. "Dynamo" is DeCandia et al. 2007, and "ABD" is Attiya, Bar-Noy and Dolev 1995.
 
-use crate::runtime::proof::{Lemma, PERSISTENT_STATE};
+use crate::runtime::proof::{DUTIES, Lemma, PERSISTENT_STATE};
 
 pub const MERGES: Lemma = Lemma::new(
     "merges",
@@ -44,5 +44,14 @@ pub const CACHE_COHERENCE: Lemma = Lemma::new(
     "clients can keep getting the old value from this cache",
 );
 
-pub const ALL: [Lemma; 8] =
-    [MERGES, VERSIONS, CURRENT_ANSWERS, STABLE_ANSWERS, TRANSFERS, DELETIONS, CACHE_COHERENCE, PERSISTENT_STATE];
+pub const ALL: [Lemma; 9] = [
+    MERGES,
+    VERSIONS,
+    CURRENT_ANSWERS,
+    STABLE_ANSWERS,
+    TRANSFERS,
+    DELETIONS,
+    CACHE_COHERENCE,
+    PERSISTENT_STATE,
+    DUTIES,
+];

@@ -6,16 +6,17 @@ use std::time::Duration;
 use smallvec::SmallVec;
 
 use super::lemmas::{CURRENT_ANSWERS, STABLE_ANSWERS, VERSIONS};
+use super::merged::Merged;
 use super::version::Version;
 use super::{Input, Judge};
 use crate::consensus::node_set::NodeSet;
-use crate::runtime::proof::{Position, Promise, require};
+use crate::runtime::proof::{DUTIES, Position, Promise, require};
 use crate::stores::quorum_cache::cell::Cell;
 use crate::stores::quorum_cache::message::{By, CellAnswer, Reply, Seen};
-use crate::stores::quorum_cache::operation::{CoordinatedOperation, Phase};
+use crate::stores::quorum_cache::operation::{CoordinatedOperation, FALLBACK_AFTER, Phase};
 use crate::stores::quorum_cache::ring::NodeId;
 use crate::stores::quorum_cache::version::Stamp;
-use crate::stores::quorum_cache::{Hints, Repair, Stamps};
+use crate::stores::quorum_cache::{Hints, Holds, Repair, Stamps};
 use crate::system::Address;
 use crate::system::paths::Quorum;
 
@@ -36,12 +37,17 @@ pub struct Operation {
     /// The node's own stamp at the start. Its messages to itself are not visible.
     own: Option<Stamp>,
     copies: SmallVec<[(NodeId, Option<Stamp>); 4]>,
+    /// Present for a read of a cell without a stamp, until one of its answers becomes void.
+    pub merged: Option<Box<Merged>>,
     /// The senders of acknowledgements, each with the replica for which it holds the cell.
     stored: SmallVec<[(NodeId, NodeId); 8]>,
 }
 
 impl Operation {
     pub fn discard_answers(&mut self, is_void: impl Fn(NodeId) -> bool, me: NodeId) {
+        if is_void(me) || self.copies.iter().any(|(node, _)| is_void(*node)) {
+            self.merged = None;
+        }
         self.copies.retain(|(node, _)| !is_void(*node));
         self.stored.retain(|(node, _)| !is_void(*node));
         if is_void(me) {
@@ -71,6 +77,7 @@ impl<'a> Judge<'a, '_> {
             "began a second write for one request on key {key}"
         );
 
+        let merges = coordinated.change.is_none() && self.cluster.system.settings.holds != Holds::Register;
         let operation = Operation {
             request: (from.clone(), number),
             key,
@@ -81,6 +88,7 @@ impl<'a> Judge<'a, '_> {
             has_queried: false,
             own: self.version(key).and_then(Version::stamp),
             copies: SmallVec::new(),
+            merged: merges.then(|| self.begin_merge(key)),
             stored: SmallVec::new(),
         };
         self.judge_id(id);
@@ -88,6 +96,8 @@ impl<'a> Judge<'a, '_> {
     }
 
     pub fn receive_copy(&mut self, from: NodeId, id: u64, seen: &Seen) -> Input {
+        self.merge_copy(from, id, seen);
+
         let stamp = self.stamp_of(seen);
         let Some(operation) = self.process.operations.get_mut(&id) else { return Input::Other };
         operation.copies.push((from, stamp));
@@ -95,6 +105,8 @@ impl<'a> Judge<'a, '_> {
     }
 
     pub fn receive_acknowledgement(&mut self, from: NodeId, id: u64, home: Option<NodeId>) -> Input {
+        self.note_acknowledgement(from, id);
+
         let Some(operation) = self.process.operations.get_mut(&id) else { return Input::Other };
         operation.stored.push((from, home.unwrap_or(from)));
         Input::Answer(id)
@@ -122,7 +134,7 @@ impl<'a> Judge<'a, '_> {
         let (counted, mut valid) = match &coordinated.phase {
             Phase::Look(responses) => (responses.answers.keys().copied().collect(), operation.nodes_with(|_| true)),
             Phase::Store { cell, by, holders, stand_ins, .. } => {
-                self.judge_first_phase(operation, cell, *by);
+                self.judge_first_phase(id, operation, cell, *by);
                 let mut valid = operation.nodes_with(|stamp| *by == By::Repair && stamp >= cell.stamp());
                 let homes = operation.stored.iter().map(|(_, home)| home).chain(stand_ins.get(&me));
                 homes.for_each(|home| _ = valid.insert(*home));
@@ -160,13 +172,19 @@ impl<'a> Judge<'a, '_> {
     }
 
     /// Judges the cell that an operation has begun to store.
-    fn judge_first_phase(&mut self, operation: &mut Operation, cell: &Cell, by: By) {
+    fn judge_first_phase(&mut self, id: u64, operation: &mut Operation, cell: &Cell, by: By) {
         if operation.has_queried {
             return;
         }
         operation.has_queried = true;
-        let Some(stamp) = cell.stamp() else { return };
         let key = operation.key;
+        if by == By::Write {
+            self.begin_spreading(id, key, operation.began);
+        } else {
+            // The result is fixed now, and later copies are no part of it.
+            operation.merged = None;
+        }
+        let Some(stamp) = cell.stamp() else { return };
 
         let floor = match (by, self.cluster.system.settings.stamps) {
             (By::Repair | By::Hint, _) => return self.judge_query(operation, Some(stamp)),
@@ -203,21 +221,21 @@ impl<'a> Judge<'a, '_> {
     }
 
     fn has_read_quorum(&self, operation: &Operation, accepts: impl Fn(Option<Stamp>) -> bool) -> bool {
-        let settings = self.cluster.system.settings;
         let mut nodes = operation.nodes_with(&accepts);
         let present = self.version(operation.key).and_then(Version::stamp);
         if self.has_its_data() && (accepts(operation.own) || accepts(present)) {
             nodes.insert(self.step.host.me);
         }
+        self.is_read_quorum(nodes, operation.key)
+    }
 
+    fn is_read_quorum(&self, nodes: NodeSet, key: u32) -> bool {
+        let settings = self.cluster.system.settings;
         if settings.hints == Hints::Count {
-            return self
-                .groups(operation.key)
-                .iter()
-                .all(|group| nodes.len() >= group.len().min(settings.reads.into()));
+            return self.groups(key).iter().all(|group| nodes.len() >= group.len().min(settings.reads.into()));
         }
         let quorum = self.cluster.system.quorums().read;
-        self.groups(operation.key).into_iter().all(|group| self.is_quorum(nodes, group, quorum))
+        self.groups(key).into_iter().all(|group| self.is_quorum(nodes, group, quorum))
     }
 
     fn is_quorum(&self, nodes: NodeSet, group: NodeSet, quorum: Quorum) -> bool {
@@ -250,8 +268,13 @@ impl<'a> Judge<'a, '_> {
         let Some(mut operation) = self.process.operations.remove(&id) else { return };
         self.judge_operation(id, &mut operation);
         match reply.answer {
-            CellAnswer::Found { stamp, .. } => {
+            CellAnswer::Found { stamp, ref values, ref context, .. } => {
                 self.judge_read(&operation, stamp, promise);
+                if let Some(merged) = self.known_merge(&operation) {
+                    self.judge_sources(&operation, merged);
+                    self.judge_merged_result(operation.key, merged, values, context);
+                }
+                self.judge_repair(&operation, stamp);
                 self.judge_fill(operation.key, id, operation.began);
             }
             CellAnswer::Done(_) => self.judge_write(id, &operation, promise),
@@ -288,6 +311,40 @@ impl<'a> Judge<'a, '_> {
             "answered a read of key {key} with version {} before it knew that a majority of the replicas had it",
             stamp.time
         );
+    }
+
+    /// The copies behind the result of a read, if all of them are visible.
+    fn known_merge<'o>(&self, operation: &'o Operation) -> Option<&'o Merged> {
+        // In a sloppy quorum, a coordinator that is no replica falls back on its own hints, without a message.
+        let is_sloppy = self.cluster.system.settings.hints == Hints::Count;
+        let may_fall_back = self.step.now >= operation.began + FALLBACK_AFTER;
+        if is_sloppy && (operation.is_local || may_fall_back && !self.is_replica(self.step.host.me, operation.key)) {
+            return None;
+        }
+        operation.merged.as_deref()
+    }
+
+    fn judge_sources(&mut self, operation: &Operation, merged: &Merged) {
+        require!(
+            self.step,
+            STABLE_ANSWERS,
+            operation.is_local || self.is_read_quorum(merged.sources(), operation.key),
+            "answered a read of key {} without the copies of a quorum",
+            operation.key
+        );
+    }
+
+    /// A read repairs each replica that has reported only older versions.
+    fn judge_repair(&mut self, operation: &Operation, found: Option<Stamp>) {
+        if self.cluster.system.settings.repair == Repair::None || operation.has_queried {
+            return;
+        }
+
+        let outdated = operation.nodes_with(|_| true).without(operation.nodes_with(|stamp| stamp >= found));
+        if let Some(node) = outdated.without(self.sent.repaired).iter().next() {
+            let name = self.step.host.name(node);
+            self.step.breaks(&DUTIES, format_args!("did not repair the older copy of key {} at {name}", operation.key));
+        }
     }
 
     fn judge_write(&mut self, id: u64, operation: &Operation, promise: &mut Promise) {

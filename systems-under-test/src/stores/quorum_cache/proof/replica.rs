@@ -1,12 +1,14 @@
 //! What a replica may accept and answer, and the identifiers of writes.
 
+use std::borrow::Cow;
+
 use super::Judge;
 use super::lemmas::{CURRENT_ANSWERS, MERGES, VERSIONS};
-use super::version::Version;
+use super::version::{Outline, Version};
 use super::written::Held;
 use crate::runtime::proof::{PERSISTENT_STATE, Promise, require};
 use crate::stores::quorum_cache::Hints;
-use crate::stores::quorum_cache::cell::Cell;
+use crate::stores::quorum_cache::cell::{Cell, Digest};
 use crate::stores::quorum_cache::message::{Envelope, Message, Seen};
 use crate::stores::quorum_cache::ring::NodeId;
 use crate::stores::quorum_cache::version::Stamp;
@@ -60,19 +62,32 @@ impl Judge<'_, '_> {
     }
 
     pub fn judge_copy(&mut self, key: u32, seen: &Seen, promise: &mut Promise) {
-        let written = &self.process.written;
-        let includes_hints =
-            self.cluster.system.settings.hints == Hints::Count && written.hints_of(key).next().is_some();
-        let is_true = match seen {
-            _ if includes_hints => true,
-            Seen::Cell(cell) => self.is_own_copy(key, cell.as_ref()),
-            Seen::Digest(_) | Seen::Stamp(_) => self.stamp_of(seen) == self.version(key).and_then(Version::stamp),
+        let version = self.reportable(key);
+        let outline = Outline::of(version.as_deref());
+        let is_true = match (seen, version.as_deref()) {
+            (Seen::Cell(Some(cell)), Some(version)) => version.describes(cell),
+            (Seen::Cell(cell), version) => cell.is_none() && version.is_none(),
+            (Seen::Digest(_) | Seen::Stamp(_), version) => self.stamp_of(seen) == version.and_then(Version::stamp),
         };
         require!(self.step, MERGES, is_true, "reported another version of key {key} than it has stored");
+        if let Seen::Digest(digest) = seen {
+            self.judge_digest(key, *digest, outline);
+        }
 
-        if let Some(held) = written.cells.get(&key) {
+        if let Some(held) = self.process.written.cells.get(&key) {
             promise.relies_on(held.position, "its copy of a key");
         }
+    }
+
+    /// The version that the node must report to a read. In a sloppy quorum, that includes its hints.
+    pub fn reportable(&self, key: u32) -> Option<Cow<'_, Version>> {
+        let mut version = self.version(key).map(Cow::Borrowed);
+        if self.cluster.system.settings.hints == Hints::Count {
+            for hint in self.process.written.hints_of(key) {
+                version.get_or_insert(Cow::Borrowed(&hint.version)).to_mut().join(&hint.version);
+            }
+        }
+        version
     }
 
     /// The node's own cell, or its hint for another node, if that includes this version.
@@ -109,10 +124,16 @@ impl Judge<'_, '_> {
         }
     }
 
-    pub fn judge_new_cell(&mut self, key: u32, cell: &Cell) {
-        let Cell::Register(stamp, _) = *cell else { return };
+    /// Returns the stamp and the digest of a register.
+    pub fn note_stamp(&mut self, cell: &Cell) -> Option<(Stamp, Digest)> {
+        let stamp = cell.stamp()?;
         let digest = cell.digest();
         self.cluster.stamps.insert(digest, stamp);
+        Some((stamp, digest))
+    }
+
+    pub fn judge_new_cell(&mut self, key: u32, cell: &Cell) {
+        let Some((stamp, digest)) = self.note_stamp(cell) else { return };
         require!(
             self.step,
             VERSIONS,

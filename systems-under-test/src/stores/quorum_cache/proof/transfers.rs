@@ -10,7 +10,7 @@ use super::version::Version;
 use super::written::includes;
 use super::{Input, Judge};
 use crate::consensus::node_set::NodeSet;
-use crate::runtime::proof::{PERSISTENT_STATE, Position, Promise, require};
+use crate::runtime::proof::{Duties, PERSISTENT_STATE, Position, Promise, require};
 use crate::stores::quorum_cache::Hints;
 use crate::stores::quorum_cache::cell::Cell;
 use crate::stores::quorum_cache::epoch::Epochs;
@@ -153,6 +153,7 @@ impl Judge<'_, '_> {
         let members = view.all();
         self.process.transfers.awaited.retain(|(node, _)| members.contains(node));
         self.process.transfers.delivered.clear();
+        self.process.spreading.clear();
         self.discard_answers(|_| true);
         self.judge_fresh_start();
     }
@@ -197,6 +198,7 @@ impl Judge<'_, '_> {
         let ranges = others.flat_map(|node| Range::ALL.parts().into_iter().map(move |range| (node, range)));
         self.process.transfers.awaited = ranges.collect();
         self.process.transfers.has_missed_view = false;
+        self.process.duties = Duties::default();
 
         self.discard_answers(|node| node == me);
         self.judge_lacking(&self.process.written.lacking.clone());

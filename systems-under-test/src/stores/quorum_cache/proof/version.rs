@@ -2,6 +2,9 @@
 //! Preguiça et al. 2010).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::BuildHasher;
+
+use rustc_hash::FxBuildHasher;
 
 use crate::stores::cells::cell::Cell;
 use crate::stores::cells::version::{Actor, Context, Dot, Stamp};
@@ -20,6 +23,26 @@ pub enum Version {
     Counter(BTreeMap<Actor, (u64, u64)>),
 }
 
+/// A hash of a version, which takes little time even for a large set: its live dots are only counted.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct Outline(u64);
+
+impl Outline {
+    pub const MISSING: Outline = Outline(0);
+
+    pub fn of(version: Option<&Version>) -> Outline {
+        match version {
+            None => Outline::MISSING,
+            Some(Version::Register { stamp, .. }) => Outline(FxBuildHasher.hash_one(stamp)),
+            Some(Version::Dots { seen, live }) => Outline(FxBuildHasher.hash_one((true, seen, live.len()))),
+            Some(Version::Counter(counts)) => {
+                let used = Vec::from_iter(counts.iter().filter(|(_, counts)| **counts != (0, 0)));
+                Outline(FxBuildHasher.hash_one((true, used)))
+            }
+        }
+    }
+}
+
 impl Version {
     pub fn of(cell: &Cell) -> Version {
         match cell {
@@ -33,16 +56,18 @@ impl Version {
         if let Version::Register { stamp, .. } = self { Some(*stamp) } else { None }
     }
 
-    pub fn join(&mut self, other: &Cell) {
+    pub fn join(&mut self, other: &Version) {
         match (&mut *self, other) {
-            (Version::Register { stamp, .. }, Cell::Register(later, _)) if later > stamp => *self = Version::of(other),
-            (Version::Dots { seen, live }, Cell::Siblings(other)) => {
-                let replaced = Vec::from_iter(among(&other.seen, live).filter(|dot| !other.live.contains_key(dot)));
-                replaced.iter().for_each(|dot| _ = live.remove(dot));
-                live.extend(other.live.keys().filter(|dot| !contains(seen, **dot)));
-                unite(seen, &other.seen);
+            (Version::Register { stamp, .. }, Version::Register { stamp: later, .. }) if later > stamp => {
+                *self = other.clone();
             }
-            (Version::Counter(own), Cell::Counter(other)) => {
+            (Version::Dots { seen, live }, Version::Dots { seen: their_seen, live: their_live }) => {
+                let replaced = Vec::from_iter(among(their_seen, live).filter(|dot| !their_live.contains(dot)));
+                replaced.iter().for_each(|dot| _ = live.remove(dot));
+                live.extend(their_live.iter().filter(|dot| !contains(seen, **dot)));
+                unite(seen, their_seen);
+            }
+            (Version::Counter(own), Version::Counter(other)) => {
                 for (actor, (added, taken)) in other {
                     let counts = own.entry(*actor).or_default();
                     *counts = (counts.0.max(*added), counts.1.max(*taken));

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use smallvec::SmallVec;
 
+use super::duties::CacheDuty;
 use super::lemmas::MERGES;
 use super::version::Version;
 use super::{Input, Judge};
@@ -66,7 +67,7 @@ impl Written {
         let held = |cell: &Cell| Held { version: Version::of(cell), position };
         match record {
             Record::Cell(key, cell) if let Some(held) = self.cells.get_mut(key) => {
-                held.version.join(cell);
+                held.version.join(&Version::of(cell));
                 held.position = position;
             }
             Record::Cell(key, cell) => _ = self.cells.insert(*key, held(cell)),
@@ -113,10 +114,20 @@ impl Judge<'_, '_> {
             (Record::Cell(..) | Record::Hint(..) | Record::HintGone(..), Input::Void(from, reason)) => {
                 self.report_effect(*from, reason);
             }
-            (Record::Cell(key, cell), _) => self.judge_new_cell(*key, cell),
+            (Record::Cell(key, cell), _) => {
+                self.judge_new_cell(*key, cell);
+                self.expect_invalidation(*key, cell, input);
+            }
             (Record::Gone(key), _) => self.judge_removal(*key, input),
-            (Record::Hint(home, key, cell, _), _) => self.judge_end_of_hint(*home, *key, Some(cell)),
-            (Record::HintGone(home, key), _) => self.judge_end_of_hint(*home, *key, None),
+            (Record::Hint(home, key, cell, _), _) => {
+                self.note_stamp(cell);
+                self.note_hint(*home, *key);
+                self.judge_end_of_hint(*home, *key, Some(cell));
+            }
+            (Record::HintGone(home, key), _) => {
+                self.process.duties.fulfil(CacheDuty::Offer(*home, *key));
+                self.judge_end_of_hint(*home, *key, None);
+            }
             (Record::View(view), _) => self.judge_view(view),
             (Record::Lacking(lacking), _) => {
                 self.judge_lacking(lacking);

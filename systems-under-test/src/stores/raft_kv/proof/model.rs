@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::hash::BuildHasher;
 
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxBuildHasher, FxHashSet};
 
 use crate::consensus::raft::Index;
 use crate::consensus::raft::proof::RaftProof;
@@ -12,6 +13,10 @@ use crate::runtime::proof::{Step, require};
 use crate::runtime::tuning::{Switch, Tuning};
 use crate::stores::raft_kv::message::{Command, Reply, StoreAnswer, StoreOperation, Value};
 use crate::stores::store::machine::{MAX_SESSIONS, Machine, SESSION_TIMEOUT};
+
+/// A table of sessions is compared at most once in as many entries as it has multiples of this size, so that the work for
+/// each entry stays constant.
+const SESSIONS_PER_ENTRY: usize = 16;
 
 /// A value in constant space. The checkers of the history compare whole lists.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -50,6 +55,19 @@ enum Answer {
     Mismatch,
 }
 
+impl Answer {
+    /// `None` for an answer that no entry has.
+    fn of(answer: &StoreAnswer) -> Option<Answer> {
+        match answer {
+            StoreAnswer::Done(value) => Some(Answer::Done(Outline::of(value.as_ref()))),
+            StoreAnswer::Session(session) => Some(Answer::Session(*session)),
+            StoreAnswer::NoSession => Some(Answer::NoSession),
+            StoreAnswer::Mismatch => Some(Answer::Mismatch),
+            StoreAnswer::Redirect(_) | StoreAnswer::Refused => None,
+        }
+    }
+}
+
 #[derive(Clone)]
 pub struct Model {
     has_sessions: bool,
@@ -58,6 +76,8 @@ pub struct Model {
     effects: Vec<Effect>,
     keys: BTreeMap<u32, Key>,
     sessions: BTreeMap<u64, Session>,
+    /// The digests of all sessions, combined with exclusive or.
+    table_digest: u64,
     clock: u64,
     /// No session expires up to this time.
     first_expiry: u64,
@@ -69,6 +89,7 @@ pub struct Model {
 struct Effect {
     key: Option<u32>,
     sessions: usize,
+    table_digest: u64,
     clock: u64,
 }
 
@@ -78,10 +99,18 @@ struct Key {
     versions: Vec<(Index, Outline)>,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Hash)]
 struct Session {
+    /// The number of the last write, and its answer.
     sequence: u64,
+    answer: Option<Answer>,
     active: u64,
+}
+
+impl Session {
+    fn digest(self, id: u64) -> u64 {
+        FxBuildHasher.hash_one((id, self))
+    }
 }
 
 impl Model {
@@ -92,6 +121,7 @@ impl Model {
             effects: vec![Effect::default()],
             keys: BTreeMap::new(),
             sessions: BTreeMap::new(),
+            table_digest: 0,
             clock: 0,
             first_expiry: if tuning.has(Switch::LargeTables) { u64::MAX } else { 0 },
             answers: FxHashSet::default(),
@@ -102,7 +132,8 @@ impl Model {
     pub fn follow(&mut self, raft: &mut RaftProof<Command>) {
         while let Some((index, command)) = raft.next_committed() {
             let key = command.and_then(|command| self.apply(index, command));
-            self.effects.push(Effect { key, sessions: self.sessions.len(), clock: self.clock });
+            let sessions = self.sessions.len();
+            self.effects.push(Effect { key, sessions, table_digest: self.table_digest, clock: self.clock });
         }
     }
 
@@ -111,31 +142,43 @@ impl Model {
         self.advance_clock(at);
         let key = key_of(&operation);
 
-        let answer = match self.sessions.get_mut(&session) {
+        let answer = match self.sessions.get(&session).copied() {
             _ if operation == StoreOperation::OpenSession => self.open(index),
             None if self.has_sessions => Answer::NoSession,
             None => self.perform(index, key?, operation),
-            Some(known) => {
+            Some(mut known) => {
                 known.active = self.clock;
                 let is_read = matches!(operation, StoreOperation::Read { .. });
-                if !is_read {
+                if !is_read && sequence <= known.sequence {
                     // A retry has the answer of its first copy.
-                    if sequence <= known.sequence {
-                        return key;
-                    }
-                    known.sequence = sequence;
+                    self.set_session(session, known);
+                    return key;
                 }
-                self.perform(index, key?, operation)
+
+                let answer = self.perform(index, key?, operation);
+                if !is_read {
+                    known.sequence = sequence;
+                    known.answer = Some(answer);
+                }
+                self.set_session(session, known);
+                answer
             }
         };
         self.answers.insert((session, sequence, answer));
         key
     }
 
+    fn set_session(&mut self, id: u64, session: Session) {
+        let replaced = self.sessions.insert(id, session);
+        self.table_digest ^= session.digest(id) ^ replaced.map_or(0, |replaced| replaced.digest(id));
+    }
+
     fn advance_clock(&mut self, at: u64) {
         self.clock = self.clock.max(at);
         if self.clock > self.first_expiry {
-            self.sessions.retain(|_, session| session.active + SESSION_TIMEOUT >= self.clock);
+            let expired = self.sessions.extract_if(.., |_, session| session.active + SESSION_TIMEOUT < self.clock);
+            expired.for_each(|(id, session)| self.table_digest ^= session.digest(id));
+
             let oldest = self.sessions.values().map(|session| session.active).min();
             self.first_expiry = oldest.unwrap_or(self.clock) + SESSION_TIMEOUT;
         }
@@ -143,12 +186,15 @@ impl Model {
 
     fn open(&mut self, index: Index) -> Answer {
         if self.sessions.len() >= self.tuning.capacity(MAX_SESSIONS)
-            && let Some((&idle, _)) = self.sessions.iter().min_by_key(|(_, session)| session.active)
+            && let Some((&id, &idle)) = self.sessions.iter().min_by_key(|(_, session)| session.active)
         {
-            self.sessions.remove(&idle);
+            self.sessions.remove(&id);
+            self.table_digest ^= idle.digest(id);
         }
-        self.sessions.insert(index, Session { sequence: 0, active: self.clock });
-        Answer::Session(index)
+
+        let answer = Answer::Session(index);
+        self.set_session(index, Session { sequence: 0, answer: Some(answer), active: self.clock });
+        answer
     }
 
     fn perform(&mut self, index: Index, key: u32, operation: StoreOperation) -> Answer {
@@ -181,14 +227,7 @@ impl Model {
     }
 
     pub fn has_answer(&self, reply: &Reply) -> bool {
-        let answer = match &reply.answer {
-            StoreAnswer::Done(value) => Answer::Done(Outline::of(value.as_ref())),
-            StoreAnswer::Session(session) => Answer::Session(*session),
-            StoreAnswer::NoSession => Answer::NoSession,
-            StoreAnswer::Mismatch => Answer::Mismatch,
-            StoreAnswer::Redirect(_) | StoreAnswer::Refused => return false,
-        };
-        self.answers.contains(&(reply.session, reply.sequence, answer))
+        Answer::of(&reply.answer).is_some_and(|answer| self.answers.contains(&(reply.session, reply.sequence, answer)))
     }
 
     /// Judges a machine that has moved from one index to a later one, by entries or by a snapshot.
@@ -197,9 +236,9 @@ impl Model {
         require!(
             step,
             STATE_MACHINE_SAFETY,
-            machine.sessions() == last.sessions,
+            machine.sessions().len() == last.sessions,
             "has a table of sessions of size {} at index {index}, where the committed log yields size {}",
-            machine.sessions(),
+            machine.sessions().len(),
             last.sessions
         );
         require!(
@@ -207,6 +246,14 @@ impl Model {
             STATE_MACHINE_SAFETY,
             machine.clock() == last.clock,
             "has another time for its sessions at index {index} than the committed log yields"
+        );
+
+        let period = (1 + last.sessions / SESSIONS_PER_ENTRY) as Index;
+        require!(
+            step,
+            STATE_MACHINE_SAFETY,
+            before / period == index / period || table_digest_of(machine) == last.table_digest,
+            "has a session at index {index} with another request, answer or time than the committed log yields"
         );
 
         let keys: &mut dyn Iterator<Item = u32> = if effects.len() < self.keys.len() {
@@ -225,6 +272,13 @@ impl Model {
             );
         }
     }
+}
+
+fn table_digest_of(machine: &Machine) -> u64 {
+    let digests = machine.sessions().iter().map(|(id, held)| {
+        Session { sequence: held.sequence, answer: Answer::of(&held.answer), active: held.active }.digest(*id)
+    });
+    digests.fold(0, |all, digest| all ^ digest)
 }
 
 fn key_of(operation: &StoreOperation) -> Option<u32> {

@@ -8,10 +8,10 @@ use rustc_hash::FxHashMap;
 use super::Judge;
 use super::lemmas::BALLOTS;
 use crate::consensus::node_set::NodeSet;
-use crate::consensus::raft::HardState;
 use crate::consensus::raft::proof::lemmas::STATE_MACHINE_SAFETY;
 use crate::consensus::raft::proof::{self as raft, Change, RaftProcess, RaftProof};
-use crate::consensus::replicated_log::{self, Kept};
+use crate::consensus::raft::{HardState, Log, Place, Snapshot};
+use crate::consensus::replicated_log::Record as LogRecord;
 use crate::runtime::proof::{PERSISTENT_STATE, Position, Promise, Step, require};
 use crate::transactions::two_phase_commit::message::{Ballot, Decision, NodeId, Paxos, TransactionId, Vote};
 use crate::transactions::two_phase_commit::output::{Accepted, Output, Record};
@@ -47,13 +47,45 @@ impl DecisionLog {
     }
 
     pub fn start(&self, found: &[Record], step: &Step) -> RaftProcess {
-        let mut kept = Kept::default();
-        for record in found {
-            if let Record::Raft(record) = record {
-                kept.replay(record);
+        let written = WrittenLog::of(found);
+        self.raft.start(Some(written.state), &written.log, step)
+    }
+}
+
+/// The result of Raft's records. It keeps the entries that a snapshot has made needless.
+#[derive(Default)]
+struct WrittenLog<'a> {
+    state: HardState,
+    log: Log<Decision>,
+    snapshot: Option<&'a Snapshot>,
+}
+
+impl<'a> WrittenLog<'a> {
+    fn of(records: &'a [Record]) -> WrittenLog<'a> {
+        let mut written = WrittenLog::default();
+        for record in records {
+            match record {
+                Record::Shard(_) => written = WrittenLog::default(),
+                Record::Raft(record) => written.apply(record),
+                _ => {}
             }
         }
-        self.raft.start(Some(kept.state), &kept.log, step)
+        written
+    }
+
+    fn apply(&mut self, record: &'a LogRecord<Decision>) {
+        match *record {
+            LogRecord::State(term, vote, life) => self.state = HardState { term, vote, life },
+            LogRecord::Begin(index, term, chain) => self.log = Log::behind(Place { index, term, chain }),
+            LogRecord::Entry(ref entry) => _ = self.log.push(entry.clone()),
+            LogRecord::Truncate(from) => _ = self.log.truncate_from(from),
+            LogRecord::Snapshot(ref snapshot, base) => {
+                if base.is_none() {
+                    self.log = Log::behind(Place { index: snapshot.index, term: snapshot.term, chain: snapshot.chain });
+                }
+                self.snapshot = Some(snapshot);
+            }
+        }
     }
 }
 
@@ -104,6 +136,17 @@ impl<'h> Judge<'_, 'h> {
                     }
                 }
             }
+            // A node's proposal to itself may be lost in a crash, together with the record of its ballot.
+            Paxos::Accept { ballot: ballot @ (1.., _), ref votes, .. } if from != self.step.host.me => {
+                let first = self.cluster.proposals.entry((id, ballot)).or_insert_with(|| votes.clone());
+                require!(
+                    self.step,
+                    BALLOTS,
+                    first == votes || self.cluster.reported.includes(id),
+                    "received a second proposal of {} for one ballot on {id}, with other votes",
+                    self.step.host.name(from)
+                );
+            }
             Paxos::Prepare(_) | Paxos::Accept { .. } | Paxos::Refused(_) => {}
         }
     }
@@ -152,13 +195,9 @@ impl<'h> Judge<'_, 'h> {
         require!(
             self.step,
             BALLOTS,
-            is_kept || self.acceptor_may_forget(id),
+            is_kept || self.cluster.reported.includes(id),
             "withdrew a promise or an accepted vote on {id}"
         );
-    }
-
-    pub fn acceptor_may_forget(&self, id: TransactionId) -> bool {
-        matches!(&self.server.consensus, Consensus::Votes(acceptor) if acceptor.horizons.cover(id))
     }
 
     // The replicated log.
@@ -179,8 +218,9 @@ impl<'h> Judge<'_, 'h> {
 
         let Some(log) = &mut self.cluster.log else { return };
         while let Some((_, decision)) = log.raft.next_committed() {
-            if let Some(Decision { id, commit, .. }) = decision {
+            if let Some(Decision { id, commit, horizon }) = decision {
                 log.chosen.entry(id).or_insert(commit.is_some());
+                self.cluster.reported.add(id.coordinator, horizon);
             }
             log.entries.push(decision.map(|decision| decision.id));
         }
@@ -191,23 +231,33 @@ impl<'h> Judge<'_, 'h> {
             require!(
                 self.step,
                 STATE_MACHINE_SAFETY,
-                replica.horizons.cover(*id) || replica.outcomes.get(id).map(Option::is_some) == Some(log.chosen[id]),
+                replica
+                    .outcomes
+                    .get(id)
+                    .map_or(self.cluster.reported.includes(*id), |at| at.is_some() == log.chosen[id]),
                 "lacks the first committed decision on {id} in its state at index {}",
                 replica.applied
             );
         }
     }
 
-    pub fn judge_log_record(&mut self, record: &replicated_log::Record<Decision>, position: Position) {
+    pub fn judge_log_record(&mut self, record: &LogRecord<Decision>, position: Position) {
         let Some(mut raft) = self.of_raft() else { return };
         let change = match *record {
-            replicated_log::Record::State(term, vote, life) => Change::State(HardState { term, vote, life }),
-            replicated_log::Record::Entry(_) => Change::Entry,
-            replicated_log::Record::Truncate(from) => Change::Truncation(from),
-            replicated_log::Record::Snapshot(ref snapshot, base) => Change::Snapshot(snapshot, base),
-            replicated_log::Record::Begin(..) => return,
+            LogRecord::State(term, vote, life) => Change::State(HardState { term, vote, life }),
+            LogRecord::Entry(_) => Change::Entry,
+            LogRecord::Truncate(from) => Change::Truncation(from),
+            LogRecord::Snapshot(ref snapshot, base) => Change::Snapshot(snapshot, base),
+            LogRecord::Begin(..) => return,
         };
         raft.write(change, position);
+    }
+
+    pub fn judge_log_checkpoint(&mut self, records: &[Record]) {
+        if let Some(mut raft) = self.of_raft() {
+            let WrittenLog { state, log, snapshot } = WrittenLog::of(records);
+            raft.judge_checkpoint(state, &log, snapshot);
+        }
     }
 
     pub fn judge_proposal(&mut self, decision: &Decision) {

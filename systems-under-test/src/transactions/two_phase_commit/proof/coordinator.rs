@@ -8,13 +8,13 @@ use litemap::LiteMap;
 
 use super::lemmas::{DECISIONS, EPOCHS, NON_BLOCKING, PRESUMPTION, SNAPSHOTS};
 use super::written::Collecting;
-use super::{Judge, outcome};
+use super::{Continued, Judge, outcome};
 use crate::runtime::proof::{PERSISTENT_STATE, Promise, require};
 use crate::transactions::two_phase_commit::coordinator::{Stage, VOTES};
 use crate::transactions::two_phase_commit::message::{
     Body, Epoch, Horizon, NodeId, Reply, Timestamp, TransactionAnswer, TransactionId, Vote,
 };
-use crate::transactions::two_phase_commit::output::{Outcome, Output};
+use crate::transactions::two_phase_commit::output::Outcome;
 use crate::transactions::two_phase_commit::presumption::Presumption;
 use crate::transactions::two_phase_commit::{Isolation, Protocol};
 
@@ -103,7 +103,10 @@ impl Judge<'_, '_> {
     }
 
     /// Nodes forget the transactions below a horizon, so no shard may still need their outcomes.
-    pub fn judge_horizon(&mut self, Horizon { epoch, number, settled }: Horizon) {
+    pub fn judge_horizon(&mut self, horizon: Horizon) {
+        self.cluster.reported.add(self.step.host.me, horizon);
+
+        let Horizon { epoch, number, settled } = horizon;
         let first_of = |epoch, number| (TransactionId { coordinator: self.step.host.me, epoch, number }, 0);
         let in_doubt = &self.cluster.in_doubt;
         let covered = [first_of(0, 0)..first_of(settled, 0), first_of(epoch, 0)..first_of(epoch, number)];
@@ -207,6 +210,7 @@ impl Judge<'_, '_> {
     pub fn judge_outcome(&mut self, &Outcome { id, commit, ref participants }: &Outcome) {
         if let Some(at) = commit {
             self.judge_consent(id, at);
+            self.cluster.commits.insert(id);
         }
         let Some(coordinated) = self.process.coordinated.get(&id) else { return };
         require!(
@@ -235,6 +239,11 @@ impl Judge<'_, '_> {
         let settings = self.cluster.settings;
         let is_prepared = self.process.written.prepared.contains_key(&id);
         let ended = self.process.written.ended.get(&id).map(|(commit, _)| *commit);
+
+        // Only two-phase commit records its decisions.
+        if commit && self.presumed().is_none() {
+            self.cluster.commits.insert(id);
+        }
 
         if self.has_heard(id, commit) || settings.is_cooperative && ended == Some(commit) {
             return;
@@ -330,25 +339,30 @@ impl Judge<'_, '_> {
     }
 
     /// Judges the answer to a client that asks about a closed transaction.
-    pub fn judge_late_reply(&mut self, id: TransactionId) {
-        let Some(Output::Reply(_, Reply { answer: TransactionAnswer::Over(Some(commit)), .. })) = self.answer() else {
-            return;
-        };
+    fn judge_late_reply(&mut self, reply: &Reply, commit: bool) {
+        let mut requests = self.process.requests.iter();
+        let request = requests.find(|request| (request.client, request.sequence) == (reply.client, reply.sequence));
+        let Some(&Continued { id, .. }) = request else { return };
+
         let is_founded = match self.cluster.outcomes.get(&id) {
-            Some((known, _)) => known == commit,
+            Some((known, _)) => *known == commit,
+            None if commit => self.cluster.commits.contains(&id),
             // Only a coordinator that decides alone may take a missing record for an abort.
-            None => *commit || self.presumed().is_some(),
+            None => self.presumed().is_some(),
         };
         require!(
             self.step,
             DECISIONS,
             is_founded || self.cluster.settings.is_heuristic,
             "told a client of {} of {id}, which was not decided so",
-            outcome(*commit)
+            outcome(commit)
         );
     }
 
     pub fn judge_reply(&mut self, reply: &Reply, promise: &mut Promise) {
+        if let TransactionAnswer::Over(Some(commit)) = reply.answer {
+            return self.judge_late_reply(reply, commit);
+        }
         let Some(id) = reply.transaction else { return };
         let Some(Coordinated { shards, phase, .. }) = self.process.coordinated.get(&id) else { return };
 

@@ -9,7 +9,7 @@ use smallvec::SmallVec;
 use super::Judge;
 use super::lemmas::{BINDING_VOTES, EPOCHS, LOCKS, SNAPSHOTS};
 use super::written::Written;
-use crate::runtime::proof::{PERSISTENT_STATE, Promise, require};
+use crate::runtime::proof::{DUTIES, PERSISTENT_STATE, Promise, require};
 use crate::transactions::two_phase_commit::Isolation;
 use crate::transactions::two_phase_commit::locks::Mode;
 use crate::transactions::two_phase_commit::message::{Body, Timestamp, TransactionId};
@@ -30,8 +30,6 @@ pub struct Executions {
     closed: FxHashMap<TransactionId, bool>,
     /// The latest snapshot that this process or an earlier one may have served.
     served: Timestamp,
-    /// The last commit of each key.
-    changed: FxHashMap<u32, Timestamp>,
 }
 
 #[derive(Clone, Default)]
@@ -101,7 +99,7 @@ impl Judge<'_, '_> {
         let key = step.key();
         let executions = &mut self.process.executions;
         if !step.is_read() {
-            let is_first = executions.changed.get(&key) <= Some(&snapshot);
+            let is_first = self.process.written.changed.get(&key) <= Some(&snapshot);
             return require!(
                 self.step,
                 SNAPSHOTS,
@@ -150,13 +148,6 @@ impl Judge<'_, '_> {
         );
     }
 
-    pub fn note_commit(&mut self, id: TransactionId, at: Timestamp) {
-        let Executions { open, changed, .. } = &mut self.process.executions;
-        if let (Isolation::Snapshots, Some(work)) = (self.cluster.settings.isolation, open.get(&id)) {
-            changed.extend(work.writes.iter().map(|write| (write.key(), at)));
-        }
-    }
-
     /// Compares the shard's transactions and locks with its outputs so far.
     pub fn judge_shard(&mut self) {
         let shard = &self.server.participant;
@@ -172,13 +163,15 @@ impl Judge<'_, '_> {
                 (false, true) => self.step.breaks(&PERSISTENT_STATE, format_args!("prepared {id} without a record")),
                 _ => {}
             }
-            if state.is_none() {
-                closed.insert(*id, work.writes.is_empty());
-                return false;
-            }
 
             for (key, needed) in &work.locks {
                 let holders = shard.locks.keys.get(key).map_or(&[][..], |lock| &lock.holders);
+                if state.is_none() {
+                    let is_freed = holders.iter().all(|((_, holder), _)| holder != id);
+                    require!(self.step, DUTIES, is_freed, "ended {id}, but kept its lock of key {key}");
+                    continue;
+                }
+
                 let is_held = holders.iter().any(|((_, holder), mode)| holder == id && mode >= needed);
                 require!(
                     self.step,
@@ -193,7 +186,11 @@ impl Judge<'_, '_> {
                     "granted the lock of key {key} to another transaction, although {id} writes that key"
                 );
             }
-            true
+
+            if state.is_none() {
+                closed.insert(*id, work.writes.is_empty());
+            }
+            state.is_some()
         });
     }
 }

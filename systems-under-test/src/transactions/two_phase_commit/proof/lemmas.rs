@@ -2,7 +2,7 @@
 //! and Obermarck 1986.
 
 use crate::consensus::raft::proof::lemmas::{OF_COMMITS, OF_TERMS};
-use crate::runtime::proof::{Lemma, PERSISTENT_STATE};
+use crate::runtime::proof::{DUTIES, Lemma, PERSISTENT_STATE};
 use crate::transactions::two_phase_commit::{ATOMIC_COMMITMENT, Protocol};
 
 pub const LOCKS: Lemma = Lemma::new(
@@ -49,7 +49,7 @@ pub const NON_BLOCKING: Lemma = Lemma::new(
 
 pub const BALLOTS: Lemma = Lemma::new(
     "ballots",
-    "acceptors keep their promises, and a ballot proposes the latest votes of a majority (Gray & Lamport 2006, §4)",
+    "acceptors keep their promises, and a ballot proposes once, the latest votes of a majority (Gray & Lamport 2006, §4)",
     "two outcomes can be chosen for one transaction",
 );
 
@@ -61,8 +61,8 @@ pub const AGREEMENT: Lemma = Lemma::new(
 )
 .theorem();
 
-pub const OWN: [Lemma; 9] =
-    [LOCKS, SNAPSHOTS, EPOCHS, BINDING_VOTES, DECISIONS, PRESUMPTION, NON_BLOCKING, BALLOTS, PERSISTENT_STATE];
+pub const OWN: [Lemma; 10] =
+    [LOCKS, SNAPSHOTS, EPOCHS, BINDING_VOTES, DECISIONS, PRESUMPTION, NON_BLOCKING, BALLOTS, PERSISTENT_STATE, DUTIES];
 
 pub fn of(protocol: Protocol) -> Vec<Lemma> {
     if protocol == Protocol::ReplicatedLog { [&OWN[..], &OF_TERMS, &OF_COMMITS].concat() } else { OWN.to_vec() }

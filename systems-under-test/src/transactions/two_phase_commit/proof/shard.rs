@@ -92,22 +92,25 @@ impl Judge<'_, '_> {
 
     /// A shard may take an unknown transaction for one without its vote only if it can't have forgotten a commit.
     pub fn judge_ignorance(&mut self, id: TransactionId) {
-        let shard = &self.server.participant;
-        let may_have_forgotten = self.presumed() == Some(true) || shard.horizons.cover(id);
+        let may_have_committed = self.presumed() == Some(true) || self.cluster.commits.contains(&id);
         require!(
             self.step,
             PRESUMPTION,
-            !may_have_forgotten || !shard.ended.contains_key(&id),
+            !may_have_committed || !self.server.participant.ended.contains_key(&id),
             "took {id} for aborted, although it may have forgotten its commit"
         );
     }
 
     pub fn judge_one_phase(&mut self, id: TransactionId, has_committed: bool, promise: &mut Promise) {
+        if has_committed {
+            self.cluster.commits.insert(id);
+        }
+
         match self.process.written.ended.get(&id) {
             Some((recorded, _)) if *recorded != has_committed => require!(
                 self.step,
                 BINDING_VOTES,
-                self.server.participant.horizons.cover(id),
+                self.cluster.reported.includes(id),
                 "reported {} of {id} against its record",
                 outcome(has_committed)
             ),
@@ -168,7 +171,6 @@ impl Judge<'_, '_> {
         if let (Some(at), Some((prepared, _))) = (commit, self.process.written.prepared.get(&id)) {
             let is_late_enough = settings.isolation != Isolation::Snapshots || at >= prepared.at;
             require!(self.step, SNAPSHOTS, is_late_enough, "committed {id} at an earlier timestamp than its vote");
-            self.note_commit(id, at);
         }
     }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashMap;
+use shakedown_workloads::txn::Step;
 
 use super::Judge;
 use super::lemmas::PRESUMPTION;
@@ -16,6 +17,10 @@ pub struct Written {
     pub prepared: BTreeMap<TransactionId, (Prepared, Position)>,
     /// The outcomes at the shard. True is a commit.
     pub ended: FxHashMap<TransactionId, (bool, Position)>,
+    /// The timestamp of the last commit of each key.
+    pub changed: FxHashMap<u32, Timestamp>,
+    /// The keys among these that the node's store has not been compared with.
+    pub unchecked: Vec<u32>,
     pub collecting: BTreeMap<TransactionId, Collecting>,
     /// The decisions of the coordinator, including those that it has forgotten.
     pub decided: FxHashMap<TransactionId, (bool, Position)>,
@@ -52,10 +57,15 @@ impl Written {
                 }
             }
             Record::Ended(id, commit) => {
-                self.prepared.remove(id);
+                if let (Some((prepared, _)), Some(at)) = (self.prepared.remove(id), commit) {
+                    self.commit(&prepared.writes, *at);
+                }
                 self.ended.insert(*id, (commit.is_some(), position));
             }
-            Record::Alone(id, ..) => _ = self.ended.insert(*id, (true, position)),
+            Record::Alone(id, writes, at) => {
+                self.commit(writes, *at);
+                self.ended.insert(*id, (true, position));
+            }
             Record::Collecting(id, participants) => self.collect(*id, participants, position),
             Record::Outcome(outcome) => self.decide(outcome, position),
             Record::Forget(id) => _ = self.unacknowledged.remove(id),
@@ -64,6 +74,8 @@ impl Written {
             Record::Raft(_) => {}
             Record::Shard(shard) => {
                 *self = Written::default();
+                self.changed.extend(shard.store.keys.iter().filter_map(|(key, it)| Some((*key, it.kept.back()?.0))));
+                self.unchecked.extend(self.changed.keys());
                 self.prepared.extend(shard.prepared.iter().map(|prepared| (prepared.id, (prepared.clone(), position))));
                 let committed = shard.ended.iter().filter(|(_, ending)| matches!(ending, Ending::Committed(_)));
                 self.ended.extend(committed.map(|(id, _)| (*id, (true, position))));
@@ -73,6 +85,11 @@ impl Written {
                 coordinator.outcomes.iter().for_each(|outcome| self.decide(outcome, position));
             }
         }
+    }
+
+    fn commit(&mut self, writes: &[Step], at: Timestamp) {
+        self.changed.extend(writes.iter().map(|write| (write.key(), at)));
+        self.unchecked.extend(writes.iter().map(|write| write.key()));
     }
 
     pub fn acknowledge(&mut self, id: TransactionId, shard: NodeId) {
@@ -115,10 +132,7 @@ impl Judge<'_, '_> {
                 self.cluster.in_doubt.remove(&(*id, self.step.host.me));
                 self.process.unsynced.push_back((position, *id, commit.is_some()));
             }
-            Record::Alone(id, writes, at) => {
-                self.judge_writes(*id, writes, *at);
-                self.note_commit(*id, *at);
-            }
+            Record::Alone(id, writes, at) => self.judge_writes(*id, writes, *at),
             Record::Outcome(outcome) => self.judge_outcome(outcome),
             Record::Forget(id) => self.judge_forgetting(*id, NodeSet::default()),
             Record::Accepted(id, accepted) => self.judge_acceptance(*id, accepted),
@@ -129,13 +143,15 @@ impl Judge<'_, '_> {
     }
 
     pub fn judge_checkpoint(&mut self, records: &[Record]) {
+        self.judge_log_checkpoint(records);
+
         let kept = Written::of(records);
         for id in Vec::from_iter(self.process.written.unacknowledged.keys().copied()) {
             self.judge_forgetting(id, kept.unacknowledged.get(&id).copied().unwrap_or_default());
         }
 
         let written = &self.process.written;
-        let is_settled = |id| self.cluster.outcomes.contains_key(id) || self.acceptor_may_forget(*id);
+        let is_settled = |id| self.cluster.outcomes.contains_key(id) || self.cluster.reported.includes(*id);
         let has_accepted = |id, accepted| kept.accepted.get(id).is_some_and(|(kept, _)| kept == accepted);
         let mut commits = written.ended.iter().filter(|(_, (commit, _))| *commit).map(|(id, _)| id);
         let parts = [
@@ -148,7 +164,8 @@ impl Judge<'_, '_> {
                 "promises or accepted votes",
                 written.accepted.iter().all(|(id, (it, _))| has_accepted(id, it) || is_settled(id)),
             ),
-            ("commits", commits.all(|id| kept.ended.contains_key(id) || self.server.participant.horizons.cover(*id))),
+            ("commits", commits.all(|id| kept.ended.contains_key(id) || self.cluster.reported.includes(*id))),
+            ("versions", kept.changed == written.changed),
             ("timestamps", kept.clock.0 >= written.clock.0),
         ];
         for (part, is_kept) in parts {
@@ -156,6 +173,20 @@ impl Judge<'_, '_> {
         }
         self.process.written.ended.retain(|id, _| self.server.participant.ended.contains_key(id));
         self.process.written.accepted.retain(|id, _| kept.accepted.contains_key(id));
+    }
+
+    /// The store must show each recorded commit, also after a restart.
+    pub fn judge_store(&mut self) {
+        let Written { changed, unchecked, .. } = &mut self.process.written;
+        for key in unchecked.drain(..) {
+            let latest = self.server.participant.store.keys.get(&key).and_then(|versions| versions.kept.back());
+            require!(
+                self.step,
+                PERSISTENT_STATE,
+                latest.map(|(at, _)| at) == changed.get(&key),
+                "holds another version of key {key} than the last one that its records commit"
+            );
+        }
     }
 
     /// Judges the end of a decision's record, or its replacement by one that lists only these shards.

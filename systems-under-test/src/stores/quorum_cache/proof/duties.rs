@@ -1,0 +1,138 @@
+//! The steps by which replicas converge: hints, read repair and anti-entropy (Dynamo §4.6, §4.7, §5). Each of them hides
+//! an omission of the others from the clients.
+
+use std::time::Duration;
+
+use super::{Input, Judge};
+use crate::consensus::node_set::NodeSet;
+use crate::runtime::proof::{DUTIES, Duty, require};
+use crate::stores::quorum_cache::Hints;
+use crate::stores::quorum_cache::merkle::Range;
+use crate::stores::quorum_cache::message::{By, Message};
+use crate::stores::quorum_cache::operation::{FALLBACK_AFTER, PATIENCE, RETRY_INTERVAL};
+use crate::stores::quorum_cache::ring::NodeId;
+use crate::stores::quorum_cache::server::upkeep::{COMPARE_INTERVAL, HINT_INTERVAL};
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum CacheDuty {
+    /// Offer the hint of a key to its home.
+    Offer(NodeId, u32),
+    /// Ask for a range of a lost disk.
+    Refill(NodeId, Range),
+    Compare,
+}
+
+impl Duty for CacheDuty {
+    fn limit(self, _: u32) -> Duration {
+        match self {
+            CacheDuty::Offer(..) | CacheDuty::Refill(..) => HINT_INTERVAL,
+            CacheDuty::Compare => COMPARE_INTERVAL,
+        }
+    }
+}
+
+/// A write for which each replica needs an acknowledgement or a hint.
+#[derive(Clone)]
+pub struct Spreading {
+    id: u64,
+    key: u32,
+    missing: NodeSet,
+    /// The time by which the hints are due.
+    due: Duration,
+    /// The end of the operation. A node that stands still until then leaves no hints.
+    until: Duration,
+}
+
+/// The messages of one step, as far as duties depend on them.
+#[derive(Default)]
+pub struct Sent {
+    /// True if the sender of the step's message got an answer.
+    has_answered: bool,
+    pub repaired: NodeSet,
+}
+
+impl Judge<'_, '_> {
+    pub fn note_message(&mut self, to: NodeId, message: &Message) {
+        let duties = &mut self.process.duties;
+        match *message {
+            Message::Store { key, by: By::Hint, .. } => duties.fulfil(CacheDuty::Offer(to, key)),
+            Message::Store { by: By::Repair, .. } => _ = self.sent.repaired.insert(to),
+            Message::Refill(range) => duties.fulfil(CacheDuty::Refill(to, range)),
+            Message::Compare(ref ranges) if matches!(ranges[..], [(Range::ALL, _)]) => {
+                duties.fulfil(CacheDuty::Compare)
+            }
+            Message::Seen { .. } | Message::Stored { .. } | Message::Refilled(..) => self.sent.has_answered = true,
+            _ => {}
+        }
+    }
+
+    pub fn judge_answer(&mut self, input: &Input) {
+        let request = match input {
+            Input::Look(_) => "for its copy",
+            Input::Refill(_) => "for the data of a lost disk",
+            _ => return,
+        };
+        require!(self.step, DUTIES, self.sent.has_answered, "did not answer a request {request}");
+    }
+
+    pub fn begin_spreading(&mut self, id: u64, key: u32, began: Duration) {
+        if self.cluster.system.settings.hints != Hints::Extra {
+            return;
+        }
+
+        let mut missing: NodeSet = self.groups(key).iter().flat_map(|group| group.iter()).collect();
+        missing.remove(self.step.host.me);
+        let due = self.step.now + FALLBACK_AFTER + RETRY_INTERVAL;
+        self.process.spreading.push(Spreading { id, key, missing, due, until: began + PATIENCE });
+    }
+
+    pub fn note_acknowledgement(&mut self, from: NodeId, id: u64) {
+        if let Some(write) = self.process.spreading.iter_mut().find(|write| write.id == id) {
+            write.missing.remove(from);
+        }
+    }
+
+    pub fn note_hint(&mut self, home: NodeId, key: u32) {
+        for write in self.process.spreading.iter_mut().filter(|write| write.key == key) {
+            write.missing.remove(home);
+        }
+    }
+
+    pub fn judge_duties(&mut self) {
+        self.judge_spreading();
+        if self.process.duties.needs_audit(self.step.now) {
+            self.audit();
+        }
+    }
+
+    fn judge_spreading(&mut self) {
+        let now = self.step.now;
+        self.process.spreading.retain(|write| !write.missing.is_empty() && now < write.until);
+
+        let overdue = self.process.spreading.iter().find(|write| now >= write.due);
+        if let Some(Spreading { key, missing, .. }) = overdue {
+            let names = self.step.host.names(&Vec::from_iter(missing.iter()));
+            let fact = format_args!("left no hint of a write of key {key}, which {names} had not acknowledged");
+            self.step.breaks(&DUTIES, fact);
+        }
+    }
+
+    fn audit(&mut self) {
+        let host = self.step.host;
+        let written = &self.process.written;
+
+        let mut duties = Vec::from_iter(written.hints.keys().map(|(key, home)| CacheDuty::Offer(*home, *key)));
+        duties.extend(written.lacking.iter().map(|(node, range)| CacheDuty::Refill(*node, *range)));
+        if written.lacking.is_empty() && host.nodes() > 1 {
+            duties.push(CacheDuty::Compare);
+        }
+
+        let Some((duty, waited_ms)) = self.process.duties.audit(duties, self.step.now, host.nodes()) else { return };
+        let omission = match duty {
+            CacheDuty::Offer(home, key) => format!("did not offer its hint of key {key} to {}", host.name(home)),
+            CacheDuty::Refill(node, _) => format!("did not ask {} for the data of its lost disk", host.name(node)),
+            CacheDuty::Compare => "did not compare its data with another node".to_owned(),
+        };
+        self.step.breaks(&DUTIES, format_args!("{omission} for {waited_ms} ms"));
+    }
+}

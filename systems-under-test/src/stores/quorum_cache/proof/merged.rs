@@ -1,0 +1,95 @@
+//! Reads of siblings, sets and counters. These cells have no stamps: a read returns the merge of all copies that its
+//! coordinator has received (Dynamo §4.4).
+
+use smallvec::SmallVec;
+
+use super::Judge;
+use super::lemmas::{MERGES, STABLE_ANSWERS};
+use super::version::{Outline, Version};
+use crate::consensus::node_set::NodeSet;
+use crate::runtime::proof::require;
+use crate::stores::quorum_cache::cell::{Digest, Value};
+use crate::stores::quorum_cache::message::Seen;
+use crate::stores::quorum_cache::ring::NodeId;
+use crate::stores::quorum_cache::version::Context;
+
+/// The copies that a read has received.
+#[derive(Clone, Default)]
+pub struct Merged {
+    version: Option<Version>,
+    /// The copies that are part of that version.
+    included: SmallVec<[Outline; 4]>,
+    /// The copies that each node has reported, in full or by their digests.
+    reported: SmallVec<[(NodeId, Outline); 4]>,
+}
+
+impl Merged {
+    fn include(&mut self, from: NodeId, copy: Option<Version>) {
+        let outline = Outline::of(copy.as_ref());
+        self.reported.push((from, outline));
+        self.included.push(outline);
+
+        match (&mut self.version, copy) {
+            (Some(version), Some(copy)) => version.join(&copy),
+            (None, copy) => self.version = copy,
+            (Some(_), None) => {}
+        }
+    }
+
+    /// The nodes whose copies the merge includes.
+    pub fn sources(&self) -> NodeSet {
+        self.reported.iter().filter(|(_, outline)| self.included.contains(outline)).map(|(node, _)| *node).collect()
+    }
+}
+
+impl Judge<'_, '_> {
+    /// A replica reads its own copy first, without a message.
+    pub fn begin_merge(&self, key: u32) -> Box<Merged> {
+        let me = self.step.host.me;
+        let mut merged = Box::<Merged>::default();
+        if self.is_replica(me, key) {
+            merged.include(me, self.reportable(key).map(|version| version.into_owned()));
+        }
+        merged
+    }
+
+    pub fn merge_copy(&mut self, from: NodeId, id: u64, seen: &Seen) {
+        let Some(merged) = self.process.operations.get_mut(&id).and_then(|it| it.merged.as_mut()) else { return };
+        match seen {
+            Seen::Cell(cell) => merged.include(from, cell.as_ref().map(Version::of)),
+            Seen::Digest(digest) => {
+                merged.reported.extend(self.cluster.outlines.get(digest).map(|outline| (from, *outline)));
+            }
+            Seen::Stamp(_) => {}
+        }
+    }
+
+    /// Two copies with equal digests count as equal, so a digest must not stand for two versions.
+    pub fn judge_digest(&mut self, key: u32, digest: Digest, outline: Outline) {
+        require!(
+            self.step,
+            MERGES,
+            *self.cluster.outlines.entry(digest).or_insert(outline) == outline,
+            "reported the digest of another version of key {key} than it has stored"
+        );
+    }
+
+    pub fn judge_merged_result(&mut self, key: u32, merged: &Merged, values: &[Value], context: &Context) {
+        let is_merge = match &merged.version {
+            None => values.is_empty(),
+            Some(Version::Dots { seen, live }) => context == seen && values.len() == live.len(),
+            Some(Version::Counter(counts)) => {
+                let total = counts.values().map(|(added, taken)| *added as i64 - *taken as i64).sum();
+                *values == [Value::Int(total)]
+            }
+            // Its stamp is judged.
+            Some(Version::Register { .. }) => true,
+        };
+        require!(
+            self.step,
+            STABLE_ANSWERS,
+            is_merge,
+            "answered a read of key {key} with another result than the merge of the copies that it had received"
+        );
+    }
+}

@@ -1,0 +1,79 @@
+//! Wrong steps that no planted defect takes.
+
+use crate::consensus::raft::{self, Body, NodeId};
+use crate::runtime::proof::bench::{Bench, Made};
+use crate::stores::raft_kv::message::{Command, Packet, Reply, Request, StoreAnswer, StoreOperation, Value};
+use crate::stores::raft_kv::node::{Config, RaftNode};
+use crate::stores::raft_kv::server::Output;
+use crate::stores::raft_kv::{Reads, Settings};
+use crate::system::explored::Party;
+
+/// A cluster with its leader.
+fn elected() -> (Bench<RaftNode>, NodeId) {
+    let mut bench =
+        Bench::<RaftNode>::new(|_| Config { settings: Settings::reading(Reads::Log), bug: None, added_bug: None });
+    bench.run(1_000);
+    let leader = (0..3).find(|node| bench.node(*node).server.raft().leads()).unwrap();
+    (bench, leader)
+}
+
+fn omit(bench: &mut Bench<RaftNode>, is_omitted: impl Fn(NodeId, &Body<Command>) -> bool + 'static) {
+    bench.tamper(move |made| match made {
+        Made::Output(Output::Raft(raft::Output::Send(to, message))) => !is_omitted(*to, &message.body),
+        _ => true,
+    });
+}
+
+fn request(session: u64, sequence: u64, operation: StoreOperation) -> Packet {
+    Packet::Request(Request { session, sequence, operation, at_least: 0 })
+}
+
+#[test]
+fn a_leader_must_send_heartbeats_to_each_member() {
+    let (mut bench, leader) = elected();
+    omit(&mut bench, move |to, body| to == (leader + 1) % 3 && matches!(body, Body::Append { .. }));
+    bench.run(300);
+    bench.assert_first_broken("duties", "without a heartbeat");
+}
+
+#[test]
+fn a_follower_without_a_leader_must_stand() {
+    let (mut bench, leader) = elected();
+    let follower = Party::Node((leader + 1) % 3);
+    bench.lose(move |to, _| to == follower);
+    bench.run(1_000);
+
+    omit(&mut bench, |_, body| matches!(body, Body::AskPreVote { .. }));
+    bench.run(600);
+    bench.assert_first_broken("duties", "did not ask for votes");
+}
+
+#[test]
+fn a_session_must_have_the_last_request_of_the_log() {
+    let (mut bench, leader) = elected();
+    let opened = bench.ask(leader, request(1 << 63, 0, StoreOperation::OpenSession), 20);
+    let Some(Packet::Reply(Reply { answer: StoreAnswer::Session(session), .. })) = opened else { panic!("{opened:?}") };
+    bench.tamper(|_| true);
+
+    // The comparison fails, so only the session changes.
+    let operation = StoreOperation::Cas { key: 0, expected: Some(Value::Int(1)), new: Value::Int(2) };
+    bench.node(leader).server.machine.apply(0, &Command { session, sequence: 9, operation, at: 0 }, 0);
+    bench.ask(leader, request(session, 1, StoreOperation::Read { key: 0 }), 20);
+    bench.assert_first_broken("state-machine-safety", "has a session");
+}
+
+#[test]
+fn a_leader_appends_no_retry_of_a_waiting_request() {
+    let (mut bench, leader) = elected();
+    let end = bench.node(leader).server.raft().log().last_index();
+
+    bench.lose(|to, _| matches!(to, Party::Node(_)));
+    for _ in 0..3 {
+        assert_eq!(bench.ask(leader, request(1 << 63, 0, StoreOperation::OpenSession), 20), None);
+    }
+    assert_eq!(bench.node(leader).server.raft().log().last_index(), end + 1);
+
+    bench.lose(|_, _| false);
+    bench.run(100);
+    assert_eq!(bench.replies.len(), 1);
+}

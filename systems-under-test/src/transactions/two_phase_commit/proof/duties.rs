@@ -1,0 +1,104 @@
+//! What a node must do about an open transaction (Bernstein, Hadzilacos & Goodman 1987, §7.4).
+//!
+//! A shard asks for a decision, and its coordinator repeats it. Each of the two hides an omission of the other.
+
+use std::time::Duration;
+
+use super::Judge;
+use crate::runtime::proof::{DUTIES, Duty, require};
+use crate::transactions::two_phase_commit::coordinator::AGAIN;
+use crate::transactions::two_phase_commit::message::{Body, NodeId, TransactionId};
+use crate::transactions::two_phase_commit::participant::DOUBT;
+use crate::transactions::two_phase_commit::participant::termination::ANSWERS;
+use crate::transactions::two_phase_commit::server::Consensus;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum CommitDuty {
+    Inquire(TransactionId),
+    Tell(TransactionId, NodeId),
+}
+
+impl Duty for CommitDuty {
+    fn limit(self, nodes: u32) -> Duration {
+        match self {
+            // The participants take turns.
+            CommitDuty::Inquire(_) => DOUBT + 2 * ANSWERS * nodes,
+            CommitDuty::Tell(..) => AGAIN,
+        }
+    }
+}
+
+/// The effect that a message must have by the end of its batch.
+#[derive(Clone, Copy)]
+pub enum Reaction {
+    /// The shard ends a transaction that it has prepared.
+    End(TransactionId),
+    /// The shard ends a transaction, unless it has prepared it.
+    Release(TransactionId),
+}
+
+impl Judge<'_, '_> {
+    /// Notes the duty that a message of another node causes.
+    pub fn expect_reaction(&mut self, id: TransactionId, body: &Body) {
+        let own_epoch = self.cluster.epochs[usize::from(self.step.host.me)];
+        let is_prepared = self.process.written.prepared.contains_key(&id);
+
+        let reaction = match *body {
+            Body::Decided { epoch, .. } if epoch == own_epoch && is_prepared => Reaction::End(id),
+            Body::Agreed(_) if is_prepared => Reaction::End(id),
+            Body::Release => Reaction::Release(id),
+            _ => return,
+        };
+        self.process.reactions.push(reaction);
+        self.process.is_judged = false;
+    }
+
+    pub fn judge_reactions(&mut self) {
+        let prepared = &self.process.written.prepared;
+        for reaction in self.process.reactions.drain(..) {
+            match reaction {
+                Reaction::End(id) => require!(
+                    self.step,
+                    DUTIES,
+                    !prepared.contains_key(&id),
+                    "received the decision on {id}, but stayed in doubt"
+                ),
+                Reaction::Release(id) => require!(
+                    self.step,
+                    DUTIES,
+                    prepared.contains_key(&id) || !self.server.participant.open.contains_key(&id),
+                    "kept {id} open after its coordinator had released it"
+                ),
+            }
+        }
+    }
+
+    pub fn judge_duties(&mut self) {
+        if let Consensus::Log(replica) = &self.server.consensus
+            && let Some(mut raft) = self.of_raft()
+        {
+            return raft.judge_duties(replica.applied);
+        }
+
+        // In the other protocols, a shard may have nobody to ask, and a coordinator has no records.
+        if self.presumed().is_none() || !self.process.duties.needs_audit(self.step.now) {
+            return;
+        }
+
+        let written = &self.process.written;
+        let mut duties = Vec::from_iter(written.prepared.keys().copied().map(CommitDuty::Inquire));
+        for (id, shards) in &written.unacknowledged {
+            duties.extend(shards.iter().map(|shard| CommitDuty::Tell(*id, shard)));
+        }
+
+        let host = self.step.host;
+        let Some((duty, waited_ms)) = self.process.duties.audit(duties, self.step.now, host.nodes()) else { return };
+        let omission = match duty {
+            CommitDuty::Inquire(id) => format!("did not ask for the decision on the prepared {id}"),
+            CommitDuty::Tell(id, shard) => {
+                format!("did not repeat its decision on {id}, which {} had not acknowledged,", host.name(shard))
+            }
+        };
+        self.step.breaks(&DUTIES, format_args!("{omission} for {waited_ms} ms"));
+    }
+}

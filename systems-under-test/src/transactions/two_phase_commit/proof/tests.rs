@@ -1,0 +1,145 @@
+//! Wrong steps that no planted defect takes. Key 0 is on the coordinator, and keys 1 and 2 are on the other nodes.
+
+use shakedown_workloads::txn::{Found, Step};
+
+use crate::consensus::replicated_log::Record as LogRecord;
+use crate::runtime::proof::bench::{Bench, Made, mode};
+use crate::system::SystemWithModes;
+use crate::system::explored::Party;
+use crate::transactions::two_phase_commit::TwoPhaseCommit;
+use crate::transactions::two_phase_commit::message::{
+    Age, Ask, Body, Horizon, Message, Packet, Paxos, Reply, Request, TransactionAnswer, TransactionId, Vote,
+};
+use crate::transactions::two_phase_commit::node::{Config, ShardNode};
+use crate::transactions::two_phase_commit::output::{Output, Record};
+
+const UNKNOWN: TransactionId = TransactionId { coordinator: 0, epoch: 1, number: 77 };
+
+fn cluster(name: &str) -> Bench<ShardNode> {
+    let system = TwoPhaseCommit::new(mode::<TwoPhaseCommit>(name), None);
+    let mut bench = Bench::new(move |epoch| Config { system, epoch });
+    bench.run(1_000);
+    bench
+}
+
+fn request(part: u8, transaction: Option<TransactionId>, ask: Ask) -> Packet {
+    Packet::Request(Request { client: 1, sequence: 1, part, transaction, age: Age(1, 1), ask })
+}
+
+fn message(id: TransactionId, body: Body) -> Packet {
+    Packet::Node(Message { id, clock: 0, body })
+}
+
+/// Commits writes of keys 1 and 2.
+fn commit(bench: &mut Bench<ShardNode>) {
+    let steps = Ask::Steps(vec![Step::Write(1, 5), Step::Write(2, 5)]);
+    let Some(Packet::Reply(found)) = bench.ask(0, request(0, None, steps), 20) else { panic!("no results") };
+
+    let reply = bench.ask(0, request(1, found.transaction, Ask::Commit), 50);
+    assert!(matches!(reply, Some(Packet::Reply(Reply { answer: TransactionAnswer::Committed, .. }))), "{reply:?}");
+}
+
+fn change_checkpoints(bench: &mut Bench<ShardNode>, change: impl Fn(&mut Vec<Record>) + 'static) {
+    bench.checkpoint(1);
+    bench.tamper(move |made| {
+        if let Made::Save(records) = made {
+            change(records);
+        }
+        true
+    });
+    bench.checkpoint(1);
+}
+
+#[test]
+fn a_node_cannot_excuse_a_forgotten_commit_with_its_own_horizons() {
+    let mut bench = cluster("presumed-abort");
+    commit(&mut bench);
+
+    // No coordinator has reported this horizon.
+    let horizon = Horizon { epoch: 1, number: 99, settled: 0 };
+    let steps = vec![Step::Read(1)];
+    let execute = Body::Execute { epoch: 1, age: Age(1, 1), round: 0, steps, snapshot: 0, horizon, last: None };
+    bench.send(Party::Node(0), 1, message(UNKNOWN, execute));
+    bench.run(5);
+
+    bench.tamper(|_| true);
+    bench.checkpoint(1);
+    bench.assert_first_broken("persistent-state", "other commits");
+}
+
+#[test]
+fn a_checkpoint_must_keep_the_vote_and_the_log_of_raft() {
+    let mut bench = cluster("raft-coordinator");
+    change_checkpoints(&mut bench, |records| records.retain(|it| !matches!(it, Record::Raft(LogRecord::State(..)))));
+    bench.assert_first_broken("persistent-state", "another term or vote");
+
+    let mut bench = cluster("raft-coordinator");
+    commit(&mut bench);
+    change_checkpoints(&mut bench, |records| _ = records.pop());
+    bench.assert_first_broken("persistent-state", "another log");
+}
+
+#[test]
+fn a_late_reply_needs_a_commit() {
+    let mut bench = cluster("presumed-commit");
+    bench.ask(0, request(1, Some(UNKNOWN), Ask::Commit), 5);
+
+    bench.tamper(|made| {
+        if let Made::Output(Output::Reply(_, reply)) = made {
+            reply.answer = TransactionAnswer::Over(Some(true));
+        }
+        true
+    });
+    bench.ask(0, request(1, Some(UNKNOWN), Ask::Commit), 5);
+    bench.assert_first_broken("decisions", "told a client of a commit");
+}
+
+#[test]
+fn the_first_committer_wins_across_a_restart() {
+    let mut bench = cluster("mvcc-snapshot");
+    commit(&mut bench);
+    bench.checkpoint(1);
+    bench.restart(1);
+
+    bench.tamper(|made| {
+        if let Made::Output(Output::Send(_, Message { body: Body::Executed { found, .. }, .. })) = made {
+            *found = Ok(vec![Found::Nothing]);
+        }
+        true
+    });
+    let steps = vec![Step::Write(1, 6)];
+    let horizon = Horizon::default();
+    let execute = Body::Execute { epoch: 2, age: Age(1, 1), round: 0, steps, snapshot: 1, horizon, last: None };
+    bench.send(Party::Node(0), 1, message(UNKNOWN, execute));
+    bench.run(5);
+    bench.assert_first_broken("snapshots", "changed after its snapshot");
+}
+
+#[test]
+fn a_ballot_proposes_once() {
+    let mut bench = cluster("paxos-commit");
+    for (acceptor, vote) in [(1, Vote::Yes(5)), (2, Vote::No)] {
+        let accept = Paxos::Accept { ballot: (1, 0), votes: [(1, vote)].into(), horizon: Horizon::default() };
+        bench.send(Party::Node(0), acceptor, message(UNKNOWN, Body::Paxos(accept)));
+    }
+    bench.run(5);
+    bench.assert_first_broken("ballots", "a second proposal");
+}
+
+#[test]
+fn both_the_shard_and_its_coordinator_must_end_a_doubt() {
+    let omissions: [(fn(&Body) -> bool, &str); 2] = [
+        (|body| matches!(body, Body::Inquire { .. }), "did not ask for the decision"),
+        (|body| matches!(body, Body::Decided { .. }), "did not repeat its decision"),
+    ];
+    for (is_omitted, words) in omissions {
+        let mut bench = cluster("presumed-abort");
+        bench.lose(|_, packet| matches!(packet, Packet::Node(Message { body: Body::Decided { .. }, .. })));
+        commit(&mut bench);
+        bench.run(1_000);
+
+        bench.tamper(move |made| !matches!(made, Made::Output(Output::Send(_, it)) if is_omitted(&it.body)));
+        bench.run(1_000);
+        bench.assert_first_broken("duties", words);
+    }
+}
