@@ -205,6 +205,21 @@ impl RunRecord {
         })
     }
 
+    /// Records that the run had a fault under which its mode promises nothing.
+    #[doc(hidden)]
+    pub fn add_excluded_fault(&mut self, kind: &str) {
+        self.figures.insert(format!("{EXCLUDED}{kind}"), 1);
+    }
+
+    /// For example ` (under loss, which the mode excludes)`. It is empty without such faults.
+    pub(crate) fn exclusion(&self) -> String {
+        let kinds = Vec::from_iter(self.figures.keys().filter_map(|figure| figure.strip_prefix(EXCLUDED)));
+        if kinds.is_empty() {
+            return String::new();
+        }
+        format!(" (under {}, which the mode excludes)", crate::visible(&kinds.join(" and ")))
+    }
+
     pub(crate) fn has_open_load(&self) -> bool {
         has_open_load(&self.figures)
     }
@@ -223,6 +238,13 @@ pub fn reduced_name(original: &str) -> String {
 pub(crate) const GOODPUT_BEFORE: &str = "goodput-before";
 
 /// Returns true if the load did not wait for answers, so that the system could be overloaded.
+/// The name of the anomaly that an operator's command keeps failing after the faults.
+#[doc(hidden)]
+pub const STUCK_ADMINISTRATION: &str = "stuck-administration";
+
+/// Begins the name of a figure that marks an excluded fault.
+const EXCLUDED: &str = "excluded-";
+
 pub(crate) fn has_open_load(figures: &BTreeMap<String, u64>) -> bool {
     figures.contains_key(GOODPUT_BEFORE)
 }

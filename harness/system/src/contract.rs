@@ -133,8 +133,11 @@ pub trait System: 'static {
         Some(crate::WholeMessage { summary: self.describe_message(datagram)?, content: String::new() })
     }
 
-    /// Executes an administrative command. If a command that ends a fault fails, such as `add` after `remove`, it is
-    /// retried a few times after all nodes are healed. The failed attempt may have taken effect.
+    /// Executes an administrative command. A failed attempt may have taken effect.
+    ///
+    /// After all nodes are healed, a failed `transfer`, `remove` or `reconfigure` is repeated, and so is a command that
+    /// ends a fault, such as `add`. If it keeps failing, the run fails. Return `Ok` for one that the system declines by
+    /// design.
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
         drop(client);
         std::future::ready(Err(format!("unsupported command: {}", command.name).into()))

@@ -1,5 +1,7 @@
 //! Tests of every fault: it has an effect, it ends, it can be combined with every other fault, and it is deterministic.
 
+mod healing;
+
 use std::collections::BTreeMap;
 
 use rand::SeedableRng;

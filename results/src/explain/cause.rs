@@ -155,7 +155,7 @@ fn title(anomaly: &AnomalyRecord, history: &History) -> String {
     let words = anomaly_words(&anomaly.name);
     match &*anomaly.name {
         "panic" | "failure" => "Crash".to_owned(),
-        "no-recovery" | "no-setup" => capitalised(&words),
+        "no-recovery" | "no-setup" | crate::record::STUCK_ADMINISTRATION => capitalised(&words),
         _ if common_name_in(anomaly, history).is_some() => capitalised(&both_names(anomaly, history)),
         _ if cycle::path(anomaly).is_some() => format!("Impossible order ({words})"),
         // An invariant or a rule of a test is named after what should hold.

@@ -26,7 +26,7 @@ pub fn line(record: &RunRecord) -> (&'static str, String) {
     let subject = subject(record);
     let rest = match record.verdict {
         _ if let Some(example) = record.example() => allowed(record, example, &subject),
-        VerdictWord::Invalid => broken(record, &subject),
+        VerdictWord::Invalid => broken(record, &subject) + &record.exclusion(),
         VerdictWord::Valid => held(record, &subject),
         VerdictWord::Unknown => undecided(record, &subject),
     };
@@ -73,6 +73,8 @@ pub fn no_recovery(record: &RunRecord) -> &'static str {
     }
 }
 
+pub(crate) const FAILED_COMMAND: &str = "did not complete a command of its operator";
+
 fn broken(record: &RunRecord, subject: &str) -> String {
     let promises = promises(record);
     let Some(anomaly) = failing(record) else {
@@ -87,6 +89,7 @@ fn broken(record: &RunRecord, subject: &str) -> String {
         "panic" => format!("{subject}: a node panicked"),
         "failure" => format!("{subject}: a node exited, and no fault explains it"),
         "no-recovery" => format!("{subject} {}", no_recovery(record)),
+        crate::record::STUCK_ADMINISTRATION => format!("{subject} {FAILED_COMMAND}"),
         _ if record.claims.iter().any(|claim| claim.claim == anomaly.name) => {
             format!("{subject} {promises} {}; {}", visible(&anomaly.name), negation(&anomaly.name))
         }

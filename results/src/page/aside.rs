@@ -248,6 +248,9 @@ fn claims_note(record: &RunRecord, explanation: Option<&Explanation>) -> Option<
             "no-recovery" => {
                 "Invalid all the same: at the end, a request did not succeed in time. All answers were right."
             }
+            crate::record::STUCK_ADMINISTRATION => {
+                "Invalid all the same: at the end, an operator's command did not succeed. All answers were right."
+            }
             "panic" | "failure" => "Invalid all the same: a node crashed. What clients were told was right.",
             _ => "Invalid all the same: a check inside the system failed.",
         }),

@@ -10,10 +10,10 @@ use super::{BAD, DIM, clipped, faults_around, filled};
 use crate::explain::cause::{Cause, seen_by_clients};
 use crate::explain::explanation::Explanation;
 use crate::explain::nearest::{Nearest, Row};
-use crate::explain::verdict::{TESTS_PASS, allowed, failing, is_precaution, no_recovery};
+use crate::explain::verdict::{FAILED_COMMAND, TESTS_PASS, allowed, failing, is_precaution, no_recovery};
 use crate::record::replay::ReplayCommand;
 use crate::record::trace::TraceLine;
-use crate::record::{AnomalyRecord, FaultRecord, ONLY_MODE, RunRecord};
+use crate::record::{AnomalyRecord, FaultRecord, ONLY_MODE, RunRecord, STUCK_ADMINISTRATION};
 use crate::text::{anomaly_words, counted, seconds, visible};
 
 /// The width of short texts, on terminals and elsewhere.
@@ -146,14 +146,21 @@ pub fn what_failed(record: &RunRecord) -> String {
             record.undecided.as_deref().unwrap_or("no reason recorded").replace("\n  |", " |").replace('\n', ". ");
         return format!("{subject}{planted}: {}", visible(&reason));
     };
+    if record.example().is_some() {
+        return allowed(record, anomaly, &subject);
+    }
+    failure_words(record, anomaly, &subject, planted) + &record.exclusion()
+}
+
+fn failure_words(record: &RunRecord, anomaly: &AnomalyRecord, subject: &str, planted: &str) -> String {
     let words = anomaly_words(&anomaly.name);
     let is_claim = record.claims.iter().any(|claim| claim.claim == anomaly.name);
     match &*anomaly.name {
-        _ if record.example().is_some() => allowed(record, anomaly, &subject),
         "panic" => format!("panic: a node of {subject} panicked{planted}"),
         "failure" if record.has_programs() => format!("exit: a server of {subject} ended, and no fault explains it"),
         "failure" => format!("exit: a node of {subject} ended, and no fault explains it{planted}"),
         "no-recovery" => format!("no recovery: {subject} {}{planted}", no_recovery(record)),
+        STUCK_ADMINISTRATION => format!("{words}: {subject} {FAILED_COMMAND}{planted}"),
         _ if anomaly.breaks == TESTS_PASS.name => format!("{}, against {subject}", visible(&anomaly.name)),
         _ if is_claim => format!("{subject} {}{planted}", broken(&anomaly.name)),
         _ if anomaly.breaks == anomaly.name || is_precaution(record, anomaly) => {

@@ -81,6 +81,9 @@ pub struct EndingSpec {
     /// True if the healing waits for processes in their grace period, and the final reads repeat while they change.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub patient: bool,
+    /// True if the messages that faults have delayed arrive at the healing. Stored failures may need them later.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ends_delays: bool,
     /// The functions whose unanswered operations are repeated after the probes, if the load had them twice.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub repeats: Vec<String>,

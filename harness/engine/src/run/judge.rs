@@ -20,8 +20,9 @@ use shakedown_results::{
 use shakedown_system::ModeInfo;
 use shakedown_workloads::{Check, Workload};
 
+use crate::faults::{AnyFault, Kind};
 use crate::plan::Plan;
-use crate::plan::spec::RunSpec;
+use crate::plan::spec::{FaultSpec, RunSpec};
 use crate::run::ending::Overdue;
 use crate::run::runner::{Execution, Finding, WARNINGS};
 
@@ -104,7 +105,7 @@ fn record(
     let worth = worth::measure(spec, mode, execution);
     let run = spec.run_name(&plan_hash);
 
-    RunRecord {
+    let mut record = RunRecord {
         schema: RUN_SCHEMA.to_owned(),
         replay: ReplayCommand::new(run.as_ref()).to_string(),
         run,
@@ -141,7 +142,22 @@ fn record(
         turning_point: None,
         place: None,
         cause: None,
+    };
+    for kind in excluded_faults(spec, mode, execution) {
+        record.add_excluded_fault(kind.name());
     }
+    record
+}
+
+/// The kinds of the faults that have begun, although the mode promises nothing under them.
+fn excluded_faults(spec: &RunSpec, mode: &ModeInfo, execution: &Execution) -> impl Iterator<Item = Kind> {
+    let is_excluded = |fault: &&FaultSpec| match (&fault.fault, mode.drift_bound) {
+        (AnyFault::ClockDrift(drift), Some(bound)) => drift.rate < 1.0 - bound || drift.rate > 1.0 + bound,
+        (AnyFault::ClockFreeze(_), Some(_)) => true,
+        _ => fault.kind().is_in(&mode.excludes),
+    };
+    let has_begun = |fault: &&FaultSpec| execution.faults.iter().any(|it| it.id == fault.id && it.began.is_some());
+    spec.faults.iter().filter(is_excluded).filter(has_begun).map(FaultSpec::kind)
 }
 
 /// All anomalies. Those that break a claim come first.
@@ -262,6 +278,8 @@ struct Judgement {
     fingerprint: Fingerprint,
     /// The reason why the history has no fingerprint, although one was expected.
     misfit: Option<String>,
+    /// The reason why the check of the levels gave up.
+    gave_up: Option<String>,
     claims: Vec<(Claim, Verdict)>,
     figures: Vec<(&'static str, u64)>,
 }
@@ -293,6 +311,9 @@ impl Judgement {
                     let question = Question::new(*subject, Consistency::Fingerprint);
                     match check(&execution.history, &Question { quiet: execution.quiet, ..question }, for_levels) {
                         Ok(answer) => {
+                            if let Verdict::Unknown(Undecided { reason }) = answer.verdict() {
+                                judged.gave_up = Some(reason.clone());
+                            }
                             judged.figures.extend(answer.figures());
                             judged.fingerprint.extend(answer.into_fingerprint());
                         }
@@ -324,7 +345,7 @@ impl Judgement {
         if let Claim::Level(level) = claim {
             let print = &self.fingerprint;
             let was_looked_at = print.verdict(level).is_some() || print.holds(level) || print.is_ruled_out(level);
-            if was_looked_at || known.is_empty() && self.misfit.is_none() {
+            if was_looked_at || known.is_empty() && self.misfit.is_none() && self.gave_up.is_none() {
                 known.push(print.judged(level));
             }
         }
@@ -339,8 +360,8 @@ impl Judgement {
     }
 
     fn untested(&self, claim: Claim) -> Verdict {
-        let reason = match &self.misfit {
-            Some(misfit) => misfit.clone(),
+        let reason = match self.misfit.as_ref().or(self.gave_up.as_ref()) {
+            Some(reason) => reason.clone(),
             None => format!("nothing happened that could test the guarantee `{claim}`"),
         };
         Verdict::Unknown(Undecided { reason })

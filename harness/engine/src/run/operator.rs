@@ -20,6 +20,6 @@ pub async fn run(shared: Rc<Shared>, cluster: Rc<dyn Cluster>, begin: impl Fn() 
             Ok(()) => tracing::info!(event = "operated", command = name, nodes),
             Err(error) => tracing::info!(event = "operated", command = name, nodes, error),
         }
-        commands.complete(first, done.is_ok());
+        commands.complete(first, done);
     }
 }

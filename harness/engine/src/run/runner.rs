@@ -1,11 +1,13 @@
 //! Executes a plan in the simulated cluster and records what happened. The result is a pure function of the plan.
 
 mod actions;
+mod administration;
 mod content;
 mod digest;
 mod engine;
 mod execution;
 mod exits;
+mod healing;
 mod hosts;
 mod idle;
 mod observers;

@@ -13,7 +13,7 @@ use super::load::DrawnLoad;
 use super::schedule::Turn;
 use super::swarm::pick;
 use super::{FaultSchedule, Scenario, USUAL_CLIENTS, USUAL_STOP_MS, regions};
-use crate::faults::{AnyFault, GracefulStop, Kind, Tag};
+use crate::faults::{AnyFault, GracefulStop, Group, Kind, Tag};
 use crate::plan::spec::{Details, FaultSpec, RunSpec};
 use crate::plan::{LASTING_MS, Moment, Regions, ServerBuild};
 use crate::simulation::chance::Seed;
@@ -189,6 +189,7 @@ impl Generator<'_> {
         }
         add_pauses_to_grace(&mut plan.faults);
         plan.details = self.details(&plan.faults);
+        plan.ending.ends_delays = plan.faults.iter().any(|fault| fault.kind().group() == Group::Network);
         plan
     }
 

@@ -8,6 +8,7 @@ mod messages;
 mod rounds;
 mod script;
 mod turns;
+mod updates;
 
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};

@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use rand::RngExt;
 use rand_xoshiro::Xoshiro256PlusPlus;
+use tokio::sync::Notify;
 
 use crate::simulation::chance::{Seed, mix};
 
@@ -33,6 +34,8 @@ pub struct SimulatedDisk {
     state: Mutex<State>,
     /// The minimum and maximum duration of a sync, in milliseconds.
     sync_ms: [u64; 2],
+    /// Ends the syncs that a fault has slowed.
+    healed: Notify,
     /// The clients have a disk only to keep their `std::fs` from the real one.
     pub is_of_clients: bool,
     /// `None` in the mild simulation, and for the plans of earlier releases.
@@ -42,6 +45,9 @@ pub struct SimulatedDisk {
 /// The time between two calls of [`SimulatedDisk::write_back`]. Linux writes data back after 30 s, and XFS may take as long
 /// again to commit the new length.
 pub const WRITE_BACK_MS: u64 = 30_000;
+
+/// A thread that waits for a slow sync notices the healing within this time.
+const BLOCKED_FOR: Duration = Duration::from_millis(500);
 
 struct State {
     files: BTreeMap<String, File>,
@@ -68,6 +74,8 @@ struct State {
     /// True once a process has written or synced. Reads do not count, because libraries read some files only once in the
     /// whole program, such as those that limit the number of processors.
     is_used: bool,
+    /// True from the first slow sync until the healing.
+    has_slow_syncs: bool,
     /// The syncs since the last call of `take_syncs`. `None` before the first call.
     syncs: Option<Vec<BegunSync>>,
     /// The number of syncs that `take_syncs` has returned.
@@ -123,11 +131,12 @@ impl SimulatedDisk {
             is_replacement: false,
             is_stopped: false,
             is_used: false,
+            has_slow_syncs: false,
             syncs: None,
             taken_syncs: 0,
             boundaries: None,
         };
-        SimulatedDisk { state: Mutex::new(state), sync_ms, is_of_clients: false, spec: None }
+        SimulatedDisk { state: Mutex::new(state), sync_ms, healed: Notify::new(), is_of_clients: false, spec: None }
     }
 
     /// Copies the files to a disk without faults.
@@ -147,11 +156,18 @@ impl SimulatedDisk {
             is_replacement: false,
             is_stopped: false,
             is_used: false,
+            has_slow_syncs: false,
             syncs: None,
             taken_syncs: 0,
             boundaries: None,
         };
-        SimulatedDisk { state: Mutex::new(copy), sync_ms: self.sync_ms, is_of_clients: false, spec: self.spec }
+        SimulatedDisk {
+            state: Mutex::new(copy),
+            sync_ms: self.sync_ms,
+            healed: Notify::new(),
+            is_of_clients: false,
+            spec: self.spec,
+        }
     }
 
     /// Makes the names of the oldest new files durable, as a file system does whenever it commits its own journal.
@@ -284,6 +300,16 @@ impl SimulatedDisk {
         self.state().faults.retain(|active| active.id != fault);
     }
 
+    /// Completes the syncs that faults have slowed. Returns false if there has been none.
+    pub(crate) fn end_slow_syncs(&self) -> bool {
+        self.healed.notify_waiters();
+        std::mem::take(&mut self.state().has_slow_syncs)
+    }
+
+    pub(crate) fn longest_usual_sync(&self) -> Duration {
+        Duration::from_millis(self.sync_ms[1])
+    }
+
     /// Returns the effects of faults since the last call.
     pub fn take_effects(&self) -> Vec<(u32, &'static str, u64)> {
         std::mem::take(&mut self.state().effects)
@@ -400,7 +426,12 @@ impl SimulatedDisk {
     /// Waits for the duration of a sync. Returns false if the sync succeeds without persisting anything.
     async fn synchronise(&self, path: Option<&Path>) -> io::Result<bool> {
         let (latency, persisted) = self.begin_sync(path);
-        tokio::time::sleep(latency).await;
+        if latency > self.longest_usual_sync() {
+            self.state().has_slow_syncs = true;
+            _ = tokio::time::timeout(latency, self.healed.notified()).await;
+        } else {
+            tokio::time::sleep(latency).await;
+        }
         self.cross("synced");
         persisted
     }
@@ -410,7 +441,7 @@ impl SimulatedDisk {
         let (latency, persisted) = self.begin_sync(Some(path));
         // Where the sleep is not simulated, the sync takes no time.
         if shakedown_machine::IS_SUPPORTED {
-            std::thread::sleep(latency);
+            self.block_for(latency);
         }
 
         // A sleep on the thread of the runtime ends in the step in which it began.
@@ -419,6 +450,19 @@ impl SimulatedDisk {
         }
         self.cross("synced");
         persisted
+    }
+
+    fn block_for(&self, latency: Duration) {
+        if latency <= self.longest_usual_sync() {
+            return std::thread::sleep(latency);
+        }
+
+        self.state().has_slow_syncs = true;
+        let mut left = latency;
+        while !left.is_zero() && self.state().has_slow_syncs {
+            std::thread::sleep(left.min(BLOCKED_FOR));
+            left = left.saturating_sub(BLOCKED_FOR);
+        }
     }
 
     /// Decides the duration and the result of a sync.

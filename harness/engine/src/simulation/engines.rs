@@ -105,6 +105,9 @@ pub trait Engine {
     fn last_arrival(&self) -> Option<u64> {
         None
     }
+
+    /// Lets the messages that the engine carries arrive by this step.
+    fn arrive_by(&mut self, _latest: u64, _fabric: &mut Fabric) {}
 }
 
 /// The reason for which a step did not complete.

@@ -1,6 +1,6 @@
 //! The queue of commands that faults send to the operator.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 
 use shakedown_system::Command;
@@ -21,25 +21,26 @@ pub struct FaultCommand {
 #[derive(Default)]
 pub struct Commands {
     pending: RefCell<VecDeque<FaultCommand>>,
-    /// The distinct commands that failed to end their fault.
-    failed: RefCell<Vec<FaultCommand>>,
+    /// The distinct commands whose last attempt has failed, each with its error.
+    failed: RefCell<Vec<(FaultCommand, String)>>,
+    has_ever_failed: Cell<bool>,
+    /// All commands that end a fault.
+    endings: RefCell<Vec<FaultCommand>>,
     /// For each completed command: the number of the fault, and true if it succeeded.
     completed: RefCell<Vec<(u32, bool)>>,
 }
 
 impl Commands {
     pub fn push(&self, command: FaultCommand) {
+        if command.ends_fault {
+            self.endings.borrow_mut().push(command.clone());
+        }
         self.pending.borrow_mut().push_back(command);
     }
 
     /// The first command that has not completed.
     pub fn first(&self) -> Option<FaultCommand> {
         self.pending.borrow().front().cloned()
-    }
-
-    /// The name of the first command that has not completed.
-    pub fn first_pending(&self) -> Option<&'static str> {
-        self.pending.borrow().front().map(|first| first.command.name)
     }
 
     pub fn pending(&self) -> usize {
@@ -50,25 +51,36 @@ impl Commands {
         self.completed.take()
     }
 
-    /// Requeues the commands that failed to end their fault. Returns their number.
-    pub fn repeat_failed(&self) -> usize {
-        let failed = self.failed.take();
-        let count = failed.len();
-        self.pending.borrow_mut().extend(failed);
-        count
+    /// The commands whose last attempt has failed, oldest first.
+    pub fn failed(&self) -> Vec<FaultCommand> {
+        self.failed.borrow().iter().map(|(failed, _)| failed.clone()).collect()
     }
 
-    pub fn complete(&self, first: FaultCommand, has_succeeded: bool) {
+    /// The error of a command's last attempt.
+    pub fn error_of(&self, command: &Command) -> Option<String> {
+        self.failed.borrow().iter().find(|(failed, _)| failed.command == *command).map(|(_, error)| error.clone())
+    }
+
+    /// The command that ends a fault.
+    pub fn ending_of(&self, fault: u32) -> Option<FaultCommand> {
+        self.endings.borrow().iter().find(|ending| ending.fault == fault).cloned()
+    }
+
+    pub fn complete(&self, first: FaultCommand, result: Result<(), String>) {
         self.pending.borrow_mut().pop_front();
-        self.completed.borrow_mut().push((first.fault, has_succeeded));
+        self.completed.borrow_mut().push((first.fault, result.is_ok()));
+
         let mut failed = self.failed.borrow_mut();
-        failed.retain(|earlier| earlier.command != first.command);
-        failed.extend((first.ends_fault && !has_succeeded).then_some(first));
+        failed.retain(|(earlier, _)| earlier.command != first.command);
+        if let Err(error) = result {
+            failed.push((first, error));
+            self.has_ever_failed.set(true);
+        }
     }
 
     /// True if the operator must keep running: a command is pending, or one may still be queued.
     pub fn are_expected(&self, phase: Phase) -> bool {
-        let may_repeat = phase <= Phase::Recovery && !self.failed.borrow().is_empty();
-        phase < Phase::Healed || may_repeat || self.first_pending().is_some()
+        let may_repeat = phase <= Phase::Recovery && self.has_ever_failed.get();
+        phase < Phase::Healed || may_repeat || self.pending() > 0
     }
 }

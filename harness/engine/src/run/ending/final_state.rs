@@ -10,6 +10,7 @@ use shakedown_checkers::{
     read_rounds,
 };
 use shakedown_system::ModeInfo;
+use shakedown_workloads::saga::SAGAS_WHOLE;
 use shakedown_workloads::set::WRITES_KEPT;
 use shakedown_workloads::{Check, Judge, Workload};
 
@@ -75,6 +76,12 @@ impl FinalState {
                 }
                 Check::Claim { claim, .. } if is_current && claim == Claim::Rule(WRITES_KEPT) => continue,
                 Check::Claim { claim: claim @ Claim::Rule(_), judge, follows_from: [] } => (claim, Some(judge)),
+                // The level allows a read from an old snapshot, which shows no step of the latest orders.
+                Check::Claim { claim, judge, .. }
+                    if claim == Claim::Rule(SAGAS_WHOLE) && is_claimed(claim) && !is_current =>
+                {
+                    (claim, Some(judge))
+                }
                 // Without a level that implies it, the rule may hold only in the end, as for sagas.
                 Check::Claim { claim: claim @ Claim::Rule(_), judge, follows_from }
                     if is_claimed(claim) && !follows_from.iter().any(|level| is_claimed(Claim::Level(*level))) =>

@@ -10,19 +10,16 @@ impl Run {
     /// `phase` is the one that some clients have not finished.
     pub(super) fn describe_missing_recovery(&self, phase: Phase, recovery_ms: u64) -> String {
         let waiting = self.shared.unfinished(phase);
-        let missing = match self.shared.commands.first_pending() {
-            Some(command) if waiting == 0 => format!("the operator request `{command}` did not complete"),
-            _ if let Some(operation) = self.shared.repeats.unanswered() => {
-                format!("other requests succeed, but {operation} got no answer, or only slow failures,")
-            }
-            _ if self.shared.has_read_all() => {
-                format!("{waiting} of {} could read, but could not write", plural(self.clients, "client"))
-            }
-            _ => format!("{waiting} of {} had a request that did not succeed", plural(self.clients, "client")),
+        let missing = if let Some(operation) = self.shared.repeats.unanswered() {
+            format!("other requests succeed, but {operation} got no answer, or only slow failures,")
+        } else if self.shared.has_read_all() {
+            format!("{waiting} of {} could read, but could not write", plural(self.clients, "client"))
+        } else {
+            format!("{waiting} of {} had a request that did not succeed", plural(self.clients, "client"))
         };
 
         let seconds = recovery_ms as f64 / 1000.0;
-        let nodes = (0..self.nodes.len()).map(|host| self.describe_node(host)).collect::<Vec<_>>().join(", ");
+        let nodes = self.describe_nodes();
 
         let since = self.step.saturating_sub(recovery_ms);
         let waits = unanswered::describe(&self.fabric.passages, since, &self.nodes);
@@ -35,6 +32,10 @@ impl Run {
             "{missing} within {seconds:.1} s after the load and any faults ({nodes}){waits}{error}{}",
             self.last_complaint()
         )
+    }
+
+    pub(super) fn describe_nodes(&self) -> String {
+        (0..self.nodes.len()).map(|host| self.describe_node(host)).collect::<Vec<_>>().join(", ")
     }
 
     /// For example, `n1 leader as of term 3`.

@@ -2,6 +2,7 @@
 
 use shakedown_results::{Phases, plural};
 
+use super::administration::Stuck;
 use super::{NO_SETUP, Run};
 use crate::plan::spec::{EndingSpec, RunSpec};
 use crate::run::clients::{Phase, Shared};
@@ -25,13 +26,14 @@ pub(super) struct Limits {
     healed: Vec<String>,
     ending: Ending,
     reads_first: bool,
+    ends_delays: bool,
     final_reads_ms: u64,
 }
 
 impl Limits {
     pub fn of(spec: &RunSpec, has_setup: bool, state: FinalState) -> Limits {
         let RunSpec { stop_ms, recovery_ms, quiet_ms, .. } = *spec;
-        let EndingSpec { reads_first, patient, late_ms, .. } = spec.ending;
+        let EndingSpec { reads_first, ends_delays, patient, late_ms, .. } = spec.ending;
         let ending = Ending {
             state,
             quiet_ms,
@@ -51,6 +53,7 @@ impl Limits {
             healed: spec.healed.clone(),
             ending,
             reads_first,
+            ends_delays,
             final_reads_ms: FINAL_READS_MS * u64::from(spec.deployment.timeout_factor),
         }
     }
@@ -73,8 +76,7 @@ impl Run {
             self.advance_until(end, |run| run.nemesis.end_of_grace().is_none()).await;
         }
 
-        let actions = self.nemesis.heal_before(self.step, &limits.healed);
-        self.perform(actions);
+        self.heal(&limits.healed, limits.ends_delays);
         self.set_chosen_faults(false);
         let healed = self.time();
 
@@ -170,6 +172,18 @@ impl HealedRun<'_> {
             return Ended::default();
         }
 
+        // Reads at a node outside the cluster would be wrong. The probes tell whether more than the command is stuck.
+        if let Err(stuck) = self.end_remaining_faults().await
+            && self.run.must_recover()
+        {
+            self.run.shared.begin_probes();
+            if self.await_clients(Phase::Recovery).await {
+                self.recovered = Some(self.run.time());
+                self.run.report_stuck(stuck, self.limits.recovery_ms);
+            }
+            return Ended::default();
+        }
+
         let mut ended = self.limits.ending.perform(self).await;
         if ended.skipped_probes {
             self.recovered = Some(self.run.time());
@@ -195,8 +209,7 @@ impl HealedRun<'_> {
     /// too.
     async fn await_clients(&mut self, phase: Phase) -> bool {
         let HealedRun { ref mut run, heals_all, .. } = *self;
-        let is_done =
-            |run: &Run| run.shared.all_finished(phase) && !(heals_all && run.shared.commands.first_pending().is_some());
+        let is_done = |run: &Run| run.shared.all_finished(phase) && !(heals_all && run.shared.commands.pending() > 0);
 
         // The operator and the clients work through queues, so the time begins again as long as these get shorter.
         loop {
@@ -209,21 +222,29 @@ impl HealedRun<'_> {
                 break;
             }
         }
-        if !is_done(run) && run.must_recover() {
-            let sentence = run.describe_missing_recovery(phase, self.limits.recovery_ms);
-            run.find(NO_RECOVERY, sentence);
+        if is_done(run) || !run.must_recover() {
+            return is_done(run);
         }
-        is_done(run)
+
+        match run.shared.commands.first() {
+            Some(command) if run.shared.all_finished(phase) => {
+                run.report_stuck(Stuck(command), self.limits.recovery_ms)
+            }
+            _ => run.find(NO_RECOVERY, run.describe_missing_recovery(phase, self.limits.recovery_ms)),
+        }
+        false
     }
 
-    /// Repeats the commands that failed to end their fault. Otherwise, a removed node could answer reads from outside
-    /// the cluster.
-    async fn end_remaining_faults(&mut self) {
-        if self.heals_all {
-            let commands = self.run.shared.commands.repeat_failed() as u64;
-            let end = self.run.step + commands * self.limits.recovery_ms;
-            self.run.advance_until(end, |run| run.shared.commands.first_pending().is_none()).await;
+    async fn end_remaining_faults(&mut self) -> Result<(), Stuck> {
+        if self.heals_all { self.run.end_remaining_faults(self.limits.recovery_ms).await } else { Ok(()) }
+    }
+
+    async fn finish_administration(&mut self) -> Result<(), Stuck> {
+        self.end_remaining_faults().await?;
+        if self.heals_all && self.run.must_recover() {
+            self.run.repeat_required_commands(self.limits.recovery_ms).await?;
         }
+        Ok(())
     }
 
     /// The final reads of a plan that does not read first.
@@ -257,11 +278,8 @@ impl Steps for HealedRun<'_> {
         let Ending { quiet_ms, ref state, .. } = self.limits.ending;
         if self.run.shared.phase.get() == Phase::Recovery {
             self.run.shared.enter(Phase::Quiet);
-        } else {
-            self.end_remaining_faults().await;
-            if state.is_immediate() {
-                return;
-            }
+        } else if state.is_immediate() {
+            return;
         }
 
         // A fault may have delayed messages by seconds, and replicas may differ until these arrive.
@@ -271,9 +289,6 @@ impl Steps for HealedRun<'_> {
     }
 
     async fn pause(&mut self, milliseconds: u64) -> bool {
-        if self.run.shared.phase.get() < Phase::Recovery {
-            self.end_remaining_faults().await;
-        }
         self.waited_ms += milliseconds;
         self.run.advance_until(self.run.step + milliseconds, |_| false).await;
         !self.run.broken
@@ -293,7 +308,12 @@ impl Steps for HealedRun<'_> {
         self.run.shared.begin_probes();
         if self.await_clients(Phase::Recovery).await {
             self.recovered = Some(self.run.time());
-            self.end_remaining_faults().await;
+            if let Err(stuck) = self.finish_administration().await
+                && self.run.must_recover()
+            {
+                self.run.report_stuck(stuck, self.limits.recovery_ms);
+                return false;
+            }
         }
         (self.recovered.is_some() || self.run.may_block) && !self.run.broken
     }

@@ -2,7 +2,7 @@
 
 use rand::RngExt;
 
-use super::{Bounds, Script, episodes, messages, rounds};
+use super::{Bounds, Script, episodes, messages, rounds, updates};
 use crate::faults::Kind;
 use crate::plan::SearchSetting;
 use crate::plan::spec::FaultSpec;
@@ -10,6 +10,9 @@ use crate::search::Generator;
 
 /// Two of this many seeds have one fault of every kind, so that the default suite leaves out none.
 const TOUR_PERIOD: u64 = 256;
+
+/// The share of the runs of built-in systems that also crash inside durable updates.
+const INTERRUPTED_UPDATES: f64 = 0.15;
 
 /// The length is a prime, so that workloads which also take turns meet every schedule.
 const TURNS: [Turn; 11] = {
@@ -51,6 +54,21 @@ impl Generator<'_> {
     }
 
     pub(super) fn draw_turn(&self, bounds: &Bounds, search: &mut SearchSetting) -> Vec<FaultSpec> {
+        let faults = self.draw_schedule(bounds, search);
+
+        let seed = self.seed.below("updates");
+        let is_plain = self.turn() != Turn::Tour && self.scenario.rollout().is_none();
+        if !(self.is_built_in() && is_plain && seed.stream("chosen").random_bool(INTERRUPTED_UPDATES)) {
+            return faults;
+        }
+
+        let mut script = Script::new(bounds, seed, search);
+        script.faults = faults;
+        updates::draw(&mut script);
+        script.faults
+    }
+
+    fn draw_schedule(&self, bounds: &Bounds, search: &mut SearchSetting) -> Vec<FaultSpec> {
         let draw = match self.turn() {
             Turn::Tour => return episodes::tour(bounds, self.seed, search),
             Turn::Episodes => return episodes::draw(bounds, self.scenario.rollout().is_some(), self.seed, search),

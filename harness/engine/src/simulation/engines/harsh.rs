@@ -199,4 +199,8 @@ impl Engine for Runtimes {
     fn last_arrival(&self) -> Option<u64> {
         self.network.last_arrival()
     }
+
+    fn arrive_by(&mut self, latest: u64, _: &mut Fabric) {
+        self.network.arrive_by(latest);
+    }
 }

@@ -108,6 +108,14 @@ impl Engine for Turmoil {
         })
     }
 
+    fn arrive_by(&mut self, latest: u64, fabric: &mut Fabric) {
+        for message in self.links.iter_mut().flat_map(|link| &mut link.messages) {
+            if matches!(message.due, Due::At(due) if due > latest) {
+                message.due = fabric.hasten(message.from, message.to, message.carriage, latest);
+            }
+        }
+    }
+
     fn carry(&mut self, fabric: &mut Fabric, rules: &mut dyn LinkRules, step: u64) {
         self.ask_again(fabric, rules, step);
         let Turmoil { sim, links, addresses, .. } = self;

@@ -287,6 +287,28 @@ impl Fabric {
         self.counts.lost += 1;
     }
 
+    /// Forgets the delays of faults. Returns the step by which a message that is sent now would arrive.
+    pub(crate) fn end_delays(&mut self, step: u64) -> u64 {
+        let jitter = self.latency_ms[1] - self.latency_ms[0];
+        let latest = step + self.least_ms.iter().max().map_or(0, |least| least + jitter).max(1);
+
+        self.streams.iter_mut().for_each(|last| *last = latest.min(*last));
+        for message in self.tap.iter_mut().flat_map(|tap| &mut tap.messages) {
+            if let Due::At(due) = &mut message.due {
+                *due = latest.min(*due);
+            }
+        }
+        latest
+    }
+
+    /// The new arrival of a delayed message. Those of a stream must be passed in their order.
+    pub(in crate::simulation) fn hasten(&mut self, from: Host, to: Host, carriage: Carriage, latest: u64) -> Due {
+        match carriage {
+            Carriage::Datagram => Due::At(latest),
+            Carriage::Stream | Carriage::StreamEnd => self.in_order(self.direction(from, to), latest, carriage),
+        }
+    }
+
     fn in_order(&mut self, direction: usize, due: u64, carriage: Carriage) -> Due {
         let last = &mut self.streams[direction];
         *last = due.max(*last + u64::from(carriage == Carriage::StreamEnd));

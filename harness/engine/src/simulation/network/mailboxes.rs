@@ -218,6 +218,15 @@ impl Mailboxes {
         lock(&self.state).in_flight.by_arrival.back().map(|(due, _)| *due)
     }
 
+    /// Lets all datagrams in flight arrive by this step, in their order.
+    pub(crate) fn arrive_by(&self, latest: u64) {
+        let in_flight = &mut lock(&self.state).in_flight;
+        let on_time = in_flight.by_arrival.partition_point(|(due, _)| *due <= latest);
+        for datagram in in_flight.by_arrival.split_off(on_time).into_iter().flat_map(|(_, datagrams)| datagrams) {
+            in_flight.schedule(latest, datagram);
+        }
+    }
+
     /// The first step in which [`Mailboxes::carry`] has work. It may lie in the past.
     pub(crate) fn next_step(&self) -> u64 {
         let state = lock(&self.state);

@@ -141,6 +141,17 @@ pub fn record_sync(lasts: Duration) {
     });
 }
 
+/// Ends the syncs that were to last longer than `usual`.
+pub(crate) fn end_slow_syncs(now: u64, usual: Duration) {
+    STATE.with_borrow_mut(|state| {
+        for span in state.spans.iter_mut().filter(|span| span.kind == SpanKind::Sync) {
+            if span.ended > Some(now.max(span.began + usual.as_nanos() as u64)) {
+                span.ended = Some(now);
+            }
+        }
+    });
+}
+
 /// The trace context of the current code, as the value of the header `traceparent` of W3C Trace Context.
 ///
 /// Shakedown follows datagrams and connections by itself. Send this header where it can't, such as over a pool of

@@ -79,6 +79,14 @@ impl Network {
         self.in_flight.packets.back().map(|(due, _)| *due).max(retransmission)
     }
 
+    /// Lets all packets in flight arrive by this step, in their order.
+    pub(crate) fn arrive_by(&mut self, latest: u64) {
+        self.in_flight.packets.iter_mut().for_each(|(due, _)| *due = latest.min(*due));
+        for last in &mut self.in_flight.last_segments {
+            *last = LastSegment { alone: last.alone.min(latest), arrival: last.arrival.min(latest) };
+        }
+    }
+
     /// Takes what the kernels send in this step, and delivers what arrives in the next one.
     pub fn carry(&mut self, fabric: &mut Fabric, rules: &mut dyn LinkRules, step: u64) {
         if self.next_step() > step {
