@@ -237,7 +237,6 @@ pub fn reduced_name(original: &str) -> String {
 /// The figure with the number of requests answered per second before a fault.
 pub(crate) const GOODPUT_BEFORE: &str = "goodput-before";
 
-/// Returns true if the load did not wait for answers, so that the system could be overloaded.
 /// The name of the anomaly that an operator's command keeps failing after the faults.
 #[doc(hidden)]
 pub const STUCK_ADMINISTRATION: &str = "stuck-administration";
@@ -245,6 +244,7 @@ pub const STUCK_ADMINISTRATION: &str = "stuck-administration";
 /// Begins the name of a figure that marks an excluded fault.
 const EXCLUDED: &str = "excluded-";
 
+/// Returns true if the load did not wait for answers, so that the system could be overloaded.
 pub(crate) fn has_open_load(figures: &BTreeMap<String, u64>) -> bool {
     figures.contains_key(GOODPUT_BEFORE)
 }

@@ -104,8 +104,8 @@ impl Ending<'_> {
         since: Option<(&[String], &Path)>,
         out: Option<&Path>,
     ) {
-        let failures = self.failures();
-        let finding = failures.first().map(|first| reports.finding(&with_short_replay(first)));
+        let mut failures = self.failures();
+        let finding = self.take_findings(&mut failures, reports);
         let finding =
             finding.or_else(|| self.runs.kept().iter().find(|kept| kept.finding.is_some()).map(KeptResult::text));
         let mut notes = kept::lines(self.runs.kept());
@@ -131,6 +131,16 @@ impl Ending<'_> {
         let overview = Overview { runs: self.runs, failures: &failures, finding: finding.as_deref(), notes: &notes };
         let has_passed = status == Status::Held && self.runs.listed().iter().all(|run| run.defect.is_none());
         print(if has_passed { overview.passed() } else { overview.text() });
+    }
+
+    /// Describes the first failure. Others are described too, and removed, if they have no files that would explain them.
+    fn take_findings(&self, failures: &mut Vec<RunRecord>, reports: &Reports<'_>) -> Option<String> {
+        let first = failures.first()?.clone();
+        let unkept = failures.extract_if(1.., |run| self.findings.contains_key(&run.run));
+
+        let described = std::iter::once(first).chain(unkept);
+        let findings = Vec::from_iter(described.map(|run| reports.finding(&with_short_replay(&run))));
+        Some(findings.join("\n\n"))
     }
 
     /// Returns a run for each cause of failure, the shrunk one if there is one. Undecided runs come last.
