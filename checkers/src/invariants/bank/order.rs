@@ -22,8 +22,8 @@
 //!
 //! *Cost:* near-linear if few operations overlap. A transfer of unknown outcome may take effect at any later time. With
 //! more than 36 pending transfers, only subsets of one or two transfers are considered, and the result may be
-//! undecided. Two narrow searches then look only for an order in which such transfers take effect one or two at a time,
-//! or else soon or never.
+//! undecided. Narrow searches then look only for an order in which few such transfers take effect, or in which they do so
+//! soon or never.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -39,6 +39,10 @@ use crate::invariants::objects::{Object, anomaly};
 const MOST_CONFIGURATIONS: usize = 200_000;
 const MOST_SUMS: u64 = 1 << 27;
 
+/// The numbers of transfers of unknown outcome that may take effect in the first narrow searches. Among many, there is one
+/// for almost any difference of two reads, so a search that may use all of them follows many wrong leads.
+const FEW_UNKNOWN: [usize; 5] = [0, 1, 2, 4, usize::MAX];
+
 /// Number of earlier reads that are tried as the second half of a proof.
 const WITNESSES: usize = 64;
 /// Proofs with more steps are not reduced; they contain only the steps close to the read.
@@ -50,9 +54,11 @@ pub(super) fn judge(object: &Object<'_>) -> Result<Option<Anomaly>, String> {
 
     // With that many, the full search would spend its whole budget.
     let unknown = ledger.steps.iter().filter(|step| step.completed == NEVER).count();
-    if unknown > MOST_AMOUNTS
-        && let SearchResult::Order = Search::new(&ledger.steps, Breadth::FewUnknown).run(ledger.opening)
-    {
+    let has_order = |most| {
+        let result = Search::new(&ledger.steps, Breadth::FewUnknown(most)).run(ledger.opening);
+        matches!(result, SearchResult::Order)
+    };
+    if unknown > MOST_AMOUNTS && FEW_UNKNOWN.into_iter().any(has_order) {
         return Ok(None);
     }
 
@@ -261,6 +267,8 @@ struct State {
     transfers: Vec<(u32, bool)>,
     /// Pending reads whose balances have not occurred yet.
     reads: Vec<u32>,
+    /// The number of transfers of unknown outcome that have taken effect.
+    applied_unknown: usize,
 }
 
 /// The next step of the search.
@@ -295,8 +303,8 @@ struct Search<'a> {
 #[derive(Clone, Copy, PartialEq)]
 enum Breadth {
     All,
-    /// One of them with any others, or two alone.
-    FewUnknown,
+    /// One of them with any others, and at most this many in the whole history.
+    FewUnknown(usize),
     NewestUnknown,
 }
 
@@ -315,7 +323,7 @@ impl<'a> Search<'a> {
     }
 
     fn run(mut self, opening: Option<u128>) -> SearchResult {
-        let mut state = State { event: 0, held: opening, transfers: Vec::new(), reads: Vec::new() };
+        let mut state = State { event: 0, held: opening, transfers: Vec::new(), reads: Vec::new(), applied_unknown: 0 };
         let mut visited: FxHashSet<State> = FxHashSet::default();
         let mut frames: Vec<Frame> = Vec::new();
         let mut deepest = 0;
@@ -328,7 +336,7 @@ impl<'a> Search<'a> {
                 let choices = self.choices(&state, false);
                 frames.push(Frame { state, choices, has_all: false });
             }
-            if visited.len() > MOST_CONFIGURATIONS || self.listed > MOST_SUMS {
+            if self.has_spent_budget(visited.len()) {
                 return SearchResult::GaveUp;
             }
             state = loop {
@@ -350,6 +358,12 @@ impl<'a> Search<'a> {
                 }
             };
         }
+    }
+
+    /// The searches with few transfers of unknown outcome share one budget.
+    fn has_spent_budget(&self, configurations: usize) -> bool {
+        let shares = if let Breadth::FewUnknown(_) = self.breadth { FEW_UNKNOWN.len() } else { 1 };
+        configurations > MOST_CONFIGURATIONS / shares || self.listed > MOST_SUMS / shares as u64
     }
 
     /// Advances to the next completion that requires a decision. Returns `false` if there is none.
@@ -399,29 +413,39 @@ impl<'a> Search<'a> {
             // A subset with the completing transfer is not needed: the read can also come after that transfer.
             let mut open: Vec<usize> =
                 (0..state.transfers.len()).filter(|at| state.transfers[*at].0 != closes).collect();
-            if self.breadth == Breadth::NewestUnknown || self.breadth == Breadth::FewUnknown && !with_all {
-                self.narrow(&mut open, state, with_all);
+            match self.breadth {
+                Breadth::All => {}
+                Breadth::FewUnknown(most) if with_all && state.applied_unknown < most => {}
+                Breadth::FewUnknown(_) => self.narrow(&mut open, state, false),
+                Breadth::NewestUnknown => self.narrow(&mut open, state, with_all),
             }
-            let amounts: Vec<u128> = open.iter().map(|at| self.steps[state.transfers[*at].0 as usize].sum).collect();
-            let wanted = sum.wrapping_sub(held);
-            let found = if with_all && self.breadth == Breadth::FewUnknown {
-                let is_unknown = |at: &usize| self.steps[state.transfers[open[*at]].0 as usize].completed == NEVER;
-                let (unknown, certain): (Vec<usize>, Vec<usize>) = (0..open.len()).partition(is_unknown);
-                self.listed += (unknown.len() as u64) << (certain.len().min(MOST_AMOUNTS) / 2);
-                [with_one_of(&unknown, &certain, &amounts, wanted), small(&amounts, wanted)].concat()
-            } else if with_all || self.breadth != Breadth::All {
-                let selections = all(&amounts, wanted);
-                self.is_complete &= selections.is_complete;
-                self.listed += 1 << (amounts.len().min(36) / 2);
-                selections.found
-            } else {
-                small(&amounts, wanted)
-            };
+            let transfers = Vec::from_iter(open.iter().map(|at| self.steps[state.transfers[*at].0 as usize]));
+            let found = self.subsets(&transfers, sum.wrapping_sub(held), with_all);
             shows.extend(found.into_iter().map(|chosen| (chosen.into_iter().map(|at| open[at]).collect(), read)));
         }
         shows.shared_sort_by_key(|(chosen, read)| std::cmp::Reverse((chosen.len(), *read != closes)));
         choices.extend(shows.into_iter().map(|(chosen, read)| Choice::Shows(chosen, self.steps[read as usize].sum)));
         choices
+    }
+
+    /// Lists subsets of the transfers with the wanted sum.
+    fn subsets(&mut self, transfers: &[Step<'_>], wanted: u128, with_all: bool) -> Vec<Vec<usize>> {
+        let amounts = Vec::from_iter(transfers.iter().map(|transfer| transfer.sum));
+        match (self.breadth, with_all) {
+            (Breadth::All, false) => small(&amounts, wanted),
+            (Breadth::FewUnknown(_), true) => {
+                let (unknown, certain): (Vec<usize>, Vec<usize>) =
+                    (0..transfers.len()).partition(|at| transfers[*at].completed == NEVER);
+                self.listed += (unknown.len() as u64) << (certain.len().min(MOST_AMOUNTS) / 2);
+                with_one_of(&unknown, &certain, &amounts, wanted)
+            }
+            _ => {
+                let selections = all(&amounts, wanted);
+                self.is_complete &= selections.is_complete;
+                self.listed += 1 << (amounts.len().min(MOST_AMOUNTS) / 2);
+                selections.found
+            }
+        }
     }
 
     /// Keeps the pending transfers that will succeed. With `has_unknown`, the newest others fill the remaining room.
@@ -439,7 +463,8 @@ impl<'a> Search<'a> {
         match choice {
             Choice::Shows(chosen, sum) => {
                 for at in chosen.into_iter().rev() {
-                    next.transfers.remove(at);
+                    let (step, _) = next.transfers.remove(at);
+                    next.applied_unknown += usize::from(self.steps[step as usize].completed == NEVER);
                 }
                 if state.held.is_none() {
                     next.transfers.iter_mut().for_each(|(_, must)| *must = false);

@@ -146,6 +146,44 @@ fn have_an_order(ops: &[Op], left: &BTreeSet<usize>, held: Option<[i64; 3]>) -> 
     })
 }
 
+/// There is a transfer of unknown outcome for each difference of two reads, but only the last read needs one.
+#[test]
+fn linearizable_bank_is_decided_despite_many_unknown_transfers() {
+    let op = |process, invoked, completed, function, argument: Value, result: Value| Op {
+        key: None,
+        process,
+        invoked,
+        completed,
+        outcome: Outcome::Ok,
+        function,
+        argument,
+        result,
+    };
+    let nth_transfer = |nth: u32| {
+        let nth = nth as usize;
+        transfer(nth % 3, (nth + 1 + nth / 3 % 2) % 3, 1 + nth / 6 % 10)
+    };
+
+    let mut ops = vec![op(0, 0, 1, "read", Value::Nil, list([9, 9, 9].map(Value::Int)))];
+    for nth in 0..60 {
+        let sent = op(100 + nth, 2 + nth, 62 + nth, "transfer", nth_transfer(nth), Value::Nil);
+        ops.push(Op { outcome: Outcome::Info, ..sent });
+    }
+
+    let mut held = [9, 9, 9];
+    for nth in 0..200 {
+        let at = 122 + 4 * nth;
+        ops.push(op(1, at, at + 3, "transfer", nth_transfer(7 * nth), nth_transfer(7 * nth)));
+        held = moved(held, &ops[ops.len() - 1]);
+        ops.push(op(0, at + 1, at + 2, "read", Value::Nil, list(held.map(Value::Int))));
+    }
+    ops.push(op(0, 922, 923, "read", Value::Nil, list(moved(held, &ops[1]).map(Value::Int))));
+
+    let options = Options { linearizable: true, negative_balances: true, ..Options::default() };
+    let verdict = invariants::check(&history(&ops), Invariant::Bank, &options).expect("it is a bank");
+    assert_eq!(verdict.word(), "valid");
+}
+
 #[test]
 fn linearizable_bank_matches_its_definition() {
     let options = Options { linearizable: true, negative_balances: true, ..Options::default() };
