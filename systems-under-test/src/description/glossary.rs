@@ -7,6 +7,9 @@ pub const DISK: &[(&str, &str)] = &[
     ("recovered-from-disk", "found entries up to {entries} on its disk"),
     ("recovered-from-disk", "found {records|record} on its disk"),
     ("torn-record-found", "dropped a record on its disk as only partly written"),
+    ("half-segment-found", "dropped a segment of its log as only partly written"),
+    ("half-snapshot-found", "dropped a snapshot on its disk as only partly written"),
+    ("replaced-log-found", "dropped its log, which a snapshot on its disk replaces"),
     ("corruption-found", "read damaged data from its disk"),
 ];
 

@@ -195,6 +195,8 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
             None if self.flaw == Some(Flaw::CutsRotAsTorn) => {}
             None => return Err(Corruption::Hole { file: segment_name(segment), at: 0 }),
         }
+
+        tracing::info!(event = "half-segment-found");
         self.segments.retain(|begun| *begun != segment);
         self.delete_segment(segment);
         Ok(None)

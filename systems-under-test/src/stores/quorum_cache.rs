@@ -404,5 +404,6 @@ const MARKS: &[(&str, &str)] = &[
     ("client-switched-nodes", "a client switched to another node"),
     ("recovered-from-disk", "a node recovered its state from disk"),
     ("torn-record-found", "recovery found a record torn by a power failure"),
+    ("half-segment-found", "recovery found a segment of the log whose creation was interrupted"),
     ("defect-bit", "the planted defect changed the behaviour"),
 ];

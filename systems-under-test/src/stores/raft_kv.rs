@@ -340,6 +340,9 @@ const MARKS: &[(&str, &str)] = &[
     ("recovered-from-disk", "a node recovered its state from disk"),
     ("feature-used", "after a rollout, a leader used a feature of version 2"),
     ("torn-record-found", "recovery found a record torn by a power failure"),
+    ("half-segment-found", "recovery found a segment of the log whose creation was interrupted"),
+    ("half-snapshot-found", "recovery found an incomplete snapshot, and used the one before"),
+    ("replaced-log-found", "recovery found the leader's snapshot beside the log that it was to replace"),
     ("corruption-found", "recovery found damage in synced data"),
     ("defect-bit", "the planted defect changed the behaviour"),
 ];

@@ -215,5 +215,6 @@ const MARKS: &[(&str, &str)] = &[
     ("terminated-without-coordinator", "participants ended a transaction whose coordinator seemed dead"),
     ("took-over", "a node led a Paxos ballot in place of the coordinator"),
     ("torn-record-found", "recovery found a record torn by a power failure"),
+    ("half-segment-found", "recovery found a segment of the log whose creation was interrupted"),
     ("defect-bit", "the planted defect changed the behaviour"),
 ];

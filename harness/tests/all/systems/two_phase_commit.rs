@@ -24,6 +24,23 @@ fn the_claims_of_every_mode_hold_in_short_runs() {
     assert_claims_hold(NAME, &["list-append"], 0..3);
 }
 
+/// No workload draws such transactions.
+#[test]
+fn a_transaction_reads_its_own_writes_in_every_mode() {
+    let pairing = serving(NAME, "list-append");
+    for mode in &pairing.system().modes {
+        let calm = Scenario { faults: Some(Vec::new()), clients: 1, operations: Some(1), ..scenario(&mode.name) };
+        let mut plan = pairing.draw(&calm, 1).expect("the plan is valid");
+        let operation = json!({"txn": [{"append": [0, 7]}, {"append": [1, 8]}, {"r": 0}, {"r": 1}]});
+        plan.clients = vec![ClientPlan { operations: vec![Step { after_ms: 1_000, operation }] }];
+
+        let judged = pairing.run(plan).expect("the plan is valid");
+        let first = judged.execution.history.operations().next().expect("it has run");
+        assert_eq!(first.outcome(), shakedown_checkers::Outcome::Ok, "{}", mode.name);
+        assert_eq!(judged.record.verdict, VerdictWord::Valid, "{}: {:?}", mode.name, judged.record.anomalies);
+    }
+}
+
 #[test]
 fn a_planted_defect_is_found_and_the_run_without_it_passes() {
     let planted = Planted {

@@ -152,7 +152,7 @@ impl<P: StorePacket, T: Trust<P>> StoreClient<P, T> {
     }
 
     /// Of all clients that have read the same value, only one can replace it. If the others tried again at once, their
-    /// attempts would fill the log, and delay each other until they time out.
+    /// attempts would fill the log, and delay each other until they time out. The first conflict causes no pause.
     async fn back_off(&mut self, attempt: Duration) {
         let longest_us = self.backoff.as_micros() as u64;
         self.backoff = (2 * self.backoff).max(attempt).min(LONGEST_BACKOFF);

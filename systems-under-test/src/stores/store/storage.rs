@@ -157,6 +157,7 @@ impl Storage {
             Storage { disk, flaw, journal, segment_starts, state: all.state, has_given_up, end: all.end() };
         let snapshot = storage.newest_snapshot(&all.heads)?;
         if let Some(snapshot) = snapshot.as_ref().filter(|snapshot| all.is_replaced_by(snapshot)) {
+            tracing::info!(event = "replaced-log-found");
             storage.sync_snapshot(&snapshot_name(snapshot.index, snapshot.chain)).await?;
         }
         let state = all.state;
@@ -185,6 +186,7 @@ impl Storage {
             let head = &heads[place];
             let whole = frame::first::<(Index, Vec<u8>)>(&self.disk.read(&name)?);
             let Some(((_, state), _)) = whole else {
+                tracing::info!(event = "half-snapshot-found");
                 self.disk.remove(&name)?;
                 continue;
             };
@@ -499,6 +501,19 @@ mod tests {
         log.compact(taken.index);
         assert_eq!((found.log, found.snapshot), (log, Some(taken)));
         assert_eq!(found.state, Some(HardState { term: 9, vote: Some(1), life: 0 }));
+    }
+
+    #[test]
+    fn the_snapshot_of_another_log_leaves_the_file_of_an_equal_index_whole() {
+        let memory = Arc::new(Memory::default());
+        let (_, taken) = run(filled(&memory));
+        let (storage, _) = run(Storage::open(Disk::new(memory.clone()), None)).unwrap();
+
+        // The process ends before it saves anything else.
+        storage.write_snapshot(&snapshot_name(taken.index, taken.chain + 1), &[1, 2, 3]).unwrap();
+
+        let (_, found) = run(Storage::open(Disk::new(memory.clone()), None)).unwrap();
+        assert_eq!(found.snapshot, Some(taken));
     }
 
     #[test]

@@ -67,7 +67,7 @@ pub const CURRENT_READS: Lemma = Lemma::new(
 
 pub const LEASES: Lemma = Lemma::new(
     "leases",
-    "after it has heard a leader, a node votes for nobody during an election timeout (after Ongaro's thesis §4.2.3, §6.4.1)",
+    "after it has heard a leader, a node votes for nobody during an election timeout (adapted from Ongaro's thesis §4.2.3, §6.4.1)",
     "the old leader can still answer reads when a new one accepts writes",
 );
 

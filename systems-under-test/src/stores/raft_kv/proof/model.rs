@@ -14,8 +14,7 @@ use crate::runtime::tuning::{Switch, Tuning};
 use crate::stores::raft_kv::message::{Command, Reply, StoreAnswer, StoreOperation, Value};
 use crate::stores::store::machine::{MAX_SESSIONS, Machine, SESSION_TIMEOUT};
 
-/// A table of sessions is compared at most once in as many entries as it has multiples of this size, so that the work for
-/// each entry stays constant.
+/// The number of sessions that are compared for each applied entry, on average. Larger tables are compared less often.
 const SESSIONS_PER_ENTRY: usize = 16;
 
 /// A value in constant space. The checkers of the history compare whole lists.
