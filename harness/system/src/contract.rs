@@ -136,8 +136,8 @@ pub trait System: 'static {
     /// Executes an administrative command. A failed attempt may have taken effect.
     ///
     /// After all nodes are healed, a failed `transfer`, `remove` or `reconfigure` is repeated, and so is a command that
-    /// ends a fault, such as `add`. If it keeps failing, the run fails. Return `Ok` for one that the system declines by
-    /// design.
+    /// ends a fault, such as `add`. If it keeps failing, the run fails. Return `Ok` for one that is already in force, or
+    /// that the system declines by design.
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
         drop(client);
         std::future::ready(Err(format!("unsupported command: {}", command.name).into()))

@@ -2,7 +2,7 @@
 //! are reported as findings.
 
 mod custom_workloads;
-mod files;
+pub mod files;
 mod service_mistakes;
 mod shared_runtime;
 

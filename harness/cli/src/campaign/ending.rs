@@ -133,7 +133,7 @@ impl Ending<'_> {
         print(if has_passed { overview.passed() } else { overview.text() });
     }
 
-    /// Describes the first failure. Others are described too, and removed, if they have no files that would explain them.
+    /// Describes the first failure, and those whose files were not kept. It takes the latter out of `failures`.
     fn take_findings(&self, failures: &mut Vec<RunRecord>, reports: &Reports<'_>) -> Option<String> {
         let first = failures.first()?.clone();
         let unkept = failures.extract_if(1.., |run| self.findings.contains_key(&run.run));

@@ -15,6 +15,9 @@ use crate::simulation::network::boundaries::Boundary;
 pub struct SearchSetting {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub triggers: Vec<Trigger>,
+    /// True if the syncs of directories are boundaries of their own kinds. That changes which kind a trigger chooses.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub watches_names: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub holds: Vec<Hold>,
     #[serde(skip_serializing_if = "Vec::is_empty")]

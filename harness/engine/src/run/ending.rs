@@ -126,6 +126,7 @@ impl Ending {
         let mut idle_ms = None;
         if steps.probe().await {
             reading = self.read_until_converged(steps, streak, self.open_work_ms.is_some()).await;
+            // The probes may have repaired what could not be read, so a later success does not excuse that.
             unread = unread.or_else(|| steps.shared().unread());
 
             let is_right = !reading.assessment.waits && unread.is_none();

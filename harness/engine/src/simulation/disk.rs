@@ -46,6 +46,10 @@ pub struct SimulatedDisk {
 /// again to commit the new length.
 pub const WRITE_BACK_MS: u64 = 30_000;
 
+/// The boundaries at which the sync of a directory begins and ends.
+pub(crate) const SYNC_NAMES: &str = "sync-names";
+pub(crate) const SYNCED_NAMES: &str = "synced-names";
+
 /// A thread that waits for a slow sync notices the healing within this time.
 const BLOCKED_FOR: Duration = Duration::from_millis(500);
 

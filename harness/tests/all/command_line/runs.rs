@@ -148,6 +148,17 @@ fn keep_none_prints_the_witness_and_no_missing_paths() {
 }
 
 #[test]
+fn keep_none_describes_each_cause() {
+    let folder = folder();
+    let row = |defect| format!("[[run]]\ndefect = \"{defect}\"\nworkload = \"kv\"\n");
+    fs::write(folder.path().join("suite.toml"), ["lease-from-ack", "read-without-quorum"].map(row).concat()).unwrap();
+
+    let output = shakedown(folder.path(), &["run", "--suite", "suite.toml", "--seeds", "3", "--keep", "none"]);
+    let stdout = text(&output.stdout);
+    assert!(stdout.matches("\nPlanted ").count() >= 2, "{stdout}");
+}
+
+#[test]
 fn the_history_of_a_run_can_be_checked() {
     let folder = folder();
     let run = ["run", "raft-kv", "--mode", "log", "--workload", "kv", "--seed", "1"];

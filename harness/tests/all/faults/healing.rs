@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use shakedown::catalogue::{JudgedRun, Pairing, pair_of};
-use shakedown::faults::{FaultKind, Remove, SlowLink, Transfer};
+use shakedown::faults::{FaultKind, Remove, Transfer};
 use shakedown::plan::{Fault, Moment, Plan};
 use shakedown::prelude::*;
 use shakedown::system::SystemWithModes;
@@ -13,6 +13,7 @@ use shakedown_systems::stores::raft_kv::{RaftKv, RaftKvClient, Reads, Settings};
 use super::{fault, kinds, quiet, raft_kv, run};
 use crate::defect_search::serving;
 use crate::examples::tcp_store::TcpStore;
+use crate::user_systems::files::{FileStore, Saves};
 
 const MILLISECOND: u64 = 1_000_000;
 /// Far more than a system has to recover in.
@@ -62,7 +63,7 @@ fn no_effect_of_any_fault_outlives_the_healing() {
     let raft_kv = raft_kv();
     let plan = ending_delays(quiet(&*raft_kv, "follower-local", 3));
 
-    for kind in kinds() {
+    for kind in kinds().into_iter().chain(["wipe", "rot", "misread", "lost-entry"]) {
         let lasting = with_long_delays(fault(0, kind, &plan.nodes, &["leader"], 500, LONG_MS));
         assert_healed(&run(&*raft_kv, plan.clone(), vec![lasting]), kind);
     }
@@ -73,9 +74,26 @@ fn a_stream_continues_at_the_healing() {
     let store = pair_of(TcpStore { syncs: true }, &[Level::Linearizable.into()], Kv::default());
     let plan = ending_delays(quiet(&*store, "only", 1));
 
-    let slow = with_long_delays(fault(0, "slow-link", &plan.nodes, &[], 100, LONG_MS));
-    assert!(matches!(slow.fault, FaultKind::SlowLink(SlowLink { by_ms: LONG_MS, .. })));
-    assert_healed(&run(&*store, plan, vec![slow]), "slow-link");
+    for kind in ["slow-link", "stall", "reset"] {
+        let lasting = with_long_delays(fault(0, kind, &plan.nodes, &[], 100, LONG_MS));
+        assert_healed(&run(&*store, plan.clone(), vec![lasting]), kind);
+    }
+}
+
+#[test]
+fn a_thread_that_waits_for_a_sync_continues_at_the_healing() {
+    let store = pair_of(FileStore(Saves::ByRename), &[Level::Linearizable.into()], Kv::default());
+    let plan = quiet(&*store, "only", 1);
+
+    let slow = with_long_delays(fault(0, "slow-sync", &plan.nodes, &[], 100, LONG_MS));
+    assert_healed(&run(&*store, plan, vec![slow]), "slow-sync");
+}
+
+#[test]
+fn a_drawn_plan_with_delays_ends_them() {
+    let scenario = Scenario { faults: Some(vec!["delay"]), ..Scenario::new("raft-kv", "log") };
+    let plan = raft_kv().draw(&scenario, 0).unwrap();
+    assert_eq!(plan.parameters["shakedown:ending"]["ends_delays"], true);
 }
 
 /// raft-kv with an operator that never carries out one command.

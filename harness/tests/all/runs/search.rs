@@ -166,3 +166,18 @@ fn the_bugs_that_the_search_found_stay_fixed() {
         assert_eq!(record.verdict, VerdictWord::Valid, "{}: {:?}", record.run, record.anomalies.first());
     }
 }
+
+#[test]
+fn some_seeds_crash_inside_the_sync_of_a_directory() {
+    let raft_kv = serving("raft-kv", "kv");
+    let scenario = Scenario { faults: Some(vec!["power-loss"]), stop_ms: 1_500, ..Scenario::new("raft-kv", "log") };
+    let mut plans = (0..40).map(|seed| raft_kv.draw(&scenario, seed).expect("the plan is valid"));
+    let plan = plans.find(|plan| plan.parameters["shakedown:search"]["watches_names"] == true).expect("none does");
+
+    let mut without_names = plan.clone();
+    without_names.parameters["shakedown:search"]["watches_names"] = json!(false);
+
+    let [with, without] = [plan, without_names].map(|plan| raft_kv.run(plan).expect("the plan is valid").record);
+    assert_eq!(with.verdict, VerdictWord::Valid);
+    assert_ne!(with.applied_faults, without.applied_faults);
+}

@@ -11,7 +11,7 @@ use tokio::io::AsyncWriteExt;
 
 /// The method by which a store saves its values.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Saves {
+pub enum Saves {
     /// Appends to a log and syncs it before it answers.
     InLog,
     /// Appends to a log, and answers before the data is durable.
@@ -22,7 +22,7 @@ enum Saves {
     ByOverwriting,
 }
 
-struct FileStore(Saves);
+pub struct FileStore(pub Saves);
 
 type Values = BTreeMap<u32, i64>;
 
@@ -106,7 +106,7 @@ impl System for FileStore {
     }
 }
 
-struct FileClient(Client);
+pub struct FileClient(Client);
 
 impl Invoke<Kv> for FileClient {
     async fn invoke(&mut self, operation: &KvOperation) -> Outcome<Option<i64>> {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use shakedown_results::record::STUCK_ADMINISTRATION;
 use shakedown_results::record::traffic::{Subject, TaskWait, Traffic};
 use shakedown_results::{RunRecord, plural};
 
@@ -16,7 +17,7 @@ pub fn fact(record: &RunRecord, traffic: &Traffic) -> Option<String> {
         return Some(format!("Shortly before {} was ended, a task of it was {}", wait.node, place(wait)?));
     }
 
-    let hangs = ["no-recovery", NO_SETUP, HUNG_REQUEST.name];
+    let hangs = ["no-recovery", STUCK_ADMINISTRATION, NO_SETUP, HUNG_REQUEST.name];
     record.anomalies.iter().find(|anomaly| anomaly.claimed && hangs.contains(&&*anomaly.name))?;
     if !traffic.origins.iter().any(|origin| matches!(origin.subject, Subject::Await { .. })) {
         return Some("To see where the tasks wait, give shakedown the feature `awaits`".to_owned());

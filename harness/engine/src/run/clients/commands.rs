@@ -32,7 +32,7 @@ pub struct Commands {
 
 impl Commands {
     pub fn push(&self, command: FaultCommand) {
-        if command.ends_fault {
+        if command.ends_fault && self.ending_of(command.fault).is_none() {
             self.endings.borrow_mut().push(command.clone());
         }
         self.pending.borrow_mut().push_back(command);

@@ -76,7 +76,7 @@ impl FinalState {
                 }
                 Check::Claim { claim, .. } if is_current && claim == Claim::Rule(WRITES_KEPT) => continue,
                 Check::Claim { claim: claim @ Claim::Rule(_), judge, follows_from: [] } => (claim, Some(judge)),
-                // The level allows a read from an old snapshot, which shows no step of the latest orders.
+                // Below strict serializability, a read may come from an old snapshot, which lacks the latest orders.
                 Check::Claim { claim, judge, .. }
                     if claim == Claim::Rule(SAGAS_WHOLE) && is_claimed(claim) && !is_current =>
                 {

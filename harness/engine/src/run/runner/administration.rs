@@ -48,7 +48,7 @@ impl Run {
         command.name == "remove" && command.nodes.len() >= self.own_nodes
     }
 
-    /// Begins attempts for `limit_ms`. Each may take as long.
+    /// Repeats a command until it succeeds. The last attempt begins within `limit_ms`, and may itself take that long.
     async fn insist_on(&mut self, command: FaultCommand, limit_ms: u64) -> Result<(), Stuck> {
         let end = self.step + limit_ms;
         loop {

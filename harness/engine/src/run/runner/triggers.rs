@@ -13,6 +13,7 @@ use crate::plan::spec::RunSpec;
 use crate::run::clients::Phase;
 use crate::run::nemesis::Nemesis;
 use crate::simulation::chance::mix;
+use crate::simulation::disk::{SYNC_NAMES, SYNCED_NAMES};
 use crate::simulation::host::Host;
 use crate::simulation::network::boundaries::{self, Boundary, Crossing, Detail, hash_of_kind};
 
@@ -25,6 +26,7 @@ pub(super) struct Triggers {
     /// The hashes of the kinds so far.
     seen: Vec<(Boundary, u64)>,
     watches_disks: bool,
+    watches_names: bool,
     /// The names of the triggers that have fired, each with its node.
     pub fired: BTreeMap<String, Host>,
 }
@@ -44,7 +46,7 @@ impl Triggers {
         }
 
         boundaries::watch(watched, own_nodes);
-        Triggers::new(&spec.search.triggers)
+        Triggers { watches_names: spec.search.watches_names, ..Triggers::new(&spec.search.triggers) }
     }
 
     pub fn new(triggers: &[Trigger]) -> Triggers {
@@ -55,6 +57,7 @@ impl Triggers {
             waiting: triggers.iter().cloned().map(|trigger| Waiting { trigger, kind: None }).collect(),
             seen: Vec::new(),
             watches_disks: triggers.iter().any(|trigger| trigger.boundary == Boundary::Disk),
+            watches_names: false,
             fired: BTreeMap::new(),
         }
     }
@@ -114,7 +117,9 @@ impl Run {
     fn take_crossings(&self) -> Vec<Crossing> {
         if self.triggers.watches_disks {
             for (node, machine) in self.machines.iter().enumerate() {
-                for kind in machine.disk.take_boundaries() {
+                let mut kinds = machine.disk.take_boundaries();
+                kinds.retain(|kind| self.triggers.watches_names || ![SYNC_NAMES, SYNCED_NAMES].contains(kind));
+                for kind in kinds {
                     boundaries::cross(node, Boundary::Disk, || Detail::Named(kind));
                 }
             }

@@ -1,7 +1,7 @@
 //! Crashes between the steps of durable updates, such as the creation of a segment and the sync of its name. A crash at a
 //! random time hardly ever meets these, and so the code that recovers from them would never run.
 //!
-//! Each crash waits for the next step of one kind at any disk. Several wait together, so later ones meet the recovery.
+//! Each crash waits for the next step of one kind at any disk. Several may wait together, so later ones meet the recovery.
 
 use rand::RngExt;
 
@@ -11,6 +11,8 @@ use crate::search::swarm::spread;
 use crate::simulation::network::boundaries::Boundary;
 
 pub(super) fn draw(script: &mut Script) {
+    script.search.watches_names = true;
+
     let stop = script.bounds.stop;
     let period_ms = spread(150..=800, &mut script.chance);
 

@@ -99,12 +99,12 @@ impl Files for SimulatedDisk {
 
     fn sync_directory(&self) -> Sent<'_, io::Result<()>> {
         Box::pin(async move {
-            self.cross("sync-names");
+            self.cross(super::SYNC_NAMES);
             if !self.synchronise(None).await? {
                 return Ok(());
             }
             let mut state = self.state();
-            state.cross("synced-names");
+            state.cross(super::SYNCED_NAMES);
             state.names = state.files.keys().cloned().collect();
             state.removed.clear();
             state.created.clear();
