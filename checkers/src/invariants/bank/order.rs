@@ -39,6 +39,9 @@ use crate::invariants::objects::{Object, anomaly};
 const MOST_CONFIGURATIONS: usize = 200_000;
 const MOST_SUMS: u64 = 1 << 27;
 
+/// With more pending transfers, the full search may spend its whole budget on their subsets.
+const MANY_PENDING: usize = MOST_AMOUNTS / 2;
+
 /// The numbers of transfers of unknown outcome that may take effect in the first narrow searches. Among many, there is one
 /// for almost any difference of two reads, so a search that may use all of them follows many wrong leads.
 const FEW_UNKNOWN: [usize; 5] = [0, 1, 2, 4, usize::MAX];
@@ -52,13 +55,11 @@ const REDUCED: usize = 36;
 pub(super) fn judge(object: &Object<'_>) -> Result<Option<Anomaly>, String> {
     let ledger = Ledger::of(object)?;
 
-    // With that many, the full search would spend its whole budget.
-    let unknown = ledger.steps.iter().filter(|step| step.completed == NEVER).count();
     let has_order = |most| {
         let result = Search::new(&ledger.steps, Breadth::FewUnknown(most)).run(ledger.opening);
         matches!(result, SearchResult::Order)
     };
-    if unknown > MOST_AMOUNTS && FEW_UNKNOWN.into_iter().any(has_order) {
+    if most_pending(&ledger.steps) > MANY_PENDING && FEW_UNKNOWN.into_iter().any(has_order) {
         return Ok(None);
     }
 
@@ -74,6 +75,20 @@ pub(super) fn judge(object: &Object<'_>) -> Result<Option<Anomaly>, String> {
             )),
         },
     }
+}
+
+/// The greatest number of transfers that are pending at once. Those of unknown outcome never complete.
+fn most_pending(steps: &[Step<'_>]) -> usize {
+    let transfers = || steps.iter().filter(|step| !step.is_read);
+    let mut invocations = Vec::from_iter(transfers().map(|step| step.invoked));
+    let mut completions = Vec::from_iter(transfers().map(|step| step.completed));
+    invocations.sort_unstable();
+    completions.sort_unstable();
+
+    let pending = |(earlier, invoked): (usize, &EventPosition)| {
+        earlier + 1 - completions.partition_point(|completed| completed < invoked)
+    };
+    invocations.iter().enumerate().map(pending).max().unwrap_or(0)
 }
 
 /// A transfer, or a read of all accounts.
