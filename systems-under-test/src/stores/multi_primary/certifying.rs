@@ -124,10 +124,19 @@ impl Certifying {
     /// changed the key.
     fn propose(&mut self, write_set: WriteSet, out: &mut Out) {
         if self.log.raft().leads() {
-            carry_out(self.log.step(|raft, out| _ = raft.propose(write_set, out)), out);
+            if !self.is_in_backlog(write_set.id) {
+                carry_out(self.log.step(|raft, out| _ = raft.propose(write_set, out)), out);
+            }
         } else if let Some(leader) = self.log.raft().leader() {
             out.push(Output::Send(leader, decide::send(Message::Propose(write_set))));
         }
+    }
+
+    /// True if the transaction waits in the log. Its repetitions would only make the others wait longer.
+    fn is_in_backlog(&self, id: TransactionId) -> bool {
+        let log = self.log.raft().log();
+        let mut backlog = (self.applied + 1..=log.last_index()).filter_map(|index| log.get(index));
+        backlog.any(|entry| matches!(&entry.payload, Payload::Command(write_set) if write_set.id == id))
     }
 
     /// Certifies the next transaction in the log: the first of two that conflict has won.
