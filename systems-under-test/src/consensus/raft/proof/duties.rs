@@ -57,7 +57,7 @@ impl<C: Command> Judge<'_, '_, C> {
             RaftDuty::HearMajority(term, _) => format!("led term {term} without an answer of a majority"),
             RaftDuty::Leave(term) => format!("led term {term} after its removal was committed"),
         };
-        self.step.breaks(&DUTIES, format_args!("{omission} for {waited_ms} ms"));
+        self.step.breaks(&DUTIES, format_args!("{omission} for at least {waited_ms} ms"));
     }
 
     fn duties_of_leader(&self) -> Vec<RaftDuty> {

@@ -6,12 +6,12 @@ use std::time::Duration;
 use super::{Input, Judge};
 use crate::consensus::node_set::NodeSet;
 use crate::runtime::proof::{DUTIES, Duty, require};
-use crate::stores::quorum_cache::Hints;
 use crate::stores::quorum_cache::merkle::Range;
 use crate::stores::quorum_cache::message::{By, Message};
 use crate::stores::quorum_cache::operation::{FALLBACK_AFTER, PATIENCE, RETRY_INTERVAL};
 use crate::stores::quorum_cache::ring::NodeId;
 use crate::stores::quorum_cache::server::upkeep::{COMPARE_INTERVAL, HINT_INTERVAL};
+use crate::stores::quorum_cache::{Caching, Hints};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CacheDuty {
@@ -20,13 +20,15 @@ pub enum CacheDuty {
     /// Ask for a range of a lost disk.
     Refill(NodeId, Range),
     Compare,
+    /// Tell a cache the number of the last invalidation, so that it notices a lost one.
+    Announce(NodeId),
 }
 
 impl Duty for CacheDuty {
     fn limit(self, _: u32) -> Duration {
         match self {
             CacheDuty::Offer(..) | CacheDuty::Refill(..) => HINT_INTERVAL,
-            CacheDuty::Compare => COMPARE_INTERVAL,
+            CacheDuty::Compare | CacheDuty::Announce(_) => COMPARE_INTERVAL,
         }
     }
 }
@@ -61,6 +63,7 @@ impl Judge<'_, '_> {
             Message::Compare(ref ranges) if matches!(ranges[..], [(Range::ALL, _)]) => {
                 duties.fulfil(CacheDuty::Compare)
             }
+            Message::Invalidate { .. } => duties.fulfil(CacheDuty::Announce(to)),
             Message::Seen { .. } | Message::Stored { .. } | Message::Refilled(..) => self.sent.has_answered = true,
             _ => {}
         }
@@ -126,13 +129,17 @@ impl Judge<'_, '_> {
         if written.lacking.is_empty() && host.nodes() > 1 {
             duties.push(CacheDuty::Compare);
         }
+        if self.cluster.system.settings.caching == Caching::Invalidated {
+            duties.extend((0..host.nodes()).filter(|node| *node != host.me).map(CacheDuty::Announce));
+        }
 
         let Some((duty, waited_ms)) = self.process.duties.audit(duties, self.step.now, host.nodes()) else { return };
         let omission = match duty {
             CacheDuty::Offer(home, key) => format!("did not offer its hint of key {key} to {}", host.name(home)),
             CacheDuty::Refill(node, _) => format!("did not ask {} for the data of its lost disk", host.name(node)),
             CacheDuty::Compare => "did not compare its data with another node".to_owned(),
+            CacheDuty::Announce(node) => format!("did not announce its last invalidation to {}", host.name(node)),
         };
-        self.step.breaks(&DUTIES, format_args!("{omission} for {waited_ms} ms"));
+        self.step.breaks(&DUTIES, format_args!("{omission} for at least {waited_ms} ms"));
     }
 }

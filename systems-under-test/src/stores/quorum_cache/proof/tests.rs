@@ -132,6 +132,16 @@ fn a_replica_must_announce_each_change_to_the_caches() {
 }
 
 #[test]
+fn an_idle_replica_must_repeat_the_number_of_its_last_invalidation() {
+    let mut cluster = Cluster::new("near-cache-invalidate");
+    cluster.write(0, 1);
+
+    cluster.tamper(|message| !matches!(message, Message::Invalidate { .. }));
+    cluster.bench.run(500);
+    cluster.bench.assert_first_broken("duties", "did not announce");
+}
+
+#[test]
 fn a_missed_write_needs_a_hint() {
     let mut cluster = Cluster::new("hints-extra");
     cluster.starve(2);

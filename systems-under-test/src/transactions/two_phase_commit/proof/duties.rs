@@ -99,6 +99,6 @@ impl Judge<'_, '_> {
                 format!("did not repeat its decision on {id}, which {} had not acknowledged,", host.name(shard))
             }
         };
-        self.step.breaks(&DUTIES, format_args!("{omission} for {waited_ms} ms"));
+        self.step.breaks(&DUTIES, format_args!("{omission} for at least {waited_ms} ms"));
     }
 }
