@@ -217,7 +217,7 @@ impl RunRecord {
         if kinds.is_empty() {
             return String::new();
         }
-        format!(" (under {}, which the mode excludes)", crate::visible(&kinds.join(" and ")))
+        format!(" (under {}, which the mode excludes)", crate::visible(&crate::text::listed(&kinds)))
     }
 
     pub(crate) fn has_open_load(&self) -> bool {

@@ -4,7 +4,7 @@ mod arguments;
 mod destination;
 mod reporter;
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fs::File;
 use std::io::{self, Read};
 use std::ops::Range;
@@ -133,7 +133,7 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
         against: request.against.as_ref(),
         verbose: arguments.verbose,
         findings: &findings,
-        exclusions: exclusions(&request.wanted),
+        exclusions: exclusions(&request.wanted).or_else(|| dropped_faults(&request.wanted)),
         advice: advice(arguments, request.seeds.start, runs.listed()),
     };
     let status = ending.report(json)?;
@@ -397,6 +397,18 @@ fn exclusions(wanted: &[Selected<'_>]) -> Option<String> {
     let is_one_mode = wanted.iter().all(|(_, scenario)| is_alike(scenario) && scenario.faults.is_none());
     let excluded = excluded_faults(pairing.system().mode(&first.mode).filter(|_| is_one_mode)?)?;
     Some(format!("No guarantees under these faults: {excluded}"))
+}
+
+/// Names the requested faults that no plan of some mode has: it excludes them, and tolerates others of the list.
+fn dropped_faults(wanted: &[Selected<'_>]) -> Option<String> {
+    let mut dropped = BTreeSet::new();
+    for (pairing, scenario) in wanted {
+        let mode = pairing.system().mode(&scenario.mode)?;
+        dropped.extend(scenario.dropped_kinds(mode).into_iter().map(|kind| kind.name()));
+    }
+
+    let names = Vec::from_iter(dropped).join(", ");
+    (!names.is_empty()).then(|| format!("Left out where a mode excludes them, unless named alone: {names}"))
 }
 
 /// Suggests more seeds after a campaign with the default number of seeds.

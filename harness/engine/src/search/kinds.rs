@@ -27,6 +27,12 @@ impl Scenario {
     pub fn fault_kinds(&self) -> Option<Vec<Kind>> {
         Some(self.kinds()?.into_iter().filter_map(Kind::named).collect())
     }
+
+    /// The requested kinds that are not drawn, because the mode excludes them but not all others.
+    #[doc(hidden)]
+    pub fn dropped_kinds(&self, mode: &ModeInfo) -> Vec<Kind> {
+        dropped(&self.fault_kinds().unwrap_or_default(), mode)
+    }
 }
 
 impl Generator<'_> {
@@ -35,11 +41,8 @@ impl Generator<'_> {
         let Generator { mode, has_open_load, .. } = *self;
         let mut kinds = self.scenario.fault_kinds().unwrap_or_else(|| tolerated(mode, self.nodes.len()));
 
-        // Asking only for excluded faults shows what the mode gives up.
-        if !kinds.iter().all(|kind| is_excluded(*kind, mode)) {
-            kinds.retain(|kind| !is_excluded(*kind, mode));
-        }
-
+        let dropped = dropped(&kinds, mode);
+        kinds.retain(|kind| !dropped.contains(kind));
         kinds.retain(|kind| kind.is_felt_by(hosts) && can_meet(*kind, mode) && suits_load(*kind, mode, has_open_load));
         kinds
     }
@@ -55,6 +58,12 @@ fn tolerated(mode: &ModeInfo, nodes: usize) -> Vec<Kind> {
         kinds.retain(|kind| !kind.has(Tag::Damages));
     }
     kinds
+}
+
+/// Asking only for excluded faults shows what the mode gives up, so then none is dropped.
+fn dropped(kinds: &[Kind], mode: &ModeInfo) -> Vec<Kind> {
+    let excluded = Vec::from_iter(kinds.iter().copied().filter(|kind| is_excluded(*kind, mode)));
+    if excluded.len() == kinds.len() { Vec::new() } else { excluded }
 }
 
 fn is_excluded(kind: Kind, mode: &ModeInfo) -> bool {

@@ -148,6 +148,13 @@ fn keep_none_prints_the_witness_and_no_missing_paths() {
 }
 
 #[test]
+fn a_pass_names_the_requested_faults_that_its_mode_excludes() {
+    let run = ["run", "two-phase-commit/three-phase", "-w", "bank", "--faults", "partition,kill", "--seed", "1"];
+    let output = shakedown(folder().path(), &[&run[..], &SHORT[..]].concat());
+    assert!(text(&output.stdout).contains("unless named alone: partition\n"), "{}", text(&output.stdout));
+}
+
+#[test]
 fn keep_none_describes_each_cause() {
     let folder = folder();
     let row = |defect| format!("[[run]]\ndefect = \"{defect}\"\nworkload = \"kv\"\n");

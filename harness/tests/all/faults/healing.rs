@@ -140,7 +140,7 @@ fn a_command_that_keeps_failing_after_the_healing_fails_the_run() {
         let anomaly = record.anomalies.first().unwrap_or_else(|| panic!("{command} passes"));
         assert_eq!((record.verdict, &*anomaly.name), (VerdictWord::Invalid, "stuck-administration"));
         assert!(anomaly.sentence.contains(&format!("`{command} n2`")), "{}", anomaly.sentence);
-        assert!(anomaly.sentence.ends_with("not now"), "{}", anomaly.sentence);
+        assert!(anomaly.sentence.contains("the last error was: not now"), "{}", anomaly.sentence);
     }
 }
 

@@ -72,7 +72,7 @@ impl Run {
             _ => "the operator still waits for an answer".to_owned(),
         };
         let sentence = format!(
-            "the command `{} {}` did not succeed within {:.1} s after all nodes were healed ({}); {error}",
+            "after all nodes were healed, the command `{} {}` did not succeed in {:.1} s; {error} ({})",
             command.name,
             command.nodes.join(" "),
             limit_ms as f64 / 1e3,
