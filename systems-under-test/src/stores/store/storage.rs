@@ -100,6 +100,13 @@ impl Records {
         self.entries.truncate((end - self.base) as usize);
     }
 
+    /// Discards the log. Its snapshots may have greater indices, but must no longer be taken for the latest ones.
+    fn restart(&mut self, index: Index) {
+        self.base = index;
+        self.entries.clear();
+        self.heads.retain(|head| head.index <= index);
+    }
+
     fn term_at(&self, index: Index) -> Option<Term> {
         self.entries.get(index.checked_sub(self.base + 1)? as usize).map(|entry| entry.term)
     }
@@ -116,7 +123,7 @@ impl Records {
             Record::Entry(entry) => self.entries.push(entry),
             Record::Segment(index) if is_first_segment => self.base = index,
             Record::Segment(_) => {}
-            Record::Restart(index) => (self.base, self.entries) = (index, Vec::new()),
+            Record::Restart(index) => self.restart(index),
             Record::Snapshot(head) => self.heads.push(*head),
             Record::GivenUp => self.has_given_up = true,
         }
@@ -299,16 +306,11 @@ impl Storage {
             self.put(&[Record::Restart(snapshot.index)])?;
             self.sync().await?;
         }
-        // A snapshot that belongs to a discarded log can have a greater index. If it came back after a power failure, it
-        // would be taken for the latest one.
+        // A snapshot that belongs to a discarded log can have a greater index.
         let is_replaced =
             |other: &String| other.starts_with("snap-") && (*other < name || was_discarded && *other > name);
-        let replaced: Vec<String> = self.disk.list().into_iter().filter(is_replaced).collect();
-        for other in &replaced {
-            self.disk.remove(other)?;
-        }
-        if replaced.iter().any(|other| *other > name) {
-            self.disk.sync_directory().await?;
+        for other in self.disk.list().into_iter().filter(is_replaced) {
+            self.disk.remove(&other)?;
         }
         // A segment can be deleted if the next one starts no later than the retained log.
         while self.segment_starts.get(1).is_some_and(|(_, segment_starts)| *segment_starts <= base) {
@@ -514,6 +516,22 @@ mod tests {
 
         let (_, found) = run(Storage::open(Disk::new(memory.clone()), None)).unwrap();
         assert_eq!(found.snapshot, Some(taken));
+    }
+
+    #[test]
+    fn a_later_snapshot_of_a_discarded_log_is_ignored_if_its_file_remains() {
+        let memory = Arc::new(Memory::default());
+        let (_, old) = run(filled(&memory));
+        let name = snapshot_name(old.index, old.chain);
+        let content = memory.read(&name).unwrap();
+
+        let new = Snapshot { index: old.index - 10, term: old.term + 1, chain: 7, ..old };
+        let (mut storage, _) = run(Storage::open(Disk::new(memory.clone()), None)).unwrap();
+        run(storage.save(&new, None)).unwrap();
+        memory.append(&name, &content).unwrap();
+
+        let (_, found) = run(Storage::open(Disk::new(memory.clone()), None)).unwrap();
+        assert_eq!(found.snapshot, Some(new));
     }
 
     #[test]
