@@ -109,10 +109,13 @@ impl Engine for Turmoil {
     }
 
     fn arrive_by(&mut self, latest: u64, fabric: &mut Fabric) {
-        for message in self.links.iter_mut().flat_map(|link| &mut link.messages) {
-            if matches!(message.due, Due::At(due) if due > latest) {
-                message.due = fabric.hasten(message.from, message.to, message.carriage, latest);
-            }
+        let messages = self.links.iter_mut().flat_map(|link| &mut link.messages);
+        let mut late = Vec::from_iter(messages.filter(|message| matches!(message.due, Due::At(due) if due > latest)));
+
+        // On a link, the last messages of a process are in the order in which tokio has dropped its tasks.
+        late.sort_by_key(|message| message.number);
+        for message in late {
+            message.due = fabric.hasten(message.from, message.to, message.carriage, latest);
         }
     }
 
