@@ -24,7 +24,7 @@ struct Project {
 impl Project {
     fn new() -> Project {
         let project = Project { folder: folder(), keep: String::new() };
-        let found = project.expect(1, &format!("{BROKEN} --stop-after 1"));
+        let found = project.expect(1, &format!("{BROKEN} --seeds 1"));
         let keep = found.lines().find_map(|line| line.strip_prefix("Keep    shakedown ")).expect(&found).to_owned();
         Project { keep, ..project }
     }

@@ -38,6 +38,9 @@ fn check(kept: &Kept, all: &[Box<dyn Pairing>]) -> Result<Option<bool>, String> 
     if verdict(Plan { defect: None, ..plan.clone() }) != VerdictWord::Valid {
         return Err("the plan does not pass without the defect".to_owned());
     }
+    if verdict(plan.clone()) != VerdictWord::Invalid {
+        return Err("the plan does not fail".to_owned());
+    }
     let (failing, explanation) = investigated(pairing, plan, 1);
     let failure = Failure::with_harm(&failing).ok_or("the plan does not fail")?;
     let exact = |one: &Experiment| Experiment { fails_retimed: false, ..one.clone() };

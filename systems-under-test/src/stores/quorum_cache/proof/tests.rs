@@ -126,7 +126,7 @@ fn a_replica_must_announce_each_change_to_the_caches() {
     let mut cluster = Cluster::new("near-cache-invalidate");
     cluster.write(0, 1);
 
-    cluster.tamper(|message| !matches!(message, Message::Invalidate { .. }));
+    cluster.tamper(|message| !matches!(message, Message::Invalidate { keys, .. } if !keys.is_empty()));
     cluster.write(0, 2);
     cluster.bench.assert_first_broken("cache-coherence", "without an invalidation");
 }
