@@ -118,3 +118,9 @@ fn minority_as_members() -> Vec<Fault> {
     let members = FaultKind::Reconfigure(Reconfigure { members: names(&["n1", "n2"]) });
     vec![at(0, 600, 1_200, FaultKind::Partition(Partition { sides })), at(1, 650, 1_000, members)]
 }
+
+#[test]
+fn a_deposed_leader_does_not_answer_a_read_from_the_slot_of_another() {
+    let record = documented("read-under-frozen-clocks").record;
+    assert_eq!(record.verdict, VerdictWord::Valid, "{:?}", record.anomalies.first());
+}

@@ -70,8 +70,13 @@ struct Proposal {
     at: u64,
 }
 
-fn is_awaited(value: &Value<Command>, Waiting { request, proposal, .. }: &Waiting<Proposal>) -> bool {
+fn is_awaited(value: &Value<Command>, ballot: Ballot, Waiting { request, proposal, .. }: &Waiting<Proposal>) -> bool {
     let Value::Command(Command { session, sequence, at, .. }) = value else { return false };
+
+    // If the clocks stand still, another leader's copy has the same time, and may have been chosen before this one arrived.
+    if matches!(request.operation, StoreOperation::Read { .. }) && ballot != proposal.ballot {
+        return false;
+    }
     (*session, *sequence, *at) == (request.session, request.sequence, proposal.at)
 }
 
@@ -236,7 +241,7 @@ impl Server {
             };
             out.extend(applied.repeated.then_some(Output::Tell(StoreEvent::AnsweredFromSession)));
             // For this slot, another leader may have proposed a retry of the client's command, or a different command.
-            let waiting = self.waiting.remove(slot).map(|waiting| (is_awaited(&value, &waiting), waiting));
+            let waiting = self.waiting.remove(slot).map(|waiting| (is_awaited(&value, ballot, &waiting), waiting));
             out.push(Output::Tell(StoreEvent::Applied(slot, ballot, value, applied.change)));
             match (waiting, applied.answer) {
                 (Some((true, Waiting { client, request, .. })), Some(answer)) => {

@@ -154,7 +154,8 @@ fn a_missed_write_needs_a_hint() {
 
 #[test]
 fn hints_anti_entropy_and_read_repair_do_not_stand_in_for_each_other() {
-    let omissions: [(&str, fn(&Message) -> bool, &str); 3] = [
+    type Filter = fn(&Message) -> bool;
+    let omissions: [(&str, Filter, &str); 3] = [
         ("hints-extra", |it| matches!(it, Message::Store { by: By::Hint, .. }), "did not offer its hint"),
         ("r2-w2", |it| matches!(it, Message::Compare(_)), "did not compare its data"),
         ("read-repair-async", |it| matches!(it, Message::Store { by: By::Repair, .. }), "did not repair"),

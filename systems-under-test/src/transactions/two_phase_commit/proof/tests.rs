@@ -128,7 +128,8 @@ fn a_ballot_proposes_once() {
 
 #[test]
 fn both_the_shard_and_its_coordinator_must_end_a_doubt() {
-    let omissions: [(fn(&Body) -> bool, &str); 2] = [
+    type Filter = fn(&Body) -> bool;
+    let omissions: [(Filter, &str); 2] = [
         (|body| matches!(body, Body::Inquire { .. }), "did not ask for the decision"),
         (|body| matches!(body, Body::Decided { .. }), "did not repeat its decision"),
     ];
