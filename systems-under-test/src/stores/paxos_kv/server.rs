@@ -297,7 +297,9 @@ mod tests {
     fn a_leader_does_not_answer_with_the_command_of_another_one() {
         let start = Start { me: 0, nodes: 3, memory: Memory::new(3), needs_connection: false, bug: None, seed: 1 };
         let read = |at| Command { session: 7, sequence: 1, operation: StoreOperation::Read { key: 1 }, at };
-        for (chosen_at, is_answered) in [(5, true), (2, false)] {
+
+        // With frozen clocks, both copies have the time 5.
+        for chosen_at in [5, 2] {
             let mut time = Time { now: Duration::ZERO, wall: Duration::from_millis(5) };
             let mut out = Vec::new();
             let mut server = Server::new(start.clone(), None, time, &mut out);
@@ -315,11 +317,11 @@ mod tests {
                 server.message(1, Message::Accept { ballot: ballot + 1, proposals, learned }, time, &mut out);
             }
             server.settle(time, &mut out);
-            assert_eq!(out.contains(&Output::Tell(StoreEvent::ReadAnswered(1, 1))), is_answered);
+            assert!(!out.contains(&Output::Tell(StoreEvent::ReadAnswered(1, 1))));
             let redirected = |output: &Output| {
                 matches!(output, Output::Reply(_, Reply { answer: StoreAnswer::Redirect(Some(1)), .. }))
             };
-            assert_eq!(out.iter().any(redirected), !is_answered);
+            assert!(out.iter().any(redirected));
         }
     }
 }
