@@ -30,13 +30,13 @@ fn ending_delays(mut plan: Plan) -> Plan {
 }
 
 fn with_long_delays(fault: Fault) -> Fault {
-    let mut fields = serde_json::to_value(&fault.fault).unwrap();
+    let mut fields = serde_json::to_value(&fault.fault).expect("a fault has a JSON form");
     for name in ["by_ms", "at_most_ms"] {
         if let Some(delay) = fields.get_mut(name) {
             *delay = json!(LONG_MS);
         }
     }
-    Fault { fault: serde_json::from_value(fields).unwrap(), ..fault }
+    Fault { fault: serde_json::from_value(fields).expect("the delay is allowed"), ..fault }
 }
 
 #[track_caller]
