@@ -31,7 +31,8 @@
     const rivals = others.filter((row) => !beats(first, row));
     const unbeaten = rivals.filter((rival) => !others.some((row) => beats(row, rival)));
     const names = [first, ...(unbeaten.length ? unbeaten : rivals)].map((row) => row.cells[0].textContent);
-    if (!rivals.length) return `Ahead with these settings: ${names[0]}. Run again with --need to test that under others`;
+    if (!rivals.length)
+      return `Ahead with these settings: ${names[0]}. Run again with --need to test that under others`;
     return `No clear winner among ${listed(names.length > 4 ? [...names.slice(0, 4), "others"] : names)}`;
   };
 
@@ -55,7 +56,10 @@
     const qualified = modes.filter((mode) => !lacking(mode.dataset.offers)).length;
     for (const mode of modes) show(mode, lacking(mode.dataset.offers));
     for (const reason of all("[data-guarantees]")) {
-      show(reason, words(reason.dataset.guarantees).some((name) => need.includes(name)));
+      show(
+        reason,
+        words(reason.dataset.guarantees).some((name) => need.includes(name)),
+      );
     }
     show(byId("rejected"), qualified < modes.length);
     show(byId("order"), need.length);
@@ -65,7 +69,10 @@
     for (const part of all("#answer .part")) {
       const rows = all("tr:not(.out)", part.querySelector("tbody"));
       for (const note of all("[data-ids]", part)) {
-        show(note, rows.some((row) => words(note.dataset.ids).includes(row.dataset.id)));
+        show(
+          note,
+          rows.some((row) => words(note.dataset.ids).includes(row.dataset.id)),
+        );
       }
       for (const line of all(".winner", part)) {
         line.textContent = !isInitial && need.length && qualified ? verdict(rows) : "";

@@ -1,12 +1,22 @@
 // Draws faults, clients and nodes on a canvas with a common time axis.
 
-const GUTTER = 112, AXIS = 24, OVERVIEW = 14, FAULT = 17, NODE = 17, LATENCY = 52, GAP = 6;
+const GUTTER = 112,
+  AXIS = 24,
+  OVERVIEW = 14,
+  FAULT = 17,
+  NODE = 17,
+  LATENCY = 52,
+  GAP = 6;
 
 /** Computes the vertical positions of all rows. */
 function layOut(run, hasLatency) {
   const kinds = [];
   for (const fault of run.faults) {
-    let row = kinds.find((candidate) => candidate.kind === fault.kind && candidate.faults.every((other) => other.to <= fault.from || fault.to <= other.from));
+    let row = kinds.find(
+      (candidate) =>
+        candidate.kind === fault.kind &&
+        candidate.faults.every((other) => other.to <= fault.from || fault.to <= other.from),
+    );
     if (!row) {
       row = { kind: fault.kind, faults: [] };
       kinds.splice(kinds.findLastIndex((candidate) => candidate.kind === fault.kind) + 1 || kinds.length, 0, row);
@@ -16,7 +26,10 @@ function layOut(run, hasLatency) {
   const lanes = run.rowsOf.length;
   const lane = lanes <= 12 ? 22 : lanes <= 30 ? 18 : lanes <= 60 ? 14 : 8;
   let y = OVERVIEW + AXIS + 4;
-  for (const row of kinds) { row.y = y; y += FAULT; }
+  for (const row of kinds) {
+    row.y = y;
+    y += FAULT;
+  }
   const latencyTop = kinds.length ? y + GAP : y;
   const laneTop = hasLatency ? latencyTop + LATENCY + GAP : latencyTop;
   const valueTop = laneTop + lanes * lane + GAP;
@@ -31,7 +44,38 @@ function readColours() {
   probe.className = "probe";
   document.body.append(probe);
   const colours = {};
-  for (const name of ["ground", "panel", "line", "faint", "ink", "muted", "ok", "ok-ink", "info", "info-ground", "info-edge", "fail", "proof", "proof-ink", "badge", "bad", "leader", "leader-ink", "candidate", "candidate-ink", "follower", "follower-ink", "down", "down-line", "down-ink", "fault", "fault-ink", "fault-edge", "leader-edge", "link"]) {
+  for (const name of [
+    "ground",
+    "panel",
+    "line",
+    "faint",
+    "ink",
+    "muted",
+    "ok",
+    "ok-ink",
+    "info",
+    "info-ground",
+    "info-edge",
+    "fail",
+    "proof",
+    "proof-ink",
+    "badge",
+    "bad",
+    "leader",
+    "leader-ink",
+    "candidate",
+    "candidate-ink",
+    "follower",
+    "follower-ink",
+    "down",
+    "down-line",
+    "down-ink",
+    "fault",
+    "fault-ink",
+    "fault-edge",
+    "leader-edge",
+    "link",
+  ]) {
     probe.style.color = `var(--${name})`;
     colours[name] = getComputedStyle(probe).color;
   }
@@ -54,7 +98,10 @@ function hatch(context, ground, line, size, ratio) {
   pen.strokeStyle = line;
   pen.lineWidth = side / 3;
   pen.beginPath();
-  for (const shift of [-side, 0, side]) { pen.moveTo(shift, side); pen.lineTo(shift + side, 0); }
+  for (const shift of [-side, 0, side]) {
+    pen.moveTo(shift, side);
+    pen.lineTo(shift + side, 0);
+  }
   pen.stroke();
   const pattern = context.createPattern(tile, "repeat");
   pattern.setTransform(new DOMMatrix().scale(1 / ratio));
@@ -63,17 +110,20 @@ function hatch(context, ground, line, size, ratio) {
 
 /** Returns the position of the first row that starts at or after a time. */
 function firstAt(rows, start, time) {
-  let low = 0, high = rows.length;
+  let low = 0,
+    high = rows.length;
   while (low < high) {
     const middle = (low + high) >> 1;
-    if (start[rows[middle]] < time) low = middle + 1; else high = middle;
+    if (start[rows[middle]] < time) low = middle + 1;
+    else high = middle;
   }
   return low;
 }
 
 /** The powers of ten around all latencies, in seconds. @param {Run} run @returns {[number, number] | null} */
 function decadesOf(run) {
-  let least = Infinity, most = 0;
+  let least = Infinity,
+    most = 0;
   for (let row = 0; row < run.count; row += 1) {
     const latency = Math.max(run.finish[row] - run.start[row], run.tick);
     if (latency < least) least = latency;
@@ -110,7 +160,8 @@ class Drawing {
 
   /** Adapts the canvas to the size of its element. */
   fit() {
-    const width = this.canvas.clientWidth, ratio = devicePixelRatio || 1;
+    const width = this.canvas.clientWidth,
+      ratio = devicePixelRatio || 1;
     if (width === this.width && ratio === this.ratio) return;
     this.width = width;
     this.ratio = ratio;
@@ -121,16 +172,24 @@ class Drawing {
     this.downHatch = hatch(this.pen, c.down, c["down-line"], 5, ratio);
   }
 
-  get plot() { return Math.max(1, this.width - GUTTER - 8); }
-  x(time) { return GUTTER + ((time - this.view.from) / (this.view.to - this.view.from)) * this.plot; }
-  time(x) { return this.view.from + ((x - GUTTER) / this.plot) * (this.view.to - this.view.from); }
+  get plot() {
+    return Math.max(1, this.width - GUTTER - 8);
+  }
+  x(time) {
+    return GUTTER + ((time - this.view.from) / (this.view.to - this.view.from)) * this.plot;
+  }
+  time(x) {
+    return this.view.from + ((x - GUTTER) / this.plot) * (this.view.to - this.view.from);
+  }
 
   /** Returns the end of an operation's bar. Without an answer, it extends to the client's next operation. */
   until(rows, n) {
     const row = rows[n];
     if (this.run.outcome[row] !== 2 && !Number.isNaN(this.run.finish[row])) return this.run.finish[row];
     const next = n + 1 < rows.length ? this.run.start[rows[n + 1]] : this.run.end;
-    return Number.isNaN(this.run.finish[row]) ? next : Math.min(Math.max(this.run.finish[row], this.run.start[row]), next);
+    return Number.isNaN(this.run.finish[row])
+      ? next
+      : Math.min(Math.max(this.run.finish[row], this.run.start[row]), next);
   }
 
   draw() {
@@ -149,7 +208,8 @@ class Drawing {
     pen.clip();
     this.tints();
     for (const row of layout.kinds) {
-      for (const fault of row.faults) this.band(fault.from, fault.to, row.y, FAULT, c.fault, c["fault-ink"], fault.text, c["fault-edge"]);
+      for (const fault of row.faults)
+        this.band(fault.from, fault.to, row.y, FAULT, c.fault, c["fault-ink"], fault.text, c["fault-edge"]);
     }
     run.nodes.forEach((node, n) => this.node(node, layout.nodeTop + n * NODE));
     this.values();
@@ -161,7 +221,9 @@ class Drawing {
     this.names();
   }
 
-  font(size, weight = "", family = this.colours.font) { this.pen.font = `${weight} ${size}px ${family}`; }
+  font(size, weight = "", family = this.colours.font) {
+    this.pen.font = `${weight} ${size}px ${family}`;
+  }
 
   /** Draws the overview of the whole run, with a frame around the visible part. */
   overview() {
@@ -178,7 +240,8 @@ class Drawing {
     if (run.moment !== null) pen.fillRect(at(run.moment) - 1, 2, 3, 10);
     pen.strokeStyle = c.ink;
     pen.lineWidth = 1.5;
-    const left = Math.max(GUTTER, at(this.view.from)), right = Math.min(GUTTER + this.plot, at(this.view.to));
+    const left = Math.max(GUTTER, at(this.view.from)),
+      right = Math.min(GUTTER + this.plot, at(this.view.to));
     pen.strokeRect(left + 0.5, 2, Math.max(3, right - left - 1), 10);
   }
 
@@ -187,7 +250,10 @@ class Drawing {
     const span = this.view.to - this.view.from;
     let step = 10 ** Math.floor(Math.log10((span * 100) / this.plot));
     for (const factor of [1, 2, 5, 10]) {
-      if (((step * factor) / span) * this.plot >= 80) { step *= factor; break; }
+      if (((step * factor) / span) * this.plot >= 80) {
+        step *= factor;
+        break;
+      }
     }
     this.font(11);
     pen.textAlign = "center";
@@ -211,15 +277,18 @@ class Drawing {
     pen.globalAlpha = 0.28;
     pen.fillStyle = c.fault;
     for (const fault of this.run.faults) {
-      const left = this.x(fault.from), right = this.x(fault.to);
-      if (right >= GUTTER && left <= this.width) pen.fillRect(left, layout.latencyTop - 3, Math.max(1, right - left), layout.nodeTop - layout.latencyTop - 3);
+      const left = this.x(fault.from),
+        right = this.x(fault.to);
+      if (right >= GUTTER && left <= this.width)
+        pen.fillRect(left, layout.latencyTop - 3, Math.max(1, right - left), layout.nodeTop - layout.latencyTop - 3);
     }
     pen.globalAlpha = 1;
   }
 
   band(from, to, y, height, fill, ink, text, edge, weight = "") {
     const { pen } = this;
-    const left = Math.max(GUTTER - 4, this.x(from)), right = Math.min(this.width + 4, this.x(to));
+    const left = Math.max(GUTTER - 4, this.x(from)),
+      right = Math.min(this.width + 4, this.x(to));
     if (right < GUTTER || left > this.width) return;
     const width = Math.max(1.5, right - left);
     pen.fillStyle = fill;
@@ -230,7 +299,14 @@ class Drawing {
     }
     this.font(11, weight);
     const from2 = Math.max(left, GUTTER);
-    this.write(text, from2 + 5, y + height / 2 + 0.5, right - from2 - 8, ink, fill === this.downHatch ? this.colours.down : null);
+    this.write(
+      text,
+      from2 + 5,
+      y + height / 2 + 0.5,
+      right - from2 - 8,
+      ink,
+      fill === this.downHatch ? this.colours.down : null,
+    );
   }
 
   /** Writes text, shortened to the available width, or nothing if there is too little room. */
@@ -259,9 +335,12 @@ class Drawing {
     pen.fillRect(GUTTER, y + NODE / 2, this.plot, 1);
     for (const band of node.bands) {
       const said = band.epoch ? `${band.state}, ${band.epoch}` : band.state;
-      if (band.paint === "leader") this.band(band.from, band.to, y, NODE, c.leader, c["leader-ink"], said, c["leader-edge"], "600");
-      else if (band.paint === "candidate") this.band(band.from, band.to, y, NODE, c.candidate, c["candidate-ink"], said, c["candidate-ink"]);
-      else if (band.paint === "down") this.band(band.from, band.to, y, NODE, this.downHatch, c["down-ink"], said, c.down, "600");
+      if (band.paint === "leader")
+        this.band(band.from, band.to, y, NODE, c.leader, c["leader-ink"], said, c["leader-edge"], "600");
+      else if (band.paint === "candidate")
+        this.band(band.from, band.to, y, NODE, c.candidate, c["candidate-ink"], said, c["candidate-ink"]);
+      else if (band.paint === "down")
+        this.band(band.from, band.to, y, NODE, this.downHatch, c["down-ink"], said, c.down, "600");
       else this.band(band.from, band.to, y, NODE, c.follower, c["follower-ink"], said, null);
     }
     pen.fillStyle = c.ink;
@@ -273,19 +352,32 @@ class Drawing {
   /** Plots each completed operation at its start. The outcomes differ in colour and shape, and no spot is drawn twice. */
   latencies() {
     const { run, pen, view, layout, colours: c } = this;
-    const [low, high] = this.decades, rows = LATENCY / 2, drawn = new Uint8Array(Math.ceil(this.width / 2 + 1) * rows);
+    const [low, high] = this.decades,
+      rows = LATENCY / 2,
+      drawn = new Uint8Array(Math.ceil(this.width / 2 + 1) * rows);
     for (let row = 0; row < run.count; row += 1) {
-      const start = run.start[row], latency = Math.max(run.finish[row] - start, run.tick);
+      const start = run.start[row],
+        latency = Math.max(run.finish[row] - start, run.tick);
       if (start < view.from || start > view.to || Number.isNaN(latency) || this.fades(row)) continue;
       const down = Math.round(((high - Math.log10(latency)) / (high - low)) * (rows - 1));
       drawn[Math.round(this.x(start) / 2) * rows + down] |= 1 << run.outcome[row];
     }
 
     // A square for ok, a dash for fail, and a bar for info.
-    [[c.ok, 3, 3], [c.fail, 7, 2], [c["info-edge"], 2, 7]].forEach(([colour, width, height], outcome) => {
+    [
+      [c.ok, 3, 3],
+      [c.fail, 7, 2],
+      [c["info-edge"], 2, 7],
+    ].forEach(([colour, width, height], outcome) => {
       pen.fillStyle = colour;
       drawn.forEach((outcomes, spot) => {
-        if (outcomes >> outcome & 1) pen.fillRect(2 * Math.floor(spot / rows) - width / 2, layout.latencyTop + 2 * (spot % rows) - height / 2, width, height);
+        if ((outcomes >> outcome) & 1)
+          pen.fillRect(
+            2 * Math.floor(spot / rows) - width / 2,
+            layout.latencyTop + 2 * (spot % rows) - height / 2,
+            width,
+            height,
+          );
       });
     });
   }
@@ -295,7 +387,9 @@ class Drawing {
     const { run, layout, colours: c } = this;
     const values = run.values.get(this.valued);
     if (!values) return;
-    let from = 0, now = 0, shown = "";
+    let from = 0,
+      now = 0,
+      shown = "";
     values.rows.forEach((row, n) => {
       if (values.illegal.has(n)) return;
       now = Math.max(now, run.start[row]);
@@ -309,8 +403,10 @@ class Drawing {
   /** Draws one client. With many operations per pixel, each pixel shows the worst outcome. */
   lane(rows, y) {
     const { run, view, pen, colours: c, layout } = this;
-    const first = Math.max(0, firstAt(rows, run.start, view.from) - 1), last = firstAt(rows, run.start, view.to);
-    const top = y + 2, height = layout.lane - 4;
+    const first = Math.max(0, firstAt(rows, run.start, view.from) - 1),
+      last = firstAt(rows, run.start, view.to);
+    const top = y + 2,
+      height = layout.lane - 4;
     if (last - first > this.plot / 2) {
       this.bins(rows, first, last, top, height);
       return;
@@ -326,20 +422,33 @@ class Drawing {
     for (let n = first; n < last; n += 1) {
       const row = rows[n];
       if (this.letters.has(row) || this.fades(row)) continue;
-      const left = Math.max(GUTTER, this.x(run.start[row])), right = this.x(this.until(rows, n));
-      if (right - left > 26) this.write(run.short(row), left + 4, top + height / 2 + 0.5, right - left - 7, run.outcome[row] === 0 ? c["ok-ink"] : c.ink, run.outcome[row] === 2 ? c["info-ground"] : null);
+      const left = Math.max(GUTTER, this.x(run.start[row])),
+        right = this.x(this.until(rows, n));
+      if (right - left > 26)
+        this.write(
+          run.short(row),
+          left + 4,
+          top + height / 2 + 0.5,
+          right - left - 7,
+          run.outcome[row] === 0 ? c["ok-ink"] : c.ink,
+          run.outcome[row] === 2 ? c["info-ground"] : null,
+        );
     }
     pen.globalAlpha = 1;
   }
 
   /** Returns true if the operation is on another key than the selected one. */
-  fades(row) { return this.key !== null && this.run.key(row) !== this.key; }
+  fades(row) {
+    return this.key !== null && this.run.key(row) !== this.key;
+  }
 
   bar(rows, n, top, height) {
     const { run, pen, colours: c } = this;
-    const row = rows[n], outcome = run.outcome[row];
+    const row = rows[n],
+      outcome = run.outcome[row];
     pen.globalAlpha = this.fades(row) ? 0.12 : 1;
-    const left = Math.max(GUTTER - 6, this.x(run.start[row])), right = Math.min(this.width + 6, this.x(this.until(rows, n)));
+    const left = Math.max(GUTTER - 6, this.x(run.start[row])),
+      right = Math.min(this.width + 6, this.x(this.until(rows, n)));
     const width = Math.max(2, right - left - 0.5);
     if (outcome === 0) {
       pen.fillStyle = c.ok;
@@ -368,7 +477,8 @@ class Drawing {
   bins(rows, first, last, top, height) {
     const { run, pen, colours: c } = this;
     const width = Math.ceil(this.plot) + 1;
-    const worst = new Uint8Array(width), count = new Uint16Array(width);
+    const worst = new Uint8Array(width),
+      count = new Uint16Array(width);
     for (let n = first; n < last; n += 1) {
       const row = rows[n];
       if (this.fades(row)) continue;
@@ -381,7 +491,7 @@ class Drawing {
       }
     }
     const fills = ["", c.ok, c.fail, c.info];
-    for (let x = 0; x < width; ) {
+    for (let x = 0; x < width;) {
       let end = x + 1;
       while (end < width && worst[end] === worst[x] && Math.min(3, count[end]) === Math.min(3, count[x])) end += 1;
       if (worst[x]) {
@@ -423,12 +533,16 @@ class Drawing {
   highlights() {
     const { run, pen, layout, colours: c } = this;
     for (const [row, letter] of this.letters) {
-      const rows = run.rowsOf[run.lane[row]], n = run.place[row];
-      const top = layout.laneTop + run.lane[row] * layout.lane + 2, height = layout.lane - 4;
-      const left = this.x(run.start[row]), right = this.x(this.until(rows, n));
+      const rows = run.rowsOf[run.lane[row]],
+        n = run.place[row];
+      const top = layout.laneTop + run.lane[row] * layout.lane + 2,
+        height = layout.lane - 4;
+      const left = this.x(run.start[row]),
+        right = this.x(this.until(rows, n));
       if (right < GUTTER - 8 || left > this.width + 8) continue;
       this.bar(rows, n, top, height);
-      const shown = Math.max(left, GUTTER - 6), width = Math.max(3, Math.min(right, this.width + 6) - shown);
+      const shown = Math.max(left, GUTTER - 6),
+        width = Math.max(3, Math.min(right, this.width + 6) - shown);
       pen.strokeStyle = c.proof;
       pen.lineWidth = 3;
       pen.strokeRect(shown, top, width, height);
@@ -445,8 +559,24 @@ class Drawing {
       pen.fillText(letter, badge + 3.5, top + height / 2 + 0.5);
       this.font(Math.min(11, height - 2), "600", c.mono);
       const text = run.short(row);
-      if (inside && width - letters > 40) this.write(text, badge + letters + 4, top + height / 2 + 0.5, width - letters - 8, run.outcome[row] === 0 ? c["ok-ink"] : c.ink, run.outcome[row] === 2 ? c["info-ground"] : null);
-      else if (free - letters > 26) this.write(text, (inside ? right : badge + letters) + 4, top + height / 2 + 0.5, Math.min(160, free - letters - 4), c.ink, c.panel);
+      if (inside && width - letters > 40)
+        this.write(
+          text,
+          badge + letters + 4,
+          top + height / 2 + 0.5,
+          width - letters - 8,
+          run.outcome[row] === 0 ? c["ok-ink"] : c.ink,
+          run.outcome[row] === 2 ? c["info-ground"] : null,
+        );
+      else if (free - letters > 26)
+        this.write(
+          text,
+          (inside ? right : badge + letters) + 4,
+          top + height / 2 + 0.5,
+          Math.min(160, free - letters - 4),
+          c.ink,
+          c.panel,
+        );
     }
     if (this.range) {
       const [left, right] = this.range.map((time) => this.x(time));
@@ -457,8 +587,11 @@ class Drawing {
       for (const x of [left, right]) pen.fillRect(x - 0.75, OVERVIEW, 1.5, layout.height);
     }
     if (this.selected >= 0) {
-      const row = this.selected, rows = run.rowsOf[run.lane[row]], n = run.place[row];
-      const left = this.x(run.start[row]), right = Math.max(left + 3, this.x(this.until(rows, n)));
+      const row = this.selected,
+        rows = run.rowsOf[run.lane[row]],
+        n = run.place[row];
+      const left = this.x(run.start[row]),
+        right = Math.max(left + 3, this.x(this.until(rows, n)));
       pen.strokeStyle = c.ink;
       pen.lineWidth = 1.5;
       pen.setLineDash([4, 2]);
@@ -478,15 +611,21 @@ class Drawing {
     this.font(11);
     const name = (text, y, ink = c.muted) => this.write(text, 8, y, GUTTER - 16, ink, null);
     name("seconds", OVERVIEW + AXIS / 2);
-    layout.kinds.forEach((row, n) => { if (n === 0 || layout.kinds[n - 1].kind !== row.kind) name(row.kind, row.y + FAULT / 2); });
+    layout.kinds.forEach((row, n) => {
+      if (n === 0 || layout.kinds[n - 1].kind !== row.kind) name(row.kind, row.y + FAULT / 2);
+    });
     if (this.decades) {
       name("latency (log)", layout.latencyTop + LATENCY / 2, c.ink);
       pen.textAlign = "right";
       pen.fillStyle = c.muted;
-      this.decades.forEach((decade, n) => pen.fillText(`${Number(`1e${decade + 3}`)} ms`, GUTTER - 4, layout.latencyTop + (n ? 4 : LATENCY - 4)));
+      this.decades.forEach((decade, n) =>
+        pen.fillText(`${Number(`1e${decade + 3}`)} ms`, GUTTER - 4, layout.latencyTop + (n ? 4 : LATENCY - 4)),
+      );
     }
-    if (layout.lane >= 12) run.laneNames.forEach((text, n) => name(text, layout.laneTop + (n + 0.5) * layout.lane, c.ink));
-    if (run.values.has(this.valued)) name(this.valued ? `model, key ${this.valued}` : "model's value", layout.valueTop + 0.5 * NODE, c.ink);
+    if (layout.lane >= 12)
+      run.laneNames.forEach((text, n) => name(text, layout.laneTop + (n + 0.5) * layout.lane, c.ink));
+    if (run.values.has(this.valued))
+      name(this.valued ? `model, key ${this.valued}` : "model's value", layout.valueTop + 0.5 * NODE, c.ink);
     run.nodes.forEach((node, n) => name(node.name, layout.nodeTop + (n + 0.5) * NODE, c.ink));
   }
 
@@ -497,12 +636,17 @@ class Drawing {
     const rows = run.rowsOf[n];
     if (!rows || x < GUTTER) return -1;
     const at = firstAt(rows, run.start, this.time(x));
-    let best = -1, nearest = 5;
+    let best = -1,
+      nearest = 5;
     for (const place of [at - 1, at, at + 1]) {
       if (place < 0 || place >= rows.length) continue;
-      const left = this.x(run.start[rows[place]]), right = Math.max(left + 2, this.x(this.until(rows, place)));
+      const left = this.x(run.start[rows[place]]),
+        right = Math.max(left + 2, this.x(this.until(rows, place)));
       const distance = Math.max(left - x, x - right, 0);
-      if (distance < nearest) { nearest = distance; best = rows[place]; }
+      if (distance < nearest) {
+        nearest = distance;
+        best = rows[place];
+      }
     }
     return best;
   }
@@ -512,7 +656,8 @@ class Drawing {
     const { run, layout } = this;
     const row = this.operationAt(x, y);
     const span = (from, to) => `${from.toFixed(3)}..${Number.isNaN(to) ? "never" : to.toFixed(3)} s`;
-    if (row >= 0) return `#${run.index[row]} p${run.process(row)} ${run.long(row)} · ${["ok", "fail", "info"][run.outcome[row]]} · ${span(run.start[row], run.finish[row])}`;
+    if (row >= 0)
+      return `#${run.index[row]} p${run.process(row)} ${run.long(row)} · ${["ok", "fail", "info"][run.outcome[row]]} · ${span(run.start[row], run.finish[row])}`;
     const time = this.time(x);
     if (x < GUTTER) return run.laneTitles[Math.floor((y - layout.laneTop) / layout.lane)] ?? "";
     for (const kind of layout.kinds) {
@@ -522,7 +667,11 @@ class Drawing {
     }
     const node = run.nodes[Math.floor((y - layout.nodeTop) / NODE)];
     const logs = node?.logs.filter((log) => Math.abs(this.x(log.at) - x) <= 2) ?? [];
-    if (logs.length) return logs.slice(-8).map((log) => log.text).join("\n");
+    if (logs.length)
+      return logs
+        .slice(-8)
+        .map((log) => log.text)
+        .join("\n");
     const band = node?.bands.find((candidate) => candidate.from <= time && time < candidate.to);
     return band ? `${band.state}${band.epoch ? `, ${band.epoch}` : ""} · ${span(band.from, band.to)}` : "";
   }

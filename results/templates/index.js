@@ -11,7 +11,8 @@
       // The terminal prints paths of runs, whose beginning depends on the machine.
       const run = `/${row.dataset.names.toLowerCase().split(" ").at(-1)}`;
       // A number is not a part of another one.
-      const has = (word) => (/^\d+:?$/.test(word) ? text.split(/\s+/).includes(word.replace(":", "")) : text.includes(word));
+      const has = (word) =>
+        /^\d+:?$/.test(word) ? text.split(/\s+/).includes(word.replace(":", "")) : text.includes(word);
       row.hidden = !words.every((word) => has(word) || word.endsWith(run) || word.includes(`${run}/`));
       if (!row.hidden) shown += 1;
     }

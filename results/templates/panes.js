@@ -24,15 +24,20 @@ function reveal(target) {
 /** Scrolls only the pane, so that the buttons stay under the pointer. @param {Element} target */
 function scrollPaneTo(target) {
   const pane = target.closest("[role=tabpanel]");
-  const inner = target.getBoundingClientRect(), outer = pane.getBoundingClientRect();
-  if (inner.top < outer.top + 32 || inner.bottom > outer.bottom) pane.scrollTop += inner.top - outer.top - outer.height / 2;
+  const inner = target.getBoundingClientRect(),
+    outer = pane.getBoundingClientRect();
+  if (inner.top < outer.top + 32 || inner.bottom > outer.bottom)
+    pane.scrollTop += inner.top - outer.top - outer.height / 2;
 }
 
 /** @param {HTMLElement} list @param {string} attribute has the name of each section's tab */
 function startTabs(list, attribute) {
   const sections = /** @type {HTMLElement[]} */ ([...document.querySelectorAll(`[${attribute}]`)]);
   const tabs = sections.map((section) => {
-    const tab = Object.assign(element("button", "", section.getAttribute(attribute)), { id: `${section.id}-tab`, role: "tab" });
+    const tab = Object.assign(element("button", "", section.getAttribute(attribute)), {
+      id: `${section.id}-tab`,
+      role: "tab",
+    });
     tab.setAttribute("aria-controls", section.id);
     tab.addEventListener("click", () => reveal(section));
     Object.assign(section, { role: "tabpanel", tabIndex: 0 }).setAttribute("aria-labelledby", tab.id);

@@ -18,11 +18,16 @@ async function readRun() {
   const count = p.start.length;
   const tick = p.unit / 1e9;
   const seconds = (ticks) => ticks * tick;
-  const index = new Float64Array(count), start = new Float64Array(count), finish = new Float64Array(count);
-  const lane = new Int32Array(count), outcome = new Uint8Array(count);
+  const index = new Float64Array(count),
+    start = new Float64Array(count),
+    finish = new Float64Array(count);
+  const lane = new Int32Array(count),
+    outcome = new Uint8Array(count);
   const laneOf = new Map(p.lanes.flatMap((processes, n) => processes.map((process) => [process, n])));
   const rowsOf = p.lanes.map(() => []);
-  let at = 0, number = 0, newest = 0;
+  let at = 0,
+    number = 0,
+    newest = 0;
   // Positions of strings count back from the newest one.
   const place = (back) => {
     if (!back) return 0;
@@ -45,41 +50,84 @@ async function readRun() {
   const isInOrder = (rows) => rows.every((row, n) => n === 0 || start[rows[n - 1]] <= start[row]);
   for (const rows of rowsOf) if (!isInOrder(rows)) rows.sort((a, b) => start[a] - start[b] || a - b);
   const places = new Int32Array(count);
-  for (const rows of rowsOf) rows.forEach((row, n) => { places[row] = n; });
+  for (const rows of rowsOf)
+    rows.forEach((row, n) => {
+      places[row] = n;
+    });
   // With a million operations, building a map takes longer than a linear search.
-  const rowOf = { get: (wanted) => { const row = index.indexOf(wanted); return row < 0 ? undefined : row; } };
+  const rowOf = {
+    get: (wanted) => {
+      const row = index.indexOf(wanted);
+      return row < 0 ? undefined : row;
+    },
+  };
   let answered = 0;
-  const answers = new Map(p.answered.row.map((by, n) => [answered += by, n]));
+  const answers = new Map(p.answered.row.map((by, n) => [(answered += by), n]));
   const errors = new Map(p.error.row.map((row, n) => [row, p.strings[p.error.text[n]]]));
 
-  const values = new Map(p.states.map((key) => [p.strings[p.key[key.row[0]]] ?? "", {
-    rows: key.row, texts: key.value.map((text) => p.strings[text]), illegal: new Set(key.illegal),
-  }]));
+  const values = new Map(
+    p.states.map((key) => [
+      p.strings[p.key[key.row[0]]] ?? "",
+      {
+        rows: key.row,
+        texts: key.value.map((text) => p.strings[text]),
+        illegal: new Set(key.illegal),
+      },
+    ]),
+  );
 
   const text = (column, row) => p.strings[p[column][row]];
   /** Formats the value like `operation_words` in text.rs. */
   const value = (row) => {
-    const ok = outcome[row] === 0, asked = p.argument[row], got = p.result[row];
+    const ok = outcome[row] === 0,
+      asked = p.argument[row],
+      got = p.result[row];
     if (!asked && text("function", row) === "write") return "nil";
     if (!asked && (!ok || (!got && text("function", row) !== "read"))) return "";
     if (!asked) return got ? p.strings[got] : "nil";
     const isRecord = text("function", row) === "call" && p.strings[asked].startsWith("{");
-    if (!ok || !got || (got === asked && (isRecord || p.echoing.includes(text("function", row))))) return p.strings[asked];
+    if (!ok || !got || (got === asked && (isRecord || p.echoing.includes(text("function", row)))))
+      return p.strings[asked];
     if (p.strings[asked].startsWith("[[") && p.strings[got].startsWith("[")) return p.strings[got];
     return `${p.strings[asked]} → ${p.strings[got]}`;
   };
   const label = (row, name) => {
-    const key = text("key", row), said = value(row);
+    const key = text("key", row),
+      said = value(row);
     return name + (key ? ` ${key}` : "") + (said ? (key ? "=" : " ") + said : "");
   };
   return {
-    count, tick, end: seconds(p.end), index, start, finish, lane, place: places, outcome, rowsOf, rowOf,
-    laneNames: p.lanes.map((processes) => `process ${processes.length > 2 ? `${processes[0]}, …` : processes.join(", ")}`),
+    count,
+    tick,
+    end: seconds(p.end),
+    index,
+    start,
+    finish,
+    lane,
+    place: places,
+    outcome,
+    rowsOf,
+    rowOf,
+    laneNames: p.lanes.map(
+      (processes) => `process ${processes.length > 2 ? `${processes[0]}, …` : processes.join(", ")}`,
+    ),
     laneTitles: p.lanes.map((processes) => `process ${processes.join(", then ")}`),
     faults: p.faults.map((fault) => ({ ...fault, from: seconds(fault.from), to: seconds(fault.to) })),
-    nodes: p.nodes.map((node) => ({ name: node.name, logs: (node.logs ?? []).map(([at, text]) => ({ at: seconds(at), text })), bands: node.bands.map(([from, to, paint, state, epoch]) => ({ from: seconds(from), to: seconds(to), paint, state, epoch })) })),
+    nodes: p.nodes.map((node) => ({
+      name: node.name,
+      logs: (node.logs ?? []).map(([at, text]) => ({ at: seconds(at), text })),
+      bands: node.bands.map(([from, to, paint, state, epoch]) => ({
+        from: seconds(from),
+        to: seconds(to),
+        paint,
+        state,
+        epoch,
+      })),
+    })),
     phases: p.phases.map(([time, name]) => ({ time: seconds(time), name })),
-    witnesses: p.witnesses, numbered: p.numbered, values,
+    witnesses: p.witnesses,
+    numbered: p.numbered,
+    values,
     moment: p.moment === null ? null : seconds(p.moment),
     opens: p.opens && p.opens.map(seconds),
     short: (row) => {
@@ -94,15 +142,29 @@ async function readRun() {
       const n = answers.get(row);
       const role = n === undefined ? "" : p.strings[p.answered.role[n]];
       const epoch = n === undefined ? "" : p.strings[p.answered.epoch[n]];
-      const by = n === undefined ? "not recorded"
-        : p.strings[p.answered.node[n]] + (role ? `, ${role}` : "") + (!epoch ? "" : role ? ` of ${epoch}` : `, in ${epoch}`);
+      const by =
+        n === undefined
+          ? "not recorded"
+          : p.strings[p.answered.node[n]] +
+            (role ? `, ${role}` : "") +
+            (!epoch ? "" : role ? ` of ${epoch}` : `, in ${epoch}`);
       const rows = [
-        ["operation", `#${index[row]}`], ["process", String(p.process[row])], ["function", text("function", row)],
-        ["key", text("key", row)], ["argument", text("argument", row) || "nil"], ["result", text("result", row) || "nil"],
+        ["operation", `#${index[row]}`],
+        ["process", String(p.process[row])],
+        ["function", text("function", row)],
+        ["key", text("key", row)],
+        ["argument", text("argument", row) || "nil"],
+        ["result", text("result", row) || "nil"],
         ["outcome", ["ok: it took effect", "fail: it had no effect", "info: unknown"][outcome[row]]],
         ["invoked", `${start[row].toFixed(3)} s`],
-        ["completed", Number.isNaN(finish[row]) ? "never" : `${finish[row].toFixed(3)} s, after ${((finish[row] - start[row]) * 1000).toFixed(tick < 0.001 ? 3 : 0)} ms`],
-        ["answered by", by], ["error", errors.get(row) ?? ""],
+        [
+          "completed",
+          Number.isNaN(finish[row])
+            ? "never"
+            : `${finish[row].toFixed(3)} s, after ${((finish[row] - start[row]) * 1000).toFixed(tick < 0.001 ? 3 : 0)} ms`,
+        ],
+        ["answered by", by],
+        ["error", errors.get(row) ?? ""],
       ];
       return rows.filter(([, said]) => said !== "");
     },

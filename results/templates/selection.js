@@ -6,7 +6,8 @@
  */
 function markSelected(selected) {
   for (const old of document.querySelectorAll(".chosen")) {
-    if (old.localName === "rect") old.remove(); else old.classList.remove("chosen");
+    if (old.localName === "rect") old.remove();
+    else old.classList.remove("chosen");
   }
   for (const chart of document.querySelectorAll("svg[data-axis]")) markChart(chart, selected);
   trace.range = selected && [Math.floor(selected.from * 1000) / 1000, Math.ceil(selected.to * 1000) / 1000];
@@ -19,7 +20,8 @@ function markSelected(selected) {
   }
   const links = [`#op=${selected.operation}`, `#key=${encodeURIComponent(selected.key ?? "")}`];
   for (const link of document.querySelectorAll("main table a")) {
-    if (links.includes(link.getAttribute("href")) && !link.closest("#values")) link.closest("tr").classList.add("chosen");
+    if (links.includes(link.getAttribute("href")) && !link.closest("#values"))
+      link.closest("tr").classList.add("chosen");
   }
 }
 
@@ -35,7 +37,13 @@ function markChart(chart, selected) {
   if (selected.to < from || selected.from > to) return;
   const x = (time) => left + ((Math.min(Math.max(time, from), to) - from) / (to - from)) * (right - left);
   const mark = document.createElementNS(chart.namespaceURI, "rect");
-  const sides = { class: "chosen", x: x(selected.from) - 1, y: 1, width: x(selected.to) - x(selected.from) + 2, height: bottom - 1 };
+  const sides = {
+    class: "chosen",
+    x: x(selected.from) - 1,
+    y: 1,
+    width: x(selected.to) - x(selected.from) + 2,
+    height: bottom - 1,
+  };
   for (const [name, value] of Object.entries(sides)) mark.setAttribute(name, String(value));
   chart.append(mark);
 }
@@ -47,16 +55,25 @@ function valuesOf(run, key, selected) {
     const reason = byId("values").dataset.missing;
     return reason ? [Object.assign(document.createElement("p"), { className: "note", textContent: reason })] : [];
   }
-  const place = values.rows.indexOf(selected), AROUND = 5, MOST = 300;
+  const place = values.rows.indexOf(selected),
+    AROUND = 5,
+    MOST = 300;
   // An operation without effect has no row: the values at its time are shown.
-  const near = place < 0 && selected >= 0 ? values.rows.findIndex((row) => run.finish[row] >= run.start[selected]) : place;
-  const from = near < 0 ? 0 : Math.max(0, near - AROUND), to = near < 0 ? MOST : near + AROUND;
-  const title = document.createElement("h3"), note = document.createElement("p"), table = document.createElement("table");
+  const near =
+    place < 0 && selected >= 0 ? values.rows.findIndex((row) => run.finish[row] >= run.start[selected]) : place;
+  const from = near < 0 ? 0 : Math.max(0, near - AROUND),
+    to = near < 0 ? MOST : near + AROUND;
+  const title = document.createElement("h3"),
+    note = document.createElement("p"),
+    table = document.createElement("table");
   title.textContent = key ? `Key ${key} after each operation` : "The value after each operation";
   note.className = "note";
-  note.textContent = "The operations are in an order that their times allow. The values are the model's, and no node need have held them."
-    + (values.illegal.size ? " ✗ marks a result that no such order of the earlier operations allows." : "")
-    + (near >= 0 || values.rows.length > MOST ? ` Showing ${Math.min(to, values.rows.length) - from} of ${values.rows.length}.` : "");
+  note.textContent =
+    "The operations are in an order that their times allow. The values are the model's, and no node need have held them." +
+    (values.illegal.size ? " ✗ marks a result that no such order of the earlier operations allows." : "") +
+    (near >= 0 || values.rows.length > MOST
+      ? ` Showing ${Math.min(to, values.rows.length) - from} of ${values.rows.length}.`
+      : "");
   const head = table.createTHead().insertRow();
   for (const name of ["#", "completed, s", "process", "operation", "value after it"]) {
     const cell = document.createElement("th");
@@ -66,7 +83,9 @@ function valuesOf(run, key, selected) {
   }
   const body = table.createTBody();
   for (let at = from; at < Math.min(to, values.rows.length); at += 1) {
-    const row = values.rows[at], line = body.insertRow(), link = document.createElement("a");
+    const row = values.rows[at],
+      line = body.insertRow(),
+      link = document.createElement("a");
     link.href = `#op=${run.index[row]}`;
     link.textContent = String(run.index[row]);
     line.insertCell().append(link);

@@ -10,7 +10,8 @@ const LAST_ROWS = 6;
 
 /** @param {StateChange[]} changes @param {number} step @returns {States} */
 function statesAfter(changes, step) {
-  const states = new Map(), inner = (map, key) => map.get(key) ?? map.set(key, new Map()).get(key);
+  const states = new Map(),
+    inner = (map, key) => map.get(key) ?? map.set(key, new Map()).get(key);
   for (const [after, node, fields] of changes) {
     if (after > step) continue;
     if (!fields.length) states.forEach((table) => table.forEach((values) => values.delete(node)));
@@ -28,18 +29,29 @@ function elementsOf(text) {
   for (const [piece] of text.slice(1, -1).matchAll(/"(?:\\.|[^"\\])*"|, |./gu)) {
     if ("[{(".includes(piece)) depth += 1;
     if ("]})".includes(piece)) depth -= 1;
-    if (piece === ", " && depth === 0) parts.push(""); else parts[parts.length - 1] += piece;
+    if (piece === ", " && depth === 0) parts.push("");
+    else parts[parts.length - 1] += piece;
   }
   return parts.filter(Boolean);
 }
 
 /** Of a list, only the new and the removed elements are marked. @param {string} before @param {string} now */
 function drawChange(before, now) {
-  const gone = elementsOf(before), list = elementsOf(now);
-  if (!gone || !list?.some((part) => gone.includes(part))) return [element("del", "", before), " ", element("ins", "", now)];
+  const gone = elementsOf(before),
+    list = elementsOf(now);
+  if (!gone || !list?.some((part) => gone.includes(part)))
+    return [element("del", "", before), " ", element("ins", "", now)];
 
-  const parts = list.map((part) => (gone.includes(part) ? gone.splice(gone.indexOf(part), 1)[0] : element("ins", "", part)));
-  return [now[0], ...parts.flatMap((part) => [", ", part]).slice(1), now.at(-1), " ", element("del", "", gone.join(", "))];
+  const parts = list.map((part) =>
+    gone.includes(part) ? gone.splice(gone.indexOf(part), 1)[0] : element("ins", "", part),
+  );
+  return [
+    now[0],
+    ...parts.flatMap((part) => [", ", part]).slice(1),
+    now.at(-1),
+    " ",
+    element("del", "", gone.join(", ")),
+  ];
 }
 
 /** Neighbours that agree share a cell. @param {string} name @param {string[][]} values each node's earlier and present one */
@@ -56,7 +68,9 @@ function drawVariable(name, values) {
 /** @param {StateChange[]} changes @param {number} step @param {number} earlier @returns {HTMLElement[]} */
 function drawStates(changes, step, earlier) {
   const natural = new Intl.Collator("en", { numeric: true }).compare;
-  const nodes = [...new Set(changes.filter(([after, , fields]) => after <= step && fields.length).map(([, node]) => node))].sort(natural);
+  const nodes = [
+    ...new Set(changes.filter(([after, , fields]) => after <= step && fields.length).map(([, node]) => node)),
+  ].sort(natural);
   const both = [statesAfter(changes, earlier), statesAfter(changes, step)];
 
   const rows = [...both[1]].flatMap(([field, table]) => {
@@ -67,11 +81,21 @@ function drawStates(changes, step, earlier) {
     const folded = all.slice(0, -LAST_ROWS).filter((row) => !row.querySelector("ins, del"));
     if (folded.length < 2) return all;
 
-    const more = element("tr", "", Object.assign(element("td", "", element("button", "", `${folded.length} more of ${field}`)), { colSpan: nodes.length + 1 }));
+    const more = element(
+      "tr",
+      "",
+      Object.assign(element("td", "", element("button", "", `${folded.length} more of ${field}`)), {
+        colSpan: nodes.length + 1,
+      }),
+    );
     more.addEventListener("click", () => [more, ...folded].forEach((row) => row.toggleAttribute("hidden")));
     folded.forEach((row) => row.toggleAttribute("hidden"));
     return [more, ...all];
   });
-  const heads = element("tr", "", ...["state", ...nodes].map((name) => Object.assign(element("th", "", name), { scope: "col" })));
+  const heads = element(
+    "tr",
+    "",
+    ...["state", ...nodes].map((name) => Object.assign(element("th", "", name), { scope: "col" })),
+  );
   return rows.length ? [element("table", "states", heads, ...rows)] : [];
 }

@@ -19,7 +19,8 @@ function showStop(step, n, nodes) {
   if (!stopping) return;
 
   const node = step.place?.node ?? step.route.split(" ").find((name) => nodes.includes(name)) ?? nodes[0];
-  byId("stop").textContent = `${stopping.getAttribute("data-command")} ${step.place ? n : `${secondsOf(step)}s`} --node ${node}`;
+  byId("stop").textContent =
+    `${stopping.getAttribute("data-command")} ${step.place ? n : `${secondsOf(step)}s`} --node ${node}`;
   stopping.hidden = false;
 }
 
@@ -48,7 +49,9 @@ class Stepper {
     for (const heads of document.querySelectorAll(".diagram .heads")) {
       const pane = heads.closest("[data-tab]");
       pane.addEventListener("scroll", () => {
-        const top = new DOMPoint(0, pane.getBoundingClientRect().top).matrixTransform(heads.closest("svg").getScreenCTM()?.inverse());
+        const top = new DOMPoint(0, pane.getBoundingClientRect().top).matrixTransform(
+          heads.closest("svg").getScreenCTM()?.inverse(),
+        );
         heads.setAttribute("transform", `translate(0 ${Math.max(0, top.y)})`);
         heads.classList.toggle("pinned", top.y > 1);
       });
@@ -74,7 +77,8 @@ class Stepper {
   }
 
   filter() {
-    const words = byId("step-filter").value.toLowerCase().split(" "), onlyMessages = byId("only-messages").checked;
+    const words = byId("step-filter").value.toLowerCase().split(" "),
+      onlyMessages = byId("only-messages").checked;
     this.found = [...this.data.steps.keys()].filter((n) => {
       const step = this.data.steps[n];
       const text = [secondsOf(step), step.route, step.text, step.whole, step.source].join(" ").toLowerCase();
@@ -83,7 +87,9 @@ class Stepper {
     this.listAroundStep();
   }
 
-  get isListOpen() { return byId("messages")?.matches(":not(.closed)") ?? false; }
+  get isListOpen() {
+    return byId("messages")?.matches(":not(.closed)") ?? false;
+  }
 
   listAroundStep() {
     if (this.isListOpen) this.list(this.found.findLastIndex((n) => n <= this.step) - LISTED / 2);
@@ -104,7 +110,8 @@ class Stepper {
     byId("earlier").disabled = this.first === 0;
     byId("later").disabled = this.first + LISTED >= this.found.length;
     const shown = rows.length ? `${this.first + 1} to ${this.first + rows.length} of ${this.found.length}` : "none";
-    byId("steps-found").textContent = shown + (total > steps.length ? `; the report has ${steps.length} of the run's ${total}` : "");
+    byId("steps-found").textContent =
+      shown + (total > steps.length ? `; the report has ${steps.length} of the run's ${total}` : "");
     for (const row of rows) if (row.className) scrollPaneTo(row);
   }
 
@@ -118,7 +125,10 @@ class Stepper {
     }
 
     const rows = [...story.querySelectorAll(".row")];
-    const nearest = by > 0 ? rows.find((row) => this.step < 0 || stepOfRow(row) > this.step) : rows.findLast((row) => stepOfRow(row) < this.step);
+    const nearest =
+      by > 0
+        ? rows.find((row) => this.step < 0 || stepOfRow(row) > this.step)
+        : rows.findLast((row) => stepOfRow(row) < this.step);
     const next = this.row ? rows[rows.indexOf(this.row) + by] : nearest;
     if (next) this.toRow(next);
   }
@@ -132,7 +142,8 @@ class Stepper {
 
   /** @param {Element} row */
   showRow(row) {
-    const n = stepOfRow(row), { steps } = this.data;
+    const n = stepOfRow(row),
+      { steps } = this.data;
     const above = [...row.parentElement.children].map(stepOfRow).findLast((other) => steps[other]?.at < steps[n]?.at);
     this.show(n, above ?? n - 1, [row.querySelector("title").textContent, row.getAttribute("data-whole")]);
     this.row = row;
@@ -154,7 +165,9 @@ class Stepper {
   }
 
   /** @param {number} seconds */
-  toTime(seconds) { this.toStep(this.data.steps.findLastIndex((step) => step.at / 1e9 <= seconds)); }
+  toTime(seconds) {
+    this.toStep(this.data.steps.findLastIndex((step) => step.at / 1e9 <= seconds));
+  }
 
   clear() {
     document.querySelector(".diagram .opened")?.classList.remove("opened");
@@ -166,13 +179,15 @@ class Stepper {
 
   /** @param {number} n @param {number} earlier the step since which changes are marked @param {(string | undefined)[]} texts */
   show(n, earlier, texts) {
-    const { steps, states } = this.data, step = steps[n];
+    const { steps, states } = this.data,
+      step = steps[n];
     this.clear();
     this.step = n;
     byId("row").append(...[...texts, step?.source].filter(Boolean).map((text) => element("p", "", text)));
     reveal(byId("details"));
     if (!step) {
-      if (steps.length) byId("nodes").append(element("p", "note", "This row lies before the steps that the report has."));
+      if (steps.length)
+        byId("nodes").append(element("p", "note", "This row lies before the steps that the report has."));
       return;
     }
 

@@ -9,14 +9,22 @@ const prefersDark = matchMedia("(prefers-color-scheme: dark)");
 
 /** Some browsers offer no storage to pages opened from disk. */
 function remembered() {
-  try { return localStorage.getItem("shakedown-theme"); } catch { return null; }
+  try {
+    return localStorage.getItem("shakedown-theme");
+  } catch {
+    return null;
+  }
 }
 
 function toggleTheme() {
   const root = document.documentElement;
   const dark = root.dataset.theme ? root.dataset.theme === "dark" : prefersDark.matches;
   root.dataset.theme = dark ? "light" : "dark";
-  try { localStorage.setItem("shakedown-theme", root.dataset.theme); } catch { /* applies to this page view only */ }
+  try {
+    localStorage.setItem("shakedown-theme", root.dataset.theme);
+  } catch {
+    /* applies to this page view only */
+  }
   dispatchEvent(new Event("themechange"));
 }
 
@@ -31,7 +39,9 @@ async function copy(id) {
   const say = (word) => {
     if (!button) return;
     button.textContent = word;
-    setTimeout(() => { button.textContent = "Copy"; }, 1600);
+    setTimeout(() => {
+      button.textContent = "Copy";
+    }, 1600);
   };
   try {
     await navigator.clipboard.writeText(source.textContent);
@@ -42,7 +52,11 @@ async function copy(id) {
     getSelection()?.removeAllRanges();
     getSelection()?.addRange(range);
     let copied = false;
-    try { copied = document.execCommand("copy"); } catch { /* it stays selected */ }
+    try {
+      copied = document.execCommand("copy");
+    } catch {
+      /* it stays selected */
+    }
     say(copied ? "Copied" : "Selected");
   }
 }
@@ -69,13 +83,15 @@ async function unpacked(id) {
 function bytesOf(packed) {
   if ("fromBase64" in Uint8Array) return /** @type {any} */ (Uint8Array).fromBase64(packed);
   // Older browsers: a plain loop takes a tenth of the time of an iterator.
-  const letters = atob(packed), bytes = new Uint8Array(letters.length);
+  const letters = atob(packed),
+    bytes = new Uint8Array(letters.length);
   for (let at = 0; at < bytes.length; at += 1) bytes[at] = letters.charCodeAt(at);
   return bytes;
 }
 
 // The trace: all lines if they are embedded, otherwise those shown. A search and a selected time range restrict it.
-const filter = byId("filter"), FOUND = 500;
+const filter = byId("filter"),
+  FOUND = 500;
 const trace = { lines: null, opened: null, range: null, operation: "" };
 
 async function listTrace() {
@@ -83,23 +99,34 @@ async function listTrace() {
   if (!table) return;
   const body = table.tBodies[0];
   trace.opened ??= [...body.rows];
-  trace.lines ??= byId("lines") ? (await unpacked("lines")).trimEnd().split("\n") : trace.opened.map((row) => [...row.cells].map((cell) => cell.textContent.trim()).join("\t"));
+  trace.lines ??= byId("lines")
+    ? (await unpacked("lines")).trimEnd().split("\n")
+    : trace.opened.map((row) => [...row.cells].map((cell) => cell.textContent.trim()).join("\t"));
   // Read the input only now: it may have changed during decompression.
-  const wanted = filter.value.toLowerCase(), { range, operation } = trace;
+  const wanted = filter.value.toLowerCase(),
+    { range, operation } = trace;
   if (!wanted && !range) {
     body.replaceChildren(...trace.opened);
     byId("filtered").textContent = "";
     return;
   }
-  const isDuring = (line) => { const time = parseFloat(line); return range[0] <= time && time <= range[1]; };
+  const isDuring = (line) => {
+    const time = parseFloat(line);
+    return range[0] <= time && time <= range[1];
+  };
   const found = trace.lines.filter((line) => (!range || isDuring(line)) && line.toLowerCase().includes(wanted));
-  body.replaceChildren(...found.slice(0, FOUND).map((line) => {
-    const row = document.createElement("tr");
-    for (const text of line.split("\t")) row.insertCell().textContent = text;
-    if (operation && ` ${line.split("\t")[3]} `.includes(` operation=${operation} `)) row.className = "m";
-    return row;
-  }));
+  body.replaceChildren(
+    ...found.slice(0, FOUND).map((line) => {
+      const row = document.createElement("tr");
+      for (const text of line.split("\t")) row.insertCell().textContent = text;
+      if (operation && ` ${line.split("\t")[3]} `.includes(` operation=${operation} `)) row.className = "m";
+      return row;
+    }),
+  );
   const during = range ? ` during the selection, ${range[0].toFixed(3)} to ${range[1].toFixed(3)} s` : "";
-  byId("filtered").textContent = (found.length > FOUND ? `${found.length} lines; showing the first ${FOUND}` : `${found.length} of ${trace.lines.length} lines`) + during;
+  byId("filtered").textContent =
+    (found.length > FOUND
+      ? `${found.length} lines; showing the first ${FOUND}`
+      : `${found.length} of ${trace.lines.length} lines`) + during;
 }
 filter?.addEventListener("input", listTrace);

@@ -6,12 +6,21 @@ async function startTimeline() {
   const drawing = new Drawing(run, canvas);
   const whole = { from: 0, to: Math.max(run.end, run.tick * 10) };
   const shortest = run.tick * 8;
-  const stepper = new Stepper(await readSteps(), run.nodes.map((node) => node.name), selectPart);
-  let witness = 0, step = -1, asked = 0;
+  const stepper = new Stepper(
+    await readSteps(),
+    run.nodes.map((node) => node.name),
+    selectPart,
+  );
+  let witness = 0,
+    step = -1,
+    asked = 0;
 
   const redraw = () => {
     if (asked) return;
-    asked = requestAnimationFrame(() => { asked = 0; drawing.draw(); });
+    asked = requestAnimationFrame(() => {
+      asked = 0;
+      drawing.draw();
+    });
   };
 
   function letterOf(n) {
@@ -27,7 +36,8 @@ async function startTimeline() {
     const middle = (from + to) / 2;
     const left = Math.min(Math.max(middle - span / 2, whole.from), whole.to - span);
     drawing.view = { from: left, to: left + span };
-    byId("range").textContent = `${left.toFixed(3)} to ${Math.min(left + span, run.end).toFixed(3)} s of ${run.end.toFixed(3)} s`;
+    byId("range").textContent =
+      `${left.toFixed(3)} to ${Math.min(left + span, run.end).toFixed(3)} s of ${run.end.toFixed(3)} s`;
     redraw();
   }
 
@@ -45,15 +55,21 @@ async function startTimeline() {
   function choose(n) {
     witness = n;
     step = -1;
-    drawing.letters = new Map((run.witnesses[n] ?? []).map((row, place) => [row, run.numbered[n] ? `#${run.index[row]}` : letterOf(place)]));
+    drawing.letters = new Map(
+      (run.witnesses[n] ?? []).map((row, place) => [row, run.numbered[n] ? `#${run.index[row]}` : letterOf(place)]),
+    );
     redraw();
   }
 
   function toWitness() {
     const rows = run.witnesses[witness] ?? [];
-    let from = Math.min(...rows.map((row) => run.start[row])), to = Math.max(...rows.map((row) => (Number.isNaN(run.finish[row]) ? run.start[row] : run.finish[row])));
+    let from = Math.min(...rows.map((row) => run.start[row])),
+      to = Math.max(...rows.map((row) => (Number.isNaN(run.finish[row]) ? run.start[row] : run.finish[row])));
     if (!rows.length) {
-      if (!run.opens) { show(whole.from, whole.to); return; }
+      if (!run.opens) {
+        show(whole.from, whole.to);
+        return;
+      }
       [from, to] = run.opens;
     }
     const margin = Math.max((to - from) * 0.25, 0.02);
@@ -81,8 +97,10 @@ async function startTimeline() {
 
   /** @param {string} selection `op=3` or `t=1.20..1.35` */
   function selectPart(selection) {
-    const [kind, selected] = selection.split("="), [from, to] = rangeOf(selected);
-    if (kind === "op") select(run.rowOf.get(Number(selected)) ?? -1, false); else selectRange(from, to, false);
+    const [kind, selected] = selection.split("="),
+      [from, to] = rangeOf(selected);
+    if (kind === "op") select(run.rowOf.get(Number(selected)) ?? -1, false);
+    else selectRange(from, to, false);
   }
 
   function say(rows, message) {
@@ -99,7 +117,9 @@ async function startTimeline() {
     if (!rows) return;
     const list = document.createElement("dl");
     for (const [name, text] of rows) {
-      const pair = document.createElement("div"), term = document.createElement("dt"), said = document.createElement("dd");
+      const pair = document.createElement("div"),
+        term = document.createElement("dt"),
+        said = document.createElement("dd");
       term.textContent = name;
       said.textContent = text;
       said.dir = "auto";
@@ -117,13 +137,18 @@ async function startTimeline() {
       say(null, "Nothing is selected.");
       mark(null);
       // Otherwise, following the same link again would do nothing.
-      try { history.replaceState(null, "", location.href.split("#")[0]); } catch { /* the address keeps its fragment */ }
+      try {
+        history.replaceState(null, "", location.href.split("#")[0]);
+      } catch {
+        /* the address keeps its fragment */
+      }
       return;
     }
     const letter = drawing.letters.get(row);
     const details = run.details(row);
     say(letter ? [["proof", letter], ...details] : details);
-    const from = run.start[row], to = Number.isNaN(run.finish[row]) ? from : run.finish[row];
+    const from = run.start[row],
+      to = Number.isNaN(run.finish[row]) ? from : run.finish[row];
     const { view } = drawing;
     if (from < view.from || to > view.to) {
       const span = Math.max(Math.min(view.to - view.from, Math.max((to - from) * 20, 0.4)), (to - from) * 1.5);
@@ -134,19 +159,35 @@ async function startTimeline() {
   }
 
   function address(text) {
-    try { history.pushState(null, "", `#${text}`); } catch { location.hash = text; }
+    try {
+      history.pushState(null, "", `#${text}`);
+    } catch {
+      location.hash = text;
+    }
   }
 
   const visit = () => byId("timeline").scrollIntoView({ block: "nearest", behavior: "instant" });
 
   /** Decodes a part of an address that somebody may have typed. */
   function decoded(text) {
-    try { return decodeURIComponent(text); } catch { return text; }
+    try {
+      return decodeURIComponent(text);
+    } catch {
+      return text;
+    }
   }
 
   /** Follows links such as `#op=123`, `#w=1`, `#key=7` and `#t=1.20..1.35`, which `&` combines. The browser handles all others. */
   function follow() {
-    const parts = new Map(location.hash.slice(1).split("&").map((part) => { const at = part.indexOf("="); return [part.slice(0, at), part.slice(at + 1)]; }));
+    const parts = new Map(
+      location.hash
+        .slice(1)
+        .split("&")
+        .map((part) => {
+          const at = part.indexOf("=");
+          return [part.slice(0, at), part.slice(at + 1)];
+        }),
+    );
     if (!["w", "key", "t", "op", "step"].some((name) => parts.has(name))) {
       if (!location.hash && (drawing.selected >= 0 || drawing.range)) select(-1);
       return;
@@ -156,26 +197,40 @@ async function startTimeline() {
     mark(null);
     if (parts.has("w")) {
       const n = Number(parts.get("w")) - 1;
-      if (run.witnesses[n]) { choose(n); toWitness(); say(null, `Proof ${n + 1} of ${run.witnesses.length}, ${run.witnesses[n].length} operation${run.witnesses[n].length === 1 ? "" : "s"}. Press w to step through them.`); } else say(null, `There is no proof ${n + 1} in this run.`);
+      if (run.witnesses[n]) {
+        choose(n);
+        toWitness();
+        say(
+          null,
+          `Proof ${n + 1} of ${run.witnesses.length}, ${run.witnesses[n].length} operation${run.witnesses[n].length === 1 ? "" : "s"}. Press w to step through them.`,
+        );
+      } else say(null, `There is no proof ${n + 1} in this run.`);
       visit();
     }
     if (parts.has("key")) {
       const key = decoded(parts.get("key") ?? "");
       const rows = Array.from(run.index.keys()).filter((row) => run.key(row) === key);
       drawing.key = rows.length ? key : null;
-      say(null, rows.length ? `Key ${key}: ${rows.length} operation${rows.length === 1 ? "" : "s"}. Press Esc to show the other keys again.` : `There is no operation on key ${key} in this run.`);
+      say(
+        null,
+        rows.length
+          ? `Key ${key}: ${rows.length} operation${rows.length === 1 ? "" : "s"}. Press Esc to show the other keys again.`
+          : `There is no operation on key ${key} in this run.`,
+      );
       drawing.selected = -1;
       mark(null, key);
       visit();
     }
     if (parts.has("t")) {
       const [from, to] = rangeOf(parts.get("t") ?? "").map((time) => Math.min(time, run.end));
-      if (from <= to) selectRange(from, to, false); else say(null, "Expected a time range such as t=1.20..1.35.");
+      if (from <= to) selectRange(from, to, false);
+      else say(null, "Expected a time range such as t=1.20..1.35.");
       visit();
     }
     if (parts.has("op")) {
       const row = run.rowOf.get(Number(parts.get("op") || NaN));
-      if (row === undefined) say(null, `There is no operation #${parts.get("op")} in this run.`); else select(row, false);
+      if (row === undefined) say(null, `There is no operation #${parts.get("op")} in this run.`);
+      else select(row, false);
       visit();
     }
     if (parts.has("step")) stepper.toStep(Number(parts.get("step")));
@@ -196,17 +251,40 @@ async function startTimeline() {
   }
 
   const keys = {
-    "+": () => zoom(0.6), "=": () => zoom(0.6), "-": () => zoom(1 / 0.6), "0": () => show(whole.from, whole.to),
-    ArrowLeft: () => pan(-0.2), ArrowRight: () => pan(0.2),
-    j: () => stepper.move(1), k: () => stepper.move(-1),
-    z: toWitness, w: () => nextOfWitness(1), W: () => nextOfWitness(-1), n: () => nextOfClient(1), p: () => nextOfClient(-1),
-    g: () => { byId("go-number").value = ""; byId("go").showModal(); },
+    "+": () => zoom(0.6),
+    "=": () => zoom(0.6),
+    "-": () => zoom(1 / 0.6),
+    0: () => show(whole.from, whole.to),
+    ArrowLeft: () => pan(-0.2),
+    ArrowRight: () => pan(0.2),
+    j: () => stepper.move(1),
+    k: () => stepper.move(-1),
+    z: toWitness,
+    w: () => nextOfWitness(1),
+    W: () => nextOfWitness(-1),
+    n: () => nextOfClient(1),
+    p: () => nextOfClient(-1),
+    g: () => {
+      byId("go-number").value = "";
+      byId("go").showModal();
+    },
     s: () => selectRange(drawing.view.from, drawing.view.to),
-    d: toggleTheme, c: () => copy("replay"), "?": () => byId("keys").showModal(), Escape: () => { drawing.key = null; select(-1); },
+    d: toggleTheme,
+    c: () => copy("replay"),
+    "?": () => byId("keys").showModal(),
+    Escape: () => {
+      drawing.key = null;
+      select(-1);
+    },
   };
-  const shown = () => { const box = canvas.getBoundingClientRect(); return box.bottom > 40 && box.top < innerHeight - 40; };
+  const shown = () => {
+    const box = canvas.getBoundingClientRect();
+    return box.bottom > 40 && box.top < innerHeight - 40;
+  };
   addEventListener("keydown", (event) => {
-    const inside = event.target instanceof HTMLElement && event.target.closest("input:not([type=range], [type=checkbox]), textarea, select, dialog");
+    const inside =
+      event.target instanceof HTMLElement &&
+      event.target.closest("input:not([type=range], [type=checkbox]), textarea, select, dialog");
     if (inside || event.ctrlKey || event.metaKey || event.altKey || !keys[event.key]) return;
     if (event.target === byId("position") && event.key.startsWith("Arrow")) return;
     event.preventDefault();
@@ -221,30 +299,41 @@ async function startTimeline() {
     const number = byId("go-number").value.trim().replace(/^#/, "");
     if (!number) return;
     const row = run.rowOf.get(Number(number));
-    if (row === undefined) say(null, `There is no operation #${number} in this run.`); else select(row);
+    if (row === undefined) say(null, `There is no operation #${number} in this run.`);
+    else select(row);
     visit();
   });
 
   // The wheel zooms around the pointer, or pans sideways. At the limits of the zoom, it scrolls the page.
-  canvas.addEventListener("wheel", (event) => {
-    if (event.ctrlKey) return;
-    if (Math.abs(event.deltaX) > Math.abs(event.deltaY) || event.shiftKey) {
-      pan((event.deltaX || event.deltaY) / drawing.plot);
+  canvas.addEventListener(
+    "wheel",
+    (event) => {
+      if (event.ctrlKey) return;
+      if (Math.abs(event.deltaX) > Math.abs(event.deltaY) || event.shiftKey) {
+        pan((event.deltaX || event.deltaY) / drawing.plot);
+        event.preventDefault();
+        return;
+      }
+      const { from, to } = drawing.view;
+      const atEnd = event.deltaY > 0 ? to - from >= whole.to - whole.from - 1e-9 : to - from <= shortest * 1.001;
+      if (atEnd) return;
       event.preventDefault();
-      return;
-    }
-    const { from, to } = drawing.view;
-    const atEnd = event.deltaY > 0 ? to - from >= whole.to - whole.from - 1e-9 : to - from <= shortest * 1.001;
-    if (atEnd) return;
-    event.preventDefault();
-    zoom(Math.exp(Math.max(-120, Math.min(120, event.deltaY)) / 400), drawing.time(event.offsetX));
-  }, { passive: false });
+      zoom(Math.exp(Math.max(-120, Math.min(120, event.deltaY)) / 400), drawing.time(event.offsetX));
+    },
+    { passive: false },
+  );
 
   let held = null;
   canvas.addEventListener("pointerdown", (event) => {
     if (event.button !== 0) return;
     const isOnAxis = event.offsetY >= OVERVIEW && event.offsetY < OVERVIEW + AXIS;
-    held = { x: event.offsetX, view: { ...drawing.view }, moved: false, overview: event.offsetY < OVERVIEW, selects: isOnAxis || event.shiftKey };
+    held = {
+      x: event.offsetX,
+      view: { ...drawing.view },
+      moved: false,
+      overview: event.offsetY < OVERVIEW,
+      selects: isOnAxis || event.shiftKey,
+    };
     canvas.setPointerCapture(event.pointerId);
   });
   canvas.addEventListener("pointermove", (event) => {
@@ -253,7 +342,9 @@ async function startTimeline() {
       const by = event.offsetX - held.x;
       if (Math.abs(by) > 3) held.moved = true;
       if (held.moved && held.selects) {
-        drawing.range = [held.x, event.offsetX].sort((a, b) => a - b).map((x) => Math.min(Math.max(drawing.time(x), 0), run.end));
+        drawing.range = [held.x, event.offsetX]
+          .sort((a, b) => a - b)
+          .map((x) => Math.min(Math.max(drawing.time(x), 0), run.end));
         redraw();
       } else if (held.moved) {
         canvas.classList.add("held");
@@ -270,13 +361,16 @@ async function startTimeline() {
     tip.style.left = `${Math.max(0, Math.min(event.offsetX + 12, drawing.width - tip.offsetWidth - 4))}px`;
     tip.style.top = `${event.offsetY + 34 > drawing.layout.height ? event.offsetY - 30 : event.offsetY + 16}px`;
   });
-  canvas.addEventListener("pointerleave", () => { byId("tip").hidden = true; });
+  canvas.addEventListener("pointerleave", () => {
+    byId("tip").hidden = true;
+  });
   const release = (event) => {
     canvas.classList.remove("held");
     if (held?.moved && held.selects && drawing.range) selectRange(...drawing.range);
     if (held && !held.moved && event.type === "pointerup") {
       if (held.overview) {
-        const middle = ((event.offsetX - GUTTER) / drawing.plot) * whole.to, half = (drawing.view.to - drawing.view.from) / 2;
+        const middle = ((event.offsetX - GUTTER) / drawing.plot) * whole.to,
+          half = (drawing.view.to - drawing.view.from) / 2;
         show(middle - half, middle + half);
       } else {
         const row = drawing.operationAt(event.offsetX, event.offsetY);
@@ -289,19 +383,33 @@ async function startTimeline() {
   canvas.addEventListener("pointerup", release);
   canvas.addEventListener("pointercancel", release);
 
-  addEventListener("themechange", () => { drawing.theme(); redraw(); });
+  addEventListener("themechange", () => {
+    drawing.theme();
+    redraw();
+  });
   // Paper is light.
   const root = document.documentElement;
   let theme = root.dataset.theme;
-  addEventListener("beforeprint", () => { theme = root.dataset.theme; root.dataset.theme = "light"; drawing.theme(); drawing.draw(); });
-  addEventListener("afterprint", () => { if (theme) root.dataset.theme = theme; else delete root.dataset.theme; drawing.theme(); redraw(); });
+  addEventListener("beforeprint", () => {
+    theme = root.dataset.theme;
+    root.dataset.theme = "light";
+    drawing.theme();
+    drawing.draw();
+  });
+  addEventListener("afterprint", () => {
+    if (theme) root.dataset.theme = theme;
+    else delete root.dataset.theme;
+    drawing.theme();
+    redraw();
+  });
   addEventListener("hashchange", follow);
   new ResizeObserver(redraw).observe(canvas);
 
   const wrong = document.querySelector(".diagram [data-wrong]");
   if (wrong && stepper.data.states.length) stepper.showRow(wrong);
   choose(0);
-  if (run.opens) toWitness(); else show(whole.from, whole.to);
+  if (run.opens) toWitness();
+  else show(whole.from, whole.to);
   if (wrong) scrollPaneTo(wrong);
   follow();
 }

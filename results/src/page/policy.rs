@@ -5,6 +5,11 @@ use base64::engine::general_purpose::STANDARD;
 
 pub const STYLE: &str = concat!(
     include_str!("../../templates/page.css"),
+    include_str!("../../templates/picture.css"),
+    include_str!("../../templates/index.css"),
+    include_str!("../../templates/matrix.css"),
+    include_str!("../../templates/compare.css"),
+    include_str!("../../templates/media.css"),
     include_str!("../../templates/diagram.css"),
     include_str!("../../templates/viewer.css")
 );
