@@ -9,6 +9,7 @@ pub(crate) mod events;
 #[doc(hidden)]
 pub mod explanation;
 pub(crate) mod nearest;
+mod phrases;
 pub(crate) mod roles;
 pub(crate) mod transactions;
 pub(crate) mod verdict;

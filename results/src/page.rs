@@ -3,6 +3,7 @@
 //! ```text
 //!   RunRecord ──► analysis    facts that several sections need: the failure, its cause, the roles of the nodes
 //!             ──► headline    the verdict, and the cause of a failure
+//!             ──► first_screen  the moments of a failure, and their picture
 //!             ──► nearest     the nearest run that passes, and where it differs
 //!             ──► next_steps  what to read, run and search for after a failure
 //!   anomalies ──► witness ──► proof       the operations that prove the anomaly, and the faults at the time
@@ -36,6 +37,7 @@ mod drawn;
 mod evidence;
 #[cfg(feature = "exports")]
 pub(crate) mod failures;
+mod first_screen;
 mod headline;
 #[cfg(feature = "exports")]
 pub mod index;
@@ -69,6 +71,7 @@ use analysis::Analysis;
 use aside::Aside;
 use drawn::Drawn;
 use evidence::Evidence;
+use first_screen::FirstScreen;
 use headline::Headline;
 use keys::KeyRow;
 use log::LogSection;
@@ -113,6 +116,7 @@ struct Report {
     /// The script adds the selected step to this command.
     stop: Option<String>,
     explanation: Headline,
+    first_screen: Option<FirstScreen>,
     /// The messages that led to the failure, as HTML.
     diagram: Option<String>,
     nearest: Option<Nearest>,
@@ -219,6 +223,7 @@ fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, question: Optio
         stop: next_steps::stop(record),
         next: witnesses.main().and_then(|main| NextSteps::of(&analysis, main)),
         explanation: Headline::of(&analysis),
+        first_screen: FirstScreen::of(&analysis),
         diagram: diagram.map(Diagram::html),
         steps: steps_of(&analysis, diagram),
         figures,

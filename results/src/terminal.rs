@@ -3,7 +3,6 @@
 //! The text contains ANSI styles. Callers that write it elsewhere strip them.
 
 mod finding;
-mod operations;
 mod overview;
 #[cfg(feature = "exports")]
 mod table;
@@ -17,7 +16,9 @@ use shakedown_checkers::{Anomaly, Edge, History, Operation, OperationId, Outcome
 use terminal_size::terminal_size_of;
 
 use crate::explain::cause::seen_by_clients;
+use crate::explain::diagram::Outline;
 use crate::explain::explanation::Explanation;
+use crate::explain::nearest::{Nearest, Row};
 use crate::explain::roles::Epoch;
 use crate::explain::witness::letter as letter_of;
 use crate::record::replay::ReplayCommand;
@@ -46,7 +47,16 @@ const DIM: Style = Style::new().dimmed();
 
 /// Returns the summary of a failed or undecided run. `program` is the command name to show in the replay command.
 pub fn failure(record: &RunRecord, history: Option<(&History, &[TraceLine])>, program: &str) -> String {
-    explained_failure(record, history, None, program)
+    explained_failure(record, history, None, Depth::Moments, program)
+}
+
+/// How much of the way to a failure a text shows.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Depth {
+    Moments,
+    /// The moments, and the steps between them.
+    Steps,
 }
 
 /// Like [`failure`], with the results of experiments.
@@ -55,12 +65,13 @@ pub fn explained_failure(
     record: &RunRecord,
     events: Option<(&History, &[TraceLine])>,
     explanation: Option<&Explanation>,
+    depth: Depth,
     program: &str,
 ) -> String {
     let mut lines = vec![heading(record)];
     if let Some(anomaly) = record.anomalies.iter().find(|anomaly| anomaly.claimed) {
         let explanation = explanation.cloned().unwrap_or_else(|| finding::derived_explanation(record, anomaly, events));
-        lines.extend(details(record, anomaly, events, &explanation));
+        lines.extend(details(record, anomaly, events, &explanation, depth));
     }
     if let Some(shrunk) = &record.shrunk {
         lines.push(label("needs", &(record.needs().unwrap_or_default() + shrunk.minimality())));
@@ -108,32 +119,68 @@ fn details(
     anomaly: &AnomalyRecord,
     events: Option<(&History, &[TraceLine])>,
     explanation: &Explanation,
+    depth: Depth,
 ) -> Vec<String> {
-    // The message of a panic may have several lines.
-    let mut lines: Vec<String> = anomaly.sentence.lines().map(wrapped).collect();
+    let outline = explanation.outline(record, events);
+    let mut lines = Vec::new();
+    if !outline.as_ref().is_some_and(Outline::states_failure) {
+        // The message of a panic may have several lines.
+        lines.extend(anomaly.sentence.lines().map(wrapped));
+    }
+
     // A violated invariant comes first, followed by its effect on clients.
     lines.extend(explanation.harm(record).map(|harm| wrapped(&format!("Harm: {harm}"))));
     let seen = seen_by_clients(record).filter(|_| anomaly.operations.is_empty());
     let described: Vec<&AnomalyRecord> = std::iter::once(anomaly).chain(seen).collect();
-    if let Some((history, trace)) = events {
+    let is_brief = depth == Depth::Moments && outline.as_ref().is_some_and(Outline::has_whole_proof);
+    if let Some((history, trace)) = events.filter(|_| !is_brief) {
         lines.extend(described.iter().flat_map(|anomaly| witness(history, trace, anomaly)));
     }
-    match &explanation.diagram {
-        Some(diagram) => {
-            let rows = diagram.lines().into_iter().map(|line| format!("  {line}"));
-            lines.extend(std::iter::once(String::new()).chain(rows).chain([String::new()]));
-        }
-        None => lines.extend(during(record, anomaly, events.map(|(history, _)| history))),
+
+    let story = outline.iter().flat_map(|outline| story(outline, explanation, depth));
+    lines.extend(story.map(|line| format!("  {line}").trim_end().to_owned()));
+    if explanation.diagram.is_none() {
+        lines.extend(during(record, anomaly, events.map(|(history, _)| history)));
     }
+
     let why = explanation.why(record);
     lines.extend((!why.is_empty()).then(|| label("why", &why.join(". "))));
-    let nearest = finding::nearest(record, explanation).into_iter().enumerate();
+    let nearest = nearest(record, explanation).into_iter().enumerate();
     lines.extend(nearest.map(|(at, line)| label(if at == 0 { "nearest" } else { "" }, &line)));
     lines.extend(record.mixed_versions.as_ref().map(|mixed| label("versions", &mixed.describe())));
     let is_other = |other: &&AnomalyRecord| other.claimed && described.iter().all(|known| known.name != other.name);
     let others: Vec<&str> = record.anomalies.iter().filter(is_other).map(|other| other.name.as_str()).collect();
     lines.extend((!others.is_empty()).then(|| label("also", &tally(&others))));
     lines
+}
+
+/// The moments and, on request, the steps. Each list stands between blank lines.
+fn story(outline: &Outline, explanation: &Explanation, depth: Depth) -> Vec<String> {
+    let lists = match &explanation.diagram {
+        Some(diagram) if depth == Depth::Steps => vec![outline.lines(&[]), diagram.lines()],
+        _ => vec![outline.lines(explanation.listings())],
+    };
+
+    let mut lines = vec![String::new()];
+    for list in lists {
+        lines.extend(list);
+        lines.push(String::new());
+    }
+    lines
+}
+
+/// The change that makes the run pass, the first difference between the two runs, and the one nearest to the failure.
+fn nearest(record: &RunRecord, explanation: &Explanation) -> Vec<String> {
+    let Some(Nearest { change, differences }) = Nearest::of(record, explanation) else { return Vec::new() };
+    let last = differences.last().filter(|_| differences.len() > 1);
+    let sides = differences.first().into_iter().chain(last).flat_map(|difference| {
+        let next = |rows: &[Row]| match rows.first() {
+            Some(row) => format!("{} s {} {}", row.time, difference.node, row.words),
+            None => format!("{} does nothing new", difference.node),
+        };
+        [format!("fails:  {}", next(&difference.failing)), format!("passes: {}", next(&difference.passing))]
+    });
+    [change].into_iter().chain(sides).collect()
 }
 
 /// Returns a guarantee that doesn't hold, with the anomaly if that has another name: `sequential (CyclicHB)`.

@@ -30,6 +30,12 @@ function scrollPaneTo(target) {
     pane.scrollTop += inner.top - outer.top - outer.height / 2;
 }
 
+/** Scrolls to the panes, unless they are in sight. */
+function leaveFirstScreen() {
+  const viewer = document.querySelector(".viewer");
+  if (viewer.getBoundingClientRect().top > innerHeight / 2) viewer.scrollIntoView({ behavior: "instant" });
+}
+
 /** @param {HTMLElement} list @param {string} attribute has the name of each section's tab */
 function startTabs(list, attribute) {
   const sections = /** @type {HTMLElement[]} */ ([...document.querySelectorAll(`[${attribute}]`)]);
@@ -61,6 +67,18 @@ startTabs(byId("side-tabs"), "data-side");
 // A run that passed opens with what it has tested.
 reveal(document.querySelector(".evidence"));
 
-const followSection = () => reveal(byId(location.hash.slice(1)));
+// The picture of the first screen repeats the numbers of its moments.
+for (const number of document.querySelectorAll(".course [data-moment]")) {
+  number.addEventListener("click", () => byId(`moment-${number.getAttribute("data-moment")}`).click());
+}
+
+/** The browser cannot scroll to a section that is closed. */
+function followSection() {
+  const target = byId(location.hash.slice(1));
+  if (!target?.closest("[role=tabpanel]")) return;
+  const wasClosed = target.closest(".closed");
+  reveal(target);
+  if (wasClosed) target.scrollIntoView({ behavior: "instant" });
+}
 addEventListener("hashchange", followSection);
 followSection();

@@ -8,6 +8,12 @@
 /** The number of a table's last rows that are shown even if they have not changed. */
 const LAST_ROWS = 6;
 
+/** The variables that the first screen shows come first. */
+const HEADLINES = new Set([...document.querySelectorAll(".variables tbody th")].map((name) => name.textContent));
+
+/** @param {Element} row */
+const isHeadline = (row) => HEADLINES.has(row.querySelector("th")?.textContent);
+
 /** @param {StateChange[]} changes @param {number} step @returns {States} */
 function statesAfter(changes, step) {
   const states = new Map(),
@@ -54,14 +60,13 @@ function drawChange(before, now) {
   ];
 }
 
-/** Neighbours that agree share a cell. @param {string} name @param {string[][]} values each node's earlier and present one */
+/** @param {string} name @param {string[][]} values each node's earlier and present one */
 function drawVariable(name, values) {
-  const cells = [];
-  values.forEach(([before, now], n) => {
-    if (values[n - 1]?.[0] === before && values[n - 1][1] === now) cells.at(-1).colSpan += 1;
-    else if (before === now) cells.push(element("td", now ? "" : "absent", now));
-    else cells.push(element("td", "", ...drawChange(before, now)));
-  });
+  const cells = values.map(([before, now]) =>
+    before === now
+      ? element("td", now ? "" : "absent", now || "nil")
+      : element("td", "", ...drawChange(before || "nil", now || "nil")),
+  );
   return element("tr", "", Object.assign(element("th", "", name), { scope: "row" }), ...cells);
 }
 
@@ -78,7 +83,7 @@ function drawStates(changes, step, earlier) {
       const values = nodes.map((node) => both.map((states) => states.get(field)?.get(key)?.get(node) ?? ""));
       return values.flat().some(Boolean) ? [drawVariable(key ? `${field}[${key}]` : field, values)] : [];
     });
-    const folded = all.slice(0, -LAST_ROWS).filter((row) => !row.querySelector("ins, del"));
+    const folded = all.slice(0, -LAST_ROWS).filter((row) => !row.querySelector("ins, del") && !isHeadline(row));
     if (folded.length < 2) return all;
 
     const more = element(
@@ -97,5 +102,7 @@ function drawStates(changes, step, earlier) {
     "",
     ...["state", ...nodes].map((name) => Object.assign(element("th", "", name), { scope: "col" })),
   );
-  return rows.length ? [element("table", "states", heads, ...rows)] : [];
+  return rows.length
+    ? [element("table", "states", heads, ...rows.filter(isHeadline), ...rows.filter((row) => !isHeadline(row)))]
+    : [];
 }

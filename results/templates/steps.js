@@ -45,17 +45,6 @@ class Stepper {
   }
 
   listenToStory() {
-    // Parts of an SVG cannot be sticky.
-    for (const heads of document.querySelectorAll(".diagram .heads")) {
-      const pane = heads.closest("[data-tab]");
-      pane.addEventListener("scroll", () => {
-        const top = new DOMPoint(0, pane.getBoundingClientRect().top).matrixTransform(
-          heads.closest("svg").getScreenCTM()?.inverse(),
-        );
-        heads.setAttribute("transform", `translate(0 ${Math.max(0, top.y)})`);
-        heads.classList.toggle("pinned", top.y > 1);
-      });
-    }
     for (const row of document.querySelectorAll(".diagram .row")) {
       row.addEventListener("click", () => this.toRow(row));
       row.addEventListener("keydown", (/** @type {KeyboardEvent} */ event) => {
@@ -117,7 +106,7 @@ class Stepper {
 
   /** Moves in the list while that is open, and otherwise in the story. @param {1 | -1} by */
   move(by) {
-    const story = this.row?.parentElement ?? document.querySelector(".diagram svg");
+    const story = this.row?.parentElement ?? document.querySelector(".diagram .rows");
     if (this.isListOpen || !story) {
       const next = by > 0 ? this.found.find((n) => n > this.step) : this.found.findLast((n) => n < this.step);
       if (next !== undefined) this.toStep(next);
@@ -138,6 +127,7 @@ class Stepper {
     this.select(row.getAttribute("data-selects"));
     this.showRow(row);
     scrollPaneTo(row);
+    leaveFirstScreen();
   }
 
   /** @param {Element} row */
@@ -145,13 +135,9 @@ class Stepper {
     const n = stepOfRow(row),
       { steps } = this.data;
     const above = [...row.parentElement.children].map(stepOfRow).findLast((other) => steps[other]?.at < steps[n]?.at);
-    this.show(n, above ?? n - 1, [row.querySelector("title").textContent, row.getAttribute("data-whole")]);
+    this.show(n, above ?? n - 1, [row.getAttribute("title"), row.getAttribute("data-whole")]);
     this.row = row;
     row.classList.add("opened");
-
-    // A phone shows only some of the lanes.
-    const lanes = row.closest(".scroll");
-    lanes.scrollLeft += row.lastElementChild.getBoundingClientRect().left - lanes.getBoundingClientRect().left - 20;
   }
 
   /** @param {number} n */
@@ -162,6 +148,7 @@ class Stepper {
     const above = this.isListOpen ? this.found.findLast((other) => other < n) : undefined;
     this.show(n, above ?? n - 1, [`${secondsOf(step)} ${step.route} ${step.text}`, step.whole]);
     document.querySelector(`.diagram [data-step="${n}"]`)?.classList.add("opened");
+    leaveFirstScreen();
   }
 
   /** @param {number} seconds */

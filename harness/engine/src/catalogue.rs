@@ -8,6 +8,7 @@ use std::sync::{Arc, Once};
 
 use shakedown_checkers::Claim;
 use shakedown_results::store::directory::{self, Run, WriteError};
+use shakedown_results::terminal::Depth;
 use shakedown_results::{RunRecord, VerdictWord, terminal};
 use shakedown_simulator::faults::Need;
 use shakedown_simulator::plan::spec::RunSpec;
@@ -156,22 +157,36 @@ impl JudgedRun {
 
     /// The text that the terminal shows for a failing run. `program` is the command that calls Shakedown.
     pub fn block(&self, program: &str) -> String {
-        terminal::explained_failure(
-            &self.record,
-            Some((&self.execution.history, &self.trace())),
-            self.explanation(),
-            program,
-        )
+        self.block_at(Depth::Moments, program)
+    }
+
+    /// Like [`JudgedRun::block`], with the steps that led to the failure.
+    #[doc(hidden)]
+    pub fn verbose_block(&self, program: &str) -> String {
+        self.block_at(Depth::Steps, program)
+    }
+
+    fn block_at(&self, depth: Depth, program: &str) -> String {
+        let trace = self.trace();
+        let events = Some((&self.execution.history, &trace[..]));
+        terminal::explained_failure(&self.record, events, self.explanation(), depth, program)
     }
 
     /// Like [`JudgedRun::block`], but only a few lines of 80 columns.
     pub fn finding(&self, program: &str) -> String {
-        terminal::explained_finding(
-            &self.record,
-            Some((&self.execution.history, &self.trace())),
-            self.explanation(),
-            program,
-        )
+        self.finding_at(Depth::Moments, program)
+    }
+
+    /// Like [`JudgedRun::finding`], with the steps that led to the failure.
+    #[doc(hidden)]
+    pub fn verbose_finding(&self, program: &str) -> String {
+        self.finding_at(Depth::Steps, program)
+    }
+
+    fn finding_at(&self, depth: Depth, program: &str) -> String {
+        let trace = self.trace();
+        let events = Some((&self.execution.history, &trace[..]));
+        terminal::explained_finding(&self.record, events, self.explanation(), depth, program)
     }
 
     /// Records the directory of the run and the command that replays it.

@@ -19,6 +19,7 @@ pub struct Glossary {
     events: Vec<(&'static str, &'static str)>,
     invariants: Vec<Meaning>,
     causes: Vec<CauseRule>,
+    headlines: Vec<(&'static str, &'static str, &'static str)>,
 }
 
 impl Glossary {
@@ -48,6 +49,16 @@ impl Glossary {
         self
     }
 
+    /// Names the variables that tell most about the protocol, the most telling one first. Each has a value, or `""` for
+    /// any, and a template for the change to that value. `{key}` and `{value}` stand for the changed row of a table. A
+    /// variable with an empty template is only shown.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn headlines(mut self, headlines: &[(&'static str, &'static str, &'static str)]) -> Glossary {
+        self.headlines.extend(headlines);
+        self
+    }
+
     /// The description of an invariant, if it has one.
     pub fn meaning(&self, invariant: &str) -> Option<&Meaning> {
         self.invariants.iter().find(|meaning| meaning.invariant == invariant)
@@ -56,6 +67,11 @@ impl Glossary {
     #[doc(hidden)]
     pub fn descriptions(&self) -> &[(&'static str, &'static str)] {
         &self.events
+    }
+
+    #[doc(hidden)]
+    pub fn declared_headlines(&self) -> &[(&'static str, &'static str, &'static str)] {
+        &self.headlines
     }
 
     #[doc(hidden)]

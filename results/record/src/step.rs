@@ -61,10 +61,31 @@ pub struct Change {
     pub subjects: Vec<Subject>,
 }
 
+/// A variable that tells much about its protocol.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Headline {
+    pub field: &'static str,
+    /// Empty for any value.
+    pub value: &'static str,
+    /// The words for a change to that value, with `{key}` and `{value}`. Empty if the variable is only shown.
+    pub template: &'static str,
+}
+
 impl Traffic {
     pub fn input(&self, step: &Step) -> Option<&Message> {
         if let Input::Message(message) = step.input { self.messages.get(message) } else { None }
     }
+}
+
+impl Change {
+    pub fn variable(&self) -> String {
+        variable(self.field, &self.key)
+    }
+}
+
+/// The name of a field, or of a row of its table: `data[7]`.
+pub fn variable(field: &str, key: &str) -> String {
+    if key.is_empty() { field.to_owned() } else { format!("{field}[{key}]") }
 }
 
 impl Step {

@@ -2,10 +2,10 @@
 //!
 //! Recording them is slow, so a failing plan is run once more for it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use crate::step::Step;
+use crate::step::{Headline, Step};
 use crate::trace::TraceLine;
 
 /// The event with which a planted defect marks its wrong branch. No real service has it, so explanations ignore it.
@@ -28,6 +28,9 @@ pub const POSITION: &str = "position";
 pub const TEST_STARTED: &str = "test-started";
 #[doc(hidden)]
 pub const TEST_ENDED: &str = "test-ended";
+/// The event of a fault that begins right before the `call` of a program.
+#[doc(hidden)]
+pub const STRUCK: &str = "met-fault-before";
 /// The [`FileChange::action`] that changes nothing.
 #[doc(hidden)]
 pub const READ_FILE: &str = "read";
@@ -84,6 +87,10 @@ pub struct Traffic {
     pub replies: BTreeMap<u64, Vec<usize>>,
     /// The names of the transactions in these steps.
     pub transactions: BTreeMap<u64, String>,
+    /// The most telling one comes first.
+    pub headlines: Vec<Headline>,
+    /// The paths that the compiler had for the files of the steps, events, log lines and panics.
+    pub source_files: BTreeSet<String>,
 }
 
 /// A place in the true order of a run.

@@ -6,7 +6,7 @@
 //! Nothing here knows a protocol. A system adds its own words and rules through its glossary.
 
 mod cycles;
-mod roles;
+pub(crate) mod roles;
 pub(crate) mod tested;
 
 use serde::{Deserialize, Serialize};
@@ -14,11 +14,12 @@ use shakedown_checkers::history::NEVER;
 use shakedown_checkers::{History, Operation, Outcome};
 
 use crate::explain::cycle;
+use crate::explain::diagram::{Diagram, Outline};
 use crate::explain::explanation::{Explanation, Timings};
 use crate::explain::verdict::failing;
 use crate::record::names::{both_names, common_name_in};
 use crate::record::trace::TraceLine;
-use crate::record::{AnomalyRecord, RunRecord};
+use crate::record::{AnomalyRecord, FaultRecord, RunRecord};
 use crate::text::{anomaly_words, seconds, shortened, visible};
 
 /// The maximum length of the symptom, in characters.
@@ -86,6 +87,28 @@ impl Explanation {
         let mut sentences: Vec<String> = sentences.map(|sentence| visible(&sentence)).collect();
         sentences.dedup();
         sentences
+    }
+
+    /// The moments of the failure. A run that was stored without them gets those that its `events` show.
+    pub(crate) fn outline(&self, record: &RunRecord, events: Option<(&History, &[TraceLine])>) -> Option<Outline> {
+        let stored = self.diagram.as_ref().and_then(Diagram::outline).cloned();
+        stored.or_else(|| events.and_then(|(history, trace)| Outline::of_run(record, history, trace, self)))
+    }
+
+    /// Like [`Explanation::why`], without what the moments tell.
+    pub(crate) fn remarks(&self, record: &RunRecord, outline: &Outline) -> Vec<String> {
+        let needs = tested::needs(record, &self.experiments);
+        let mut remarks = self.why(record);
+        remarks.retain(|remark| !outline.tells(remark) && !needs.iter().any(|need| visible(need) == *remark));
+        remarks
+    }
+
+    /// The result of the plan without a fault, if experiments prove that the fault makes a difference.
+    pub(crate) fn without(&self, fault: &FaultRecord) -> Option<&'static str> {
+        if self.timings.is_some_and(|control| !control.can_show_causes()) {
+            return None;
+        }
+        tested::result_without(&self.experiments, fault)
     }
 
     /// Example: `fails in this way under 7 of 10 other timings`.

@@ -3,7 +3,8 @@
 //! ```text
 //!   scene ──► items ─┬─► frame              recorded steps ─┬─► fold ──► rows ──► Diagram ──► drawing   HTML
 //!                    ├─► topic ──► causes   other systems ──┘                       ▲     ──► lines     terminal
-//!                    └─► steps ─────────────────────────────────────────────────────┘
+//!                    ├─► steps ─────────────────────────────────────────────────────┤
+//!                    └─► outline            the few moments of the first screen ────┘
 //! ```
 //!
 //! A [`Diagram`] keeps its rows with their ranks, so each output shows as many of the most relevant ones as fit. It is
@@ -19,6 +20,7 @@ mod items;
 mod lines;
 mod listing;
 mod origins;
+mod outline;
 mod rows;
 mod sample;
 mod scene;
@@ -41,6 +43,9 @@ use crate::record::trace::TraceLine;
 use crate::record::traffic::Traffic;
 #[doc(hidden)]
 pub use listing::Listing;
+#[doc(hidden)]
+pub use outline::SourceLine;
+pub(crate) use outline::{Moment, Outline, Picture};
 use scene::Scene;
 #[doc(hidden)]
 pub use steps::PlaceOfStep;
@@ -79,6 +84,9 @@ pub struct Diagram {
     essential: Option<usize>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     listings: Vec<Listing>,
+    /// Earlier releases stored none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    outline: Option<Outline>,
 }
 
 /// A node or a client.
@@ -243,14 +251,18 @@ impl Diagram {
         let (steps, positions) = steps::of(&scene, &items);
 
         let later_steps = items::count_steps_until_harm(&scene, &items);
-        let mut items = items::until_failure(&scene, items, &positions);
-        let mut story = if traffic.steps.is_empty() {
+        let mut items = fold::periodic(&scene, items::until_failure(&scene, items, &positions));
+        let outline;
+        let mut story;
+        if traffic.steps.is_empty() {
             topic::mark(&scene, &mut items);
-            causes::walk(&scene, &items)
+            story = causes::walk(&scene, &items);
+            outline = Some(Outline::of(&scene, &items, &story));
         } else {
+            outline = Some(Outline::of(&scene, &items, &[]));
             exchanges::keep_last_replies(&scene, &mut items);
-            frame::story(&scene, &items)
-        };
+            story = frame::story(&scene, &items);
+        }
         story.retain(|item| !items[*item].is_client_overhead());
         let essential = Diagram::is_whole(record, history).then(|| whole::put_first(&scene, &items, &mut story));
         let mut totals = rows::totals(&scene, &items);
@@ -261,7 +273,7 @@ impl Diagram {
         let essential = essential.map(|_| folded.iter().filter(|(_, item)| is_essential(item)).count());
 
         let is_ordered = !traffic.origins.is_empty();
-        Some(Diagram { totals, steps, is_ordered, essential, ..rows::diagram(&scene, &values, &folded) })
+        Some(Diagram { totals, steps, is_ordered, essential, outline, ..rows::diagram(&scene, &values, &folded) })
     }
 
     /// True for a run of programs that is small enough for a story with all that its operations did.
@@ -271,9 +283,36 @@ impl Diagram {
         record.environment().is_some() && planned.count() <= whole::FEW_OPERATIONS
     }
 
+    /// Adds stacks or the output of programs. What a listing shows leaves the rows, so a traceback is printed once.
     #[doc(hidden)]
     pub fn add_listings(&mut self, listings: Vec<Listing>) {
-        self.listings.extend(listings);
+        for listing in listings {
+            if self.listings.contains(&listing) {
+                continue;
+            }
+
+            let is_print = |row: &Row| matches!(row.kind, Kind::Event | Kind::Log);
+            let repeated = self.rows.iter().filter(|row| is_print(row) && listing.has_chosen(&row.text));
+            let times = Vec::from_iter(repeated.map(|row| row.at));
+            self.rows.retain(|row| !(is_print(row) && times.contains(&row.at) && listing.has(&row.text)));
+
+            self.outline.iter_mut().for_each(|outline| outline.remove_logs(|line| listing.has_chosen(line)));
+            self.listings.push(listing);
+        }
+    }
+
+    /// Adds the code at the places of the moments. `lines_at` gets a place such as `src/raft.rs:12`.
+    #[doc(hidden)]
+    pub fn add_source_lines(&mut self, lines_at: &dyn Fn(&str) -> Vec<SourceLine>) {
+        self.outline.iter_mut().for_each(|outline| outline.add_source_lines(lines_at));
+    }
+
+    pub(crate) fn outline(&self) -> Option<&Outline> {
+        self.outline.as_ref()
+    }
+
+    pub(crate) fn listings(&self) -> &[Listing] {
+        &self.listings
     }
 
     /// The place of the step that the page shows with this number.
@@ -305,7 +344,7 @@ impl Diagram {
         drawing::html(&short, long.as_ref())
     }
 
-    /// Returns the diagram in at most twelve rows, or more for programs. Lines have at most 78 columns, so they can be
+    /// Returns the steps in at most twelve rows, or more for programs, and the listings. Lines have at most 78 columns, so they can be
     /// indented by two.
     pub fn lines(&self) -> Vec<String> {
         lines::lines(self)

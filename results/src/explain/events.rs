@@ -6,7 +6,7 @@ use serde_json::Value as Json;
 
 use crate::record::trace::TraceLine;
 use crate::record::traffic::{
-    ACCEPT_FAILED, ADDRESS_CHANGED, CLIENT_VANISHED, LEMMA_BROKEN, LISTING_SHUFFLED, SHORT_WRITE, TASK_YIELDED,
+    ACCEPT_FAILED, ADDRESS_CHANGED, CLIENT_VANISHED, LEMMA_BROKEN, LISTING_SHUFFLED, SHORT_WRITE, STRUCK, TASK_YIELDED,
     TEST_ENDED, TEST_STARTED, THREAD_PREEMPTED, WRITE_CUT, WRITE_SPLIT,
 };
 use crate::text;
@@ -37,6 +37,7 @@ const DESCRIPTIONS: &[(&str, &str)] = &[
     (SHORT_WRITE, "tried to write {bytes|byte}, but the socket's buffer took only {written|byte}"),
     (TEST_STARTED, "started the test {test} with seed {seed}"),
     (TEST_ENDED, "ended the test {test}: {result}"),
+    (STRUCK, "was about to call {call} when a fault began"),
     ("wiped", "lost its disk"),
     ("installed", "got version {version}, for its next start"),
     ("collects", "began to commit {transaction}"),
@@ -97,7 +98,7 @@ fn field_words(line: &TraceLine, name: &str) -> Option<String> {
 
 /// Puts the fields of an event into a text. Parts in brackets are left out if the event lacks their fields. Returns `None`
 /// if another field is missing. `{bytes|byte}` is a number with its noun.
-fn filled(template: &str, field: &dyn Fn(&str) -> Option<String>) -> Option<String> {
+pub(crate) fn filled(template: &str, field: &dyn Fn(&str) -> Option<String>) -> Option<String> {
     let mut text = String::new();
     let mut rest = template;
     while let Some(at) = rest.find(['{', '[']) {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use shakedown_checkers::History;
 
 use crate::explain::cause::{Cause, harm_in, seen_by_clients};
-use crate::explain::diagram::Diagram;
+use crate::explain::diagram::{Diagram, Listing};
 use crate::explain::transactions::{ShortNames, transactions};
 use crate::record::trace::TraceLine;
 use crate::record::{RunRecord, VerdictWord};
@@ -88,6 +88,11 @@ impl Explanation {
     /// True if clients saw harm in the original run, but not in this reduced one.
     pub fn has_lost_harm(&self, record: &RunRecord) -> bool {
         self.original.as_ref().is_some_and(|original| original.harm.is_some()) && seen_by_clients(record).is_none()
+    }
+
+    /// The stacks and the output of programs.
+    pub(crate) fn listings(&self) -> &[Listing] {
+        self.diagram.as_ref().map_or(&[], Diagram::listings)
     }
 
     /// True if a claim was broken before reduction.

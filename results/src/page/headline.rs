@@ -19,16 +19,14 @@ pub struct Headline {
     pub line: String,
     /// The broken promise in words.
     pub promise: Option<String>,
-    /// True if the failure was expected, because the run has a planted defect.
-    pub is_planted: bool,
     /// The mistake that was planted, and its source.
     pub planted_bug: Option<(String, String)>,
-    /// The title and the symptom of a failed run.
-    pub cause: Option<String>,
     /// The sentences after `Why:`.
     pub why: Vec<String>,
     /// The harm that clients saw, if the failure itself was found inside the system, with its operations in this run.
     pub harm: Option<(String, Vec<u64>)>,
+    /// False if `harm` says that none is proven.
+    pub is_harmful: bool,
     /// The possible harm, if clients saw none.
     pub risk: Option<String>,
     /// The sentence below the verdict, if there is no cause.
@@ -62,10 +60,9 @@ impl Headline {
             class: if record.example().is_some() { "example" } else { record.verdict.as_str() },
             line,
             promise: rule.or_else(|| sentences::promise(record, failing?)),
-            is_planted: record.defect.is_some() && failing.is_some(),
+            is_harmful,
             planted_bug: (record.planted_bug.as_ref().filter(|_| failing.is_some()))
                 .map(|bug| (visible(&bug.wrong), visible(&bug.source))),
-            cause: cause.map(|cause| cause.headline()),
             why: explanation.map(|explanation| explanation.why(record)).unwrap_or_default(),
             risk: if is_harmful { None } else { cause.and_then(|cause| cause.risk.as_deref()).map(visible) },
             harm: harm.map(|harm| (harm, seen)),

@@ -11,6 +11,7 @@ pub const STYLE: &str = concat!(
     include_str!("../../templates/compare.css"),
     include_str!("../../templates/media.css"),
     include_str!("../../templates/diagram.css"),
+    include_str!("../../templates/outline.css"),
     include_str!("../../templates/viewer.css")
 );
 

@@ -206,7 +206,7 @@ pub fn finding(record: &RunRecord, program: &str) -> String {
     let events = folder.and_then(|folder| read_events(folder).ok());
     let explanation = folder.and_then(|folder| read_explanation(folder).ok().flatten());
     let events = events.as_ref().map(|(history, trace)| (history, &trace[..]));
-    crate::terminal::explained_finding(record, events, explanation.as_ref(), program)
+    crate::terminal::explained_finding(record, events, explanation.as_ref(), crate::terminal::Depth::Moments, program)
 }
 
 /// Reads the history and the trace of a run.

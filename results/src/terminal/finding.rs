@@ -1,15 +1,13 @@
-//! A failure in a few lines of 80 columns: the anomaly, the messages that led to it, the reason and the command that
-//! repeats it.
+//! A failure in a few lines of 80 columns: the anomaly, its moments, and the command that repeats it.
 //!
 //! `run` ends with it. [`failure`](super::failure) prints everything that is known.
 
 use shakedown_checkers::History;
 
-use super::operations::rows;
-use super::{BAD, DIM, clipped, faults_around, filled};
-use crate::explain::cause::{Cause, seen_by_clients};
+use super::{BAD, DIM, Depth, clipped, faults_around, filled, nearest, story};
+use crate::explain::cause::Cause;
+use crate::explain::diagram::Outline;
 use crate::explain::explanation::Explanation;
-use crate::explain::nearest::{Nearest, Row};
 use crate::explain::verdict::{FAILED_COMMAND, TESTS_PASS, allowed, failing, is_precaution, no_recovery};
 use crate::record::replay::ReplayCommand;
 use crate::record::trace::TraceLine;
@@ -24,7 +22,7 @@ const LABEL: usize = 8;
 /// Returns the failure of a run in a few lines of 80 columns. Only the replay command may be longer, so that it can be
 /// copied.
 pub fn finding(record: &RunRecord, history: Option<(&History, &[TraceLine])>, program: &str) -> String {
-    explained_finding(record, history, None, program)
+    explained_finding(record, history, None, Depth::Moments, program)
 }
 
 /// Like [`finding`], with the results of experiments.
@@ -33,26 +31,28 @@ pub fn explained_finding(
     record: &RunRecord,
     events: Option<(&History, &[TraceLine])>,
     explanation: Option<&Explanation>,
+    depth: Depth,
     program: &str,
 ) -> String {
     let mut lines = vec![headline(record)];
     if let Some(anomaly) = failing(record) {
         let explanation = explanation.cloned().unwrap_or_else(|| derived_explanation(record, anomaly, events));
-        lines.extend(labelled("", &explanation.cause.symptom, 3));
-        lines.push(String::new());
-        let seen = if anomaly.operations.is_empty() { seen_by_clients(record) } else { Some(anomaly) };
-        let evidence = match (&explanation.diagram, seen.zip(events)) {
-            (Some(diagram), _) => diagram.lines(),
-            (None, Some((seen, (history, trace)))) => rows(seen, history, trace),
-            (None, None) => Vec::new(),
-        };
-        if !evidence.is_empty() {
-            lines.extend(evidence);
-            lines.push(String::new());
+        let outline = explanation.outline(record, events);
+        if !outline.as_ref().is_some_and(Outline::states_failure) {
+            lines.extend(labelled("", &explanation.cause.symptom, usize::MAX));
         }
-        lines.extend(reasons(record, &explanation));
-        if explanation.experiments.is_empty() {
-            lines.extend(faults(record, anomaly, events.map(|(history, _)| history)));
+        lines.extend(outline.as_ref().map_or(vec![String::new()], |outline| story(outline, &explanation, depth)));
+
+        let why = match &outline {
+            Some(outline) if depth == Depth::Moments => explanation.remarks(record, outline),
+            _ => explanation.why(record),
+        };
+        lines.extend(reasons(record, &explanation, &why));
+        if outline.is_none() {
+            lines.extend(faults(record, anomaly));
+        }
+        if depth == Depth::Steps {
+            lines.extend(experiments(record, &explanation));
         }
         lines.extend(record.planted_bug.iter().flat_map(|bug| labelled("Planted", &bug.wrong, 2)));
         lines.extend(record.mixed_versions.iter().flat_map(|mixed| labelled("Version", &mixed.describe(), 1)));
@@ -66,7 +66,6 @@ pub fn explained_finding(
         };
         lines.extend(labelled("Needs", &(needs + doubt), 2));
     }
-    lines.extend(explanation.and_then(Explanation::steadiness).iter().flat_map(|words| labelled("Timing", words, 1)));
     if let Some(difference) = record.difference() {
         lines.extend(labelled("Differs", &format!("This run does not repeat: {difference}"), 3));
     }
@@ -87,40 +86,32 @@ pub(super) fn derived_explanation(
     derived.unwrap_or_else(|| Explanation::new(stored()))
 }
 
-/// The lines on the harm, the reason and the nearest run that passes.
-fn reasons(record: &RunRecord, explanation: &Explanation) -> Vec<String> {
+/// The lines on the harm and the reason.
+fn reasons(record: &RunRecord, explanation: &Explanation, why: &[String]) -> Vec<String> {
     let mut lines = Vec::from_iter(explanation.harm(record).iter().flat_map(|harm| labelled("Harm", harm, 3)));
     if explanation.seen_harm(record).is_none() {
         lines.extend(explanation.cause.risk.iter().flat_map(|risk| labelled("Risk", risk, 2)));
     }
-    let why = explanation.why(record);
     if !why.is_empty() {
         lines.extend(labelled("Why", &format!("{}.", why.join(". ")), usize::MAX));
-    }
-    for (at, line) in nearest(record, explanation).iter().enumerate() {
-        let label = if at == 0 { "Nearest" } else { "" };
-        lines.push(format!("{DIM}{label:<LABEL$}{DIM:#}{}", clipped(line, COLUMNS - LABEL)));
     }
     lines
 }
 
-/// The change that makes the run pass, the first difference between the two runs, and the one nearest to the failure.
-pub(super) fn nearest(record: &RunRecord, explanation: &Explanation) -> Vec<String> {
-    let Some(Nearest { change, differences }) = Nearest::of(record, explanation) else { return Vec::new() };
-    let last = differences.last().filter(|_| differences.len() > 1);
-    let sides = differences.first().into_iter().chain(last).flat_map(|difference| {
-        let next = |rows: &[Row]| match rows.first() {
-            Some(row) => format!("{} s {} {}", row.time, difference.node, row.words),
-            None => format!("{} does nothing new", difference.node),
-        };
-        [format!("fails:  {}", next(&difference.failing)), format!("passes: {}", next(&difference.passing))]
-    });
-    [change].into_iter().chain(sides).collect()
+/// The lines on the nearest run that passes, and on other timings.
+fn experiments(record: &RunRecord, explanation: &Explanation) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (at, line) in nearest(record, explanation).iter().enumerate() {
+        let label = if at == 0 { "Nearest" } else { "" };
+        lines.push(format!("{DIM}{label:<LABEL$}{DIM:#}{}", clipped(line, COLUMNS - LABEL)));
+    }
+    lines.extend(explanation.steadiness().iter().flat_map(|words| labelled("Timing", words, 1)));
+    lines
 }
 
 /// Lists faults that were not tested: all of a reduced run, or else those at the time.
-fn faults(record: &RunRecord, anomaly: &AnomalyRecord, history: Option<&History>) -> Vec<String> {
-    let (during, before) = faults_around(record, anomaly, history);
+fn faults(record: &RunRecord, anomaly: &AnomalyRecord) -> Vec<String> {
+    let (during, before) = faults_around(record, anomaly, None);
     let (listed, earlier) = if record.is_reduced() { ([before, during].concat(), 0) } else { (during, before.len()) };
     let earlier = (earlier > 0).then(|| format!("{} had ended before the failure", counted(earlier as u64, "fault")));
     let parts: Vec<String> = listed.into_iter().map(described).chain(earlier).collect();

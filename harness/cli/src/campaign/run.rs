@@ -577,7 +577,7 @@ fn shrink_failures(
         }
         if arguments.verbose {
             print("shrunk run:");
-            print(shrunk.block(program()));
+            print(shrunk.verbose_block(program()));
         }
         smaller.push(shrunk.record);
     }

@@ -36,6 +36,9 @@ pub(crate) struct ReplayArguments {
     /// For real processes: the number of runs of the plan
     #[arg(long, default_value_t = 5, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
     times: u32,
+    /// Print the steps that led to the failure, and the nearest run that passes
+    #[arg(long, short)]
+    verbose: bool,
     #[command(flatten)]
     stopping: Stopping,
     #[command(flatten)]
@@ -75,7 +78,7 @@ pub(crate) fn replay(arguments: &ReplayArguments, json: bool) -> Result<Status, 
     let plan = if own.is_some() { plan } else { renamed_if_taken(plan, out) };
 
     match pairing.replay(plan, Repetitions::new(arguments.times as usize, &real::print_progress)) {
-        Ok(Replay::Exact(run)) => report_exact(&*pairing, run, own.as_deref(), explains_rate, out, json),
+        Ok(Replay::Exact(run)) => report_exact(&*pairing, run, own.as_deref(), explains_rate, arguments, json),
         Ok(Replay::Sampled { worst, records }) => real::report_replay(worst, records, out, json),
         Err(error) => report_error(error, &file),
     }
@@ -105,7 +108,7 @@ fn report_exact(
     mut judged: JudgedRun,
     own: Option<&Path>,
     explains_rate: bool,
-    out: &Path,
+    ReplayArguments { out, verbose, .. }: &ReplayArguments,
     json: bool,
 ) -> Result<Status, CliError> {
     let (verdict, differs) = match own {
@@ -160,7 +163,7 @@ fn report_exact(
     if let Some(recurrence) = recurrence {
         print(recurrence.words());
     }
-    print_result(&judged, &folder);
+    print_result(&judged, &folder, *verbose);
     print_unstarted_faults(&judged);
     if explains_rate && let Some(note) = rate_note(&judged.plan) {
         print(note);
@@ -292,11 +295,13 @@ fn warn_of_lucky_timing(pairing: &dyn Pairing, judged: &JudgedRun) {
     }
 }
 
-fn print_result(judged: &JudgedRun, folder: &Path) {
+fn print_result(judged: &JudgedRun, folder: &Path, verbose: bool) {
     if judged.record.verdict == VerdictWord::Valid && judged.record.example().is_none() {
         print_line(format_args!("PASSED  {}", judged.record.run));
         Worth::of(&judged.record).iter().flat_map(Worth::lines).for_each(print);
         still_overloaded(std::slice::from_ref(&judged.record)).into_iter().for_each(print);
+    } else if verbose {
+        print(judged.verbose_finding(crate::output::program()));
     } else {
         print(judged.finding(crate::output::program()));
     }

@@ -30,6 +30,7 @@ mod steps;
 mod tests;
 pub mod wiretap;
 
+use shakedown_results::record::step::Headline;
 use shakedown_results::record::traffic::Traffic;
 use shakedown_simulator::plan::{Plan, PlanError};
 use shakedown_simulator::simulation::host::Exit;
@@ -41,6 +42,7 @@ use crate::catalogue::{JudgedRun, Pairing};
 pub use connection::unanswered_requests;
 pub use disks::excerpt as excerpt_of_file;
 pub use json::label_of_json;
+pub(crate) use label::may_have_credential;
 
 /// Like [`Pairing::run`], but also returns the messages, syncs and log lines. Recording does not change the run.
 ///
@@ -69,7 +71,10 @@ pub fn run(pairing: &dyn Pairing, plan: Plan) -> Result<(JudgedRun, Traffic), Pl
     }
     traffic.messages = deliveries::messages(&tap, &judged.execution.passages, nodes, &places);
     marks::add_to(&mut traffic, &tap.chronicle, &places, nodes);
+    traffic.source_files.clone_from(&tap.chronicle.source_files);
     if tap.chronicle.has_all_steps() {
+        let headlines = judged.execution.glossary.declared_headlines().iter();
+        traffic.headlines = headlines.map(|&(field, value, template)| Headline { field, value, template }).collect();
         steps::add_to(&mut traffic, &tap.chronicle, nodes);
     }
     Ok((judged, traffic))

@@ -9,6 +9,7 @@
 mod choices;
 mod similar;
 mod slice;
+mod source_lines;
 mod waits;
 
 use std::collections::BTreeSet;
@@ -65,8 +66,11 @@ fn examine(
     slice::rank(&mut traffic, failing, &explanation.cause);
     let transactions = std::mem::take(&mut traffic.transactions);
     let explanation = Explanation { experiments, nearest, timings, transactions, ..explanation };
-    let diagram =
+    let mut diagram =
         Diagram::of(&failing.record, &failing.execution.history, &failing.described_trace(), &traffic, &explanation);
+    if let Some(diagram) = &mut diagram {
+        diagram.add_source_lines(&|place| source_lines::at(place, &traffic.source_files).unwrap_or_default());
+    }
 
     failing.set_explanation(Explanation { diagram, ..explanation });
     // The cause gets the new names of the transactions.
@@ -128,9 +132,7 @@ impl JudgedRun {
     #[doc(hidden)]
     pub fn explain_with(&mut self, traffic: &Traffic) {
         let Some(cause) = self.cause() else { return };
-        let mut trace = self.trace();
-        // Logs of the start say nothing about the failure.
-        trace.retain(|line| line.event != "log" || line.time > 0);
+        let trace = self.trace();
         let explanation = Explanation::new(cause).with_names(&trace);
         let diagram = Diagram::of(&self.record, &self.execution.history, &trace, traffic, &explanation);
         self.set_explanation(Explanation { diagram, ..explanation });

@@ -8,6 +8,7 @@ use shakedown_engine::catalogue::JudgedRun;
 use shakedown_engine::failure::capture::wiretap;
 use shakedown_results::explain::diagram::{Diagram, Listing};
 use shakedown_results::record::real::RealRun;
+pub use shakedown_results::record::traffic::STRUCK;
 use shakedown_results::record::traffic::{FileChange, Traffic};
 use shakedown_results::{RunRecord, VerdictWord};
 use shakedown_simulator::faults::Group;
@@ -33,9 +34,6 @@ pub const REFUSALS: &str = "real-refusals";
 
 /// The prefix of a figure that names a file which a node has changed, and which its power loss could not reach.
 pub const OUT_OF_REACH: &str = "real-out-of-reach:";
-
-/// The event of a fault that begins right before the `call` of a program.
-pub const STRUCK: &str = "met-fault-before";
 
 /// The recording of a real run.
 pub struct Ran {

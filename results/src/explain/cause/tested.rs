@@ -1,11 +1,16 @@
 //! The results of experiments in words. A fault is named only if the failure went away without it, under every
 //! timing that was tried, and stayed with it under several.
 
+use super::capitalised;
 use crate::explain::explanation::{Change, Experiment, Timings, Trial};
 use crate::record::traffic::CONNECTIONS_LOST;
 use crate::record::{FaultRecord, RunRecord};
 use crate::text::nouns::{a_fault, fault_noun};
 use crate::text::{clipped, counted, seconds};
+
+const PASSES: &str = "the run passes";
+const IS_HARMLESS: &str = "clients see no harm";
+const DIFFERS: &str = "the run fails in another way";
 
 /// Returns a sentence for each conclusion from the experiments. Without experiments, it names no fault.
 pub fn sentences(record: &RunRecord, experiments: &[Experiment], control: Option<Timings>) -> Vec<String> {
@@ -19,33 +24,21 @@ pub fn sentences(record: &RunRecord, experiments: &[Experiment], control: Option
         )];
     }
 
-    let without = |result: Trial| -> Vec<&FaultRecord> {
-        let alike = experiments.iter().filter(|experiment| experiment.result == result && !experiment.fails_retimed);
-        let left_out = alike.filter_map(|experiment| match experiment.change {
-            Change::Without { fault } => fault_of(record, fault),
-            _ => None,
-        });
-        left_out.collect()
-    };
-    let passed = without(Trial::Passed);
-    let changed = without(Trial::FailedOtherwise);
-    let (harmless, different): (Vec<_>, Vec<_>) = changed.iter().partition(|fault| {
-        experiments.iter().any(|one| one.ends_harm && one.change == Change::Without { fault: fault.id })
-    });
-    let mut sentences = Vec::new();
-    sentences.extend(without_each(&passed).map(|without| format!("The run passes {without}")));
-    sentences.extend(without_each(&harmless).map(|without| format!("Clients see no harm {without}")));
-    sentences.extend(without_each(&different).map(|without| format!("The run fails in another way {without}")));
+    let mut sentences = needs(record, experiments);
+    let needed =
+        Vec::from_iter(record.applied_faults.iter().filter(|fault| result_without(experiments, fault).is_some()));
     for experiment in experiments.iter().filter(|experiment| !experiment.fails_retimed) {
         let Change::Milder { fault, kind } = &experiment.change else { continue };
-        let Some(fault) = passed.iter().chain(&changed).find(|needed| needed.id == *fault) else { continue };
-        sentences.extend(milder(fault, kind, experiment, passed.len() + changed.len() == 1));
+        let Some(fault) = needed.iter().find(|needed| needed.id == *fault) else { continue };
+        sentences.extend(milder(fault, kind, experiment, needed.len() == 1));
     }
 
     let other = if sentences.is_empty() { "fault" } else { "other fault" };
-    let of_timing = experiments.iter().filter(|one| one.fails_retimed && matches!(one.change, Change::Without { .. }));
+    let removals = || experiments.iter().filter(|one| matches!(one.change, Change::Without { .. }));
+    let in_vain = removals().filter(|one| one.result == Trial::Failed && !one.fails_retimed);
+    let of_timing = removals().filter(|one| one.fails_retimed);
     for (count, fails) in
-        [(without(Trial::Failed).len(), "It still fails"), (of_timing.count(), "With other latencies, it fails")]
+        [(in_vain.count(), "The run still fails"), (of_timing.count(), "With other latencies, the run fails")]
     {
         let any = if count > 1 { "any one of " } else { "" };
         sentences.extend((count > 0).then(|| format!("{fails} without {any}{}", counted(count as u64, other))));
@@ -53,10 +46,35 @@ pub fn sentences(record: &RunRecord, experiments: &[Experiment], control: Option
     sentences
 }
 
+/// A sentence for each result that the removal of a fault has had.
+pub fn needs(record: &RunRecord, experiments: &[Experiment]) -> Vec<String> {
+    let removed = experiments.iter().filter_map(|experiment| match experiment.change {
+        Change::Without { fault } => fault_of(record, fault),
+        _ => None,
+    });
+    let sentence = |result: &str| {
+        let faults = Vec::from_iter(removed.clone().filter(|fault| result_without(experiments, fault) == Some(result)));
+        Some(format!("{} {}", capitalised(result), without_each(&faults)?))
+    };
+    [PASSES, IS_HARMLESS, DIFFERS].into_iter().filter_map(sentence).collect()
+}
+
+/// Returns `None` unless the removal of the fault has ended or changed the failure.
+pub fn result_without(experiments: &[Experiment], fault: &FaultRecord) -> Option<&'static str> {
+    let removal = experiments.iter().find(|one| one.change == Change::Without { fault: fault.id })?;
+    match removal.result {
+        _ if removal.fails_retimed => None,
+        Trial::Passed => Some(PASSES),
+        Trial::FailedOtherwise if removal.ends_harm => Some(IS_HARMLESS),
+        Trial::FailedOtherwise => Some(DIFFERS),
+        Trial::Failed | Trial::Undecided => None,
+    }
+}
+
 /// Says whether the difference between a fault and its milder kind matters.
 fn milder(fault: &FaultRecord, kind: &str, experiment: &Experiment, is_only: bool) -> Option<String> {
     let place = match is_only {
-        true => "in its place".to_owned(),
+        true => format!("in place of the {}", fault_noun(&fault.kind)),
         false => format!("in place of the {} at {} s", fault_noun(&fault.kind), seconds(fault.began?)),
     };
     let milder = a_fault(kind);
@@ -68,9 +86,9 @@ fn milder(fault: &FaultRecord, kind: &str, experiment: &Experiment, is_only: boo
         }
         Trial::Passed => {
             let detail = losses(fault).map(|losses| format!(": the failure needs {losses}"));
-            Some(format!("With {milder} {place}, it passes too{}", detail.unwrap_or_default()))
+            Some(format!("With {milder} {place}, the run passes{}", detail.unwrap_or_default()))
         }
-        Trial::Failed => Some(format!("With {milder} {place}, it fails in the same way")),
+        Trial::Failed => Some(format!("With {milder} {place}, the run fails in the same way")),
         Trial::FailedOtherwise | Trial::Undecided => None,
     }
 }

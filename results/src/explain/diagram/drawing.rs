@@ -1,9 +1,7 @@
-//! Draws the diagram as SVG: a column for each lane, and time downwards, not to scale.
-//!
-//! Each label has a line of its own, and may extend over other lanes.
+//! Draws the steps for a page: one line for each, with the lanes on its left and its text on its right. Time runs
+//! downwards, not to scale.
 
 mod columns;
-mod label;
 
 use askama::Template;
 use shakedown_checkers::sorting::SharedSort;
@@ -12,39 +10,25 @@ use super::statements::{self, Table};
 use super::view::View;
 use super::{Arrow, Condition, Delivery, Diagram, Kind, Lane, Row};
 use crate::text::{seconds, visible};
-use columns::{Columns, Heading};
-use label::Label;
+use columns::Columns;
 
-/// Lengths are in pixels.
-const WIDTH: i32 = 860;
-/// The width of the column of times.
-const MARGIN: i32 = 50;
-const HEADER: i32 = 32;
-const ROW: i32 = 21;
-/// The heights of a line of a step's effects, and of its lost messages.
-const LINE: i32 = 13;
-const LOST: i32 = 12;
-/// The distance of an arrow from the top of its row. The label is above it.
-const ARROW: i32 = 16;
+/// The height of a row in pixels, as in `diagram.css`.
+const ROW: i32 = 22;
+/// The number of characters that a line shows on a usual screen. Its remark names the values beyond them.
+const SHOWN: usize = 70;
 
 #[derive(Template)]
 #[template(path = "diagram.html")]
 struct Figure<'a> {
-    short: Picture,
-    long: Option<Picture>,
+    short: Picture<'a>,
+    long: Option<Picture<'a>>,
     legend: Vec<&'static str>,
     table: Table,
     diagram: &'a Diagram,
 }
 
-struct Picture {
-    /// True if the picture must scroll, because it has too many lanes to be scaled down.
-    is_wide: bool,
-    width: i32,
-    height: i32,
-    headings: Vec<Heading>,
-    /// Drawn behind the rows.
-    background: Vec<Shape>,
+struct Picture<'a> {
+    columns: Columns<'a>,
     rows: Vec<DrawnRow>,
     left_out: Option<String>,
 }
@@ -61,15 +45,18 @@ struct DrawnRow {
     selects: String,
     step: Option<usize>,
     is_wrong: bool,
-    top: i32,
-    height: i32,
+    is_fault: bool,
     /// Empty if the previous row has the same time.
     time: String,
     shapes: Vec<Shape>,
-    labels: Vec<Label>,
+    /// The parts of the text, each with its class.
+    spans: Vec<(&'static str, String)>,
+    /// The part that is never cut off.
+    remark: String,
+    has_value: bool,
 }
 
-pub fn html(short: &View<'_>, long: Option<&View<'_>>) -> String {
+pub fn html<'a>(short: &View<'a>, long: Option<&View<'a>>) -> String {
     if short.rows.is_empty() {
         return String::new();
     }
@@ -89,7 +76,7 @@ fn legend(view: &View<'_>) -> Vec<&'static str> {
     };
     let signs = [
         (has(&|row| !row.values.is_empty()), "highlighted: has a value of the proof"),
-        (has(&|row| row.kind == Kind::Step), "below a message: what its receiver did"),
+        (has(&|row| row.kind == Kind::Step), "after a message: what its receiver changed"),
         (has(&|row| row.has(Delivery::Lost) || !row.lost.is_empty()), "✕ lost"),
         (has(&|row| row.has(Delivery::Late) || row.has(Delivery::Pending)), "dashed arrow: late, or still under way"),
         (has(&|row| row.kind == Kind::Log), "“log line”"),
@@ -104,43 +91,63 @@ fn rectangle(class: &'static str, x: i32, y: i32, width: i32, height: i32) -> Sh
     Shape { class, path: format!("M{x} {y}h{width}v{height}h{}z", -width) }
 }
 
-fn picture(view: &View<'_>) -> Picture {
+fn picture<'a>(view: &View<'a>) -> Picture<'a> {
     let columns = Columns::of(view);
-    let mut tops = vec![HEADER];
-    for row in &view.rows {
-        let lines = Label::of_effects(row, &columns, 0).len() as i32;
-        let below = if row.lost.is_empty() { lines.min(1) * LOST / 2 } else { LOST };
-        tops.push(tops[tops.len() - 1] + ROW + LINE * lines + below);
-    }
+    let rows = (0..view.rows.len()).map(|position| drawn_row(view, position, &columns)).collect();
+    Picture { columns, rows, left_out: view.left_out() }
+}
 
-    let mut background = bands(view, &columns, &tops);
-    background.extend(lifelines(view, &columns, &tops));
-    let rows = view.rows.iter().enumerate().map(|(position, row)| {
-        let is_new_time = position == 0 || seconds(view.rows[position - 1].at) != seconds(row.at);
-        let mut labels = vec![Label::of(row, &columns, tops[position])];
-        labels.extend(Label::of_effects(row, &columns, tops[position]));
-        DrawnRow {
-            sentence: row.sentence(),
-            whole: row.whole.lines().map(visible).collect::<Vec<_>>().join("\n"),
-            selects: selection(row),
-            step: row.step,
-            is_wrong: row.is_wrong,
-            top: tops[position],
-            height: tops[position + 1] - tops[position],
-            time: if is_new_time { seconds(row.at) } else { String::new() },
-            shapes: shapes(row, &labels[0], &columns, tops[position], tops[position + 1]),
-            labels,
-        }
-    });
-    Picture {
-        is_wide: columns.width > WIDTH,
-        width: columns.width,
-        height: tops[view.rows.len()] + 3,
-        headings: columns.headings(view.rows.first().map_or(0, |row| row.at)),
-        background,
-        rows: rows.collect(),
-        left_out: view.left_out(),
+fn drawn_row(view: &View<'_>, position: usize, columns: &Columns<'_>) -> DrawnRow {
+    let row = view.rows[position];
+    let is_new_time = position == 0 || seconds(view.rows[position - 1].at) != seconds(row.at);
+
+    let mut shapes = fault_shades(&view.rows[..=position], columns);
+    shapes.extend(lifelines(&view.rows[position..], columns));
+    shapes.extend(marks(row, columns));
+    DrawnRow {
+        sentence: row.sentence(),
+        whole: row.whole.lines().map(visible).collect::<Vec<_>>().join("\n"),
+        selects: selection(row),
+        step: row.step,
+        is_wrong: row.is_wrong,
+        is_fault: row.kind == Kind::Fault,
+        time: if is_new_time { seconds(row.at) } else { String::new() },
+        shapes,
+        spans: spans(row),
+        remark: visible(&row.remark_within(&row.text, &row.result(SHOWN / 2), SHOWN)),
+        has_value: !row.values.is_empty(),
     }
+}
+
+/// The line ends where the page does, so the changes of a step come before the fields of its message.
+fn spans(row: &Row) -> Vec<(&'static str, String)> {
+    let is_operation = matches!(row.kind, Kind::Invocation | Kind::Completion);
+    let letter = match &*row.letter {
+        letter if letter.is_empty() || is_operation => letter.to_owned(),
+        letter => format!("[{letter}]"),
+    };
+    let verdict = match row.kind {
+        Kind::Failure => "FAILED",
+        _ if row.is_wrong => "WRONG",
+        _ => "",
+    };
+    let text = match row.kind {
+        Kind::Log => ("logged", format!("“{}”", row.text)),
+        Kind::Step | Kind::Invocation | Kind::Completion => ("aside", row.text.clone()),
+        _ => ("words", row.text.clone()),
+    };
+    let outputs = if row.changes.is_empty() { row.outputs.join("; ") } else { String::new() };
+
+    let spans = [
+        (if is_operation { "mark" } else { "aside" }, letter),
+        ("mark", verdict.to_owned()),
+        ("strong", row.title.clone()),
+        ("logged", row.changes.join("; ")),
+        text,
+        ("strong", row.result(SHOWN)),
+        ("words", outputs),
+    ];
+    spans.into_iter().filter(|(_, text)| !text.is_empty()).map(|(class, text)| (class, visible(&text))).collect()
 }
 
 fn selection(row: &Row) -> String {
@@ -151,42 +158,31 @@ fn selection(row: &Row) -> String {
     }
 }
 
-/// Shades the rows of faults and of the failure, and the lanes of a fault's targets while it lasts.
-fn bands(view: &View<'_>, columns: &Columns<'_>, tops: &[i32]) -> Vec<Shape> {
-    let mut shapes = Vec::new();
-    for (position, row) in view.rows.iter().enumerate() {
-        let across = |class| rectangle(class, 0, tops[position] + 1, columns.width, ROW - 1);
-        if row.kind == Kind::Step {
-            shapes.push(rectangle("rule", 0, tops[position + 1] - 2, columns.width, 1));
-        } else if row.is_wrong {
-            shapes.push(across("wrong-row"));
-        } else if row.kind == Kind::Fault {
-            shapes.push(across("fault-row"));
-            let during =
-                view.rows[position + 1..].iter().take_while(|later| row.until.is_none_or(|end| later.at < end));
-            let height = tops[position + 1 + during.count()] - tops[position + 1];
-            let targets = row.lanes.iter().map(|lane| columns.x(lane));
-            shapes.extend(targets.map(|x| rectangle("fault-row", x - 7, tops[position + 1], 14, height)));
-        }
-    }
-    shapes
+/// Shades the lanes that are under a fault in the last of these rows.
+fn fault_shades(rows: &[&Row], columns: &Columns<'_>) -> Vec<Shape> {
+    let Some((row, earlier)) = rows.split_last() else { return Vec::new() };
+    let is_active = |fault: &&&Row| fault.kind == Kind::Fault && fault.until.is_none_or(|end| row.at < end);
+    let faults = earlier.iter().filter(is_active).chain((row.kind == Kind::Fault).then_some(row));
+
+    let mut targets = Vec::from_iter(faults.flat_map(|fault| &fault.lanes).map(|lane| columns.x(lane)));
+    targets.sort_unstable();
+    targets.dedup();
+    targets.into_iter().map(|x| rectangle("under-fault", x - 7, 0, 14, ROW)).collect()
 }
 
-fn lifelines(view: &View<'_>, columns: &Columns<'_>, tops: &[i32]) -> Vec<Shape> {
-    let mut shapes = Vec::new();
-    for (x, lane) in columns.all() {
-        let conditions: Vec<Option<Condition>> =
-            (0..view.rows.len()).map(|position| condition_in(lane?, &view.rows[position..])).collect();
-
-        let mut position = 0;
-        for stretch in conditions.chunk_by(PartialEq::eq) {
-            let class = match stretch[0] {
-                Some(Condition::Leading) => "life leads",
-                Some(Condition::Down) => "life halted",
-                Some(Condition::Running) | None => "life",
-            };
-            shapes.push(Shape { class, path: format!("M{x} {}V{}", tops[position], tops[position + stretch.len()]) });
-            position += stretch.len();
+/// The lanes in the first of these rows. Those of one class share a shape.
+fn lifelines(rows: &[&Row], columns: &Columns<'_>) -> Vec<Shape> {
+    let mut shapes: Vec<Shape> = Vec::new();
+    for column in &columns.all {
+        let class = match column.lane.and_then(|lane| condition_in(lane, rows)) {
+            Some(Condition::Leading) => "life leads",
+            Some(Condition::Down) => "life halted",
+            Some(Condition::Running) | None => "life",
+        };
+        let path = format!("M{} 0v{ROW}", column.x);
+        match shapes.iter_mut().find(|shape| shape.class == class) {
+            Some(shape) => shape.path += &path,
+            None => shapes.push(Shape { class, path }),
         }
     }
     shapes
@@ -201,20 +197,20 @@ fn condition_in(lane: &Lane, rows: &[&Row]) -> Option<Condition> {
     Some(lane.state_at(time)?.condition)
 }
 
-fn shapes(row: &Row, label: &Label, columns: &Columns<'_>, top: i32, bottom: i32) -> Vec<Shape> {
-    let is_under_label = row.lanes.iter().any(|lane| (label.x..label.x + label.width).contains(&columns.x(lane)));
-    let middle = top + if is_under_label { ROW - 2 } else { ROW / 2 };
+fn marks(row: &Row, columns: &Columns<'_>) -> Vec<Shape> {
     let marks = row.lanes.iter().map(|lane| columns.x(lane)).filter_map(|x| match row.kind {
         Kind::Fault => None,
-        Kind::Sync => Some(rectangle("dot", x - 4, middle - 3, 8, 7)),
-        _ => Some(dot(x, middle)),
+        Kind::Sync => Some(rectangle("dot", x - 4, ROW / 2 - 3, 8, 7)),
+        _ => Some(dot(x, ROW / 2)),
     });
+
     // Longer arrows come first, so that they don't cover the tips of shorter ones.
     let mut arrows: Vec<&Arrow> = row.arrows.iter().collect();
     arrows.shared_sort_by_key(|arrow| -(columns.x(&arrow.to) - columns.x(&arrow.from)).abs());
-    let lost =
-        row.lost.iter().filter(|lost| columns.all().any(|(_, lane)| lane.is_some_and(|lane| lane.name == lost.to)));
-    let arrows = arrows.into_iter().map(|one| (one, top + ARROW)).chain(lost.map(|one| (one, bottom - LOST / 2)));
+    let lost = row.lost.iter().filter(|lost| columns.has(&lost.to));
+
+    let height = if row.lost.is_empty() { ROW / 2 } else { ROW / 3 };
+    let arrows = arrows.into_iter().map(|one| (one, height)).chain(lost.map(|one| (one, ROW - 5)));
     marks.chain(arrows.flat_map(|(one, y)| arrow(one, columns, y))).collect()
 }
 
@@ -227,8 +223,8 @@ fn arrow(arrow: &Arrow, columns: &Columns<'_>, y: i32) -> [Shape; 3] {
     let direction = if to < from { -1 } else { 1 };
     // A message that did not arrive ends short of its receiver. One between lanes that share a
     // column comes from the left.
-    let gap = if matches!(arrow.delivery, Delivery::Lost | Delivery::Pending) { 14 } else { 2 };
-    let (start, end) = (if from == to { from - 24 } else { from }, to - direction * gap);
+    let gap = if matches!(arrow.delivery, Delivery::Lost | Delivery::Pending) { 10 } else { 2 };
+    let (start, end) = (if from == to { from - 16 } else { from }, to - direction * gap);
     let tip = format!("M{end} {y}l{} -3v6z", -7 * direction);
     let (line, head) = match arrow.delivery {
         Delivery::Arrived => ("wire", Shape { class: "head", path: tip }),

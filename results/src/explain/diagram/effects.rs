@@ -44,13 +44,9 @@ pub fn row(scene: &Scene<'_>, step: &Step) -> Row {
 }
 
 /// Example: `data[7]: 88 → nil`.
-fn change_words(Change { field, key, before, after, .. }: &Change) -> String {
-    let [before, after] = [before, after].map(|value| value.as_deref().unwrap_or("nil"));
-    if key.is_empty() {
-        format!("{field}: {before} → {after}")
-    } else {
-        format!("{field}[{key}]: {before} → {after}")
-    }
+fn change_words(change: &Change) -> String {
+    let [before, after] = [&change.before, &change.after].map(|value| value.as_deref().unwrap_or("nil"));
+    format!("{}: {before} → {after}", change.variable())
 }
 
 fn table_words(changes: &[Change]) -> Vec<String> {

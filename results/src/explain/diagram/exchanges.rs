@@ -8,7 +8,6 @@ use shakedown_checkers::Outcome;
 use super::Delivery;
 use super::items::{Item, Place, Source, on};
 use super::scene::{Actor, CLIENTS, Scene};
-use crate::explain::roles;
 use crate::record::traffic::{Instant, Message, Part};
 
 /// A request shares the row of its invocation if it is sent at most this many nanoseconds later.
@@ -20,7 +19,6 @@ pub fn collect<'a>(scene: &'a Scene<'a>) -> Vec<Item<'a>> {
     let mut requests = HashMap::new();
     let mut responses = HashMap::new();
     let mut believed = HashMap::new();
-    let answers = roles::answers(scene.trace);
     for (position, message) in messages.iter().enumerate() {
         if message.is_overhead || message.is_duplicate {
             continue;
@@ -32,7 +30,7 @@ pub fn collect<'a>(scene: &'a Scene<'a>) -> Vec<Item<'a>> {
             requests.entry(proof.index).or_insert(position);
         } else if message.to == CLIENTS && !message.is_late && proof.outcome != Outcome::Info {
             // Of several responses, the client knows which one it believed.
-            if delay.is_some() && answers.get(&proof.index).is_some_and(|answer| answer.node == message.from) {
+            if delay.is_some() && scene.answers.get(&proof.index).is_some_and(|answer| answer.node == message.from) {
                 believed.insert(proof.index, position);
             } else if delay == Some(0) {
                 responses.insert(proof.index, position);

@@ -1,10 +1,15 @@
-//! Gives the exact repetitions of a lost message, and the messages of a broadcast, one row.
+//! Gives one row to periodic work, to the exact repetitions of a lost message, and to the messages of a broadcast.
 
 use std::collections::HashMap;
 
 use super::items::{Item, Place, Source};
+use super::scene::Scene;
 use super::values::Carried;
 use super::{Delivery, Kind};
+
+/// Work is periodic if it recurs at least this often, and at most once in this many nanoseconds.
+const RECURRENCES: usize = 4;
+const SHORTEST_PERIOD: u64 = 50_000_000;
 
 /// The key of items that may be folded: their name, detail, place, connection and values.
 type Series<'a> = (&'a str, &'a str, Place<'a>, Option<u32>, Carried);
@@ -20,6 +25,61 @@ pub fn fold<'a>(mut items: Vec<Item<'a>>, story: &[usize]) -> Vec<(usize, Item<'
     let mut ranks: Vec<usize> = items.iter().filter_map(|item| item.rank).collect();
     ranks.sort_unstable();
     items.into_iter().filter_map(|item| Some((ranks.binary_search(&item.rank?).ok()?, item))).collect()
+}
+
+/// Folds the writes, syncs and log lines that a node repeats at even intervals. A fault or an operation of the proof
+/// ends a series, so that a cause still stands right before its effect.
+pub fn periodic<'a>(scene: &Scene<'a>, items: Vec<Item<'a>>) -> Vec<Item<'a>> {
+    let mut times: HashMap<Work<'a>, Vec<u64>> = HashMap::new();
+    for item in &items {
+        work(item).into_iter().for_each(|work| times.entry(work).or_default().push(item.at));
+    }
+    times.retain(|_, times| is_periodic(times));
+
+    let faults = Vec::from_iter(items.iter().filter(|item| item.kind() == Kind::Fault).map(|fault| fault.at));
+    let may_matter = |at: u64| {
+        faults.iter().any(|fault| (at..at + SHORTEST_PERIOD).contains(fault))
+            || scene.proofs.iter().any(|proof| (proof.from..=proof.to.unwrap_or(proof.from)).contains(&at))
+    };
+
+    let mut folded: Vec<Item<'a>> = Vec::new();
+    let mut open: HashMap<Work<'a>, usize> = HashMap::new();
+    for item in items {
+        if matches!(item.kind(), Kind::Fault | Kind::Completion) {
+            open.clear();
+        }
+        let series = work(&item).filter(|work| times.contains_key(work) && !may_matter(item.at));
+        let first = series.map(|series| *open.entry(series).or_insert(folded.len()));
+        match first.and_then(|position| folded.get_mut(position)) {
+            Some(first) => first.absorb(&item),
+            None => folded.push(Item { is_periodic: first.is_some(), ..item }),
+        }
+    }
+    folded
+}
+
+/// The node, the kind and the words of work without a value of the proof.
+type Work<'a> = (&'a str, Kind, &'a str);
+
+fn work<'a>(item: &Item<'a>) -> Option<Work<'a>> {
+    let words = match item.source {
+        _ if item.values.is_any() => return None,
+        Source::File(change) if !change.is_loss => &change.words,
+        Source::Sync(sync) if !sync.is_faulty && sync.ended.is_some() => sync.file.as_deref()?,
+        Source::Event(line) if line.event == "log" && line.fields.len() == 1 => line.text("message")?,
+        _ => return None,
+    };
+    Some((item.node()?, item.kind(), words))
+}
+
+/// True if at least half of the intervals are within a tenth of their median.
+fn is_periodic(times: &[u64]) -> bool {
+    let mut intervals = Vec::from_iter(times.windows(2).map(|pair| pair[1] - pair[0]));
+    intervals.sort_unstable();
+    let Some(median) = intervals.get(intervals.len() / 2) else { return false };
+
+    let even = intervals.iter().filter(|interval| interval.abs_diff(*median) <= median / 10).count();
+    *median >= SHORTEST_PERIOD && even + 1 >= RECURRENCES && 2 * even >= intervals.len()
 }
 
 impl Item<'_> {

@@ -14,7 +14,7 @@ use crate::record::FaultRecord;
 use crate::record::step::{Input, Step};
 use crate::record::trace::TraceLine;
 use crate::record::traffic::{
-    COMMITTED, DiskSync, FileChange, Instant, LEMMA_BROKEN, Message, Origin, POSITION, THREAD_PREEMPTED,
+    COMMITTED, DiskSync, FileChange, Instant, LEMMA_BROKEN, Message, Origin, POSITION, STRUCK, THREAD_PREEMPTED,
 };
 
 /// Events that get no row. The completion names the node that answered, and a response shows a commit.
@@ -62,6 +62,8 @@ pub struct Item<'a> {
     pub is_on_topic: bool,
     /// True for an event about another key, entry or transaction.
     pub is_elsewhere: bool,
+    /// True if the item stands for work that its node repeats at even intervals.
+    pub is_periodic: bool,
     /// The place in the code.
     pub code: Option<&'a str>,
     /// The position among the steps of the page.
@@ -89,6 +91,7 @@ impl<'a> Item<'a> {
             answer: None,
             is_on_topic: false,
             is_elsewhere: false,
+            is_periodic: false,
             code: None,
             step: None,
             rank: None,
@@ -139,6 +142,28 @@ impl<'a> Item<'a> {
         if let Source::Event(line) | Source::Log(line) = self.source { Some(line) } else { None }
     }
 
+    pub fn recorded_step(&self) -> Option<&'a Step> {
+        if let Source::Step(step) = self.source { Some(step) } else { None }
+    }
+
+    /// The nodes and clients of its row.
+    pub fn actors(&self) -> impl Iterator<Item = Actor<'a>> {
+        self.places.iter().flat_map(|place| [Some(place.actor), place.receiver.map(|(to, _)| to)]).flatten()
+    }
+
+    /// The node that took the step, or else the first node of the row.
+    pub fn node(&self) -> Option<&'a str> {
+        let name = |actor: Actor<'a>| match actor {
+            Actor::Machine(name) if !actor.is_client() => Some(name),
+            _ => None,
+        };
+        self.recorded_step().map(|step| &*step.node).or_else(|| self.actors().find_map(name))
+    }
+
+    pub fn touches(&self, node: &str) -> bool {
+        self.actors().any(|actor| actor == Actor::Machine(node))
+    }
+
     /// The order of items whose true order is unknown.
     fn usual_order(&self) -> (Kind, usize) {
         match self.source {
@@ -157,7 +182,7 @@ impl<'a> Item<'a> {
     }
 
     pub fn has_client(&self) -> bool {
-        self.places.iter().any(|place| place.actor.is_client() || place.receiver.is_some_and(|(to, _)| to.is_client()))
+        self.actors().any(Actor::is_client)
     }
 
     /// True if a client's connection opens or closes. The row of an operation stands for its whole exchange.
@@ -174,7 +199,9 @@ impl<'a> Item<'a> {
 /// Returns all items of the run, in their order.
 pub fn collect<'a>(scene: &'a Scene<'a>, values: &Values) -> Vec<Item<'a>> {
     let mut origins = Origins::of(&scene.traffic.origins);
-    let events = scene.trace.iter().filter(|line| !HIDDEN.contains(&line.event.as_str()) && !is_bookkeeping(line));
+    let is_hidden =
+        |line: &TraceLine| HIDDEN.contains(&&*line.event) || is_bookkeeping(line) || scene.is_of_start(line);
+    let events = scene.trace.iter().filter(|line| !is_hidden(line));
     let mut items = of_lines(scene, events, Source::Event, |line| origins.of_event(line));
     items.extend(of_lines(scene, scene.traffic.logs.iter(), Source::Log, |line| origins.of_log(line)));
     items.extend(of_disks(scene));
@@ -294,7 +321,7 @@ fn of_lines<'a>(
             Instant { at: line.time, order: origin.map(|origin| origin.order).or(position_of(line)).unwrap_or(usual) };
 
         let operation = line.number("operation");
-        let instant = time_of_print(scene, line).unwrap_or(previous);
+        let instant = late_instant(scene, line).unwrap_or(previous);
         let item = Item::new(source(line), instant, vec![on(scene.actor(&line.node, operation))], operation);
         // A built-in system reports its events far from where it decides.
         let code =
@@ -304,10 +331,15 @@ fn of_lines<'a>(
     items.collect()
 }
 
-/// The output of a simulated program is read in the millisecond after it was printed.
-fn time_of_print(scene: &Scene<'_>, line: &TraceLine) -> Option<Instant> {
-    let is_print = line.event == "log" && scene.record.environment().is_some();
-    is_print.then(|| Instant { at: line.time.saturating_sub(1_000_000), order: u64::MAX - 1 })
+/// The output of a simulated program is read in the millisecond after it was printed. Like the call before which a
+/// fault begins, it stands at the end of its millisecond.
+fn late_instant(scene: &Scene<'_>, line: &TraceLine) -> Option<Instant> {
+    let at = match &*line.event {
+        "log" if scene.record.environment().is_some() => line.time.saturating_sub(1_000_000),
+        STRUCK => line.time,
+        _ => return None,
+    };
+    Some(Instant { at, order: u64::MAX - 1 })
 }
 
 /// See [`POSITION`].

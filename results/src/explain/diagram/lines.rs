@@ -1,4 +1,4 @@
-//! The diagram as text for the terminal.
+//! The moments and the steps as text for the terminal. Steps look like this:
 //!
 //! ```text
 //!   0.300 s  fault            partition n2 | the others (until 0.677)
@@ -7,16 +7,16 @@
 //! ```
 
 use super::view::{View, columns, fitted};
-use super::{Diagram, Kind, Row};
+use super::{Diagram, Kind, Listing, Moment, Outline, Row};
 use crate::text::{seconds, visible};
 
 const LINES: usize = 12;
 const MOST_ESSENTIAL: usize = 48;
 const MAIN_STEPS: usize = 3;
 const WIDTH: usize = 78;
-/// The most columns for the sender and the receivers.
+/// The most columns for the sender and the receivers. A longer route gets a line of its own.
 const ROUTE: usize = 22;
-/// The most lines for an essential row, and for a line of a listing.
+/// The most lines for an essential row.
 const WRAPPED: usize = 4;
 const QUOTED: &str = "  | ";
 
@@ -29,13 +29,52 @@ pub fn lines(diagram: &Diagram) -> Vec<String> {
 
     let mut lines = rows(&view);
     lines.extend(view.left_out().map(|left_out| fitted(&format!("not shown: {left_out}"), WIDTH)));
-    for listing in &diagram.listings {
-        lines.push(String::new());
-        lines.extend(wrapped("", &format!("{}:", listing.heading()), WIDTH, WRAPPED));
+    lines.extend(diagram.listings.iter().flat_map(listing));
+    lines
+}
 
-        let chosen = listing.marked_lines().into_iter().filter(|(_, is_chosen)| *is_chosen);
-        lines.extend(chosen.flat_map(|(line, _)| wrapped(QUOTED, &line, WIDTH, WRAPPED)));
+/// The numbered moments, and the listings. No text of theirs is cut.
+pub fn outline(outline: &Outline, listings: &[Listing]) -> Vec<String> {
+    let time_width = outline.moments().iter().map(|moment| moment.time().len()).max().unwrap_or_default();
+
+    let mut lines = Vec::new();
+    for (moment, number) in outline.moments().iter().zip(1..) {
+        let mut start = format!("{number:>2}  {:>time_width$} s  ", moment.time());
+        for line in moment_lines(moment) {
+            lines.extend(wrapped(&start, &line, WIDTH, usize::MAX));
+            start = " ".repeat(start.len());
+        }
+        add_mark(&mut lines, moment.mark());
     }
+
+    lines.extend(outline.left_out().map(|left_out| format!("    not shown: {left_out}")));
+    lines.extend(listings.iter().flat_map(listing));
+    lines
+}
+
+/// A wrong step names its place in the code, unless its text does.
+fn moment_lines(moment: &Moment) -> Vec<String> {
+    let mut lines = moment.lines();
+    let place = moment.place();
+    if let Some(last) = lines.last_mut().filter(|last| moment.is_wrong_step() && !last.contains(&place)) {
+        *last += &format!(" ({place})");
+    }
+    lines
+}
+
+/// Puts a word at the right edge of the last line, or below it.
+fn add_mark(lines: &mut Vec<String>, mark: &str) {
+    match lines.last_mut() {
+        _ if mark.is_empty() => {}
+        Some(last) if columns(last) + 2 + mark.len() <= WIDTH => *last += &format!("{mark:>0$}", WIDTH - columns(last)),
+        _ => lines.push(format!("{mark:>WIDTH$}")),
+    }
+}
+
+fn listing(listing: &Listing) -> Vec<String> {
+    let mut lines = vec![String::new()];
+    lines.extend(wrapped("", &format!("{}:", listing.heading()), WIDTH, usize::MAX));
+    lines.extend(listing.chosen_lines().iter().flat_map(|line| wrapped(QUOTED, line, WIDTH, usize::MAX)));
     lines
 }
 
@@ -50,9 +89,14 @@ fn rows(view: &View<'_>) -> Vec<String> {
 
     let mut lines = Vec::new();
     for row in &view.rows {
-        let route = fitted(&row.route(), route_width);
-        let padding = " ".repeat(route_width - columns(&route));
-        let start = format!("{:>time_width$} s  {route}{padding}  ", seconds(row.at));
+        let route = row.route();
+        let time = format!("{:>time_width$} s  ", seconds(row.at));
+        let start = if columns(&route) > route_width {
+            lines.extend(wrapped(&time, &route, WIDTH, WRAPPED));
+            " ".repeat(time.len() + route_width + 2)
+        } else {
+            format!("{time}{route}{}  ", " ".repeat(route_width - columns(&route)))
+        };
         let room = WIDTH.saturating_sub(columns(&start));
 
         if view.diagram.essential.is_some()
@@ -78,7 +122,7 @@ fn effects(row: &Row, indent: &str, is_main: bool) -> Vec<String> {
 }
 
 /// Fills about `most` lines with whole parts, and counts the others.
-pub fn packed(parts: &[String], width: usize, most: usize) -> Vec<String> {
+fn packed(parts: &[String], width: usize, most: usize) -> Vec<String> {
     let room = width.saturating_sub(" (+99)".len());
     let mut lines: Vec<String> = Vec::new();
     for (nth, part) in parts.iter().map(|part| visible(part)).enumerate() {

@@ -14,8 +14,20 @@ pub struct Listing {
 }
 
 impl Listing {
-    pub(super) fn heading(&self) -> String {
+    pub(crate) fn heading(&self) -> String {
         visible(&self.title)
+    }
+
+    pub(super) fn has(&self, line: &str) -> bool {
+        self.lines.iter().any(|own| own.trim() == line.trim())
+    }
+
+    pub(super) fn has_chosen(&self, line: &str) -> bool {
+        self.chosen.iter().filter_map(|chosen| self.lines.get(*chosen)).any(|own| own.trim() == line.trim())
+    }
+
+    pub(crate) fn chosen_lines(&self) -> Vec<String> {
+        self.chosen.iter().filter_map(|chosen| self.lines.get(*chosen)).map(|line| visible(line)).collect()
     }
 
     /// Each line, and true if it is a chosen one.

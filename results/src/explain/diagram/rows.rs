@@ -22,7 +22,7 @@ const LONGEST: usize = 300;
 pub fn totals(scene: &Scene<'_>, items: &[Item<'_>]) -> BTreeMap<Kind, u64> {
     let mut totals = BTreeMap::new();
     for item in items.iter().filter(|item| scene.traffic.steps.is_empty() || item.kind() != Kind::Event) {
-        *totals.entry(item.kind()).or_default() += 1;
+        *totals.entry(item.kind()).or_default() += item.count;
     }
     totals
 }
@@ -40,8 +40,7 @@ pub fn diagram(scene: &Scene<'_>, values: &Values, items: &[(usize, Item<'_>)]) 
         rows.push(Row { rank: *rank, title, text, changes, outputs, whole, values: values.names(item.values), ..row });
     }
 
-    let places = kept().flat_map(|(_, item)| &item.places);
-    let actors = places.flat_map(|place| [Some(place.actor), place.receiver.map(|(to, _)| to)]).flatten().collect();
+    let actors = kept().flat_map(|(_, item)| item.actors()).collect();
     let (statements, left_out) = statements::collect(scene);
     let statements_left_out = (left_out > 0).then_some(left_out);
     Diagram { lanes: lanes(scene, actors, &rows), rows, statements, statements_left_out, ..Diagram::default() }
@@ -169,7 +168,7 @@ fn of_operation(proof: &Proof, title: String, message: Option<&Message>) -> Row 
     Row { title, text, operation: Some(proof.index), ..message.map(Row::of_message).unwrap_or_default() }
 }
 
-fn invocation_words(operation: Operation<'_>) -> String {
+pub fn invocation_words(operation: Operation<'_>) -> String {
     let function = operation.function();
     match (operation.key(), operation.argument()) {
         (Some(key), Value::Nil) if function != "write" => format!("{function} {key}"),
@@ -190,7 +189,11 @@ fn completion_words(proof: &Proof) -> String {
 }
 
 fn sync_words(sync: &DiskSync, now: u64) -> String {
-    let file = sync.file.as_deref().unwrap_or("its disk");
+    let file = match sync.file.as_deref() {
+        None => "its disk",
+        Some(".") => "its directory",
+        Some(file) => file,
+    };
     match sync.ended {
         _ if sync.is_faulty => format!("tried to sync {file}, which a fault prevented"),
         None => format!("began to sync {file}, and never finished"),
@@ -225,7 +228,11 @@ fn states(bands: &[Band<'_>], rows: &[Row]) -> Vec<LaneState> {
     let current = |row: &Row| bands[..bands.partition_point(|band| band.from <= row.at)].last();
     let mut bands: Vec<&Band<'_>> = rows.iter().filter_map(current).collect();
     bands.dedup();
-    let state = |band: &Band<'_>| LaneState {
+    bands.into_iter().map(lane_state).collect()
+}
+
+pub fn lane_state(band: &Band<'_>) -> LaneState {
+    LaneState {
         from: band.from,
         condition: match band.state {
             State::Holds(_) => Condition::Leading,
@@ -233,6 +240,5 @@ fn states(bands: &[Band<'_>], rows: &[Row]) -> Vec<LaneState> {
             State::Up | State::Passes(_) | State::Usual(_) => Condition::Running,
         },
         words: if band.state == State::Up && band.version.is_none() { String::new() } else { band.words() },
-    };
-    bands.into_iter().map(state).collect()
+    }
 }

@@ -2,13 +2,16 @@
 
 use std::collections::HashMap;
 
-use shakedown_checkers::{History, Operation};
+use shakedown_checkers::{History, Operation, Value};
 
 use super::Delivery;
+use super::items::{Item, Source};
 use crate::explain::cause::{seen_by_clients, wrong_operation};
 use crate::explain::explanation::Explanation;
+use crate::explain::phrases::contended_keys;
+use crate::explain::roles::Answer;
 use crate::explain::transactions::{ShortNames, transactions};
-use crate::explain::witness::{Proof, Witness};
+use crate::explain::witness::{Proof, Witness, is_numbered};
 use crate::explain::{roles, verdict};
 use crate::record::trace::TraceLine;
 use crate::record::traffic::{Message, Traffic};
@@ -43,6 +46,7 @@ pub struct Scene<'a> {
     pub record: &'a RunRecord,
     pub trace: &'a [TraceLine],
     pub traffic: &'a Traffic,
+    pub explanation: &'a Explanation,
     pub anomaly: &'a AnomalyRecord,
     /// The operations of the anomaly.
     pub proofs: Vec<Proof>,
@@ -62,6 +66,12 @@ pub struct Scene<'a> {
     pub end: u64,
     /// All operations, by their index.
     pub operations: HashMap<u64, Operation<'a>>,
+    /// The answers that clients have reported, by the index of the operation.
+    pub answers: HashMap<u64, Answer<'a>>,
+    /// True if sentences name the operations by their numbers.
+    pub is_numbered: bool,
+    /// The keys on which the transactions of the failure or of its harm conflict.
+    pub contended_keys: Vec<&'a Value>,
     /// Positions in `proofs`, by the index of the operation.
     positions: HashMap<u64, usize>,
 }
@@ -76,7 +86,8 @@ impl<'a> Scene<'a> {
     ) -> Option<Scene<'a>> {
         let cause = &explanation.cause;
         let anomaly = verdict::failing(record)?;
-        let proofs = Witness::of(anomaly, history, &roles::answers(trace)).map_or_else(Vec::new, |found| found.proofs);
+        let answers = roles::answers(trace);
+        let proofs = Witness::of(anomaly, history, &answers).map_or_else(Vec::new, |found| found.proofs);
         let wrong = wrong_operation(anomaly, history);
         let last = proofs.iter().map(|proof| proof.to.unwrap_or(proof.from)).max();
         let trigger = cause.trigger.as_ref();
@@ -85,8 +96,14 @@ impl<'a> Scene<'a> {
         let detected_at = trigger.map(|trigger| trigger.time).max(anomaly.at);
         let end = last.or(proven_at).or(detected_at).unwrap_or(record.phases.ended);
         let shows_harm = proofs.is_empty() && record.is_reduced() && !traffic.steps.is_empty();
+        let seen = if proofs.is_empty() { seen_by_clients(record).unwrap_or(anomaly) } else { anomaly };
+        let involved = Vec::from_iter(history.operations().filter(|one| seen.operations.contains(&one.index())));
 
         Some(Scene {
+            explanation,
+            answers,
+            is_numbered: is_numbered(seen, history),
+            contended_keys: contended_keys(&involved),
             harm: if shows_harm { harm(record, history) } else { None },
             names: ShortNames::of(&transactions(trace, Some(explanation))),
             record,
@@ -113,6 +130,18 @@ impl<'a> Scene<'a> {
     /// False for the setup, the probes and the final reads.
     pub fn is_planned(&self, operation: Operation<'_>) -> bool {
         operation.invoked_at().is_some_and(|at| (self.record.phases.begun..self.record.phases.healed).contains(&at))
+    }
+
+    /// The node whose answer has completed the operation of an item. A faulty node can forge the name in its reply, so
+    /// the message itself counts first.
+    pub fn answered_by(&self, item: &Item<'a>) -> Option<&'a str> {
+        let Source::Completion(proof, response) = item.source else { return None };
+        response.map(|response| &*response.from).or_else(|| Some(self.answers.get(&proof.index)?.node))
+    }
+
+    /// True for a line that a program printed before the run began. It says nothing about the failure.
+    pub fn is_of_start(&self, line: &TraceLine) -> bool {
+        line.event == "log" && line.time == 0 && self.record.has_programs()
     }
 
     /// Returns the client of `operation` for the machine of the clients, and any other machine unchanged.

@@ -122,8 +122,7 @@ fn place_of(items: &[Item<'_>], mut at: u64, part: Part<'_>) -> PlaceOfStep {
                 // It strikes at the end of its millisecond.
                 at += 1_000_000;
             }
-            let places = items[item].places.iter();
-            places.flat_map(|place| [Some(place.actor), place.receiver.map(|(to, _)| to)]).flatten().collect()
+            items[item].actors().collect()
         }
         Part::Sending(_, message) => vec![Actor::Machine(&message.from), Actor::Machine(&message.to)],
         Part::Reading(_, message) => vec![Actor::Machine(&message.to), Actor::Machine(&message.from)],

@@ -33,6 +33,7 @@ impl Carried {
     }
 }
 
+#[derive(Default)]
 pub struct Values {
     /// The values of the wrong operation come first.
     followed: Vec<String>,
@@ -88,11 +89,6 @@ fn values_of(operation: Operation<'_>) -> Vec<String> {
 }
 
 fn to_follow(scene: &Scene<'_>) -> Vec<String> {
-    // Recorded steps know their subjects.
-    if !scene.traffic.steps.is_empty() {
-        return Vec::new();
-    }
-
     let mut writers: HashMap<String, usize> = HashMap::new();
     for value in scene.operations.values().flat_map(|one| values_in(*one, one.argument())) {
         *writers.entry(value).or_default() += 1;
@@ -113,9 +109,13 @@ fn to_follow(scene: &Scene<'_>) -> Vec<String> {
 }
 
 impl Values {
+    /// Recorded steps know their subjects, so their story follows no values.
     pub fn of(scene: &Scene<'_>) -> Values {
-        let mut values =
-            Values { followed: to_follow(scene), known_since: HashMap::new(), mixed_fields: HashMap::new() };
+        if scene.traffic.steps.is_empty() { Values::of_proof(scene) } else { Values::default() }
+    }
+
+    pub fn of_proof(scene: &Scene<'_>) -> Values {
+        let mut values = Values { followed: to_follow(scene), ..Values::default() };
         if values.followed.is_empty() {
             return values;
         }

@@ -3,7 +3,7 @@
 use shakedown_checkers::sorting::SharedSort;
 
 use super::values::shows;
-use super::{Condition, Delivery, Diagram, Kind, LONG, Lane, LaneState, Row};
+use super::{Delivery, Diagram, Kind, LONG, Lane, LaneState, Row};
 use crate::text::{counted, grouped, seconds, visible};
 
 /// A message that waits this long for its receiver is remarked on, in nanoseconds.
@@ -51,13 +51,6 @@ impl<'a> View<'a> {
 impl Lane {
     pub fn state_at(&self, time: u64) -> Option<&LaneState> {
         self.states.iter().take_while(|state| state.from <= time).last()
-    }
-
-    /// The state for the lane's heading: the first from `time` on in which the node runs, if there is one.
-    pub fn running_from(&self, time: u64) -> Option<&LaneState> {
-        let current = self.state_at(time)?;
-        let mut onwards = self.states.iter().filter(|state| state.from >= current.from);
-        onwards.find(|state| state.condition != Condition::Down).or(Some(current))
     }
 }
 

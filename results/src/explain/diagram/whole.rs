@@ -5,6 +5,7 @@ use std::collections::HashSet;
 
 use super::Kind;
 use super::items::{Item, Source};
+use super::outline::rare_logs;
 use super::scene::Scene;
 use crate::record::traffic::{CHOICES, READ_FILE, TEST_ENDED, TEST_STARTED};
 
@@ -28,7 +29,10 @@ enum Class {
 pub fn put_first(scene: &Scene<'_>, items: &[Item<'_>], story: &mut Vec<usize>) -> usize {
     let operations = scene.operations.values().filter_map(|operation| operation.invoked_at());
     let final_reads_at = operations.filter(|at| *at >= scene.record.phases.healed).min().unwrap_or(u64::MAX);
-    let classes = Vec::from_iter(items.iter().map(|item| classify(scene, item, final_reads_at)));
+    let mut classes = Vec::from_iter(items.iter().map(|item| classify(scene, item, final_reads_at)));
+    for line in rare_logs(scene, items) {
+        classes[line] = Some(Class::Request);
+    }
 
     let anchors = Vec::from_iter((0..items.len()).filter(|item| classes[*item] == Some(Class::Proof)));
     let mut first = Vec::new();
@@ -75,6 +79,7 @@ fn classify(scene: &Scene<'_>, item: &Item<'_>, final_reads_at: u64) -> Option<C
         Source::Event(_) if CHOICES.contains(&item.name()) => Some(Class::Proof),
         Source::Event(_) if [TEST_STARTED, TEST_ENDED, "started"].contains(&item.name()) => Some(Class::Request),
         _ if !is_needed => None,
+        _ if item.is_periodic => Some(Class::Background),
         Source::Message(message) if message.is_overhead => None,
         Source::Message(_) if item.has_client() => Some(Class::Request),
         Source::Message(_) if item.operation.is_some() => Some(Class::Consequence),

@@ -5,6 +5,7 @@ use shakedown_system::{Glossary, Meaning};
 use crate::description::glossary::{DISK, LOG, LOG_INVARIANTS};
 
 const EVENTS: &[(&str, &str)] = &[
+    ("role", "became {role}[ with token {term}]"),
     ("lock-asked", "asked for the lock"),
     ("lock-granted", "granted the request of {holder} for the lock, with token {token}"),
     ("lock-released", "withdrew its grant to {holder}, as {by} had asked"),
@@ -33,6 +34,19 @@ const INVARIANTS: &[Meaning] = &[
     ),
 ];
 
+const HEADLINES: &[(&str, &str, &str)] = &[
+    ("lock", "", ""),
+    ("token", "", ""),
+    ("granted", "", "granted the lock: {value}"),
+    ("content", "", "changed the data to {value}"),
+];
+
 pub(super) fn glossary() -> Glossary {
-    Glossary::default().events(EVENTS).events(DISK).events(LOG).invariants(INVARIANTS).invariants(LOG_INVARIANTS)
+    Glossary::default()
+        .headlines(HEADLINES)
+        .events(EVENTS)
+        .events(DISK)
+        .events(LOG)
+        .invariants(INVARIANTS)
+        .invariants(LOG_INVARIANTS)
 }

@@ -29,6 +29,13 @@ const INVARIANTS: &[Meaning] = &[
     Meaning::untitled("charged-once", "a client can pay more or less than it owes"),
 ];
 
+const HEADLINES: &[(&str, &str, &str)] = &[
+    ("charges", "", "charged object {key}: {value}"),
+    ("breaker", "open", "opened its breaker for {key}"),
+    ("queued", "", ""),
+    ("working", "", ""),
+];
+
 pub(super) fn glossary() -> Glossary {
-    Glossary::default().events(EVENTS).invariants(INVARIANTS).causes(causes::RULES)
+    Glossary::default().headlines(HEADLINES).events(EVENTS).invariants(INVARIANTS).causes(causes::RULES)
 }

@@ -21,6 +21,19 @@ const INVARIANTS: &[Meaning] = &[
     Meaning::untitled("validity", "the data can contain something that nobody asked for"),
 ];
 
+const HEADLINES: &[(&str, &str, &str)] = &[
+    ("view", "", "moved to view {value}"),
+    ("committed", "", "committed slot {key}: {value}"),
+    ("prepared", "", "prepared slot {key}: {value}"),
+    ("data", "", ""),
+];
+
 pub(super) fn glossary() -> Glossary {
-    Glossary::default().events(EVENTS).events(DISK).events(LOG).invariants(INVARIANTS).invariants(LOG_INVARIANTS)
+    Glossary::default()
+        .headlines(HEADLINES)
+        .events(EVENTS)
+        .events(DISK)
+        .events(LOG)
+        .invariants(INVARIANTS)
+        .invariants(LOG_INVARIANTS)
 }

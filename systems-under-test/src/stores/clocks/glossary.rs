@@ -19,6 +19,8 @@ const INVARIANTS: &[Meaning] = &[
     Meaning::untitled("near-time", "other nodes can follow this stamp, and move away from their own clocks too"),
 ];
 
+const HEADLINES: &[(&str, &str, &str)] = &[("data", "", "stored key {key}: {value}"), ("clock", "", "")];
+
 pub(super) fn glossary() -> Glossary {
-    Glossary::default().events(EVENTS).events(DISK).invariants(INVARIANTS)
+    Glossary::default().headlines(HEADLINES).events(EVENTS).events(DISK).invariants(INVARIANTS)
 }

@@ -16,6 +16,14 @@ const INVARIANTS: &[Meaning] = &[
     Meaning::untitled("later-writes-win", "an acknowledged write can be lost"),
 ];
 
+const HEADLINES: &[(&str, &str, &str)] = &[("data", "", "stored key {key}: {value}"), ("writes", "", "")];
+
 pub(super) fn glossary() -> Glossary {
-    Glossary::default().events(EVENTS).events(DISK).events(LOG).invariants(INVARIANTS).invariants(LOG_INVARIANTS)
+    Glossary::default()
+        .headlines(HEADLINES)
+        .events(EVENTS)
+        .events(DISK)
+        .events(LOG)
+        .invariants(INVARIANTS)
+        .invariants(LOG_INVARIANTS)
 }

@@ -16,8 +16,12 @@ const EVENTS: &[(&str, &str)] = &[
 
 const INVARIANTS: &[Meaning] = &[Meaning::untitled("agreement", "the data of the nodes can now differ")];
 
+const HEADLINES: &[(&str, &str, &str)] =
+    &[("role", "", ""), ("promised", "", ""), ("data", "", ""), ("votes", "", "accepted for slot {key}: {value}")];
+
 pub(super) fn glossary() -> Glossary {
     Glossary::default()
+        .headlines(HEADLINES)
         .events(EVENTS)
         .events(DISK)
         .events(ELECTIONS)

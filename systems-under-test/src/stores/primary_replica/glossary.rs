@@ -20,6 +20,15 @@ const INVARIANTS: &[Meaning] = &[
     Meaning::untitled("writes-kept", "writes that were acknowledged to clients can be missing from now on"),
 ];
 
+const HEADLINES: &[(&str, &str, &str)] =
+    &[("role", "", ""), ("epoch", "", ""), ("data", "", "stored key {key}: {value}"), ("commit", "", "")];
+
 pub(super) fn glossary() -> Glossary {
-    Glossary::default().events(EVENTS).events(DISK).events(LOG).invariants(INVARIANTS).invariants(LOG_INVARIANTS)
+    Glossary::default()
+        .headlines(HEADLINES)
+        .events(EVENTS)
+        .events(DISK)
+        .events(LOG)
+        .invariants(INVARIANTS)
+        .invariants(LOG_INVARIANTS)
 }

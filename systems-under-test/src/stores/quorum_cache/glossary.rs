@@ -21,6 +21,17 @@ const EVENTS: &[(&str, &str)] = &[
     ("write-identified", "gave a write of key {key} the number {nth} of writer {actor} (nodes count from 0)"),
 ];
 
+const HEADLINES: &[(&str, &str, &str)] = &[
+    ("data", "", "stored key {key}: {value}"),
+    ("cached", "", "cached key {key}: {value}"),
+    ("hints", "", "kept a write for another node: {value}"),
+];
+
 pub(super) fn glossary() -> Glossary {
-    Glossary::default().events(EVENTS).events(DISK).invariants(&[CATCH_UP]).invariants(&meanings(&lemmas::ALL))
+    Glossary::default()
+        .headlines(HEADLINES)
+        .events(EVENTS)
+        .events(DISK)
+        .invariants(&[CATCH_UP])
+        .invariants(&meanings(&lemmas::ALL))
 }

@@ -19,8 +19,17 @@ const EVENTS: &[(&str, &str)] = &[
 const INVARIANTS: &[Meaning] =
     &[CATCH_UP, Meaning::untitled("features-known", "nodes of the older version can ignore or misread what they get")];
 
+const HEADLINES: &[(&str, &str, &str)] = &[
+    ("role", "", ""),
+    ("term", "", ""),
+    ("data", "", ""),
+    ("log", "", "added entry {key} to its log: {value}"),
+    ("voters", "", "took {value} as the voters"),
+];
+
 pub(super) fn glossary() -> Glossary {
     Glossary::default()
+        .headlines(HEADLINES)
         .events(EVENTS)
         .events(DISK)
         .events(ELECTIONS)

@@ -14,6 +14,9 @@ const EVENTS: &[(&str, &str)] = &[
 const INVARIANTS: &[Meaning] =
     &[Meaning::untitled("sagas-whole", "an order can end with missing, repeated or unwanted effects")];
 
+const HEADLINES: &[(&str, &str, &str)] =
+    &[("sagas", "", "moved saga {key} to {value}"), ("steps", "", "marked step {key} as {value}"), ("effects", "", "")];
+
 pub(super) fn glossary() -> Glossary {
-    Glossary::default().events(EVENTS).events(DISK).invariants(INVARIANTS)
+    Glossary::default().headlines(HEADLINES).events(EVENTS).events(DISK).invariants(INVARIANTS)
 }

@@ -18,7 +18,22 @@ const EVENTS: &[(&str, &str)] = &[
     ("spent", ""),
 ];
 
+const HEADLINES: &[(&str, &str, &str)] = &[
+    ("shard", "prepared", "prepared transaction {key}"),
+    ("coordinator", "commit", "decided to commit {key}"),
+    ("coordinator", "abort", "decided to abort {key}"),
+    ("shard", "committed", "committed its part of {key}"),
+    ("shard", "aborted", "aborted its part of {key}"),
+    ("locks", "", ""),
+    ("data", "", ""),
+];
+
 pub(super) fn glossary() -> Glossary {
     let all = meanings(&lemmas::of(Protocol::ReplicatedLog));
-    Glossary::default().events(EVENTS).events(DISK).invariants(&[lemmas::AGREEMENT.meaning]).invariants(&all)
+    Glossary::default()
+        .headlines(HEADLINES)
+        .events(EVENTS)
+        .events(DISK)
+        .invariants(&[lemmas::AGREEMENT.meaning])
+        .invariants(&all)
 }

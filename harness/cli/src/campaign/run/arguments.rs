@@ -93,7 +93,7 @@ pub(crate) struct RunArguments {
     /// Run each plan twice and compare the results
     #[arg(long)]
     pub(crate) verify_determinism: bool,
-    /// Print each failure as it is found with all details, and a table of all modes
+    /// Print each failure as it is found, with its steps, and a table of all modes
     #[arg(long, short)]
     pub(crate) verbose: bool,
 }

@@ -49,7 +49,7 @@ impl<'a> Reporter<'a> {
             let shown = self.shown.entry(cause(record)).or_default();
             *shown += 1;
             if *shown <= SHOWN_PER_CAUSE && self.verbose {
-                self.progress.aside(|| print(judged.block(program())));
+                self.progress.aside(|| print(judged.verbose_block(program())));
             } else if *shown <= SHOWN_PER_CAUSE {
                 if record.verdict == VerdictWord::Invalid {
                     self.progress.aside(|| warn(format_args!("seed {}: {}", record.seed, what_failed(record))));

@@ -179,7 +179,10 @@ impl<'a> Linker<'a> {
                 }
             }
             Note::Decided(line) if step.sources.contains(&source(line)) => {}
-            Note::Decided(line) => step.sources.push(source(line)),
+            Note::Decided(line) => {
+                step.sources.push(source(line));
+                self.traffic.source_files.insert(line.file().to_owned());
+            }
             Note::Set(variable) => self.variables[id].push(variable),
             Note::Wrote(kind, content) => {
                 step.writes.push(Write { kind: kind.clone(), content: content.clone(), synced: None })
@@ -230,6 +233,7 @@ impl<'a> Linker<'a> {
             let is_reply = !self.nodes.contains(&message.to);
             message.operation = if is_reply { self.operations.get(&exchange).copied().flatten() } else { None };
             message.source = line.map(source);
+            self.traffic.source_files.extend(line.map(|line| line.file().to_owned()));
 
             self.exchanges.insert(*position, exchange);
             self.senders.insert(*position, step);

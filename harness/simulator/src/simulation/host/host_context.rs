@@ -366,6 +366,9 @@ fn catch_panics() {
         panic::set_hook(Box::new(move |panicked| {
             let _captured = &witness;
             let mut place = panicked.location().map(|place| format!("{}:{}", file_name(place.file()), place.line()));
+            if let Some(location) = panicked.location() {
+                chronicle::note_source_file(location.file());
+            }
             let message = advice::instead_of(panicked.payload_as_str().unwrap_or("a panic without a message"));
             if message.starts_with(ENDLESS_LOOP) {
                 // The place is that of our own check.

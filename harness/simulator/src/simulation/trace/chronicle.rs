@@ -2,7 +2,7 @@
 //! a page has a chronicle; in other runs, these functions do nothing.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use shakedown_system::steps::{self, Note, StepId};
@@ -53,6 +53,8 @@ pub enum Act {
 pub struct Chronicle {
     pub marks: Vec<Mark>,
     pub tasks: Tasks,
+    /// The whole paths of the places in the code, which are noted with the name of the file alone.
+    pub source_files: BTreeSet<String>,
     states: BTreeMap<Host, BTreeMap<&'static str, FieldValue>>,
     state_bytes: usize,
     has_overflowed: bool,
@@ -117,6 +119,15 @@ impl Chronicle {
 
 pub fn note(host: Host, act: impl FnOnce() -> Act) {
     with(|chronicle| chronicle.add(host, act()));
+}
+
+pub fn note_source_file(path: &str) {
+    // A panic may occur while the chronicle is borrowed.
+    _ = CHRONICLE.try_with(|chronicle| {
+        if let Ok(Some(chronicle)) = chronicle.try_borrow_mut().as_deref_mut() {
+            chronicle.source_files.insert(path.to_owned());
+        }
+    });
 }
 
 /// Notes an event of the simulation itself.

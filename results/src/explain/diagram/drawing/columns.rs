@@ -2,74 +2,64 @@
 
 use std::collections::HashSet;
 
-use super::label::CHARACTER;
-use super::{MARGIN, WIDTH};
-use crate::explain::diagram::view::{View, fitted};
+use crate::explain::diagram::view::{View, columns, fitted};
 use crate::explain::diagram::{Kind, Lane};
-use crate::text::visible;
 
 /// Beyond this number of columns, clients without an operation of the proof share one.
 const UNSHARED: usize = 7;
-/// The picture grows beyond its usual width to keep this distance between lanes.
-const NARROWEST: i32 = 72;
+const SHARED_NAME: &str = "others";
+/// In pixels: the least distance between lanes, and an upper bound of the width of a character of their names.
+const NARROWEST: usize = 36;
+const CHARACTER: usize = 7;
+const LONGEST_NAME: usize = 64;
 
 pub struct Columns<'a> {
-    /// `None` is the column that clients share.
-    lanes: Vec<Option<&'a Lane>>,
-    step: i32,
+    pub all: Vec<Column<'a>>,
     pub width: i32,
 }
 
-/// The name of a lane, and its state at the first row.
-pub struct Heading {
+pub struct Column<'a> {
     pub x: i32,
     pub name: String,
-    pub state: String,
-    pub title: String,
+    /// `None` for the column that clients share.
+    pub lane: Option<&'a Lane>,
 }
 
 impl<'a> Columns<'a> {
-    /// Gives a column to each lane that a row of the view touches.
+    /// Gives a column to each lane that a row of the view touches. It is as wide as its name.
     pub fn of(view: &View<'a>) -> Columns<'a> {
-        let used: HashSet<&str> = view.rows.iter().flat_map(|row| row.names()).collect();
-        let operations = view.rows.iter().filter(|row| matches!(row.kind, Kind::Invocation | Kind::Completion));
-        let in_proof: HashSet<&str> = operations.flat_map(|row| row.names()).collect();
-        let all = view.diagram.lanes.iter().filter(|lane| used.contains(lane.name.as_str()));
-        let is_bystander = |lane: &&Lane| lane.is_client && !in_proof.contains(lane.name.as_str());
-        let lanes: Vec<Option<&Lane>> = if used.len() > UNSHARED && all.clone().filter(is_bystander).count() > 1 {
-            [None].into_iter().chain(all.filter(|lane| !is_bystander(lane)).map(Some)).collect()
-        } else {
-            all.map(Some).collect()
-        };
-        let count = lanes.len().clamp(1, 10_000) as i32;
-        let step = ((WIDTH - MARGIN) / count).max(NARROWEST);
-        Columns { lanes, step, width: WIDTH.max(MARGIN + step * count) }
+        let mut all = Vec::new();
+        let mut width = 0;
+        for lane in used_lanes(view) {
+            let name = fitted(lane.map_or(SHARED_NAME, |lane| &lane.name), LONGEST_NAME);
+            let room = (CHARACTER * (columns(&name) + 1)).max(NARROWEST) as i32;
+            all.push(Column { x: width + room / 2, name, lane });
+            width += room;
+        }
+        Columns { all, width: width.max(NARROWEST as i32) }
     }
 
-    fn center(&self, column: usize) -> i32 {
-        MARGIN + self.step / 2 + self.step * column.min(10_000) as i32
+    pub fn has(&self, name: &str) -> bool {
+        self.all.iter().any(|column| column.lane.is_some_and(|lane| lane.name == name))
     }
 
     /// Returns the position of a lane. Lanes without a column of their own are in the first.
     pub fn x(&self, name: &str) -> i32 {
-        self.center(self.lanes.iter().position(|lane| lane.is_some_and(|lane| lane.name == name)).unwrap_or(0))
+        let own = self.all.iter().find(|column| column.lane.is_some_and(|lane| lane.name == name));
+        own.or(self.all.first()).map_or(0, |column| column.x)
     }
+}
 
-    pub fn all(&self) -> impl Iterator<Item = (i32, Option<&'a Lane>)> {
-        self.lanes.iter().enumerate().map(|(column, lane)| (self.center(column), *lane))
-    }
+fn used_lanes<'a>(view: &View<'a>) -> Vec<Option<&'a Lane>> {
+    let used: HashSet<&str> = view.rows.iter().flat_map(|row| row.names()).collect();
+    let operations = view.rows.iter().filter(|row| matches!(row.kind, Kind::Invocation | Kind::Completion));
+    let in_proof: HashSet<&str> = operations.flat_map(|row| row.names()).collect();
 
-    pub fn headings(&self, time: u64) -> Vec<Heading> {
-        let room = ((self.step - 4) as f32 / CHARACTER) as usize;
-        let heading = |(x, lane): (i32, Option<&Lane>)| {
-            let (name, state) = match lane {
-                None => ("other", "clients"),
-                Some(lane) if lane.is_client => (lane.name.as_str(), "client"),
-                Some(lane) => (lane.name.as_str(), lane.running_from(time).map_or("", |state| &state.words)),
-            };
-            let title = visible(format!("{name} {state}").trim_end());
-            Heading { x, name: fitted(name, room), state: fitted(state, room), title }
-        };
-        self.all().map(heading).collect()
+    let all = view.diagram.lanes.iter().filter(|lane| used.contains(lane.name.as_str()));
+    let is_bystander = |lane: &&Lane| lane.is_client && !in_proof.contains(lane.name.as_str());
+    if used.len() > UNSHARED && all.clone().filter(is_bystander).count() > 1 {
+        [None].into_iter().chain(all.filter(|lane| !is_bystander(lane)).map(Some)).collect()
+    } else {
+        all.map(Some).collect()
     }
 }

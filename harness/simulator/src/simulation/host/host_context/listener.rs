@@ -88,6 +88,7 @@ fn keep_log(event: &Event<'_>, host: Host, operation: Option<u64>) {
     fields.iter_mut().for_each(|(_, value)| value.shorten(MAX_LOG_FIELD));
     fields.extend(operation.map(|operation| ("operation", FieldValue::Number(operation))));
     if let Some(source) = source_of(event.metadata()) {
+        event.metadata().file().into_iter().for_each(chronicle::note_source_file);
         fields.iter_mut().filter(|(field, _)| *field == "source").for_each(|(field, _)| *field = "source_");
         fields.push(("source", FieldValue::Text(source)));
     }
@@ -142,6 +143,7 @@ impl Subscriber for Listener {
             }
 
             let traced = TraceEvent { time: now(), host, event: fields.event.unwrap_or("log"), fields: fields.fields };
+            event.metadata().file().into_iter().for_each(chronicle::note_source_file);
             chronicle::note(host, || Act::Event(traced.event, source_of(event.metadata())));
             recorder.events.push(traced);
         });

@@ -1,0 +1,53 @@
+//! The first screen of a failure: its moments, and the picture that repeats them.
+
+use super::analysis::Analysis;
+use crate::explain::cause::capitalised;
+use crate::explain::diagram::{Listing, Outline, Picture};
+use crate::text::visible;
+
+/// A longer symptom stands only in its moment.
+const SHORT_SYMPTOM: usize = 160;
+
+pub struct FirstScreen {
+    /// Example: `Stale read`.
+    pub title: String,
+    pub symptom: Option<String>,
+    pub outline: Outline,
+    pub picture: Picture,
+    pub listings: Vec<Listing>,
+    /// What is proven beyond the moments.
+    pub remarks: Vec<String>,
+    /// The sentences on the reduction and on other timings.
+    pub extent: Vec<String>,
+}
+
+impl FirstScreen {
+    /// Returns `None` if the run didn't fail, and for a history file.
+    pub fn of(analysis: &Analysis<'_>) -> Option<FirstScreen> {
+        let explanation = analysis.explanation?;
+        let record = analysis.page.record;
+        let outline = explanation.outline(record, Some((analysis.page.history, analysis.page.trace)))?;
+
+        let symptom = &explanation.cause.symptom;
+        let is_repeated = outline.states_failure() && symptom.chars().count() > SHORT_SYMPTOM;
+
+        let mut extent = Vec::from_iter(outline.left_out().map(|left_out| format!("Not shown: {left_out}")));
+        match (record.needs(), &record.shrunk) {
+            (Some(needs), Some(shrunk)) if shrunk.is_minimal => extent.push(format!("Shrunk to {needs}")),
+            (Some(needs), _) => extent.push(format!("Shrunk to {needs}; fewer may be enough")),
+            _ if record.is_reduced() || record.faults == 0 => {}
+            _ => extent.push("This run is not shrunk, so its faults need not be causes".to_owned()),
+        }
+        extent.extend(explanation.steadiness().map(|words| capitalised(&words)));
+
+        Some(FirstScreen {
+            title: visible(&explanation.cause.title),
+            symptom: (!is_repeated).then(|| visible(symptom)),
+            picture: Picture::of(&outline),
+            listings: explanation.listings().to_vec(),
+            remarks: explanation.remarks(record, &outline),
+            extent,
+            outline,
+        })
+    }
+}
