@@ -243,6 +243,11 @@ impl ModeRecord {
         }
     }
 
+    /// Returns what the mode is, in a few words: the first clause of its summary.
+    pub(crate) fn brief(&self) -> String {
+        visible(self.summary.split([';', ':']).next().unwrap_or_default().trim())
+    }
+
     /// Returns the names of the guarantees that the mode promises and kept, for the selection.
     fn kept(&self) -> String {
         let kept = self.guarantees.iter().filter(|guarantee| guarantee.is_kept());

@@ -62,7 +62,7 @@ pub trait SystemWithModes: System + Sized {
 pub struct Mode<V: 'static> {
     /// The name on the command line.
     pub name: &'static str,
-    /// A one-line description.
+    /// A one-line description. Tables show the words before its first `;` or `:` beside the name.
     pub summary: &'static str,
     /// The claimed guarantees.
     pub claims: &'static [Claim],

@@ -132,7 +132,7 @@ impl SystemWithModes for LockService {
     const MODES: &'static [Mode<Policy>] = &[
         Mode {
             name: "lease-fenced",
-            summary: "a lock server grants a lease; the resource refuses old tokens",
+            summary: "a lock server's lease, with fencing; the resource refuses old tokens",
             claims: SAFE,
             value: Policy::LEASE_FENCED,
         },
@@ -144,31 +144,31 @@ impl SystemWithModes for LockService {
         },
         Mode {
             name: "quorum-lock",
-            summary: "a majority of all nodes grants the lease; the resource refuses old tokens",
+            summary: "a majority grants the lease; the resource refuses old tokens",
             claims: SAFE,
             value: Policy::QUORUM_LOCK,
         },
         Mode {
             name: "redlock",
-            summary: "a majority of independent nodes grants the lease, by their wall clocks and without tokens that grow",
+            summary: "independent nodes grant the lease; a majority decides by wall clocks, without tokens that grow",
             claims: &[Claim::Rule(SUCCESSOR_WAITS)],
             value: Policy::REDLOCK,
         },
         Mode {
             name: "witness",
-            summary: "as quorum-lock, but the last node is asked only if the others do not agree",
+            summary: "quorum-lock with a tie-breaker; the last node is asked only if the others do not agree",
             claims: SAFE,
             value: Policy::WITNESS,
         },
         Mode {
             name: "arbiter",
-            summary: "as quorum-lock, but the last node stores no tokens, so a later holder can get an old one",
+            summary: "one voter stores no tokens; otherwise as quorum-lock, but a later holder can get an old token",
             claims: &[Claim::Rule(FENCED), Claim::Rule(SUCCESSOR_WAITS)],
             value: Policy::ARBITER,
         },
         Mode {
             name: "stonith",
-            summary: "the lock has no time limit; a silent holder is cut off from the resource before another one follows",
+            summary: "a silent holder is cut off; the lock has no time limit, and the next holder waits for the cut",
             claims: &[
                 Claim::Level(Level::Linearizable),
                 Claim::Rule(FENCED),

@@ -88,7 +88,7 @@ impl SystemWithModes for Clocks {
         },
         Mode {
             name: "lamport",
-            summary: "counters that continue from the greatest stamp received; they know nothing about time",
+            summary: "logical counters; they continue from the greatest stamp received, and know nothing about time",
             claims: &[Claim::Rule(CAUSES_FIRST), Claim::Level(Level::Eventual)],
             value: Kind::Lamport,
         },
@@ -100,7 +100,7 @@ impl SystemWithModes for Clocks {
         },
         Mode {
             name: "hybrid",
-            summary: "the greatest time received, with a counter; close to time, and never against cause and effect",
+            summary: "the latest known time, and a counter; close to time, and never against cause and effect",
             claims: &[Claim::Rule(CAUSES_FIRST), Claim::Rule(NEAR_TIME), Claim::Level(Level::Eventual)],
             value: Kind::Hybrid,
         },

@@ -110,19 +110,19 @@ impl SystemWithModes for MultiPrimary {
         },
         Mode {
             name: "crdt",
-            summary: "sets and counters merge, so that no write is lost",
+            summary: "sets and counters merge; no write is lost",
             claims: &[Claim::Rule(STRONG_CONVERGENCE), Claim::Level(Level::Eventual), Claim::Rule(WRITES_KEPT)],
             value: Policy::Merge,
         },
         Mode {
             name: "causal",
-            summary: "like lww, but nobody sees a write without those that it depends on; clients never change their primary",
+            summary: "lww in causal order; nobody sees a write without those that it depends on, and clients never change their primary",
             claims: &[Claim::Level(Level::CausalConvergence), Claim::Rule(STRONG_CONVERGENCE)],
             value: Policy::Causal,
         },
         Mode {
             name: "certify",
-            summary: "all nodes agree on the order of transactions, and the first of two that conflict wins; reads can be stale",
+            summary: "the first of two conflicting writes wins; all nodes agree on the order of transactions, but reads can be stale",
             claims: &[Claim::Level(Level::Eventual), Claim::Rule(WRITES_KEPT)],
             value: Policy::Certify,
         },

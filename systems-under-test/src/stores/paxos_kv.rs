@@ -106,13 +106,13 @@ impl SystemWithModes for PaxosKv {
     const MODES: &'static [Mode<Candidates>] = &[
         Mode {
             name: "multi-paxos",
-            summary: "a node that hears no leader stands for election; partial connectivity can stop all progress",
+            summary: "any node stands for election; it does so when it hears no leader, so partial connectivity can stop all progress",
             claims: LINEARIZABLE,
             value: Candidates::Any,
         },
         Mode {
             name: "quorum-connected",
-            summary: "only a node that reaches a majority stands for election and leads, as in Omni-Paxos",
+            summary: "candidates must reach a majority; so must the leader, as in Omni-Paxos",
             claims: LINEARIZABLE,
             value: Candidates::QuorumConnected,
         },

@@ -111,43 +111,43 @@ impl SystemWithModes for PrimaryReplica {
     const MODES: &'static [Mode<Policy>] = &[
         Mode {
             name: "async",
-            summary: "the primary acknowledges a write at once; a failover loses the latest ones",
+            summary: "writes wait for no replica; a failover loses the latest ones",
             claims: &[Claim::Rule(LOSS_BOUNDED), Claim::Rule(ONE_PRIMARY)],
             value: Policy::ASYNC,
         },
         Mode {
             name: "semi-sync-after-commit",
-            summary: "a write waits for one replica, but not for long; others can read it before, and then lose it",
+            summary: "writes commit, then wait for one replica; the wait is limited, and others can read a write that is then lost",
             claims: &[Claim::Rule(COPIED_KEPT), Claim::Rule(ONE_PRIMARY)],
             value: Policy::SEMI_SYNC_EARLY,
         },
         Mode {
             name: "semi-sync-after-sync",
-            summary: "a write waits for one replica, but not for long; nobody reads it before",
+            summary: "writes wait for one replica, then commit; the wait is limited, and nobody reads a write before its end",
             claims: &[Claim::Rule(COPIED_KEPT), Claim::Rule(SHOWN_KEPT), Claim::Rule(ONE_PRIMARY)],
             value: Policy::SEMI_SYNC,
         },
         Mode {
             name: "sync",
-            summary: "a write waits for all replicas, so that any of them can take over; none is accepted while one is down",
+            summary: "writes wait for all replicas; any of them can take over, but no write is accepted while one is down",
             claims: STRONG,
             value: Policy::SYNC,
         },
         Mode {
             name: "quorum-epoch",
-            summary: "a write waits for a majority, which refuses primaries of older epochs; needs no clocks",
+            summary: "writes wait for a majority; it refuses primaries of older epochs, and needs no clocks",
             claims: STRONG,
             value: Policy::QUORUM,
         },
         Mode {
             name: "replica-reads",
-            summary: "like quorum-epoch, but any node answers reads at once; they can be stale",
+            summary: "any node answers reads at once; they can be stale, and writes are as in quorum-epoch",
             claims: &[Claim::Rule(PREFIX_READS), Claim::Level(Level::Eventual), Claim::Rule(WRITES_KEPT)],
             value: Policy::REPLICA_READS,
         },
         Mode {
             name: "position-token",
-            summary: "like replica-reads, but a client never reads data older than it has already seen",
+            summary: "replica-reads with sessions; a client never reads data older than it has already seen",
             claims: &[
                 Claim::Level(Level::Sequential),
                 Claim::Rule(PREFIX_READS),

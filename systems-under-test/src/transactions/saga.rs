@@ -80,7 +80,7 @@ impl SystemWithModes for Sagas {
     const MODES: &'static [Mode<Course>] = &[
         Mode {
             name: "backward",
-            summary: "orders that cannot continue are compensated, last step first",
+            summary: "failed orders are compensated; the last step is undone first",
             claims: WHOLE,
             value: Course::Backward,
         },
@@ -92,7 +92,7 @@ impl SystemWithModes for Sagas {
         },
         Mode {
             name: "tcc",
-            summary: "all steps are tried without visible effects, then confirmed or cancelled",
+            summary: "try, then confirm or cancel; a step that is only tried has no visible effects",
             claims: WHOLE,
             value: Course::TryConfirmCancel,
         },
