@@ -2,7 +2,7 @@
 //! write, so histories should be short.
 
 use crate::history::{History, Operation, Outcome, Value};
-use crate::{Claim, Level, Rule};
+use crate::{Anomaly, Claim, Level, Rule};
 
 const MILLISECOND: u64 = 1_000_000;
 
@@ -64,6 +64,16 @@ impl<'a> Reads<'a> {
         None
     }
 
+    /// Finds the first read of a set that breaks writes-follow-reads: it has an element, but lacks another one that
+    /// the writer of that element had read before.
+    #[doc(hidden)]
+    pub fn first_missing_cause(&self) -> Option<Anomaly> {
+        self.reads.iter().find_map(|read| {
+            let mut seen = self.writes.iter().filter(|addition| elements(*read).contains(addition.argument()));
+            seen.find_map(|addition| self.misses_cause(*read, *addition))
+        })
+    }
+
     /// True if among the operations with these indices, a read misses an earlier write of its own process.
     pub fn misses_own_write_among(&self, indices: &[u64]) -> bool {
         let mut reads = self.reads.iter().filter(|read| indices.contains(&read.index()));
@@ -100,6 +110,26 @@ impl<'a> Reads<'a> {
         Some(Miss { name: "non-monotonic-read", breaks: Claim::Level(Level::MonotonicReads), sentence, earlier, read })
     }
 
+    fn misses_cause(&self, read: Operation<'a>, addition: Operation<'a>) -> Option<Anomaly> {
+        let earlier = *self.reads.iter().rfind(|earlier| precedes_in_session(**earlier, addition))?;
+        let cause = elements(earlier).iter().find(|element| !elements(read).contains(element))?;
+
+        let effect = addition.argument();
+        let sentence = format!(
+            "process {} read the set with {effect} and without {cause}, although process {} had read {cause} before it \
+             added {effect}",
+            read.process(),
+            addition.process()
+        );
+
+        // The outcome of the first addition may be unknown.
+        let source = read.history().operations().find(|one| one.function() == "add" && one.argument() == cause);
+        let sources = source.into_iter().chain([addition]).map(Operation::id).collect();
+        let mut proof = vec![earlier.id(), addition.id(), read.id()];
+        proof.sort_unstable();
+        Some(Anomaly { name: Level::WritesFollowReads.name(), proof, sources, sentence, ..Anomaly::default() })
+    }
+
     fn missed_own_writes(&self, read: Operation<'a>) -> impl Iterator<Item = Operation<'a>> {
         self.writes.iter().copied().filter(move |write| precedes_in_session(*write, read) && self.misses(read, *write))
     }
@@ -127,6 +157,6 @@ fn elements(read: Operation<'_>) -> &[Value] {
     if let Value::List(elements) = read.result() { elements } else { &[] }
 }
 
-fn precedes_in_session(earlier: Operation<'_>, read: Operation<'_>) -> bool {
-    earlier.process() == read.process() && earlier.completed() < read.invoked()
+fn precedes_in_session(earlier: Operation<'_>, later: Operation<'_>) -> bool {
+    earlier.process() == later.process() && earlier.completed() < later.invoked()
 }

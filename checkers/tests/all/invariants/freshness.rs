@@ -8,16 +8,21 @@ use super::histories::number;
 
 /// The history of one process. Each operation takes a millisecond, and so does each pause.
 fn session(steps: &[(&'static str, Value)]) -> History {
+    sessions(&Vec::from_iter(steps.iter().map(|(function, result)| (0, *function, result.clone()))))
+}
+
+/// Like [`session`], with the process of each operation.
+fn sessions(steps: &[(u32, &'static str, Value)]) -> History {
     let mut builder = HistoryBuilder::new();
     let mut time = 0;
 
-    for (function, result) in steps {
+    for (process, function, result) in steps {
         let argument = if *function == "read" { Value::Nil } else { result.clone() };
         for (event_type, value) in [(EventType::Invoke, argument), (EventType::Ok, result.clone())] {
             let event = Event {
                 index: None,
                 time: Some(time),
-                process: Process::Client(0),
+                process: Process::Client(*process),
                 event_type,
                 function: (*function).to_owned(),
                 key: None,
@@ -62,4 +67,22 @@ fn an_element_that_disappears_breaks_both_session_guarantees() {
     assert_eq!(reads.first_against_session(Level::MonotonicReads).unwrap().name, "non-monotonic-read");
     assert!(reads.first_against_session(Level::Eventual).is_none());
     assert!(reads.misses_own_write_among(&[0, 4]) && !reads.misses_own_write_among(&[0, 2]));
+}
+
+#[test]
+fn an_element_needs_those_that_its_writer_had_read() {
+    let missing_cause = |second_writer, last_read: &[usize]| {
+        let history = sessions(&[
+            (0, "add", number(1)),
+            (1, "read", set(&[1])),
+            (second_writer, "add", number(2)),
+            (2, "read", set(last_read)),
+        ]);
+        Reads::of(&history).first_missing_cause().map(|anomaly| (anomaly.name, anomaly.operations().len()))
+    };
+
+    assert_eq!(missing_cause(1, &[2]), Some(("writes-follow-reads", 4)));
+    assert_eq!(missing_cause(3, &[2]), None, "process 3 had read nothing");
+    assert_eq!(missing_cause(1, &[1, 2]), None);
+    assert_eq!(missing_cause(1, &[]), None);
 }
