@@ -6,10 +6,12 @@
 //! ```
 //!
 //! Every example is run and judged, and new ones are reduced. The kept plans come from the same search with more
-//! effort. They hold no verdicts: a plan that no longer breaks a guarantee yields no example.
+//! effort. They hold no verdicts: a plan that no longer breaks a guarantee yields no example. A plan that shows
+//! one of the [`lessons`] is preferred to any other.
 
 mod aimed;
 mod kept;
+mod lessons;
 mod page;
 mod plans;
 mod quorums;
@@ -30,7 +32,7 @@ use super::guarantees::table::is_listed;
 use super::guarantees::{add_failure, breach, example};
 use kept::Kept;
 use page::Depth;
-use trial::Trial;
+use trial::{Grade, Trial};
 
 /// Finds a minimal run for each guarantee that the mode does not promise, and makes it the guarantee's example. Returns
 /// the runs that the examples name. A run that breaks a promise counts against the mode.
@@ -121,16 +123,23 @@ pub fn of_real(
 
 /// The examples of a mode so far.
 struct Examples {
-    /// The guarantees without a [clear](Trial::is_clear) example.
+    wanted: Vec<String>,
+    /// The wanted guarantees without a clear example.
     open: Vec<String>,
-    /// For each guarantee, the index of the first run that shows it clearly, or else of the first that breaks it.
-    chosen: BTreeMap<String, usize>,
+    /// For each guarantee, the first run with the best grade.
+    chosen: BTreeMap<String, Choice>,
     runs: Vec<JudgedRun>,
 }
 
+struct Choice {
+    /// An index of [`Examples::runs`].
+    run: usize,
+    grade: Grade,
+}
+
 impl Examples {
-    fn new(open: Vec<String>) -> Examples {
-        Examples { open, chosen: BTreeMap::new(), runs: Vec::new() }
+    fn new(wanted: Vec<String>) -> Examples {
+        Examples { open: wanted.clone(), wanted, chosen: BTreeMap::new(), runs: Vec::new() }
     }
 
     /// No examples yet, for the guarantees that a mode does not promise.
@@ -164,33 +173,57 @@ impl Examples {
     }
 
     fn run_for(&self, guarantee: &str) -> Option<&JudgedRun> {
-        self.chosen.get(guarantee).map(|index| &self.runs[*index])
+        self.chosen.get(guarantee).map(|chosen| &self.runs[chosen.run])
     }
 
-    /// True if a run would be the first example of a guarantee, or the first clear one.
-    fn gains(&self, trial: &Trial<'_>, run: &JudgedRun, guarantee: &String) -> bool {
-        let is_first = || !self.chosen.contains_key(guarantee) && breach(&run.record, guarantee).is_some();
-        self.open.contains(guarantee) && (trial.is_clear(run, guarantee) || is_first())
+    /// The grade of a run, if it would be the first example of a guarantee, or a better one.
+    fn gain(&self, trial: &Trial<'_>, run: &JudgedRun, guarantee: &str) -> Option<Grade> {
+        let so_far = self.chosen.get(guarantee).map(|chosen| chosen.grade);
+        trial.grade(run, guarantee).filter(|grade| Some(*grade) > so_far)
+    }
+
+    /// The guarantees of which a plan could be a better example. Judging a run by the others would waste time.
+    fn improvable_by(&self, plan: &Kept) -> Vec<String> {
+        let has_lesson =
+            |name: &str| lessons::all().iter().any(|lesson| lesson.illustrates(name) && lesson.is_in(plan));
+        self.wanted.iter().filter(|name| self.open.contains(name) || has_lesson(name)).cloned().collect()
+    }
+
+    /// Makes a run the example of those guarantees that it shows better than earlier runs. Returns its index if so.
+    fn offer(&mut self, trial: &Trial<'_>, run: JudgedRun, guarantees: &[String]) -> Option<usize> {
+        let index = self.runs.len();
+        for name in guarantees {
+            let Some(grade) = self.gain(trial, &run, name) else { continue };
+            self.chosen.insert(name.clone(), Choice { run: index, grade });
+            if grade >= Grade::Clear {
+                self.open.retain(|open| open != name);
+            }
+        }
+
+        if !self.is_chosen(index) {
+            return None;
+        }
+        self.runs.push(run);
+        Some(index)
+    }
+
+    fn is_chosen(&self, run: usize) -> bool {
+        self.chosen.values().any(|chosen| chosen.run == run)
     }
 
     /// Runs plans, and returns those whose runs are now examples.
     fn replay<'a>(&mut self, trial: &Trial<'_>, plans: impl Iterator<Item = &'a Kept>) -> Vec<&'a Kept> {
         let mut useful = Vec::new();
         for kept in plans {
-            if self.open.is_empty() {
-                break;
+            let improvable = self.improvable_by(kept);
+            if improvable.is_empty() {
+                continue;
             }
-            let Some(run) = kept.plan(trial).and_then(|plan| trial.run(plan, &self.open)) else { continue };
-            let gained: Vec<String> = self.open.iter().filter(|name| self.gains(trial, &run, name)).cloned().collect();
-            if !gained.is_empty() {
-                let index = self.runs.len();
-                self.chosen.extend(gained.into_iter().map(|name| (name, index)));
-                self.open.retain(|name| !trial.is_clear(&run, name));
-                self.runs.push(run);
-                useful.push((index, kept));
-            }
+            let Some(run) = kept.plan(trial).and_then(|plan| trial.run(plan, &improvable)) else { continue };
+            useful.extend(self.offer(trial, run, &improvable).map(|index| (index, kept)));
         }
-        useful.retain(|(index, _)| self.chosen.values().any(|chosen| chosen == index));
+
+        useful.retain(|(index, _)| self.is_chosen(*index));
         useful.into_iter().map(|(_, kept)| kept).collect()
     }
 }

@@ -7,7 +7,8 @@ use shakedown_simulator::plan::{Plan, PlanError};
 use shakedown_simulator::search::Scenario;
 use shakedown_system::SystemInfo;
 
-use super::trial::Trial;
+use super::lessons;
+use super::trial::{Grade, Trial};
 use crate::guarantees::breach;
 
 /// A pairing whose runs have only the anomaly that breaks one guarantee.
@@ -22,20 +23,20 @@ pub struct Aimed<'a> {
 #[derive(Clone, Copy, PartialEq)]
 pub enum Counts {
     Any,
-    /// Those whose writes are in the plan.
-    Planned,
-    /// Those that are also [clear](Trial::is_clear).
-    Clear,
+    /// Those whose writes are in the plan, in runs with at least this grade.
+    Planned(Grade),
 }
 
 impl Aimed<'_> {
     pub fn anomaly(&self, run: &JudgedRun) -> Option<AnomalyRecord> {
         let [name] = &self.guarantee;
-        let found = breach(&run.record, name)?;
+        let found = match lessons::shown_by(run, name) {
+            Some(shown) => shown.anomaly.clone(),
+            None => breach(&run.record, name)?,
+        };
         let counts = match self.counts {
             Counts::Any => true,
-            Counts::Planned => is_planned(run, &found),
-            Counts::Clear => is_planned(run, &found) && self.trial.is_clear(run, name),
+            Counts::Planned(least) => is_planned(run, &found) && self.trial.grade(run, name) >= Some(least),
         };
         counts.then(|| AnomalyRecord { breaks: name.clone(), claimed: true, ..found })
     }

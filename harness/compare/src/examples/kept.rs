@@ -70,6 +70,12 @@ impl Kept {
         }
     }
 
+    /// The operations of each client, unless they are drawn.
+    pub fn listed_operations(&self) -> Vec<Vec<&Json>> {
+        let Clients::Listed(clients) = &self.clients else { return Vec::new() };
+        clients.iter().map(|steps| steps.iter().map(|(_, operation)| operation).collect()).collect()
+    }
+
     /// Builds the plan for a mode, with more nodes if the mode needs them.
     pub fn plan(&self, trial: &Trial<'_>) -> Option<Plan> {
         let (clients, operations) = match self.clients {

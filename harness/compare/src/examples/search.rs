@@ -67,7 +67,7 @@ pub fn try_textbook(trial: &Trial<'_>, examples: &mut Examples) -> Vec<Kept> {
         let Some(run) = is_wanted.then(|| trial.run(kept.plan(trial)?, &examples.open)).flatten() else { continue };
         // The example of a weak guarantee also serves the stronger ones, which come first in a row.
         for name in examples.open.clone().iter().rev() {
-            let gains = examples.gains(trial, &run, name);
+            let gains = examples.gain(trial, &run, name).is_some();
             let Some(reduced) = gains.then(|| reduce(trial, &run, name, TEXTBOOK_REDUCTIONS)).flatten() else {
                 continue;
             };
@@ -91,7 +91,7 @@ pub fn search(trial: &Trial<'_>, examples: &mut Examples, effort: Effort) -> Vec
             wanted.retain(|name| examples.open.contains(name));
             let Some(run) = (!wanted.is_empty()).then(|| trial.run(plan.encode(), &wanted)).flatten() else { continue };
             for name in wanted.clone() {
-                let gains = examples.gains(trial, &run, &name);
+                let gains = examples.gain(trial, &run, &name).is_some();
                 let Some(reduced) = gains.then(|| reduce(trial, &run, &name, effort.reductions)).flatten() else {
                     continue;
                 };
@@ -117,14 +117,14 @@ fn size(plan: &Plan) -> usize {
     plan.operations() + 3 * plan.faults.len()
 }
 
-/// Reduces the plan of a run to the parts that it needs to break a guarantee. A clear example stays clear.
-fn reduce(trial: &Trial<'_>, run: &JudgedRun, guarantee: &str, runs: usize) -> Option<Plan> {
+/// Reduces the plan of a run to the parts that it needs to break a guarantee. The run keeps its grade.
+pub fn reduce(trial: &Trial<'_>, run: &JudgedRun, guarantee: &str, runs: usize) -> Option<Plan> {
     let plan = &run.plan;
     if plan.operations() > MOST_REDUCED {
         return Some(plan.clone());
     }
     let base = trial.pairing(&plan.workload)?;
-    let counts = if trial.is_clear(run, guarantee) { Counts::Clear } else { Counts::Planned };
+    let counts = Counts::Planned(trial.grade(run, guarantee)?);
     let aimed = Aimed { trial, base, guarantee: [guarantee.to_owned()], counts };
     let effort = shrink::Effort { runs, threads: 1, interrupted: None };
     let reduced = shrink(&aimed, aimed.run(plan.clone()).ok()?, effort)?.plan;

@@ -40,13 +40,15 @@ fn plans_of<'a>(row: &ModeRecord, all: &'a [Kept]) -> impl Iterator<Item = &'a K
     all.iter().filter(|kept| kept.system == row.system && kept.modes.contains(&row.mode))
 }
 
-/// Sorts plans by system, then by their least plain fault, then by their size.
+/// Sorts plans by system, then by their least plain fault, then by their size. Lessons come last, since they have more
+/// operations than other guarantees need.
 fn sort(plans: &mut [Kept]) {
     plans.shared_sort_by_key(|kept| {
         let rank = |kind| FAULTS.iter().position(|kinds| kinds.contains(&kind));
         let rank = kept.faults.iter().map(|fault| rank(fault.fault.name())).max();
         let text = serde_json::to_string(&Kept { modes: Vec::new(), ..kept.clone() }).unwrap();
-        (kept.system.clone(), rank, text.len(), text)
+        let is_lesson = lessons::all().iter().any(|lesson| lesson.is_in(kept));
+        (kept.system.clone(), is_lesson, rank, text.len(), text)
     });
 }
 
@@ -60,6 +62,7 @@ fn renewed(trial: &Trial<'_>, row: &ModeRecord, stored: &[Kept], new: &[Kept]) -
     // The plan of another mode may show a violation that the search missed.
     let others = new.iter().chain(stored).filter(|kept| kept.system == row.system);
     plans.extend(useful(trial, &mut examples, others));
+    plans.extend(lessons::search::search(trial, &mut examples));
     sort(&mut plans);
     useful(trial, &mut Examples::wanted_by(row), plans.iter())
 }
@@ -96,8 +99,8 @@ fn kept_plans_are_renewed_on_request() {
 /// The row of a mode with its examples.
 struct Completed {
     row: ModeRecord,
-    /// The plans of the runs that the examples name, by the name of the run.
-    plans: BTreeMap<String, Plan>,
+    /// The runs that the examples name, by their names.
+    runs: BTreeMap<String, JudgedRun>,
     /// The number of different plans among them.
     useful: usize,
     /// The guarantees whose example is not clear.
@@ -110,19 +113,19 @@ impl Completed {
         let examples = Examples::find(&trial, &row);
         let unclear = examples.open.iter().filter(|name| examples.run_for(name).is_some()).cloned().collect();
 
-        let useful = BTreeSet::from_iter(examples.chosen.values()).len();
+        let useful = BTreeSet::from_iter(examples.chosen.values().map(|chosen| chosen.run)).len();
         let runs = examples.pages(&trial, &mut row);
         assert_eq!(runs.len(), examples.chosen.len(), "{}: each example has a page", row.name());
         each_example_names_a_run_that_shows_it(&row, &runs);
 
-        let plans = runs.into_iter().map(|run| (run.record.run, run.plan)).collect();
-        Completed { row, plans, useful, unclear }
+        let runs = runs.into_iter().map(|run| (run.record.run.clone(), run)).collect();
+        Completed { row, runs, useful, unclear }
     }
 
-    fn plan_that_breaks(&self, guarantee: &str) -> &Plan {
+    fn run_that_breaks(&self, guarantee: &str) -> &JudgedRun {
         let cell = self.row.guarantees.iter().find(|cell| cell.name == guarantee).unwrap();
         let example = cell.example.as_ref().unwrap_or_else(|| panic!("{} keeps {guarantee}", self.row.name()));
-        &self.plans[example.run.as_ref().unwrap()]
+        &self.runs[example.run.as_ref().unwrap()]
     }
 }
 
@@ -137,6 +140,7 @@ fn the_kept_examples_decide_the_matrix() {
     kept_examples_are_clear(&matrix);
     undecided_cells_are_seldom(&matrix);
     textbook_cells_break_under_plain_faults(&matrix);
+    modes_show_the_lessons_that_they_allow(&matrix);
 }
 
 fn each_kept_plan_still_breaks_a_guarantee(matrix: &[Completed]) {
@@ -180,6 +184,33 @@ fn each_example_names_a_run_that_shows_it(row: &ModeRecord, runs: &[JudgedRun]) 
     }
 }
 
+fn row_of<'a>(matrix: &'a [Completed], system: &str, mode: &str) -> &'a Completed {
+    matrix.iter().find(|one| one.row.system == system && one.row.mode == mode).unwrap()
+}
+
+/// Each cell names the beginning of a sentence in the explanation of its example.
+fn modes_show_the_lessons_that_they_allow(matrix: &[Completed]) {
+    let reply = "A client saw a reply without its post";
+    let cells = [
+        ("raft-kv", "follower-local", "causal-convergence", reply),
+        ("quorum-cache", "r2-w2", "causal-convergence", reply),
+        ("quorum-cache", "sloppy", "causal-convergence", reply),
+        ("quorum-cache", "r1-w1", "sequential", "Two clients each wrote one key"),
+        ("quorum-cache", "r2-w2", "sequential", "This already breaks monotonic-reads"),
+        ("two-phase-commit", "heuristic", "atomic-commitment", "Half of a transfer"),
+        ("two-phase-commit", "three-phase", "atomic-commitment", "Half of a transfer"),
+        ("two-phase-commit", "heuristic", "serializable", "This already breaks"),
+        ("two-phase-commit", "mvcc-snapshot", "serializable", "Two transactions each changed"),
+    ];
+
+    for (system, mode, guarantee, words) in cells {
+        let run = row_of(matrix, system, mode).run_that_breaks(guarantee);
+        let facts = &run.explanation().unwrap().cause.facts;
+        assert!(facts.iter().any(|fact| fact.starts_with(words)), "{system}/{mode}, {guarantee}: {facts:?}");
+        assert!(!run.record.example().unwrap().operations.is_empty(), "{system}/{mode}: no client saw it");
+    }
+}
+
 /// Each cell names the least plain fault that its example may have.
 fn textbook_cells_break_under_plain_faults(matrix: &[Completed]) {
     let cells: &[(&str, &str, &str, &[&str])] = &[
@@ -203,8 +234,7 @@ fn textbook_cells_break_under_plain_faults(matrix: &[Completed]) {
     ];
 
     for (system, mode, guarantee, at_most) in cells {
-        let completed = matrix.iter().find(|one| one.row.system == *system && one.row.mode == *mode).unwrap();
-        let plan = completed.plan_that_breaks(guarantee);
+        let plan = &row_of(matrix, system, mode).run_that_breaks(guarantee).plan;
 
         let rank = |kind: &str| FAULTS.iter().position(|kinds| kinds.contains(&kind));
         let is_plain =
@@ -228,7 +258,7 @@ fn quorums_of_any_size_break_what_their_numbers_permit() {
             (STALENESS_BOUNDED, r + w <= n),
         ];
         for (guarantee, _) in expected.iter().filter(|(_, breaks)| *breaks) {
-            let plan = completed.plan_that_breaks(guarantee);
+            let plan = &completed.run_that_breaks(guarantee).plan;
             let is_plain = plan.faults.iter().all(|fault| fault.fault.name() == "partition");
             assert!(is_plain && plan.operations() <= 3, "{mode}, {guarantee}: {plan:?}");
         }
@@ -253,6 +283,22 @@ fn the_short_search_finds_a_minimal_example() {
     let run = examples.run_for("linearizable").unwrap();
     assert_eq!(run.plan.workload, "registers");
     assert!(run.plan.operations() <= 5 && run.plan.faults.len() <= 1, "{:?}", run.plan);
+}
+
+#[test]
+fn a_lesson_replaces_a_smaller_example_and_survives_its_reduction() {
+    let pairings = pairings();
+    let trial = Trial::new(&pairings, "quorum-cache", "r1-w1").unwrap();
+    let mut examples = Examples::new(vec!["causal-convergence".to_owned()]);
+    search::try_textbook(&trial, &mut examples);
+    search::search(&trial, &mut examples, search::SHORT);
+    assert_eq!(examples.chosen["causal-convergence"].grade, Grade::Clear);
+
+    lessons::search::search(&trial, &mut examples);
+
+    let run = examples.run_for("causal-convergence").unwrap();
+    let anomaly = lessons::shown_by(run, "causal-convergence").unwrap().anomaly;
+    assert_eq!((&*anomaly.name, anomaly.operations.len(), run.plan.operations()), ("writes-follow-reads", 5, 5));
 }
 
 #[test]

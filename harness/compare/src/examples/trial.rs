@@ -1,5 +1,6 @@
 //! Runs plans in a mode, and judges them by guarantees that the mode does not claim.
 
+use std::cmp::Reverse;
 use std::sync::OnceLock;
 
 use shakedown_checkers::freshness::Reads;
@@ -7,15 +8,33 @@ use shakedown_checkers::{Claim, Level};
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_results::{AnomalyRecord, VerdictWord};
 use shakedown_simulator::plan::Plan;
+use shakedown_simulator::run::judge;
 use shakedown_simulator::search::Scenario;
 use shakedown_system::{Design, ModeInfo};
 use shakedown_systems::stores::quorum_cache::staleness::BOUNDED;
 
+use super::lessons;
 use crate::guarantees::table::{BOUND_MS, WRITES_KEPT};
 use crate::guarantees::{self, breach};
 
 /// The workloads that read and write registers, and write no value twice.
 pub const REGISTERS: [&str; 2] = ["registers", "kv"];
+
+/// How well a run illustrates a guarantee that it breaks. Better grades are greater.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Grade {
+    /// The run seems to break another guarantee, which the mode promises.
+    Misleading,
+    Clear,
+    /// The run shows the lesson at this position of [`lessons::all`].
+    Textbook(Reverse<usize>),
+}
+
+impl Grade {
+    pub fn of_lesson(position: usize) -> Grade {
+        Grade::Textbook(Reverse(position))
+    }
+}
 
 /// A mode, with all pairings of its system.
 pub struct Trial<'a> {
@@ -95,12 +114,21 @@ impl<'a> Trial<'a> {
         Some(run)
     }
 
-    /// True if a run breaks a guarantee, and does not seem to break another one that the mode promises.
+    /// Returns nothing if the run does not break the guarantee.
+    pub fn grade(&self, run: &JudgedRun, guarantee: &str) -> Option<Grade> {
+        let anomaly = breach(&run.record, guarantee)?;
+        Some(match lessons::shown_by(run, guarantee) {
+            _ if !self.is_clear(run, guarantee, &anomaly) => Grade::Misleading,
+            Some(shown) => Grade::of_lesson(shown.position),
+            None => Grade::Clear,
+        })
+    }
+
+    /// True if the anomaly that breaks a guarantee does not seem to break another one that the mode promises.
     ///
     /// A set in a register loses concurrent additions, which illustrates only `writes-kept`. A client whose write lost
     /// to that of another client seems to contradict read-your-writes.
-    pub fn is_clear(&self, run: &JudgedRun, guarantee: &str) -> bool {
-        let Some(anomaly) = breach(&run.record, guarantee) else { return false };
+    fn is_clear(&self, run: &JudgedRun, guarantee: &str, anomaly: &AnomalyRecord) -> bool {
         let is_apt = guarantee == WRITES_KEPT || run.plan.workload != "set" || self.shows_reads("set");
         let mut levels = self.mode.claims.iter().filter_map(|claim| claim.level());
         let shows_own_writes = levels.any(|level| level.implies(Level::ReadYourWrites));
@@ -127,12 +155,19 @@ impl<'a> Trial<'a> {
 /// Checks a guarantee that workloads do not check: bounded staleness, or a session guarantee of a set.
 fn missed_write(run: &JudgedRun, guarantee: &str) -> Option<AnomalyRecord> {
     // Later writes only test the recovery, and are not in the plan.
-    let reads = Reads::of(&run.execution.history).with_writes_before(run.record.phases.healed);
+    let history = &run.execution.history;
+    let reads = Reads::of(history).with_writes_before(run.record.phases.healed);
 
     let miss = if guarantee == BOUNDED.name {
         reads.first_too_stale(BOUNDED, BOUND_MS)?
     } else if run.plan.workload == "set" {
-        reads.first_against_session(Level::from_name(guarantee)?)?
+        let level = Level::from_name(guarantee)?;
+        if level.implies(Level::WritesFollowReads)
+            && let Some(anomaly) = reads.first_missing_cause()
+        {
+            return Some(judge::proved(&anomaly, Level::WritesFollowReads.name(), false, history));
+        }
+        reads.first_against_session(level)?
     } else {
         return None;
     };
