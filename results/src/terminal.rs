@@ -190,16 +190,16 @@ pub fn ruled_out(out: &RuledOut) -> String {
 
 /// Describes an anomaly in a history: its operations, and the reasons why no order of them is legal.
 pub fn anomaly(history: &History, anomaly: &Anomaly) -> String {
-    named_anomaly(history, anomaly, None)
+    named_anomaly(history, anomaly, anomaly.name, None)
 }
 
-/// Like [`anomaly`], with the common name beside the anomaly's own.
+/// Like [`anomaly`], under its `names` in the literature, and with its common name.
 #[doc(hidden)]
-pub fn named_anomaly(history: &History, anomaly: &Anomaly, common: Option<&str>) -> String {
+pub fn named_anomaly(history: &History, anomaly: &Anomaly, names: &str, common: Option<&str>) -> String {
     let sentence = clipped(&anomaly.sentence, 600);
     let common = common.filter(|common| *common != anomaly_words(anomaly.name)).or_else(|| causal_noun(anomaly.name));
     let common = common.map(|common| format!(" ({common})")).unwrap_or_default();
-    let mut lines = vec![format!("  {BAD}{}{common}{BAD:#}", anomaly.name), wrapped(&sentence)];
+    let mut lines = vec![format!("  {BAD}{names}{common}{BAD:#}"), wrapped(&sentence)];
     // A single operation that nothing explains has no source. The others show the state before it.
     let is_context = anomaly.name == "nonlinearizable" && anomaly.proof.len() == 1;
     let shown = anomaly.operations();
@@ -275,12 +275,14 @@ fn witness(history: &History, trace: &[TraceLine], anomaly: &AnomalyRecord) -> V
 fn operation(letter: &str, operation: Operation<'_>, answered: Option<&TraceLine>, source: bool) -> String {
     let words = operation_words(operation);
     let what = clipped(&words, columns().map_or(40, |columns| columns.saturating_sub(48).clamp(18, 40)));
-    // A variant of the user's own type, or a request to a store, is long, and its result comes last. It gets
-    // a line of its own.
+    // A transaction, a variant of the user's own type, or a request to a store is long, and its result comes last. It
+    // gets a line of its own.
     let has_parts = [operation.argument(), operation.result()].iter().any(|value| matches!(value, Value::Map(_)));
     let is_long = match operation.function() {
-        "read" | "transfer" | "txn" => false,
-        function => has_parts || matches!(function, "etcd" | "batch") || function.starts_with(char::is_uppercase),
+        "read" | "transfer" => false,
+        function => {
+            has_parts || matches!(function, "txn" | "etcd" | "batch") || function.starts_with(char::is_uppercase)
+        }
     };
     let is_below = what.ends_with('…') && is_long;
     let below = if is_below {

@@ -192,11 +192,12 @@ impl FileResult {
         } else if let Verdict::Unknown(undecided) = verdict {
             lines.push(terminal::wrapped(&undecided.reason));
         }
-        lines.extend(anomalies.iter().take(SHOWN).flat_map(|anomaly| self.lines_of(anomaly)));
-        if anomalies.len() > SHOWN && self.all_wrong.is_none() {
+        let proofs = distinct_proofs(anomalies);
+        lines.extend(proofs.iter().take(SHOWN).flat_map(|proof| self.lines_of(proof)));
+        if proofs.len() > SHOWN && self.all_wrong.is_none() {
             lines.push(format!(
                 "  and {} more: --all lists them, --format json includes every detail",
-                anomalies.len() - SHOWN
+                proofs.len() - SHOWN
             ));
         }
         lines.extend(self.all_wrong.iter().flat_map(|all| self.lines_of_all(all)));
@@ -207,10 +208,10 @@ impl FileResult {
     }
 
     /// The proof of an anomaly, and the faults between its first and its last event.
-    fn lines_of(&self, anomaly: &Anomaly) -> Vec<String> {
+    fn lines_of(&self, Proof { anomaly, names }: &Proof<'_>) -> Vec<String> {
         let history = &self.checked.history;
         let common = common_name_in(&judge::proved(anomaly, "", true, history), history);
-        let mut lines = vec![terminal::named_anomaly(history, anomaly, common)];
+        let mut lines = vec![terminal::named_anomaly(history, anomaly, &names.join(", "), common)];
         let proof = || anomaly.proof.iter().map(|id| history.operation(*id));
         let (Some(from), Some(to)) = (proof().map(|one| one.invoked()).min(), proof().map(|one| one.completed()).max())
         else {
@@ -371,4 +372,30 @@ impl<'a> AnomalyLine<'a> {
             explanation: proof.explanation,
         }
     }
+}
+
+/// An anomaly, with the names of all anomalies that have the same cycle.
+struct Proof<'a> {
+    anomaly: &'a Anomaly,
+    names: Vec<&'static str>,
+}
+
+/// One cycle may fit several definitions, such as G2-item and G-update.
+fn distinct_proofs(anomalies: &[Anomaly]) -> Vec<Proof<'_>> {
+    let mut proofs: Vec<Proof<'_>> = Vec::new();
+    for anomaly in anomalies {
+        match proofs.iter_mut().find(|proof| is_same_cycle(proof.anomaly, anomaly)) {
+            Some(proof) if proof.names.contains(&anomaly.name) => {}
+            Some(proof) => proof.names.push(anomaly.name),
+            None => proofs.push(Proof { anomaly, names: vec![anomaly.name] }),
+        }
+    }
+    proofs
+}
+
+/// The cycles may begin at different edges.
+fn is_same_cycle(one: &Anomaly, other: &Anomaly) -> bool {
+    !one.edges.is_empty()
+        && one.edges.len() == other.edges.len()
+        && one.edges.iter().all(|edge| other.edges.contains(edge))
 }

@@ -31,6 +31,23 @@ fn the_example_histories_contain_the_documented_anomalies() {
 }
 
 #[test]
+fn a_cycle_with_two_names_is_printed_once() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("t.jsonl"), include_str!("../../docs/histories/transactions.jsonl")).unwrap();
+
+    let checked = output(folder.path(), &["check", "t.jsonl"]);
+    let stdout = text(&checked.stdout);
+    assert!(stdout.contains("G2-item, G-update (write skew)"), "{stdout}");
+    assert_eq!(stdout.matches("A before B").count(), 1, "{stdout}");
+    assert!(stdout.contains("[append ann 1]]") && stdout.contains("[append bob 2]]"), "{stdout}");
+
+    let checked = output(folder.path(), &["check", "--format", "json", "t.jsonl"]);
+    let json: serde_json::Value = serde_json::from_slice(&checked.stdout).unwrap();
+    let names = Vec::from_iter(json["anomalies"].as_array().unwrap().iter().map(|anomaly| &anomaly["name"]));
+    assert_eq!(names, ["G2-item", "G-update"]);
+}
+
+#[test]
 fn functions_can_be_renamed() {
     let folder = tempfile::tempdir().unwrap();
     let queue = include_str!("../../docs/histories/queue.jsonl");
