@@ -7,7 +7,9 @@
     const words = find.value.toLowerCase().split(/\s+/);
     let shown = 0;
     for (const row of table.tBodies[0].rows) {
-      const text = `${row.textContent} ${row.dataset.names}`.toLowerCase();
+      // The counts would match a seed.
+      const cells = [...row.querySelectorAll("td:not(.right)")].map((cell) => cell.textContent);
+      const text = [...cells, row.dataset.names].join(" ").toLowerCase();
       // The terminal prints paths of runs, whose beginning depends on the machine.
       const run = `/${row.dataset.names.toLowerCase().split(" ").at(-1)}`;
       // A number is not a part of another one.
@@ -23,7 +25,7 @@
     for (const other of table.tHead.rows[0].cells) other.removeAttribute("aria-sort");
     head.setAttribute("aria-sort", falling ? "descending" : "ascending");
     // Remove thousands separators.
-    const key = (row) => row.cells[column].textContent.replace(/(?<=\d),(?=\d{3})/g, "");
+    const key = (row) => row.cells[column].textContent.trim().replace(/(?<=\d),(?=\d{3})/g, "");
     const rows = [...table.tBodies[0].rows].sort((a, b) => key(a).localeCompare(key(b), "en", { numeric: true }));
     table.tBodies[0].append(...(falling ? rows.reverse() : rows));
   };

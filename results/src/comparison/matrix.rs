@@ -20,7 +20,14 @@ pub(crate) struct Matrices<'a> {
 struct Matrix<'a> {
     system: String,
     columns: Vec<&'a GuaranteeRecord>,
-    rows: Vec<(&'a ModeRecord, Vec<Entry>)>,
+    rows: Vec<Row<'a>>,
+}
+
+struct Row<'a> {
+    mode: &'a ModeRecord,
+    /// The limit of the mode's promises: `* unless power fails`.
+    condition: Option<String>,
+    entries: Vec<Entry>,
 }
 
 /// The result for one guarantee in one mode.
@@ -29,8 +36,6 @@ pub(super) struct Entry {
     class: &'static str,
     sign: &'static str,
     text: &'static str,
-    /// Example: `unless power fails`.
-    condition: Option<String>,
     /// The anomaly in one sentence.
     title: String,
     /// The directory of the run that shows the anomaly, if it was kept.
@@ -56,10 +61,9 @@ impl Entry {
             return Entry { class: "open", text: "not tested", ..Entry::default() };
         };
 
-        let condition = if guarantee.claimed { mode.condition() } else { None };
         let (class, sign, text) = match (guarantee.claimed, guarantee.is_broken()) {
             (true, false) if guarantee.held == 0 => ("open", "?", "promised, not judged"),
-            (true, false) if condition.is_some() => ("conditional", "✓", ""),
+            (true, false) if mode.condition().is_some() => ("conditional", "✓", "promised*"),
             (true, false) => ("promised", "✓", guarantee.state()),
             (true, true) => ("violated", "✗", guarantee.state()),
             (false, true) => ("allowed", "●", guarantee.state()),
@@ -68,15 +72,7 @@ impl Entry {
 
         let example = guarantee.example.as_ref();
         let title = example.map(|example| visible(&example.sentence)).unwrap_or_default();
-        Entry {
-            class,
-            sign,
-            text,
-            condition,
-            title,
-            run: example.and_then(|example| example.run.clone()),
-            command: None,
-        }
+        Entry { class, sign, text, title, run: example.and_then(|example| example.run.clone()), command: None }
     }
 
     /// Like [`Entry::of`], for a page whose maker has not looked for examples.
@@ -88,6 +84,18 @@ impl Entry {
     }
 }
 
+impl<'a> Row<'a> {
+    fn new(mode: &'a ModeRecord, entries: Vec<Entry>) -> Row<'a> {
+        let condition = match mode.condition() {
+            Some(condition) => Some(format!("* {condition}")),
+            None if mode.unless.is_empty() => None,
+            // The faults of a comparison have voided all promises.
+            None => Some(format!("if {}", visible(&mode.unless.join(" or ")))),
+        };
+        Row { mode, condition, entries }
+    }
+}
+
 impl<'a> Matrices<'a> {
     /// `has_examples` is true if each guarantee that has an example links to its page.
     pub fn of(modes: &[&'a ModeRecord], has_examples: bool) -> Matrices<'a> {
@@ -96,7 +104,7 @@ impl<'a> Matrices<'a> {
         let matrix = |system: &String| {
             let modes = || modes.iter().copied().filter(|mode| mode.system == *system);
             let columns = tested(modes());
-            let row = |mode| (mode, columns.iter().map(|column| entry(mode, &column.name)).collect());
+            let row = |mode| Row::new(mode, columns.iter().map(|column| entry(mode, &column.name)).collect());
             Matrix { system: visible(system), rows: modes().map(row).collect(), columns }
         };
         Matrices { all: distinct(modes.iter().map(|mode| &mode.system)).into_iter().map(matrix).collect() }
@@ -106,16 +114,16 @@ impl<'a> Matrices<'a> {
         self.all.is_empty()
     }
 
-    fn entries(&self) -> impl Iterator<Item = &Entry> {
-        self.all.iter().flat_map(|matrix| &matrix.rows).flat_map(|(_, entries)| entries)
+    fn rows(&self) -> impl Iterator<Item = &Row<'a>> {
+        self.all.iter().flat_map(|matrix| &matrix.rows)
     }
 
     fn has_commands(&self) -> bool {
-        self.entries().any(|entry| entry.command.is_some())
+        self.rows().flat_map(|row| &row.entries).any(|entry| entry.command.is_some())
     }
 
     fn has_conditions(&self) -> bool {
-        self.entries().any(|entry| entry.condition.is_some())
+        self.rows().any(|row| row.mode.condition().is_some())
     }
 }
 

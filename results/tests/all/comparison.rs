@@ -257,6 +257,19 @@ fn the_matrix_has_three_states() {
 }
 
 #[test]
+fn a_row_of_the_matrix_describes_its_mode_and_has_its_condition_once() {
+    let mut mode = mode("lazy", &[5.0], &[1.0]);
+    mode.record.summary = "syncs come late; writes may be lost".to_owned();
+    mode.record.unless = vec!["power fails".to_owned()];
+    mode.record.guarantees = vec![guarantee("linearizable", true, 0), guarantee("sequential", true, 0)];
+
+    let page = study(&[], vec![mode]).page();
+    let row = page.split_once("class=\"matrix\"").unwrap().1.split_once("</table>").unwrap().0;
+    assert_in_order(row, &[">lazy<", ">syncs come late<", ">* unless power fails<", "✓ promised*", "✓ promised*"]);
+    assert_eq!(row.matches("power fails").count(), 1);
+}
+
+#[test]
 fn another_workload_has_a_table_of_its_own() {
     let mut set = mode("set-only", &[1.0], &[1.0]);
     set.record.workload = "set".to_owned();

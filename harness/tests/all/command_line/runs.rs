@@ -110,8 +110,13 @@ fn the_first_page_states_conditions_and_tells_the_story_of_each_allowed_anomaly(
 
     let row =
         |mode: &str| page.split_once(&format!("class=\"name\">{mode}<")).unwrap().1.split_once("</tr>").unwrap().0;
-    assert!(row("three-phase").contains("unless the network splits") && !row("three-phase").contains("promised"));
+    assert_eq!(row("three-phase").matches("* unless the network splits").count(), 1);
+    assert!(row("three-phase").contains("✓ promised*") && !row("three-phase").contains("✓ promised<"));
     assert!(row("lazy-sync").contains("unless power fails") && !row("abd").contains("not promised"));
+    assert!(row("unlocked-reads").contains(">reads take no locks<"));
+
+    let heuristic = read("examples/two-phase-commit-heuristic-example-atomic-commitment-shrunk/report.html");
+    assert!(heuristic.contains("Half of a transfer took effect"));
 
     let before_marks: Vec<&str> = page.split("● breaks").collect();
     assert!(before_marks.len() > 50);
