@@ -33,8 +33,9 @@ fn each_system_has_one_folded_row() {
     };
     let tally: Tally = [("a", "x"), ("a", "y"), ("b", "x")].map(run).into_iter().collect();
     let page = render_campaign(&tally, &[], &[], &Again::default(), &Gaps::default(), &Guarantees::default());
-    assert_eq!(page.matches("<details class=\"system\">").count(), 2);
-    assert!(page.contains("<span>2 modes</span> <span>2 runs</span>") && page.contains("<dt>modes</dt><dd>3</dd>"));
+    let page = Vec::from_iter(page.split_whitespace()).join(" ");
+    assert_eq!(page.matches("<details class=\"system\" >").count(), 2);
+    assert!(page.contains("<span>2 modes</span> <span>2 runs</span>") && page.contains("<dt>modes</dt> <dd>3</dd>"));
 }
 
 #[test]

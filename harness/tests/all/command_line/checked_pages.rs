@@ -49,7 +49,7 @@ fn write_skew_has_its_common_name() {
 {"process":1,"type":"ok","f":"txn","value":[["r","y",null],["w","x",1]]}
 "#;
     let (terminal, page) = checked(history, &["--consistency", "serializable"]);
-    assert!(terminal.contains("G2-item (write skew)"), "{terminal}");
+    assert!(terminal.contains("G2-item, G-update (write skew)"), "{terminal}");
     assert!(page.contains("write skew (G2-item)"));
 }
 
