@@ -7,11 +7,12 @@ mod charts;
 mod choice;
 mod conditions;
 mod costs;
+mod failures;
+mod focus;
 mod holding;
 mod lead;
 mod matrix;
 mod overload;
-mod overview;
 mod own;
 mod page;
 mod paths;
@@ -19,6 +20,8 @@ mod report;
 mod respects;
 mod risk;
 mod rollouts;
+mod scorecard;
+mod sentence;
 mod service;
 mod situation;
 mod study;
@@ -282,7 +285,7 @@ impl Comparison {
         self.study().page()
     }
 
-    /// Returns the most important modes in 80 columns, on about one screen.
+    /// Returns the answer, with a row for each mode.
     pub fn summary(&self) -> String {
         self.study().summary()
     }

@@ -1,15 +1,17 @@
-// Shows only the modes that qualify for the selected guarantees, best first. The rules are those of `choice.rs`
-// and `verdict.rs`.
+// Puts the modes that qualify for the selected guarantees first, and hides the others below the main table. The rules
+// are those of `choice.rs` and `verdict.rs`.
 {
   const all = (selector, root = document) => [...root.querySelectorAll(selector)];
   const words = (text) => text.split(" ").filter(Boolean);
   const show = (element, isShown) => element?.classList.toggle("out", !isShown);
   const boxes = all(".chooser input");
-  const modes = all("#rejected li");
+  const modes = all("[data-offers]");
 
   /** Orders the rows of a table: next comes the fastest mode that is behind none of the remaining ones. */
   const order = (body, isRanked) => {
-    let rest = all("tr:not(.out)", body).sort((one, other) => one.dataset.id - other.dataset.id);
+    const rows = all("tr", body).sort((one, other) => one.dataset.id - other.dataset.id);
+    const unchosen = rows.filter((row) => row.matches(".unchosen"));
+    let rest = rows.filter((row) => !unchosen.includes(row));
     while (rest.length) {
       const isBehind = (row) => rest.some((other) => words(row.dataset.behind).includes(other.dataset.id));
       const compare = (one, other) =>
@@ -18,6 +20,7 @@
       body.append(next);
       rest = rest.filter((row) => row !== next);
     }
+    body.append(...unchosen);
   };
 
   const listed = (names) => (names.length > 1 ? `${names.slice(0, -1).join(", ")} and ${names.at(-1)}` : names[0]);
@@ -30,7 +33,7 @@
     const beats = (row, other) => words(row.dataset.beats).includes(other.dataset.id);
     const rivals = others.filter((row) => !beats(first, row));
     const unbeaten = rivals.filter((rival) => !others.some((row) => beats(row, rival)));
-    const names = [first, ...(unbeaten.length ? unbeaten : rivals)].map((row) => row.cells[0].textContent);
+    const names = [first, ...(unbeaten.length ? unbeaten : rivals)].map((row) => row.dataset.name);
     if (!rivals.length)
       return `Ahead with these settings: ${names[0]}. Run again with --need to test that under others`;
     return `No clear winner among ${listed(names.length > 4 ? [...names.slice(0, 4), "others"] : names)}`;
@@ -51,36 +54,31 @@
     const nearest = Math.min(...modes.map((mode) => distance(mode.dataset.offers)));
     for (const element of all("[data-kept]")) show(element, distance(element.dataset.kept) === nearest);
     for (const part of all(".part")) show(part, part.querySelector("[data-kept]:not(.out)"));
-    for (const body of all("#answer tbody")) order(body, need.length > 0);
+    for (const row of all(".scorecard tbody tr"))
+      row.classList.toggle("unchosen", distance(row.dataset.offers) !== nearest);
+    for (const body of all(".scorecard tbody")) order(body, need.length > 0);
 
     const qualified = modes.filter((mode) => !lacking(mode.dataset.offers)).length;
-    for (const mode of modes) show(mode, lacking(mode.dataset.offers));
+    for (const mode of all("#rejected li")) show(mode, lacking(mode.dataset.offers));
     for (const reason of all("[data-guarantees]")) {
       show(
         reason,
         words(reason.dataset.guarantees).some((name) => need.includes(name)),
       );
     }
-    show(byId("rejected"), qualified < modes.length);
+    show(byId("rejected"), document.querySelector("#rejected li:not(.out)"));
     show(byId("order"), need.length);
     // These sentences hold only for the guarantees that the page was made for.
     const isInitial = boxes.every((box) => box.checked === box.defaultChecked);
     for (const sentence of all(".initial")) show(sentence, isInitial);
-    for (const part of all("#answer .part")) {
-      const rows = all("tr:not(.out)", part.querySelector("tbody"));
-      for (const note of all("[data-ids]", part)) {
-        show(
-          note,
-          rows.some((row) => words(note.dataset.ids).includes(row.dataset.id)),
-        );
-      }
+    for (const part of all(".workload")) {
+      const rows = all(".scorecard tbody tr:not(.unchosen)", part);
       for (const line of all(".winner", part)) {
         line.textContent = !isInitial && need.length && qualified ? verdict(rows) : "";
         show(line, line.textContent);
       }
     }
     byId("headline").textContent = isInitial ? document.title : headline(need, qualified);
-    document.querySelector("#answer .part:not(.out)")?.querySelector("details")?.setAttribute("open", "");
   };
   boxes.forEach((box) => box.addEventListener("change", choose));
   choose();

@@ -1,11 +1,11 @@
 //! The charts of a comparison, and the axes that they share. All lengths are in pixels.
 
 mod curves;
-mod panels;
+mod strips;
 mod trade_off;
 
 pub(super) use curves::Curves;
-pub(super) use panels::Grid;
+pub(super) use strips::Strips;
 pub(super) use trade_off::TradeOff;
 
 use super::cell::number;

@@ -3,6 +3,7 @@
 
 use std::cmp::Reverse;
 
+use super::service::Kind;
 use super::{Figure, Group, MeasuredMode, ModeRecord, Study};
 use crate::text::{anomaly_words, counted, listed, visible};
 
@@ -18,12 +19,12 @@ pub(super) struct Rank {
     /// The positions of the modes that it beats.
     pub beats: String,
     pub latency: f64,
-    /// False if the answer leaves the mode out.
+    /// False if the mode stands below those that qualify.
     pub is_chosen: bool,
 }
 
 impl Rank {
-    pub fn of(study: &Study, mode: &MeasuredMode, table: &[&MeasuredMode], is_chosen: bool) -> Rank {
+    pub fn of(study: &Study, mode: &MeasuredMode, table: &[&MeasuredMode]) -> Rank {
         let positions = |holds: fn(&Study, &MeasuredMode, &MeasuredMode) -> bool| {
             let positions = (0..table.len()).filter(|at| holds(study, mode, table[*at]));
             positions.map(|at| at.to_string()).collect::<Vec<_>>().join(" ")
@@ -33,8 +34,38 @@ impl Rank {
             behind: positions(Study::is_behind),
             beats: positions(Study::beats),
             latency: mode.mean_latency(),
-            is_chosen,
+            is_chosen: study.is_chosen(mode),
         }
+    }
+}
+
+/// A reason against a mode.
+pub(super) struct Objection {
+    /// The guarantees that it applies to, with spaces between them.
+    pub guarantees: String,
+    pub is_needed: bool,
+    pub text: String,
+    /// The directory of a run that shows the anomaly.
+    pub run: Option<String>,
+}
+
+impl Objection {
+    /// Says why a mode lacks any of these guarantees. A reason that applies to several of them appears once.
+    pub fn all(study: &Study, mode: &ModeRecord, guarantees: &[&str]) -> Vec<Objection> {
+        let mut objections: Vec<Objection> = Vec::new();
+        for &name in guarantees {
+            let Some(text) = mode.lacks(name) else { continue };
+            let is_needed = study.scenario.need.iter().any(|needed| needed == name);
+
+            if let Some(same) = objections.iter_mut().find(|other| other.text == text) {
+                same.guarantees = format!("{} {name}", same.guarantees);
+                same.is_needed |= is_needed;
+            } else {
+                let run = mode.guarantee(name).and_then(|guarantee| guarantee.example.as_ref()?.run.clone());
+                objections.push(Objection { guarantees: name.to_owned(), is_needed, text, run });
+            }
+        }
+        objections
     }
 }
 
@@ -61,11 +92,16 @@ impl MeasuredMode {
     /// Returns the mean of the median latencies of reads and writes in each region without a failure, weighted by their
     /// numbers. The median of all clients would hide a distant region, and serves only if a region has no figure.
     pub(super) fn latency(&self) -> Option<Figure> {
+        self.latency_of(&Kind::BOTH)
+    }
+
+    /// Like [`MeasuredMode::latency`], for these kinds of requests.
+    pub(super) fn latency_of(&self, kinds: &[Kind]) -> Option<Figure> {
         let calm = self.situations.first()?;
-        let services = |group: &Group| [group.reads, group.writes];
+        let services = |group: &Group| Vec::from_iter(kinds.iter().map(|kind| kind.of(group)));
         let mut parts: Vec<_> = calm.regions.iter().flat_map(services).filter(|service| service.requests > 0).collect();
         if parts.is_empty() || parts.iter().any(|service| service.p50_ms.is_none()) {
-            parts = services(&calm.all).into();
+            parts = services(&calm.all);
         }
         weighted(parts.iter().filter_map(|service| Some((service.p50_ms?, service.requests as f64))))
     }
@@ -83,6 +119,11 @@ impl MeasuredMode {
 
 fn weighted(figures: impl Iterator<Item = (Figure, f64)>) -> Option<Figure> {
     let figures: Vec<(Figure, f64)> = figures.collect();
+    // Rounding errors would turn a whole number into a fraction, which is shown with a decimal.
+    if figures.windows(2).all(|pair| pair[0].0 == pair[1].0) {
+        return figures.first().filter(|(_, weight)| *weight > 0.0).map(|(figure, _)| *figure);
+    }
+
     let total: f64 = figures.iter().map(|(_, weight)| weight).sum();
     let mean = |part: fn(&Figure) -> f64| figures.iter().map(|(one, weight)| part(one) * weight).sum::<f64>() / total;
     (total > 0.0).then(|| Figure {

@@ -32,19 +32,14 @@ impl Conditions {
     }
 
     /// Returns the mark of a mode's condition, if it has one.
-    pub fn mark(&self, mode: &ModeRecord) -> Option<char> {
+    fn mark(&self, mode: &ModeRecord) -> Option<char> {
         let condition = mode.condition()?;
         self.0.iter().position(|known| *known == condition).map(mark)
     }
 
     /// Returns each mark with its explanation: `¹ unless power fails`.
-    pub fn footnotes(&self) -> impl Iterator<Item = (char, String)> {
-        self.0.iter().enumerate().map(|(at, words)| (mark(at), format!("{} {words}", mark(at))))
-    }
-
-    /// Explains all marks in one line.
-    pub fn notes(&self) -> Option<String> {
-        self.footnotes().map(|(_, note)| note).reduce(|notes, note| format!("{notes}; {note}"))
+    pub fn footnotes(&self) -> impl Iterator<Item = String> {
+        self.0.iter().enumerate().map(|(at, words)| format!("{} {words}", mark(at)))
     }
 }
 

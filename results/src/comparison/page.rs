@@ -2,16 +2,18 @@
 
 use askama::Template;
 
-use super::charts::{Curves, Grid, TradeOff};
-use super::choice::{ORDER, Rank};
-use super::conditions::Conditions;
+use super::charts::{Curves, Strips, TradeOff};
+use super::choice::{ORDER, Objection};
+use super::focus::Focus;
 use super::holding::Chart;
-use super::matrix::{Entry, Matrices, tested};
+use super::matrix::{Matrices, tested};
 use super::overload::OverloadRow;
+use super::scorecard::Scorecard;
+use super::sentence::Sentence;
 use super::service::situations;
 use super::table::Table;
 use super::workloads::Workload;
-use super::{MeasuredMode, Report, distinct};
+use super::{MeasuredMode, Report, Situation, distinct};
 use crate::page::policy;
 use crate::text::{counted, grouped, visible};
 
@@ -28,7 +30,7 @@ struct Page<'a> {
     sentences: Vec<String>,
     parts: Vec<Part<'a>>,
     curves: Vec<Curves>,
-    /// For each mode, the reasons against it, should the reader select their guarantees.
+    /// For each mode without a row, the reasons against it, should the reader select their guarantees.
     objections: Vec<(&'a MeasuredMode, Vec<Objection>)>,
     overload: Vec<OverloadRow>,
     rollouts: Option<Table<'a>>,
@@ -44,47 +46,42 @@ struct Choice<'a> {
     is_needed: bool,
 }
 
-struct Objection {
-    /// The guarantees that it applies to, with spaces between them.
-    guarantees: String,
-    is_needed: bool,
-    text: String,
-    entry: Entry,
-}
-
-/// The condition of the promises of some modes.
-struct Footnote {
-    text: String,
-    /// The positions of those modes in their table.
-    ids: String,
-    is_chosen: bool,
-}
-
 /// The tables and charts of one workload.
 struct Part<'a> {
     /// Present if there are several workloads.
     heading: Option<String>,
     apart: Option<String>,
-    /// True if the answer shows any of its modes.
-    is_chosen: bool,
-    /// Sentences on the chosen modes.
+    /// The answer to the needed guarantees. It takes the place of the sentence.
+    verdict: Option<String>,
+    sentence: Option<Sentence>,
+    /// Further sentences on the chosen modes.
     findings: Vec<String>,
     /// True if the figures of its modes allow a verdict.
     has_situations: bool,
-    overview: Table<'a>,
-    footnotes: Vec<Footnote>,
-    own: Vec<Table<'a>>,
-    over_time: Option<Grid<'a>>,
-    distributions: Option<Grid<'a>>,
+    scorecard: Scorecard<'a>,
+    charts: Option<Strips<'a>>,
+    /// The latency by region, and the measurements that only some systems have.
+    tables: Vec<Table<'a>>,
+    failures: Option<Table<'a>>,
+    details: Vec<Details<'a>>,
     trade_off: Option<TradeOff<'a>>,
-    details: Vec<Table<'a>>,
     costs: Table<'a>,
+}
+
+/// All figures and charts of one situation.
+struct Details<'a> {
+    table: Table<'a>,
+    charts: Option<Strips<'a>>,
 }
 
 impl Report<'_> {
     /// Renders the HTML page. The runs' reports are linked as `RUN/report.html`.
     pub fn page(&self) -> String {
-        let (workloads, choices) = (self.workloads(), self.selectable());
+        let workloads = self.workloads();
+        let choices = self.selectable();
+        let guarantees: Vec<&str> = choices.iter().map(|choice| choice.name).collect();
+        let without_row = self.modes.iter().filter(|mode| !mode.has_row());
+
         let broken = self.modes.iter().filter(|mode| mode.failed > 0).map(|mode| mode.broke());
         let undecided = self.modes.iter().filter(|mode| mode.undecided() > 0).map(|mode| {
             format!("{} is undecided in {} of {}", mode.name(), mode.undecided(), counted(mode.runs as u64, "run"))
@@ -95,10 +92,10 @@ impl Report<'_> {
             policy: policy::content_security_policy(policy::STYLE, policy::COMPARISON_SCRIPT),
             style: policy::STYLE,
             script: policy::COMPARISON_SCRIPT,
-            objections: self.modes.iter().map(|mode| (mode, objections(mode, &choices))).collect(),
+            objections: without_row.map(|mode| (mode, Objection::all(self, mode, &guarantees))).collect(),
             choices,
             sentences: broken.chain(undecided).chain(self.overload_sentences()).collect(),
-            parts: workloads.iter().map(|workload| self.part(workload, workloads.len() > 1)).collect(),
+            parts: workloads.iter().map(|workload| self.part(workload, &guarantees, workloads.len() > 1)).collect(),
             curves: Curves::all(self),
             overload: self.overload_rows(),
             rollouts: self.rollouts(),
@@ -119,59 +116,31 @@ impl Report<'_> {
         names.into_iter().map(|name| Choice { name, summary: summary(name), is_needed: need.contains(name) }).collect()
     }
 
-    fn part<'a>(&self, workload: &Workload<'a>, is_one_of_several: bool) -> Part<'a> {
-        let (modes, chosen) = (self.chosen_first(&workload.modes), self.chosen(&workload.modes));
-        let (mut overview, conditions) = (self.overview(&modes), Conditions::of(modes.iter().map(|mode| &mode.record)));
-        overview.add_promises(&conditions);
-        self.add_paths(&mut overview);
-        let footnote = |(mark, text)| {
-            let is_marked = |mode: &MeasuredMode| conditions.mark(mode) == Some(mark);
-            let ids = (0..modes.len()).filter(|at| is_marked(workload.modes[*at])).map(|at| at.to_string());
-            Footnote {
-                text,
-                ids: ids.collect::<Vec<_>>().join(" "),
-                is_chosen: chosen.iter().any(|mode| is_marked(mode)),
-            }
+    fn part<'a>(&self, workload: &Workload<'a>, guarantees: &[&str], is_one_of_several: bool) -> Part<'a> {
+        let modes = self.chosen_first(&workload.modes);
+        let chosen = self.chosen(&workload.modes);
+        let focus = Focus::of(&modes);
+        let details = |situation: &Situation| Details {
+            table: self.details(&modes, situation),
+            charts: Strips::during(self, &modes, situation),
         };
-        for (at, row) in overview.rows.iter_mut().enumerate() {
-            row.rank = Some(Rank::of(self, row.mode, &workload.modes, at < chosen.len()));
-        }
+
         Part {
             heading: is_one_of_several.then(|| format!("Workload {}", workload.name)),
             apart: workload.apart.clone(),
-            is_chosen: !chosen.is_empty(),
-            findings: self
-                .verdict(&chosen)
-                .into_iter()
-                .chain(self.queueing(&chosen))
-                .chain(self.blocking(&chosen))
-                .collect(),
-            has_situations: modes.iter().any(|mode| !mode.situations.is_empty()),
-            overview,
-            footnotes: conditions.footnotes().map(footnote).collect(),
-            own: self.own_tables(&modes),
-            over_time: Grid::over_time(self, &modes),
-            distributions: Grid::distributions(self, &modes),
+            verdict: self.verdict(&chosen),
+            sentence: self.trade_off(&workload.modes),
+            findings: self.queueing(&chosen).into_iter().chain(self.blocking(&chosen)).collect(),
+            has_situations: focus.is_some(),
+            scorecard: Scorecard::of(self, &workload.modes, guarantees),
+            charts: Strips::main(self, &modes),
+            tables: self.regional_latency(&modes).into_iter().chain(self.own_tables(&modes)).collect(),
+            failures: focus.and_then(|focus| self.failures_table(&modes, &focus.failures)),
+            details: situations(&modes).into_iter().map(details).collect(),
             trade_off: TradeOff::of(self, &modes),
-            details: situations(&modes).into_iter().map(|situation| self.details(&modes, situation)).collect(),
             costs: self.costs(&modes),
         }
     }
-}
-
-/// Returns the reasons against a mode. One that applies to several guarantees appears once.
-fn objections(mode: &MeasuredMode, choices: &[Choice]) -> Vec<Objection> {
-    let mut objections: Vec<Objection> = Vec::new();
-    for &Choice { name, is_needed, .. } in choices {
-        let Some(text) = mode.lacks(name) else { continue };
-        if let Some(same) = objections.iter_mut().find(|other| other.text == text) {
-            same.guarantees = format!("{} {name}", same.guarantees);
-            same.is_needed |= is_needed;
-        } else {
-            objections.push(Objection { guarantees: name.to_owned(), is_needed, text, entry: Entry::of(mode, name) });
-        }
-    }
-    objections
 }
 
 impl Page<'_> {
@@ -187,22 +156,9 @@ impl Page<'_> {
         self.study.no_survivor().or_else(|| self.study.answer()).unwrap_or_else(|| self.study.headline())
     }
 
-    /// True for the first table that the answer shows.
-    fn is_first(&self, part: &Part<'_>) -> bool {
-        self.parts.iter().find(|part| part.is_chosen).is_some_and(|first| std::ptr::eq(first, part))
-    }
-
-    /// The id of the one chart that is not folded.
-    fn first_chart(&self) -> &'static str {
-        if self.study.sweep.is_some() {
-            "sweep"
-        } else if self.holding.is_some() {
-            "holding"
-        } else if self.has_trade_off() {
-            "trade"
-        } else {
-            "latency"
-        }
+    /// Returns true if a mode without a row does not qualify.
+    fn has_rejected(&self) -> bool {
+        self.objections.iter().flat_map(|(_, reasons)| reasons).any(|reason| reason.is_needed)
     }
 
     fn order(&self) -> &'static str {

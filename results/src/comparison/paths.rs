@@ -2,9 +2,8 @@
 
 use serde::Serialize;
 
-use super::cell::{Cell, DASH, milliseconds};
+use super::cell::milliseconds;
 use super::respects::some_of;
-use super::table::Table;
 use super::{MeasuredMode, Report, distinct};
 
 const KINDS: [&str; 2] = ["reads", "writes"];
@@ -45,18 +44,10 @@ impl Report<'_> {
         if kind == KINDS[0] { reads.as_ref() } else { writes.as_ref() }
     }
 
-    /// Adds the paths to an overview.
-    pub(super) fn add_paths(&self, table: &mut Table<'_>) {
-        for kind in KINDS {
-            let cell = |mode: &MeasuredMode| match self.path(mode, kind) {
-                Some(path) => Cell { range: path.figures(), class: "path", ..Cell::text(&path.words) },
-                None if self.paths.contains_key(&mode.name()) => Cell::text(DASH),
-                None => Cell { class: "path", ..Cell::text("not declared") },
-            };
-            if table.rows.iter().any(|row| self.path(row.mode, kind).is_some()) {
-                table.add(["path without", "a failure"], "", kind, &cell);
-            }
-        }
+    /// A line for each path of a mode, without its name.
+    pub(super) fn paths_of(&self, mode: &MeasuredMode) -> Vec<String> {
+        let line = |kind| self.path(mode, kind).map(|path| format!("{kind} {} ({})", path.words, path.figures()));
+        KINDS.into_iter().filter_map(line).collect()
     }
 
     /// A line for each path of these modes.

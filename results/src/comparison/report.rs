@@ -85,13 +85,25 @@ pub struct Report<'a> {
     /// By the name of each mode that declares them.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub paths: BTreeMap<String, PathRecords>,
+    /// True if the user chose the failures. The summary then shows all of them.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub are_failures_named: bool,
 }
 
 impl<'a> Report<'a> {
     /// Creates a report with the sections of each mode, in the order of the modes.
     pub fn new(study: &'a Study, sections: Vec<Vec<Section>>) -> Report<'a> {
         assert_eq!(sections.len(), study.modes.len(), "each mode has its sections");
-        Report { study, sections, method: None, ahead: BTreeMap::new(), sweep: None, paths: BTreeMap::new() }
+        Report {
+            study,
+            sections,
+            method: None,
+            ahead: BTreeMap::new(),
+            sweep: None,
+            paths: BTreeMap::new(),
+            are_failures_named: false,
+        }
     }
 
     fn of_stored(study: &'a Study) -> Report<'a> {
@@ -120,7 +132,7 @@ impl Study {
         Report::of_stored(self).page()
     }
 
-    /// Returns the answer in 80 columns, on about one screen. Of many modes, it shows the most important ones.
+    /// Returns the answer, with a row for each mode.
     pub fn summary(&self) -> String {
         Report::of_stored(self).summary()
     }

@@ -10,7 +10,7 @@ const CLEAR_SHARE: f64 = 0.02;
 const CLEAR_OUTAGE: f64 = 0.2;
 
 /// Outages differ clearly if their ranges are this factor apart.
-const CLEARLY_LONGER: f64 = 1.5;
+pub(super) const CLEARLY_LONGER: f64 = 1.5;
 
 /// Latencies differ clearly if they are this factor apart in every plan.
 pub(super) const CLEAR_FACTOR: f64 = 1.05;
@@ -122,7 +122,7 @@ impl Study {
 }
 
 /// Each node fails in one plan, so a mode that depends on one node has a range that reaches 100 %.
-fn is_clearly_more(own: Figure, other: Figure) -> bool {
+pub(super) fn is_clearly_more(own: Figure, other: Figure) -> bool {
     other.most + CLEAR_SHARE < own.least
         || (other.least + CLEAR_OUTAGE < own.least && other.mean + CLEAR_SHARE < own.mean)
 }

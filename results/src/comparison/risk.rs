@@ -138,23 +138,33 @@ impl Risk {
 /// A kind of harm that clients can see.
 pub(super) struct Harm {
     measure: fn(&Situation) -> Option<Figure>,
-    cell: fn(Option<Figure>) -> Cell,
+    pub show: fn(Option<Figure>) -> Cell,
     /// The figures with the number of chances for it, and with its exclusion.
     chances: &'static str,
     exclusion: &'static str,
 }
 
 pub(super) const LOST_WRITES: Harm =
-    Harm { measure: |situation| situation.lost_writes, cell: Cell::number, chances: WRITES, exclusion: NEVER_LOST };
+    Harm { measure: |situation| situation.lost_writes, show: Cell::number, chances: WRITES, exclusion: NEVER_LOST };
 pub(super) const STALE_READS: Harm =
-    Harm { measure: |situation| situation.stale_reads, cell: Cell::percent, chances: READS, exclusion: NEVER_STALE };
+    Harm { measure: |situation| situation.stale_reads, show: Cell::percent, chances: READS, exclusion: NEVER_STALE };
 
 impl Harm {
+    /// Returns the situation with the most harm, or `None` if no run showed any.
+    pub fn worst<'a>(&self, mode: &'a MeasuredMode) -> Option<(&'a Situation, Figure)> {
+        let figures = mode.situations.iter().filter_map(|situation| Some((situation, (self.measure)(situation)?)));
+        figures.filter(|(_, figure)| figure.most > 0.0).max_by(|one, other| one.1.mean.total_cmp(&other.1.mean))
+    }
+
+    pub fn is_excluded(&self, mode: &MeasuredMode) -> bool {
+        mode.exclusion(self.exclusion).is_some()
+    }
+
     /// The worst of these situations. Without any harm, it says `never`, or among how many requests there was none.
     pub fn cell(&self, mode: &MeasuredMode, situations: &[&Situation]) -> Cell {
         let figures = situations.iter().filter_map(|situation| (self.measure)(situation));
         let worst = figures.max_by(|one, other| one.mean.total_cmp(&other.mean));
-        let cell = (self.cell)(worst);
+        let cell = (self.show)(worst);
 
         match (worst, mode.exclusion(self.exclusion)) {
             (None, _) => cell,

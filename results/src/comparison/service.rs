@@ -1,15 +1,51 @@
 //! The situations of a comparison in words, and the table with all figures of one.
 
 use super::cell::{Cell, duration};
-use super::overview::{ANSWERED, MEDIAN, TAIL};
+use super::failures::{ANSWERED, MEDIAN, TAIL};
 use super::table::{NO_TOPIC, Table};
-use super::{Figure, Group, MeasuredMode, Situation, Study, distinct};
+use super::{Figure, Group, MeasuredMode, Service, Situation, Study, distinct};
 use crate::text::{counted, listed, visible};
 
 /// Selects a figure of a situation.
 pub(super) type Measure = fn(&Situation) -> Option<Figure>;
 
+/// The kind of a request.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Kind {
+    Read,
+    Write,
+}
+
+impl Kind {
+    pub const BOTH: [Kind; 2] = [Kind::Read, Kind::Write];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Kind::Read => "read",
+            Kind::Write => "write",
+        }
+    }
+
+    pub fn of(self, group: &Group) -> Service {
+        match self {
+            Kind::Read => group.reads,
+            Kind::Write => group.writes,
+        }
+    }
+}
+
 impl MeasuredMode {
+    /// Returns the mode's service in the situation and for the group with these names. It is empty if there is none.
+    pub(super) fn service(&self, situation: &Situation, group: &Group, kind: Kind) -> Service {
+        let own = self.situation(&situation.name).and_then(|own| own.groups().find(|other| other.name == group.name));
+        own.map(|group| kind.of(group)).unwrap_or_default()
+    }
+
+    /// Returns true if the failure aims at the leader, and the mode has none.
+    pub(super) fn loses_another_node(&self, failure: &Situation) -> bool {
+        failure.name == "leader" && self.situation(&failure.name).is_some_and(|own| own.leaders.is_empty())
+    }
+
     pub(super) fn situation(&self, name: &str) -> Option<&Situation> {
         self.situations.iter().find(|situation| situation.name == name)
     }
@@ -72,6 +108,21 @@ impl Situation {
         words.map(visible)
     }
 
+    /// Examples: `leader down`, `partition`.
+    pub(super) fn short_title(&self) -> String {
+        if self.name == "partition" { self.name.clone() } else { self.heading().join(" ").trim_end().to_owned() }
+    }
+
+    /// The failure at the end of a sentence: `with the leader down`, `in a partition`.
+    pub(super) fn circumstance(&self) -> String {
+        let title = self.short_title();
+        match self.name.as_str() {
+            "partition" | "bridge" => format!("in a {title}"),
+            "leader" | "follower" | "witness" | "pause" => format!("with the {title}"),
+            _ => format!("with {title}"),
+        }
+    }
+
     /// Example: `node: one node is down`.
     pub(super) fn title(&self) -> String {
         match self.name.as_str() {
@@ -126,7 +177,7 @@ impl Study {
             table.add_measured(name, "ms", &|mode| Cell::number(mode.situation(&situation.name).and_then(measure)));
         }
         table.add_risk(NO_TOPIC, situation);
-        table.add_harm(&|mode| Vec::from_iter(mode.situation(&situation.name)));
+        table.add_harm(situation);
         table
     }
 

@@ -3,12 +3,18 @@
 
 use super::cell::{Cell, duration};
 use super::respects::some_of;
-use super::service::situations;
+use super::service::{Kind, situations};
 use super::{Course, Figure, Interval, MeasuredMode, Report, Situation, distinct};
 use crate::text::visible;
 
 /// A few requests may still be answered in the first moments.
 const NONE: f64 = 0.01;
+
+/// A mode that serves less than this share of its reads or writes serves only a part of them.
+const MOST: f64 = 0.9;
+
+/// The word for an outage that only the end of its failure ended, and its footnote.
+pub(super) const ENDLESS: [&str; 2] = ["endless", "endless: until the failure ends"];
 
 /// A sentence counts the failures beyond these.
 const NAMED_LOSSES: usize = 4;
@@ -73,6 +79,32 @@ impl Situation {
         words.map(|words| visible(&words))
     }
 
+    /// Returns true if writes stop until the end of the failure in some plans, but not in all.
+    pub(super) fn stops_in_some_plans(&self) -> bool {
+        self.plans_without_writes() == Plans::Some
+    }
+
+    /// Returns the kind of request that is served least, with its share, if that is low although no outage is endless.
+    /// A mode that loses only some keys or clients has no outage at all.
+    pub(super) fn partial_service(&self) -> Option<(Kind, f64)> {
+        if !self.sides.is_empty() || self.plans_without_writes() != Plans::None {
+            return None;
+        }
+
+        let shares = Kind::BOTH.into_iter().filter_map(|kind| Some((kind, kind.of(&self.all).availability?.mean)));
+        shares.filter(|(_, share)| *share < MOST).min_by(|one, other| one.1.total_cmp(&other.1))
+    }
+
+    /// Returns the outage in milliseconds. It is infinite in the plans in which only the end of the failure ended it.
+    pub(super) fn outage_figure(&self) -> Option<Figure> {
+        let outage = self.write_outage_ms?;
+        match self.plans_without_writes() {
+            Plans::None => Some(outage),
+            Plans::Some => Some(Figure { mean: f64::INFINITY, most: f64::INFINITY, ..outage }),
+            Plans::All => Some(Figure { mean: f64::INFINITY, least: f64::INFINITY, most: f64::INFINITY }),
+        }
+    }
+
     /// An outage that only the end of the failure has ended has no duration of its own.
     pub(super) fn outage(&self) -> Cell {
         let [_, end] = self.loss_and_end();
@@ -101,11 +133,7 @@ impl MeasuredMode {
     /// The failures that it does not survive in some plan. Example: `the loss of eu`.
     #[doc(hidden)]
     pub fn fatal_failures(&self) -> Option<String> {
-        losses(
-            self.failures()
-                .iter()
-                .filter(|failure| failure.is_fatal() || failure.plans_without_writes() == Plans::Some),
-        )
+        losses(self.failures().iter().filter(|failure| failure.is_fatal() || failure.stops_in_some_plans()))
     }
 
     /// True if, in some plan, only the end of a failure ended its outage.

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::cell::{Cell, DASH};
-use super::overview::POOLED_MEDIAN;
+use super::failures::POOLED_MEDIAN;
 use super::respects::CLEAR_FACTOR;
 use super::table::{Table, Topic};
 use super::{Figure, Group, Lead, MeasuredMode, Report, Service, Study, distinct};

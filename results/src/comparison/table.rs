@@ -6,9 +6,9 @@ use std::ops::Range;
 use askama::Template;
 
 use super::cell::{Cell, DASH};
-use super::choice::Rank;
 use super::conditions::Conditions;
 use super::risk::NEVER_WITH_CLOCKS;
+use super::survival::ENDLESS;
 use super::{MeasuredMode, Study};
 use crate::terminal::paragraph;
 
@@ -44,8 +44,6 @@ pub(super) struct Table<'a> {
 pub(super) struct Row<'a> {
     pub mode: &'a MeasuredMode,
     pub name: String,
-    /// Present in the answer on the page, whose script orders the rows.
-    pub rank: Option<Rank>,
 }
 
 pub(super) struct Column {
@@ -53,8 +51,6 @@ pub(super) struct Column {
     group: String,
     name: String,
     cells: Vec<Cell>,
-    /// True if it shows nothing unusual, so that a short summary can do without it.
-    is_minor: bool,
 }
 
 impl Column {
@@ -89,7 +85,7 @@ impl Column {
 
 impl<'a> Table<'a> {
     pub fn new(study: &Study, title: impl Into<String>, modes: &[&'a MeasuredMode]) -> Table<'a> {
-        let rows = modes.iter().map(|mode| Row { mode, name: study.label(mode), rank: None }).collect();
+        let rows = modes.iter().map(|mode| Row { mode, name: study.label(mode) }).collect();
         Table { title: title.into(), rows, columns: Vec::new(), legend: Vec::new(), result: None, note: "" }
     }
 
@@ -99,18 +95,7 @@ impl<'a> Table<'a> {
             group: group.to_owned(),
             name: name.to_owned(),
             cells: self.rows.iter().map(|row| cell(row.mode)).collect(),
-            is_minor: false,
         });
-    }
-
-    /// Marks the columns from this one on as minor.
-    pub fn make_minor(&mut self, first: usize) {
-        self.columns[first..].iter_mut().for_each(|column| column.is_minor = true);
-    }
-
-    /// Removes the minor columns, and returns true if there were any.
-    pub fn remove_minor(&mut self) -> bool {
-        self.columns.extract_if(.., |column| column.is_minor).count() > 0
     }
 
     /// Adds a column unless it has only dashes, and returns true if it did.
@@ -132,18 +117,14 @@ impl<'a> Table<'a> {
         self.columns.iter().any(|column| column.name == name)
     }
 
-    /// Adds the strongest promise of each mode as the first column.
-    pub fn add_promises(&mut self, conditions: &Conditions) {
+    /// Adds the strongest promise of each mode as the first column, with its condition in the legend.
+    pub fn with_promises(mut self) -> Table<'a> {
+        let conditions = Conditions::of(self.rows.iter().map(|row| &row.mode.record));
         let class = |mode: &MeasuredMode| if mode.failed > 0 { "invalid" } else { "" };
         self.add(NO_TOPIC, "", "promises", &|mode| Cell { class: class(mode), ..Cell::text(conditions.promise(mode)) });
         self.columns.rotate_right(1);
-    }
 
-    /// Adds the promises, with their conditions in the legend.
-    pub fn with_promises(mut self) -> Table<'a> {
-        let conditions = Conditions::of(self.rows.iter().map(|row| &row.mode.record));
-        self.add_promises(&conditions);
-        self.legend.splice(0..0, conditions.notes());
+        self.legend.splice(0..0, conditions.footnotes());
         self
     }
 
@@ -250,7 +231,7 @@ impl<'a> Table<'a> {
 
 /// Explains the signs that cells have in place of a figure.
 pub(super) fn meanings(is_used: impl Fn(&str) -> bool) -> impl Iterator<Item = String> {
-    let signs = [[DASH, NOT_MEASURED], NEVER_WITH_CLOCKS].into_iter();
+    let signs = [[DASH, NOT_MEASURED], NEVER_WITH_CLOCKS, ENDLESS].into_iter();
     signs.filter(move |[sign, _]| is_used(sign)).map(|[_, meaning]| meaning.to_owned())
 }
 
@@ -271,7 +252,7 @@ fn pixels(columns: &[Column]) -> usize {
     columns.chunk_by(|one, other| one.topic == other.topic).map(of_topic).sum()
 }
 
-fn widest(lines: &[String]) -> usize {
+pub(super) fn widest(lines: &[String]) -> usize {
     lines.iter().map(|line| line.chars().count()).max().unwrap_or(0)
 }
 
@@ -283,7 +264,7 @@ fn group_lines(columns: &[Column], gap: usize) -> Vec<String> {
     lines.iter().map(|line| format!("{line:>width$}")).collect()
 }
 
-fn side_by_side(parts: &[Vec<String>], gap: usize) -> Vec<String> {
+pub(super) fn side_by_side(parts: &[Vec<String>], gap: usize) -> Vec<String> {
     let padded = |part: &Vec<String>, at: usize| format!("{:1$}", part[at], widest(part));
     let line = |at| parts.iter().map(|part| padded(part, at)).collect::<Vec<_>>().join(&" ".repeat(gap));
     (0..parts[0].len()).map(line).collect()

@@ -1,35 +1,33 @@
 //! The terminal text of a comparison: with `--verbose` every mode and figure, and the parts that the summary shares.
 
 use super::choice::ORDER;
+use super::focus::Focus;
 use super::service::situations;
-use super::table::Table;
 use super::workloads::Workload;
 use super::{Report, distinct};
 use crate::terminal::paragraph;
 use crate::text::visible;
 
-/// The most modes that the tables of the summary show, and that it rejects by name.
-pub(super) const MODES: usize = 8;
-
-/// The widths of the tables of the summary and of the full text.
-pub(super) const NARROW: usize = 80;
+/// The widths of sentences, of the tables of the summary, and of the further tables of the full text.
+const NARROW: usize = 80;
+pub(super) const WIDTH: usize = 100;
 const WIDE: usize = 120;
 
 impl Report<'_> {
     /// Returns every mode and figure as terminal text.
     pub fn text(&self) -> String {
         let workloads = self.workloads();
-        let first = workloads.iter().find(|workload| !self.chosen(&workload.modes).is_empty());
-        let mut parts = vec![self.opening(first)];
-        parts.extend(lines(self.rejected(usize::MAX)));
+        let mut parts = vec![self.opening()];
+        parts.extend(lines(self.rejected_without_row()));
         parts.extend(self.other_faults());
         for workload in &workloads {
             let modes = self.chosen_first(&workload.modes);
-            parts.extend(lines(workload.apart.clone()));
-            let overview = Table { result: self.blocking(&modes), ..self.overview(&modes).with_promises() };
+            parts.push(self.main_table(workload));
+            parts.extend(lines(self.blocking(&modes)));
+
+            let failures = Focus::of(&modes).and_then(|focus| self.failures_table(&modes, &focus.failures));
             let details = situations(&modes).into_iter().map(|situation| self.details(&modes, situation));
-            let tables =
-                [overview].into_iter().chain(self.own_tables(&modes)).chain(details).chain([self.costs(&modes)]);
+            let tables = failures.into_iter().chain(self.own_tables(&modes)).chain(details).chain([self.costs(&modes)]);
             parts.extend(tables.map(|table| format!("{}\n{}", paragraph(&table.title), table.text(WIDE))));
             parts.extend(lines(self.all_paths(&modes)));
         }
@@ -41,47 +39,32 @@ impl Report<'_> {
         parts.extend(constants.map(|constants| format!("Method: what is not equal\n{constants}")));
 
         let sizes: Vec<usize> = workloads.iter().map(|workload| self.chosen(&workload.modes).len()).collect();
+        parts.extend(lines(joined(self.setting().unwrap_or_default())));
         parts.extend(lines(self.footer(&sizes).into_iter().chain(self.hardware()).chain(self.hint())));
         parts.join("\n\n")
     }
 
-    /// Returns the answer, the promises that were broken, and the scenario.
-    pub(super) fn opening(&self, first: Option<&Workload>) -> String {
-        let broken: Vec<String> = self.modes.iter().filter(|mode| mode.failed > 0).map(|mode| mode.broke()).collect();
-        let promises = format!("{}: {}", self.headline(), self.promises());
-        let verdict = first.and_then(|workload| self.verdict(&self.chosen(&workload.modes)));
-        let answer = self
-            .no_survivor()
-            .into_iter()
-            .chain(self.answer())
-            .chain(self.casualties())
-            .chain(verdict)
-            .chain(self.stuck());
-        lines(
-            answer
-                .chain([promises])
-                .chain(broken.into_iter().take(MODES))
-                .chain(joined(self.setting().unwrap_or_default())),
-        )
-        .unwrap_or_default()
+    /// Returns the failures that modes do not survive, the number that qualify, and the promises that were broken.
+    pub(super) fn opening(&self) -> String {
+        let mut sentences = Vec::from_iter(self.no_survivor());
+        sentences.extend(self.answer());
+        sentences.extend(self.casualties());
+        sentences.extend(self.stuck());
+        sentences.push(format!("{}: {}", self.headline(), self.promises()));
+        sentences.extend(self.modes.iter().filter(|mode| mode.failed > 0).map(|mode| mode.broke()));
+        lines(sentences).unwrap_or_default()
     }
 
     /// Returns the tables of overloads and rollouts.
     pub(super) fn other_faults(&self) -> impl Iterator<Item = String> {
-        self.overload_text().into_iter().chain(self.rollouts().map(|table| table.text(NARROW)))
+        self.overload_text().into_iter().chain(self.rollouts().map(|table| table.text(WIDTH)))
     }
 
-    /// Says for at most `most` modes why they do not qualify.
-    pub(super) fn rejected(&self, most: usize) -> Vec<String> {
-        let rejected = self.modes.iter().map(|mode| (mode, self.objections(mode))).filter(|(_, why)| !why.is_empty());
-        let mut lines: Vec<String> = rejected
-            .map(|(mode, why)| format!("{} {}", self.label(mode), distinct(why.into_iter()).join("; ")))
-            .collect();
-        if lines.len() > most {
-            let more = lines.split_off(most / 2).len();
-            lines.push(format!("{more} more modes do not qualify: see the report"));
-        }
-        lines
+    /// Says why modes do not qualify that are in no main table.
+    pub(super) fn rejected_without_row(&self) -> Vec<String> {
+        let modes = self.modes.iter().filter(|mode| !mode.has_row());
+        let rejected = modes.map(|mode| (mode, self.objections(mode))).filter(|(_, why)| !why.is_empty());
+        rejected.map(|(mode, why)| format!("{} {}", self.label(mode), distinct(why.into_iter()).join("; "))).collect()
     }
 
     /// Explains the spreads and the order of tables with these numbers of rows, and adds the notes of the scenario.

@@ -23,10 +23,17 @@ impl LoadRecord {
     }
 }
 
+impl MeasuredMode {
+    /// Returns true if the mode is in a main table. Overloads and rollouts are not, because they have other faults.
+    pub(super) fn has_row(&self) -> bool {
+        !self.has_open_load() && self.rollout.is_none()
+    }
+}
+
 impl Study {
-    /// Returns the main table first. Overloads and rollouts are not among them, because they have other faults.
+    /// Returns the first mode's workload first.
     pub(super) fn workloads(&self) -> Vec<Workload<'_>> {
-        let modes = || self.modes.iter().filter(|mode| !mode.has_open_load() && mode.rollout.is_none());
+        let modes = || self.modes.iter().filter(|mode| mode.has_row());
         let names = distinct(modes().map(|mode| &mode.workload));
         let workload = |name: &&String| {
             let modes: Vec<&MeasuredMode> = modes().filter(|mode| mode.workload == **name).collect();

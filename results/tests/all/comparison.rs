@@ -1,5 +1,7 @@
 //! Tests of the comparison of modes: its page and its terminal text.
 
+mod main_table;
+
 use serde_json::json;
 use shakedown_results::comparison::{
     Comparison, Course, ExampleRecord, Figure, Group, GuaranteeRecord, Interval, LateRecord, LoadRecord, MeasuredMode,
@@ -78,7 +80,16 @@ fn with_figures(mut mode: MeasuredMode, figures: &[(&str, u64)]) -> MeasuredMode
 /// Returns the summary with single spaces between its words.
 fn words(study: &Study) -> String {
     let text = study.summary();
-    assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
+    assert!(text.lines().all(|line| line.chars().count() <= 100), "{text}");
+    single_spaced(&text)
+}
+
+/// Returns the page with single spaces, and without any next to a tag.
+fn page(study: &Study) -> String {
+    single_spaced(&study.page()).replace("> ", ">").replace(" <", "<").replace(" >", ">")
+}
+
+fn single_spaced(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
@@ -101,18 +112,24 @@ fn modes_that_qualify_come_first_by_availability_and_then_latency() {
     let expected = [
         "3 of 4 modes qualify for linearizable",
         "No clear winner: fast answers more writes in node; fragile is faster in every plan",
-        "5 nodes; registers: 100 requests/s, 95 % reads; deadline 400 ms",
+        "fast linearizable 11 ms 11 ms 100 % 92 %",
+        "slow linearizable 30 ms",
+        "fragile linearizable 2 ms",
+        "weak eventual 1 ms",
+        "✗ breaks linearizable: stale read",
         "from eu from us from asia",
-        "fast 11",
-        "slow 30",
-        "fragile 2",
-        "100 92",
-        "weak breaks linearizable: stale read",
+        "5 nodes; registers: 100 requests/s, 95 % reads; deadline 400 ms",
     ];
     assert_in_order(&words(&study), &expected);
-    let expected =
-        ["value=\"linearizable\" checked", ">fast<", "92 <small>84–100<", ">slow<", ">fragile<", "\"out\"><th"];
-    assert_in_order(&study.page(), &expected);
+    let expected = [
+        "value=\"linearizable\" checked",
+        ">fast<",
+        "write spread: 84–100 %",
+        ">slow<",
+        ">fragile<",
+        "\"unchosen\"><th",
+    ];
+    assert_in_order(&page(&study), &expected);
 }
 
 #[test]
@@ -132,8 +149,8 @@ fn ranked(modes: Vec<MeasuredMode>) -> String {
 fn a_withheld_figure_prevents_a_winner() {
     for other in [mode("b", &[20.0], &[]), mode("b", &[], &[1.0])] {
         let study = study(&["linearizable"], vec![mode("a", &[5.0], &[1.0]), other]);
-        assert_in_order(&words(&study), &["linearizable Too few requests to name a winner 2 modes"]);
-        assert_eq!(study.page().matches(" data-withheld>").count(), 1);
+        assert_in_order(&words(&study), &["guarantees Too few requests to name a winner"]);
+        assert_eq!(page(&study).matches(" data-withheld>").count(), 1);
     }
 }
 
@@ -142,14 +159,17 @@ fn a_faster_mode_that_blocks_or_loses_writes_comes_later_and_does_not_win() {
     let blocking = |mode, time| MeasuredMode { coordinator_blocks_ms: Figure::of([time]), ..mode };
     let text = ranked(vec![blocking(mode("a", &[5.0], &[0.5]), 1_990.0), blocking(mode("b", &[6.0], &[1.0]), 300.0)]);
     let verdict = "No clear winner: b does not block, and answers more writes in node; a is faster in every plan";
-    assert_in_order(&text, &[verdict, "b 6", "a 5"]);
+    assert_in_order(&text, &[verdict, "b linearizable 6", "a linearizable 5"]);
     let losing = |name, latency, lost| {
         let mut mode = mode(name, &[latency], &[1.0]);
         mode.situations[1].lost_writes = Figure::of([0.0, lost]);
         mode
     };
     let text = ranked(vec![losing("a", 5.0, 1.0), losing("b", 6.0, 0.0)]);
-    assert_in_order(&text, &["No clear winner: b lost no writes; a is faster in every plan", "b 6", "a 5"]);
+    assert_in_order(
+        &text,
+        &["No clear winner: b lost no writes; a is faster in every plan", "b linearizable 6", "a linearizable 5"],
+    );
     assert_in_order(&ranked(vec![losing("a", 5.0, 1.0), losing("b", 5.0, 0.0)]), &["Best: b, which lost no writes"]);
 }
 
@@ -157,7 +177,7 @@ fn a_faster_mode_that_blocks_or_loses_writes_comes_later_and_does_not_win() {
 fn a_verdict_names_its_rivals() {
     let (fast, slow) = (|name| mode(name, &[5.0], &[1.0]), mode("slow", &[9.0], &[1.0]));
     let text = ranked(vec![fast("a"), slow.clone(), fast("b"), fast("c")]);
-    assert_in_order(&text, &["No clear winner: a, b and c do not differ clearly 4 modes"]);
+    assert_in_order(&text, &["No clear winner: a, b and c do not differ clearly median"]);
     let text = ranked(["a", "b", "c", "d", "e"].map(fast).into());
     assert_in_order(&text, &["a, b, c, d and others do not differ clearly"]);
     let many = vec![fast("a"), slow.clone(), slow.clone(), slow.clone(), mode("fragile", &[5.0], &[0.1])];
@@ -166,7 +186,7 @@ fn a_verdict_names_its_rivals() {
     let study = study(&["linearizable"], vec![slow, mode("fragile", &[5.0], &[0.1]), fast("a")]);
     let verdict = "Best: a; against slow, it is faster in every plan; against fragile, it answers more writes in node";
     assert_in_order(&words(&study), &[verdict]);
-    assert_in_order(&study.page(), &["data-id=\"2\" data-behind=\"\" data-beats=\"0 1\""]);
+    assert_in_order(&page(&study), &["data-id=\"2\" data-behind=\"\" data-beats=\"0 1\""]);
 }
 
 #[test]
@@ -181,8 +201,8 @@ fn an_example_shows_a_breach_that_no_measured_run_had() {
     mode.record.guarantees.push(guarantee("writes-kept", false, 1));
     mode.record.guarantees.iter_mut().for_each(|guarantee| guarantee.broken = 0);
     let study = study(&["writes-kept", "linearizable"], vec![mode]);
-    assert_in_order(&words(&study), &["a breaks writes-kept; breaks linearizable: stale read"]);
-    assert_in_order(&study.page(), &["report.html\">● breaks</a>"]);
+    assert_in_order(&words(&study), &["✗ breaks writes-kept ✗ breaks linearizable: stale read"]);
+    assert_in_order(&page(&study), &["report.html\">● breaks</a>"]);
 }
 
 #[test]
@@ -201,8 +221,8 @@ fn explanations_cover_only_what_is_shown() {
     let mut modes = vec![mode("a", &[5.0], &[1.0]), weak("weak")];
     modes[1].record.unless = vec!["power fails".to_owned()];
     modes.iter_mut().for_each(|mode| mode.situations.truncate(1));
-    let page = study(&["linearizable"], modes).page();
-    assert_in_order(&page, &["<p data-ids=\"1\" class=\"note out\">¹ unless power fails"]);
+    let page = page(&study(&["linearizable"], modes));
+    assert_in_order(&page, &[">weak<", ">eventual<", "<small>unless power fails<"]);
     assert!(!page.contains("Tolerates") && !page.contains("failures last"), "{page}");
 }
 
@@ -214,7 +234,7 @@ fn the_failures_of_several_regions_share_a_line_of_the_legend() {
     mode.situations.splice(1..1, regions);
     let study = study(&[], vec![mode]);
     assert_in_order(&study.text(), &["region:NAME: all its nodes are down", "node: one node is down"]);
-    assert_in_order(&words(&study), &["eu answered", "us answered", "a node answered"]);
+    assert_in_order(&words(&study), &["(eu down)", "Also measured: us down and a node down"]);
 }
 
 #[test]
@@ -224,11 +244,10 @@ fn a_mode_that_stops_in_one_plan_is_not_the_best() {
 }
 
 #[test]
-fn the_nearest_modes_are_shown_if_none_qualifies() {
+fn the_nearest_modes_come_first_if_none_qualifies() {
     let text = words(&study(&["linearizable", "sequential"], vec![weak("weak"), mode("near", &[5.0], &[1.0])]));
-    let expected = ["No mode qualifies", "near linearizable 5 5", "near does not promise sequential"];
+    let expected = ["No mode qualifies", "near linearizable 5 ms", "✗ does not promise sequential", "weak eventual"];
     assert_in_order(&text, &expected);
-    assert!(!text.contains("weak eventual"), "{text}");
 }
 
 #[test]
@@ -238,9 +257,9 @@ fn a_broken_promise_disqualifies_a_mode() {
     let study = study(&["linearizable"], vec![broken, mode("sound", &[5.0], &[1.0])]);
     assert_in_order(
         &words(&study),
-        &["1 of 2 modes", "1 broke a guarantee", "broken breaks its guarantee linearizable"],
+        &["1 of 2 modes", "1 broke a guarantee", "broken BROKEN", "✗ breaks its guarantee linearizable"],
     );
-    assert_in_order(&study.page(), &["<a href=\"./the-run/report.html\">✗ GUARANTEE BROKEN</a>"]);
+    assert_in_order(&page(&study), &["<a href=\"./the-run/report.html\">✗ GUARANTEE BROKEN</a>"]);
 }
 
 #[test]
@@ -253,7 +272,7 @@ fn the_matrix_has_three_states() {
         ">· not promised<",
         ">✓ promised<",
     ];
-    assert_in_order(&study(&[], vec![weak("weak")]).page(), &expected);
+    assert_in_order(&page(&study(&[], vec![weak("weak")])), &expected);
 }
 
 #[test]
@@ -276,19 +295,22 @@ fn another_workload_has_a_table_of_its_own() {
     set.load = Some(LoadRecord { rate: 40.0, reads: 0.5, keys: None, skew: 0.0 });
     let study = study(&["eventual"], vec![mode("a", &[9.0], &[1.0]), set, mode("b", &[20.0], &[1.0])]);
     let apart = "Cannot serve the workload registers, so measured with set: 40 requests/s, 50 % reads";
-    assert_in_order(&words(&study), &["Best: a", "a 9", "b 20", apart, "set-only 1"]);
-    assert_in_order(&study.page(), &[">b<", apart, ">set-only<"]);
+    assert_in_order(
+        &words(&study),
+        &["Best: a", "a linearizable 9", "b linearizable 20", apart, "set-only linearizable 1"],
+    );
+    assert_in_order(&page(&study), &[">b<", apart, ">set-only<"]);
 }
 
 #[test]
 fn a_withheld_figure_is_a_dash_with_an_explanation() {
     let mut study = study(&[], vec![mode("a", &[9.0], &[])]);
     study.scenario.notes = vec!["Raise --rate.".to_owned()];
-    assert_in_order(&words(&study), &["100 –", "–: not measured, or too few requests", "Raise --rate."]);
+    assert_in_order(&words(&study), &["100 % –", "–: not measured, or too few requests", "Raise --rate."]);
 }
 
 #[test]
-fn the_terminal_selects_among_many_modes_and_keeps_those_that_avoid_blocking() {
+fn the_terminal_has_each_of_many_modes_and_names_those_that_avoid_blocking() {
     let blocked = |nth: usize| {
         let mut mode = mode(&format!("mode-{nth}"), &[5.0], &[1.0]);
         mode.coordinator_blocks_ms = Figure::of(if nth == 30 { [10.0, 300.0] } else { [10.0, 1_990.0] });
@@ -297,25 +319,13 @@ fn the_terminal_selects_among_many_modes_and_keeps_those_that_avoid_blocking() {
     let study = study(&[], (0..46).map(blocked).collect());
     let expected = [
         "46 modes under the same 4 plans: each kept its own guarantees",
-        "0.01 to 0.3",
+        "mode-30 linearizable 5 ms 5 ms 100 % 100 % ~0.1",
         "Blocking is avoided by mode-30; in 45 other modes",
-        "40 more modes",
     ];
+    let rows: Vec<String> = (0..46).map(|nth| format!("mode-{nth} linearizable")).collect();
+    assert_in_order(&words(&study), &Vec::from_iter(rows.iter().map(String::as_str)));
     assert_in_order(&words(&study), &expected);
     assert_in_order(&study.text(), &["mode-45", "no failure", "mode-45", "mode-45", "Costs", "mode-45"]);
-}
-
-#[test]
-fn many_modes_and_failures_fit_one_screen() {
-    let in_many_regions = |nth: usize| {
-        let mut mode = mode(&format!("mode-{nth}"), &[5.0], &[(nth % 2) as f64]);
-        let lost = |region| Situation { name: format!("region:r{region}"), ..mode.situations[1].clone() };
-        mode.situations.splice(1.., Vec::from_iter((0..14).map(lost)));
-        mode
-    };
-
-    let summary = study(&[], (0..12).map(in_many_regions).collect()).summary();
-    assert!(summary.lines().count() <= 38 && summary.contains("latency, ms"), "{summary}");
 }
 
 #[test]
@@ -365,7 +375,7 @@ fn records_without_situations_show_their_totals() {
     let modes = vec![ModeRecord { minority, ..weak("old").record }];
     let comparison = Comparison { seeds: 4, nodes: 5, modes, ..Comparison::default() };
     for text in [comparison.summary(), comparison.text(), comparison.page()] {
-        assert_in_order(&text, &["minority", "old", "eventual", "99.6"]);
+        assert_in_order(&text, &["minority", "old", "eventual", "99.6 %"]);
     }
 }
 

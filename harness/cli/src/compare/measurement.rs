@@ -149,6 +149,7 @@ impl Measurement<'_> {
         let mut report = Report::new(study, self.contestants.iter().map(Contestant::sections).collect());
         report.ahead = ahead;
         report.method = self.method();
+        report.are_failures_named = self.question.failures.is_some();
         report
     }
 

@@ -35,6 +35,12 @@ struct Curve {
     label_y: f64,
 }
 
+impl Curve {
+    fn polyline(&self) -> String {
+        Vec::from_iter(self.points.iter().map(|(x, y)| format!("{x},{y}"))).join(" ")
+    }
+}
+
 impl Curves {
     pub fn all(report: &Report) -> Vec<Curves> {
         let Some(sweep) = &report.sweep else { return Vec::new() };

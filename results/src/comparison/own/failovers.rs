@@ -12,8 +12,6 @@ pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> 
             Cell::value(mode.most.get(figure).map(|most| *most as f64))
         });
     }
-    // The overview has the lost writes too.
-    table.make_minor(0);
     Table {
         legend: vec![
             "Promised limit: the most acknowledged writes that a failover may lose under these plans".to_owned(),

@@ -179,7 +179,7 @@ fn transactions_block_and_sagas_show_half_done_orders() {
     for figure in ["calm-orders-compensated", "calm-reads-half-done"] {
         assert!(commit.figures[figure] == 0 && saga.figures[figure] > 20, "{figure}");
     }
-    assert!(study.summary().contains("saga/backward breaks serializable: fractured read"), "{}", study.summary());
+    assert!(study.summary().contains("✗ breaks serializable: fractured read"), "{}", study.summary());
 }
 
 #[test]

@@ -10,7 +10,7 @@ fn no_mode_is_best_in_a_failure_that_none_survives() {
     let answer = output(&format!("raft-kv/lease quorum-cache/abd-n5 {TWO_SITES} --lose region:a --need linearizable"));
 
     assert!(answer.starts_with("No mode survives the loss of a"), "{answer}");
-    assert!(answer.contains("until a returns") && !answer.contains("Best"), "{answer}");
+    assert!(answer.contains("endless") && !answer.contains("Best"), "{answer}");
 }
 
 #[test]
@@ -40,7 +40,7 @@ fn the_region_of_the_leader_can_be_swept() {
 #[test]
 fn an_even_split_has_no_majority() {
     let answer = output("raft-kv/log --regions a=2,b=2 --rtt a-b=10ms --seeds 1 --time 500ms --lose partition:b");
-    assert!(answer.contains("b's half, %") && !answer.contains("majority"), "{answer}");
+    assert!(answer.contains("b's half") && !answer.contains("majority"), "{answer}");
 }
 
 #[test]

@@ -1,0 +1,205 @@
+//! Charts with a flat strip for each mode. The strips of a chart share both scales, and stretch to the width of the page.
+
+use std::fmt::Write as _;
+
+use askama::Template;
+
+use super::Axis;
+use crate::comparison::cell::{milliseconds, number};
+use crate::comparison::focus::Focus;
+use crate::comparison::service::Kind;
+use crate::comparison::{Course, Interval, MeasuredMode, Situation, Study};
+
+const WIDTH: f64 = 400.0;
+const HEIGHT: f64 = 40.0;
+/// The ends of the axes. The margins leave room for the first and the last label.
+const ACROSS: [f64; 2] = [16.0, WIDTH - 24.0];
+const UP: [f64; 2] = [HEIGHT - 2.0, 3.0];
+/// The least distance between labels. Those of a logarithmic axis come in larger steps, so they may be closer.
+const LABEL_GAP: f64 = 80.0;
+const LOGARITHMIC_LABEL_GAP: f64 = 36.0;
+
+/// Charts beside each other.
+#[derive(Template)]
+#[template(path = "compare.strips.html")]
+pub struct Strips<'a> {
+    rows: Vec<(&'a MeasuredMode, String)>,
+    charts: Vec<Chart>,
+}
+
+struct Chart {
+    title: String,
+    /// The range of the vertical axis, in words.
+    scale: String,
+    /// The position of each label, in percent of the width.
+    ticks: Vec<(f64, String)>,
+    /// One for each row.
+    strips: Vec<Strip>,
+}
+
+impl Chart {
+    fn strip(&self, row: usize) -> &Strip {
+        &self.strips[row]
+    }
+}
+
+#[derive(Default)]
+struct Strip {
+    /// The left edge and the width of the failure.
+    band: Option<[f64; 2]>,
+    /// The paths of the two curves.
+    reads: String,
+    writes: String,
+}
+
+impl<'a> Strips<'a> {
+    /// Returns the charts that go with the main table, or `None` without any data.
+    pub fn main(study: &Study, modes: &[&'a MeasuredMode]) -> Option<Strips<'a>> {
+        let focus = Focus::of(modes)?;
+        let slowest = focus.outage.or(focus.slow.first().copied()).unwrap_or(focus.calm);
+        Strips::of(study, modes, [focus.service.unwrap_or(slowest), slowest, focus.calm])
+    }
+
+    /// Returns the charts of one situation, or `None` without any data.
+    pub fn during(study: &Study, modes: &[&'a MeasuredMode], situation: &Situation) -> Option<Strips<'a>> {
+        Strips::of(study, modes, [situation; 3])
+    }
+
+    /// Draws the served requests, the latency over time and its distribution, each in its own situation.
+    fn of(study: &Study, modes: &[&'a MeasuredMode], situations: [&Situation; 3]) -> Option<Strips<'a>> {
+        type Draw = fn(&[Option<&Situation>]) -> Option<Chart>;
+        let draws: [Draw; 3] = [served, latency, distribution];
+
+        let mut charts = Vec::new();
+        for (draw, situation) in draws.into_iter().zip(situations) {
+            let own: Vec<Option<&Situation>> = modes.iter().map(|mode| mode.situation(&situation.name)).collect();
+            if let Some(chart) = draw(&own) {
+                charts.push(Chart { title: format!("{}, {}", chart.title, situation.short_title()), ..chart });
+            }
+        }
+
+        let rows = modes.iter().map(|mode| (*mode, study.label(mode))).collect();
+        (!charts.is_empty()).then_some(Strips { rows, charts })
+    }
+}
+
+/// Reads and writes have their own scales, because either may be rare.
+fn served(situations: &[Option<&Situation>]) -> Option<Chart> {
+    let most = |kind| intervals(situations).map(|interval| rate(interval, kind)).fold(0.0, f64::max);
+    let scales = Kind::BOTH.into_iter().filter(|kind| most(*kind) > 0.0);
+    let scales: Vec<String> = scales.map(|kind| format!("{} {}s/s", number(most(kind)), kind.name())).collect();
+
+    let [reads, writes] = Kind::BOTH.map(|kind| Axis::linear([0.0, most(kind)], UP));
+    let height = |interval: &Interval, kind: Kind| {
+        let axis = if kind == Kind::Read { reads } else { writes };
+        (axis.values[1] > 0.0).then(|| axis.at(rate(interval, kind)))
+    };
+    let scale = if scales.is_empty() { "none".to_owned() } else { format!("0 to {}", scales.join(", ")) };
+    over_time("Requests served", scale, situations, height)
+}
+
+fn latency(situations: &[Option<&Situation>]) -> Option<Chart> {
+    let medians = intervals(situations).flat_map(|interval| Kind::BOTH.map(|kind| median(interval, kind)));
+    let axis = Axis::of_times(medians.flatten(), UP);
+
+    let [least, most] = axis.values.map(milliseconds);
+    let height = |interval: &Interval, kind| median(interval, kind).map(|time| axis.at(time));
+    over_time("Median latency", format!("{least} to {most} ms, logarithmic"), situations, height)
+}
+
+fn over_time(
+    title: &str,
+    scale: String,
+    situations: &[Option<&Situation>],
+    height: impl Fn(&Interval, Kind) -> Option<f64>,
+) -> Option<Chart> {
+    let seconds = |course: &Course, intervals: f64| intervals * course.interval_ms / 1e3;
+    let courses = situations.iter().flatten().map(|situation| &situation.course);
+    let longest = courses.map(|course| seconds(course, course.intervals.len() as f64)).reduce(f64::max)?;
+    if longest == 0.0 {
+        return None;
+    }
+
+    let clock = Axis::linear([0.0, longest], ACROSS);
+    let strip = |Situation { course, .. }: &Situation| {
+        let middles = || (0..).map(|nth| clock.at(seconds(course, f64::from(nth) + 0.5)));
+        let curve = |kind| path(course.intervals.iter().zip(middles()).map(|(one, x)| Some([x, height(one, kind)?])));
+        let ends = course.failure_ms.map(|times| times.map(|time| clock.at(time / 1e3)));
+        Strip { band: ends.map(|[from, to]| [from, to - from]), reads: curve(Kind::Read), writes: curve(Kind::Write) }
+    };
+    Some(Chart { title: title.to_owned(), scale, ticks: ticks(clock, "s"), strips: strips(situations, strip) })
+}
+
+/// Each curve shows the share of answers that took at most a given time.
+fn distribution(situations: &[Option<&Situation>]) -> Option<Chart> {
+    let all = || situations.iter().flatten().flat_map(|one| Kind::BOTH.map(|kind| percentiles(one, kind))).flatten();
+    all().next()?;
+
+    let times = Axis::of_times(all().copied(), ACROSS);
+    let shares = Axis::linear([0.0, 100.0], UP);
+    let strip = |situation: &Situation| {
+        let point = |(time, percent): (&f64, u8)| Some([times.at(*time), shares.at(percent.into())]);
+        let curve = |kind| path(percentiles(situation, kind).iter().zip(1..100).map(point).step_by(2));
+        Strip { band: None, reads: curve(Kind::Read), writes: curve(Kind::Write) }
+    };
+    Some(Chart {
+        title: "Latency distribution".to_owned(),
+        scale: "percentiles 1 to 99".to_owned(),
+        ticks: ticks(times, "ms"),
+        strips: strips(situations, strip),
+    })
+}
+
+fn strips(situations: &[Option<&Situation>], strip: impl Fn(&Situation) -> Strip) -> Vec<Strip> {
+    situations.iter().map(|situation| situation.map(&strip).unwrap_or_default()).collect()
+}
+
+/// Only the last label has the unit.
+fn ticks(axis: Axis, unit: &str) -> Vec<(f64, String)> {
+    let gap = if axis.is_logarithmic { LOGARITHMIC_LABEL_GAP } else { LABEL_GAP };
+    let mut ticks: Vec<(f64, String)> =
+        axis.ticks(gap).into_iter().map(|(x, text)| (100.0 * x / WIDTH, text)).collect();
+    if let Some((_, last)) = ticks.last_mut() {
+        *last = format!("{last} {unit}");
+    }
+    ticks
+}
+
+/// Returns the path of a curve. It has a gap where a point is missing.
+fn path(points: impl Iterator<Item = Option<[f64; 2]>>) -> String {
+    let mut path = String::new();
+    let mut is_drawing = false;
+    for point in points {
+        if let Some([x, y]) = point {
+            // A line of no length shows a single point as a dot.
+            let _ = if is_drawing { write!(path, "L{x} {y}") } else { write!(path, "M{x} {y}h0") };
+        }
+        is_drawing = point.is_some();
+    }
+    path
+}
+
+fn intervals<'a>(situations: &[Option<&'a Situation>]) -> impl Iterator<Item = &'a Interval> {
+    situations.iter().flatten().flat_map(|situation| &situation.course.intervals)
+}
+
+fn rate(interval: &Interval, kind: Kind) -> f64 {
+    match kind {
+        Kind::Read => interval.reads_per_second,
+        Kind::Write => interval.writes_per_second,
+    }
+}
+
+fn median(interval: &Interval, kind: Kind) -> Option<f64> {
+    match kind {
+        Kind::Read => interval.read_p50_ms,
+        Kind::Write => interval.write_p50_ms,
+    }
+}
+
+fn percentiles(situation: &Situation, kind: Kind) -> &[f64] {
+    match kind {
+        Kind::Read => &situation.read_percentiles_ms,
+        Kind::Write => &situation.write_percentiles_ms,
+    }
+}
