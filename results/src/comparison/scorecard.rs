@@ -13,7 +13,7 @@ use super::respects::some_of;
 use super::table::meanings;
 use super::{MeasuredMode, Report, Situation};
 use crate::text::{anomaly_words, visible};
-use columns::Column;
+use columns::{Column, Subject};
 use reading::{Gauge, Reading};
 
 /// The lengths of a full bar in pixels: the usual one, and that of a table with more than [`USUAL_COLUMNS`].
@@ -77,8 +77,16 @@ impl<'a> Scorecard<'a> {
         meanings(|sign| self.readings().any(|reading| reading.text.ends_with(sign))).collect()
     }
 
+    /// The bars of a column share a scale, and so do those of all latencies.
     fn gauge(&self, column: &Column, reading: &Reading) -> Option<Gauge> {
-        column.gauge(reading, if self.columns.len() > USUAL_COLUMNS { SHORT_BAR_PIXELS } else { BAR_PIXELS })
+        let full = if column.subject == Subject::Latency {
+            let latencies = self.columns.iter().filter(|other| other.subject == Subject::Latency);
+            latencies.map(Column::full_bar).fold(0.0, f64::max)
+        } else {
+            column.full_bar()
+        };
+
+        reading.gauge(full, if self.columns.len() > USUAL_COLUMNS { SHORT_BAR_PIXELS } else { BAR_PIXELS })
     }
 }
 

@@ -185,11 +185,14 @@ fn side(report: &Report<'_>, partition: &Situation, group: &Group) -> String {
     }
 }
 
-/// Returns the strongest guarantee by which a mode that kept its promises is listed.
+/// Returns the strongest guarantee by which a mode that kept its promises is listed. One that sets modes apart comes
+/// before one that all of them offer.
 pub(super) fn strongest_promise<'a>(modes: &[&'a MeasuredMode]) -> Option<&'a str> {
-    let guarantees = tested(modes.iter().map(|mode| &mode.record));
-    let mut names = guarantees.into_iter().map(|guarantee| guarantee.name.as_str());
-    names.find(|name| modes.iter().any(|mode| mode.failed == 0 && mode.promise() == *name))
+    let sound = || modes.iter().filter(|mode| mode.failed == 0);
+    let names = tested(modes.iter().map(|mode| &mode.record)).into_iter().map(|guarantee| guarantee.name.as_str());
+    let names: Vec<&str> = names.filter(|name| sound().any(|mode| mode.promise() == *name)).collect();
+
+    names.iter().find(|name| sound().any(|mode| mode.lacks(name).is_some())).or(names.first()).copied()
 }
 
 /// Returns the noun for a guarantee: `linearizability`, `eventual consistency`, `read-your-writes`.
@@ -283,12 +286,7 @@ impl Report<'_> {
         sentence.say("Without that guarantee,");
         self.say_claims(sentence, &claims, Degree::Better);
 
-        let harms = [(STALE_READS, "returned stale reads"), (LOST_WRITES, "lost writes")];
-        let shown = harms.iter().filter(|(harm, _)| modes.iter().all(|mode| harm.worst(mode).is_some()));
-        let mut shown: Vec<&str> = shown.map(|(_, words)| *words).collect();
-        if modes.iter().all(|mode| mode.shows_half_done_orders() == Some(true)) {
-            shown.push("showed half-done orders");
-        }
+        let shown = harms_of_only(modes, strong);
         if !shown.is_empty() {
             sentence.punctuate(',');
             sentence.say(format!("but {}", listed(&shown)));
@@ -310,6 +308,19 @@ impl Report<'_> {
             sentence.say(claim.predicate(self, degree));
         }
     }
+}
+
+/// Returns the harms that runs of each of the modes showed, and no run of their rivals.
+fn harms_of_only(modes: &[&MeasuredMode], rivals: &[&MeasuredMode]) -> Vec<&'static str> {
+    type IsShown = fn(&MeasuredMode) -> bool;
+    let harms: [(&str, IsShown); 3] = [
+        ("returned stale reads", |mode| STALE_READS.worst(mode).is_some()),
+        ("lost writes", |mode| LOST_WRITES.worst(mode).is_some()),
+        ("showed half-done orders", |mode| mode.shows_half_done_orders() == Some(true)),
+    ];
+
+    let sets_apart = |is_shown: IsShown| modes.iter().copied().all(is_shown) && !rivals.iter().copied().any(is_shown);
+    harms.into_iter().filter(|(_, is_shown)| sets_apart(*is_shown)).map(|(words, _)| words).collect()
 }
 
 /// Returns the first merit without a failure in which some modes are ahead, and the first such merit in failures.

@@ -119,6 +119,7 @@ impl Situation {
         match self.name.as_str() {
             "partition" | "bridge" => format!("in a {title}"),
             "leader" | "follower" | "witness" | "pause" => format!("with the {title}"),
+            _ if self.kind() == "region" => format!("with region {title}"),
             _ => format!("with {title}"),
         }
     }

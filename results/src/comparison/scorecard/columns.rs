@@ -1,6 +1,6 @@
 //! The columns of the main table. Which ones it has follows from the load and the failures.
 
-use super::reading::{Gauge, Reading};
+use super::reading::Reading;
 use crate::comparison::cell::{Cell, DASH, milliseconds, percent};
 use crate::comparison::focus::Focus;
 use crate::comparison::risk::{Harm, LOST_WRITES, Risk, STALE_READS};
@@ -101,17 +101,16 @@ impl Column {
         }
     }
 
-    /// All bars of a column share a scale. That of served requests ends at 100 %.
-    pub fn gauge(&self, reading: &Reading, pixels: f64) -> Option<Gauge> {
+    /// Returns the value of a full bar. That of served requests is 100 %.
+    pub fn full_bar(&self) -> f64 {
         if self.subject == Subject::Service {
-            return reading.gauge(1.0, pixels);
+            return 1.0;
         }
 
         let ends = || self.readings().filter_map(|reading| reading.figure).flat_map(|one| [one.least, one.most]);
         let greatest = ends().filter(|value| value.is_finite()).fold(f64::EPSILON, f64::max);
         // An outage that does not end must look longer than any other.
-        let full = if ends().any(f64::is_infinite) { 2.0 * greatest } else { greatest };
-        reading.gauge(full, pixels)
+        if ends().any(f64::is_infinite) { 2.0 * greatest } else { greatest }
     }
 }
 
@@ -126,7 +125,11 @@ pub(super) fn measured(report: &Report<'_>, modes: &[&MeasuredMode], focus: &Foc
     let mut in_failures = Vec::from_iter(focus.slow.iter().map(|failure| latency(modes, failure, &kinds)));
     in_failures.extend(focus.outage.map(|failure| outage(modes, failure, &kinds)).filter(Column::is_measured));
     match focus.service {
-        Some(failure) if failure.sides.is_empty() => in_failures.push(served(modes, failure, &kinds)),
+        Some(failure) if failure.sides.is_empty() => {
+            // This column has the shares of which the outages would warn.
+            in_failures.iter_mut().flat_map(|column| &mut column.entries).for_each(|entry| entry.warning = None);
+            in_failures.push(served(modes, failure, &kinds));
+        }
         Some(partition) => in_failures.extend(served_in_partition(report, modes, partition, &kinds)),
         None => {}
     }
@@ -218,7 +221,8 @@ fn outage(modes: &[&MeasuredMode], failure: &Situation, kinds: &[Kind]) -> Colum
         let reading = match figure {
             Some(time) if time.least.is_infinite() => Reading { figure, ..Reading::words(ENDLESS[0].to_owned()) },
             Some(time) if time.most.is_infinite() => {
-                Reading { figure, range: own.outage().text, ..Reading::words(format!("up to {}", ENDLESS[0])) }
+                let shortest = Cell::seconds(Figure::of([time.least])).text;
+                Reading { figure, ..Reading::words(format!("{shortest} s, or {}", ENDLESS[0])) }
             }
             Some(time) if time.most == 0.0 => Reading { figure, ..Reading::words("none".to_owned()) },
             _ => Reading::of(figure, Cell::seconds, "s"),

@@ -19,27 +19,36 @@ const ABOUT: &str = "~";
 type Lines = Vec<String>;
 
 impl Scorecard<'_> {
-    /// Returns the table. If the names leave too little room, they move to the lines that say what the modes are.
-    /// If that is not enough either, the last columns continue in another block.
+    /// Returns the table. To make it fit, first the guarantees and then the names move to the lines that say what the
+    /// modes are. If that is not enough, the last columns continue in another block.
     pub fn text(&self, conditions: &Conditions) -> String {
         let names = left_aligned("mode", self.rows.iter().map(|row| row.name.clone()));
         let promises = left_aligned("guarantee", self.rows.iter().map(|row| conditions.promise(row.mode)));
-        let mut columns = vec![promises];
-        columns.extend(self.columns.iter().map(lines_of));
+        let figures: Vec<Lines> = self.columns.iter().map(lines_of).collect();
 
-        if widest(&names) + GAP + width(&columns) <= WIDTH {
-            columns.insert(0, names);
-            return self.with_names_beside(&columns);
+        let all = [vec![names.clone(), promises], figures.clone()].concat();
+        if width(&all) <= WIDTH {
+            return self.with_names_beside(&all, |row| row.mode.brief());
         }
 
-        let count = (1..=columns.len()).rfind(|count| GAP + width(&columns[..*count]) <= WIDTH).unwrap_or(1);
-        let (first, rest) = columns.split_at(count);
-        let mut text = self.with_names_above(first);
-        if !rest.is_empty() {
-            let lines = side_by_side(&[&[names], rest].concat(), GAP);
-            text = format!("{text}\n\n{}", joined(lines));
+        let describe = |row: &Row<'_>| match row.mode.brief().as_str() {
+            "" => conditions.promise(row.mode),
+            brief => format!("{}; {brief}", conditions.promise(row.mode)),
+        };
+        let without_promises = [vec![names.clone()], figures.clone()].concat();
+        if width(&without_promises) <= WIDTH {
+            return self.with_names_beside(&without_promises, describe);
         }
-        text
+
+        let count = (1..=figures.len()).rfind(|count| GAP + width(&figures[..*count]) <= WIDTH);
+        let Some(count) = count else { return self.with_names_beside(&without_promises, describe) };
+        let (first, rest) = figures.split_at(count);
+        let text = self.with_names_above(first, describe);
+        if rest.is_empty() {
+            text
+        } else {
+            format!("{text}\n\n{}", joined(side_by_side(&[&[names], rest].concat(), GAP)))
+        }
     }
 
     /// Explains the signs in the text.
@@ -51,25 +60,22 @@ impl Scorecard<'_> {
         footnotes
     }
 
-    fn with_names_beside(&self, columns: &[Lines]) -> String {
+    fn with_names_beside(&self, columns: &[Lines], describe: impl Fn(&Row<'_>) -> String) -> String {
         let mut lines = side_by_side(columns, GAP);
         for (at, figures) in lines.split_off(HEADING_LINES).into_iter().enumerate() {
             let row = &self.rows[at];
             lines.push(figures);
-            lines.extend(with_remarks(format!("  {}", row.mode.brief()), &self.remarks(at), width(columns)));
+            lines.extend(with_remarks(format!("  {}", describe(row)), &self.remarks(at), width(columns)));
             lines.extend(objections(row));
         }
         joined(lines)
     }
 
-    fn with_names_above(&self, columns: &[Lines]) -> String {
+    fn with_names_above(&self, columns: &[Lines], describe: impl Fn(&Row<'_>) -> String) -> String {
         let mut lines: Vec<String> = side_by_side(columns, GAP).iter().map(|line| format!("  {line}")).collect();
         for (at, figures) in lines.split_off(HEADING_LINES).into_iter().enumerate() {
             let row = &self.rows[at];
-            lines.push(match row.mode.brief().as_str() {
-                "" => row.name.clone(),
-                brief => clipped(&format!("{}: {brief}", row.name), WIDTH.max(row.name.len() + 1)),
-            });
+            lines.push(clipped(&format!("{}: {}", row.name, describe(row)), WIDTH.max(row.name.len() + 1)));
             lines.push(figures);
             lines.extend(with_remarks(String::new(), &self.remarks(at), GAP + width(columns)));
             lines.extend(objections(row));

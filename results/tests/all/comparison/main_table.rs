@@ -62,7 +62,7 @@ fn the_sentence_claims_nothing_within_the_spread() {
     let withheld = vec![steady("a", &[4.0]), steady("b", &[9.0]), steady("unknown", &[])];
     assert_eq!(sentence(withheld), "All 3 promise linearizability.");
 
-    assert_eq!(sentence(vec![weak("only")]), "only promises eventual consistency.");
+    assert_eq!(sentence(vec![weak("alone")]), "alone promises eventual consistency.");
 }
 
 #[test]
@@ -113,7 +113,8 @@ fn reads_in_a_partition_have_a_column_if_they_fare_better_than_writes() {
 #[test]
 fn a_mode_that_serves_only_some_keys_is_not_praised_for_having_no_outage() {
     let sharded = with_outages(mode("sharded", &[5.0], &[0.4]), &[0.0]);
-    let modes = vec![sharded, with_outages(steady("replicated", &[5.0]), &[200.0])];
+    let replicated = with_outages(steady("replicated", &[5.0]), &[200.0]);
+    let modes = vec![with_partition(sharded, 0.0, 0.0), with_partition(replicated, 0.0, 0.0)];
 
     assert!(!sentence(modes.clone()).contains("no outage"));
     assert_in_order(&words(&study(&[], modes)), &["sharded", "none", "serves 40 % of writes (leader down)"]);
@@ -132,6 +133,6 @@ fn long_names_move_above_their_figures() {
 
     let mut study = study(&[], modes);
     study.modes[0].situations.iter_mut().for_each(|situation| situation.regions.clear());
-    assert!(study.summary().contains(&format!("\n{name}\n  linearizable")), "{}", study.summary());
+    assert!(study.summary().contains(&format!("\n{name}: linearizable\n")), "{}", study.summary());
     assert_in_order(&words(&study), &["linearizable 5 ms 5 ms 0.20 s 100 % 0 %"]);
 }
