@@ -77,7 +77,7 @@ fn one_node_is_a_baseline_for_modes_that_fit_on_it() {
 #[test]
 fn writes_that_end_with_a_lease_have_no_time_to_recover() {
     let text = words("primary-replica/async --nodes 3 --lose witness --seeds 1 --time 500ms --rate 200");
-    assert!(text.contains(" ms endless"), "{text}");
+    assert!(text.contains(" endless "), "{text}");
 }
 
 #[test]
