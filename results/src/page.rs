@@ -101,7 +101,7 @@ pub struct RunPage<'a> {
 const NO_RECOVERY: &str = "no-recovery";
 
 #[derive(Template)]
-#[template(path = "report.html")]
+#[template(path = "report.html", whitespace = "minimize")]
 struct Report {
     policy: String,
     style: &'static str,

@@ -132,7 +132,7 @@ fn details(
     lines.extend(explanation.harm(record).map(|harm| wrapped(&format!("Harm: {harm}"))));
     let seen = seen_by_clients(record).filter(|_| anomaly.operations.is_empty());
     let described: Vec<&AnomalyRecord> = std::iter::once(anomaly).chain(seen).collect();
-    let is_brief = depth == Depth::Moments && outline.as_ref().is_some_and(Outline::has_whole_proof);
+    let is_brief = depth == Depth::Moments && seen.is_none() && outline.as_ref().is_some_and(Outline::has_whole_proof);
     if let Some((history, trace)) = events.filter(|_| !is_brief) {
         lines.extend(described.iter().flat_map(|anomaly| witness(history, trace, anomaly)));
     }

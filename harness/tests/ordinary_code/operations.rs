@@ -162,7 +162,8 @@ fn a_rule_over_events_needs_its_event() {
             },
         )
     };
-    assert!(report(differ("added").check()).contains("all-amounts-differ is broken n1 repeats"));
+    let repeated = report(differ("added").check());
+    assert!(repeated.contains("all-amounts-differ is broken") && repeated.contains("n1 repeats"), "{repeated}");
     assert!(report(differ("aded").check()).starts_with("the rule `all amounts differ` was never tested"));
 }
 

@@ -12,7 +12,7 @@ const LEADING: [&str; 4] = ["linearizable", "strict-serializable", "causal-conve
 
 /// A table for each system, because guarantees of transactions don't apply to single objects.
 #[derive(Template)]
-#[template(path = "matrices.html")]
+#[template(path = "matrices.html", whitespace = "minimize")]
 pub(crate) struct Matrices<'a> {
     all: Vec<Matrix<'a>>,
 }

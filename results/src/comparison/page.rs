@@ -18,7 +18,7 @@ use crate::page::policy;
 use crate::text::{counted, grouped, visible};
 
 #[derive(Template)]
-#[template(path = "compare.html")]
+#[template(path = "compare.html", whitespace = "minimize")]
 struct Page<'a> {
     study: &'a Report<'a>,
     policy: String,

@@ -22,7 +22,7 @@ const SHORT_BAR_PIXELS: f64 = 32.0;
 const USUAL_COLUMNS: usize = 5;
 
 #[derive(Template)]
-#[template(path = "compare.scorecard.html")]
+#[template(path = "compare.scorecard.html", whitespace = "minimize")]
 pub(super) struct Scorecard<'a> {
     rows: Vec<Row<'a>>,
     columns: Vec<Column>,

@@ -235,7 +235,7 @@ impl Report<'_> {
         // A mode that broke a promise may have made this one too.
         let has_broken = all.iter().any(|mode| mode.failed > 0);
         let verb = if has_broken {
-            "promised and kept"
+            if strong.len() == 1 { "was not seen to break" } else { "were not seen to break" }
         } else if strong.len() == 1 {
             "promises"
         } else {

@@ -28,7 +28,7 @@ const PADDING_PIXELS: usize = 16;
 const WRAPPED_CHARACTERS: usize = 40;
 
 #[derive(Template)]
-#[template(path = "compare.table.html")]
+#[template(path = "compare.table.html", whitespace = "minimize")]
 pub(super) struct Table<'a> {
     pub title: String,
     pub rows: Vec<Row<'a>>,

@@ -97,9 +97,17 @@ impl Explanation {
 
     /// Like [`Explanation::why`], without what the moments tell.
     pub(crate) fn remarks(&self, record: &RunRecord, outline: &Outline) -> Vec<String> {
-        let needs = tested::needs(record, &self.experiments);
+        // The moments of a minimal plan are the faults that it needs.
+        let is_needed = |fault: &FaultRecord| fault.began.is_none() || self.without(fault).is_some();
+        let shows_needs =
+            record.is_minimal() && outline.has_all_faults() && record.applied_faults.iter().all(is_needed);
+        let needs = if shows_needs { tested::needs(record, &self.experiments) } else { Vec::new() };
+
         let mut remarks = self.why(record);
         remarks.retain(|remark| !outline.tells(remark) && !needs.iter().any(|need| visible(need) == *remark));
+        if !record.is_reduced() && self.experiments.is_empty() && outline.has_faults() {
+            remarks.push("This run is not shrunk, so its faults need not be causes".to_owned());
+        }
         remarks
     }
 

@@ -40,7 +40,7 @@ struct KindRow {
 }
 
 #[derive(Template)]
-#[template(path = "edges.html")]
+#[template(path = "edges.html", whitespace = "minimize")]
 struct Edges<'a> {
     rows: &'a [EdgeRow],
     kinds: Vec<KindRow>,

@@ -296,7 +296,7 @@ impl Diagram {
             let times = Vec::from_iter(repeated.map(|row| row.at));
             self.rows.retain(|row| !(is_print(row) && times.contains(&row.at) && listing.has(&row.text)));
 
-            self.outline.iter_mut().for_each(|outline| outline.remove_logs(|line| listing.has_chosen(line)));
+            self.outline.iter_mut().for_each(|outline| outline.remove_logs(&listing));
             self.listings.push(listing);
         }
     }

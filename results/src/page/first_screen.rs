@@ -35,8 +35,7 @@ impl FirstScreen {
         match (record.needs(), &record.shrunk) {
             (Some(needs), Some(shrunk)) if shrunk.is_minimal => extent.push(format!("Shrunk to {needs}")),
             (Some(needs), _) => extent.push(format!("Shrunk to {needs}; fewer may be enough")),
-            _ if record.is_reduced() || record.faults == 0 => {}
-            _ => extent.push("This run is not shrunk, so its faults need not be causes".to_owned()),
+            (None, _) => {}
         }
         extent.extend(explanation.steadiness().map(|words| capitalised(&words)));
 

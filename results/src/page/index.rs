@@ -30,7 +30,7 @@ use systems::SystemRow;
 const UNFOLDED_RUNS: usize = 20;
 
 #[derive(Template)]
-#[template(path = "index.html")]
+#[template(path = "index.html", whitespace = "minimize")]
 struct Index<'a> {
     policy: String,
     style: &'static str,

@@ -87,7 +87,7 @@ fn a_fault_is_named_only_if_the_failure_goes_away_without_it() {
     assert_eq!(without([Trial::Undecided; 2]), "");
     assert_eq!(
         without([Trial::Passed, Trial::Failed]),
-        "The run passes without the power loss (n3, 0.100..0.110 s). It still fails without 1 other fault"
+        "The run passes without the power loss (n3, 0.100..0.110 s). The run still fails without 1 other fault"
     );
     assert_eq!(
         without([Trial::Passed; 2]),
@@ -114,7 +114,7 @@ fn a_reduced_run_reports_the_harm_of_the_original_one() {
     reduced.anomalies[0].operations.clear();
     reduced.fingerprint = vec!["linearizable".to_owned()];
     let explanation = Explanation { original: Some(Original::of(&original)), ..Explanation::default() };
-    let text = terminal::explained_failure(&reduced, None, Some(&explanation), "shakedown");
+    let text = terminal::explained_failure(&reduced, None, Some(&explanation), terminal::Depth::Moments, "shakedown");
     assert!(text.contains("Harm: in the original run, it read 3") && !text.contains("held"), "{text}");
 }
 

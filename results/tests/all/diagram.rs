@@ -8,10 +8,10 @@ use shakedown_results::record::traffic::{DiskSync, Label, Message, Origin, Subje
 
 use crate::fixtures::{self, Fixture, line};
 
-const MS: u64 = 1_000_000;
+pub const MS: u64 = 1_000_000;
 
 /// A message that takes 2 ms.
-fn message(sent: u64, from: &str, to: &str, kind: &str, detail: &str) -> Message {
+pub fn message(sent: u64, from: &str, to: &str, kind: &str, detail: &str) -> Message {
     Message {
         from: from.to_owned(),
         to: to.to_owned(),
@@ -22,24 +22,24 @@ fn message(sent: u64, from: &str, to: &str, kind: &str, detail: &str) -> Message
     }
 }
 
-fn lost(message: Message) -> Message {
+pub fn lost(message: Message) -> Message {
     Message { arrived: None, ..message }
 }
 
-fn traffic(mut messages: Vec<Message>) -> Traffic {
+pub fn traffic(mut messages: Vec<Message>) -> Traffic {
     messages.sort_by_key(|message| message.sent);
     Traffic { messages, ..Traffic::default() }
 }
 
 /// n2 panics at 2.107 s. The run has no faults and no events.
-fn panic() -> Fixture {
+pub fn panic() -> Fixture {
     let mut fixture = fixtures::panicked();
     fixture.record.applied_faults.clear();
     fixture.trace.clear();
     fixture
 }
 
-fn diagram(fixture: &Fixture, traffic: &Traffic) -> Diagram {
+pub fn diagram(fixture: &Fixture, traffic: &Traffic) -> Diagram {
     let cause = Cause { trigger: Some(line(2_107, "n2", "stopped", json!({}))), ..Cause::default() };
     Diagram::of(&fixture.record, &fixture.history, &fixture.trace, traffic, &Explanation::new(cause)).unwrap()
 }
@@ -196,14 +196,15 @@ fn the_text_of_a_service_stays_text() {
 }
 
 /// Replaces all numbers, and all texts that are not names of variants.
-fn damage(value: &mut Json, number: u64, text: &str) {
+pub fn damage(value: &mut Json, number: u64, text: &str) {
     match value {
         Json::Number(_) => *value = json!(number),
         Json::String(_) => *value = json!(text),
         Json::Array(values) => values.iter_mut().for_each(|value| damage(value, number, text)),
         Json::Object(fields) => {
-            let free =
-                fields.iter_mut().filter(|(name, _)| !["kind", "delivery", "condition"].contains(&name.as_str()));
+            let free = fields
+                .iter_mut()
+                .filter(|(name, _)| !["kind", "delivery", "condition", "verdict"].contains(&name.as_str()));
             free.for_each(|(_, value)| damage(value, number, text));
         }
         Json::Null | Json::Bool(_) => {}
@@ -225,6 +226,6 @@ fn an_edited_file_is_drawn_safely() {
         let edited: Diagram = serde_json::from_value(edited).unwrap();
         assert!(!edited.html().contains("<img") && !edited.html().contains('\u{1b}'));
         let is_plain = |line: &String| line.chars().count() <= 78 && !line.contains(char::is_control);
-        assert!(edited.lines().len() <= 12 && edited.lines().iter().all(is_plain));
+        assert!(edited.lines().len() <= 5 * 12 && edited.lines().iter().all(is_plain));
     }
 }

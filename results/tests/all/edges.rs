@@ -90,7 +90,7 @@ fn whole() -> impl Iterator<Item = (&'static str, Fixture)> {
 #[test]
 fn every_operation_is_drawn_once_with_its_name() {
     for (name, fixture) in whole() {
-        let html = fixture.html();
+        let html = fixture.markup();
         let bars: BTreeSet<(u64, String)> =
             drawn(&html).bars.iter().map(|bar| (bar.index, bar.letter.to_owned())).collect();
         let expected = shown(&fixture).operations.iter().map(|index| (*index, format!("#{index}")));
@@ -102,7 +102,7 @@ fn every_operation_is_drawn_once_with_its_name() {
 #[test]
 fn every_edge_has_one_arrow_and_one_sentence() {
     for (name, fixture) in whole() {
-        let html = fixture.html();
+        let html = fixture.markup();
         let (picture, edges) = (drawn(&html), &shown(&fixture).explanation.edges);
         let counts = [picture.arrows.len(), picture.plates.len(), picture.sentences.len()];
         assert_eq!(counts, [edges.len(); 3], "{name}");
@@ -129,7 +129,7 @@ fn every_edge_has_one_arrow_and_one_sentence() {
 #[test]
 fn arrows_go_from_the_end_of_one_operation_to_the_beginning_of_the_other() {
     for (name, fixture) in whole() {
-        let html = fixture.html();
+        let html = fixture.markup();
         let picture = drawn(&html);
         let bar = |index: u64| picture.bars.iter().find(|bar| bar.index == index).unwrap();
         for (arrow, edge) in picture.arrows.iter().zip(&shown(&fixture).explanation.edges) {
@@ -153,7 +153,7 @@ fn arrows_go_from_the_end_of_one_operation_to_the_beginning_of_the_other() {
 #[test]
 fn arrows_stay_inside_the_chart_and_labels_do_not_overlap() {
     for (name, fixture) in fixtures::edges::all() {
-        let html = fixture.html();
+        let html = fixture.markup();
         let picture = drawn(&html);
         let (width, height) = (number(picture.picture, "width"), number(picture.picture, "height"));
         for arrow in &picture.arrows {
@@ -188,7 +188,7 @@ fn arrows_stay_inside_the_chart_and_labels_do_not_overlap() {
 #[test]
 fn the_chart_has_a_text_alternative() {
     let fixture = fixtures::edges::g_single();
-    let html = fixture.html();
+    let html = fixture.markup();
     let picture = drawn(&html).picture;
     assert!(
         picture.contains("role=\"group\"><title>Operations that prove the anomaly, with ordering constraints</title>")
@@ -204,7 +204,7 @@ fn the_chart_has_a_text_alternative() {
 
 #[test]
 fn allowed_anomalies_are_drawn_below_the_first_screen() {
-    let html = fixtures::edges::observed().html();
+    let html = fixtures::edges::observed().markup();
     assert!(html.contains("<b class=\"word\">PASSED:</b>"));
     let below = between(&html, "<section id=\"seen\"", "<section id=\"timeline\"");
     assert!(below.contains("breaks snapshot-isolation, which is not promised"));
@@ -216,18 +216,18 @@ fn allowed_anomalies_are_drawn_below_the_first_screen() {
 #[test]
 fn ruled_out_guarantees_are_listed_with_their_anomaly() {
     let fixture = fixtures::edges::g_single();
-    let html = fixture.html();
+    let html = fixture.markup();
     let row = between(&html, "<ul class=\"above\"", "</ul>");
     let last = shown(&fixture).operations.last().copied().unwrap();
     let expected =
         format!("not <bdi>snapshot-isolation</bdi>: <b><bdi>G-single</bdi></b> <a href=\"#op={last}\">#{last}</a>");
     assert!(row.contains(&expected), "{row}");
-    assert!(!fixtures::invalid().html().contains("class=\"above\""), "the list is omitted if it is empty");
+    assert!(!fixtures::invalid().markup().contains("class=\"above\""), "the list is omitted if it is empty");
 }
 
 #[test]
 fn reasons_are_escaped_and_edges_to_missing_operations_have_no_arrow() {
-    let html = fixtures::edges::hostile().html();
+    let html = fixtures::edges::hostile().markup();
     let picture = drawn(&html);
     assert_eq!((picture.arrows.len(), picture.sentences.len()), (3, 4));
     assert!(picture.sentences[3].contains("<b class=\"letter\">#99999</b>"));
@@ -246,7 +246,7 @@ fn omitted_edges_of_a_long_cycle_are_counted() {
     let mut fixture = fixtures::edges::twelve();
     let edges = &mut fixture.record.anomalies[0].explanation.edges;
     *edges = edges.iter().cycle().take(45).cloned().collect();
-    let html = fixture.html();
+    let html = fixture.markup();
     assert_eq!(drawn(&html).sentences.len(), 40);
     assert!(html.contains("5 more edges are in verdict.json."));
 }

@@ -11,6 +11,7 @@ mod exports;
 #[path = "../fixtures/mod.rs"]
 mod fixtures;
 mod journal;
+mod outline;
 mod owned;
 mod page;
 mod schema;

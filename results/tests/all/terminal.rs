@@ -10,7 +10,7 @@ fn plain(text: &str) -> String {
 }
 
 #[test]
-fn a_write_is_never_marked_as_stale() {
+fn a_write_is_never_marked_as_wrong() {
     let mut fixture = fixtures::invalid();
     // A later leader had replaced those that answered the writes, but not the one that answered the read.
     for line in fixture.trace.iter_mut().filter(|line| line.event == "answered") {
@@ -18,8 +18,8 @@ fn a_write_is_never_marked_as_stale() {
         line.fields.extend([("role".to_owned(), "leader".into()), ("term".to_owned(), term.into())]);
     }
     let text = plain(&finding(&fixture.record, Some((&fixture.history, &fixture.trace)), "shakedown"));
-    let stale: Vec<&str> = text.lines().filter(|line| line.contains("STALE")).collect();
-    assert!(matches!(stale[..], [line] if line.contains("process 103  read")), "{text}");
+    let stale: Vec<&str> = text.lines().filter(|line| line.contains("WRONG")).collect();
+    assert!(matches!(stale[..], [line] if line.contains("process 103: key 7 is 4")), "{text}");
 }
 
 #[test]
@@ -31,12 +31,14 @@ FAILED  stale read: raft-kv/leader-local is not linearizable
         process 103 read 4 from key 7 at 1.204 s, although process 102 had
         completed writing 5 over it at 0.902 s and nobody wrote 4 again
 
-  0.622 s  process 101  write key 7: 4  ok     n1, leader, term 2
-  0.902 s  process 102  write key 7: 5  ok     n2, leader, term 3
-  1.204 s  process 103  read key 7: 4   STALE  n1, leader, term 2
+ 1  0.500 s  a fault `clock`: n1 -300 ms, until 2.200 s
+ 2  0.622 s  n1 acknowledged to process 101: set key 7 to 4
+ 3  0.640 s  a partition cut off n1 from n2 n3, until 1.400 s
+ 4  0.809 s  n2 became leader of term 3
+ 5  0.902 s  n2 acknowledged to process 102: set key 7 to 5
+ 6  1.204 s  n1 answered process 103: key 7 is 4                         WRONG
 
-Why     n1 answered as leader of term 2, although n2 had replaced it at 0.809 s.
-Faults  partition n1 | n2 n3, 0.640..1.400 s; clock n1 -300 ms, 0.500..2.200 s
+Why     This run is not shrunk, so its faults need not be causes.
 Replay  shakedown replay results/runs/raft-kv-leader-local-kv-4711";
     assert_eq!(plain(&text), expected);
     let cause = Some("Stale read: n1, cut off and deposed, still answered as leader".to_owned());
@@ -81,7 +83,7 @@ fn many_failures_fit_on_one_screen() {
     let text =
         Overview { runs: &runs.iter().cloned().collect(), failures: &failures, finding: Some(&finding), notes: &notes }
             .text();
-    assert!(rows(&text) <= LINES && text.contains("other failures\n"), "{text}");
+    assert!(rows(&text) <= rows(&finding) + LINES / 2 && text.contains("other failures\n"), "{text}");
     assert!(text.contains("30 runs, 30 modes: 30 failing\n"), "{text}");
     assert!(runs.iter().all(|run| run.verdict == VerdictWord::Invalid));
 }

@@ -37,7 +37,7 @@ pub(crate) struct ReplayArguments {
     #[arg(long, default_value_t = 5, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
     times: u32,
     /// Print the steps that led to the failure, and the nearest run that passes
-    #[arg(long, short)]
+    #[arg(long, short, hide_short_help = true)]
     verbose: bool,
     #[command(flatten)]
     stopping: Stopping,
@@ -79,7 +79,7 @@ pub(crate) fn replay(arguments: &ReplayArguments, json: bool) -> Result<Status, 
 
     match pairing.replay(plan, Repetitions::new(arguments.times as usize, &real::print_progress)) {
         Ok(Replay::Exact(run)) => report_exact(&*pairing, run, own.as_deref(), explains_rate, arguments, json),
-        Ok(Replay::Sampled { worst, records }) => real::report_replay(worst, records, out, json),
+        Ok(Replay::Sampled { worst, records }) => real::report_replay(worst, records, out, arguments.verbose, json),
         Err(error) => report_error(error, &file),
     }
 }

@@ -343,6 +343,7 @@ pub(crate) fn report_replay(
     mut run: JudgedRun,
     records: Vec<RunRecord>,
     out: &Path,
+    verbose: bool,
     json: bool,
 ) -> Result<Status, CliError> {
     let _root = directory::prepare(out)?;
@@ -356,6 +357,8 @@ pub(crate) fn report_replay(
     let runs: Tally = records.into_iter().collect();
     if run.record.verdict == VerdictWord::Valid {
         runs.worth().into_iter().flat_map(Worth::lines).for_each(print);
+    } else if verbose {
+        print(run.verbose_finding(program()));
     } else {
         print(run.finding(program()));
     }

@@ -27,7 +27,10 @@ fn faults_and_nodes_of_a_file_are_shown() {
     assert!(terminal.contains("meanwhile: partition west, from 3.000 s to 6.000 s"), "{terminal}");
     let nodes: Vec<&str> = terminal.lines().filter_map(|line| Some(line.split_once("  by ")?.1)).collect();
     assert_eq!(nodes, ["east", "west"]);
-    assert!(page.contains("<title>west 3.000..6.000 s</title>") && page.contains("<td>west</td>"));
+    assert!(
+        page.contains("<title>west 3.000..6.000 s</title>")
+            && page.split_whitespace().collect::<String>().contains("<td>west</td>")
+    );
     assert!(page.contains(r##"<a href="#t=3.000..6.000">"##) && !page.contains("no effect<"));
 }
 

@@ -230,7 +230,7 @@ fn a_failure_is_printed_once_on_one_screen() {
     assert_eq!(lines[0], "FAILED  stale read: raft-kv/read-index is not linearizable (planted bug)", "{stdout}");
     assert!(lines.len() <= 60 && lines.iter().all(|line| line.chars().count() <= 80), "{stdout}");
     assert_eq!(stdout.matches("FAILED  ").count(), 1, "{stdout}");
-    assert!(stdout.contains("WRONG ok: read") && lines.last() == Some(&"Report  results/runs/index.html"), "{stdout}");
+    assert!(stdout.contains(" WRONG\n") && lines.last() == Some(&"Report  results/runs/index.html"), "{stdout}");
     let replay = lines.iter().find_map(|line| line.strip_prefix("Replay  shakedown replay ")).expect("a command");
     let output = shakedown(folder.path(), &["replay", replay]);
     assert_eq!(output.status.code(), Some(1), "{}", text(&output.stderr));

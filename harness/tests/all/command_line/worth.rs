@@ -37,7 +37,7 @@ fn a_run_its_replay_and_its_page_say_the_same() {
     let page = std::fs::read_to_string(page).unwrap();
     let operations = format!("{} operations", worth.operations_run);
     assert!(page.contains(&format!("<b>Ran:</b> {operations} ({} ok)", worth.operations_ok)));
-    assert!(page.contains(&format!("<dt>size</dt><dd>{operations}")));
+    assert!(page.split_once("<dt>size</dt>").unwrap().1.lines().next().unwrap().contains(&format!(">{operations}")));
 }
 
 #[test]

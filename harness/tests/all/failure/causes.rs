@@ -21,7 +21,7 @@ fn explained(name: &str) -> JudgedRun {
 }
 
 #[test]
-fn the_terminal_shows_the_decisive_steps() {
+fn a_verbose_terminal_shows_the_decisive_steps() {
     let steps = [
         ("stale-read", "n3 answered as leader of term 1, although n2 had replaced it at 0.475 s"),
         ("stale-read", "Clients see no harm without the partition (n3 (leader) | the others"),
@@ -33,7 +33,7 @@ fn the_terminal_shows_the_decisive_steps() {
         ("write-skew", "locks[0]: [#0 shared] → nil"),
     ];
     for (name, step) in steps {
-        let text = explained(name).finding("shakedown");
+        let text = explained(name).verbose_finding("shakedown");
         let text = anstream::adapter::strip_str(&text).to_string();
         assert!(text.split_whitespace().collect::<Vec<_>>().join(" ").contains(step), "{name}: {step}\n{text}");
     }

@@ -117,7 +117,7 @@ fn a_row_of_any_length_shows_its_value() {
         let diagram: Diagram = serde_json::from_value(json!({"rows": [row], "essential": 1})).unwrap();
 
         assert!(diagram.lines().concat().replace(' ', "").contains("4711"), "{:?}", diagram.lines());
-        assert!(diagram.html().split_once("<tspan").unwrap().1.contains("4711"), "{length}");
+        assert!(diagram.html().split_once("class=\"text").unwrap().1.contains("4711"), "{length}");
     }
 }
 
@@ -163,4 +163,33 @@ fn an_upgrade_of_all_nodes_at_once_mixes_no_versions() {
         assert!(record.anomalies.iter().any(|anomaly| anomaly.name == "panic"));
         assert_eq!(record.mixed_versions.is_some(), is_mixed);
     }
+}
+
+fn outline_of(defect: &str) -> serde_json::Value {
+    let (pairing, plan) = plan_of(defect);
+    json!(investigated(&*pairing, plan, 1).1.diagram)["outline"].take()
+}
+
+#[test]
+fn a_wrong_step_has_its_variables_and_its_lines_of_code() {
+    let outline = outline_of("abort-after-yes");
+    let moments = outline["moments"].as_array().unwrap();
+    let wrong = moments.iter().find(|moment| moment["verdict"] == "failed").unwrap();
+
+    let variables = &wrong["variables"];
+    let cells = variables["rows"][0]["cells"].as_array().unwrap();
+    assert_eq!(cells.len(), variables["nodes"].as_array().unwrap().len());
+    assert!(cells.contains(&json!({"value": "aborted", "before": "prepared"})), "{variables}");
+    assert_eq!(variables["rows"][0]["name"], outline["followed"]);
+
+    let (_, number) = wrong["source"].as_str().unwrap().split_once("doubt.rs:").unwrap();
+    let line = wrong["source_lines"].as_array().unwrap().last().unwrap();
+    assert_eq!(line["number"].to_string(), number);
+    assert!(line["text"].as_str().unwrap().contains("apply_decision"), "{line}");
+}
+
+#[test]
+fn the_moments_have_what_a_restart_has_lost() {
+    let moments = outline_of("token-restarts")["moments"].to_string();
+    assert!(moments.contains("lost “granted” in its restart"), "{moments}");
 }

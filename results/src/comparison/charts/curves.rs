@@ -16,7 +16,7 @@ const LINE: f64 = 14.0;
 const STYLES: usize = 5;
 
 #[derive(Template)]
-#[template(path = "compare.curves.html")]
+#[template(path = "compare.curves.html", whitespace = "minimize")]
 pub struct Curves {
     title: String,
     option: &'static str,

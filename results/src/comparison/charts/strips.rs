@@ -21,7 +21,7 @@ const LOGARITHMIC_LABEL_GAP: f64 = 36.0;
 
 /// Charts beside each other.
 #[derive(Template)]
-#[template(path = "compare.strips.html")]
+#[template(path = "compare.strips.html", whitespace = "minimize")]
 pub struct Strips<'a> {
     rows: Vec<(&'a MeasuredMode, String)>,
     charts: Vec<Chart>,

@@ -15,7 +15,7 @@ const LINE: f64 = 14.0;
 const CHARACTER: f64 = 6.3;
 
 #[derive(Template)]
-#[template(path = "compare.trade.html")]
+#[template(path = "compare.trade.html", whitespace = "minimize")]
 pub struct TradeOff<'a> {
     bottom: f64,
     across: Vec<(f64, String)>,

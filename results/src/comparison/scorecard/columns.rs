@@ -286,18 +286,21 @@ fn locks_held(modes: &[&MeasuredMode]) -> Column {
     Column { circumstance: "coordinator dies".to_owned(), ..Column::new(Subject::Outage, "locks held", modes, entry) }
 }
 
+/// The harms are those of the situation in which a mode does most of them.
+const WORST: &str = "at worst";
+
 fn stale_reads(modes: &[&MeasuredMode]) -> Column {
     let entry = |mode: &MeasuredMode| {
         let staleness = mode.worst(|situation| situation.staleness_p99_ms).filter(|time| time.mean > 0.0);
         let remark = staleness.map(|time| format!("stale by {} ms (p99)", milliseconds(time.mean)));
         Entry { remark, ..harm(mode, &STALE_READS, "%") }
     };
-    Column::new(Subject::Harm, "stale reads", modes, entry)
+    Column { circumstance: WORST.to_owned(), ..Column::new(Subject::Harm, "stale reads", modes, entry) }
 }
 
 fn lost_writes(modes: &[&MeasuredMode]) -> Column {
     let entry = |mode: &MeasuredMode| Entry { remark: at_risk(mode), ..harm(mode, &LOST_WRITES, "a run") };
-    Column::new(Subject::Harm, "lost writes", modes, entry)
+    Column { circumstance: WORST.to_owned(), ..Column::new(Subject::Harm, "lost writes", modes, entry) }
 }
 
 /// Shows the harm in the mode's worst situation.

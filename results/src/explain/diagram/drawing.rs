@@ -18,7 +18,7 @@ const ROW: i32 = 22;
 const SHOWN: usize = 70;
 
 #[derive(Template)]
-#[template(path = "diagram.html")]
+#[template(path = "diagram.html", whitespace = "minimize")]
 struct Figure<'a> {
     short: Picture<'a>,
     long: Option<Picture<'a>>,

@@ -36,9 +36,10 @@ pub fn periodic<'a>(scene: &Scene<'a>, items: Vec<Item<'a>>) -> Vec<Item<'a>> {
     }
     times.retain(|_, times| is_periodic(times));
 
-    let faults = Vec::from_iter(items.iter().filter(|item| item.kind() == Kind::Fault).map(|fault| fault.at));
+    let faults = items.iter().filter(|item| item.kind() == Kind::Fault).map(|fault| fault.at);
+    let mishaps = Vec::from_iter(faults.chain([scene.end]));
     let may_matter = |at: u64| {
-        faults.iter().any(|fault| (at..at + SHORTEST_PERIOD).contains(fault))
+        mishaps.iter().any(|mishap| (at..at + SHORTEST_PERIOD).contains(mishap))
             || scene.proofs.iter().any(|proof| (proof.from..=proof.to.unwrap_or(proof.from)).contains(&at))
     };
 

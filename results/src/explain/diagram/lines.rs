@@ -146,7 +146,9 @@ fn wrapped(start: &str, text: &str, width: usize, most: usize) -> Vec<String> {
     let mut rest = text.trim_end();
 
     let mut lines = Vec::new();
-    while lines.len() + 1 < most && columns(rest) > room {
+    // No character is narrower than a column, so only the start of a long text needs measuring.
+    let is_too_long = |text: &str| text.chars().nth(room).is_some() || columns(text) > room;
+    while lines.len() + 1 < most && is_too_long(rest) {
         let ends = rest.char_indices().map(|(at, _)| at);
         let end = ends.take_while(|at| columns(&rest[..*at]) <= room).last().unwrap_or(0);
         let (line, next) = rest.split_at(rest[..end].rfind(' ').filter(|space| *space > end / 3).unwrap_or(end));

@@ -74,6 +74,9 @@ pub(crate) struct Moment {
     /// The message that the moment is, or that its node had just read.
     #[serde(skip_serializing_if = "Option::is_none")]
     arrow: Option<Arrow>,
+    /// The whole text of a log line.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    printed: Option<String>,
     /// The index of the operation that ends.
     #[serde(skip_serializing_if = "Option::is_none")]
     operation: Option<u64>,
@@ -121,6 +124,8 @@ struct OperationSpan {
     client: String,
     label: String,
     from: u64,
+    /// True if it began after another operation had ended in the same millisecond.
+    is_after_tie: bool,
     /// `None` if the operation is still open at the last moment.
     to: Option<u64>,
     /// The node that got its last request, and the time of that request.
@@ -185,13 +190,23 @@ impl Outline {
         self.moments().iter().any(|moment| moment.verdict == Verdict::Failed)
     }
 
+    pub(crate) fn has_faults(&self) -> bool {
+        !self.faults.is_empty()
+    }
+
+    pub(crate) fn has_all_faults(&self) -> bool {
+        self.other_faults == 0
+    }
+
     pub(crate) fn has_whole_proof(&self) -> bool {
         self.other_operations == 0
     }
 
     /// True if a fact of the explanation would repeat a moment.
     pub(crate) fn tells(&self, fact: &str) -> bool {
-        self.moments().iter().any(|moment| moment.note == fact || fact.ends_with(&moment.text))
+        self.moments()
+            .iter()
+            .any(|moment| moment.note == fact || moment.verdict == Verdict::Broken && fact.ends_with(&moment.text))
     }
 
     /// Example: `2 faults, 1 operation of the proof`.
@@ -217,18 +232,20 @@ impl Outline {
         }
     }
 
-    /// Removes the log lines that are shown elsewhere.
-    pub(super) fn remove_logs(&mut self, is_shown: impl Fn(&str) -> bool) {
-        let is_repeated = |moment: &Moment| {
-            moment.kind == Kind::Log && moment.text.split_once(wording::LOGGED).is_some_and(|(_, line)| is_shown(line))
-        };
-        self.moments.retain(|moment| !is_repeated(moment));
+    /// Removes the log lines that a listing shows.
+    pub(super) fn remove_logs(&mut self, listing: &Listing) {
+        self.moments.retain(|moment| !moment.printed.as_deref().is_some_and(|line| listing.has_chosen(line)));
     }
 }
 
 impl Moment {
     pub fn time(&self) -> String {
         seconds(self.at)
+    }
+
+    /// A fault strikes its nodes one by one, so its variables are those before it.
+    pub fn relation(&self) -> &'static str {
+        if self.kind == Kind::Fault { "Before" } else { "At" }
     }
 
     pub fn is_wrong(&self) -> bool {
@@ -302,11 +319,15 @@ fn moment<'a>(scene: &Scene<'a>, items: &[Item<'a>], choice: Choice<'a>, states:
         (None, _) => row.source.lines().next().unwrap_or_default(),
     };
 
-    states.advance(step.unwrap_or(item).instant());
+    match item.kind() {
+        Kind::Fault => states.advance_before(item.instant()),
+        _ => states.advance_past(step.unwrap_or(item).instant()),
+    }
     let named = |words: &String| scene.names.apply(words);
     Moment {
         at: item.at,
-        kind: if notable::log_line(item).is_some() { Kind::Log } else { item.kind() },
+        kind: item.kind(),
+        printed: notable::log_line(item).map(|_| row.text.clone()),
         verdict,
         lane: lanes::lane_of(scene, item),
         text: named(&wording::sentence(scene, item, choice.aspect)),

@@ -3,7 +3,7 @@
 use askama::Template;
 
 #[derive(Default, Template)]
-#[template(path = "picture.html")]
+#[template(path = "picture.html", whitespace = "minimize")]
 pub struct Picture {
     pub width: String,
     pub height: String,

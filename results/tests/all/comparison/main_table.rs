@@ -71,7 +71,7 @@ fn the_sentence_does_not_praise_a_mode_that_broke_its_promise() {
     broken.record.failed = 1;
     broken.record.guarantees[0] = guarantee("linearizable", true, 1);
 
-    assert_eq!(sentence(vec![broken, steady("sound", &[9.0])]), "sound promised and kept linearizability.");
+    assert_eq!(sentence(vec![broken, steady("sound", &[9.0])]), "sound was not seen to break linearizability.");
 }
 
 #[test]

@@ -11,6 +11,7 @@ use crate::failure::capture::may_have_credential;
 /// The number of lines, of which the last one is that of the place.
 const LINES: usize = 4;
 const LONGEST_LINE: usize = 200;
+const SHORTEST_TOKEN: usize = 16;
 
 /// `place` has only the end of a path: `raft.rs:12`. `files` has the paths that the compiler had.
 pub fn at(place: &str, files: &BTreeSet<String>) -> Option<Vec<SourceLine>> {
@@ -40,7 +41,7 @@ fn as_compiled(file: &Path) -> Option<PathBuf> {
 fn excerpt(source: &str, number: usize) -> Option<Vec<SourceLine>> {
     source.lines().nth(number.checked_sub(1)?)?;
     let lines = Vec::from_iter((1..).zip(source.lines()).take(number).skip(number.saturating_sub(LINES)));
-    if lines.iter().any(|(_, line)| may_have_credential(line)) {
+    if lines.iter().any(|(_, line)| may_have_credential(line) || has_token(line)) {
         return None;
     }
 
@@ -51,6 +52,12 @@ fn excerpt(source: &str, number: usize) -> Option<Vec<SourceLine>> {
         text: line.chars().skip(indentation).take(LONGEST_LINE).collect(),
     };
     Some(lines.into_iter().map(line).collect())
+}
+
+/// True for a long run of letters and digits, which may be a key whatever its name.
+fn has_token(line: &str) -> bool {
+    let mut words = line.split(|letter: char| !letter.is_ascii_alphanumeric());
+    words.any(|word| word.len() >= SHORTEST_TOKEN && word.contains(|letter: char| letter.is_ascii_digit()))
 }
 
 #[cfg(test)]
@@ -65,6 +72,7 @@ mod tests {
         let expected = [(2, "if free > 0 {"), (3, "    free -= 1;"), (4, ""), (5, "    sold += 1;")];
         assert!(lines.eq(expected.map(|(number, text)| (number, text.to_owned()))));
 
+        assert_eq!(excerpt("connect(\"ab12cd34ef56gh78\");", 1), None);
         for number in [0, 7, 8] {
             assert_eq!(excerpt(source, number), None);
         }

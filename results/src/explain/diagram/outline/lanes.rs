@@ -12,6 +12,7 @@ use crate::explain::diagram::scene::{Actor, CLIENTS, Scene};
 use crate::explain::diagram::{Condition, Lane, LaneState, rows};
 use crate::explain::phrases::phrase;
 use crate::explain::roles::{self, Band, State};
+use crate::record::FaultRecord;
 use crate::record::step::variable;
 use crate::text::clipped;
 
@@ -31,10 +32,17 @@ pub fn lane_of(scene: &Scene<'_>, item: &Item<'_>) -> String {
     match (item.source, item.places.first()) {
         (Source::Invocation(proof, _) | Source::Completion(proof, _), _) => Actor::Client(proof.process).name(),
         (Source::Message(message), _) if message.arrived.is_none() => scene.ends(message).1.name(),
+        (Source::Fault(fault), _) => struck_nodes(scene, fault).into_iter().next().unwrap_or_default(),
         (Source::Step(step), _) => step.node.clone(),
         (_, Some(place)) => place.actor.name(),
         (_, None) => String::new(),
     }
+}
+
+/// A fault of the whole cluster gets a lane of its own.
+fn struck_nodes(scene: &Scene<'_>, fault: &FaultRecord) -> Vec<String> {
+    let nodes = Vec::from_iter(fault.targets.iter().filter(|target| scene.record.nodes.contains(target)).cloned());
+    if nodes.len() > 1 && nodes.len() == scene.record.nodes.len() { Vec::new() } else { nodes }
 }
 
 /// `chosen` has the item of each moment.
@@ -43,7 +51,7 @@ pub fn add_to<'a>(outline: &mut Outline, scene: &Scene<'a>, items: &[Item<'a>], 
 
     for item in chosen {
         if let Source::Fault(fault) = item.source {
-            let nodes = fault.targets.iter().filter(|target| scene.record.nodes.contains(target)).cloned().collect();
+            let nodes = struck_nodes(scene, fault);
             let to = if fault.is_request() { Some(item.at) } else { fault.ended };
             outline.faults.push(FaultSpan { kind: fault.kind.clone(), nodes, from: item.at, to });
         }
@@ -99,7 +107,11 @@ fn span(scene: &Scene<'_>, items: &[Item<'_>], operation: Operation<'_>, last: u
         (_, Outcome::Fail) => format!("failed: {}", phrase(operation, &scene.contended_keys)),
         (_, Outcome::Info) => format!("unknown: {}", phrase(operation, &scene.contended_keys)),
     };
+    let precedes = |other: &Operation<'_>| {
+        other.completed_at() == operation.invoked_at() && other.completed() < operation.invoked()
+    };
     OperationSpan {
+        is_after_tie: scene.operations.values().any(precedes),
         index,
         client: Actor::Client(operation.process()).name(),
         label: clipped(&(name + &words), LONGEST_LABEL),
@@ -147,7 +159,7 @@ fn node_lanes(outline: &mut Outline, scene: &Scene<'_>, last: u64) -> Vec<Lane> 
         }
         let mut states = Vec::from_iter(bands.iter().map(role_state));
         if let Some(name) = followed {
-            states = with_values(states, &values_of(scene, node, name));
+            states = with_values(states, &values_of(scene, node, name, last));
         }
 
         states.retain(|state| state.from <= last);
@@ -162,8 +174,8 @@ fn node_lanes(outline: &mut Outline, scene: &Scene<'_>, last: u64) -> Vec<Lane> 
 fn followed_variable<'a>(scene: &Scene<'a>, last: u64) -> Option<(&'a str, &'a str)> {
     let name = headline_variables(scene).first().copied().filter(|(_, key)| !key.is_empty())?;
 
-    let of_nodes = scene.record.nodes.iter().flat_map(|node| values_of(scene, node, name));
-    let shown = of_nodes.filter(|(from, value)| *from <= last && !value.is_empty());
+    let of_nodes = scene.record.nodes.iter().flat_map(|node| values_of(scene, node, name, last));
+    let shown = of_nodes.filter(|(_, value)| !value.is_empty());
     let values = BTreeSet::from_iter(shown.map(|(_, value)| value));
     (values.len() <= COLOURS && values.iter().all(|value| value.len() <= SHORT_VALUE)).then_some(name)
 }
@@ -178,9 +190,9 @@ fn role_state(band: &Band<'_>) -> LaneState {
 }
 
 /// The values of a variable on one node, each with its first time. A restart begins without one.
-fn values_of(scene: &Scene<'_>, node: &str, (field, key): (&str, &str)) -> Vec<(u64, String)> {
+fn values_of(scene: &Scene<'_>, node: &str, (field, key): (&str, &str), last: u64) -> Vec<(u64, String)> {
     let mut values = vec![(0, String::new())];
-    for change in scene.traffic.states.iter().filter(|change| change.node == node) {
+    for change in scene.traffic.states.iter().filter(|change| change.node == node && change.at <= last) {
         match change.fields.iter().find(|[own, own_key, _]| own == field && own_key == key) {
             Some([_, _, value]) => values.push((change.at, clipped(&scene.names.apply(value), LONGEST_LABEL))),
             None if change.fields.is_empty() => values.push((change.at, String::new())),
@@ -198,7 +210,8 @@ fn with_values(roles: Vec<LaneState>, values: &[(u64, String)]) -> Vec<LaneState
     let state_at = |from: u64| match roles.iter().rfind(|role| role.from <= from) {
         Some(role) if role.condition == Condition::Down => LaneState { from, ..role.clone() },
         _ => {
-            let value = values.iter().rfind(|(since, _)| *since <= from).map(|(_, value)| value.clone());
+            let value =
+                values[..values.partition_point(|(since, _)| *since <= from)].last().map(|(_, value)| value.clone());
             LaneState { from, condition: Condition::Running, words: value.unwrap_or_default() }
         }
     };

@@ -94,7 +94,8 @@ impl Axis {
 
         let mut others = Vec::new();
         for span in &outline.operations {
-            others.push(other(span.from, AFTER_START));
+            let own = if span.is_after_tie { &mut anchors } else { &mut others };
+            own.push(other(span.from, AFTER_START));
             others.extend(span.request.iter().map(|(_, at)| *at).chain(span.to).map(|at| other(at, AFTER_OTHER)));
         }
         others.extend(outline.faults.iter().filter_map(|fault| fault.to).map(|at| other(at, AFTER_OTHER)));
@@ -130,6 +131,11 @@ impl Axis {
     fn on_lane(&self, at: u64, lane: &str, moments: &[Moment]) -> f64 {
         let own = moments.iter().position(|moment| moment.at == at && moment.lane == lane);
         own.map_or_else(|| self.of_time(at), |nth| self.of_moment(nth))
+    }
+
+    /// The last place of a millisecond.
+    fn after(&self, at: u64) -> f64 {
+        self.0.iter().rfind(|anchor| anchor.at == at).map_or(0.0, |anchor| anchor.x)
     }
 
     fn of_time(&self, at: u64) -> f64 {
@@ -250,7 +256,7 @@ impl Layout<'_> {
         let own = moments.iter().position(|moment| moment.operation == Some(span.index));
         let is_wrong = own.is_some_and(|nth| moments[nth].is_wrong());
 
-        let from = self.axis.of_time(span.from);
+        let from = if span.is_after_tie { self.axis.after(span.from) } else { self.axis.of_time(span.from) };
         let to = span.to.map_or(100.0, |to| own.map_or(self.axis.of_time(to), |nth| self.axis.of_moment(nth)));
         let class = match own {
             _ if is_wrong => "wrong",

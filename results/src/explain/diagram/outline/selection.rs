@@ -8,7 +8,7 @@ use super::{MOST_MOMENTS, notable};
 use crate::explain::diagram::Kind;
 use crate::explain::diagram::items::{Item, Source, is_takeover};
 use crate::explain::diagram::scene::Scene;
-use crate::record::step::{Change, Input};
+use crate::record::step::{Change, Input, Step};
 use crate::record::trace::TraceLine;
 use crate::record::traffic::{CHOICES, LEMMA_BROKEN, Subject};
 
@@ -214,7 +214,9 @@ impl<'a> Selection<'_, 'a> {
     fn changes(&self) -> Vec<(usize, &'a Change)> {
         let mut changes = Vec::new();
         for (position, item) in self.items.iter().enumerate() {
-            let Some(step) = item.recorded_step().filter(|step| step.rank.is_some() && !step.is_unrelated) else {
+            // A restart only differs from the previous process.
+            let is_act = |step: &&Step| step.input != Input::Start && step.rank.is_some() && !step.is_unrelated;
+            let Some(step) = item.recorded_step().filter(is_act) else {
                 continue;
             };
             changes.extend(step.changes.iter().map(|change| (position, change)));

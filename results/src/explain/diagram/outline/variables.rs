@@ -79,9 +79,13 @@ impl<'a> States<'a> {
         States { later: &scene.traffic.states, nodes: BTreeMap::new(), recent: Vec::new(), headlines }
     }
 
-    pub fn advance(&mut self, to: Instant) {
-        // The changes of a step have the order after its own.
-        let is_past = |change: &StateChange| (change.at, change.order) <= (to.at, to.order.saturating_add(1));
+    /// The changes of a step have the order after its own.
+    pub fn advance_past(&mut self, step: Instant) {
+        self.advance_before(Instant { order: step.order.saturating_add(2), ..step });
+    }
+
+    pub fn advance_before(&mut self, to: Instant) {
+        let is_past = |change: &StateChange| (change.at, change.order) < (to.at, to.order);
         let (past, later) = self.later.split_at(self.later.iter().take_while(|change| is_past(change)).count());
         self.later = later;
 

@@ -17,9 +17,6 @@ use crate::record::traffic::Message;
 use crate::text::nouns::a_fault;
 use crate::text::{clipped, counted, seconds};
 
-/// Stands between a node and its line.
-pub const LOGGED: &str = " logged: ";
-
 /// The numbers of characters that are kept of a message or a value, and of a log line.
 const LONGEST_CONTENT: usize = 110;
 const LONGEST_LINE: usize = 300;
@@ -63,7 +60,7 @@ pub fn sentence(scene: &Scene<'_>, item: &Item<'_>, aspect: Aspect<'_>) -> Strin
             line.text("fact").unwrap_or_default().to_owned()
         }
         (Aspect::Whole, _) if log_line(item).is_some() => {
-            format!("{node}{LOGGED}{}", clipped(rows::row(scene, item).text.trim(), LONGEST_LINE))
+            format!("{node} logged: {}", clipped(rows::row(scene, item).text.trim(), LONGEST_LINE))
         }
         (Aspect::Whole, _) => format!("{node} {}", clipped(&rows::row(scene, item).text, LONGEST_LINE)),
     }
@@ -96,8 +93,10 @@ fn fault_words(fault: &FaultRecord) -> String {
     let subject = a_fault(&fault.kind);
     let object = if fault.description == "all" { "all nodes" } else { &fault.description };
     let mut words = match VERBS.iter().find(|(kind, _)| *kind == fault.kind) {
-        Some((_, verb)) => format!("{subject} {verb} {}", object.replace(" | ", " from ")),
-        None => format!("{subject}: {object}"),
+        Some((_, verb)) if object.matches('|').count() <= 1 => {
+            format!("{subject} {verb} {}", object.replace('|', "from"))
+        }
+        _ => format!("{subject}: {object}"),
     };
 
     if let Some(ended) = fault.ended.filter(|ended| Some(*ended) > fault.began && !fault.is_request()) {
