@@ -158,7 +158,7 @@ fn details(
 fn story(outline: &Outline, explanation: &Explanation, depth: Depth) -> Vec<String> {
     let lists = match &explanation.diagram {
         Some(diagram) if depth == Depth::Steps => vec![outline.lines(&[]), diagram.lines()],
-        _ => vec![outline.lines(explanation.listings())],
+        _ => vec![outline.lines(&explanation.listings())],
     };
 
     let mut lines = vec![String::new()];

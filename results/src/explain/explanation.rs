@@ -90,9 +90,9 @@ impl Explanation {
         self.original.as_ref().is_some_and(|original| original.harm.is_some()) && seen_by_clients(record).is_none()
     }
 
-    /// The stacks and the output of programs.
-    pub(crate) fn listings(&self) -> &[Listing] {
-        self.diagram.as_ref().map_or(&[], Diagram::listings)
+    /// The output and the stacks of programs that stand beside the moments.
+    pub(crate) fn listings(&self) -> Vec<Listing> {
+        Listing::first_of(self.diagram.as_ref().map_or(&[], Diagram::listings))
     }
 
     /// True if a claim was broken before reduction.

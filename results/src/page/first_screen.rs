@@ -43,7 +43,7 @@ impl FirstScreen {
             title: visible(&explanation.cause.title),
             symptom: (!is_repeated).then(|| visible(symptom)),
             picture: Picture::of(&outline),
-            listings: explanation.listings().to_vec(),
+            listings: explanation.listings(),
             remarks: explanation.remarks(record, &outline),
             extent,
             outline,

@@ -83,8 +83,12 @@ fn a_traceback_is_printed_once() {
     fixture.trace = traceback.map(|text| log(2_106, "n2", text)).into();
 
     let mut diagram = diagram(&fixture, &Traffic::default());
-    let listing =
-        Listing { title: "Last lines".to_owned(), lines: traceback.map(str::to_owned).into(), chosen: vec![0, 1, 2] };
+    let listing = Listing {
+        title: "Last lines".to_owned(),
+        lines: traceback.map(str::to_owned).into(),
+        chosen: vec![0, 1, 2],
+        is_stack: false,
+    };
     diagram.add_listings(vec![listing.clone(), listing]);
 
     for depth in [Depth::Moments, Depth::Steps] {
@@ -123,7 +127,7 @@ fn two_connections_that_act_on_the_same_answer_are_a_race() {
         let moments = moments(&diagram(&panic(), &traffic(both.flatten().collect())));
         moments.iter().filter(|moment| moment.contains("on connection")).count()
     };
-    assert_eq!([statements(110), statements(300)], [4, 0]);
+    assert_eq!([statements(110), statements(300)], [5, 0]);
 }
 
 #[test]

@@ -117,7 +117,7 @@ impl Tail {
         chosen.sort_unstable();
 
         let lines = self.0.iter().map(|line| shortened(&line.replace('\t', "    ")));
-        Listing { title, lines: lines.collect(), chosen }
+        Listing { title, lines: lines.collect(), chosen, is_stack: false }
     }
 }
 

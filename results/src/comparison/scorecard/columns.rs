@@ -287,7 +287,7 @@ fn locks_held(modes: &[&MeasuredMode]) -> Column {
 }
 
 /// The harms are those of the situation in which a mode does most of them.
-const WORST: &str = "at worst";
+const WORST: &str = "worst";
 
 fn stale_reads(modes: &[&MeasuredMode]) -> Column {
     let entry = |mode: &MeasuredMode| {

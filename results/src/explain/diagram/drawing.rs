@@ -133,6 +133,7 @@ fn spans(row: &Row) -> Vec<(&'static str, String)> {
     };
     let text = match row.kind {
         Kind::Log => ("logged", format!("“{}”", row.text)),
+        _ if is_operation && row.title.contains(&row.text) => ("aside", String::new()),
         Kind::Step | Kind::Invocation | Kind::Completion => ("aside", row.text.clone()),
         _ => ("words", row.text.clone()),
     };

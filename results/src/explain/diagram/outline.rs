@@ -28,7 +28,7 @@ use super::{Arrow, Kind, Lane, Listing, lines, rows};
 use crate::explain::explanation::Explanation;
 use crate::record::RunRecord;
 use crate::record::trace::TraceLine;
-use crate::record::traffic::Traffic;
+use crate::record::traffic::{Instant, Traffic};
 use crate::text::{counted, seconds, visible};
 pub(super) use notable::rare_logs;
 pub(crate) use picture::Picture;
@@ -52,6 +52,7 @@ pub struct Outline {
     #[serde(skip_serializing_if = "Option::is_none")]
     followed: Option<String>,
     operations: Vec<OperationSpan>,
+    /// One for each moment that is a fault.
     faults: Vec<FaultSpan>,
     /// The faults before the last moment, and the operations of the proof, that are no moments.
     other_faults: u64,
@@ -139,7 +140,6 @@ struct FaultSpan {
     kind: String,
     /// Empty for a fault of the whole network.
     nodes: Vec<String>,
-    from: u64,
     to: Option<u64>,
 }
 
@@ -299,6 +299,7 @@ fn moment<'a>(scene: &Scene<'a>, items: &[Item<'a>], choice: Choice<'a>, states:
     let step = selection::step_of(scene, items, choice.item).map(|step| &items[step]);
     let row = rows::row(scene, step.unwrap_or(item));
     let recorded = step.and_then(Item::recorded_step);
+    let at = selection::time_of(scene, item);
 
     let verdict = match (item.source, choice.aspect) {
         (Source::Failure, _) => Verdict::Failed,
@@ -321,11 +322,12 @@ fn moment<'a>(scene: &Scene<'a>, items: &[Item<'a>], choice: Choice<'a>, states:
 
     match item.kind() {
         Kind::Fault => states.advance_before(item.instant()),
+        _ if at > item.at => states.advance_before(Instant { at, order: 0 }),
         _ => states.advance_past(step.unwrap_or(item).instant()),
     }
     let named = |words: &String| scene.names.apply(words);
     Moment {
-        at: item.at,
+        at,
         kind: item.kind(),
         printed: notable::log_line(item).map(|_| row.text.clone()),
         verdict,
@@ -345,7 +347,11 @@ fn moment<'a>(scene: &Scene<'a>, items: &[Item<'a>], choice: Choice<'a>, states:
 /// The last things that the node of an item did before it.
 fn lead_up(scene: &Scene<'_>, items: &[Item<'_>], position: usize) -> Vec<String> {
     let Some(node) = items[position].node() else { return Vec::new() };
-    let is_own = |item: &&Item<'_>| item.touches(node) && !item.message().is_some_and(|message| message.is_overhead);
+    let is_own = |item: &&Item<'_>| {
+        let is_of_other_client =
+            items[position].has_client() && item.has_client() && item.operation != items[position].operation;
+        item.touches(node) && !is_of_other_client && !item.message().is_some_and(|message| message.is_overhead)
+    };
 
     let mut last = Vec::from_iter(items[..position].iter().rev().filter(is_own).take(LEAD_UP));
     last.reverse();

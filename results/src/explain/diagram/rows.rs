@@ -137,7 +137,7 @@ fn content(scene: &Scene<'_>, item: &Item<'_>) -> Row {
                 "failure" => "exit".to_owned(),
                 name => text::anomaly_words(name),
             };
-            if item.at.max(scene.anomaly.at.unwrap_or(0)) >= scene.record.phases.ended {
+            if scene.is_judged_at_end() {
                 title += " (judged at the end)";
             }
             at(item.code, Row { title, is_wrong: true, ..plain(scene.anomaly.sentence.clone()) })

@@ -139,6 +139,11 @@ impl<'a> Scene<'a> {
         response.map(|response| &*response.from).or_else(|| Some(self.answers.get(&proof.index)?.node))
     }
 
+    /// True if the failure is an invariant that was judged only when the run had ended.
+    pub fn is_judged_at_end(&self) -> bool {
+        self.end.max(self.anomaly.at.unwrap_or(0)) >= self.record.phases.ended
+    }
+
     /// True for a line that a program printed before the run began. It says nothing about the failure.
     pub fn is_of_start(&self, line: &TraceLine) -> bool {
         line.event == "log" && line.time == 0 && self.record.has_programs()

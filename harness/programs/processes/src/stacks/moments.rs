@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use shakedown_engine::catalogue::JudgedRun;
+use shakedown_results::fault_noun;
 use shakedown_results::record::traffic::{POSITION, THREAD_PREEMPTED};
 use shakedown_simulator::faults::Tag;
 use shakedown_simulator::run::ending::NO_RECOVERY;
@@ -22,7 +23,7 @@ pub struct Moment {
     pub at: StopAt,
     pub nodes: Vec<String>,
     pub threads: Threads,
-    /// Continues "The stack of n1 at 0.120 s, ".
+    /// Continues "The stack of n1 ".
     pub words: String,
 }
 
@@ -31,6 +32,10 @@ pub fn of(run: &JudgedRun) -> Vec<Moment> {
         return Vec::new();
     }
     switches(run).into_iter().chain(kills(run)).chain(hang(run)).collect()
+}
+
+fn at(time: u64) -> String {
+    format!("at {:.3} s", time as f64 / 1e9)
 }
 
 fn number(event: &TraceEvent, field: &str) -> Option<u64> {
@@ -70,7 +75,7 @@ fn switches(run: &JudgedRun) -> Vec<Moment> {
             at: StopAt::Position(number(event, POSITION)?),
             nodes: vec![run.record.nodes.get(event.host)?.clone()],
             threads: Threads::Last,
-            words: format!("when a thread lost its turn before its {}{file}", event.text("call")?),
+            words: format!("{}, when a thread lost its turn before its {}{file}", at(event.time), event.text("call")?),
         })
     };
     events.into_iter().filter_map(moment).collect()
@@ -86,7 +91,7 @@ fn kills(run: &JudgedRun) -> Vec<Moment> {
         nodes.truncate(MOST);
 
         // A fault strikes at the end of its millisecond.
-        let words = format!("just before the fault {}", fault.kind);
+        let words = format!("just before the {} {}", fault_noun(&fault.kind), at(fault.began?));
         Some(Moment { at: StopAt::Time(fault.began? + MILLISECOND), nodes, threads: Threads::Last, words })
     }));
     if moments.len() <= MOST { moments } else { Vec::new() }
@@ -101,6 +106,6 @@ fn hang(run: &JudgedRun) -> Option<Moment> {
         at: StopAt::Time(hang.at?),
         nodes,
         threads: Threads::All,
-        words: "when the wait for it ended".to_owned(),
+        words: format!("{}, when the run gave up waiting", at(hang.at?)),
     })
 }

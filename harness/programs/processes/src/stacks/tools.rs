@@ -110,8 +110,13 @@ pub fn stack(stopped: &Stopped<'_>, threads: Threads, moment: &str) -> Option<Li
     }
 
     let noun = if is_one { "stack" } else { "stacks" };
-    let title = format!("The {noun} of {} at {:.3} s, {moment}", stopped.node, stopped.time as f64 / 1e9);
-    Some(Listing { title, chosen: own_frames(&lines), lines: lines.iter().map(|line| shortened(line)).collect() })
+    let title = format!("The {noun} of {} {moment}", stopped.node);
+    Some(Listing {
+        title,
+        is_stack: true,
+        chosen: own_frames(&lines),
+        lines: lines.iter().map(|line| shortened(line)).collect(),
+    })
 }
 
 /// The top frames of a thread that computes. It may do so in a library, which only a native debugger shows.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use shakedown_checkers::{Operation, Outcome};
 
-use super::selection::operation_of;
+use super::selection::{is_final_verdict, operation_of, time_of};
 use super::variables::headline_variables;
 use super::{FaultSpan, OperationSpan, Outline};
 use crate::explain::diagram::items::{Item, Source};
@@ -32,6 +32,7 @@ pub fn lane_of(scene: &Scene<'_>, item: &Item<'_>) -> String {
     match (item.source, item.places.first()) {
         (Source::Invocation(proof, _) | Source::Completion(proof, _), _) => Actor::Client(proof.process).name(),
         (Source::Message(message), _) if message.arrived.is_none() => scene.ends(message).1.name(),
+        _ if is_final_verdict(scene, item) => String::new(),
         (Source::Fault(fault), _) => struck_nodes(scene, fault).into_iter().next().unwrap_or_default(),
         (Source::Step(step), _) => step.node.clone(),
         (_, Some(place)) => place.actor.name(),
@@ -47,13 +48,13 @@ fn struck_nodes(scene: &Scene<'_>, fault: &FaultRecord) -> Vec<String> {
 
 /// `chosen` has the item of each moment.
 pub fn add_to<'a>(outline: &mut Outline, scene: &Scene<'a>, items: &[Item<'a>], chosen: &[&Item<'a>]) {
-    let last = chosen.last().map_or(scene.end, |item| item.at);
+    let last = chosen.last().map_or(scene.end, |item| time_of(scene, item));
 
     for item in chosen {
         if let Source::Fault(fault) = item.source {
             let nodes = struck_nodes(scene, fault);
             let to = if fault.is_request() { Some(item.at) } else { fault.ended };
-            outline.faults.push(FaultSpan { kind: fault.kind.clone(), nodes, from: item.at, to });
+            outline.faults.push(FaultSpan { kind: fault.kind.clone(), nodes, to });
         }
     }
 

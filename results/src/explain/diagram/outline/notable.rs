@@ -3,17 +3,19 @@
 
 use std::collections::HashMap;
 
+use super::selection::UNTOLD;
 use crate::explain::diagram::items::{Item, Source};
 use crate::explain::diagram::scene::Scene;
 use crate::explain::diagram::values::Values;
 use crate::explain::diagram::{Delivery, Kind};
 use crate::record::trace::TraceLine;
-use crate::record::traffic::{Message, Part, READ_FILE, STRUCK};
+use crate::record::traffic::{Message, Part, READ_FILE};
 
 /// A line is rare if a run has it at most this often, with any numbers.
 const RARE: usize = 3;
 /// If a run has more rare lines than this, none stands out for its rarity alone.
 const FEW_RARE_LINES: usize = 12;
+const GIST: usize = 24;
 const ALARMS: [&str; 8] = ["error", "warn", "fatal", "panic", "fail", "corrupt", "exception", "assert"];
 /// The number of last statements among which a race is sought.
 const LOOK_BACK: usize = 40;
@@ -45,7 +47,7 @@ pub fn lost_message(scene: &Scene<'_>, items: &[Item<'_>], node: Option<&str>) -
 }
 
 /// The last two equal queries that got the same answer on different connections, and the other statement that followed
-/// each. The second query comes before the first connection goes on from there, as with a commit.
+/// each. The second query comes before the first connection goes on from there, as with a commit, which is the last item.
 pub fn race(items: &[Item<'_>]) -> Vec<usize> {
     let mut statements = Vec::from_iter((0..items.len()).filter_map(|item| Some((item, statement(&items[item])?))));
     statements.drain(..statements.len().saturating_sub(LOOK_BACK));
@@ -64,7 +66,10 @@ pub fn race(items: &[Item<'_>]) -> Vec<usize> {
                 && acts(second)
                 && later.first().is_none_or(|(next, _)| *next > other)
             {
-                return vec![one, other, *act, *other_act];
+                return [one, other, *act, *other_act]
+                    .into_iter()
+                    .chain(later.first().map(|(next, _)| *next))
+                    .collect();
             }
         }
     }
@@ -102,13 +107,20 @@ pub fn interrupted_request(items: &[Item<'_>], chosen: &[usize]) -> Option<usize
     })
 }
 
-/// The last changes of files by a node that one of the chosen faults has struck right afterwards.
+/// The last changes of files by a node before one of the chosen faults has stopped it. A node that gets SIGTERM goes
+/// on for a moment.
 pub fn interrupted(items: &[Item<'_>], chosen: &[usize]) -> Vec<usize> {
     let mut changes = Vec::new();
-    for fault in chosen.iter().filter(|item| items[**item].kind() == Kind::Fault) {
-        let recent = (0..*fault).rev().take_while(|item| items[*item].at + JUST_BEFORE >= items[*fault].at);
-        let is_struck = |item: &Item<'_>| item.node().is_some_and(|node| items[*fault].touches(node));
-        changes.extend(recent.filter(|item| is_change_of_disk(&items[*item]) && is_struck(&items[*item])));
+    for item in chosen.iter().map(|position| &items[*position]) {
+        let Source::Fault(fault) = item.source else { continue };
+        let end = fault.ended.unwrap_or(u64::MAX).min(item.at + JUST_BEFORE).max(item.at + 1);
+        let around = item.at.saturating_sub(JUST_BEFORE)..end;
+
+        let is_struck =
+            |other: &Item<'_>| around.contains(&other.at) && other.node().is_some_and(|node| item.touches(node));
+        changes.extend(
+            (0..items.len()).rev().filter(|other| is_struck(&items[*other]) && is_change_of_disk(&items[*other])),
+        );
     }
     changes
 }
@@ -136,25 +148,35 @@ pub fn rare_logs(scene: &Scene<'_>, items: &[Item<'_>]) -> Vec<usize> {
     let is_rare = |item: &usize| log_line(&items[*item]).is_some_and(|line| counts[&gist(line)] <= RARE);
     let mut rare = Vec::from_iter((0..items.len()).rev().filter(is_rare));
     let stands_out = |item: &usize| items[*item].values.is_any() || log_line(&items[*item]).is_some_and(is_alarming);
-    rare.sort_by_key(|item| !stands_out(item));
+    // In a reduced run, the first error is the nearest to its cause. In a long one, it may have another.
+    let age = |item: &usize| if scene.record.is_reduced() { items[*item].at } else { 0 };
+    rare.sort_by_key(|item| (!stands_out(item), age(item)));
 
-    let mut bursts = Vec::new();
-    rare.retain(|item| {
-        let burst = (items[*item].at, items[*item].node());
-        let is_new = !bursts.contains(&burst) && bursts.len() <= FEW_RARE_LINES;
-        bursts.extend(is_new.then_some(burst));
-        is_new
-    });
-    if rare.len() > FEW_RARE_LINES {
-        rare.retain(stands_out);
+    let mut distinct: Vec<usize> = Vec::new();
+    for position in rare {
+        let item = &items[position];
+        let is_alike = |known: &Item<'_>| {
+            known.node() == item.node()
+                && (known.at == item.at || known.line().map(message) == item.line().map(message))
+        };
+        if distinct.len() <= FEW_RARE_LINES && !distinct.iter().any(|known| is_alike(&items[*known])) {
+            distinct.push(position);
+        }
     }
-    rare
+    if distinct.len() > FEW_RARE_LINES {
+        distinct.retain(stands_out);
+    }
+    distinct
 }
 
-/// The words of a line without those that have digits.
+fn message(line: &TraceLine) -> &str {
+    line.text("message").unwrap_or_default()
+}
+
+/// The first words of a line, without those that have digits. A long line was cut at any place.
 fn gist(line: &TraceLine) -> String {
-    let words = line.text("message").unwrap_or_default().split(|letter: char| !letter.is_alphanumeric());
-    words.filter(|word| !word.contains(|letter: char| letter.is_ascii_digit())).collect()
+    let words = message(line).split(|letter: char| !letter.is_alphanumeric());
+    words.filter(|word| !word.is_empty() && !word.contains(|letter: char| letter.is_ascii_digit())).take(GIST).collect()
 }
 
 fn is_alarming(line: &TraceLine) -> bool {
@@ -167,7 +189,7 @@ fn is_alarming(line: &TraceLine) -> bool {
 pub fn background(items: &[Item<'_>], story: &[usize]) -> Vec<usize> {
     let is_telling = |item: &Item<'_>| match item.source {
         Source::File(_) => item.values.is_any(),
-        Source::Event(_) | Source::Log(_) => item.is_on_topic && !item.has_client() && item.name() != STRUCK,
+        Source::Event(_) | Source::Log(_) => item.is_on_topic && !item.has_client() && !UNTOLD.contains(&item.name()),
         Source::Message(message) if message.is_overhead || item.has(Delivery::Pending) => false,
         Source::Message(_) => item.values.is_any() && !item.has_client(),
         _ => false,

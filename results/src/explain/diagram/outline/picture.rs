@@ -4,7 +4,7 @@
 
 use super::{Moment, OperationSpan, Outline};
 use crate::explain::diagram::view::{columns, fitted};
-use crate::explain::diagram::{Condition, Delivery, Lane, LaneState};
+use crate::explain::diagram::{Condition, Delivery, Kind, Lane, LaneState};
 use crate::text::visible;
 
 const LANE: i32 = 42;
@@ -19,7 +19,7 @@ const CHARACTER_SHARE: f64 = 0.66;
 
 /// The room after a moment, after the start of an operation, and after any other instant.
 const AFTER_MOMENT: f64 = 1.0;
-const AFTER_START: f64 = 1.2;
+const AFTER_START: f64 = 1.6;
 const AFTER_OTHER: f64 = 0.4;
 
 #[derive(Default)]
@@ -127,9 +127,12 @@ impl Axis {
         self.0.iter().find(|anchor| anchor.moment == Some(nth)).map_or(0.0, |anchor| anchor.x)
     }
 
-    /// Of several moments in one millisecond, a lane changes at its own.
-    fn on_lane(&self, at: u64, lane: &str, moments: &[Moment]) -> f64 {
-        let own = moments.iter().position(|moment| moment.at == at && moment.lane == lane);
+    /// Of several moments in one millisecond, a lane changes at its own, and goes down at a fault.
+    fn on_lane(&self, state: &LaneState, lane: &str, moments: &[Moment]) -> f64 {
+        let at = state.from;
+        let is_own = |moment: &Moment| moment.at == at && moment.lane == lane;
+        let fault = moments.iter().position(|moment| moment.at == at && moment.kind == Kind::Fault);
+        let own = fault.filter(|_| state.condition == Condition::Down).or(moments.iter().position(is_own));
         own.map_or_else(|| self.of_time(at), |nth| self.of_moment(nth))
     }
 
@@ -180,8 +183,8 @@ impl Layout<'_> {
         self.lanes.iter().position(|known| known.name == lane).map(|nth| LANE * nth as i32 + BAR_TOP)
     }
 
-    fn x(&self, at: u64, lane: &str) -> f64 {
-        self.axis.on_lane(at, lane, self.outline.moments())
+    fn start_of(&self, state: &LaneState, lane: &str) -> f64 {
+        if state.from == 0 { 0.0 } else { self.axis.on_lane(state, lane, self.outline.moments()) }
     }
 
     fn add_names(&mut self) {
@@ -196,9 +199,9 @@ impl Layout<'_> {
     }
 
     fn add_faults(&mut self) {
-        for fault in &self.outline.faults {
-            let first = fault.nodes.first().map_or("", String::as_str);
-            let from = self.x(fault.from, first);
+        let moments = self.outline.moments().iter().enumerate().filter(|(_, moment)| moment.kind == Kind::Fault);
+        for (fault, (nth, _)) in self.outline.faults.iter().zip(moments) {
+            let from = self.axis.of_moment(nth);
             let to = fault.to.map_or(100.0, |to| self.axis.of_time(to)).max(from);
 
             let lanes = if fault.nodes.is_empty() { &[String::new()][..] } else { &fault.nodes };
@@ -216,9 +219,9 @@ impl Layout<'_> {
             let top = self.top(&lane.name).unwrap_or_default();
             self.picture.blocks.push(block("running", [0.0, 100.0], top, BAR, ""));
 
-            for (nth, LaneState { from, condition, words }) in lane.states.iter().enumerate() {
-                let to = lane.states.get(nth + 1).map_or(100.0, |next| self.x(next.from, &lane.name));
-                let span = [if *from == 0 { 0.0 } else { self.x(*from, &lane.name) }, to];
+            for (nth, state @ LaneState { condition, words, .. }) in lane.states.iter().enumerate() {
+                let to = lane.states.get(nth + 1).map_or(100.0, |next| self.start_of(next, &lane.name));
+                let span = [self.start_of(state, &lane.name), to];
                 if span[1] <= span[0] {
                     continue;
                 }
@@ -278,7 +281,8 @@ impl Layout<'_> {
             let x = self.axis.of_moment(nth);
             // A client's request has the arrow of its operation.
             let is_drawn = |client: &str| self.outline.operations.iter().any(|span| span.client == client);
-            if let Some(arrow) = moment.arrow.as_ref().filter(|arrow| !is_drawn(&arrow.from)) {
+            let is_new_step = self.outline.moments()[..nth].iter().all(|earlier| earlier.step != moment.step);
+            if let Some(arrow) = moment.arrow.as_ref().filter(|arrow| is_new_step && !is_drawn(&arrow.from)) {
                 let class = if arrow.delivery == Delivery::Lost { "lost" } else { "other" };
                 self.add_wire(class, x, [&arrow.from, &arrow.to]);
             }

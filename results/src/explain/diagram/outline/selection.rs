@@ -10,12 +10,16 @@ use crate::explain::diagram::items::{Item, Source, is_takeover};
 use crate::explain::diagram::scene::Scene;
 use crate::record::step::{Change, Input, Step};
 use crate::record::trace::TraceLine;
-use crate::record::traffic::{CHOICES, LEMMA_BROKEN, Subject};
+use crate::record::traffic::{CHOICES, LEMMA_BROKEN, STRUCK, Subject};
 
 /// Records that only give background are added until an outline has this many moments.
 const USUAL_MOMENTS: usize = 5;
+/// The events that other moments tell already.
+pub const UNTOLD: [&str; 5] = [LEMMA_BROKEN, STRUCK, "started", "stopped", "lost-power"];
 /// A step up to this rank is a few causes away from the failure.
 const CLOSE: u32 = 12;
+/// A message that a fault has delayed is worth a moment after this many nanoseconds.
+const LATE: u64 = 20_000_000;
 /// Without a reduction, a fault is shown if it was active within this many nanoseconds before the proof.
 const RECENT: u64 = 1_000_000_000;
 
@@ -68,11 +72,14 @@ pub fn choose<'a>(scene: &Scene<'a>, items: &[Item<'a>], story: &[usize]) -> Vec
     selection.add(selection.late_message(), 1);
     let suspect = selection.suspect();
     selection.add(notable::lost_message(scene, items, suspect), 1);
-    selection.add(notable::race(items), 4);
+    selection.add(notable::race(items), 5);
     selection.add(notable::interrupted(items, &selection.positions()), 2);
     selection.add(notable::rare_logs(scene, items), 3);
     selection.add(selection.takeover(), 1);
 
+    if scene.proofs.len() <= USUAL_MOMENTS {
+        selection.add(selection.proof(), 2);
+    }
     selection.fill(selection.proof());
     selection.fill(selection.headline_changes(suspect));
     if scene.traffic.steps.is_empty() {
@@ -80,7 +87,7 @@ pub fn choose<'a>(scene: &Scene<'a>, items: &[Item<'a>], story: &[usize]) -> Vec
     }
     selection.fill(notable::background(items, story));
 
-    selection.chosen.sort_by_key(|choice| choice.item);
+    selection.chosen.sort_by_key(|choice| (is_final_verdict(scene, &items[choice.item]), choice.item));
     selection.chosen
 }
 
@@ -184,8 +191,9 @@ impl<'a> Selection<'_, 'a> {
     /// The events that an invariant has compared. The failure stands for its trigger, unless it was detected later.
     fn evidence(&self) -> Vec<Choice<'a>> {
         let scene = self.scene;
-        let is_failure = |line: &TraceLine| Some(line) == scene.trigger && line.time == scene.end;
-        let lines = scene.evidence.iter().rev().filter(|line| line.event != LEMMA_BROKEN && !is_failure(line));
+        let is_failure =
+            |line: &TraceLine| Some(line) == scene.trigger && line.time == scene.end && !scene.is_judged_at_end();
+        let lines = scene.evidence.iter().rev().filter(|line| !UNTOLD.contains(&&*line.event) && !is_failure(line));
         let choice = |line| Some(Choice { item: reporter_of(scene, self.items, line)?, aspect: Aspect::Event(line) });
         lines.filter_map(choice).collect()
     }
@@ -203,7 +211,10 @@ impl<'a> Selection<'_, 'a> {
     fn late_message(&self) -> Option<usize> {
         let rank = |item: &Item<'a>| {
             let step = item.recorded_step().filter(|step| step.has_effects() && !step.is_unrelated)?;
-            self.scene.traffic.input(step).filter(|input| input.is_late || input.is_duplicate)?;
+            self.scene
+                .traffic
+                .input(step)
+                .filter(|input| input.is_duplicate || input.is_late && input.sent + LATE <= item.at)?;
             step.rank.filter(|rank| *rank <= CLOSE)
         };
         let ranked = self.items.iter().enumerate().filter_map(|(position, item)| Some((rank(item)?, position)));
@@ -244,7 +255,7 @@ impl<'a> Selection<'_, 'a> {
         Some((position, headline.template))
     }
 
-    /// The headlines that a node had before a restart, and lacked after it. Those on the topic come first.
+    /// The headlines that a node had before a restart, and lacked after it.
     fn lost_in_restarts(&self) -> Vec<Choice<'a>> {
         let mut losses = Vec::new();
         for item in self.latest(|item| item.recorded_step().is_some_and(|step| step.input == Input::Start)) {
@@ -254,9 +265,8 @@ impl<'a> Selection<'_, 'a> {
             losses.extend(changes.filter(is_lost).map(|change| (item, change)));
         }
 
-        // A reduced plan needs each of its restarts, whatever they concern.
-        losses.retain(|(_, change)| change.is_on_topic || self.scene.record.is_minimal());
-        losses.sort_by_key(|(_, change)| !change.is_on_topic);
+        // A restart also drops rows for good reasons, such as those that a snapshot has.
+        losses.retain(|(_, change)| change.is_on_topic || change.key.is_empty());
         losses.into_iter().map(|(item, change)| Choice { item, aspect: Aspect::Removal(change) }).collect()
     }
 
@@ -288,6 +298,16 @@ impl<'a> Selection<'_, 'a> {
     }
 }
 
+/// True for a failure that belongs to the end of the run, and to no step or node.
+pub fn is_final_verdict(scene: &Scene<'_>, item: &Item<'_>) -> bool {
+    item.kind() == Kind::Failure && scene.is_judged_at_end()
+}
+
+/// The time of the moment of an item.
+pub fn time_of(scene: &Scene<'_>, item: &Item<'_>) -> u64 {
+    if is_final_verdict(scene, item) { item.at.max(scene.record.phases.ended) } else { item.at }
+}
+
 /// The operation that ends with an item, or that begins with it and never ends.
 pub fn operation_of(item: &Item<'_>) -> Option<u64> {
     match item.source {
@@ -305,7 +325,7 @@ pub fn is_broken_lemma(item: &Item<'_>) -> bool {
 pub fn step_of(scene: &Scene<'_>, items: &[Item<'_>], position: usize) -> Option<usize> {
     let item = &items[position];
     match item.source {
-        _ if scene.traffic.steps.is_empty() => None,
+        _ if scene.traffic.steps.is_empty() || is_final_verdict(scene, item) => None,
         Source::Step(_) => Some(position),
         Source::Event(line) => step_with_event(scene, items, line),
         Source::Failure => {

@@ -19,7 +19,7 @@ use crate::text::{clipped, counted, seconds};
 
 /// The numbers of characters that are kept of a message or a value, and of a log line.
 const LONGEST_CONTENT: usize = 110;
-const LONGEST_LINE: usize = 300;
+const LONGEST_LINE: usize = 200;
 
 /// The faults whose description is the object of a verb. That of the others follows their noun.
 const VERBS: [(&str, &str); 7] = [
@@ -40,6 +40,9 @@ pub fn sentence(scene: &Scene<'_>, item: &Item<'_>, aspect: Aspect<'_>) -> Strin
         (Aspect::Removal(change), _) => {
             let lost = clipped(change.before.as_deref().unwrap_or_default(), LONGEST_CONTENT);
             format!("{node} lost “{}” in its restart: {lost}", change.variable())
+        }
+        (Aspect::Whole, Source::Failure) if scene.is_judged_at_end() && scene.trigger.is_some() => {
+            format!("judged at the end: {}", scene.anomaly.sentence)
         }
         (Aspect::Whole, Source::Failure) => scene.anomaly.sentence.clone(),
         (Aspect::Whole, Source::Fault(fault)) => fault_words(fault),
@@ -62,6 +65,7 @@ pub fn sentence(scene: &Scene<'_>, item: &Item<'_>, aspect: Aspect<'_>) -> Strin
         (Aspect::Whole, _) if log_line(item).is_some() => {
             format!("{node} logged: {}", clipped(rows::row(scene, item).text.trim(), LONGEST_LINE))
         }
+        (Aspect::Whole, Source::File(change)) => format!("{node} {}", clipped(&change.words, LONGEST_CONTENT)),
         (Aspect::Whole, _) => format!("{node} {}", clipped(&rows::row(scene, item).text, LONGEST_LINE)),
     }
 }
@@ -114,6 +118,15 @@ fn operation_sentence(scene: &Scene<'_>, proof: &Proof, item: &Item<'_>) -> Stri
     let client = match scene.is_numbered {
         true => format!("process {} (#{})", proof.process, proof.index),
         false => format!("process {}", proof.process),
+    };
+    // The moment has the time of the answer's arrival, at which its node may be down.
+    let struck_since = |sent: u64| {
+        let mut starts = scene.record.applied_faults.iter().filter_map(|fault| fault.began);
+        starts.any(|began| (sent..item.at).contains(&began))
+    };
+    let client = match item.message().filter(|answer| item.kind() == Kind::Completion && struck_since(answer.sent)) {
+        Some(answer) => format!("{client} (sent at {} s)", seconds(answer.sent)),
+        None => client,
     };
     let error = proof.error.as_ref().map(|error| format!(" ({error})")).unwrap_or_default();
 
