@@ -7,7 +7,7 @@
 //!
 //! Every example is run and judged, and new ones are reduced. The kept plans come from the same search with more
 //! effort. They hold no verdicts: a plan that no longer breaks a guarantee yields no example. A plan that shows
-//! one of the [`lessons`] is preferred to any other.
+//! one of the `lessons` is preferred to any other.
 
 mod aimed;
 mod kept;

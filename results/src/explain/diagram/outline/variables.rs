@@ -13,6 +13,8 @@ const MOST_ROWS: usize = 4;
 /// The rows for what the moment itself has changed.
 const CHANGED_ROWS: usize = 2;
 const LONGEST_VALUE: usize = 48;
+/// The characters that a long value keeps before the place where it has changed.
+const CONTEXT: usize = 12;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -51,6 +53,18 @@ impl VariableRow {
 }
 
 impl Cell {
+    /// Long values keep their starts, unless these would hide the change.
+    fn new(value: &str, before: Option<&str>) -> Cell {
+        let shared = before.map_or(0, |before| before.chars().zip(value.chars()).take_while(|(a, b)| a == b).count());
+        let shorten = |text: &str| {
+            if shared < LONGEST_VALUE - CONTEXT || text.chars().count() <= LONGEST_VALUE {
+                return clipped(text, LONGEST_VALUE);
+            }
+            clipped(&String::from_iter("…".chars().chain(text.chars().skip(shared - CONTEXT))), LONGEST_VALUE)
+        };
+        Cell { value: shorten(value), before: before.map(shorten) }
+    }
+
     pub fn value(&self) -> String {
         visible(&self.value)
     }
@@ -139,8 +153,7 @@ impl<'a> States<'a> {
     }
 
     fn cell(&self, scene: &Scene<'a>, node: &str, name: Name<'a>, step: Option<&Step>) -> Cell {
-        let words =
-            |value: &str| clipped(&scene.names.apply(if value.is_empty() { "nil" } else { value }), LONGEST_VALUE);
+        let words = |value: &str| scene.names.apply(if value.is_empty() { "nil" } else { value });
         let values = &self.nodes[node];
         if values.is_empty() {
             let reason = if scene.traffic.steps.is_empty() { "unknown" } else { "down" };
@@ -149,10 +162,8 @@ impl<'a> States<'a> {
 
         let changes = step.filter(|step| step.node == node && !step.is_twin).into_iter().flat_map(|step| &step.changes);
         let change = changes.into_iter().find(|change| (change.field, &*change.key) == name);
-        Cell {
-            value: words(values.get(&name).copied().unwrap_or_default()),
-            before: change.map(|change| words(change.before.as_deref().unwrap_or_default())),
-        }
+        let before = change.map(|change| words(change.before.as_deref().unwrap_or_default()));
+        Cell::new(&words(values.get(&name).copied().unwrap_or_default()), before.as_deref())
     }
 }
 
@@ -174,4 +185,19 @@ fn closest_key<'a>(scene: &Scene<'a>, field: &str) -> Option<&'a str> {
     let changes = ranked.flat_map(|step| step.changes.iter().map(move |change| (step.rank, change)));
     let own = changes.filter(|(_, change)| change.field == field);
     own.min_by_key(|(rank, change)| (!change.is_on_topic, *rank)).map(|(_, change)| &*change.key)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_change_at_the_end_of_a_long_value_is_shown() {
+        let log = |last: u32| format!("{:?}", Vec::from_iter((100..130).chain([last])));
+        let cell = Cell::new(&log(7), Some(&log(8)));
+
+        assert_eq!(cell.before().as_deref(), Some("…, 128, 129, 8]"));
+        assert_eq!(cell.value(), "…, 128, 129, 7]");
+        assert!(Cell::new(&log(7), None).value().starts_with("[100, 101"));
+    }
 }
