@@ -99,7 +99,7 @@ fn reply_without_post() -> Lesson {
         guarantee: "causal-convergence",
         also: &[],
         anomaly: "writes-follow-reads",
-        meaning: "A client saw a reply without its post: 1 is the post, and 2 is the reply",
+        meaning: "A client saw a reply without its post: the value 1 is the post, and the value 2 the reply",
         workload: "registers",
         script: vec![(0, write(0, 1)), (1, read(0)), (1, write(1, 2)), (2, read(1)), (2, read(0))],
     }
