@@ -11,6 +11,7 @@
 //! ```
 
 mod accounted;
+mod alternatives;
 mod checked;
 mod doubts;
 mod error;

@@ -63,6 +63,7 @@ mod writes;
 
 pub(crate) use commits::check_by_commits;
 pub use input::{Options, TransactionMismatch, Workload};
+pub(crate) use micro::unrecorded_reads;
 
 use allowance::Allowance;
 use found::Found;

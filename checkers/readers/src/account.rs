@@ -120,6 +120,12 @@ impl Account {
         &self.survey.questions
     }
 
+    /// The meanings that the ignored fields of a history could have.
+    #[doc(hidden)]
+    pub fn alternatives(&self) -> &[OpenQuestion] {
+        &self.survey.alternatives
+    }
+
     #[doc(hidden)]
     pub fn beyond_plain(&self) -> &BeyondPlain {
         &self.beyond_plain

@@ -10,6 +10,7 @@
 //! meaning of a record does not depend on the order or the thread in which others were read. Only [`padding`] needs several
 //! records: all whole operations, or the first events.
 
+mod alternatives;
 mod catalogue;
 mod doubts;
 mod ending;

@@ -152,6 +152,9 @@ impl QuestionSpec {
         };
         let unrecorded_reads = match self.register_model() {
             Some(model) => linearizability::unrecorded_reads(history, model, self.initial.as_ref()),
+            None if self.subject == SubjectSpec::Transactions(Workload::RwRegister) => {
+                transactions::unrecorded_reads(history, self.initial.as_ref())
+            }
             None => 0,
         };
         Ok(Answer { fingerprint: known, unrecorded_reads, ..Answer::of(verdict) })

@@ -6,7 +6,7 @@ use std::time::Instant;
 use super::checked::VerdictKind;
 use super::operation_counts::{self, OperationCounts};
 use super::questions::{Names, Settlement};
-use super::{CheckError, Checked, ErrorKind, Request, doubts};
+use super::{CheckError, Checked, ErrorKind, Request, alternatives, doubts};
 use crate::check::values_exceed;
 use crate::history::{Account, OpenQuestion, ReadError, Reader};
 use crate::transactions::Workload;
@@ -64,8 +64,16 @@ impl<'a> Check<'a> {
     ) -> Result<(), CheckError> {
         let reader = self.request.reader();
         let is_strict = self.request.options.strict;
-        let trial = |names: &Names| self.trial(names, again);
+        let has_reads = !checked.counts.has_only_unanswered_reads();
+        let judged_with = |names: &Names| self.trial(names, again, has_reads);
+        let trial = |names: &Names| judged_with(names).map(|checked| checked.kind());
+        let alternatives = alternatives::concerning(checked, questions);
         let mut settlement = Settlement::of(questions, checked.kind(), again.and(Some(&trial)));
+        if !settlement.is_open()
+            && let Some((field, names)) = alternatives::acquitting(&alternatives, &judged_with)
+        {
+            settlement.ask_about(field, &names);
+        }
 
         if settlement.is_open() && !reader.skips_unreadable {
             let refused = if is_strict { checked.reading.unused(reader) } else { Vec::new() };
@@ -82,14 +90,16 @@ impl<'a> Check<'a> {
         Ok(())
     }
 
-    /// The verdict with further names, if the file is still understood with them.
-    fn trial(self, names: &Names, again: Again<'_>) -> Option<VerdictKind> {
-        let request = &self.request.renaming(names);
+    /// The result with further names, if the file is still understood with them. `has_reads` is false if no read had
+    /// an answer even without them, so that they are not to blame for it.
+    fn trial(self, names: &Names, again: Again<'_>, has_reads: bool) -> Option<Checked> {
+        let request = &mut self.request.renaming(names);
+        request.options.renames |= has_reads;
         let read = again?(request.reader());
         let checked = Check { request, ..self }.under_fitting_model(read, &mut Vec::new()).ok()?;
 
         let is_whole = checked.account().is_none_or(|account| account.unreadable == 0);
-        (is_whole || request.reader().skips_unreadable).then(|| checked.kind())
+        (is_whole || request.reader().skips_unreadable).then_some(checked)
     }
 
     /// Judges the history as a store if its operations need that. Adds what had to be assumed to `questions`.
@@ -121,15 +131,27 @@ impl<'a> Check<'a> {
         if let Some(question) = &checked.question {
             request.add_unused_parts(questions, &account, &checked.history, question);
         }
-        if account.has_skipped_all_reads()
-            && checked.kind() == VerdictKind::Valid
-            && request.options.at_least != Some(0)
+        if checked.kind() == VerdictKind::Valid
+            && let Some(reason) = check.without_reads(&checked, &account)
         {
-            let reason = "the mapping skips records, and no read is left: nothing was observed that could be wrong";
             checked.answer = Answer::undecided(reason.to_owned());
         }
         checked.reading.account = Some(account);
         Ok(checked)
+    }
+
+    /// Explains why a pass means nothing, if the options have left no read to judge.
+    fn without_reads(self, checked: &Checked, account: &Account) -> Option<&'static str> {
+        let has_options = self.request.options.renames || self.request.has_mapping();
+        if self.request.options.at_least == Some(0) {
+            None
+        } else if account.has_skipped_all_reads() {
+            Some("the mapping skips records, and no read is left: nothing was observed that could be wrong")
+        } else if has_options && checked.counts.has_only_unanswered_reads() {
+            Some("no read has an answer, so none was judged: check that your options name the field with the answers")
+        } else {
+            None
+        }
     }
 
     /// If a line contradicts the times of earlier ones, a verdict stands only if both orders give it.

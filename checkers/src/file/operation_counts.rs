@@ -94,6 +94,12 @@ impl OperationCounts {
         }
     }
 
+    /// True if there are reads, and none of them has an answer.
+    pub(super) fn has_only_unanswered_reads(&self) -> bool {
+        let mut reads = self.0.iter().filter(|(name, _)| matches!(name.as_str(), "read" | "r" | "get")).peekable();
+        reads.peek().is_some() && reads.all(|(_, of)| of.ok == of.unrecorded)
+    }
+
     /// Formats the counts, such as `read 1180 of 1203 ok, write …`. Returns nothing without operations.
     pub fn sentence(&self) -> Option<String> {
         let format_one =

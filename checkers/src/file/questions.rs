@@ -81,6 +81,11 @@ impl<'q> Settlement<'q> {
         settlement
     }
 
+    /// Asks about an ignored field, with whose new name the history is valid.
+    pub fn ask_about(&mut self, field: &'q OpenQuestion, names: &Names) {
+        self.open.push((field, format!("{}; it reads as valid with {}", field.finding, option(names))));
+    }
+
     /// Warns if the names that confirm the reading would change it: a field may be unused only in some records.
     pub fn try_confirmation(&mut self, verdict: VerdictKind, trial: Trial<'_>) {
         if verdict != Unknown {
@@ -152,6 +157,8 @@ fn change(question: &OpenQuestion, verdict: VerdictKind, trial: Trial<'_>) -> Op
             None if verdict == Valid && question.is_about_result() => {
                 Some(format!("{}; as `{new}`, it cannot be judged here", question.finding))
             }
+            // An option that only takes the verdict away is no advice.
+            Some(Unknown) if verdict == Invalid => Some(question.finding.clone()),
             Some(other) if other != verdict => {
                 Some(format!("{}; it reads as {} with {}", question.finding, other.word(), option(&names)))
             }

@@ -361,6 +361,22 @@ fn writes_nil(history: &History, operation: Operation<'_>) -> bool {
     }
 }
 
+/// The number of reads that are left out because they returned nil, which no register held.
+pub(crate) fn unrecorded_reads(history: &History, initial: Option<&Value>) -> usize {
+    if initial.is_none_or(|initial| *initial == Value::Nil) || history.operations().any(|one| writes_nil(history, one))
+    {
+        return 0;
+    }
+
+    let is_nil_read = |part: &Item<'_>| matches!(parts(*part), Some(("r", _, None | Some(Item::Nil))));
+    let nil_reads = |operation: Operation<'_>| match (operation.function(), history.item(operation.result_id())) {
+        ("read", result) => usize::from(result == Item::Nil),
+        (_, Item::List(steps)) => steps.iter().filter(is_nil_read).count(),
+        _ => 0,
+    };
+    history.operations().filter(|operation| operation.outcome() == Outcome::Ok).map(nil_reads).sum()
+}
+
 /// Returns the function, the key and the value of a micro-operation; no value for `["r", key]`.
 #[inline(always)]
 fn parts(item: Item<'_>) -> Option<(&str, Item<'_>, Option<Item<'_>>)> {

@@ -11,6 +11,7 @@ pub(crate) mod ci_campaigns;
 mod compare;
 mod everyday;
 mod first_steps;
+mod guessed_layouts;
 mod histories;
 mod init;
 mod input;

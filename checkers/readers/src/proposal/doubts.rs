@@ -1,11 +1,12 @@
 //! Decides which unknown fields are undecided. All others are only listed.
 //!
-//! A remark and a condition can look the same, so these few signs are all that is asked about. A mapping leaves no doubt.
+//! A remark and a condition can look the same, so these few signs are all that is asked about, until a violation is
+//! found. Then the [`alternatives`](super::alternatives) are tried. A mapping leaves no doubt.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use shakedown_history::internal::StoreFunction;
-use shakedown_history::{EventType, History, Value};
+use shakedown_history::{EventType, History, Item, Operation, Value};
 
 use super::survey::{Kind, Standing, Survey, UnusedField};
 use crate::formats::column::has_result;
@@ -47,6 +48,7 @@ impl Survey {
             questions.extend(field.question(history, totals, renaming).map(|question| (field.at, question)));
         }
         questions.into_iter().for_each(|(at, question)| self.ask(at, question));
+        self.list_alternatives(history, totals);
 
         // In HTTP, a missing key has a status of its own.
         if !totals.have_read_value || self.statuses.has_http {
@@ -114,11 +116,11 @@ impl UnusedField {
         OpenQuestion::new(finding, path, IGNORED, others).only_for(self.objects.clone())
     }
 
-    fn contents(&self) -> impl Iterator<Item = &str> + Clone {
+    pub(super) fn contents(&self) -> impl Iterator<Item = &str> + Clone {
         self.contents.iter().map(|(content, _)| &**content)
     }
 
-    fn varies(&self) -> bool {
+    pub(super) fn varies(&self) -> bool {
         self.contents().any(|content| content != self.contents[0].0)
     }
 
@@ -126,7 +128,7 @@ impl UnusedField {
         self.contents().all(|content| content.parse::<f64>().is_ok())
     }
 
-    fn has_truths(&self) -> bool {
+    pub(super) fn has_truths(&self) -> bool {
         !self.has_numbers() && self.contents().all(|content| truth_of(content).is_some())
     }
 
@@ -167,9 +169,16 @@ impl UnusedField {
         self.kinds.iter().any(|kind| kind.set > 0 && StoreFunction::named(&kind.function) == Some(function))
     }
 
-    fn has_value_in_read(&self, history: &History) -> bool {
+    pub(super) fn has_value_in_read(&self, history: &History) -> bool {
+        // Keys and clients are numbers too, so a number must be one that an operation writes.
+        let numbers = Vec::from_iter(self.contents().filter_map(|content| content.parse().ok().map(Item::Int)));
+        let writes_one = |operation: Operation<'_>| {
+            let argument = history.item(operation.argument_id());
+            numbers.contains(&argument.as_pair().map_or(argument, |(_, new)| new))
+        };
+        let has_text = || self.contents().any(|content| history.id_of(&Value::text(content)).is_some());
         self.is_set_in(StoreFunction::Get)
-            && self.contents().any(|content| history.id_of(&Value::text(content)).is_some())
+            && (has_text() || !numbers.is_empty() && history.operations().any(writes_one))
     }
 
     /// True if only failures set it, so that it may show one of them to be a timeout or an answer.

@@ -52,6 +52,11 @@ impl Ending<'_> {
                 || word.is_some_and(|word| ["false", "failed", "failure", "error"].contains(&&*plain(word)))
         };
         let (answer, word) = match self.error.map(|error| (error, cause(error, self.function, renaming))) {
+            Some((error, Some(cause @ (Answer::Unknown | Answer::Failed))))
+                if stated == Answer::Ok && self.status.is_some() && renaming.error(error).is_none() =>
+            {
+                return Some((cause, Some(self.contradiction(error, cause))));
+            }
             // Whatever the user says that false means, it is only padding beside a timeout.
             Some((_, Some(Answer::Unknown))) if self.is_truth => (Answer::Unknown, None),
             Some((error, None)) if is_vague() => return Some((Answer::Unknown, Some(unexplained(error)))),
@@ -102,6 +107,19 @@ impl Ending<'_> {
             }
             (answer, _) => Some(answer),
         }
+    }
+
+    /// For a success beside an error, which may be left from an earlier attempt.
+    fn contradiction(&self, error: &str, cause: Answer) -> OpenQuestion {
+        let status = self.status.unwrap_or_default();
+        let finding = format!(
+            "the outcome `{status:.40}` of a {} contradicts its error `{error:.80}`, which was believed",
+            self.function
+        );
+        // An unknown outcome allows all that a success does.
+        let (assumed, for_invalid) =
+            if cause == Answer::Failed { ("fail", Stake::Tried) } else { ("info", Stake::None) };
+        OpenQuestion::new(finding, telling_part(error), assumed, &["ok"]).at_stake(Stake::Tried, for_invalid)
     }
 
     fn is_get(&self) -> bool {

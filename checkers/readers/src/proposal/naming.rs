@@ -1,11 +1,13 @@
 //! Finds the function of a record, and gives each field its role in that function.
 
+use shakedown_history::internal::StoreFunction;
+
 use super::Proposer;
 use super::catalogue::Leaf;
 use super::function::{Function, Naming};
 use super::role::Role;
 use crate::formats::batch::are_steps;
-use crate::formats::column::{Column, is_function};
+use crate::formats::column::{Column, has_result, is_function};
 use crate::formats::tools;
 use crate::mapping::{Tool, Tree};
 use crate::problem::{Problem, quoted};
@@ -109,7 +111,10 @@ impl Proposer {
             named.filter(|leaf| !cell(leaf).is_nested() || !self.has_operations && cell(leaf).fields().is_none());
         let steps = leaves.iter().find(|leaf| leaf.role == Role::Steps && cell(leaf).text().starts_with('['));
         let elsewhere = || match self.has_operations {
-            true => leaves.iter().find(|leaf| self.catalogue.is_input(leaf) && cell(leaf).is_quoted()),
+            true => {
+                let input = leaves.iter().find(|leaf| self.catalogue.is_input(leaf) && cell(leaf).is_quoted());
+                input.or_else(|| only_function_among(tree, leaves))
+            }
             false => leaves.iter().find(|leaf| leaf.role == Role::Of(Column::Type) && is_function(&cell(leaf).text())),
         };
 
@@ -155,4 +160,11 @@ impl Proposer {
         };
         self.catalogue.advised(problem, tree, leaves, "op", is_function)
     }
+}
+
+/// The field of an unknown name that holds a known function, unless several do.
+fn only_function_among<'l>(tree: &Tree<'_>, leaves: &'l [Leaf]) -> Option<&'l Leaf> {
+    let is_known = |word: &str| is_function(word) || StoreFunction::named(word).is_some() || !has_result(word);
+    let mut naming = leaves.iter().filter(|leaf| leaf.role == Role::None && is_known(&tree[leaf.node].cell.text()));
+    naming.next().filter(|_| naming.next().is_none())
 }

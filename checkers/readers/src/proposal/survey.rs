@@ -5,6 +5,7 @@ use std::hash::BuildHasher;
 use rustc_hash::FxBuildHasher;
 use shakedown_history::{EventType, Item};
 
+use super::alternatives::inner_fields;
 use super::statuses::Statuses;
 use crate::mapping::Usage;
 use crate::question::OpenQuestion;
@@ -64,6 +65,8 @@ pub(crate) struct Survey {
     pub of_store: Vec<OpenQuestion>,
     /// The questions that arise if a word is a value of the history, or if it is none.
     pub(super) of_words: Vec<(String, bool, OpenQuestion)>,
+    /// For each ignored field, the meanings to try against a violation.
+    pub alternatives: Vec<OpenQuestion>,
     pub statuses: Statuses,
     pub usage: Usage,
 }
@@ -80,6 +83,8 @@ pub(super) struct UnusedField {
     /// True if several operations share a content, as they do with a key, and unlike with an id.
     pub has_repeats: bool,
     pub may_be_outcome: bool,
+    /// For an object: the fields in the first one, each with true if it holds a truth value.
+    pub inner: Vec<(String, bool)>,
     pub objects: Objects,
 }
 
@@ -169,6 +174,9 @@ impl Survey {
         let counter =
             Counter::At { field: position as u16, kind: field.kind(record.function, record.event_type) as u16 };
         field.may_be_outcome |= !record.states_outcome;
+        if field.contents.is_empty() {
+            field.inner = inner_fields(content);
+        }
         self.count(counter, content, record.object);
         counter
     }
@@ -243,6 +251,7 @@ impl Survey {
                 contents: Vec::new(),
                 has_repeats: false,
                 may_be_outcome: false,
+                inner: Vec::new(),
                 objects: Objects(Box::new([0; 64])),
             });
         }
@@ -285,6 +294,9 @@ impl UnusedField {
         }
 
         self.objects.0.iter_mut().zip(*next.objects.0).for_each(|(word, more)| *word |= more);
+        if self.inner.is_empty() {
+            self.inner = next.inner;
+        }
         self.has_repeats |= next.has_repeats;
         self.may_be_outcome |= next.may_be_outcome;
     }

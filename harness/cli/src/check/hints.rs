@@ -98,14 +98,13 @@ fn causes(history: &History, question: &QuestionSpec, answer: &Answer, budget: &
         && question.initial.as_ref().is_none_or(|initial| *initial == Value::Nil)
     {
         // The option is tried as it will be understood when it is typed.
-        let works =
-            |initial: &Value| is_valid(history, &question.starting_at(spelled(&parse_value(&typed(initial)), history)));
-        let found = beginnings(history, question).into_iter().find(works);
-        // If an arbitrary initial value also makes the history valid, the real cause is that reads returned nil because
-        // their results were not recorded.
-        let is_nil_the_cause =
-            |_: &Value| is_valid(history, &question.starting_at(Value::text("a value that nobody read")));
-        if let Some(initial) = found.filter(|initial| !is_nil_the_cause(initial)) {
+        // Reads of nil may then go unjudged, which could hide a lost write.
+        let works = |initial: &Value| {
+            let question = question.starting_at(spelled(&parse_value(&typed(initial)), history));
+            let again = question.answer(history, budget);
+            again.is_ok_and(|again| *again.verdict() == Verdict::Valid && again.unrecorded_reads() == 0)
+        };
+        if let Some(initial) = beginnings(history, question).into_iter().find(works) {
             let typed = quoted(&typed(&initial));
             hints.push(format!("the history is valid if the initial value is {initial}: --initial {typed}"));
         } else if let Some((hint, with_nil)) = shown().find_map(without_sentinel)

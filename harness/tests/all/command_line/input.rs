@@ -3,7 +3,7 @@
 use crate::command_line::ci_campaigns::{output, text};
 
 /// The exit status and the output, without its line breaks for wrapping.
-fn check(file: &str, options: &[&str]) -> (i32, String) {
+pub(super) fn check(file: &str, options: &[&str]) -> (i32, String) {
     let folder = tempfile::tempdir().expect("files can be written");
     std::fs::write(folder.path().join("log"), file).expect("files can be written");
     let checked = output(folder.path(), &[&["check", "log"], options].concat());
@@ -12,7 +12,7 @@ fn check(file: &str, options: &[&str]) -> (i32, String) {
 }
 
 #[track_caller]
-fn assert_says(file: &str, options: &[&str], status: i32, part: &str) {
+pub(super) fn assert_says(file: &str, options: &[&str], status: i32, part: &str) {
     let (found, said) = check(file, options);
     assert!(found == status && said.contains(part), "status {found}: {said}");
 }
