@@ -70,7 +70,7 @@ impl<'a> Check<'a> {
         let alternatives = alternatives::concerning(checked, questions);
         let mut settlement = Settlement::of(questions, checked.kind(), again.and(Some(&trial)));
         if !settlement.is_open()
-            && let Some((field, names)) = alternatives::acquitting(&alternatives, &judged_with)
+            && let Some((field, names)) = alternatives::acquitting(checked, &alternatives, &judged_with)
         {
             settlement.ask_about(field, &names);
         }

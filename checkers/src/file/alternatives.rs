@@ -1,10 +1,12 @@
 //! Tries the ignored fields of a history against its violation: as a part of the key, as the outcome and as the answer.
 
+use rustc_hash::FxHashSet;
+
 use super::Checked;
 use super::checked::VerdictKind;
 use super::questions::Names;
 use crate::history::{OpenQuestion, Stake, ValueId};
-use crate::{History, Outcome};
+use crate::{Anomaly, History, Operation, Outcome};
 
 /// Each trial reads and judges the whole file again.
 const MOST_TRIALS: usize = 12;
@@ -23,8 +25,9 @@ pub(super) fn concerning(checked: &Checked, questions: &[OpenQuestion]) -> Vec<O
     fields
 }
 
-/// The first field with a new name under which the violation vanishes.
+/// The first field with a new name under which the violation of `failed` vanishes.
 pub(super) fn acquitting<'q>(
+    failed: &Checked,
     fields: &'q [OpenQuestion],
     trial: &dyn Fn(&Names) -> Option<Checked>,
 ) -> Option<(&'q OpenQuestion, [(String, String); 1])> {
@@ -33,13 +36,19 @@ pub(super) fn acquitting<'q>(
         let names = [(field.subject.clone(), meaning.to_owned())];
         let checked = trial(&names).filter(|checked| checked.kind() == VerdictKind::Valid)?;
 
-        // Any id that keeps each read apart from all writes would excuse the reads that found nothing.
-        let is_empty_excuse = meaning.starts_with("key") && !has_found_value(&checked.history);
-        (!is_empty_excuse).then_some((field, names))
+        // Any label that keeps a write apart from all reads would excuse its loss.
+        let is_excuse = meaning.starts_with("key") && !are_objects_read(failed, &checked.history);
+        (!is_excuse).then_some((field, names))
     })
 }
 
-fn has_found_value(history: &History) -> bool {
-    let mut answered = history.operations().filter(|operation| operation.outcome() == Outcome::Ok);
-    answered.any(|one| one.result_id() != ValueId::NIL && one.result_id() != one.argument_id())
+/// True if, with the keys of `history`, some read has found a value in each object of the proof.
+fn are_objects_read(failed: &Checked, history: &History) -> bool {
+    let has_found_value = |one: &Operation<'_>| {
+        one.outcome() == Outcome::Ok && one.result_id() != ValueId::NIL && one.result_id() != one.argument_id()
+    };
+    let read: FxHashSet<_> = history.operations().filter(has_found_value).map(|one| one.key_id()).collect();
+
+    let proof: FxHashSet<_> = failed.verdict().anomalies().iter().flat_map(Anomaly::operations).collect();
+    history.operations().filter(|one| proof.contains(&one.id())).all(|one| read.contains(&one.key_id()))
 }
