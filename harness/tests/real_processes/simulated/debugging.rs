@@ -60,7 +60,7 @@ fn a_print_keeps_a_race_and_a_fix_points_to_the_search() {
     project.expect("new store", 0, "store/store.toml");
     let project = project
         .edit("store/server.py", "with lock:", "if lock:")
-        // Without this wait, the variables of the machine would decide whether a seed has the race.
+        // This wait makes the race likely.
         .edit("store/server.py", "    # A rename", "    threading.Event().wait(0.01)\n    # A rename")
         .edit(
             "store/server.py",
@@ -68,7 +68,12 @@ fn a_print_keeps_a_race_and_a_fix_points_to_the_search() {
             "(next := Path(f'next{threading.get_native_id()}')).write_text",
         )
         .edit("store/server.py", r#"Path("next").replace"#, "next.replace");
-    let (run, output) = shrunk_failure(&project, "--system store/store.toml --seed 2 --time 1s --faults none");
+
+    // The variables of the machine decide which seeds have the race.
+    let command = "run --system store/store.toml --time 1s --faults none --simulate --jobs 1";
+    let mut runs = (2..10).map(|seed| run_in_turn(&mut project.command(&format!("{command} --seed {seed}"))));
+    let output = on_one_line(&runs.find(|run| !run.status.success()).expect("some seed has the race"));
+    let run = format!("{}-shrunk", project.run());
     assert!(output.contains("renamed next"), "{output}");
     let recorded_log = project.read(&format!("{run}/servers/n1.log"));
 
