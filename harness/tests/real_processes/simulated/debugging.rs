@@ -70,7 +70,7 @@ fn a_print_keeps_a_race_and_a_fix_points_to_the_search() {
         .edit("store/server.py", r#"Path("next").replace"#, "next.replace");
 
     // The variables of the machine decide which seeds have the race.
-    let command = "run --system store/store.toml --time 1s --faults none --simulate --jobs 1";
+    let command = "run --system store/store.toml --time 1s --faults none --simulate --jobs 1 --verbose";
     let mut runs = (2..10).map(|seed| run_in_turn(&mut project.command(&format!("{command} --seed {seed}"))));
     let output = on_one_line(&runs.find(|run| !run.status.success()).expect("some seed has the race"));
     let run = format!("{}-shrunk", project.run());
