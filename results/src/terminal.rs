@@ -50,7 +50,7 @@ pub fn failure(record: &RunRecord, history: Option<(&History, &[TraceLine])>, pr
     explained_failure(record, history, None, Depth::Moments, program)
 }
 
-/// How much of the way to a failure a text shows.
+/// The level of detail at which the terminal describes a failure.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Depth {

@@ -29,7 +29,7 @@ impl fmt::Display for Phrase {
     }
 }
 
-/// Of a transaction, only the steps on the `contended` keys are told, if it has any.
+/// If a transaction has steps on the `contended` keys, its other steps are left out.
 pub fn phrase(operation: Operation<'_>, contended: &[&Value]) -> Phrase {
     let is_answered = operation.outcome() == Outcome::Ok;
     let (argument, result) = (operation.argument(), operation.result());

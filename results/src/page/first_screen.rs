@@ -15,7 +15,7 @@ pub struct FirstScreen {
     pub outline: Outline,
     pub picture: Picture,
     pub listings: Vec<Listing>,
-    /// What is proven beyond the moments.
+    /// Proven facts that belong to no single moment.
     pub remarks: Vec<String>,
     /// The sentences on the reduction and on other timings.
     pub extent: Vec<String>,

@@ -23,7 +23,7 @@ pub struct Lesson {
     also: &'static [&'static str],
     /// The checker's name for the anomaly.
     anomaly: &'static str,
-    /// What these operations with that anomaly mean.
+    /// The sentence that explains the example to a learner.
     pub meaning: &'static str,
     workload: &'static str,
     /// The operations in their order, each with its client.

@@ -69,7 +69,7 @@ pub(crate) struct Moment {
     lane: String,
     /// A sentence without its full stop. That of a panic may have several lines.
     text: String,
-    /// What experiments or other records prove about the moment.
+    /// A remark on the moment, proven by an experiment or by another record.
     #[serde(skip_serializing_if = "String::is_empty")]
     note: String,
     /// The message that the moment is, or that its node had just read.
