@@ -92,10 +92,8 @@ impl Driver<'_> {
         let unread = ended.unread.take();
         self.recorder.ended.set(ended);
 
-        let limit = Duration::from_millis(recovery_ms);
-        if let Some(problem) =
-            unread.map(|unread| format!("for {limit:?} after the faults, {unread}")).or(steps.problem)
-        {
+        let unread = unread.map(|unread| format!("{}, {unread}", attempts_of(Duration::from_millis(recovery_ms))));
+        if let Some(problem) = unread.or(steps.problem) {
             // `outage` names a suspect refusal itself, so the list of gaps would repeat it.
             let gaps = if self.nodes.suspect_gap().is_some() { None } else { self.nodes.gaps() };
             return Err(self.outage(followed_by(problem, gaps)));
@@ -183,6 +181,11 @@ impl Driver<'_> {
     }
 }
 
+/// The attempts begin with the ending, which may be long after the last fault.
+fn attempts_of(limit: Duration) -> String {
+    format!("in {} s of attempts with all faults healed", limit.as_millis() as f64 / 1e3)
+}
+
 struct HealedNodes<'a> {
     driver: &'a Driver<'a>,
     nodes: Arc<[String]>,
@@ -268,8 +271,8 @@ impl Steps for HealedNodes<'_> {
         if !has_served {
             let error = visible(&recorder.clients.last_error.take().unwrap_or_default());
             let problem = match recorder.clients.repeats.unanswered() {
-                Some(read) => format!("for {limit:?} after the faults, {read} got only errors or timeouts"),
-                None => format!("for {limit:?} after the faults, a client could write at no node"),
+                Some(read) => format!("{}, {read} got only errors or timeouts", attempts_of(limit)),
+                None => format!("{}, a client could write at no node", attempts_of(limit)),
             };
             self.problem = Some(format!("{problem}; the last error was: {error}"));
             return false;

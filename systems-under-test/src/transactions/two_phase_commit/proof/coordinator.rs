@@ -149,7 +149,10 @@ impl Judge<'_, '_> {
         if self.presumes_commit() {
             match self.process.written.collecting.get(&id) {
                 Some(collecting) => promise.relies_on(collecting.position, "its list of participants"),
-                None => self.step.breaks(&PRESUMPTION, format_args!("asked for votes on {id} without a record of it")),
+                None => {
+                    let fact = format_args!("asked for votes on {id} without a record of its participants");
+                    self.step.breaks(&PRESUMPTION, fact);
+                }
             }
         }
     }
