@@ -5,7 +5,7 @@ use shakedown_checkers::transactions::phenomena::{self, Dependency};
 
 use crate::text::anomaly_words;
 use crate::text::nouns::causal_noun;
-use crate::{AnomalyRecord, EdgeRecord};
+use crate::{AnomalyRecord, EdgeRecord, RunRecord};
 
 /// Returns the common name of an anomaly, if its edges alone prove it.
 ///
@@ -54,6 +54,20 @@ pub fn both_names(anomaly: &AnomalyRecord, history: &History) -> String {
         Some(common) if common != own => format!("{common} ({own})"),
         _ => own,
     }
+}
+
+/// True for a stale read whose write the final reads lack too. That write is not late, but lost.
+#[doc(hidden)]
+pub fn is_lost_write(record: &RunRecord, anomaly: &AnomalyRecord) -> bool {
+    let [.., write, _read] = anomaly.operations[..] else { return false };
+    let misses_write_at_end = |other: &AnomalyRecord| {
+        let misses_write = matches!(other.operations[..], [.., missed, _] if missed == write);
+        other.breaks == "writes-kept" && misses_write && other.at >= Some(record.phases.healed)
+    };
+    // If the final reads of the nodes differ, another node may have the write.
+    let has_diverged = record.anomalies.iter().any(|other| other.name == "divergence");
+
+    anomaly.name == "stale-read" && !has_diverged && record.anomalies.iter().any(misses_write_at_end)
 }
 
 /// Returns the edges of a cycle of dependencies between transactions, beginning with an `rw` edge.

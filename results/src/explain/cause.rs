@@ -17,7 +17,7 @@ use crate::explain::cycle;
 use crate::explain::diagram::{Diagram, Outline};
 use crate::explain::explanation::{Explanation, Timings};
 use crate::explain::verdict::failing;
-use crate::record::names::{both_names, common_name_in};
+use crate::record::names::{both_names, common_name_in, is_lost_write};
 use crate::record::trace::TraceLine;
 use crate::record::{AnomalyRecord, FaultRecord, RunRecord};
 use crate::text::{anomaly_words, seconds, shortened, visible};
@@ -65,7 +65,7 @@ impl Cause {
             symptom = format!("in transaction {transaction}, {symptom}");
         }
         Some(Cause {
-            title: title(anomaly, history),
+            title: title(record, anomaly, history),
             symptom,
             trigger,
             facts: replaced.into_iter().chain(earlier_violation(record, anomaly)).collect(),
@@ -182,11 +182,12 @@ fn earlier_violation(record: &RunRecord, failure: &AnomalyRecord) -> Option<Stri
     (Some(at) < failure.at).then(|| format!("At {} s, {}", seconds(at), shortened(&first.sentence, SYMPTOM)))
 }
 
-fn title(anomaly: &AnomalyRecord, history: &History) -> String {
+fn title(record: &RunRecord, anomaly: &AnomalyRecord, history: &History) -> String {
     let words = anomaly_words(&anomaly.name);
     match &*anomaly.name {
         "panic" | "failure" => "Crash".to_owned(),
         "no-recovery" | "no-setup" | crate::record::STUCK_ADMINISTRATION => capitalised(&words),
+        _ if is_lost_write(record, anomaly) => "Lost write".to_owned(),
         _ if common_name_in(anomaly, history).is_some() => capitalised(&both_names(anomaly, history)),
         _ if cycle::path(anomaly).is_some() => format!("Impossible order ({words})"),
         // An invariant or a rule of a test is named after what should hold.

@@ -9,6 +9,7 @@ use crate::explain::cause::Cause;
 use crate::explain::diagram::Outline;
 use crate::explain::explanation::Explanation;
 use crate::explain::verdict::{FAILED_COMMAND, TESTS_PASS, allowed, failing, is_precaution, no_recovery};
+use crate::record::names::is_lost_write;
 use crate::record::replay::ReplayCommand;
 use crate::record::trace::TraceLine;
 use crate::record::{AnomalyRecord, FaultRecord, ONLY_MODE, RunRecord, STUCK_ADMINISTRATION};
@@ -157,6 +158,7 @@ fn failure_words(record: &RunRecord, anomaly: &AnomalyRecord, subject: &str, pla
         _ if anomaly.breaks == anomaly.name || is_precaution(record, anomaly) => {
             format!("{subject} violates its invariant “{words}”{planted}")
         }
+        _ if is_lost_write(record, anomaly) => format!("lost write: {subject} {}{planted}", broken(&anomaly.breaks)),
         // Codes of the literature, such as `G-single`, say little to most readers, so they come last.
         code if code.starts_with(|first: char| first.is_ascii_uppercase()) => {
             format!("{subject} {} ({words}){planted}", broken(&anomaly.breaks))

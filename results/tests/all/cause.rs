@@ -77,6 +77,20 @@ fn a_leader_is_called_replaced_only_if_that_happened_before_the_read_began() {
 }
 
 #[test]
+fn a_write_is_called_lost_only_if_the_final_reads_lack_it() {
+    let title = |lost: u64, last_name: &str| {
+        let (mut record, history) = stale_read(Vec::new());
+        let stale = AnomalyRecord { claimed: false, at: Some(record.phases.healed), ..record.anomalies[0].clone() };
+        let loss = AnomalyRecord { breaks: "writes-kept".to_owned(), operations: vec![lost, 99], ..stale.clone() };
+        record.anomalies.extend([loss, AnomalyRecord { name: last_name.to_owned(), ..stale }]);
+        Explanation::of_run(&record, &history, &[]).unwrap().cause.title
+    };
+    assert_eq!(title(0, "stale-read"), "Lost write");
+    assert_eq!(title(50, "stale-read"), "Stale read");
+    assert_eq!(title(0, "divergence"), "Stale read");
+}
+
+#[test]
 fn a_fault_is_named_only_if_the_failure_goes_away_without_it() {
     let faults = || vec![power_loss(), fault(1, "pause", "n1", &["n1"], Some((300, 800)), &[])];
     let without = |results: [Trial; 2]| {
