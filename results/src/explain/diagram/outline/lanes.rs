@@ -26,6 +26,9 @@ const MOST_STATES: usize = 60;
 const COLOURS: usize = 5;
 const SHORT_VALUE: usize = 40;
 const LONGEST_LABEL: usize = 80;
+const TICK_NS: u64 = 1_000_000;
+/// The effect of a fault that ends processes.
+const STOPPED: &str = "processes stopped";
 
 /// The lane on which an item is marked. An operation ends on that of its client.
 pub fn lane_of(scene: &Scene<'_>, item: &Item<'_>) -> String {
@@ -159,6 +162,7 @@ fn node_lanes(outline: &mut Outline, scene: &Scene<'_>, last: u64) -> Vec<Lane> 
             continue;
         }
         let mut states = Vec::from_iter(bands.iter().map(role_state));
+        begin_downtimes_with_faults(&mut states, scene, node);
         if let Some(name) = followed {
             states = with_values(states, &values_of(scene, node, name, last));
         }
@@ -187,6 +191,22 @@ fn role_state(band: &Band<'_>) -> LaneState {
         // A follower's term may be outdated, and changes often.
         State::Passes(_) | State::Usual(_) => LaneState { words: band.word(), ..state },
         _ => state,
+    }
+}
+
+/// The trace of a program has its stop in the tick after the fault that stopped it.
+fn begin_downtimes_with_faults(states: &mut [LaneState], scene: &Scene<'_>, node: &str) {
+    let faults = scene.record.applied_faults.iter().filter(|fault| fault.targets.iter().any(|target| target == node));
+    let stops =
+        Vec::from_iter(faults.filter(|fault| fault.effects.contains_key(STOPPED)).filter_map(|fault| fault.began));
+
+    let mut previous = 0;
+    for state in states {
+        let tick_before = state.from.saturating_sub(TICK_NS);
+        if state.condition == Condition::Down && stops.contains(&tick_before) {
+            state.from = tick_before.max(previous);
+        }
+        previous = state.from;
     }
 }
 
