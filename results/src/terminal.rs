@@ -133,7 +133,7 @@ fn details(
     let seen = seen_by_clients(record).filter(|_| anomaly.operations.is_empty());
     let described: Vec<&AnomalyRecord> = std::iter::once(anomaly).chain(seen).collect();
     let is_brief = depth == Depth::Moments && seen.is_none() && outline.as_ref().is_some_and(Outline::has_whole_proof);
-    if let Some((history, trace)) = events.filter(|_| !is_brief) {
+    if !is_brief && let Some((history, trace)) = events {
         lines.extend(described.iter().flat_map(|anomaly| witness(history, trace, anomaly)));
     }
 
@@ -172,8 +172,11 @@ fn story(outline: &Outline, explanation: &Explanation, depth: Depth) -> Vec<Stri
 /// The change that makes the run pass, the first difference between the two runs, and the one nearest to the failure.
 fn nearest(record: &RunRecord, explanation: &Explanation) -> Vec<String> {
     let Some(Nearest { change, differences }) = Nearest::of(record, explanation) else { return Vec::new() };
-    let last = differences.last().filter(|_| differences.len() > 1);
-    let sides = differences.first().into_iter().chain(last).flat_map(|difference| {
+    let ends = match &differences[..] {
+        [first, .., last] => vec![first, last],
+        fewer => fewer.iter().collect(),
+    };
+    let sides = ends.into_iter().flat_map(|difference| {
         let next = |rows: &[Row]| match rows.first() {
             Some(row) => format!("{} s {} {}", row.time, difference.node, row.words),
             None => format!("{} does nothing new", difference.node),

@@ -13,7 +13,8 @@ const MOST_TRIALS: usize = 12;
 
 /// The ignored fields that could explain the violation, and that no question has dealt with.
 pub(super) fn concerning(checked: &Checked, questions: &[OpenQuestion]) -> Vec<OpenQuestion> {
-    let Some(account) = checked.account().filter(|_| checked.kind() == VerdictKind::Invalid) else { return Vec::new() };
+    let (VerdictKind::Invalid, Some(account)) = (checked.kind(), checked.account()) else { return Vec::new() };
+
     let mut fields = account.alternatives().to_vec();
     for field in &mut fields {
         checked.narrow(field);

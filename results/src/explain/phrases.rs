@@ -32,7 +32,8 @@ impl fmt::Display for Phrase {
 /// If a transaction has steps on the `contended` keys, its other steps are left out.
 pub fn phrase(operation: Operation<'_>, contended: &[&Value]) -> Phrase {
     let is_answered = operation.outcome() == Outcome::Ok;
-    let (argument, result) = (operation.argument(), operation.result());
+    let argument = operation.argument();
+    let result = operation.result();
     let is_echo = !is_answered || [&Value::Nil, argument].contains(&result);
     let short = |value: &Value| clipped(&value.to_string(), LONGEST_VALUE);
 

@@ -225,7 +225,9 @@ fn arrow(arrow: &Arrow, columns: &Columns<'_>, y: i32) -> [Shape; 3] {
     // A message that did not arrive ends short of its receiver. One between lanes that share a
     // column comes from the left.
     let gap = if matches!(arrow.delivery, Delivery::Lost | Delivery::Pending) { 10 } else { 2 };
-    let (start, end) = (if from == to { from - 16 } else { from }, to - direction * gap);
+    let start = if from == to { from - 16 } else { from };
+    let end = to - direction * gap;
+
     let tip = format!("M{end} {y}l{} -3v6z", -7 * direction);
     let (line, head) = match arrow.delivery {
         Delivery::Arrived => ("wire", Shape { class: "head", path: tip }),

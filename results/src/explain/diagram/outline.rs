@@ -326,6 +326,7 @@ fn moment<'a>(scene: &Scene<'a>, items: &[Item<'a>], choice: Choice<'a>, states:
         _ => states.advance_past(step.unwrap_or(item).instant()),
     }
     let named = |words: &String| scene.names.apply(words);
+    let operation = selection::operation_of(item);
     Moment {
         at,
         kind: item.kind(),
@@ -334,8 +335,8 @@ fn moment<'a>(scene: &Scene<'a>, items: &[Item<'a>], choice: Choice<'a>, states:
         lane: lanes::lane_of(scene, item),
         text: named(&wording::sentence(scene, item, choice.aspect)),
         note: named(&wording::note(scene, item).unwrap_or_default()),
-        arrow: row.arrows.first().filter(|_| selection::operation_of(item).is_none()).cloned(),
-        operation: selection::operation_of(item),
+        arrow: if operation.is_none() { row.arrows.first().cloned() } else { None },
+        operation,
         step: step.unwrap_or(item).step,
         variables: states.variables(scene, recorded),
         context: context.iter().map(named).collect(),

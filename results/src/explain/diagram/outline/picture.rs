@@ -130,10 +130,14 @@ impl Axis {
     /// Of several moments in one millisecond, a lane changes at its own, and goes down at a fault.
     fn on_lane(&self, state: &LaneState, lane: &str, moments: &[Moment]) -> f64 {
         let at = state.from;
-        let is_own = |moment: &Moment| moment.at == at && moment.lane == lane;
         let fault = moments.iter().position(|moment| moment.at == at && moment.kind == Kind::Fault);
-        let own = fault.filter(|_| state.condition == Condition::Down).or(moments.iter().position(is_own));
-        own.map_or_else(|| self.of_time(at), |nth| self.of_moment(nth))
+        let own = moments.iter().position(|moment| moment.at == at && moment.lane == lane);
+
+        match (fault, own) {
+            (Some(fault), _) if state.condition == Condition::Down => self.of_moment(fault),
+            (_, Some(own)) => self.of_moment(own),
+            (_, None) => self.of_time(at),
+        }
     }
 
     /// The last place of a millisecond.
