@@ -55,7 +55,7 @@ pub mod internal {
     pub use crate::interner::hash_of_packed;
     pub use crate::json::{AValue, write_value};
     pub use crate::nodes::NodeNumber;
-    pub use crate::packed::{OpenList, pack, pack_int, pack_item, pack_text};
+    pub use crate::packed::{OpenList, OpenMap, pack, pack_int, pack_item, pack_text};
     pub use crate::reorder::TieOrder;
     pub use crate::shell::quoted;
     pub use crate::store::{

@@ -284,15 +284,12 @@ pub fn pack(value: &Value, out: &mut Vec<u8>) {
             list.end(items.len(), out);
         }
         Value::Map(entries) => {
-            let begin = out.len();
-            out.extend_from_slice(&[MAP; 9]);
+            let map = OpenMap::begin(out);
             for (key, value) in entries {
                 pack(key, out);
                 pack(value, out);
             }
-            let bytes = length(out.len() - begin - 9);
-            out[begin + 1..begin + 5].copy_from_slice(&length(2 * entries.len()));
-            out[begin + 5..begin + 9].copy_from_slice(&bytes);
+            map.end(entries.len(), out);
         }
     }
 }
@@ -351,6 +348,29 @@ pub fn pack_text(text: &str, out: &mut Vec<u8>) {
 
 fn length(bytes: usize) -> [u8; 4] {
     u32::try_from(bytes).expect("a value is smaller than 4 GiB").to_le_bytes()
+}
+
+/// A map whose keys and values are being appended, in the order of the keys.
+#[must_use]
+pub struct OpenMap(usize);
+
+impl OpenMap {
+    /// Reserves space for the header of a map.
+    #[inline]
+    pub fn begin(out: &mut Vec<u8>) -> OpenMap {
+        let begin = out.len();
+        out.extend_from_slice(&[MAP; 9]);
+        OpenMap(begin)
+    }
+
+    /// Completes the map, given the number of its keys.
+    #[inline]
+    pub fn end(self, entries: usize, out: &mut Vec<u8>) {
+        let OpenMap(begin) = self;
+        let bytes = length(out.len() - begin - 9);
+        out[begin + 1..begin + 5].copy_from_slice(&length(2 * entries));
+        out[begin + 5..begin + 9].copy_from_slice(&bytes);
+    }
 }
 
 /// A list whose items are being appended.

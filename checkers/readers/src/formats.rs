@@ -20,6 +20,7 @@ pub(crate) mod notation;
 pub(crate) mod predictions;
 pub(crate) mod rebalances;
 pub(crate) mod sessions;
+pub(crate) mod stencil;
 pub(crate) mod tools;
 pub(crate) mod usual;
 pub(crate) mod vocabulary;

@@ -77,7 +77,8 @@ pub fn read_lock_log_file(path: &Path, options: &LogOptions) -> Result<LockEvent
 /// If the source cannot be read, exceeds the memory limit, holds no event of a lock or a line that is not understood, or
 /// if the unit of its times is unknown.
 pub fn read_lock_log(name: &str, mut source: impl Read + Send, options: &LogOptions) -> Result<LockEvents, ReadError> {
-    let origin = Origin { file: name, reader: &Reader::new(&options.renamed), trial: None };
+    let reader = Reader::new(&options.renamed);
+    let origin = Origin::with_reader(name, &reader);
     read(origin, origin.text(&mut source)?, &options.limits()).and_then(whole)
 }
 
@@ -88,7 +89,8 @@ impl Reader {
     /// The same as [`read_lock_log_file`], except for those lines.
     #[doc(hidden)]
     pub fn lock_events(&self, path: &Path, options: &ReadOptions) -> Result<(LockEvents, Account), ReadError> {
-        let origin = Origin { file: &path.display().to_string(), reader: self, trial: None };
+        let name = path.display().to_string();
+        let origin = Origin::with_reader(&name, self);
         read(origin, origin.text(&mut *open(path, options.deadline)?)?, options)
     }
 }

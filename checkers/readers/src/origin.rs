@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::io::{self, Read};
+use std::path::Path;
 use std::sync::OnceLock;
 use std::time::Instant;
 
@@ -80,6 +81,8 @@ pub(super) type Trial = fn(Origin<'_>, Text<'_>) -> Result<(), ReadError>;
 pub(super) struct Origin<'a> {
     pub(super) file: &'a str,
     pub(super) reader: &'a Reader,
+    /// Set if the text is a file that can be read a second time.
+    pub(super) path: Option<&'a Path>,
     /// The beginning of the text, and the function that tries advice on it. A trial has no text to try.
     pub(super) trial: Option<(&'a [u8], Trial)>,
 }
@@ -88,7 +91,11 @@ pub(super) const START: Place = Place { line: 1, column: 1 };
 
 impl<'a> Origin<'a> {
     pub(super) fn new(file: &'a str) -> Self {
-        Origin { file, reader: &USUAL, trial: None }
+        Origin::with_reader(file, &USUAL)
+    }
+
+    pub(super) fn with_reader(file: &'a str, reader: &'a Reader) -> Self {
+        Origin { file, reader, path: None, trial: None }
     }
 
     /// Tries advice on this text with this function, unless this reading is itself a trial.
@@ -113,7 +120,7 @@ impl<'a> Origin<'a> {
         let helps = |names: &&Vec<(String, String)>| {
             let reader = self.reader.renaming(names);
             let text = Text { head: head.to_vec(), rest: Box::new(io::empty()) };
-            let result = read(Origin { file: self.file, reader: &reader, trial: Some((&[], read)) }, text);
+            let result = read(Origin { trial: Some((&[], read)), ..Origin::with_reader(self.file, &reader) }, text);
             let is_same =
                 matches!(result, Err(ReadError::Malformed { problem: again, .. }) if again == problem.sentence);
             !is_same && names.iter().all(|(old, _)| !old.contains([',', '=']))

@@ -44,10 +44,13 @@ use shapes::{Observed, Shape};
 
 pub(crate) use doubts::Totals;
 pub(crate) use role::may_be_id;
-pub(crate) use shapes::may_be_outcome;
+pub(crate) use shapes::{Watch, Watched, may_be_outcome};
 pub(crate) use survey::{Counter, Objects, Survey};
 pub(crate) use text::text_of;
 pub(crate) use unknown_names::skeleton;
+
+/// The rules of this many functions are written quickly.
+const FEW_FUNCTIONS: usize = 16;
 
 impl std::fmt::Debug for Proposer {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -68,6 +71,10 @@ pub(crate) struct Proposer {
     has_dismissed_counter: bool,
     /// `None` while it is outdated.
     mapping: Option<Arc<Mapping>>,
+    /// The number of records since then that were decoded by the rules of their function alone.
+    partial_mappings: usize,
+    /// The position of the function of the last record.
+    last_function: usize,
     pub survey: Survey,
     unused: Vec<(usize, Counter)>,
     /// They refer to the counters of the survey.
@@ -90,13 +97,28 @@ impl Proposer {
         self.catalogue.has_logger_version = true;
     }
 
+    /// True while a mapping is proposed to the user.
+    pub fn needs_all_records(&self) -> bool {
+        self.renaming.is_proposing
+    }
+
     /// The name of each outermost field that the last record left unused, and the place at which it is counted.
     pub fn unused(&self) -> impl Iterator<Item = (&str, Counter)> {
         self.unused.iter().map(|(field, counter)| (&*self.catalogue.fields[*field].path, *counter))
     }
 
-    /// The mapping for all records so far.
+    /// A mapping for the last record, which usually is that for all records so far.
     pub fn mapping(&mut self) -> Arc<Mapping> {
+        // Writing the rules of all functions again for each new one would take quadratic time.
+        if self.mapping.is_none()
+            && self.partial_mappings + FEW_FUNCTIONS < self.functions.len()
+            && let Some(partial) = self.rules_of_only(self.last_function)
+        {
+            self.partial_mappings += 1;
+            return Arc::new(partial.indexed());
+        }
+
+        self.partial_mappings = 0;
         let mapping = self.mapping.take().unwrap_or_else(|| Arc::new(self.rules().indexed()));
         Arc::clone(self.mapping.insert(mapping))
     }
@@ -128,6 +150,7 @@ impl Proposer {
             None => self.open(tree, leaves)?,
         };
         function.has_input = has_input;
+        self.last_function = function.position;
 
         let observed = self.observe_call(&mut function, stated, tree, leaves, at);
         let observed = observed.map(|phase| {

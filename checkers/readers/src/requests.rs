@@ -111,7 +111,8 @@ impl Reader {
     /// The same as [`read_log_file`], except for those lines.
     pub fn requests(&self, path: &Path, options: &ReadOptions) -> Result<(RequestLog, Account), ReadError> {
         let path = if path.is_dir() { &path.join("history.jsonl") } else { path };
-        let origin = Origin { file: &path.display().to_string(), reader: self, trial: None };
+        let name = path.display().to_string();
+        let origin = Origin::with_reader(&name, self);
         read(origin, origin.text(&mut *open(path, options.deadline)?)?, options)
     }
 }
@@ -133,7 +134,8 @@ pub fn is_request_log(path: &Path) -> bool {
 /// If the source cannot be read, exceeds the memory limit, holds no request or a line that is not understood, or if the
 /// unit of a duration is unknown.
 pub fn read_log(name: &str, mut source: impl Read + Send, options: &LogOptions) -> Result<RequestLog, ReadError> {
-    let origin = Origin { file: name, reader: &Reader::new(&options.renamed), trial: None };
+    let reader = Reader::new(&options.renamed);
+    let origin = Origin::with_reader(name, &reader);
     read(origin, origin.text(&mut source)?, &options.limits()).and_then(whole)
 }
 

@@ -12,7 +12,7 @@ use crate::generate::Chance;
 mod claims;
 
 /// Small texts, at least one for each reader.
-const TEXTS: [&[u8]; 40] = [
+const TEXTS: [&[u8]; 42] = [
     b"{\"index\":0,\"time\":5,\"process\":0,\"type\":\"invoke\",\"f\":\"write\",\"key\":7,\"value\":1}\n{\"index\":1,\"time\":9,\"process\":0,\"type\":\"ok\",\"f\":\"write\",\"key\":7,\"value\":1}\n",
     b"{\"process\":\"a\",\"type\":\"invoke\",\"f\":\"txn\",\"value\":[[\"r\",1,null],[\"append\",1,2]],\"time\":1.5}\n{\"process\":\"a\",\"type\":\"info\",\"f\":\"txn\",\"error\":\"timeout\",\"time\":2.25}\n",
     b"[{\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"value\":null},{\"process\":0,\"type\":\"ok\",\"f\":\"read\",\"value\":[7,null]}]",
@@ -34,6 +34,9 @@ const TEXTS: [&[u8]; 40] = [
     b"client  type    op    value\n------  ------  ----  -----\n0       invoke  read\n0       ok      read  7\n",
     b"| client | op   | value | start_ms | took |\n| --- | --- | --- | --- | --- |\n| 0 | put | 1 | 10 | 2ms |\n| 1 | get | 1 | 30.5 | 2ms |\n",
     b"{\"ClientId\":0,\"Input\":{\"Op\":\"put\",\"Key\":\"x\",\"Value\":\"1\"},\"Call\":10,\"Output\":{},\"Return\":20}\n",
+    // The later records of the next two texts fit the stencils of the earlier ones.
+    b"{\"client\":1,\"op\":\"put\",\"key\":\"x\",\"value\":[1,2],\"host\":{\"n\":3},\"start\":1.5,\"end\":2.5}\n{\"client\":2,\"op\":\"put\",\"key\":\"y\",\"value\":[3,4],\"host\":{\"n\":4},\"start\":3.5,\"end\":4.5}\n",
+    b"client,op,key,value,start,end\r\nc1,put,\"x\",1,10,20\r\nc2,put,\"y\",2,30,40\r\nc1,put,\"x\",3,50,60\r\n",
     b"[{\"ClientId\":0,\"Kind\":false,\"Value\":{\"Op\":1,\"Key\":\"x\"},\"Id\":0},{\"Kind\":true,\"Value\":{\"Value\":\"\"},\"Id\":0}]",
     b"{\"client\":\"a\",\"op\":\"write\",\"key\":\"x\",\"value\":1,\"start\":10,\"end\":20,\"status\":201}\n{\"client\":3,\"op\":{\"type\":\"read\"},\"start\":\"10:00:01.5\",\"end\":null}\n",
     b"[{\"sid\":1,\"tid\":1,\"sts\":{\"p\":10,\"l\":0},\"cts\":{\"p\":20,\"l\":0},\"ops\":[{\"t\":\"w\",\"k\":5,\"v\":31},{\"t\":\"r\",\"k\":5,\"v\":0}]}]",

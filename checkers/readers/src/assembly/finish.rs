@@ -80,7 +80,8 @@ impl Assembly {
             return Err((START, problem));
         }
         if let (0, Some((place, line))) = (self.events(), &self.account.first_noise) {
-            let expected = notation_of(line).unwrap_or(EXPECTED);
+            let any_text = || format!("{EXPECTED}; for a text of another form, --pattern names the fields of a line");
+            let expected = notation_of(line).map_or_else(any_text, str::to_owned);
             return Err((
                 Place { column: 1, ..*place },
                 format!("no line is an event, and the first is `{line}`: {expected}"),

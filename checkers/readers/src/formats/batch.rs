@@ -3,13 +3,16 @@
 //! Many threads parse pieces of a text, but only one at a time adds events to the history. Events are therefore
 //! compact: names are indices into a table shared by the piece, and a place is an offset into the piece.
 
-use shakedown_history::internal::{hash_of_packed, pack};
+use std::ops::Range;
+
+use shakedown_history::internal::{hash_of_packed, pack, pack_text};
 use shakedown_history::{EventType, Item, Value};
 
 use super::decoder::Decoder;
 use super::extras::Extras;
 use super::names::{Name, Names};
-use super::predictions::{Columns, Predictions};
+use super::predictions::Predictions;
+use super::stencil::Stencils;
 use super::usual::Dialect;
 use crate::records::Tally;
 use crate::renaming::Renaming;
@@ -39,8 +42,8 @@ pub(crate) struct Batch {
     pub time: Option<Box<str>>,
     /// New names for fields and functions.
     pub renaming: Renaming,
-    /// For a table, once its header was looked at.
-    pub usual_columns: Option<Option<Columns>>,
+    /// `None` unless the text is a table.
+    pub stencils: Option<Stencils>,
     pub json_predictions: Predictions,
     pub edn_predictions: Predictions,
 }
@@ -108,6 +111,36 @@ impl Lists {
                 BatchedValue::Plain(self.plain.len() - 1)
             }
         }
+    }
+
+    /// Like [`Lists::take`], for a packed value from other lists. The caller copies their flag.
+    #[inline]
+    pub fn take_packed(&mut self, packed: &[u8]) -> BatchedValue {
+        match Item::of_packed(packed) {
+            Item::Nil => BatchedValue::Nil,
+            Item::Int(number) => BatchedValue::Int(number),
+            Item::List(_) | Item::Map(_) => {
+                let begin = self.bytes.len();
+                self.bytes.extend_from_slice(packed);
+                self.packed_since(begin)
+            }
+            plain => self.take(plain.to_value()),
+        }
+    }
+
+    /// Appends a packed value, and returns the range of its bytes.
+    pub fn append(&mut self, value: &Value) -> Range<usize> {
+        self.may_spell_numbers = self.may_spell_numbers || may_spell_number(value);
+        let begin = self.bytes.len();
+        pack(value, &mut self.bytes);
+        begin..self.bytes.len()
+    }
+
+    /// Like [`Lists::append`], for a text.
+    #[inline]
+    pub fn append_text(&mut self, text: &str) {
+        self.may_spell_numbers |= text.starts_with(|first: char| first.is_ascii_digit() || first == '-');
+        pack_text(text, &mut self.bytes);
     }
 
     /// Creates the value for the list or map packed from `begin` to the end.
@@ -191,6 +224,7 @@ impl Batch {
         self.tally = Tally::default();
         self.decoder.proposer.take_survey();
         self.extras = Extras::default();
+        self.stencils = None;
         self.dialect = Dialect::at_first(&self.renaming);
         self.time = None;
     }

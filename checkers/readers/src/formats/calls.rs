@@ -9,31 +9,28 @@
 //!
 //! The order of events and the unit of times depend on all operations, so they become events only at the end.
 
+mod collected;
 mod halves;
 mod pairs;
 mod sessions;
 mod timeline;
 mod times;
 
-use std::collections::HashMap;
-
-use shakedown_history::{EventType, ReadError, Value};
+use shakedown_history::ReadError;
 
 use super::decoder::Decoder;
-use super::tools;
+use super::stencil::Stencils;
 use super::vocabulary::{DECLARED, VOCABULARY};
 use crate::account::Account;
-use crate::mapping::{Decoded, Mapping, Tool, Tree};
+use crate::mapping::{Tool, Tree};
 use crate::origin::Whole;
-use crate::problem::Problem;
-use crate::question::{IGNORED, OpenQuestion, Stake};
-use crate::records::{Cell, Model, Named, Record, Rejection, Tally, Times, Vocabulary};
-use crate::source::text::Text;
+use crate::proposal::Survey;
+use crate::records::{Cell, Model, Named, Record, Rejection, Tally, Vocabulary};
+use crate::source::text::{HEAD, Text, open};
 use crate::stream;
-use halves::{Halves, half_of};
-use pairs::Pairs;
-use timeline::{Call, Operation, Timeline};
-use times::Span;
+use collected::Calls;
+use halves::{Halves, half_of, kind_of};
+use timeline::Timeline;
 
 static OF_OPERATIONS: Vocabulary = Vocabulary { is_ordered_by_time: true, ..VOCABULARY };
 
@@ -55,27 +52,9 @@ struct Records {
     halves: Halves,
     /// `None` while the records only inform the proposal.
     calls: Option<Calls>,
-}
-
-/// The decoded operations.
-#[derive(Default)]
-struct Calls {
-    calls: Vec<Timed>,
-    functions: Vec<String>,
-    times: Times,
-    written_time: Option<Box<str>>,
-    tool: Option<Tool>,
-    has_bare_values: bool,
-    names_clients: bool,
-    /// The first line that marks one of etcd's requests without an answer as one that took effect.
-    first_persisted: Option<u32>,
+    stencils: Stencils,
+    /// The size of the text, if it is in memory as a whole.
     bytes: usize,
-}
-
-/// A call whose times have no unit yet.
-struct Timed {
-    call: Call,
-    span: Span,
 }
 
 /// Converts the operations of a text to events in time order.
@@ -97,7 +76,7 @@ pub(crate) fn events(
     };
 
     let mut calls = records.calls.unwrap_or_default();
-    if calls.calls.is_empty()
+    if calls.is_empty()
         && account.unreadable > unreadable
         && let Some(error) = account.error()
     {
@@ -117,7 +96,8 @@ pub(crate) fn events(
     })
 }
 
-/// The padding that the beginning of a text shows usually holds for the rest. Otherwise, the text is read again.
+/// The padding that the beginning of a text shows usually holds for the rest. Otherwise, the text is read again. Only
+/// a source that is no file stays in memory for that.
 fn under_proposal(
     text: Text<'_>,
     decoder: &Decoder,
@@ -125,38 +105,66 @@ fn under_proposal(
     account: &mut Account,
 ) -> Result<Records, ReadError> {
     let head = memchr::memrchr(b'\n', &text.head).map_or(text.head.len(), |newline| newline + 1);
-    let bytes = whole.bytes_of(text)?;
-    let first = |length: usize| Text { head: bytes[..head].to_vec(), rest: Box::new(&bytes[head..length]) };
-    let read = |sampled: usize, account: &mut Account| {
-        let mut records = Records { decoder: decoder.clone(), ..Records::default() };
-        // The second reading reports what is wrong.
-        _ = records.read(first(sampled), &OF_OPERATIONS, whole, &mut Account::default());
-        let settled = records.decoder.proposer.settle(true);
+    let (mut hopeful, _) = Records::settled_by(text_of(&text.head[..head], head), decoder, whole);
 
-        records.halves = Halves::default();
-        records.calls = Some(Calls { bytes: bytes.len(), ..Calls::default() });
-        records.read(first(bytes.len()), &OF_OPERATIONS, whole, account).map(|()| (records, settled))
+    let bytes = match whole.origin.path {
+        Some(path) if text.head.len() >= HEAD => {
+            if let Some(records) = hopeful.confirmed(text, whole, account) {
+                return Ok(records);
+            }
+            whole.bytes_of(whole.origin.text(&mut *open(path, whole.options.deadline)?)?)?
+        }
+        _ => {
+            let bytes = whole.bytes_of(text)?;
+            hopeful.bytes = bytes.len();
+            if head < bytes.len()
+                && let Some(records) = hopeful.confirmed(text_of(&bytes, head), whole, account)
+            {
+                return Ok(records);
+            }
+            bytes
+        }
     };
 
-    let mut attempt = account.clone();
-    if head < bytes.len()
-        && let Ok((mut records, _)) = read(head, &mut attempt)
-        && let counted = records.decoder.proposer.take_survey()
-        && let Some(settled) = records.decoder.proposer.confirm()
-    {
-        *account = attempt;
-        [counted, settled].into_iter().for_each(|survey| account.survey.merge(survey, &|line| line));
-        return Ok(records);
+    let (mut records, settled) = Records::settled_by(text_of(&bytes, head), decoder, whole);
+    records.bytes = bytes.len();
+    records.read(text_of(&bytes, head), &OF_OPERATIONS, whole, account)?;
+    for survey in [settled, records.decoder.proposer.take_survey()] {
+        account.survey.merge(survey, &|line| line);
     }
-
-    let (mut records, settled) = read(bytes.len(), account)?;
-    [settled, records.decoder.proposer.take_survey()]
-        .into_iter()
-        .for_each(|survey| account.survey.merge(survey, &|line| line));
     Ok(records)
 }
 
+fn text_of(bytes: &[u8], head: usize) -> Text<'_> {
+    let (head, rest) = bytes.split_at(head.min(bytes.len()));
+    Text { head: head.to_vec(), rest: Box::new(rest) }
+}
+
 impl Records {
+    /// Lets the proposal decide by the records of a text. Also returns the questions that its decisions raise.
+    fn settled_by(sample: Text<'_>, decoder: &Decoder, whole: &Whole<'_>) -> (Records, Survey) {
+        let mut records = Records { decoder: decoder.clone(), ..Records::default() };
+        // The second reading reports what is wrong.
+        _ = records.read(sample, &OF_OPERATIONS, whole, &mut Account::default());
+        let settled = records.decoder.proposer.settle(true);
+
+        (Records { decoder: records.decoder, calls: Some(Calls::default()), ..Records::default() }, settled)
+    }
+
+    /// Reads a whole text. Returns `None`, and leaves the account as it is, unless the decisions hold for all of it.
+    fn confirmed(mut self, text: Text<'_>, whole: &Whole<'_>, account: &mut Account) -> Option<Records> {
+        let mut attempt = account.clone();
+        self.read(text, &OF_OPERATIONS, whole, &mut attempt).ok()?;
+        let counted = self.decoder.proposer.take_survey();
+        let settled = self.decoder.proposer.confirm()?;
+
+        *account = attempt;
+        for survey in [counted, settled] {
+            account.survey.merge(survey, &|line| line);
+        }
+        Some(self)
+    }
+
     fn read(
         &mut self,
         text: Text<'_>,
@@ -192,7 +200,11 @@ impl Model for Records {
         let may_be_half =
             self.decoder.declared.as_ref().is_none_or(|mapping| mapping.tool == Some(Tool::PorcupineEvents));
         let Some(half) = may_be_half.then(|| half_of(record)).flatten() else {
-            return self.add_whole(&record.fields, record.line);
+            self.add_whole(&record.fields, record.line)?;
+            if self.calls.is_some() {
+                self.stencils.learn(record, kind_of(record).map(Named::written), &mut self.decoder);
+            }
+            return Ok(());
         };
 
         self.decoder.proposer.recognise(Tool::PorcupineEvents);
@@ -204,128 +216,18 @@ impl Model for Records {
         self.add_whole(&fields.ok_or(Rejection::Noise)?, place.line)
     }
 
+    fn add_usual(&mut self, text: &str, place: &Record<'_>, tally: &mut Tally) -> usize {
+        let Some(calls) = &mut self.calls else { return place.at };
+
+        let run = self.stencils.read(text, place.at, &mut self.decoder, |_, record| {
+            calls.add_match(record, place.line + record.lines_before)
+        });
+        tally.used += run.records;
+        run.end
+    }
+
     fn bytes(&self) -> usize {
         const HALF: usize = 256;
-        self.calls.as_ref().map_or(0, |calls| calls.bytes) + HALF * self.halves.len()
-    }
-}
-
-/// True if each client ends an operation before it begins the next, with integer times read as nanoseconds. If the
-/// integers have another unit, that reading makes operations far longer than the time between them.
-fn are_apart(calls: &[Timed], times: &Times) -> bool {
-    let mut clients: HashMap<&str, Vec<(u64, Option<u64>)>> = HashMap::new();
-    for Timed { call, span } in calls {
-        clients.entry(&call.client).or_default().push(span.times(times));
-    }
-    clients.values_mut().for_each(|times| times.sort_unstable());
-    let mut pairs = clients.values().flat_map(|times| times.windows(2)).peekable();
-    pairs.peek().is_some() && pairs.all(|pair| pair[0].1.is_some_and(|end| end <= pair[1].0))
-}
-
-impl Calls {
-    fn add(&mut self, mut decoded: Decoded<'_>, mapping: &Mapping, line: u32) -> Result<(), Problem> {
-        if decoded.function.is_empty() {
-            return Err("found an operation to which the mapping gives no `f`".to_owned().into());
-        }
-        let stamps = [&decoded.start, &decoded.end, &decoded.duration].map(Option::as_ref);
-        let span = times::span_of(stamps, &mut self.times)?;
-
-        if self.written_time.is_none() {
-            let first = stamps[..2].iter().flatten().next().filter(|found| !found.path.eq_ignore_ascii_case("call"));
-            self.written_time =
-                first.map(|found| found.cell.text()).filter(|time| time.parse() != Ok(0.0)).map(Box::from);
-        }
-        self.tool = mapping.tool;
-        self.has_bare_values |= decoded.has_bare_values;
-        self.names_clients |= decoded.process.is_some();
-
-        let client = decoded.process.take().map_or("0".into(), |found| found.cell.into_word().into());
-        let function = self.functions.iter().position(|name| *name == decoded.function).unwrap_or_else(|| {
-            self.functions.push(decoded.function.to_string());
-            self.functions.len() - 1
-        });
-        let operation = self.operation(decoded, line)?;
-
-        self.bytes += 2 * size_of::<Timed>() + operation.argument.heap_bytes() + operation.result.heap_bytes();
-        self.calls.push(Timed { call: Call { line, client, start: 0, end: None, function, operation }, span });
-        Ok(())
-    }
-
-    fn operation(&mut self, mut decoded: Decoded<'_>, line: u32) -> Result<Operation, Problem> {
-        let key = decoded.key.take().filter(|key| *key != Value::Nil);
-        let stated = decoded.phase.event_type();
-
-        let (argument, result, outcome) = match (self.tool, &*decoded.function) {
-            (Some(Tool::Etcd), _) => {
-                let response = decoded.result.unwrap_or_default();
-                self.first_persisted = self.first_persisted.or(tools::is_persisted(&response).then_some(line));
-                tools::of_etcd(decoded.value.unwrap_or_default(), response)
-            }
-            (Some(Tool::Chronos), _) => {
-                let steps = tools::of_chronos(&decoded.argument())?;
-                (steps.clone(), steps, stated)
-            }
-            (_, "txn" | "send") => (tools::without_offsets(decoded.argument()), decoded.completion(), stated),
-            _ => (decoded.argument(), decoded.completion(), stated),
-        };
-        Ok(Operation { key, argument, result, outcome: if stated == EventType::Ok { outcome } else { stated } })
-    }
-
-    fn doubt_persisted(&self, whole: &Whole<'_>, account: &mut Account) {
-        const FIELD: &str = "Output.Persisted";
-        let Some(line) = self.first_persisted else { return };
-
-        account.survey.list(FIELD, line as usize);
-        if whole.origin.reader.renaming.new_name(FIELD) != Some(IGNORED) {
-            let finding = format!("`{FIELD}` was ignored, but it says that a request without an answer took effect");
-            account
-                .survey
-                .ask(line as usize, OpenQuestion::new(finding, FIELD, IGNORED, &[]).at_stake(Stake::Open, Stake::None));
-        }
-    }
-
-    fn timeline(&mut self, is_declared: bool, account: &mut Account) -> Result<Timeline, Problem> {
-        self.decide_unit(is_declared, account)?;
-
-        let mut pairs = Pairs::default();
-        let mut calls = Vec::with_capacity(self.calls.len());
-        for Timed { call, span } in std::mem::take(&mut self.calls) {
-            let (start, end) = span.times(&self.times);
-            if let Some(end) = end.filter(|end| *end < start) {
-                return Err(format!("found a return at {end} before its call at {start}").into());
-            }
-
-            pairs.record(&call.client, &self.functions[call.function], &call.operation);
-            calls.push(Call { start, end, ..call });
-        }
-
-        if pairs.contain_keys() && !is_declared {
-            let problem =
-                "found pairs as values, which may be values or keys with their values: name keys in a field `key`";
-            return Err(Problem::new(0, problem));
-        }
-        Ok(Timeline { calls, functions: std::mem::take(&mut self.functions), has_times: true })
-    }
-
-    /// The unit of whole numbers does not change their order, so it matters only beside other times.
-    fn decide_unit(&mut self, is_declared: bool, account: &mut Account) -> Result<(), Problem> {
-        let times = &mut self.times;
-        times.check()?;
-        times.unit = 1;
-
-        let needs_unit = self.calls.iter().any(|timed| timed.span.needs_unit());
-        if !(times.has_numbers() && (needs_unit || times.has_fractions || times.has_units)) {
-            return Ok(());
-        }
-        if is_declared {
-            return Err(times.lacks_unit(": expected `unit` in the mapping", &[]));
-        }
-
-        let is_clear = |unit: &u64| *unit == 1 || times.has_fractions || !needs_unit || !are_apart(&self.calls, times);
-        let unit = times.evident_unit().filter(is_clear).or((!needs_unit && !times.has_fractions).then_some(1));
-        times.unit = unit.ok_or_else(|| times.lacks_unit(", and several are possible", &["ms", "us"]))?;
-        account.unit = times.assumed_unit();
-        account.inferred.unit = Some(times.unit);
-        Ok(())
+        self.bytes + self.calls.as_ref().map_or(0, Calls::bytes) + HALF * self.halves.len()
     }
 }

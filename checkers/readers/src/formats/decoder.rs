@@ -32,12 +32,17 @@ impl Decoder {
         self.proposer.settle(is_complete)
     }
 
+    /// The mapping for the records so far.
+    pub fn mapping(&mut self) -> Arc<Mapping> {
+        self.declared.clone().unwrap_or_else(|| self.proposer.mapping())
+    }
+
     /// The mapping for a record. `at` is its place in questions.
     pub fn mapping_for(&mut self, tree: &mut Tree<'_>, at: usize) -> Result<Arc<Mapping>, Rejection> {
-        match &self.declared {
-            Some(mapping) => Ok(Arc::clone(mapping)),
-            None => self.proposer.observe(tree, at).map(|()| self.proposer.mapping()),
+        if self.declared.is_none() {
+            self.proposer.observe(tree, at)?;
         }
+        Ok(self.mapping())
     }
 
     /// Accounts for a record once it was decoded and used, or refused.
@@ -54,6 +59,12 @@ impl Decoder {
     }
 }
 
+impl AsMut<Decoder> for Decoder {
+    fn as_mut(&mut self) -> &mut Decoder {
+        self
+    }
+}
+
 struct Sample<'p> {
     proposer: &'p mut Proposer,
     wanted: usize,
@@ -66,11 +77,7 @@ impl Model for Sample<'_> {
         self.proposer.observe(&mut Tree::of(&record.fields), record.line as usize)
     }
 
-    fn add_usual(&mut self, text: &str, at: usize) -> usize {
-        if self.wanted == 0 { text.len() } else { at }
-    }
-
-    fn add_usual_row(&mut self, _: &[String], _: &csv::StringRecord, _: usize) -> bool {
-        self.wanted == 0
+    fn add_usual(&mut self, text: &str, place: &Record<'_>, _: &mut Tally) -> usize {
+        if self.wanted == 0 { text.len() } else { place.at }
     }
 }

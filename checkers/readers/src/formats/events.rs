@@ -5,12 +5,13 @@
 //!   {"client":0,"phase":"request","op":"put","args":["x",7],"ts":1764583200123}
 //! ```
 
-use shakedown_history::Item;
+use shakedown_history::{EventType, Item};
 
-use super::batch::{Batch, BatchedEvent, ParsedProcess, are_steps, node_of};
+use super::batch::{Batch, BatchedEvent, BatchedValue, Lists, ParsedProcess, are_steps, node_of};
+use super::decoder::Decoder;
 use super::notation::Notation;
-use super::predictions::Columns;
 use super::rebalances::with_rebalances;
+use super::stencil::{Field, Match, Stencils};
 use super::usual::json;
 use super::{edn, log};
 use crate::mapping::{Decoded, Found, Phase, Tool, Tree, is_packed};
@@ -23,6 +24,14 @@ pub(crate) const DAY: u64 = 24 * 3_600 * records::SECOND;
 
 /// Jepsen writes this for a missing index or time.
 pub(crate) const NOT_RECORDED: &str = "-1";
+
+/// The fields that say who recorded an event, and when.
+struct Stamps<'a> {
+    process: Option<Found<'a>>,
+    time: Option<Found<'a>>,
+    index: Option<Found<'a>>,
+    node: Option<Found<'a>>,
+}
 
 /// Records, each of them an event.
 impl Notation for Scanner<'_> {
@@ -42,6 +51,11 @@ impl Notation for Scanner<'_> {
 impl Model for Batch {
     fn add(&mut self, record: &Record<'_>, _: &mut Tally) -> Result<(), Rejection> {
         let event = self.decoded_event(&record.fields, record.at)?;
+        if let Some(stencils) = &mut self.stencils
+            && event.error.is_none()
+        {
+            stencils.learn(record, None, &mut self.decoder);
+        }
         self.events.push(event);
         Ok(())
     }
@@ -60,18 +74,20 @@ impl Model for Batch {
         Ok(())
     }
 
-    fn add_usual(&mut self, text: &str, at: usize) -> usize {
-        json::events(text, at, self)
-    }
+    fn add_usual(&mut self, text: &str, place: &Record<'_>, _: &mut Tally) -> usize {
+        let Some(mut stencils) = self.stencils.take() else { return json::events(text, place.at, self) };
 
-    fn add_usual_row(&mut self, names: &[String], row: &csv::StringRecord, at: usize) -> bool {
-        let Some(columns) = *self.usual_columns.get_or_insert_with(|| Columns::of(names)) else { return false };
-        // The first rows show the full parser how times and values are written.
-        let is_ready = self.has_bare_values && (self.time.is_some() || columns.time.is_none());
-        is_ready
-            && self.renaming.is_empty()
-            && self.dialect.is_none()
-            && columns.event(row, at, self).map(|event| self.events.push(event)).is_some()
+        let mut values = Lists::default();
+        let run = stencils.read(text, place.at, self, |batch, row| batch.add_match(row, &mut values));
+        self.lists.may_spell_numbers |= values.may_spell_numbers;
+        self.stencils = Some(stencils);
+        run.end
+    }
+}
+
+impl AsMut<Decoder> for Batch {
+    fn as_mut(&mut self) -> &mut Decoder {
+        &mut self.decoder
     }
 }
 
@@ -80,6 +96,9 @@ impl Batch {
     pub fn scan<T>(&mut self, scanner: &Scanner<'_>, text: &str, at: usize, work: impl FnOnce(Scan<'_>) -> T) -> T {
         let mut tally = std::mem::take(&mut self.tally);
         self.begins_with_day = scanner.begins_with_day;
+        if scanner.table.is_some() {
+            self.stencils.get_or_insert_with(Stencils::default);
+        }
         let done = work(scanner.scan(text, 0, self, &mut tally).from(at));
         self.tally = tally;
         done
@@ -105,35 +124,108 @@ impl Batch {
             // The assembly takes that of the invocation.
             None => "",
         };
-        let (time, in_seconds) = stated(&decoded.time).map(|found| self.time_in(found)).transpose()?.unzip();
-        let index = stated(&decoded.index)
-            .map(|found| count(found).ok_or_else(|| found.wrong("an index: a non-negative integer")));
+        let stamps = Stamps {
+            process: decoded.process.take(),
+            time: decoded.time.take(),
+            index: decoded.index.take(),
+            node: decoded.node.take(),
+        };
+        let event = BatchedEvent {
+            error: decoded.error.take().map(Box::new),
+            is_final: decoded.is_final,
+            ..self.event_without_values(function, decoded.phase.event_type(), &stamps, at)?
+        };
         self.has_bare_values |= decoded.has_bare_values;
 
-        let event = BatchedEvent {
+        let key = decoded.key.take().map(|key| self.lists.take(key));
+        let rebalances = decoded.rebalances.take();
+        let value = if decoded.phase == Phase::Invoked { decoded.argument() } else { decoded.completion() };
+        let value = self.lists.take(rebalances.iter().fold(value, with_rebalances));
+        self.has_packed_values |= is_packed(self.lists.item(value));
+        Ok(BatchedEvent { key, value, ..event })
+    }
+
+    /// Adds a row that fits a stencil. Its values are packed into `buffer` first.
+    fn add_match(&mut self, row: &Match<'_, '_>, buffer: &mut Lists) -> Option<()> {
+        let meaning = row.meaning;
+        let mut event = self.event_of_integers(row).or_else(|| {
+            let stamps = Stamps {
+                process: row.found(&meaning.process),
+                time: row.found(&meaning.time),
+                index: row.found(&meaning.index),
+                node: row.found(&meaning.node),
+            };
+            self.event_without_values(&meaning.word, meaning.event_type, &stamps, row.at).ok()
+        })?;
+
+        buffer.bytes.clear();
+        let mut value_of = |template| match row.integer_in(template) {
+            Some(number) => BatchedValue::Int(number),
+            None => {
+                let packed = row.pack(template, buffer);
+                self.lists.take_packed(&buffer.bytes[packed])
+            }
+        };
+        event.key = meaning.key.as_ref().map(&mut value_of);
+        event.value =
+            value_of(if event.event_type == EventType::Invoke { &meaning.argument } else { &meaning.completion });
+        self.events.push(event);
+        Some(())
+    }
+
+    /// Like [`Batch::event_without_values`], if the stencil has already parsed all stamps as integers.
+    #[inline]
+    fn event_of_integers(&mut self, row: &Match<'_, '_>) -> Option<BatchedEvent> {
+        let meaning = row.meaning;
+        let is_first_time = meaning.time.is_some() && self.time.is_none();
+        if is_first_time || meaning.node.is_some() {
+            return None;
+        }
+
+        let optional = |field: &Option<Field>| field.as_ref().map_or(Some(None), |field| row.integer(field).map(Some));
+        Some(BatchedEvent {
+            at: row.at as u32,
+            index: optional(&meaning.index)?,
+            time: optional(&meaning.time)?,
+            in_seconds: false,
+            function: self.names.id_of(&meaning.word),
+            process: ParsedProcess::numbered(row.integer(meaning.process.as_ref()?)?, &mut self.names),
+            event_type: meaning.event_type,
+            key: None,
+            value: BatchedValue::Nil,
+            error: None,
+            is_final: false,
+            node: None,
+        })
+    }
+
+    #[inline]
+    fn event_without_values(
+        &mut self,
+        function: &str,
+        event_type: EventType,
+        Stamps { process, time, index, node }: &Stamps<'_>,
+        at: usize,
+    ) -> Result<BatchedEvent, Problem> {
+        let (time, in_seconds) = stated(time).map(|found| self.time_in(found)).transpose()?.unzip();
+        let index =
+            stated(index).map(|found| count(found).ok_or_else(|| found.wrong("an index: a non-negative integer")));
+        let node = node.as_ref().filter(|found| !found.cell.is_nested());
+
+        Ok(BatchedEvent {
             at: at as u32,
             function: self.names.id_of(function),
             index: index.transpose()?,
             time,
             in_seconds: in_seconds.unwrap_or_default(),
-            process: decoded.process.as_ref().map_or(Ok(ParsedProcess::Missing), |found| self.process(found))?,
-            event_type: decoded.phase.event_type(),
-            key: decoded.key.take().map(|key| self.lists.take(key)),
-            value: super::batch::BatchedValue::Nil,
-            error: decoded.error.take().map(Box::new),
-            is_final: decoded.is_final,
-            node: decoded
-                .node
-                .as_ref()
-                .filter(|found| !found.cell.is_nested())
-                .and_then(|found| node_of(Item::Text(&found.cell.text()), &mut self.nodes)),
-        };
-
-        let rebalances = decoded.rebalances.take();
-        let value = if decoded.phase == Phase::Invoked { decoded.argument() } else { decoded.completion() };
-        let value = self.lists.take(rebalances.iter().fold(value, with_rebalances));
-        self.has_packed_values |= is_packed(self.lists.item(value));
-        Ok(BatchedEvent { value, ..event })
+            process: process.as_ref().map_or(Ok(ParsedProcess::Missing), |found| self.process(found))?,
+            event_type,
+            key: None,
+            value: BatchedValue::Nil,
+            error: None,
+            is_final: false,
+            node: node.and_then(|found| node_of(Item::Text(&found.cell.text()), &mut self.nodes)),
+        })
     }
 
     fn process(&mut self, found: &Found<'_>) -> Result<ParsedProcess, Problem> {

@@ -158,8 +158,8 @@ impl Model for FirstRecord {
         Ok(())
     }
 
-    fn add_usual(&mut self, text: &str, at: usize) -> usize {
-        if self.0.is_some() { text.len() } else { at }
+    fn add_usual(&mut self, text: &str, place: &Record<'_>, _: &mut Tally) -> usize {
+        if self.0.is_some() { text.len() } else { place.at }
     }
 }
 

@@ -23,18 +23,6 @@ pub enum Field {
     Node,
 }
 
-/// The position of each standard column in a table.
-#[derive(Clone, Copy)]
-pub struct Columns {
-    pub index: Option<usize>,
-    pub time: Option<usize>,
-    pub process: usize,
-    pub event_type: usize,
-    pub function: usize,
-    pub key: Option<usize>,
-    pub value: usize,
-}
-
 /// The most gaps in an event of the usual shape.
 pub const GAPS: usize = 16;
 

@@ -1,7 +1,7 @@
 //! The notations of etcd's robustness tests, of Chronos, and of Porcupine's examples.
 
 use shakedown_history::internal::is_zero;
-use shakedown_history::{EventType, Value};
+use shakedown_history::{EventType, Item, Value};
 
 use crate::records::Cell;
 
@@ -66,18 +66,24 @@ pub(crate) fn of_chronos(steps: &Value) -> Result<Value, String> {
 }
 
 /// Derives the argument of operations on a log from their result, by removing the offsets: `["send","k",[0,7]]` becomes
-/// `["send","k",7]`.
-pub(crate) fn without_offsets(mut answer: Value) -> Value {
-    let Value::List(steps) = &mut answer else { return answer };
-    for step in steps {
-        if let Value::List(parts) = step
+/// `["send","k",7]`. Returns `None` if nothing is sent.
+pub(crate) fn without_offsets(answer: Item<'_>) -> Option<Value> {
+    let Item::List(steps) = answer else { return None };
+    let is_send = |step: Item<'_>| matches!(step, Item::List(parts) if parts.iter().next() == Some(Item::Text("send")));
+    if !steps.iter().any(is_send) {
+        return None;
+    }
+
+    let without_offset = |mut step: Value| {
+        if let Value::List(parts) = &mut step
             && let [Value::Text(word), _, place] = &mut **parts
             && let ("send", Some((_, message))) = (&**word, place.as_pair())
         {
             *place = message.clone();
         }
-    }
-    answer
+        step
+    };
+    Some(Value::List(steps.iter().map(Item::to_value).map(without_offset).collect()))
 }
 
 /// The function that a number or a truth value stands for in Porcupine's examples.

@@ -7,7 +7,6 @@
 mod dialect;
 pub mod json;
 mod learning;
-pub mod row;
 mod unused;
 
 use shakedown_history::{EventType, Item};
@@ -25,7 +24,9 @@ pub use dialect::Dialect;
 pub use unused::Unused;
 
 /// The maximum nesting of lists in a value.
-const LISTS: usize = 4;
+pub const LISTS: usize = 4;
+/// No function has this many arguments.
+pub const LONG_LIST: usize = 4;
 
 /// A position in a text.
 #[derive(Clone, Copy)]

@@ -15,6 +15,7 @@ pub(crate) static VOCABULARY: Vocabulary = Vocabulary {
     },
     presets: &[],
     is_ordered_by_time: false,
+    takes_outer_fields: true,
 };
 
 /// For a mapping, whose [`Renaming`](crate::Renaming) gives each name its use.
@@ -84,8 +85,9 @@ impl FirstObject<'_> {
         let has_times = || self.has_column(Column::Start) || ends() || self.names.iter().any(|name| holds_times(name));
         let is_record = has_function && has_times();
         // A record that lacks only its function counts too, so that the error can name the missing field.
-        let lacks_function = self.has_column(Column::Start) && self.has_column(Column::End);
-        let lacks_function = lacks_function && self.has_column(Column::Value);
+        let is_access = self.has_column(Column::Value)
+            || self.has_column(Column::Process) && (self.has_column(Column::Key) || self.has_column(Column::Result));
+        let lacks_function = self.has_column(Column::Start) && self.has_column(Column::End) && is_access;
         !self.is_event() && (is_call || is_record || lacks_function)
     }
 }

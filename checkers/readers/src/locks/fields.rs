@@ -165,6 +165,7 @@ pub(super) static VOCABULARY: Vocabulary = Vocabulary {
     },
     presets: &OF_LOCKS,
     is_ordered_by_time: true,
+    takes_outer_fields: false,
 };
 
 /// The meaning of an event.

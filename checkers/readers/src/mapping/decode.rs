@@ -95,7 +95,15 @@ impl Mapping {
 
 impl<'a, 'r: 'a> Chosen<'a, '_, 'r> {
     fn passes(&mut self, rule: &Rule) -> bool {
-        rule.when.iter().all(|(path, test)| test.holds(self.tree.find(path).map(|node| &self.tree[node].cell)))
+        rule.when.iter().all(|(path, test)| {
+            let node = self.tree.find(path);
+            if let Some(node) = node
+                && test.compares_text()
+            {
+                self.tree.mark_compared(node);
+            }
+            test.holds(node.map(|node| &self.tree[node].cell))
+        })
     }
 
     fn apply(&mut self, rule: &'a Rule, position: usize, mapping: &Mapping) {

@@ -331,6 +331,11 @@ impl<'a> Decoded<'a> {
         self.is_copied && self.word.is_some() && !has_more_to_say
     }
 
+    /// True for a get that keeps its value only because that differs from its result.
+    pub fn may_repeat_result(&self) -> bool {
+        self.of_store == Some(StoreFunction::Get) && self.phase != Phase::Invoked && self.value.is_some()
+    }
+
     /// The value of the invocation.
     pub fn argument(&self) -> Value {
         let conditions = self.details.iter().filter(|(detail, _)| !matches!(detail, Detail::Answer(_)));

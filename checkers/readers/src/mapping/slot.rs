@@ -91,6 +91,14 @@ impl Slot {
         matches!(self, Slot::Start | Slot::End | Slot::Duration | Slot::Time)
     }
 
+    /// True if the decoder reads the content as a word, and does not just copy it.
+    pub fn is_interpreted(self) -> bool {
+        match self {
+            Slot::Detail(detail) => detail.is_flag(),
+            _ => matches!(self, Slot::Function | Slot::Outcome | Slot::Error | Slot::Final | Slot::Rebalances),
+        }
+    }
+
     /// True if any line of a log may have such a field.
     pub fn is_of_loggers(self) -> bool {
         matches!(self, Slot::Time | Slot::Index | Slot::Node | Slot::Error)

@@ -38,6 +38,8 @@ pub(crate) struct Node<'r> {
     entered_by: usize,
     is_ignored: bool,
     pub is_tested: bool,
+    /// True if its text has decided something, so that another text may give the record another meaning.
+    pub is_compared: bool,
     /// The last slot for which a rule took it.
     pub slot: Option<Slot>,
 }
@@ -53,6 +55,7 @@ impl<'r> Node<'r> {
             entered_by: NO_RULE,
             is_ignored: false,
             is_tested: false,
+            is_compared: false,
             slot: None,
         }
     }
@@ -151,6 +154,7 @@ impl<'r> Tree<'r> {
             self.nodes[ROOT].is_tested = true;
         } else {
             self.nodes[node].slot = Some(slot);
+            self.nodes[node].is_compared |= slot.is_interpreted();
             self.claim(node, rule);
         }
     }
@@ -189,6 +193,10 @@ impl<'r> Tree<'r> {
     /// A test accounts for a leaf, but not for the fields of an object.
     pub fn mark_tested(&mut self, node: NodeId) {
         self.nodes[node].is_tested |= node != ROOT;
+    }
+
+    pub fn mark_compared(&mut self, node: NodeId) {
+        self.nodes[node].is_compared = true;
     }
 
     /// The content of a node without its ignored parts. The whole record also lacks the fields that have other slots.

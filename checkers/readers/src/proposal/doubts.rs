@@ -9,8 +9,9 @@ use shakedown_history::internal::StoreFunction;
 use shakedown_history::{EventType, History, Item, Operation, Value};
 
 use super::survey::{Kind, Standing, Survey, UnusedField};
-use crate::formats::column::has_result;
+use crate::formats::column::{Column, has_result};
 use crate::question::{IGNORED, KEY_PART, NO_ANSWER, OpenQuestion, Stake};
+use crate::records::{OF_LATER_LISTS, OUTER};
 use crate::renaming::{Renaming, Target};
 use crate::words::{Answer, is_descriptive, is_no_answer, names_cost, names_route, truth_of};
 
@@ -79,6 +80,13 @@ impl UnusedField {
                 let for_invalid = if self.is_descriptive() { Stake::Tried } else { Stake::Open };
                 ("only operations that did not succeed have it".into(), &["error"], for_invalid)
             }
+            _ if self.path.starts_with(OF_LATER_LISTS) => {
+                let sign = "the fields beside the first list are lost: copy it into each record if it matters";
+                return Some(self.asking(sign, &[], renaming).at_stake(Stake::None, Stake::Open));
+            }
+            _ if !totals.have_keys && self.varies() && self.is_key_of_list() => {
+                ("the lists of records differ in it".into(), &["key"], Stake::Open)
+            }
             _ if is_label => return None,
             _ if let Some(some) = self.uneven(totals) => (format!("it occurs only with {some}"), &[], self.stake()),
             Standing::InRequest if self.varies() => ("it is a part of the request".into(), &[], self.stake()),
@@ -130,6 +138,10 @@ impl UnusedField {
 
     pub(super) fn has_truths(&self) -> bool {
         !self.has_numbers() && self.contents().all(|content| truth_of(content).is_some())
+    }
+
+    fn is_key_of_list(&self) -> bool {
+        self.path.strip_prefix(OUTER).and_then(Column::of) == Some(Column::Key)
     }
 
     /// A request has no logger, so a `stream`, a `level` or a `region` in it is an argument.

@@ -27,9 +27,24 @@ struct Owned<'f> {
 impl Proposer {
     /// Each function has rules of its own.
     pub(super) fn rules(&self) -> Mapping {
+        self.rules_of(&self.functions)
+    }
+
+    /// The part of the mapping that decodes the records of one function. `None` if a record may match the rules of two.
+    pub(super) fn rules_of_only(&self, function: usize) -> Option<Mapping> {
+        let field_of = |function: &Function| match function.naming {
+            Naming::Word { field, .. } => Some(field),
+            _ => None,
+        };
+        let field = field_of(self.functions.get(function)?)?;
+        let are_exclusive = self.functions.iter().all(|other| field_of(other) == Some(field));
+        are_exclusive.then(|| self.rules_of(&self.functions[function..=function]))
+    }
+
+    fn rules_of(&self, functions: &[Function]) -> Mapping {
         let mut mapping = Mapping { tool: self.tool, ..Mapping::default() };
-        mapping.rules.extend(self.outcome_rules().into_iter().map(|owned| self.recognising(owned)));
-        for function in &self.functions {
+        mapping.rules.extend(self.outcome_rules(functions).into_iter().map(|owned| self.recognising(owned)));
+        for function in functions {
             let rules = self.word_rules(function).into_iter().chain(self.field_rules(function));
             mapping.rules.extend(rules.map(|rule| self.recognising(Owned { function, rule })));
 
@@ -48,7 +63,7 @@ impl Proposer {
         let times = self.catalogue.fields.iter().filter(|field| field.role.slot().is_some_and(Slot::is_time));
         mapping.units = times.filter_map(|field| Some((field.path.clone(), field.unit?))).collect();
         mapping.common.ignore.extend(self.catalogue.is_full.then(|| "*".to_owned()));
-        if self.has_operations && mapping.fills(Slot::Outcome) {
+        if self.has_operations && self.functions.iter().flat_map(|one| &one.statements).any(needs_rule) {
             mapping.common.set.push((Slot::Outcome, quoted("ok")));
         }
         mapping
@@ -57,7 +72,7 @@ impl Proposer {
     /// The same mapping as a person would write it: what all functions share stands once.
     pub fn tidy_mapping(&self) -> Mapping {
         let mut mapping = self.rules();
-        let outcomes = self.outcome_rules();
+        let outcomes = self.outcome_rules(&self.functions);
         let mut of_functions = mapping.rules.split_off(outcomes.len());
         self.hoist(&mut of_functions, &mut mapping.common);
 
@@ -150,11 +165,9 @@ impl Proposer {
     }
 
     /// A record has its own rule first, because that tests the most fields, and those most exactly.
-    fn outcome_rules(&self) -> Vec<Owned<'_>> {
-        let is_default =
-            |one: &&Statement| one.tests.is_empty() && one.lacks.is_none() && one.phase == Phase::Ended(Answer::Ok);
-        let statements = self.functions.iter().flat_map(|function| {
-            function.statements.iter().filter(move |one| !is_default(one)).map(move |statement| (function, statement))
+    fn outcome_rules<'f>(&self, functions: &'f [Function]) -> Vec<Owned<'f>> {
+        let statements = functions.iter().flat_map(|function| {
+            function.statements.iter().filter(|one| needs_rule(one)).map(move |statement| (function, statement))
         });
 
         let mut statements: Vec<_> = statements.collect();
@@ -309,6 +322,11 @@ impl Proposer {
             _ => None,
         }
     }
+}
+
+/// False for a success that no field states.
+fn needs_rule(statement: &Statement) -> bool {
+    !statement.tests.is_empty() || statement.lacks.is_some() || statement.phase != Phase::Ended(Answer::Ok)
 }
 
 fn add_take(rule: &mut Rule, slot: Slot, part: Option<String>, path: &str) {

@@ -20,10 +20,14 @@ use crate::words::{Answer, is_same};
 const MOST_SHAPES: usize = 48;
 
 #[derive(Clone)]
-pub(super) struct Shape(Vec<Part>);
+pub(super) struct Shape {
+    /// The position of its function.
+    function: usize,
+    parts: Vec<Part>,
+}
 
 #[derive(Clone)]
-struct Part {
+pub(crate) struct Part {
     name: Box<str>,
     watch: Watch,
     is_key: bool,
@@ -33,13 +37,40 @@ struct Part {
 
 /// The property of a field that another record must share to have the same shape.
 #[derive(Clone)]
-enum Watch {
+pub(crate) enum Watch {
     Nothing,
     Kind(Kind),
     /// Its kind, and that it names no outcome.
     Data(Kind),
     Content(Box<str>),
     Parts(Vec<Part>),
+}
+
+/// A field of a record that has a known shape.
+pub(crate) struct Watched {
+    pub node: NodeId,
+    pub watch: Watch,
+    pub is_key: bool,
+    /// Set for an unused field.
+    pub counter: Option<Counter>,
+}
+
+impl Watch {
+    pub fn is_of_content(&self) -> bool {
+        matches!(self, Watch::Content(_))
+    }
+
+    /// The parts of an object or a list are not looked at.
+    #[inline]
+    fn accepts(&self, cell: &Cell<'_>, renaming: &Renaming) -> bool {
+        match self {
+            Watch::Nothing => !cell.is_nested(),
+            Watch::Kind(kind) => kind_of(cell) == Some(*kind),
+            Watch::Data(kind) => kind_of(cell) == Some(*kind) && !may_hold_outcome(cell, renaming),
+            Watch::Content(content) => is_same(cell.source(), content),
+            Watch::Parts(_) => cell.is_nested(),
+        }
+    }
 }
 
 /// The first byte of a content, or 0 for a digit.
@@ -69,22 +100,19 @@ fn fits(parts: &[Part], tree: &mut Tree<'_>, outer: NodeId, renaming: &Renaming)
     let nodes = tree.children(outer);
     nodes.len() == parts.len()
         && nodes.zip(parts).all(|(node, part)| {
-            let cell = &tree[node].cell;
             is_same(&tree[node].name, &part.name)
+                && part.watch.accepts(&tree[node].cell, renaming)
                 && match &part.watch {
-                    Watch::Nothing => !cell.is_nested(),
-                    Watch::Kind(kind) => kind_of(cell) == Some(*kind),
-                    Watch::Data(kind) => kind_of(cell) == Some(*kind) && !may_hold_outcome(cell, renaming),
-                    Watch::Content(content) => is_same(cell.source(), content),
-                    Watch::Parts(inner) => cell.is_nested() && fits(inner, tree, node, renaming),
+                    Watch::Parts(inner) => fits(inner, tree, node, renaming),
+                    _ => true,
                 }
         })
 }
 
 /// Visits the fields of a record that fits.
-fn visit(parts: &[Part], tree: &Tree<'_>, outer: NodeId, visitor: &mut impl FnMut(&Part, &Cell<'_>)) {
+fn visit(parts: &[Part], tree: &Tree<'_>, outer: NodeId, visitor: &mut impl FnMut(&Part, NodeId)) {
     for (node, part) in tree.known_children(outer).unwrap_or_default().zip(parts) {
-        visitor(part, &tree[node].cell);
+        visitor(part, node);
         if let Watch::Parts(inner) = &part.watch {
             visit(inner, tree, node, visitor);
         }
@@ -105,25 +133,45 @@ impl Proposer {
     /// If a record has a known shape, counts its unused fields and returns true.
     pub(super) fn recognise_shape(&mut self, tree: &mut Tree<'_>) -> bool {
         let Proposer { shapes, renaming, survey, .. } = self;
-        let Some(Shape(parts)) = shapes.iter().find(|shape| fits(&shape.0, tree, ROOT, renaming)) else { return false };
+        let Some(Shape { function, parts }) = shapes.iter().find(|shape| fits(&shape.parts, tree, ROOT, renaming))
+        else {
+            return false;
+        };
+        self.last_function = *function;
 
         let mut object = None;
-        visit(parts, tree, ROOT, &mut |part, cell| {
+        visit(parts, tree, ROOT, &mut |part, node| {
             if part.is_key {
-                object = Some(Objects::of_text(&cell.text()));
+                object = Some(Objects::of_text(&tree[node].cell.text()));
             }
         });
-        visit(parts, tree, ROOT, &mut |part, cell| {
+        visit(parts, tree, ROOT, &mut |part, node| {
             if let Some(counter) = part.counter {
-                survey.count(counter, &cell.text(), object);
+                survey.count(counter, &tree[node].cell.text(), object);
             }
         });
         true
     }
 
+    /// The fields of a record, if it has a known shape.
+    pub fn watched(&self, tree: &mut Tree<'_>) -> Option<Vec<Watched>> {
+        let Shape { parts, .. } = self.shapes.iter().find(|shape| fits(&shape.parts, tree, ROOT, &self.renaming))?;
+
+        let mut fields = Vec::new();
+        visit(parts, tree, ROOT, &mut |part, node| {
+            fields.push(Watched { node, watch: part.watch.clone(), is_key: part.is_key, counter: part.counter });
+        });
+        Some(fields)
+    }
+
+    /// True if a record keeps its shape with this content in a watched field.
+    pub fn accepts(&self, watch: &Watch, cell: &Cell<'_>) -> bool {
+        watch.accepts(cell, &self.renaming)
+    }
+
     pub(super) fn remember_shape(&mut self, record: &Observed<'_, '_>) {
         if self.shapes.len() < MOST_SHAPES {
-            self.shapes.push(Shape(self.parts_of(record, ROOT)));
+            self.shapes.push(Shape { function: record.function.position, parts: self.parts_of(record, ROOT) });
         }
     }
 

@@ -11,7 +11,7 @@ pub(crate) fn text_of(mapping: &Mapping, questions: &[OpenQuestion]) -> String {
         "# A proposal. Check each entry, then pass this file to `shakedown check --mapping`.\n\
          # `take` gives fields their meanings. The first rule that gives a meaning wins, and the entries above the rules come last.\n",
     );
-    let (undecided, assumed): (Vec<_>, Vec<_>) = questions.iter().partition(|one| one.is_undecided());
+    let (undecided, assumed): (Vec<_>, Vec<_>) = questions.iter().partition(|one| needs_decision(one));
     for question in assumed.into_iter().filter(|one| one.for_valid.max(one.for_invalid) > Stake::None) {
         _ = writeln!(text, "# Assumed: {}", question.sentence());
     }
@@ -26,4 +26,9 @@ pub(crate) fn text_of(mapping: &Mapping, questions: &[OpenQuestion]) -> String {
         }
     }
     text
+}
+
+/// Under a mapping no other meaning is tried, so a field on which a pass may depend is not ignored silently.
+fn needs_decision(question: &OpenQuestion) -> bool {
+    question.is_undecided() || question.for_valid == Stake::Tried && !question.is_about_answer()
 }

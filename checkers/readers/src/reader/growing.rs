@@ -98,7 +98,7 @@ impl Reader {
         };
         let now = Instant::now();
         let mut growing = Growing { source, bytes_read: 0, last: now, last_pause: now, is_over };
-        let origin = Origin { file: &name, reader: self, trial: None };
+        let origin = Origin::with_reader(&name, self);
         let (history, mut account) = read_in_pieces(origin, &mut growing, options, BETWEEN_LOOKS, Some(look))?;
         account.was_rotated = matches!(growing.source, Source::File { was_rotated: true, .. });
         Ok((history, account))

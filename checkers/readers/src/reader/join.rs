@@ -51,12 +51,12 @@ impl Reader {
         let mut assembly = Assembly::new(FormatRules::KeysInPairs, &self.renaming).of_several_files();
         let names: Vec<String> = files.iter().map(|file| file.display().to_string()).collect();
         for (file, name) in files.iter().zip(&names) {
-            let (origin, mut source) =
-                (Origin { file: name, reader: self, trial: None }, open(file, options.deadline)?);
+            let (origin, mut source) = (Origin::with_reader(name, self), open(file, options.deadline)?);
             assembly = assemble(origin, origin.text(&mut *source)?, options, PIECE, None, Some(assembly))?;
             assembly.begin_next_file();
         }
-        let origin = Origin { file: &names.join(" + "), reader: self, trial: None };
+        let name = names.join(" + ");
+        let origin = Origin::with_reader(&name, self);
         let wrong = |(file, place, problem): (usize, _, _)| Origin::new(&names[file]).malformed(place, problem);
         assembly.join().map_err(|error| assembly.account.first_error(wrong(error), origin))?;
         assembly.finish(origin)

@@ -47,14 +47,14 @@ impl Pipe {
     /// The same as [`Reader::history`].
     pub fn history(&mut self, reader: &Reader, options: &ReadOptions) -> Accounted {
         let name = self.name.clone();
-        read_in_pieces(Origin { file: &name, reader, trial: None }, self, options, PIECE, None)
+        read_in_pieces(Origin::with_reader(&name, reader), self, options, PIECE, None)
     }
 
     /// A function that reads the history again, if the copy is whole.
     pub fn again(&self, options: &ReadOptions) -> Option<impl Fn(&Reader) -> Accounted> {
         let copy = self.copy.as_ref()?;
         self.has_ended.then_some(move |reader: &Reader| {
-            read_in_pieces(Origin { file: &self.name, reader, trial: None }, &mut &copy[..], options, PIECE, None)
+            read_in_pieces(Origin::with_reader(&self.name, reader), &mut &copy[..], options, PIECE, None)
         })
     }
 }

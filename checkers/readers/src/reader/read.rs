@@ -63,7 +63,7 @@ impl Reader {
     /// The same as [`read_file_with`], except for those lines.
     pub fn history(&self, path: &Path, options: &ReadOptions) -> Result<(History, Account), ReadError> {
         let name = path.display().to_string();
-        let origin = Origin { file: &name, reader: self, trial: None };
+        let origin = Origin::with_reader(&name, self);
         if path.is_dir() {
             let found = history_in(path);
             if let (Err(_), Some(report)) = (&found, EtcdReport::in_folder(path)) {
@@ -78,6 +78,8 @@ impl Reader {
                 _ => self.history(&found?, options),
             };
         }
+
+        let origin = Origin { path: (path != Path::new("-") && path.is_file()).then_some(path), ..origin };
         read_in_pieces(origin, &mut *open(path, options.deadline)?, options, PIECE, None)
     }
 
@@ -308,7 +310,11 @@ fn assemble_converted(
     let max_bytes = whole.options.max_bytes.map(|allowed| allowed.saturating_sub(lines.len() as u64));
     let left = ReadOptions { max_bytes, ..whole.options.clone() };
     // Events from a log export still need renaming. The other layouts were renamed during their conversion.
-    let origin = if layout == Layout::LogExport { whole.origin } else { Origin::new(whole.origin.file) };
+    let origin = if layout == Layout::LogExport {
+        Origin { path: None, ..whole.origin }
+    } else {
+        Origin::new(whole.origin.file)
+    };
     assemble(origin, origin.text(&mut &*lines)?, &left, size, None, known)
 }
 

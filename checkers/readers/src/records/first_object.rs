@@ -99,5 +99,5 @@ pub(super) fn array_named(text: &str, name: &str) -> Option<usize> {
 }
 
 /// The error for a text with several such arrays.
-pub(crate) const SEVERAL_ARRAYS: &str =
-    "found a second array of records: expected all in one array, as `jq '[.[][]]' FILE` prints them";
+pub(crate) const SEVERAL_ARRAYS: &str = "found a second array of records: expected all in one array. If the arrays are named \
+    by their keys, `jq '[to_entries[] | .value[] + {key}]' FILE` prints that; otherwise `jq '[.[][]]' FILE`";

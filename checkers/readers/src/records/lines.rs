@@ -21,8 +21,8 @@ use serde_json::value::RawValue;
 use super::cell::Cell;
 use super::first_object::{FirstObject, SEVERAL_ARRAYS};
 use super::json_error;
-use super::record::{Named, object_at};
-use super::scan::{Rejection, Scan, State};
+use super::record::{Named, Record, object_at};
+use super::scan::{Rejection, Scan, Scanner, State};
 use crate::problem::Problem;
 use crate::source::literals::{Literals, begins_with_literal};
 
@@ -32,6 +32,11 @@ const FALSE_STARTS: usize = 8;
 const DEPTH: usize = 6;
 /// The name for the time that a logger put around an event. It is ignored, unless it shows another order.
 const STAMP: &str = "logged_at";
+/// The beginning of the names that the fields beside a list have in its records.
+pub(crate) const OUTER: &str = "outer.";
+/// The same if the first list was taken for the only one, so that its records lack such fields.
+pub(crate) const OF_LATER_LISTS: &str = "later.";
+const MOST_OUTER: usize = 16;
 
 impl Scan<'_> {
     pub(super) fn lines(&mut self, mut state: State, more: bool) -> (usize, State) {
@@ -94,15 +99,15 @@ impl Scan<'_> {
     }
 
     fn top_object(&mut self, at: usize, more: bool) -> Option<usize> {
-        let end = self.model.add_usual(self.text, at);
+        let end = self.add_usual(self.text, at);
         if end > at {
             return Some(end - at);
         }
         let rest = &self.text[at..];
         let error = match object_at(rest) {
             Ok((fields, length)) => {
-                self.go_to(at);
-                self.count(&rest[..length], |scan| scan.object(fields, 0));
+                let record = Record { source: &rest[..length], ..self.record(fields) };
+                self.count(record.source, |scan| scan.object(record, 0));
                 return Some(length);
             }
             Err(error) if error.is_eof() && more => return None,
@@ -176,7 +181,7 @@ impl Scan<'_> {
             (problem, rest) = (problem.or(found), rest.or(Some(between)));
         }
         let pairs = pairs_in(&line);
-        let found = if pairs.len() > 1 || line.contains("=\"") { self.object(pairs, depth) } else { None };
+        let found = if pairs.len() > 1 || line.contains("=\"") { self.object(self.record(pairs), depth) } else { None };
         if self.tally.used > used {
             return found;
         }
@@ -193,7 +198,7 @@ impl Scan<'_> {
                         rest[..begin].split_whitespace().find(|word| DateTime::parse_from_rfc3339(word).is_ok());
                     let stamp = stamp.filter(|_| !self.scanner.vocabulary.is_ordered_by_time);
                     fields.extend(stamp.map(|stamp| Named::new(STAMP, Cell::bare(stamp))));
-                    problem = problem.or(self.object(fields, depth));
+                    problem = problem.or(self.object(self.record(fields), depth));
                     (begin, length)
                 }
                 Err(error) => {
@@ -213,9 +218,10 @@ impl Scan<'_> {
     }
 
     /// Reads an object. If it is no record itself, searches the objects and texts in it.
-    fn object(&mut self, fields: Vec<Named<'_>>, depth: usize) -> Option<Problem> {
+    fn object(&mut self, record: Record<'_>, depth: usize) -> Option<Problem> {
+        // A new binding has a shorter lifetime, so it can take fields that live only as long as this call.
+        let mut record = record;
         let (scanner, used) = (self.scanner, self.tally.used);
-        let mut record = self.record(fields);
         let partial = match self.add(&mut record, scanner) {
             Ok(()) => return None,
             Err(Rejection::Wrong(problem)) => return Some(problem),
@@ -232,6 +238,7 @@ impl Scan<'_> {
             record.fields.iter().filter(|field| mapping.is_none() && (vocabulary.is_time)(&field.name)).cloned();
         let stamp = |time| if vocabulary.is_ordered_by_time { time } else { Named { name: STAMP.into(), ..time } };
         let times: Vec<Named<'_>> = times.map(stamp).collect();
+        let with_outer = [&times[..], &self.outer_fields(&record)].concat();
         let (mut problem, first) = (None, self.nested.len());
         let may_hold_records = |field: &&Named<'_>| match mapping {
             Some(mapping) => mapping.records.as_deref() == Some(&field.name),
@@ -240,7 +247,8 @@ impl Scan<'_> {
         let fields = if depth < DEPTH { &record.fields[..] } else { &[] };
         for field in fields.iter().filter(may_hold_records) {
             let earlier = &(first..self.nested.len());
-            problem = problem.or(self.inside(&field.cell, &times, earlier, depth + 1));
+            let added = if field.cell.is_list() { &with_outer } else { &times };
+            problem = problem.or(self.inside(&field.cell, added, earlier, depth + 1));
             if self.tally.used > used && depth == 0 && self.tally.envelope.is_none() {
                 self.tally.envelope = Some(field.written().to_owned());
             }
@@ -248,11 +256,27 @@ impl Scan<'_> {
         if self.tally.used > used { problem } else { problem.or(partial).or_else(|| self.words_in(&record)) }
     }
 
-    /// Searches a cell. Loggers may repeat a record in another field, so a copy of the only `earlier` one is skipped.
+    /// The fields that stand beside a list of records may tell its objects or its clients from those of other lists.
+    /// Their new names mean nothing, so a proposal ignores them until it tries them. A mapping must ask for them.
+    fn outer_fields<'r>(&self, wrapper: &Record<'r>) -> Vec<Named<'r>> {
+        let Scanner { vocabulary, reader, .. } = self.scanner;
+        if !vocabulary.takes_outer_fields || !wrapper.fields.iter().any(|field| field.cell.is_list()) {
+            return Vec::new();
+        }
+
+        let prefix = if self.scanner.wrapper.is_some() { OF_LATER_LISTS } else { OUTER };
+        let plain = wrapper.fields.iter().filter(|field| !field.cell.is_nested());
+        let renamed = plain.map(|field| Named::new(format!("{prefix}{}", field.written()), field.cell.clone()));
+        let is_wanted = |field: &Named<'_>| reader.mapping().is_none_or(|mapping| mapping.paths.contains(&*field.name));
+        renamed.filter(is_wanted).take(MOST_OUTER).collect()
+    }
+
+    /// Searches a cell, whose records get the `added` fields. Loggers may repeat a record in another field, so a copy of
+    /// the only `earlier` one is skipped.
     fn inside(
         &mut self,
         cell: &Cell<'_>,
-        times: &[Named<'_>],
+        added: &[Named<'_>],
         earlier: &Range<usize>,
         depth: usize,
     ) -> Option<Problem> {
@@ -260,7 +284,7 @@ impl Scan<'_> {
         let text = text.trim_end();
         if text.starts_with('[') && cell.is_nested() && depth < DEPTH {
             let items: Vec<&RawValue> = serde_json::from_str(text).unwrap_or_default();
-            let problems = items.iter().map(|item| self.inside(&Cell::Json(item.get()), times, earlier, depth + 1));
+            let problems = items.iter().map(|item| self.inside(&Cell::Json(item.get()), added, earlier, depth + 1));
             return problems.fold(None, Option::or);
         }
         let whole = text.starts_with('{').then(|| object_at(text).ok()).flatten();
@@ -272,10 +296,10 @@ impl Scan<'_> {
         if self.nested[earlier.clone()] == [hash] {
             return None;
         }
-        let is_new = |time: &&Named<'_>| fields.iter().all(|field| field.name != time.name);
-        fields.extend(times.iter().filter(is_new).cloned().collect::<Vec<_>>());
+        let is_new = |outer: &&Named<'_>| fields.iter().all(|field| field.name != outer.name);
+        fields.extend(added.iter().filter(is_new).cloned().collect::<Vec<_>>());
         let used = self.tally.used;
-        let problem = self.object(fields, depth);
+        let problem = self.object(self.record(fields), depth);
         self.nested.extend((self.tally.used > used && hash != 0).then_some(hash));
         problem
     }

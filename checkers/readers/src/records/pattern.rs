@@ -1,6 +1,6 @@
 //! Reads lines of any text log with a regular expression, whose named groups are the fields.
 
-use regex_lite::Regex;
+use regex::Regex;
 
 use super::cell::Cell;
 use super::record::Named;
@@ -15,7 +15,7 @@ pub struct Pattern {
 }
 
 impl Pattern {
-    /// Compiles an expression in the syntax of the crate `regex-lite`.
+    /// Compiles an expression in the syntax of the crate `regex`.
     ///
     /// # Errors
     /// If the expression is invalid, or has no named group.
@@ -36,7 +36,9 @@ impl Pattern {
     }
 
     pub(super) fn of_preset(expression: &str) -> Pattern {
-        Pattern { regex: Regex::new(expression).expect("the expressions of presets are valid"), words: Vec::new() }
+        // Unicode's letters and digits take a millisecond to compile, and no preset needs them.
+        let ascii = expression.replace(r"\d", "[0-9]").replace(r"\w", "[[:word:]]").replace(r"\b", r"(?-u:\b)");
+        Pattern { regex: Regex::new(&ascii).expect("the expressions of presets are valid"), words: Vec::new() }
     }
 
     pub(super) fn matches(&self, line: &str) -> bool {
@@ -50,7 +52,7 @@ impl Pattern {
             let Some(whole) = groups.get(0).filter(|whole| !whole.is_empty()) else { continue };
             rest.push_str(&line[end..whole.start()]);
             end = whole.end();
-            let field = |(name, group): (Option<&'a str>, Option<regex_lite::Match<'a>>)| {
+            let field = |(name, group): (Option<&'a str>, Option<regex::Match<'a>>)| {
                 Some(Named::new(name?, Cell::bare(group.map_or("", |group| group.as_str()))))
             };
             records.push(self.regex.capture_names().zip(groups.iter()).filter_map(field).collect());

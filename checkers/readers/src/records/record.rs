@@ -37,6 +37,8 @@ impl<'a> Named<'a> {
 pub(crate) struct Record<'a> {
     /// Renamed fields come first, so that they replace others with the same meaning.
     pub fields: Vec<Named<'a>>,
+    /// The text of an outermost object, or of a row with its line ending. It is empty for all other records.
+    pub source: &'a str,
     /// The tool that wrote the record, if its fields show it.
     pub preset: Option<&'static Preset>,
     /// The byte offset in the piece of text.
@@ -48,7 +50,7 @@ pub(crate) struct Record<'a> {
 impl<'a> Record<'a> {
     /// A record in the same place with other fields.
     pub fn with<'b>(&self, fields: Vec<Named<'b>>) -> Record<'b> {
-        Record { fields, preset: self.preset, at: self.at, line: self.line }
+        Record { fields, source: "", preset: self.preset, at: self.at, line: self.line }
     }
 
     /// The text of the field with exactly this name. It is empty if there is none.

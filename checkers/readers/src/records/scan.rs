@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::first_object::{FirstObject, array_named, name_before};
+use super::lines::OUTER;
 use super::pattern::Pattern;
 use super::presets::Preset;
 use super::record::{Named, Record, object_at};
@@ -23,14 +24,9 @@ pub(crate) trait Model {
         Err(Rejection::Noise)
     }
 
-    /// A fast path: adds the objects from this offset on that have a usual shape. Returns the offset after them.
-    fn add_usual(&mut self, _text: &str, at: usize) -> usize {
-        at
-    }
-
-    /// The same for a whole row of a table. Returns true if it was added.
-    fn add_usual_row(&mut self, _names: &[String], _row: &csv::StringRecord, _at: usize) -> bool {
-        false
+    /// A fast path: adds the objects or the rows from `place` on that have a usual shape. Returns the offset after them.
+    fn add_usual(&mut self, _text: &str, place: &Record<'_>, _tally: &mut Tally) -> usize {
+        place.at
     }
 
     /// The memory used so far, in bytes.
@@ -72,6 +68,8 @@ pub(crate) struct Vocabulary {
     pub presets: &'static [Preset],
     /// True if records are sorted by their times, so that the order of lines means nothing.
     pub is_ordered_by_time: bool,
+    /// True if the records in a list get the fields beside that list.
+    pub takes_outer_fields: bool,
 }
 
 /// The parser state between two records.
@@ -119,6 +117,7 @@ impl<'a> Scanner<'a> {
             Some(name) => array_named(head, name),
             None => FirstObject::records_in_field(head, &reader.renaming, vocabulary.is_record),
         };
+        let wrapped = wrapped.filter(|_| !(vocabulary.takes_outer_fields && has_outer_fields(head, reader)));
         let wrapper = wrapped.and_then(|at| name_before(&head[..at]));
         if let Some(at) = wrapped {
             let blanks: String = head[..at].bytes().map(|byte| if byte == b'\n' { '\n' } else { ' ' }).collect();
@@ -174,6 +173,14 @@ impl<'a> Scanner<'a> {
     /// Starts on a piece of text that follows this many lines.
     pub fn scan<'s>(&'s self, text: &'s str, lines: usize, model: &'s mut dyn Model, tally: &'s mut Tally) -> Scan<'s> {
         Scan { scanner: self, text, model, tally, at: 0, line: lines + 1, nested: Vec::new() }
+    }
+}
+
+/// True if the fields beside a list of records may matter: if a mapping asks for them, or if a second object follows.
+fn has_outer_fields(head: &str, reader: &Reader) -> bool {
+    match reader.mapping() {
+        Some(mapping) => mapping.paths.iter().any(|path| path.starts_with(OUTER)),
+        None => object_at(head).is_ok_and(|(_, length)| head[length..].trim_start().starts_with('{')),
     }
 }
 
@@ -248,7 +255,13 @@ impl Scan<'_> {
     }
 
     pub(super) fn record<'r>(&self, fields: Vec<Named<'r>>) -> Record<'r> {
-        Record { fields, preset: None, at: self.at, line: self.line as u32 }
+        Record { fields, source: "", preset: None, at: self.at, line: self.line as u32 }
+    }
+
+    /// Lets the model read the usual records from this offset of a text on. Returns the offset after them.
+    pub(super) fn add_usual(&mut self, text: &str, at: usize) -> usize {
+        self.go_to(at);
+        self.model.add_usual(text, &self.record(Vec::new()), self.tally)
     }
 
     /// Translates a record and passes it to the model.

@@ -4,8 +4,9 @@
 mod aligned;
 
 use std::borrow::Cow;
+use std::io::{Cursor, SeekFrom};
 
-use csv::{ReaderBuilder, StringRecord};
+use csv::{Position, ReaderBuilder, StringRecord};
 
 use super::cell::Cell;
 use super::record::{Named, Record};
@@ -38,7 +39,7 @@ impl Table {
     pub fn of(head: &str, vocabulary: &Vocabulary, renaming: &Renaming) -> Option<Table> {
         let fits = |table: &Table| {
             let fields = table.names.iter().map(|name| Named::new(name, Cell::bare(""))).collect();
-            let mut header = Record { fields, preset: None, at: 0, line: 0 };
+            let mut header = Record { fields, source: "", preset: None, at: 0, line: 0 };
             header.translate(vocabulary.presets, renaming);
             let names: Vec<&str> = header.fields.iter().map(|field| &*field.name).collect();
             // A sentence may contain names of columns too, so an aligned header must consist mostly of them.
@@ -106,12 +107,14 @@ impl Table {
         is_rule || line.starts_with("```") || is_count && counted.len() < line.len() || self.is_header(line)
     }
 
-    fn reader<'t>(&self, text: &'t str) -> csv::Reader<&'t [u8]> {
+    fn reader<'t>(&self, text: &'t str) -> csv::Reader<Cursor<&'t str>> {
+        // The buffer is filled again after each run of usual rows.
         ReaderBuilder::new()
+            .buffer_capacity(512)
             .delimiter(self.separator as u8)
             .has_headers(false)
             .flexible(true)
-            .from_reader(text.as_bytes())
+            .from_reader(Cursor::new(text))
     }
 
     /// Splits a single row. People write blanks before quotes, which makes them part of the cell for a CSV reader.
@@ -208,33 +211,48 @@ impl Scan<'_> {
                 break;
             }
             if !table.is_frame(line) && state.has_header {
-                self.row(table, at, line.trim_end_matches(['\r', '\n']), None);
+                self.row(table, at, line, None);
             } else if !table.is_frame(line) {
                 self.other_line(at, line.trim_end());
             }
             state.has_header |= table.is_header(line);
             at += line.len();
         }
-        let (start, mut reader, mut cells) = (at, table.reader(&text[at..]), StringRecord::new());
-        while reader.read_record(&mut cells).unwrap_or(false) {
-            let end = start + reader.position().byte() as usize;
-            let row = text[at..end].trim_start_matches(['\r', '\n']);
+        (self.separated_rows(table, text, at, more), state)
+    }
+
+    /// Reads the rows from this offset on. Returns the offset after the last whole one.
+    fn separated_rows(&mut self, table: &Table, text: &str, mut at: usize, more: bool) -> usize {
+        let mut reader = table.reader(text);
+        let mut cells = StringRecord::new();
+        loop {
+            at = text.len() - text[at..].trim_start_matches(['\r', '\n']).len();
+            at = self.add_usual(text, at);
+            if at as u64 != reader.position().byte() {
+                let mut position = Position::new();
+                position.set_byte(at as u64);
+                reader.seek_raw(SeekFrom::Start(at as u64), position).expect("a text in memory can be read anywhere");
+            }
+            if !reader.read_record(&mut cells).unwrap_or(false) {
+                return text.len();
+            }
+
+            let end = reader.position().byte() as usize;
+            let row = &text[at..end];
             // The line break may be inside a quoted cell, whose end is in the next piece.
             if more && end == text.len() && row.matches('"').count() % 2 == 1 {
-                return (at, state);
+                return at;
             }
-            let is_whole = cells.len() == table.names.len() && end < text.len();
-            let is_added = is_whole && self.model.add_usual_row(&table.names, &cells, end - row.len());
-            if !is_added && !table.is_frame(row) {
-                self.row(table, end - row.len(), row.trim_end_matches(['\r', '\n']), Some(&cells));
+            if !table.is_frame(row) {
+                self.row(table, at, row, Some(&cells));
             }
             at = end;
         }
-        (text.len(), state)
     }
 
-    /// Reads a row. `cells` are given if a CSV reader has split it.
-    fn row(&mut self, table: &Table, at: usize, row: &str, cells: Option<&StringRecord>) {
+    /// Reads a row with its line ending. `cells` are given if a CSV reader has split it.
+    fn row(&mut self, table: &Table, at: usize, line: &str, cells: Option<&StringRecord>) {
+        let row = line.trim_end_matches(['\r', '\n']);
         // A comment, or an object that happens to have as many commas as a row.
         let is_other =
             row.starts_with('#') && !table.first_line.starts_with('#') || row.starts_with("{\"") && row.ends_with('}');
@@ -253,14 +271,21 @@ impl Scan<'_> {
         let read = |scan: &mut Self| {
             let split;
             let is_loose = |cell: &str| cell.starts_with(' ') && cell.trim_start().starts_with('"');
-            let cells: Vec<&str> =
-                match cells.map(Vec::from_iter).filter(|cells| !cells.iter().any(|cell| is_loose(cell))) {
-                    Some(cells) => cells,
-                    None => {
-                        split = table.cells(row)?;
-                        split.iter().map(String::as_str).collect()
-                    }
-                };
+            let mut source = "";
+            let cells: Vec<&str> = match cells.filter(|cells| !cells.iter().any(is_loose)) {
+                Some(cells)
+                    if row.len() < line.len()
+                        && let Some(in_place) = parts_of(row, cells) =>
+                {
+                    source = line;
+                    in_place
+                }
+                Some(cells) => cells.iter().collect(),
+                None => {
+                    split = table.cells(row)?;
+                    split.iter().map(String::as_str).collect()
+                }
+            };
             table.check(row, &cells, is_last)?;
             let filled = || cells.iter().zip(&table.are_times).filter(|(cell, _)| !cell.trim().is_empty());
             let is_shifted = || {
@@ -275,7 +300,7 @@ impl Scan<'_> {
                 !name.is_empty() || is_declared && *at > 0 && !text.trim().is_empty()
             });
             let fields = fields.map(|(_, (name, (text, is_time)))| Named::new(name, table.cell(text, *is_time)));
-            let mut record = scan.record(Vec::with_capacity(table.names.len()));
+            let mut record = Record { source, ..scan.record(Vec::with_capacity(table.names.len())) };
             record.fields.extend(fields);
             match scan.add(&mut record, scanner) {
                 Err(Rejection::Noise) if is_shifted() => {
@@ -289,6 +314,18 @@ impl Scan<'_> {
             added => added.err().and_then(Rejection::problem),
         });
     }
+}
+
+/// The cells as parts of their row, unless one has doubled quotes.
+fn parts_of<'r>(row: &'r str, cells: &StringRecord) -> Option<Vec<&'r str>> {
+    let mut parts = Vec::with_capacity(cells.len());
+    let mut at = 0;
+    for cell in cells {
+        let quotes = usize::from(row.get(at..)?.starts_with('"'));
+        parts.push(row.get(at + quotes..at + quotes + cell.len()).filter(|part| *part == cell)?);
+        at += cell.len() + 2 * quotes + 1;
+    }
+    (at == row.len() + 1).then_some(parts)
 }
 
 #[cfg(test)]

@@ -1,12 +1,11 @@
 //! The times of records, whose unit and calendar may be known only once all are read.
 
-use std::collections::BTreeMap;
-
 use chrono::{DateTime, Datelike};
 
 use super::fields::Found;
 use crate::problem::{Problem, quoted};
 use crate::records::moment;
+use crate::words::is_same;
 
 /// A second in nanoseconds.
 pub(crate) const SECOND: u64 = 1_000_000_000;
@@ -70,7 +69,7 @@ pub(crate) struct Times {
     pub has_units: bool,
     begins_with_day: bool,
     /// The fields with such numbers: the name in the source, and after renaming.
-    without_unit: BTreeMap<String, String>,
+    without_unit: Vec<(String, String)>,
 }
 
 impl Times {
@@ -82,25 +81,31 @@ impl Times {
     /// Parses the text of a field with these names, in the source and after renaming.
     pub fn parse(&mut self, text: &str, unit: Option<u64>, [old, new]: [&str; 2]) -> Option<Moment> {
         let moment = Moment::of(text, unit)?;
-        match (moment, moment.plain()) {
-            (_, Some(number)) => {
-                self.numbers =
-                    Some(self.numbers.map_or((number, number), |(min, max)| (min.min(number), max.max(number))));
-                self.has_fractions |= matches!(moment, Moment::Fraction(_));
-                if !self.without_unit.contains_key(old) {
-                    self.without_unit.insert(old.to_owned(), new.to_owned());
-                }
-                return Some(moment);
-            }
-            (Moment::Exact(time), _)
-                if time < 24 * 3_600 * SECOND && text.contains(':') && moment::lacks_date(text) =>
-            {
+        match moment {
+            Moment::Whole(_) | Moment::Fraction(_) => return Some(self.without_unit(moment, [old, new])),
+            Moment::Exact(time) if time < 24 * 3_600 * SECOND && text.contains(':') && moment::lacks_date(text) => {
                 self.of_day = Some(self.of_day.map_or((time, time), |(min, max)| (min.min(time), max.max(time))));
             }
             _ => self.begins_with_day |= moment::begins_with_day(text),
         }
         self.has_units = true;
         Some(moment)
+    }
+
+    /// Notes a number without a unit, which is in a field with these names.
+    #[inline]
+    pub fn without_unit(&mut self, moment: Moment, [old, new]: [&str; 2]) -> Moment {
+        if let Some(number) = moment.plain() {
+            let (least, greatest) = self.numbers.unwrap_or((number, number));
+            self.numbers = Some((least.min(number), greatest.max(number)));
+        }
+        self.has_fractions |= matches!(moment, Moment::Fraction(_));
+
+        if !self.without_unit.iter().any(|(known, _)| is_same(known, old)) {
+            self.without_unit.push((old.to_owned(), new.to_owned()));
+            self.without_unit.sort_unstable();
+        }
+        moment
     }
 
     /// Refuses times that cannot be ordered.
@@ -141,7 +146,7 @@ impl Times {
 
     /// A problem that begins with the fields without a unit, and advises each of these units.
     pub fn lacks_unit(&self, ending: &str, units: &[&str]) -> Problem {
-        let names = quoted(self.without_unit.keys().map(String::as_str)).replace(", ", " and ");
+        let names = quoted(self.without_unit.iter().map(|(old, _)| old.as_str())).replace(", ", " and ");
         let have = if self.without_unit.len() == 1 { "has" } else { "have" };
         let with = |unit| self.without_unit.iter().map(move |(old, new)| (old, format!("{new}_{unit}")));
         let problem = Problem::from(format!("{names} {have} no unit{ending}"));

@@ -161,4 +161,5 @@ pub(super) static VOCABULARY: Vocabulary = Vocabulary {
     },
     presets: &OF_REQUESTS,
     is_ordered_by_time: true,
+    takes_outer_fields: false,
 };

@@ -29,11 +29,17 @@ pub(super) struct Joined {
 
 /// The id of a record that is one of Porcupine's events, and true if it is a return.
 pub(super) fn half_of(record: &Record<'_>) -> Option<(String, bool)> {
-    let text = |name: &str| {
-        record.fields.iter().find(|field| field.name.eq_ignore_ascii_case(name)).map(|one| one.cell.text())
-    };
-    let is_return = is_return(&text("kind")?)?;
-    Some((text("id")?.into_owned(), is_return))
+    let is_return = is_return(&kind_of(record)?.cell.text())?;
+    Some((field(record, "id")?.cell.text().into_owned(), is_return))
+}
+
+/// The field whose content may make a record one of Porcupine's events.
+pub(super) fn kind_of<'a, 'r>(record: &'a Record<'r>) -> Option<&'a Named<'r>> {
+    field(record, "kind")
+}
+
+fn field<'a, 'r>(record: &'a Record<'r>, name: &str) -> Option<&'a Named<'r>> {
+    record.fields.iter().find(|field| field.name.eq_ignore_ascii_case(name))
 }
 
 impl Halves {

@@ -1,10 +1,10 @@
 //! Puts the calls of each client into a sequence. A call that has no place in it gets a process of its own.
 
-use rustc_hash::FxHashMap;
 use shakedown_history::EventType;
 
 use super::timeline::Call;
 use crate::formats::column::has_result;
+use crate::formats::names::Names;
 
 /// Recorders write this end, or a later one, for a call that never returned.
 const END_OF_TIME: u64 = i64::MAX as u64;
@@ -23,9 +23,9 @@ pub(crate) struct Sessions {
 }
 
 impl Sessions {
-    pub(super) fn of(calls: &mut [Call], functions: &[String]) -> Sessions {
+    pub(super) fn of(calls: &mut [Call], functions: &Names, clients: &mut Names) -> Sessions {
         let mut sessions = Sessions { ties_before: vec![0; calls.len()], ..Sessions::default() };
-        if are_apart(calls) {
+        if are_apart(calls, clients) {
             return sessions;
         }
 
@@ -34,10 +34,10 @@ impl Sessions {
         let is_answered = |call: &Call| {
             is_ok(call)
                 && call.end < Some(END_OF_TIME)
-                && (call.end != last_end || call.end == Some(call.start) || has_result(&functions[call.function]))
+                && (call.end != last_end || call.end == Some(call.start) || has_result(functions.get(call.function)))
         };
 
-        for mut own in by_client(calls) {
+        for mut own in by_client(calls, clients) {
             let in_lines = own.iter().map(|at| &calls[*at]);
             let are_all_in_order = in_lines.clone().is_sorted_by_key(certain_span);
             let lines_have_order = in_lines.filter(|call| is_answered(call)).is_sorted_by_key(span);
@@ -46,11 +46,11 @@ impl Sessions {
 
             let successes = own.iter().map(|at| &calls[*at]).filter(|call| is_ok(call));
             let mut pairs = successes.clone().zip(successes.skip(1)).filter(|(one, _)| is_answered(one));
-            let overlap = pairs.find_map(|(one, next)| overlap(one, next, lines_have_order));
+            let overlap = pairs.find_map(|(one, next)| overlap(one, next, lines_have_order, clients));
             if overlap.is_some() {
-                sessions.split_concurrent(calls, &own);
+                sessions.split_concurrent(calls, &own, clients);
             } else {
-                sessions.chain(calls, &own, &is_answered);
+                sessions.chain(calls, &own, &is_answered, clients);
             }
             sessions.overlap = sessions.overlap.take().or(overlap);
         }
@@ -73,24 +73,24 @@ impl Sessions {
     }
 
     /// For a client that waits for each answer, unless it gives up.
-    fn chain(&mut self, calls: &mut [Call], own: &[usize], is_answered: &dyn Fn(&Call) -> bool) {
+    fn chain(&mut self, calls: &mut [Call], own: &[usize], is_answered: &dyn Fn(&Call) -> bool, clients: &mut Names) {
         let mut sequence: Vec<usize> = Vec::with_capacity(own.len());
         for &at in own {
             let start = calls[at].start;
             if let Some(open) = sequence.last().map(|last| &mut calls[*last]).filter(|last| span(last).1 > start) {
                 if is_answered(open) {
-                    self.split(&mut calls[at]);
+                    self.split(&mut calls[at], clients);
                     continue;
                 }
                 if is_unknown(open) {
                     // It may still take effect after this end.
                     open.end = Some(start);
-                    open.operation.outcome = EventType::Info;
+                    open.outcome = EventType::Info;
                 } else {
                     if is_ok(open) && open.end < Some(END_OF_TIME) {
                         self.presumed_timeout.get_or_insert(open.line);
                     }
-                    self.split(open);
+                    self.split(open, clients);
                     sequence.pop();
                 }
             }
@@ -104,21 +104,21 @@ impl Sessions {
     }
 
     /// For a client with several calls at once. Two of its calls that only touch may be concurrent too.
-    fn split_concurrent(&mut self, calls: &mut [Call], own: &[usize]) {
+    fn split_concurrent(&mut self, calls: &mut [Call], own: &[usize], clients: &mut Names) {
         let mut busy_until = None;
         for &at in own {
             let (start, end) = span(&calls[at]);
             if busy_until >= Some(start) {
-                self.split(&mut calls[at]);
+                self.split(&mut calls[at], clients);
             } else {
                 busy_until = Some(end);
             }
         }
     }
 
-    fn split(&mut self, call: &mut Call) {
+    fn split(&mut self, call: &mut Call, clients: &mut Names) {
         self.splits += 1;
-        call.client = format!("{}/{}", call.client, self.splits + 1).into();
+        call.client = clients.id_of(&format!("{}/{}", clients.get(call.client), self.splits + 1));
     }
 }
 
@@ -132,32 +132,32 @@ fn certain_span(call: &Call) -> (u64, u64) {
 }
 
 fn is_ok(call: &Call) -> bool {
-    call.end.is_some() && call.operation.outcome == EventType::Ok
+    call.end.is_some() && call.outcome == EventType::Ok
 }
 
 fn is_unknown(call: &Call) -> bool {
-    call.end.is_none() || call.operation.outcome == EventType::Info
+    call.end.is_none() || call.outcome == EventType::Info
 }
 
 /// True if each call begins after the end of its client's previous line, as in most files with a fine clock.
-fn are_apart(calls: &[Call]) -> bool {
-    let mut ends: FxHashMap<&str, u64> = FxHashMap::default();
-    calls.iter().all(|call| ends.insert(&call.client, span(call).1).is_none_or(|previous| previous < call.start))
+fn are_apart(calls: &[Call], clients: &Names) -> bool {
+    let mut ends = vec![None; clients.len()];
+    calls
+        .iter()
+        .all(|call| ends[call.client.0 as usize].replace(span(call).1).is_none_or(|previous| previous < call.start))
 }
 
-fn by_client(calls: &[Call]) -> Vec<Vec<usize>> {
-    let mut clients: FxHashMap<&str, Vec<usize>> = FxHashMap::default();
+/// The positions of the calls of each client, in the order of their first lines.
+fn by_client(calls: &[Call], clients: &Names) -> Vec<Vec<usize>> {
+    let mut positions = vec![Vec::new(); clients.len()];
     for (at, call) in calls.iter().enumerate() {
-        clients.entry(&call.client).or_default().push(at);
+        positions[call.client.0 as usize].push(at);
     }
-
-    let mut clients: Vec<_> = clients.into_values().collect();
-    clients.sort_unstable();
-    clients
+    positions
 }
 
 /// Only their lines can order calls that begin and end in the same tick.
-fn overlap(one: &Call, next: &Call, lines_have_order: bool) -> Option<String> {
+fn overlap(one: &Call, next: &Call, lines_have_order: bool, clients: &Names) -> Option<String> {
     let problem = if span(one).1 > next.start {
         "overlap, although both were answered"
     } else if span(one) == span(next) && !lines_have_order {
@@ -165,5 +165,6 @@ fn overlap(one: &Call, next: &Call, lines_have_order: bool) -> Option<String> {
     } else {
         return None;
     };
-    Some(format!("the calls of client {} in lines {} and {} {problem}", one.client.escape_debug(), one.line, next.line))
+    let client = clients.get(one.client).escape_debug();
+    Some(format!("the calls of client {client} in lines {} and {} {problem}", one.line, next.line))
 }

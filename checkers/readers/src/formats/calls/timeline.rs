@@ -1,11 +1,13 @@
 //! Turns operations into events, in the order of their times.
 
-use std::mem::take;
+use std::ops::Range;
 
-use shakedown_history::{EventType, ReadError, Value};
+use shakedown_history::{EventType, Item, ReadError};
 
 use super::sessions::Sessions;
-use crate::formats::batch::{Batch, BatchedEvent, ParsedProcess};
+use crate::formats::batch::{Batch, BatchedEvent, BatchedValue, Lists, ParsedProcess};
+use crate::formats::names::{Name, Names};
+use crate::formats::tools;
 use crate::mapping::is_packed;
 
 /// The number of events in a batch.
@@ -14,26 +16,44 @@ const BATCH: usize = 1_024;
 #[derive(Default)]
 pub(crate) struct Timeline {
     pub(super) calls: Vec<Call>,
-    pub(super) functions: Vec<String>,
+    pub(super) functions: Names,
+    pub(super) clients: Names,
+    /// The packed values of all calls.
+    pub(super) values: Lists,
     /// False for formats that have only an order.
     pub(super) has_times: bool,
 }
 
+#[derive(Clone, Copy)]
 pub(super) struct Call {
     pub line: u32,
-    pub client: Box<str>,
+    pub client: Name,
+    pub function: Name,
+    pub outcome: EventType,
     pub start: u64,
     pub end: Option<u64>,
-    /// The position in [`Timeline::functions`].
-    pub function: usize,
-    pub operation: Operation,
+    pub values: Values,
 }
 
-pub(super) struct Operation {
-    pub key: Option<Value>,
-    pub argument: Value,
-    pub result: Value,
-    pub outcome: EventType,
+/// The place of the key, the argument and the result of a call, which follow each other in [`Timeline::values`].
+#[derive(Clone, Copy)]
+pub(super) struct Values {
+    begin: usize,
+    lengths: [u32; 3],
+}
+
+impl Values {
+    pub fn of(ranges: [Range<usize>; 3]) -> Values {
+        Values { begin: ranges[0].start, lengths: ranges.map(|range| range.len() as u32) }
+    }
+
+    #[inline]
+    pub fn packed(self, lists: &Lists) -> [&[u8]; 3] {
+        let [key, argument, result] = self.lengths.map(|length| length as usize);
+        let (key, rest) = lists.bytes[self.begin..].split_at(key);
+        let (argument, rest) = rest.split_at(argument);
+        [key, argument, &rest[..result]]
+    }
 }
 
 impl Timeline {
@@ -43,56 +63,82 @@ impl Timeline {
         mut self,
         add: &mut dyn FnMut(&mut Batch) -> Result<(), ReadError>,
     ) -> Result<Sessions, ReadError> {
-        let sessions = Sessions::of(&mut self.calls, &self.functions);
+        let sessions = Sessions::of(&mut self.calls, &self.functions, &mut self.clients);
 
-        // Within a tick, calls have even ranks and returns odd ones, so that operations overlap if they touch.
-        let mut moments: Vec<(u64, u32, u32)> = Vec::with_capacity(2 * self.calls.len());
-        for (at, call) in (0..).zip(&self.calls) {
-            let rank = 2 * sessions.ties_before[at as usize];
-            moments.push((call.start, rank, at));
-            moments.extend(call.end.map(|end| (end, if end == call.start { rank + 1 } else { 1 }, at)));
-        }
-        moments.sort_unstable();
+        let mut moments = in_order(&self.calls, &sessions.ties_before).peekable();
 
         let mut batch = Batch::default();
-        for chunk in moments.chunks(BATCH) {
-            for &(time, rank, at) in chunk {
-                let call = &mut self.calls[at as usize];
-                let is_return = rank % 2 == 1;
-                let event = call.event(is_return, &self.functions[call.function], &mut batch);
+        let mut chunk = Vec::with_capacity(BATCH);
+        while moments.peek().is_some() {
+            // A loop that only copies the calls waits for many of them at once.
+            chunk.extend(moments.by_ref().take(BATCH).map(|moment| (moment, self.calls[moment.call as usize])));
+
+            batch.lists.may_spell_numbers = self.values.may_spell_numbers;
+            for (moment, call) in chunk.drain(..) {
+                let event = self.event(&call, moment.rank % 2 == 1, &mut batch);
                 batch.has_packed_values |= is_packed(batch.lists.item(event.value));
-                batch.events.push(BatchedEvent { time: self.has_times.then_some(time), ..event });
+                batch.events.push(BatchedEvent { time: self.has_times.then_some(moment.time), ..event });
             }
             add(&mut batch)?;
         }
         Ok(sessions)
     }
-}
 
-impl Call {
-    fn event(&mut self, is_return: bool, function: &str, Batch { names, lists, .. }: &mut Batch) -> BatchedEvent {
-        let Operation { key, argument, result, outcome, .. } = &mut self.operation;
-        let (event_type, key, value) = if is_return {
-            (*outcome, key.take(), take(result))
-        } else {
-            (EventType::Invoke, key.clone(), take(argument))
+    #[inline]
+    fn event(&self, call: &Call, is_return: bool, Batch { names, lists, .. }: &mut Batch) -> BatchedEvent {
+        let function = self.functions.get(call.function);
+        let [key, argument, result] = call.values.packed(&self.values);
+        let key = Some(lists.take_packed(key)).filter(|key| !matches!(key, BatchedValue::Nil));
+        let value = match function {
+            _ if is_return => lists.take_packed(result),
+            "txn" | "send" if let Some(steps) = tools::without_offsets(Item::of_packed(argument)) => lists.take(steps),
+            _ => lists.take_packed(argument),
         };
 
         // A negative number is no process.
-        let process = ParsedProcess::named(&self.client, names);
+        let client = self.clients.get(call.client);
+        let process = ParsedProcess::named(client, names);
         BatchedEvent {
-            at: self.line,
-            event_type,
-            process: process.unwrap_or_else(|| ParsedProcess::Named(names.id_of(&format!("client {}", self.client)))),
+            at: call.line,
+            event_type: if is_return { call.outcome } else { EventType::Invoke },
+            process: process.unwrap_or_else(|| ParsedProcess::Named(names.id_of(&format!("client {client}")))),
             function: names.id_of(function),
             index: None,
             time: None,
             in_seconds: false,
-            key: key.map(|key| lists.take(key)),
-            value: lists.take(value),
+            key,
+            value,
             error: None,
             is_final: false,
             node: None,
         }
     }
+}
+
+/// The start or the end of a call.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Moment {
+    time: u64,
+    /// Within a tick, starts have even ranks and ends odd ones, so that operations overlap if they touch.
+    rank: u32,
+    call: u32,
+}
+
+/// Sorts the starts and the ends apart, because the lines of most files are in the order of one of them.
+fn in_order(calls: &[Call], ties_before: &[u32]) -> impl Iterator<Item = Moment> + use<> {
+    let mut starts = Vec::with_capacity(calls.len());
+    let mut ends = Vec::with_capacity(calls.len());
+    for ((call, Call { start, end, .. }), ties) in (0..).zip(calls).zip(ties_before) {
+        let rank = 2 * ties;
+        starts.push(Moment { time: *start, rank, call });
+        ends.extend(end.map(|time| Moment { time, rank: if time == *start { rank + 1 } else { 1 }, call }));
+    }
+    starts.sort_unstable();
+    ends.sort_unstable();
+
+    let mut starts = starts.into_iter().peekable();
+    let mut ends = ends.into_iter().peekable();
+    std::iter::from_fn(move || {
+        starts.next_if(|start| ends.peek().is_none_or(|end| start < end)).or_else(|| ends.next())
+    })
 }

@@ -1,5 +1,6 @@
 //! The start and the end of an operation.
 
+use crate::integer::integer;
 use crate::mapping::Found;
 use crate::problem::Problem;
 use crate::records::moment::duration_of;
@@ -56,7 +57,16 @@ pub(super) fn span_of([start, end, length]: [Option<&Found<'_>>; 3], times: &mut
     })
 }
 
+#[inline]
 fn moment(found: &Found<'_>, name: &str, are_nanoseconds: bool, times: &mut Times) -> Result<Moment, Problem> {
+    let source = found.cell.source();
+    if let Some((whole, length)) = integer(source.as_bytes())
+        && length == source.len()
+        && found.unit.is_none()
+        && !are_nanoseconds
+    {
+        return Ok(times.without_unit(Moment::Whole(whole), [found.path, name]));
+    }
     if let Some(hybrid) = hybrid_moment(&found.cell) {
         return Ok(hybrid);
     }

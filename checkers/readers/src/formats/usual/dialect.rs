@@ -8,6 +8,7 @@
 use rustc_hash::FxHashSet;
 use shakedown_history::{EventType, Item};
 
+use super::LONG_LIST;
 use crate::formats::batch::{BatchedEvent, BatchedValue, Lists};
 use crate::formats::names::Name;
 use crate::formats::predictions::Field;
@@ -17,8 +18,6 @@ use crate::words::is_same;
 
 /// The number of names, and of words for types, to remember.
 const MOST: usize = u32::BITS as usize;
-/// No function has this many arguments.
-const LONG_LIST: usize = 4;
 
 #[derive(Default)]
 pub struct Dialect {
@@ -146,7 +145,14 @@ impl Dialect {
             self.names.push(Meaning { name: name.into(), slot, unit });
         }
         let position = self.position(name)?;
-        (self.meaning(position).slot == slot).then_some(position)
+
+        // A rule may take the value of some events as their result. The parser is then as careful with all of them.
+        let known = &mut self.names[usize::from(position)].slot;
+        if let (Slot::Value, Slot::Result) | (Slot::Result, Slot::Value) = (*known, slot) {
+            *known = Slot::Result;
+            return Some(position);
+        }
+        (*known == slot).then_some(position)
     }
 
     fn position(&self, name: &str) -> Option<u8> {

@@ -27,7 +27,7 @@ fn events_with<const LEARNED: bool>(text: &str, at: usize, batch: &mut Batch) ->
     next.at()
 }
 
-struct Json;
+pub struct Json;
 
 #[inline(always)]
 fn skip_spaces(cursor: &mut Cursor<'_>) {

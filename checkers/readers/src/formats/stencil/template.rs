@@ -1,0 +1,87 @@
+//! A value with the contents of holes in it.
+
+use shakedown_history::Value;
+use shakedown_history::internal::{OpenList, OpenMap, pack};
+
+use super::holes::{Contents, MARK};
+use crate::formats::batch::Lists;
+
+pub(crate) struct Template(Part);
+
+enum Part {
+    /// A packed value.
+    Constant(Box<[u8]>),
+    /// The position of a hole.
+    Hole(usize),
+    List(Vec<Part>),
+    /// The keys and the values, alternating.
+    Map(Vec<Part>),
+}
+
+/// The value that stands for a hole while the decoder reads a probe.
+pub(super) struct Marker {
+    pub value: Value,
+    pub has_appeared: bool,
+}
+
+impl Template {
+    /// Replaces the markers in a value by their holes. Returns `None` if the decoder has changed a marker.
+    pub(super) fn of(value: &Value, markers: &mut [Marker]) -> Option<Template> {
+        Part::of(value, markers).map(Template)
+    }
+
+    #[inline]
+    pub(super) fn as_hole(&self) -> Option<usize> {
+        if let Part::Hole(hole) = self.0 { Some(hole) } else { None }
+    }
+
+    #[inline]
+    pub(super) fn pack(&self, contents: &Contents<'_>, lists: &mut Lists) {
+        match &self.0 {
+            Part::Hole(hole) => contents.pack(*hole, lists),
+            part => part.pack(contents, lists),
+        }
+    }
+}
+
+impl Part {
+    fn of(value: &Value, markers: &mut [Marker]) -> Option<Part> {
+        if let Some(hole) = markers.iter().position(|marker| marker.value == *value) {
+            markers[hole].has_appeared = true;
+            return Some(Part::Hole(hole));
+        }
+        if !value.to_string().contains(MARK) {
+            let mut bytes = Vec::new();
+            pack(value, &mut bytes);
+            return Some(Part::Constant(bytes.into()));
+        }
+
+        match value {
+            Value::List(items) => {
+                items.iter().map(|item| Part::of(item, markers)).collect::<Option<_>>().map(Part::List)
+            }
+            Value::Map(entries) => {
+                let items = entries.iter().flat_map(|(key, value)| [key, value]);
+                items.map(|item| Part::of(item, markers)).collect::<Option<_>>().map(Part::Map)
+            }
+            _ => None,
+        }
+    }
+
+    fn pack(&self, contents: &Contents<'_>, lists: &mut Lists) {
+        match self {
+            Part::Constant(bytes) => lists.bytes.extend_from_slice(bytes),
+            Part::Hole(hole) => contents.pack(*hole, lists),
+            Part::List(items) => {
+                let list = OpenList::begin(&mut lists.bytes);
+                items.iter().for_each(|item| item.pack(contents, lists));
+                list.end(items.len(), &mut lists.bytes);
+            }
+            Part::Map(items) => {
+                let map = OpenMap::begin(&mut lists.bytes);
+                items.iter().for_each(|item| item.pack(contents, lists));
+                map.end(items.len() / 2, &mut lists.bytes);
+            }
+        }
+    }
+}
