@@ -38,7 +38,7 @@ use crate::history::{Operation, Outcome, Value};
 
 pub use counter::Counter;
 pub use etcd::Etcd;
-pub(crate) use external::Limit;
+pub(crate) use external::{Answers, Limit};
 #[doc(hidden)]
 pub use external::{External, ModelError, Oracle, Traits};
 pub use fifo_queue::FifoQueue;

@@ -1,8 +1,11 @@
 //! Checks each partition of a history under an [`External`] model.
 
-mod guess;
+mod scouts;
+
+use rustc_hash::FxHashSet;
 
 use crate::History;
+use crate::history::ValueId;
 use crate::model::{External, Limit, ModelMismatch};
 use crate::verdict::{Budget, Verdict};
 
@@ -19,23 +22,43 @@ pub(crate) fn check_external(history: &History, model: &External, budget: Budget
 
     let classes = &model.answers().classes(history.operations());
     let objects = Object::by_key(history);
-    guess::ask_ahead(history, &objects, model, classes, &budget);
+    let legal = &keys_with_orders(history, &objects, model, classes, &budget);
 
     // There is one program.
     let budget = Budget { threads: Some(1), ..budget };
     loop {
         let has_choices = model.answers().has_choices;
-        let verdict = check_objects(history, objects.clone(), &Remote { model, classes, has_choices }, &budget);
+        let verdict = check_objects(history, objects.clone(), &Remote { model, classes, legal, has_choices }, &budget);
         if model.answers().has_choices == has_choices {
             return Ok(verdict);
         }
     }
 }
 
+/// The keys of the partitions that need no search. This may take half of the memory.
+fn keys_with_orders(
+    history: &History,
+    objects: &[Object],
+    model: &External,
+    classes: &[Class],
+    budget: &Budget,
+) -> FxHashSet<Option<ValueId>> {
+    let answered = Vec::from_iter(objects.iter().map(|object| object.calls(history, classes, |_| true)));
+
+    let mut answers = model.answers();
+    answers.limit_to(Some(Budget { bytes: budget.bytes.map(|bytes| bytes / 2), ..*budget }));
+    let have_orders = scouts::have_orders(&answered, &mut answers);
+    answers.limit_to(None);
+
+    objects.iter().zip(have_orders).filter(|(_, has_order)| *has_order).map(|(object, _)| object.key).collect()
+}
+
 #[derive(Clone, Copy)]
 struct Remote<'a> {
     model: &'a External,
     classes: &'a [Class],
+    /// The keys of the partitions that are known to have an order.
+    legal: &'a FxHashSet<Option<ValueId>>,
     /// If this turns out to be wrong, no step is legal, and the check begins again.
     has_choices: bool,
 }
@@ -48,6 +71,9 @@ impl Remote<'_> {
 
 impl Judge for Remote<'_> {
     fn judge(&self, history: &History, object: &Object, budget: &Budget) -> Finding {
+        if self.legal.contains(&object.key) {
+            return Finding::Legal;
+        }
         let calls = self.calls(history, object);
 
         self.model.answers().limit_to(Some(*budget));
@@ -84,7 +110,7 @@ impl Automaton for Remote<'_> {
     }
 
     fn prepare(&mut self, steps: &[(State, Class)]) {
-        self.model.answers().prepare(steps);
+        self.model.answers().announce(steps);
     }
 
     fn observes(&self, class: Class) -> bool {

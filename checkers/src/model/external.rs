@@ -101,6 +101,8 @@ pub(crate) struct Answers {
     budget: Option<Budget>,
     pub exhausted: Option<Limit>,
     at_once: usize,
+    /// The steps to add to the next question.
+    announced: Vec<(Id, Id)>,
     /// The first error. No step is legal afterwards, which ends a search.
     error: Option<ModelError>,
 }
@@ -126,6 +128,7 @@ impl External {
             budget: None,
             exhausted: None,
             at_once: 1,
+            announced: Vec::new(),
             error: None,
         };
         answers.set_of_texts(initial);
@@ -196,6 +199,17 @@ impl Answers {
         self.traits[operation as usize].is_read_only
     }
 
+    /// False after an error, and once a limit is reached.
+    pub fn may_ask(&self) -> bool {
+        self.error.is_none() && self.exhausted.is_none()
+    }
+
+    /// Adds these steps to the next question, in place of earlier ones. They cause no question by themselves.
+    pub fn announce(&mut self, steps: &[(Id, Id)]) {
+        self.announced.clear();
+        self.announced.extend_from_slice(steps);
+    }
+
     /// Asks at once for all of these steps of sets that are not known.
     pub fn prepare(&mut self, steps: &[(Id, Id)]) {
         let mut unknown = Vec::new();
@@ -208,7 +222,7 @@ impl Answers {
         unknown.dedup();
 
         let mut rest = &unknown[..];
-        while !rest.is_empty() && self.error.is_none() && self.exhausted.is_none() {
+        while !rest.is_empty() && self.may_ask() {
             let begun = Instant::now();
             let steps = rest.split_off(..self.at_once.min(rest.len())).unwrap_or_default();
             self.error = self.ask(steps).err();
@@ -234,8 +248,12 @@ impl Answers {
     }
 
     pub fn step(&mut self, set: Id, operation: Id) -> Option<Id> {
-        self.prepare(&[(set, operation)]);
-        if self.error.is_some() || self.exhausted.is_some() {
+        if self.sets[set as usize].iter().any(|state| !self.steps.contains_key(&(*state, operation))) {
+            let mut steps = std::mem::take(&mut self.announced);
+            steps.push((set, operation));
+            self.prepare(&steps);
+        }
+        if !self.may_ask() {
             return None;
         }
 

@@ -16,6 +16,7 @@ mod definitions;
 #[path = "../effort/mod.rs"]
 mod effort;
 mod etcd;
+mod external;
 mod following;
 mod forms;
 #[allow(dead_code, reason = "each test draws some of it")]
