@@ -303,6 +303,16 @@ impl Invariant {
         first_mismatch(history, self).is_none()
     }
 
+    /// If only one workload has the functions of a history, returns the first value that it does not expect.
+    #[cfg(feature = "read")]
+    pub(crate) fn near_miss(history: &History) -> Option<InvariantMismatch> {
+        let has_functions = |one: &Invariant| history.operations().all(|its| one.functions().contains(&its.function()));
+        match Vec::from_iter(Invariant::ALL.into_iter().filter(has_functions))[..] {
+            [only] => first_mismatch(history, only),
+            _ => None,
+        }
+    }
+
     /// Guesses the invariant of a history: the only one that fits and is characteristic of some operation. Returns
     /// `None` if there is none or more than one.
     ///

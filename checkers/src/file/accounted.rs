@@ -80,6 +80,12 @@ impl<'a> Check<'a> {
             settlement.try_confirmation(checked.kind(), &trial);
             return Err(self.refusal(&settlement, &checked.in_a_sentence(), &refused));
         }
+        if checked.kind() == VerdictKind::Invalid
+            && let Some(mut later) = alternatives::with_later_proof(checked, questions, &judged_with)
+        {
+            later.reading.settle_lines(later.kind(), later.is_proven(), self.file, reader)?;
+            *checked = later;
+        }
         if is_strict {
             checked.reading.refuse_unused(self.file, reader)?;
         }

@@ -1,11 +1,12 @@
-//! Tries the ignored fields of a history against its violation: as a part of the key, as the outcome and as the answer.
+//! Tries other readings of a history against its violation: its ignored fields as a part of the key, as the outcome and
+//! as the answer, and other meanings of its results.
 
 use rustc_hash::FxHashSet;
 
 use super::Checked;
 use super::checked::VerdictKind;
-use super::questions::Names;
-use crate::history::{OpenQuestion, Stake, ValueId};
+use super::questions::{Names, option};
+use crate::history::{EventPosition, OpenQuestion, Stake, ValueId};
 use crate::{Anomaly, History, Operation, Outcome};
 
 /// Each trial reads and judges the whole file again.
@@ -52,4 +53,34 @@ fn are_objects_read(failed: &Checked, history: &History) -> bool {
 
     let proof: FxHashSet<_> = failed.verdict().anomalies().iter().flat_map(Anomaly::operations).collect();
     history.operations().filter(|one| proof.contains(&one.id())).all(|one| read.contains(&one.key_id()))
+}
+
+/// The check under another meaning of some results, if its first violation comes later. The earlier one may then be
+/// only an effect of the guess.
+pub(super) fn with_later_proof(
+    failed: &Checked,
+    questions: &[OpenQuestion],
+    trial: &dyn Fn(&Names) -> Option<Checked>,
+) -> Option<Checked> {
+    let guesses =
+        questions.iter().filter(|question| question.is_about_result() && question.for_invalid == Stake::Tried);
+    let names = guesses.flat_map(|guess| guess.others.iter().map(|new| [(guess.subject.clone(), (*new).to_owned())]));
+
+    let mut latest: Option<Checked> = None;
+    for names in names.take(MOST_TRIALS) {
+        let Some(mut other) = trial(&names) else { continue };
+        if first_wrong_answer(&other) > first_wrong_answer(latest.as_ref().unwrap_or(failed)) {
+            let note = format!("this is the proof with {}: as first read, the history fails earlier", option(&names));
+            other.reading.notes.push(note);
+            latest = Some(other);
+        }
+    }
+    latest
+}
+
+/// The end of the operation that the first violation blames. The others of its proof have only written values.
+fn first_wrong_answer(checked: &Checked) -> Option<EventPosition> {
+    let anomaly = checked.verdict().anomalies().first()?;
+    let blamed = anomaly.proof.iter().filter(|id| !anomaly.sources.contains(id));
+    anomaly.impossible_by.or_else(|| blamed.map(|id| checked.history.operation(*id).completed()).max())
 }

@@ -180,6 +180,9 @@ fn unclear(error: &Unclear, history: &History) -> CheckError {
             format!("{error}: expected --model {}", names.join(", "))
         }
         Unclear::Transactions => format!("{error}: expected --model list-append or rw-register"),
+        Unclear::Objects(_) if let Some(mismatch) = Invariant::near_miss(history) => {
+            format!("its functions are those of {}, but {mismatch}", mismatch.invariant.name())
+        }
         Unclear::Objects(_) => format!("{error}; {}", names::way_on(history)),
     };
     CheckError::new(ErrorKind::Model, message)

@@ -397,6 +397,10 @@ fn access(
             access.before.exists = Some(access.before.exists.or(exists).ok_or("expected true or false as its result")?);
         }
         (_, Some(mut answer)) => {
+            let counted = answer.0.iter().find(|(name, _)| matches!(*name, "value" | "previous"));
+            if let (true, Some((_, several @ (Value::List(_) | Value::Map(_))))) = (function.is_counting(), counted) {
+                return Err(format!("expected the number of one counter as its result, found {several}"));
+            }
             // A store that refuses or deletes has nothing to say about the new content.
             if !access.change.leaves_value() {
                 answer.0.retain(|(name, value)| !is_zero(value) || matches!(*name, "existed" | "previous"));

@@ -106,3 +106,70 @@ fn the_function_is_found_by_its_values() {
     ]);
     assert_says(&file, &[], 1, "log: invalid");
 }
+
+#[test]
+fn a_field_beside_a_list_of_records_is_tried_too() {
+    let list = |key: &str, value: u32| {
+        let write = format!(r#"{{"client":{value},"op":"write","value":{value},"start":{value}0,"end":{value}5}}"#);
+        let read = format!(r#"{{"client":{value},"op":"read","result":{value},"start":{value}00,"end":{value}05}}"#);
+        format!(r#"{{"key":"{key}","ops":[{write},{read}]}}"#)
+    };
+    let lists = [list("a", 1), list("b", 2)];
+
+    for file in [format!("[{}]", lists.join(",")), lists.join("\n") + "\n"] {
+        assert_says(&file, &[], 2, "the field `outer.key` was ignored, but the lists of records differ in it");
+        assert_says(&file, &["--rename", "outer.key=key"], 0, "checked as kv");
+    }
+    assert_says(&format!("[{},{}]", list("a", 1), list("a", 2)), &[], 1, "stale-read");
+}
+
+#[test]
+fn a_proposal_does_not_settle_a_field_that_may_be_the_key() {
+    let (_, proposal) = check(&two_objects(|name| format!(r#""account":"{name}""#), 6), &["--propose"]);
+    assert!(proposal.contains("[undecided]\n\"account\" = "), "{proposal}");
+}
+
+#[test]
+fn a_function_is_found_by_its_values_if_the_first_record_is_a_read() {
+    let file =
+        records(&[r#""kind":"get","result":null"#, r#""kind":"put","value":1"#, r#""kind":"get","result":null"#]);
+    assert_says(&file, &[], 1, "stale-read");
+}
+
+#[test]
+fn a_proof_does_not_rest_on_a_guessed_result() {
+    let file = records(&[
+        r#""op":"put","key":"x","value":"a""#,
+        r#""op":"cas","key":"x","value":"b","if_value":"a","applied":true,"result":"b""#,
+        r#""op":"put","key":"x","value":"c""#,
+        r#""op":"get","key":"x","result":"b""#,
+    ]);
+    assert_says(&file, &[], 1, "process 3 did get");
+}
+
+#[test]
+fn a_layout_that_no_model_fits_is_refused_with_its_cause() {
+    let counters = "{:process 0, :type :invoke, :f :inc, :value 7}\n{:process 0, :type :ok, :f :inc, :value {7 1}}\n";
+    assert_says(counters, &[], 2, "expected the number of one counter");
+
+    let rows = records(&[
+        r#""op":"transfer","value":{"from":1,"to":2,"amount":5}"#,
+        r#""op":"read","result":[{"id":1,"balance":45},{"id":2,"balance":55}]"#,
+    ]);
+    assert_says(&rows, &[], 2, "expected a map of accounts to whole numbers");
+    assert_says("client 1 wrote 3 from 1 to 5\n", &[], 2, "--pattern");
+}
+
+#[test]
+fn each_of_many_functions_keeps_its_own_rules() {
+    let operation = |nth: usize| match nth {
+        0 => r#""op":"write","value":5,"status":"ok""#.to_owned(),
+        _ => format!(r#""op":"f{nth}","status":"{}""#, ["ok", "fail"][nth % 2]),
+    };
+    let operations = Vec::from_iter((0..100).chain([0]).map(operation));
+    let names = Vec::from_iter((1..100).map(|nth| format!("f{nth}=delete"))).join(",");
+
+    let file = records(&Vec::from_iter(operations.iter().map(String::as_str)));
+    let (_, said) = check(&file, &["--rename", &names, "--at-least", "0"]);
+    assert!(said.contains("write 51 of 101 ok"), "{said}");
+}
