@@ -365,7 +365,7 @@ impl OpenMap {
 
     /// Completes the map, given the number of its keys.
     #[inline]
-    pub fn end(self, entries: usize, out: &mut Vec<u8>) {
+    pub fn end(self, entries: usize, out: &mut [u8]) {
         let OpenMap(begin) = self;
         let bytes = length(out.len() - begin - 9);
         out[begin + 1..begin + 5].copy_from_slice(&length(2 * entries));
