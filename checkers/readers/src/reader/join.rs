@@ -51,7 +51,8 @@ impl Reader {
         let mut assembly = Assembly::new(FormatRules::KeysInPairs, &self.renaming).of_several_files();
         let names: Vec<String> = files.iter().map(|file| file.display().to_string()).collect();
         for (file, name) in files.iter().zip(&names) {
-            let (origin, mut source) = (Origin::with_reader(name, self), open(file, options.deadline)?);
+            let origin = Origin::with_reader(name, self);
+            let mut source = open(file, options.deadline)?;
             assembly = assemble(origin, origin.text(&mut *source)?, options, PIECE, None, Some(assembly))?;
             assembly.begin_next_file();
         }

@@ -117,7 +117,8 @@ impl<'a> Scanner<'a> {
             Some(name) => array_named(head, name),
             None => FirstObject::records_in_field(head, &reader.renaming, vocabulary.is_record),
         };
-        let wrapped = wrapped.filter(|_| !(vocabulary.takes_outer_fields && has_outer_fields(head, reader)));
+        let needs_wrapper = wrapped.is_some() && vocabulary.takes_outer_fields && has_outer_fields(head, reader);
+        let wrapped = if needs_wrapper { None } else { wrapped };
         let wrapper = wrapped.and_then(|at| name_before(&head[..at]));
         if let Some(at) = wrapped {
             let blanks: String = head[..at].bytes().map(|byte| if byte == b'\n' { '\n' } else { ' ' }).collect();

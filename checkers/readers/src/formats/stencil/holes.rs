@@ -33,7 +33,7 @@ pub(super) enum Class {
 
 pub(super) struct Hole {
     pub class: Class,
-    /// What the proposal demands of the content.
+    /// A test that the content must pass, because some words would change the guessed mapping.
     pub watch: Option<Watch>,
     /// True if the content becomes a part of a key or of a value.
     pub is_value: bool,
