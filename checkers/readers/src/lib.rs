@@ -51,4 +51,5 @@ pub use {
     question::{OpenQuestion, Stake, Unjudged},
     reader::Pipe,
     renaming::{RAW_CALL, Target},
+    source::compression::decompressed,
 };

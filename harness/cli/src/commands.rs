@@ -103,7 +103,7 @@ pub fn main() -> ExitCode {
     };
     let json = arguments.format == Format::Json;
     let done = match arguments.command {
-        Command::Run(arguments) => run::run(&arguments, json),
+        Command::Run(arguments) => arguments.with_command().and_then(|arguments| run::run(&arguments, json)),
         Command::Init(arguments) => init::init(&arguments),
         Command::Open(arguments) => open::open(&arguments),
         Command::New(arguments) => new::new(&arguments),

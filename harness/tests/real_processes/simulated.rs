@@ -2,6 +2,7 @@
 
 #![cfg(target_arch = "x86_64")]
 
+mod compose;
 mod debugging;
 mod disks;
 mod machines;

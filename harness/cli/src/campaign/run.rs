@@ -79,7 +79,7 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
     let mut request = Request::read(arguments, &pairings)?;
     let mut of = request.record()?;
     // After a change of a system file, `--resume` and `merge` must not mix old and new runs.
-    let files = origins.iter().flat_map(|origin| std::fs::read(&origin.system));
+    let files = origins.iter().filter_map(real::description);
     of.build.extend(files.map(|file| format!("-{:016x}", xxh3_64(&file))));
     request.regressions.test_acceptances(&request.wanted, &pairings);
     request.regressions.mark(&mut of)?;

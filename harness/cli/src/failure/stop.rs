@@ -84,6 +84,9 @@ fn describe(stopped: &Stopped<'_>) {
             process.thread.map(|thread| format!(", with its last thread in $TID ({thread})")).unwrap_or_default();
         warn(format_args!("  {variable} {} {}{thread}", process.id, visible(&process.executable.to_string_lossy())));
     }
+    if stopped.has_image() {
+        warn("  The command has the programs of this machine. The files of the container are below $ROOT.");
+    }
     if stopped.processes().is_empty() {
         warn("  It is down, so only its files are left.");
     }

@@ -9,8 +9,8 @@ use shakedown_checkers::Claim;
 use shakedown_engine::campaign;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_processes::{
-    ALLOWED_CRASHES, Definition, INCLUDED, OUT_OF_REACH, Origin, Programs, REFUSALS, RESTARTS, keep_open_logs,
-    missing_namespaces,
+    ALLOWED_CRASHES, ComposeName, Definition, INCLUDED, OUT_OF_REACH, Origin, Programs, REFUSALS, RESTARTS, file_of,
+    keep_open_logs, missing_namespaces,
 };
 use shakedown_results::record::worth::Worth;
 use shakedown_results::store::directory;
@@ -20,13 +20,13 @@ use shakedown_simulator::plan::Plan;
 use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::search::Scenario;
 
-use super::selection::{Selected, split_name};
+use super::selection::{Selected, is_file, split_name};
 use crate::output::{CliError, Status, print, print_line, program, warn};
 
 /// The origin of a name such as `etcd/serializable-reads` or `./store.toml`. `None` for a simulated system.
 pub(crate) fn origin(name: &str, claims: &[String]) -> Option<Origin> {
     let (system, _) = split_name(name);
-    let is_real = system.ends_with(".toml") || INCLUDED.iter().any(|(known, _)| *known == system);
+    let is_real = is_file(system) || INCLUDED.iter().any(|(known, _)| *known == system);
     is_real.then(|| Origin { system: system.to_owned(), claims: claims.to_vec() })
 }
 
@@ -105,12 +105,22 @@ pub(crate) fn system_name(name: &str) -> Result<String, CliError> {
     Ok(Definition::load(origin)?.name + mode)
 }
 
+/// The bytes that describe a system: its file, its Compose files, and the command that tests those.
+pub(crate) fn description(origin: &Origin) -> Option<Vec<u8>> {
+    let mut bytes = std::fs::read(file_of(&origin.system)).ok()?;
+    for file in Definition::compose_files_of(origin.clone()) {
+        bytes.extend(std::fs::read(file).ok()?);
+    }
+    bytes.extend(ComposeName::parse(&origin.system).iter().flat_map(|name| name.command.join("\0").into_bytes()));
+    Some(bytes)
+}
+
 /// Looks for a system file that a suite names: in the current directory, and then from that file upwards.
 pub(crate) fn near(file: &Path, system: String) -> String {
     let file = std::path::absolute(file).unwrap_or_default();
     let mut folders = [Path::new("")].into_iter().chain(file.ancestors());
     let path = split_name(&system).0;
-    let found = folders.find(|folder| path.ends_with(".toml") && folder.join(path).is_file());
+    let found = folders.find(|folder| is_file(path) && folder.join(file_of(path)).is_file());
     found.map_or(system.clone(), |folder| folder.join(&system).display().to_string())
 }
 
@@ -259,7 +269,7 @@ fn out_of_reach(runs: &[(&RunRecord, usize)]) -> Option<String> {
 
     let shown = Vec::from_iter(files.iter().take(SHOWN).map(|file| visible(file))).join(", ");
     let others = if files.len() > SHOWN { " and others" } else { "" };
-    Some(format!("Shared  no power loss reaches {shown}{others}: keep data in {{dir}}"))
+    Some(format!("Shared  no power loss reaches {shown}{others}: keep data in {{dir}} or a volume"))
 }
 
 /// Lines on the exits that did not fail a run.

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use clap::Args;
 use clap::builder::{StringValueParser, TypedValueParser};
 use shakedown_engine::catalogue::{Deployed, Pairing};
-use shakedown_processes::{Definition, INCLUDED, Origin};
+use shakedown_processes::{ComposeName, Definition, INCLUDED, Origin};
 use shakedown_results::plural;
 use shakedown_simulator::faults::{Group, Kind, Runner};
 use shakedown_simulator::plan::{MOST_NODES, Network};
@@ -25,7 +25,7 @@ use crate::output::CliError;
 pub(crate) struct ScenarioArguments {
     /// The system under test, alone or with a mode: raft-kv, raft-kv/log, or a real server such as etcd
     pub(crate) system: Option<String>,
-    /// Test real processes, as this TOML file describes them: see `shakedown new`
+    /// Test real processes, as this TOML file or Compose file describes them: see `shakedown new`
     #[arg(long = "system", value_name = "FILE")]
     pub(crate) system_file: Option<String>,
     /// For real processes: guarantees to demand beside those of the mode, such as linearizable
@@ -125,9 +125,15 @@ pub(crate) type Selected<'a> = (Deployed<'a>, Scenario);
 
 /// Splits `raft-kv/log` into the system and the mode. The system may be the path of a file.
 pub(crate) fn split_name(name: &str) -> (&str, Option<&str>) {
-    name.rsplit_once('/')
-        .filter(|_| !name.ends_with(".toml"))
-        .map_or((name, None), |(system, mode)| (system, Some(mode)))
+    match name.rsplit_once('/') {
+        Some((system, mode)) if !is_file(name) => (system, Some(mode)),
+        _ => (name, None),
+    }
+}
+
+/// True for the name of a system file or a Compose file.
+pub(crate) fn is_file(name: &str) -> bool {
+    name.ends_with(".toml") || ComposeName::parse(name).is_some()
 }
 
 /// Like [`split_name`], and checks that `--mode` agrees. `mode` is its value.

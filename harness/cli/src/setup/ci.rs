@@ -4,10 +4,10 @@
 mod repository;
 mod template;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Command, FromArgMatches, ValueEnum};
-use shakedown_processes::{Definition, INCLUDED};
+use shakedown_processes::{Definition, INCLUDED, Origin, compose_command};
 
 use crate::campaign::run::{Keep, RunArguments};
 use crate::options::suite;
@@ -123,16 +123,19 @@ pub(crate) fn ci(arguments: &CiArguments, parser: Command) -> Result<Status, Cli
         return Err(CliError("--seed-offset differs between nights, and the job sets it".to_owned()));
     }
     let campaign = if arguments.tests { None } else { Some(check_campaign(&run, parser)?) };
-    warn_of_missing_server(arguments, &run);
+    let projects = campaign.as_ref().map(compose_projects).unwrap_or_default();
+    warn_of_missing_server(arguments, &run, !projects.is_empty());
     warn_of_missing_files(arguments, campaign.as_ref().and_then(|campaign| campaign.suite.as_deref()));
     let list: Vec<String> = (1..=arguments.shards).map(|part| part.to_string()).collect();
-    let [pod, container, runner] = if campaign.as_ref().is_some_and(simulates) { RIGHTS_TO_SIMULATE } else { [""; 3] };
+    let is_simulated = !projects.is_empty() || campaign.as_ref().is_some_and(simulates);
+    let [pod, container, runner] = if is_simulated { RIGHTS_TO_SIMULATE } else { [""; 3] };
     print(fill(
         template,
         &[
             ("@RUN@", &words(&run)),
             ("@INSTALL@", &install_script(arguments)),
             ("@INSTALL_STEP@", &install_step(arguments)),
+            ("@IMAGES_STEP@", &images_step(&projects)),
             ("@POD_RIGHTS@", pod),
             ("@CONTAINER_RIGHTS@", container),
             ("@RUNNER_RIGHTS@", runner),
@@ -152,6 +155,18 @@ fn install_step(arguments: &CiArguments) -> String {
     }
 }
 
+/// Returns GitHub's step that gets the images of these Compose projects, with a line break before it.
+fn images_step(projects: &[Vec<PathBuf>]) -> String {
+    let mut step = String::new();
+    for files in projects {
+        let compose = words(&compose_command(files));
+        step += &format!(
+            "\n- name: Build and pull the images\n  run: |\n    {compose} build\n    {compose} pull --ignore-buildable --policy missing"
+        );
+    }
+    step
+}
+
 /// Returns the script that builds `shakedown-ci/bin/shakedown`.
 fn install_script(arguments: &CiArguments) -> String {
     let Some(git) = &arguments.git else { return include_str!("ci/install-here.sh").to_owned() };
@@ -160,11 +175,17 @@ fn install_script(arguments: &CiArguments) -> String {
     fill(include_str!("ci/install-git.sh"), &[("@SOURCE@", &words(&source))])
 }
 
-fn warn_of_missing_server(arguments: &CiArguments, run: &[String]) {
+fn warn_of_missing_server(arguments: &CiArguments, run: &[String], has_images: bool) {
     let names_server = |word: &String| {
         word.starts_with("--system") || INCLUDED.iter().any(|(name, _)| word.split('/').next() == Some(name))
     };
-    if !arguments.tests && run.iter().any(names_server) {
+    if has_images && arguments.engine == Engine::Github {
+        warn("warning: the job gets the images, but not what your tests need outside them: add a step for that");
+    } else if has_images {
+        warn(
+            "warning: the job needs Compose, your tests' programs, and the images, such as an archive in SHAKEDOWN_IMAGES",
+        );
+    } else if !arguments.tests && run.iter().any(names_server) {
         warn(
             "warning: the job does not install the programs of this system: add a step for them before `shakedown run`",
         );
@@ -216,6 +237,7 @@ fn check_campaign(run: &[String], parser: Command) -> Result<RunArguments, CliEr
     let matches = parser.try_get_matches_from(typed);
     let matches = matches.map_err(|error| error.to_string().trim_start_matches("error: ").trim_end().to_owned())?;
     let run = RunArguments::from_arg_matches(matches.subcommand_matches("run").expect("the first word is `run`"))?;
+    let run = run.with_command()?;
 
     if run.keep == Some(Keep::None) {
         return Err(CliError("--keep none leaves nothing to merge".to_owned()));
@@ -223,9 +245,21 @@ fn check_campaign(run: &[String], parser: Command) -> Result<RunArguments, CliEr
     Ok(run)
 }
 
+fn origins(run: &RunArguments) -> Vec<Origin> {
+    let rows = run.suite.as_deref().map_or_else(|| vec![run.what.clone()], suite::rows);
+    rows.iter().filter_map(|row| row.origin()).collect()
+}
+
+/// The files of each Compose project that a campaign tests.
+fn compose_projects(run: &RunArguments) -> Vec<Vec<PathBuf>> {
+    let mut projects = Vec::from_iter(origins(run).into_iter().map(Definition::compose_files_of));
+    projects.retain(|files| !files.is_empty());
+    projects.dedup();
+    projects
+}
+
 /// Files that are not on this machine count as asking for real time.
 fn simulates(run: &RunArguments) -> bool {
-    let rows = run.suite.as_deref().map_or_else(|| vec![run.what.clone()], suite::rows);
-    let mut definitions = rows.iter().filter_map(|row| Definition::load(row.origin()?).ok());
+    let mut definitions = origins(run).into_iter().filter_map(|origin| Definition::load(origin).ok());
     run.simulate.unwrap_or_else(|| definitions.any(|definition| definition.is_simulated()))
 }

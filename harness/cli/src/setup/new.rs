@@ -7,7 +7,9 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use clap::builder::ArgPredicate;
 use shakedown_history::internal::quoted;
-use shakedown_processes::{LANGUAGES, check_simulation, starter_files, starter_model, starter_service, starter_tests};
+use shakedown_processes::{
+    LANGUAGES, check_simulation, starter_compose, starter_files, starter_model, starter_service, starter_tests,
+};
 
 use crate::output::{CliError, Status, print_line, program, warn};
 
@@ -18,7 +20,8 @@ pub(crate) struct NewArguments {
         default_value = "my-store",
         default_value_if("model", ArgPredicate::IsPresent, "my-model"),
         default_value_if("service", "true", "my-shop"),
-        default_value_if("tests", "true", "my-bank")
+        default_value_if("tests", "true", "my-bank"),
+        default_value_if("compose", ArgPredicate::IsPresent, ".")
     )]
     directory: PathBuf,
     /// The language of the client, and of the small server that stands in for yours
@@ -33,13 +36,30 @@ pub(crate) struct NewArguments {
     /// Write a Python service with a suite of ordinary tests instead, which need no client
     #[arg(long, conflicts_with_all = ["client", "model", "service"])]
     tests: bool,
+    /// Write only a system file for this Compose file, to which you can add a client, claims or faults
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["client", "model", "service", "tests"])]
+    compose: Option<PathBuf>,
+    /// With --compose: the command of your tests, after `--`
+    #[arg(last = true)]
+    command: Vec<String>,
 }
 
-pub(crate) fn new(
-    NewArguments { directory, client, model, service, tests }: &NewArguments,
-) -> Result<Status, CliError> {
+pub(crate) fn new(arguments: &NewArguments) -> Result<Status, CliError> {
+    let NewArguments { client, model, service, tests, compose, command, .. } = arguments;
+    let directory = match &command[..] {
+        _ if compose.is_some() => &arguments.directory,
+        [] => &arguments.directory,
+        // As anywhere, `--` may also precede a path.
+        [directory] => Path::new(directory),
+        _ => return Err("a command after `--` needs --compose".into()),
+    };
+
     let path = |name: &str| quoted(&directory.join(name).display().to_string()).to_string();
-    let command = if let Some(language) = model {
+    let command = if let Some(compose) = compose {
+        let file = starter_compose(&seen_from(directory, compose)?.to_string_lossy(), command);
+        write(directory, std::slice::from_ref(&file))?;
+        format!("run --system {}", path(&file.0))
+    } else if let Some(language) = model {
         let (runs, files) = starter_model(language)?;
         write(directory, &files)?;
         print_line("The last line of the history is a violation.");
@@ -67,6 +87,21 @@ pub(crate) fn new(
 
     print_line(format_args!("Run it: {} {command}", program()));
     Ok(Status::Held)
+}
+
+/// The relative path from a directory to an existing file.
+fn seen_from(directory: &Path, file: &Path) -> Result<PathBuf, CliError> {
+    let file = file.canonicalize().map_err(|error| CliError(format!("{}: {error}", file.display())))?;
+    fs::create_dir_all(directory)?;
+
+    let mut up = PathBuf::new();
+    for folder in directory.canonicalize()?.ancestors() {
+        if let Ok(down) = file.strip_prefix(folder) {
+            return Ok(up.join(down));
+        }
+        up.push("..");
+    }
+    Ok(file)
 }
 
 fn write(directory: &Path, files: &[(String, String)]) -> Result<(), CliError> {

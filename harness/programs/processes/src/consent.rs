@@ -16,22 +16,24 @@ use shakedown_simulator::plan::{Plan, PlanError};
 use thiserror::Error;
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::cache::cache;
 use crate::definition::Definition;
-use crate::definition::included::{INCLUDED, cache};
+use crate::definition::compose::ComposeName;
+use crate::definition::included::INCLUDED;
 use crate::error::DefinitionError;
 
 // The options with which the user names the programs of a plan.
 #[derive(Args, Default)]
 #[allow(missing_docs, reason = "a doc comment would replace the help text of its command")]
 pub struct Programs {
-    /// For a plan of real processes: its system file, if that is not your own
-    #[arg(long, value_name = "FILE", conflicts_with = "bin")]
+    /// For a plan of real processes: its system file or Compose file, if that is not your own
+    #[arg(long, value_name = "FILE", group = "programs")]
     system: Option<String>,
     /// For a plan of Maelstrom's nodes: their program, if you have not tested it yourself
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", group = "programs")]
     bin: Option<PathBuf>,
-    /// Arguments for --bin
-    #[arg(last = true, requires = "bin")]
+    /// Arguments for --bin, or the command that tests a Compose file
+    #[arg(last = true, requires = "programs")]
     arguments: Vec<String>,
 }
 
@@ -46,6 +48,12 @@ pub enum ProgramError {
         "the plan would run the commands of a file that you have not named{example}. Read it, and then add: {option}"
     )]
     UnnamedFile { example: String, option: String },
+    #[error(
+        "the plan would start the images of a Compose file that you have not named for it. Read that, and then add: {options}"
+    )]
+    UnnamedImages { options: String },
+    #[error("a command after `--` needs a Compose file")]
+    NeedlessCommand,
     #[error("its system file {0} is not here; name it with --system FILE")]
     MissingFile(String),
     #[error("--bin is for a plan of Maelstrom's nodes")]
@@ -78,14 +86,33 @@ impl Programs {
         let mut definition = match (spec.origin.clone(), &self.system) {
             (None, None) => return Ok(Vec::new()),
             (None, Some(_)) => return Err(ProgramError::NeedlessSystem),
-            (Some(origin), Some(system)) => Definition::named(Origin { system: system.clone(), ..origin })?,
-            (Some(origin), None) => {
-                let system = locate(&origin.system, file)?;
-                Definition::read(Origin { system, ..origin })?
+            (Some(origin), Some(system)) => {
+                Definition::named(Origin { system: self.with_command(system, &origin)?, ..origin })?
             }
+            (Some(origin), None) => match ComposeName::parse(&origin.system) {
+                Some(name) => locate_compose(&name, origin, file)?,
+                None => Definition::read(Origin { system: locate(&origin.system, file)?, ..origin })?,
+            },
         };
         definition.take_time_of(&spec);
         Ok(definition.pair_with_workloads()?)
+    }
+
+    /// The user must name the command of a plan too.
+    fn with_command(&self, system: &str, planned: &Origin) -> Result<String, ProgramError> {
+        let Some(mut name) = ComposeName::parse(system) else {
+            return if self.arguments.is_empty() { Ok(system.to_owned()) } else { Err(ProgramError::NeedlessCommand) };
+        };
+        name.command.extend(self.arguments.clone());
+
+        let planned = ComposeName::parse(&planned.system).map(|planned| planned.command).unwrap_or_default();
+        if name.command.is_empty() && !planned.is_empty() {
+            name.command = planned;
+            if !identity_of_compose(&name, Path::new(".")).is_some_and(|named| is_noted(&named)) {
+                return Err(ProgramError::UnnamedProgram { options: name.options() });
+            }
+        }
+        Ok(name.to_string())
     }
 
     #[cfg(unix)]
@@ -105,11 +132,13 @@ impl Definition {
     #[doc(hidden)]
     pub fn named(origin: Origin) -> Result<Definition, ProgramError> {
         let definition = Definition::read(origin)?;
-        if let Some(file) = identity(Path::new(&definition.origin.system))
-            && !is_included(&definition.origin.system)
-        {
-            note(&file);
-        }
+        let system = &definition.origin.system;
+        let named = match ComposeName::parse(system) {
+            Some(name) => identity_of_compose(&name, &definition.here),
+            None if is_included(system) => None,
+            None => identity(Path::new(system)),
+        };
+        named.inspect(|named| note(named));
         Ok(definition)
     }
 }
@@ -158,6 +187,28 @@ fn locate(system: &str, plan: &Path) -> Result<String, ProgramError> {
     }
 }
 
+/// Looks in the same folders as [`locate`]. A project may have Compose files for other purposes, and the command comes
+/// from the plan, so only a pair counts that the user has named in that folder.
+fn locate_compose(name: &ComposeName, origin: Origin, plan: &Path) -> Result<Definition, ProgramError> {
+    let plan = std::path::absolute(plan)?;
+    for folder in [Path::new("")].into_iter().chain(plan.ancestors()) {
+        let found = ComposeName { file: folder.join(&name.file).display().to_string(), command: name.command.clone() };
+        let here = env::current_dir()?.join(folder);
+
+        if identity_of_compose(&found, &here).is_some_and(|named| is_noted(&named)) {
+            let mut definition = Definition::parse(Origin { system: found.to_string(), ..origin })?;
+            definition.here = here.canonicalize()?;
+            return Ok(definition.resolve()?);
+        }
+    }
+    Err(ProgramError::UnnamedImages { options: name.options() })
+}
+
+/// `here` is the folder in which the command runs.
+fn identity_of_compose(name: &ComposeName, here: &Path) -> Option<String> {
+    Some(format!("{}, with {:?} in {:?}", identity(Path::new(&name.file))?, name.command, here.canonicalize().ok()?))
+}
+
 /// On a terminal, shows a file that the user has never named, and asks. Scripts get no question.
 fn confirm(system: &str) -> Result<(), ProgramError> {
     let Some(file) = identity(Path::new(system)) else { return Ok(()) };
@@ -183,8 +234,12 @@ fn confirm(system: &str) -> Result<(), ProgramError> {
 
 fn refusal(system: String) -> ProgramError {
     let option = format!("--system {}", quoted(&system));
-    let definition = Definition::read(Origin { system, claims: Vec::new() });
-    let start = definition.ok().and_then(|definition| definition.roles[0].keys(0).start);
+    let origin = Origin { system, claims: Vec::new() };
+    if !Definition::compose_files_of(origin.clone()).is_empty() {
+        return ProgramError::UnnamedImages { options: option };
+    }
+
+    let start = Definition::read(origin).ok().and_then(|definition| definition.roles[0].keys(0).start);
     let example = start.map(|words| format!(", such as `{}`", words.join(" "))).unwrap_or_default();
     ProgramError::UnnamedFile { example, option }
 }

@@ -1,6 +1,7 @@
 //! A system file: how to start the nodes of a real system and its client, and what its modes claim.
 //! `docs/reference/programs.md` describes each key.
 
+pub mod compose;
 mod faults;
 pub mod included;
 mod placeholders;
@@ -11,6 +12,7 @@ pub mod test_commands;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use serde::Deserialize;
 use shakedown_checkers::{Claim, Level};
@@ -20,6 +22,7 @@ pub use shakedown_simulator::plan::spec::Origin;
 use shakedown_workloads::set::WRITES_KEPT;
 use toml::Spanned;
 
+use crate::definition::compose::{ComposeName, Paths, Services};
 use crate::definition::included::INCLUDED;
 use crate::definition::terms::RECOVERS;
 use crate::definition::test_commands::{TESTS_PASS, TestCommand, TestTable};
@@ -72,6 +75,14 @@ pub struct Definition {
     /// The value of `--simulate`, which overrides the file.
     #[serde(skip)]
     simulate_option: Option<bool>,
+    compose: Option<Paths>,
+    /// Archives in which the images of the services are looked for first.
+    images: Option<Paths>,
+    #[serde(skip)]
+    pub(crate) services: Arc<Services>,
+    /// The words after the name of a Compose file.
+    #[serde(skip)]
+    command: Words,
     refuses_root: bool,
     prepare: Vec<Words>,
     node: Option<Node>,
@@ -98,7 +109,7 @@ pub struct Definition {
     lists: BTreeMap<String, List>,
     #[serde(skip)]
     pub(crate) origin: Origin,
-    /// The directory of the file.
+    /// The directory of the file. For a Compose file alone, that from which the user has named it.
     #[serde(skip)]
     pub(crate) here: PathBuf,
     #[serde(skip)]
@@ -130,6 +141,10 @@ impl Default for Definition {
             zeros_after_power_loss: None,
             keep_folders: Vec::new(),
             simulate_option: None,
+            compose: None,
+            images: None,
+            services: Arc::default(),
+            command: Words::new(),
             node: None,
             follower: None,
             as_role: Node::default(),
@@ -235,35 +250,86 @@ impl Definition {
 
     /// [`Definition::load`] with a typed error.
     pub(crate) fn read(origin: Origin) -> Result<Definition, DefinitionError> {
-        let included = INCLUDED.iter().find(|(name, _)| *name == origin.system);
-        let source = origin.system.clone();
-        let file = Path::new(&source);
+        Definition::parse(origin)?.resolve()
+    }
+
+    /// Reads only the file itself, and starts no tool.
+    pub(crate) fn parse(origin: Origin) -> Result<Definition, DefinitionError> {
+        let mut definition = match ComposeName::parse(&origin.system) {
+            Some(name) => Definition::of_compose_file(name)?,
+            None => Definition::of_system_file(&origin.system)?,
+        };
+        definition.origin = origin;
+        if definition.name.is_empty() {
+            definition.name = Path::new(&definition.file()).file_stem().unwrap_or_default().to_string_lossy().into();
+        }
+        Ok(definition)
+    }
+
+    fn of_system_file(source: &str) -> Result<Definition, DefinitionError> {
+        let included = INCLUDED.iter().find(|(name, _)| *name == source);
+        let file = Path::new(source);
         let text = match included {
             Some((_, text)) => (*text).to_owned(),
             None if file.is_dir() => {
                 return Err(Invalid(format!("{source} is a directory: name the system file, which ends in .toml")));
             }
-            None => std::fs::read_to_string(file).map_err(|error| DefinitionError::unreadable(&source, error))?,
+            None => std::fs::read_to_string(file).map_err(|error| DefinitionError::unreadable(source, error))?,
         };
 
         let text = text.trim_start_matches('\u{feff}');
-        let mut definition: Definition = toml::from_str(text).map_err(|error| syntax_error(&source, text, &error))?;
-        if definition.name.is_empty() {
-            definition.name = file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-        }
+        let mut definition: Definition = toml::from_str(text).map_err(|error| syntax_error(source, text, &error))?;
         if included.is_none() {
-            definition.here = std::path::absolute(file).map_err(|error| DefinitionError::unreadable(&source, error))?;
+            definition.here = std::path::absolute(file).map_err(|error| DefinitionError::unreadable(source, error))?;
             definition.here.pop();
         }
-        definition.origin = origin;
         definition.text = text.to_owned();
-
-        let located = |problem: DefinitionError| problem.within(&source);
-        definition.resolve_roles(included.is_some()).map_err(located)?;
-        definition.resolve_tests().map_err(located)?;
-        definition.add_defaults();
-        definition.validate().map_err(located)?;
         Ok(definition)
+    }
+
+    /// Its text is not kept, because it may have secrets.
+    fn of_compose_file(name: ComposeName) -> Result<Definition, DefinitionError> {
+        let unreadable = |error| DefinitionError::unreadable(&name.file, error);
+        std::fs::metadata(&name.file).map_err(unreadable)?;
+
+        let files = name.files().iter().map(std::path::absolute).collect::<Result<_, _>>().map_err(unreadable)?;
+        Ok(Definition {
+            compose: Some(Paths::Many(files)),
+            here: std::env::current_dir().map_err(unreadable)?,
+            text: format!("# {}\n", name.options()),
+            command: name.command,
+            ..Definition::default()
+        })
+    }
+
+    /// Reads all that the file names, and checks the whole.
+    pub(crate) fn resolve(mut self) -> Result<Definition, DefinitionError> {
+        let file = self.file();
+        let located = |problem: DefinitionError| problem.within(&file);
+
+        self.resolve_services().map_err(located)?;
+        self.resolve_roles(self.is_included()).map_err(located)?;
+        self.resolve_tests().map_err(located)?;
+        self.resolve_serving_role().map_err(located)?;
+        self.add_defaults();
+        self.validate().map_err(located)?;
+        Ok(self)
+    }
+
+    /// The path of its file as the user has typed it, or the name of an included system.
+    pub(crate) fn file(&self) -> String {
+        file_of(&self.origin.system)
+    }
+
+    /// The Compose files of a system, without reading them.
+    #[doc(hidden)]
+    pub fn compose_files_of(origin: Origin) -> Vec<PathBuf> {
+        Definition::parse(origin).map(|definition| definition.compose_files()).unwrap_or_default()
+    }
+
+    /// False if it has services or volumes, which only the simulation provides.
+    pub(crate) fn can_run_in_real_time(&self) -> bool {
+        self.roles.iter().all(|role| role.service.is_none() && (0..2).all(|nth| role.keys(nth).volumes.is_none()))
     }
 
     /// Makes runs keep the data directories of their nodes.
@@ -408,6 +474,12 @@ impl Definition {
         }
         Ok(())
     }
+}
+
+/// The name of a system without the command that may follow a Compose file.
+#[doc(hidden)]
+pub fn file_of(system: &str) -> String {
+    ComposeName::parse(system).map_or_else(|| system.to_owned(), |name| name.file)
 }
 
 fn syntax_error(file: &str, text: &str, error: &toml::de::Error) -> DefinitionError {

@@ -24,11 +24,13 @@
 //! | --- | --- |
 //! | `time` | how plans are drawn, run, judged and reduced in real and in simulated time |
 //! | `error` | the errors of definitions, of the machine, of programs and of hosts |
+//! | `cache` | the folder in the user's cache |
 //! | `process_tree` | finds and signals the descendants of a process |
 //! | `output` | reads the output of programs |
 //! | `protocol` | requests and replies as JSON lines |
 //! | `workloads` | Maelstrom's workloads, and those that only servers have |
-//! | `definition` | system files, also the included ones and those of `shakedown new` |
+//! | `images` | finds container images, and unpacks them into the cache |
+//! | `definition` | system files and Compose files, also the included ones and those of `shakedown new` |
 //! | `verdict` | withdraws the failures that an overload explains, and the passes that are in doubt |
 //! | `driver` | takes nodes through the phases of a run, and records it |
 //! | `reduce` | replays and reduces plans in few runs |
@@ -40,6 +42,7 @@
 //!
 //! The command `shakedown` is the only user of this package. It must call [`serve_if_keeper`] first.
 
+mod cache;
 #[cfg_attr(not(unix), path = "cluster/unsupported.rs")]
 mod cluster;
 mod consent;
@@ -47,6 +50,7 @@ mod definition;
 #[cfg(unix)]
 mod driver;
 mod error;
+mod images;
 #[cfg(unix)]
 pub mod maelstrom;
 #[cfg(unix)]
@@ -69,10 +73,14 @@ pub use cluster::{check_simulation, keep_open_logs};
 pub use cluster::{missing_namespaces, serve_if_keeper};
 #[doc(hidden)]
 pub use consent::{ProgramError, Programs, is_real};
-pub use definition::included::INCLUDED;
 #[doc(hidden)]
-pub use definition::starter::starter_tests;
+pub use definition::compose::{ComposeName, compose_command};
+#[doc(hidden)]
+pub use definition::file_of;
+pub use definition::included::INCLUDED;
 pub use definition::starter::{LANGUAGES, starter_files, starter_model, starter_service};
+#[doc(hidden)]
+pub use definition::starter::{starter_compose, starter_tests};
 pub use definition::{Definition, Origin};
 #[doc(hidden)]
 pub use error::{DefinitionError, MachineError};

@@ -60,7 +60,7 @@ impl Definition {
     /// [`Definition::pairings`] with a typed error.
     pub(crate) fn pair_with_workloads(self) -> Result<Vec<Box<dyn Pairing>>, DefinitionError> {
         let system = &Arc::new(self);
-        let located = |problem: DefinitionError| problem.within(&system.origin.system);
+        let located = |problem: DefinitionError| problem.within(system.file());
         let mut all = vec![
             pair(system, Deleting(Kv::default())),
             pair(system, Deleting(Kv::register())),
@@ -145,7 +145,7 @@ impl Definition {
     }
 
     fn invalid(&self, problem: impl Display) -> PlanError {
-        PlanError::Nonsense { place: self.origin.system.clone(), problem: problem.to_string() }
+        PlanError::Nonsense { place: self.file(), problem: problem.to_string() }
     }
 }
 

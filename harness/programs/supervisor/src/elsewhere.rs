@@ -23,6 +23,8 @@ pub struct Supervisor(Infallible);
 
 pub struct StoppedHost {
     pub processes: Vec<Released>,
+    pub has_image: bool,
+    pub root: PathBuf,
     never: Infallible,
 }
 

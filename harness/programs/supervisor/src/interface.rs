@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use shakedown_machine::Socket;
 
+use crate::containers::Container;
 use crate::files::{FileChange, Intent, Layer, SyncCall, SyncReply};
 
 /// A directory in memory that all hosts share. It begins with one directory for each host, under the host's name.
@@ -42,6 +43,8 @@ pub struct Setup {
 pub struct Machines {
     /// The number of CPUs that each host shows. Further hosts show one.
     pub cpus: Vec<usize>,
+    /// For each host. Further hosts are plain, and at least one must be.
+    pub containers: Vec<Container>,
     /// The changes of the real files with which all hosts begin.
     pub layer: Layer,
     /// Directories whose changes are real.

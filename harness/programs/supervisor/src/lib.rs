@@ -6,6 +6,8 @@
 //!   its sockets ◄──────┘◄─── socket calls ─────────┘
 //! ```
 
+#[doc(hidden)]
+pub mod containers;
 pub mod files;
 mod interface;
 mod journal;

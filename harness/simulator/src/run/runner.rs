@@ -82,10 +82,11 @@ use start::hosts::Machine;
 use start::size_limits::SizeLimits;
 use step::triggers::Triggers;
 
+pub use crate::simulation::network::kernel::Exchanges;
 pub use events::trace_file::{TraceStorage, TraceStore};
 pub use execution::attachment::Attachment;
 pub use execution::{Execution, Finding, OfPrograms, SystemCalls};
-pub use program_hosts::{Exchanges, ProgramHosts, Wiretap};
+pub use program_hosts::{ProgramHosts, Wiretap};
 pub use start::hosts::names as host_names;
 pub use warnings::{HUNG_REQUEST, SHORTEST_HANG, THREAD_PANIC, WARNINGS, is_warning};
 

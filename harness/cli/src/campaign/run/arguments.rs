@@ -7,19 +7,21 @@ use clap::{Args, ValueEnum};
 use indexmap::IndexSet;
 use shakedown_engine::catalogue::Pairing;
 use shakedown_engine::parse_shard;
+use shakedown_processes::ComposeName;
 use shakedown_results::store::journal::MOST_SEEDS;
 use shakedown_simulator::search::programs::THEME_COUNT;
 
 use crate::options::list::unknown;
-use crate::options::seeds;
-use crate::options::selection::{ScenarioArguments, Selected, is_default_suite};
+use crate::options::selection::{ScenarioArguments, Selected, is_default_suite, split_name};
+use crate::options::{real, seeds};
 use crate::output::CliError;
 use crate::output::help::HelpLayout;
 
 #[derive(Args)]
 #[command(
     brief("system", "raft-kv, raft-kv/log, etcd … Without one, the default suite"),
-    brief("system_file", "Test your own program: see `shakedown new`"),
+    brief("system_file", "A compose.yaml, or a file of `shakedown new`"),
+    brief("command", "The tests of a Compose file"),
     brief("simulate", "Run programs in simulated time"),
     brief("workload", "The operations of the clients"),
     brief("faults", "Such as partition,kill"),
@@ -96,6 +98,9 @@ pub(crate) struct RunArguments {
     /// Print each failure as it is found, with its steps, and a table of all modes
     #[arg(long, short)]
     pub(crate) verbose: bool,
+    /// The command that tests the services of a Compose file, after `--`: pytest tests/integration
+    #[arg(last = true, conflicts_with = "suite")]
+    command: Vec<String>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -106,6 +111,30 @@ pub(crate) enum Keep {
 }
 
 impl RunArguments {
+    /// Makes the command a part of the name of its Compose file.
+    pub fn with_command(mut self) -> Result<RunArguments, CliError> {
+        let command = std::mem::take(&mut self.command);
+        if command.is_empty() {
+            return Ok(self);
+        }
+
+        let ScenarioArguments { system, system_file, .. } = &mut self.what;
+        if let Some(typed) = system_file.as_mut().or(system.as_mut())
+            && let Some(mut name) = ComposeName::parse(typed)
+        {
+            name.command.extend(command);
+            *typed = name.to_string();
+            return Ok(self);
+        }
+
+        match &command[..] {
+            // As anywhere, `--` may also precede the name of a system.
+            [name] if system.is_none() && (system_file.is_some() || is_system(name)) => *system = Some(name.clone()),
+            _ => return Err(lacks_services(command)),
+        }
+        Ok(self)
+    }
+
     /// The seeds of a campaign that runs each of `wanted`.
     pub fn seeds(&self, of_suite: Option<&str>, wanted: &[Selected<'_>]) -> Result<Range<u64>, CliError> {
         let Range { start, end } = self.seeds_without_offset(of_suite, wanted)?;
@@ -179,4 +208,19 @@ impl RunArguments {
             .extend(real.flat_map(|(pairing, _)| pairing.system().modes[0].marks).map(|(goal, _)| (*goal).to_owned()));
         Ok(IndexSet::<String>::from_iter(required).into_iter().collect())
     }
+}
+
+fn is_system(name: &str) -> bool {
+    let is_built_in = shakedown_built_in::pairings().iter().any(|pairing| pairing.system().name == split_name(name).0);
+    is_built_in || real::origin(name, &[]).is_some()
+}
+
+fn lacks_services(command: Vec<String>) -> CliError {
+    let file = ComposeName::usual_file().unwrap_or_else(|| "compose.yaml".to_owned());
+    CliError(format!(
+        "a command after `--` tests the services of a Compose file: run {}\n\
+         The servers that tests start themselves do not become nodes. Make them services, or describe them in a system \
+         file with [tests], as `new --tests` shows",
+        ComposeName { file, command }.options()
+    ))
 }

@@ -33,7 +33,7 @@ jobs:
         with:
           name: shakedown
           path: shakedown-ci/bin
-      - run: chmod +x shakedown-ci/bin/shakedown*
+      - run: chmod +x shakedown-ci/bin/shakedown*@IMAGES_STEP@
       - name: Allow the namespaces that real servers need for faults of the network, and for --simulate
         run: |
           if grep -qsx 1 /proc/sys/kernel/apparmor_restrict_unprivileged_userns; then

@@ -36,5 +36,6 @@ fn tar(host: &Rc<dyn Host>, directory: &Path, arguments: &[&str]) -> io::Result<
         unset: Vec::new(),
         directory: directory.to_owned(),
         home: None,
+        is_in_image: false,
     })
 }

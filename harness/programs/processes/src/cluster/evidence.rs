@@ -115,6 +115,12 @@ impl Evidence {
 }
 
 fn command_line(program: &Program) -> String {
+    // Compose may have put the value of a variable into any argument.
+    if program.is_in_image {
+        let names = Vec::from_iter(program.env.keys().map(String::as_str)).join(" ");
+        return format!("{} in its image, with the variables {names}", quoted(&program.words[0]));
+    }
+
     let variables = program.env.iter().map(|(name, value)| format!("{name}={}", quoted(value)));
     variables.chain(program.words.iter().map(|word| quoted(word).to_string())).collect::<Vec<_>>().join(" ")
 }

@@ -2,6 +2,7 @@
 
 mod crashes;
 mod exits;
+mod service;
 mod steps;
 
 use std::cell::{Cell, RefCell};
@@ -50,12 +51,17 @@ pub struct Node {
     pub must_come_back: Cell<bool>,
     /// True once the run is over.
     is_dismissed: Cell<bool>,
+    /// True once a service was seen to listen.
+    has_listened: Cell<bool>,
+    /// True for a service that has done its work and exited. It does not start again.
+    has_completed: Cell<bool>,
 }
 
 #[derive(Default)]
 struct State {
     /// The task that runs the setup and the servers.
     incarnation: Option<JoinHandle<()>>,
+    started_at: Option<Instant>,
     is_set_up: bool,
     is_running: bool,
     /// True from a start during the faults until the node is ready.
@@ -94,6 +100,8 @@ impl Node {
             is_damaged: Cell::new(false),
             must_come_back: Cell::new(false),
             is_dismissed: Cell::new(false),
+            has_listened: Cell::new(false),
+            has_completed: Cell::new(false),
         })
     }
 
@@ -104,7 +112,9 @@ impl Node {
 
     pub fn is_ready(&self) -> bool {
         let State { is_running, is_recovering, is_terminating, .. } = *self.state.borrow();
-        self.steps.are_done() && is_running && !is_recovering && !is_terminating || self.has_refused()
+        self.steps.are_done() && is_running && !is_recovering && !is_terminating
+            || self.has_refused()
+            || self.has_completed.get()
     }
 
     pub fn name(&self) -> &str {
@@ -117,6 +127,13 @@ impl Node {
     }
 
     pub fn start(self: &Rc<Node>) {
+        if self.has_completed.get() && self.recorder.began.get().is_some() {
+            let mut nemesis = self.recorder.nemesis.borrow_mut();
+            nemesis.observe_ready(self.position);
+            return self.recorder.downtimes.borrow_mut().end(self.position, self.recorder.now());
+        }
+
+        self.has_completed.set(false);
         self.mark("the node starts");
         let node = Rc::clone(self);
         let incarnation = spawn_local(async move {
@@ -130,6 +147,7 @@ impl Node {
 
         let mut state = self.state.borrow_mut();
         state.incarnation = Some(incarnation);
+        state.started_at = Some(Instant::now());
         state.is_recovering = self.recorder.clients.phase.get() == Phase::Faults;
     }
 
@@ -337,6 +355,9 @@ impl Node {
     }
 
     async fn probe(&self, probe: &Probe) -> Result<(), Error> {
+        if self.has_completed.get() {
+            return Ok(());
+        }
         if !self.state.borrow().is_running {
             return Err(Error::Program("its server has not started".to_owned()));
         }
@@ -350,6 +371,12 @@ impl Node {
             Probe::Log(_) if self.state.borrow().has_logged_ready => Ok(()),
             Probe::Log(text) => Err(Error::Program(format!("it has not logged {text:?}"))),
             Probe::Command(program, text) => self.probe_by_command(program, text).await,
+            Probe::Service { listening, healthcheck } => {
+                self.probe_ports(listening).await?;
+                let Some(program) = healthcheck else { return Ok(()) };
+                self.probe_by_command(program, "").await
+            }
+            Probe::Completion => Err(Error::Program("another service waits for it to complete".to_owned())),
         }
     }
 
@@ -382,7 +409,7 @@ impl Node {
             if Instant::now() > deadline {
                 let problem =
                     format!("{} is not ready within `ready_ms`: {reason}{}", self.name(), self.state.borrow().tail);
-                return Err(Error::Program(followed_by(problem, self.host.gaps())));
+                return Err(Error::Program(self.with_remarks(problem)));
             }
             sleep(probe_interval(began)).await;
         }
@@ -409,7 +436,12 @@ impl Node {
 
     /// The output of the command `version`.
     pub async fn version(&self) -> String {
-        let Some(program) = &self.recipe.version else { return "the system file has no `version`\n".to_owned() };
+        let Some(program) = &self.recipe.version else {
+            return match &self.recipe.service {
+                Some(service) => format!("the image {}, {}\n", service.image.name, service.image.digest),
+                None => "the system file has no `version`\n".to_owned(),
+            };
+        };
         let text = RefCell::new(String::new());
         _ = timeout(PROBE_LIMIT, self.run(program, false, |line| *text.borrow_mut() += &(shortened(line) + "\n")))
             .await;

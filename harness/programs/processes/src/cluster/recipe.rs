@@ -8,12 +8,15 @@ use std::os::unix::process::CommandExt;
 use std::path::{Component, Path};
 use std::process::Command;
 use std::sync::Arc;
+use std::time::Duration;
 
 use shakedown_simulator::faults::{AnyFault, Kind};
 use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::stand_ins::installed::{find_program, is_open_to_all};
 
 use super::keeper::protocol::Program;
+use crate::definition::compose::{Awaited, Backing, Service, Volume};
+use crate::definition::test_commands::TestCommand;
 use crate::definition::{self, Address, Circumstances, Definition, Placeholders, Restart, Table, Words, included};
 use crate::error::DefinitionError::{self, Invalid};
 use crate::error::{Error, MachineError};
@@ -24,9 +27,15 @@ const PROXIES: [&str; 4] = ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "GRPC_PROX
 /// The beginnings of the variables that configure the included servers and their tools.
 const SETTINGS: [&str; 5] = ["ETCD", "PG", "PSQL", "MYSQL_", "MARIADB_"];
 
+/// The time after which a service that declares no port and has no healthcheck counts as one that needs none.
+const START_OF_WORKER: Duration = Duration::from_secs(5);
+
 pub struct Recipe {
     /// Empty if the file has no roles.
     pub role: String,
+    pub service: Option<Arc<Service>>,
+    /// Each one follows those above its target.
+    pub volumes: Vec<Volume>,
     pub setup: Vec<Program>,
     /// An archive of the setup's result, if that is the same for all runs.
     pub files_of_setup: Option<Arc<[u8]>>,
@@ -68,6 +77,21 @@ pub enum Probe {
     Log(String),
     /// The command succeeds, and prints this text.
     Command(Program, String),
+    /// The service listens, and then passes its healthcheck.
+    Service {
+        listening: Listening,
+        healthcheck: Option<Program>,
+    },
+    /// The service has exited with 0.
+    Completion,
+}
+
+/// A worker may inherit a port from its image, and a server may declare none. So only its first start tells them apart.
+pub struct Listening {
+    /// Any port counts if this is empty.
+    pub ports: Vec<u16>,
+    /// The time after which it counts as a worker.
+    pub patience: Duration,
 }
 
 /// [`Time::check_fault`] for callers that are also compiled for platforms without it.
@@ -77,6 +101,12 @@ pub fn check_fault(time: &dyn Time, kind: Kind) -> Result<(), Error> {
 
 /// Checks that this machine can run a plan with these kinds of faults.
 pub fn check(definition: &Definition, spec: &RunSpec, kinds: &[Kind]) -> Result<(), Error> {
+    if !spec.is_harsh() && !definition.can_run_in_real_time() {
+        return Err(
+            Invalid("services and `volumes` exist only in simulated time: use `run --simulate`".to_owned()).into()
+        );
+    }
+
     let time = time::of_plan(spec);
     kinds.iter().try_for_each(|kind| time.check_fault(*kind))?;
     time.check_machine(kinds)?;
@@ -141,7 +171,10 @@ impl Recipe {
         let definition::Node { setup, files, start, sidecars, ready, leader, env, .. } = keys;
 
         let env = env.unwrap_or_default();
-        let on_node = |words: Words| within_reach(values, program(values, &words, &env, &address.directory)?);
+        let on_node = |words: Words| match &role.service {
+            Some(service) => in_container(values, service, expanded(values, &words)?, &env),
+            None => within_reach(values, program(values, &words, &env, &address.directory)?),
+        };
         let probe = |probe| match probe {
             definition::Probe { log: Some(text), command: None, output: None } => Ok(Probe::Log(values.expand(&text)?)),
             definition::Probe { log: None, command: Some(words), output } => {
@@ -171,11 +204,21 @@ impl Recipe {
         }
 
         // The servers come first, so that no client is built for a server that is missing.
-        let servers: Vec<Program> =
-            start.into_iter().chain(sidecars.unwrap_or_default()).map(on_node).collect::<Result<_, _>>()?;
+        let mut servers = Vec::new();
+        if let (None, Some(service)) = (&start, &role.service) {
+            servers.push(in_container(values, service, service.start.clone(), &env)?);
+        }
+        for words in start.into_iter().chain(sidecars.unwrap_or_default()) {
+            servers.push(on_node(words)?);
+        }
+
         let has_fixed_port =
             !definition.tests.is_empty() && !values.run.is_exposed && !is_told(address.ports[0], &servers[0], &files);
-        let usual_probe = if has_fixed_port { Probe::AnyPort } else { Probe::Port(address.ports[0]) };
+        let usual_probe = match &role.service {
+            Some(service) => probe_of_service(values, service, &env)?,
+            None if has_fixed_port => Probe::AnyPort,
+            None => Probe::Port(address.ports[0]),
+        };
 
         let serves = definition.serving_role().name == role.name;
         Ok(Recipe {
@@ -184,6 +227,8 @@ impl Recipe {
             prepare: keys.prepare.into_iter().flatten().map(on_node).collect::<Result<_, _>>()?,
             repair: keys.repair.into_iter().flatten().map(on_node).collect::<Result<_, _>>()?,
             role: role.name.clone(),
+            service: role.service.clone(),
+            volumes: volumes(values, &keys.volumes.unwrap_or_default())?,
             files_of_setup: None,
             files,
             ready: ready.map_or(Ok(usual_probe), probe)?,
@@ -206,6 +251,43 @@ impl Recipe {
     }
 }
 
+fn probe_of_service(values: Placeholders<'_>, service: &Service, env: &Table) -> Result<Probe, Error> {
+    if service.awaited == Awaited::Completion {
+        return Ok(Probe::Completion);
+    }
+
+    let longest = Duration::from_millis(values.definition.ready_ms / 2);
+    let patience = match (&service.ports[..], &service.healthcheck) {
+        ([], Some(_)) => Duration::ZERO,
+        ([], None) => START_OF_WORKER.min(longest),
+        _ => longest,
+    };
+    let healthcheck = service.healthcheck.clone().map(|words| in_container(values, service, words, env)).transpose()?;
+    Ok(Probe::Service { listening: Listening { ports: service.ports.clone(), patience }, healthcheck })
+}
+
+/// Those of the node's service, and these directories.
+fn volumes(values: Placeholders<'_>, directories: &[String]) -> Result<Vec<Volume>, DefinitionError> {
+    let service = values.role().service.as_ref();
+    let start = service.map_or(&values.definition.here, |service| &service.root.working_directory);
+
+    let mut all = Vec::new();
+    for directory in directories {
+        all.push(Volume::writable(start.join(values.expand(directory)?), Backing::Own));
+    }
+    all.extend(service.iter().flat_map(|service| service.volumes.clone()));
+    all.sort_by(|one, other| one.target.cmp(&other.target));
+    all.dedup_by(|later, first| later.target == first.target);
+
+    let is_plain = |path: &Path| path.parent().is_some() && path.components().all(|part| part != Component::ParentDir);
+    match all.iter().find(|volume| !is_plain(&volume.target)) {
+        Some(volume) => {
+            Err(Invalid(format!("the volume {} needs a path below / without `..`", volume.target.display())))
+        }
+        None => Ok(all),
+    }
+}
+
 /// False for a server that keeps a port of its own, as for tests that are tied to it.
 fn is_told(port: u16, server: &Program, files: &Table) -> bool {
     server.words.iter().chain(server.env.values()).chain(files.values()).any(|text| text.contains(&port.to_string()))
@@ -213,36 +295,78 @@ fn is_told(port: u16, server: &Program, files: &Table) -> bool {
 
 fn tests(values: Placeholders<'_>) -> Result<Vec<Program>, Error> {
     let Placeholders { definition, nodes, own, .. } = values;
-    let serving = &nodes[values.role().among(nodes.len())];
-    let addresses = Vec::from_iter(serving.iter().map(|node| format!("{}:{}", node.host, node.ports[0])));
+    let serving = values.role().among(nodes.len());
+    let port_of = |own| Placeholders { own, ..values }.port(0);
+    let addresses = Vec::from_iter(serving.map(|node| format!("{}:{}", nodes[node].host, port_of(node))));
 
-    let mut usual = Table::from([
+    let usual = Table::from([
         ("SHAKEDOWN_HOST".to_owned(), nodes[own].host.to_string()),
-        ("SHAKEDOWN_PORT".to_owned(), nodes[own].ports[0].to_string()),
+        ("SHAKEDOWN_PORT".to_owned(), port_of(own).to_string()),
         ("SHAKEDOWN_NODES".to_owned(), addresses.join(",")),
     ]);
-    // Otherwise `go test` repeats its earlier result, and runs nothing.
-    let flags = std::env::var("GOFLAGS").unwrap_or_default();
-    usual.insert("GOFLAGS".to_owned(), format!("{flags} -count=1").trim().to_owned());
 
     let mut programs = Vec::new();
     for test in &definition.tests {
-        let mut program = program(values, &test.run, &test.env, &definition.here)?;
+        let mut program = test_program(values, test)?;
         program.env = usual.clone().into_iter().chain(program.env).collect();
-        programs.push(Program { home: Some(own), ..program });
+        programs.push(program);
     }
     Ok(programs)
+}
+
+fn test_program(values: Placeholders<'_>, test: &TestCommand) -> Result<Program, Error> {
+    let Placeholders { definition, nodes, own, .. } = values;
+    let words = if test.is_literal { test.run.clone() } else { expanded(values, &test.run)? };
+
+    if let Some(role) = &test.role {
+        let role = definition.role_named(role)?;
+        let service = role.service.as_ref().expect("only a service runs tests");
+        let home = role.among(nodes.len()).start;
+
+        let mut program =
+            in_container(Placeholders { own: home, ..values }, service, words, &role.keys(0).env.unwrap_or_default())?;
+        program.env.extend(table(values, &test.env)?);
+        return Ok(Program { home: Some(home), ..program });
+    }
+
+    let mut program = installed(values, words, &test.env, &definition.here)?;
+    // Otherwise `go test` repeats its earlier result, and runs nothing.
+    let flags = std::env::var("GOFLAGS").unwrap_or_default();
+    program.env.entry("GOFLAGS".to_owned()).or_insert_with(|| format!("{flags} -count=1").trim().to_owned());
+    Ok(Program { home: Some(own), ..program })
 }
 
 fn table(values: Placeholders<'_>, table: &Table) -> Result<Table, DefinitionError> {
     table.iter().map(|(name, value)| Ok((values.expand(name)?, values.expand(value)?))).collect()
 }
 
+fn expanded(values: Placeholders<'_>, words: &[String]) -> Result<Words, DefinitionError> {
+    if words.is_empty() {
+        return Err(Invalid("a command has no words".to_owned()));
+    }
+    words.iter().map(|word| values.expand(word)).collect()
+}
+
 fn program(values: Placeholders<'_>, words: &[String], env: &Table, directory: &Path) -> Result<Program, Error> {
-    let mut words: Words = words.iter().map(|word| values.expand(word)).collect::<Result<_, _>>()?;
-    let first = words.first_mut().ok_or_else(|| Invalid("a command has no words".to_owned()))?;
-    *first = find(values, first)?;
-    Ok(Program { words, env: table(values, env)?, unset: unset(values), directory: directory.to_owned(), home: None })
+    installed(values, expanded(values, words)?, env, directory)
+}
+
+/// A program of this machine.
+fn installed(values: Placeholders<'_>, mut words: Words, env: &Table, directory: &Path) -> Result<Program, Error> {
+    words[0] = find(values, &words[0])?;
+    let env = table(values, env)?;
+    Ok(Program { words, env, unset: unset(values), directory: directory.to_owned(), home: None, is_in_image: false })
+}
+
+/// A program of a service's image, which is found when it starts. `env` adds to the variables of the service.
+fn in_container(values: Placeholders<'_>, service: &Service, words: Words, env: &Table) -> Result<Program, Error> {
+    let hostname = service.root.hostname.as_ref().unwrap_or(&values.nodes[values.own].name);
+    let mut all = Table::from([("HOSTNAME".to_owned(), hostname.clone())]);
+    all.extend(service.env.clone());
+    all.extend(table(values, env)?);
+
+    let directory = service.root.working_directory.clone();
+    Ok(Program { words, env: all, unset: Vec::new(), directory, home: None, is_in_image: true })
 }
 
 /// Copies an included client for a node that runs as `nobody`, who can't enter the home of root.

@@ -18,14 +18,16 @@ use tokio::time::{Instant, sleep, timeout};
 use super::archive;
 use super::clients::ClientPool;
 use super::evidence::Evidence;
-use super::host::Symptom;
+use super::host::{Host, Symptom};
 use super::keeper::protocol::{Order, SyncFault};
 use super::node::{Node, Step};
 use super::recipe::Recipe;
+use super::simulation;
 use super::testbed::{Hosts, Testbed};
 use super::tester::{Aftermath, Tester};
+use crate::definition::compose::Awaited;
 use crate::definition::{Definition, Role};
-use crate::driver::{Nodes, Recorder};
+use crate::driver::{Nodes, Recorder, until};
 use crate::error::Error;
 use crate::protocol::session::Transport;
 
@@ -44,6 +46,8 @@ pub struct Servers<'a> {
     /// Each node whose disk is full, with the fault.
     full: RefCell<BTreeSet<(usize, u32)>>,
     testbed: &'a dyn Testbed,
+    /// The first host of the clients.
+    outside: &'a Rc<dyn Host>,
     pool: Rc<ClientPool>,
 }
 
@@ -75,19 +79,6 @@ impl<'a> Servers<'a> {
         let mut pool =
             ClientPool::new(recorder, spec, &hosts.all[count..], programs, timeout, definition.client.reconnects);
 
-        if !definition.tests.is_empty() {
-            let log = evidence.log("tests.output")?;
-            pool.tester = Some(Tester::new(
-                definition,
-                spec,
-                recorder,
-                &recipes,
-                &hosts.all[count..],
-                Rc::clone(&hosts.testbed),
-                log,
-            ));
-        }
-
         let mut nodes = Vec::new();
         for (at, recipe) in recipes.into_iter().enumerate() {
             let log = evidence.add_node(&spec.nodes[at], &recipe)?;
@@ -96,6 +87,19 @@ impl<'a> Servers<'a> {
                 Rc::clone(&hosts.all[at]),
                 recipe,
                 Rc::clone(recorder),
+                Rc::clone(&hosts.testbed),
+                log,
+            ));
+        }
+
+        if !definition.tests.is_empty() {
+            let log = evidence.log("tests.output")?;
+            pool.tester = Some(Tester::new(
+                definition,
+                spec,
+                recorder,
+                &nodes,
+                &hosts.all[count..],
                 Rc::clone(&hosts.testbed),
                 log,
             ));
@@ -110,6 +114,7 @@ impl<'a> Servers<'a> {
             nodes,
             full: RefCell::default(),
             testbed: &*hosts.testbed,
+            outside: &hosts.all[count],
             pool: Rc::new(pool),
         })
     }
@@ -124,7 +129,14 @@ impl<'a> Servers<'a> {
         self.nodes.iter().for_each(|node| node.kill(false));
         for node in &self.nodes {
             let mut file = self.evidence.file(&format!("{}.data.tar.gz", node.name()))?;
-            if let Err(error) = archive::pack(&node.host, &node.recipe.servers[0].directory, "-czf", &mut file).await {
+            let packed = match node.recipe.service {
+                // Its image may lack `tar`.
+                Some(_) => {
+                    archive::pack(self.outside, &simulation::directory().join(node.name()), "-czf", &mut file).await
+                }
+                None => archive::pack(&node.host, &node.recipe.servers[0].directory, "-czf", &mut file).await,
+            };
+            if let Err(error) = packed {
                 writeln!(std::io::stderr(), "warning: `tar` could not pack all data of {}: {error}", node.name())?;
             }
         }
@@ -142,6 +154,7 @@ impl<'a> Servers<'a> {
     /// Replaces all nodes by new ones.
     async fn erase(&self) -> Result<(), Error> {
         self.nodes.iter().for_each(|node| node.kill(true));
+        self.recorder.assertions.borrow_mut().is_setup_complete = false;
         try_join_all(self.nodes.iter().map(|node| node.host.ask(&Order::Erase))).await?;
         self.start_servers().await?;
 
@@ -156,6 +169,10 @@ impl<'a> Servers<'a> {
             try_join_all(roles.iter().filter(|role| role.stage == stage).map(|role| self.start_role(role))).await?;
         }
 
+        if self.definition.has_services() {
+            self.await_services().await?;
+        }
+
         // A power loss that takes the prepared tables hides all other losses, so some seeds have an older installation.
         let is_prepared = |node: &Rc<Node>| !node.recipe.prepare.is_empty() || node.recipe.migrate.is_some();
         if self.spec.seed.is_multiple_of(2) && self.nodes.iter().any(is_prepared) {
@@ -168,6 +185,26 @@ impl<'a> Servers<'a> {
         Ok(())
     }
 
+    /// Waits until all services are healthy, and makes all durable that they have written so far.
+    async fn await_services(&self) -> Result<(), Error> {
+        let patience = Duration::from_millis(self.definition.ready_ms);
+        if self.definition.tests.iter().any(|test| test.template.is_some() && test.role.is_some()) {
+            // Antithesis starts no command before that signal. An image may have been built without its SDK.
+            self.recorder.await_start("`setup_complete` of Antithesis".to_owned());
+            _ = timeout(patience, until(|| self.recorder.assertions.borrow().is_setup_complete)).await;
+        }
+
+        let deadline = Instant::now() + patience;
+        for node in &self.nodes {
+            self.recorder.await_start(format!("{} to get ready", node.name()));
+            node.ready(deadline).await?;
+        }
+        for node in self.nodes.iter().filter(|node| node.recipe.service.is_some()) {
+            node.host.ask(&Order::Settle).await?;
+        }
+        Ok(())
+    }
+
     async fn start_role(&self, role: &Role) -> Result<(), Error> {
         let all = &self.nodes[role.among(self.nodes.len())];
         self.recorder.await_start(format!("the command `version` on {}", all[0].name()));
@@ -175,12 +212,16 @@ impl<'a> Servers<'a> {
         write!(self.evidence.versions()?, "\n# {}: {}\n{version}", all[0].name(), all[0].recipe.servers[0].words[0])?;
 
         let deadline = Instant::now() + Duration::from_millis(self.definition.ready_ms);
+        let needs_preparation = !all[0].recipe.prepare.is_empty() || all[0].recipe.migrate.is_some();
+        let may_get_ready_later =
+            !needs_preparation && role.service.as_ref().is_some_and(|service| service.awaited == Awaited::Start);
+
         let (first, followers) = all.split_at(usize::from(role.has_followers()));
         for nodes in [first, followers] {
             nodes.iter().for_each(Node::start);
             for node in nodes {
                 self.recorder.await_start(format!("{} to get ready", node.name()));
-                node.ready(deadline).await?;
+                if may_get_ready_later { node.started(deadline).await? } else { node.ready(deadline).await? }
             }
         }
 

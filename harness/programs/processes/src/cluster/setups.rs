@@ -36,7 +36,10 @@ pub fn run_all(project: &Path, nodes: &[String], recipes: &[Recipe], date: Durat
     type Setups = Vec<Vec<Program>>;
     static KNOWN: Mutex<Vec<(Setups, Arc<Outcome>)>> = Mutex::new(Vec::new());
 
-    let setups: Setups = recipes.iter().map(|recipe| recipe.setup.clone()).collect();
+    // An archive has neither the volumes of a node, nor its changes of an image.
+    let is_plain = |recipe: &Recipe| recipe.service.is_none() && recipe.volumes.is_empty();
+    let setup_of = |recipe: &Recipe| if is_plain(recipe) { recipe.setup.clone() } else { Vec::new() };
+    let setups: Setups = recipes.iter().map(setup_of).collect();
     let mut all = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some((_, outcome)) = all.iter().find(|(known, _)| *known == setups) {
         return Arc::clone(outcome);

@@ -5,12 +5,14 @@
 //!                            orders, input          output, exits, calls for sockets
 //! ```
 
+mod containers;
 mod disks;
 mod environment;
 mod file_uses;
 mod gaps;
 mod host;
 mod pipes;
+mod secrets;
 mod shims;
 mod stops;
 mod surroundings;
@@ -34,8 +36,10 @@ use shakedown_supervisor::files::Layer;
 use shakedown_supervisor::{Clocks, Event, Limit, Machines, REPORTS, Setup, Supervisor, Switches};
 
 use super::host::{Failed, Host};
+use super::testbed::Testbed;
 use crate::driver::{Recorder, assertions};
 use crate::error::{Error, MachineError};
+use containers::Containers;
 use disks::Disks;
 use environment::Environment;
 use gaps::Gaps;
@@ -74,6 +78,7 @@ pub struct Simulation {
     environment: RefCell<Environment>,
     files: RefCell<Vec<FileChange>>,
     project: PathBuf,
+    containers: Containers,
     /// See [`Surroundings::files_of_setups`].
     files_of_setups: Vec<Option<Arc<[u8]>>>,
     stop: Option<Stop>,
@@ -117,14 +122,15 @@ impl Wake for Signal {
 impl Simulation {
     pub fn start(spec: &RunSpec, recorder: &Rc<Recorder>, surroundings: Surroundings) -> Result<Rc<Simulation>, Error> {
         check()?;
-        let Surroundings { project, shared, real, kept, layer, files_of_setups, earliest_date, stop } = surroundings;
+        let Surroundings { project, containers, shared, real, kept, layer, files_of_setups, earliest_date, stop } =
+            surroundings;
         let harsh = spec.harsh().expect("the plan asks for the simulation");
 
         let names: Vec<String> = host_names(spec).iter().map(|name| name.to_string()).collect();
         let setup = Setup {
             seed: spec.seed,
             hosts: names.iter().cloned().zip((0..).map(ProgramHosts::address)).collect(),
-            overlays: shared,
+            overlays: [&shared[..], &containers.bound].concat(),
             mirrors_files: spec.faults.iter().any(|fault| fault.kind() == Kind::PowerLoss),
         };
         let cpus = vec![harsh.cpus.unwrap_or(1).into(); spec.nodes.len()];
@@ -139,6 +145,7 @@ impl Simulation {
         let is_steady = spec.timeline.is_some();
         let machines = Machines {
             cpus,
+            containers: containers.all.clone(),
             layer,
             real,
             kept,
@@ -153,6 +160,9 @@ impl Simulation {
         supervisor.write_script(&directory().join(assertions::STOP_FAULTS), &script)?;
 
         let mut hosts = ProgramHosts::new(spec);
+        if let Some(published) = &containers.published {
+            hosts.publish(published.clone().into_iter());
+        }
         let moved_date = (earliest_date > hosts.start_date).then_some(earliest_date);
         hosts.start_date = moved_date.unwrap_or(hosts.start_date);
 
@@ -166,6 +176,7 @@ impl Simulation {
             environment: RefCell::default(),
             files: RefCell::default(),
             project,
+            containers,
             files_of_setups,
             stop,
             gives_up_after: spec.timeline.as_ref().and_then(|timeline| timeline.gives_up_after),
@@ -284,6 +295,9 @@ impl Simulation {
         let mut pipes = self.pipes.borrow_mut();
         for event in turn.events {
             match event {
+                Event::Wrote { program, stream, bytes } if self.containers.has_image(host) => {
+                    pipes.write(program, stream, &self.containers.secrets.mask(bytes));
+                }
                 Event::Wrote { program, stream, bytes } => pipes.write(program, stream, &bytes),
                 Event::Closed { program, stream } => pipes.close(program, stream),
                 Event::Ended { program, result } => {
@@ -315,9 +329,9 @@ impl Simulation {
         self.recorder.give_up(match limit {
             Some(Limit::Size) => sentence,
             Some(Limit::Computing) => {
-                format!("{sentence}. If it is not stuck, use --simulate=false{}", self.stack_of_held(host))
+                format!("{sentence}{}{}", self.advise_real_time("If it is not stuck, use"), self.stack_of_held(host))
             }
-            None => format!("{sentence}. Real time works: --simulate=false"),
+            None => sentence + &self.advise_real_time("Real time works:"),
         });
     }
 }

@@ -92,6 +92,11 @@ pub trait Testbed {
         Box::pin(async { Ok(()) })
     }
 
+    /// A further sentence that begins with these words, and names the option. Empty if the system can't run in real time.
+    fn advise_real_time(&self, _beginning: &str) -> String {
+        String::new()
+    }
+
     /// True if no program can run any more.
     fn has_failed(&self) -> bool {
         false

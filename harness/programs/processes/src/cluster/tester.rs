@@ -1,4 +1,4 @@
-//! Runs the commands of `[tests]` on the hosts of the clients, and judges them.
+//! Runs the commands of `[tests]` on the hosts of the clients or in the containers of services, and judges them.
 //!
 //! ```text
 //!                      │ the first fault          │ the healing
@@ -31,7 +31,7 @@ use tokio::sync::RwLock;
 use super::evidence::Log;
 use super::host::{Host, Symptom};
 use super::keeper::protocol::Program;
-use super::recipe::Recipe;
+use super::node::Node;
 use super::testbed::Testbed;
 use crate::definition::Definition;
 use crate::definition::test_commands::{FAILED, HANGING, TESTS_PASS, TestCommand, When};
@@ -41,6 +41,11 @@ use crate::protocol::starts::Start;
 use crate::workloads::served::draw_start;
 use attempt::{Attempt, End, Stakes};
 pub use ending::Aftermath;
+
+const USE_PLACEHOLDERS: &str =
+    "give the tests {host} and {port} in their `env`, or start the server on the port that they use";
+const USE_SERVICES: &str = "let the tests use the published ports or the names of the services. A server that the tests start \
+    themselves does not become a node, so make it a service";
 
 pub struct Tester {
     recorder: Rc<Recorder>,
@@ -52,6 +57,8 @@ pub struct Tester {
     /// True if the system file has no client, so that only the tests send requests.
     is_whole_load: bool,
     has_faults: bool,
+    /// For a test that reaches no node.
+    advice_on_addresses: &'static str,
     /// See [`Timeline::plain_tracebacks`](shakedown_simulator::plan::spec::Timeline::plain_tracebacks).
     plain_tracebacks: bool,
     /// The time in which a test must succeed for the first time.
@@ -76,6 +83,8 @@ struct Test {
     command: TestCommand,
     /// For each node that serves.
     programs: Vec<Program>,
+    /// The service in which it runs.
+    container: Option<Rc<Node>>,
     /// False for a command of a template that this seed does not use.
     is_chosen: bool,
     has_ended: Cell<bool>,
@@ -96,7 +105,7 @@ impl Tester {
         definition: &Definition,
         spec: &RunSpec,
         recorder: &Rc<Recorder>,
-        recipes: &[Recipe],
+        nodes: &[Rc<Node>],
         hosts: &[Rc<dyn Host>],
         testbed: Rc<dyn Testbed>,
         log: Log,
@@ -104,7 +113,8 @@ impl Tester {
         let chosen = definition.tests_of(spec);
         let tests = definition.tests.iter().enumerate().map(|(nth, command)| Test {
             command: command.clone(),
-            programs: recipes.iter().filter_map(|recipe| recipe.tests.get(nth).cloned()).collect(),
+            programs: nodes.iter().filter_map(|node| node.recipe.tests.get(nth).cloned()).collect(),
+            container: nodes.iter().find(|node| command.role.as_ref() == Some(&node.recipe.role)).cloned(),
             is_chosen: chosen.iter().any(|other| other.name == command.name),
             has_ended: Cell::new(false),
             succeeded_at: RefCell::default(),
@@ -130,6 +140,7 @@ impl Tester {
             hosts: hosts.to_vec(),
             testbed,
             is_whole_load: definition.has_only_tests(),
+            advice_on_addresses: if definition.has_services() { USE_SERVICES } else { USE_PLACEHOLDERS },
             has_faults: !spec.faults.is_empty(),
             plain_tracebacks: spec.timeline.as_ref().is_some_and(|timeline| timeline.plain_tracebacks),
             ready: Duration::from_millis(definition.ready_ms),
@@ -154,6 +165,11 @@ impl Tester {
         let name = &test.command.name;
         let chance = &mut self.seed.stream(&format!("test/{name}/{node}/{}", self.starts.get()));
         draw_start(name, chance).at_node(node, test.programs.len()).seed
+    }
+
+    /// `host` is a position among the hosts of the clients.
+    fn host_of<'a>(&'a self, test: &'a Test, host: usize) -> &'a Rc<dyn Host> {
+        test.container.as_ref().map_or(&self.hosts[host], |node| &node.host)
     }
 
     /// True before the first fault.
@@ -200,8 +216,7 @@ impl Tester {
         if attempt.has_reached {
             self.unreached.take();
         } else if let Some(explanation) = &mut *self.unreached.borrow_mut() {
-            let advice =
-                "give the tests {host} and {port} in their `env`, or start the server on the port that they use";
+            let advice = self.advice_on_addresses;
             *explanation = attempt.explained(format!("no test of the load sent anything to a node: {advice}"));
         }
         if attempt.end == End::Passed {
@@ -211,6 +226,7 @@ impl Tester {
 
         let is_once = test.command.when == When::Once;
         match attempt.end {
+            End::Interrupted => {}
             _ if self.is_calm() => self.report(test, &attempt, &self.circumstance_in_calm(test)),
             _ if test.command.may_fail => {}
             // A test without timeouts waits for ever on a connection that a fault has broken.
@@ -254,7 +270,7 @@ impl Tester {
         }
 
         let sentence = format!("the test {} {}{circumstance}", test.name(), attempt.end);
-        if let Some(suspicion) = self.suspicion(attempt) {
+        if let Some(suspicion) = self.suspicion(test, attempt) {
             return self.recorder.give_up(format!("{sentence}. {suspicion}"));
         }
 
@@ -293,10 +309,10 @@ impl Tester {
     }
 
     /// A sentence on the refusal of the simulation that may explain the end of an attempt.
-    fn suspicion(&self, attempt: &Attempt) -> Option<String> {
+    fn suspicion(&self, test: &Test, attempt: &Attempt) -> Option<String> {
         let symptom = if matches!(attempt.end, End::TimedOut(_)) { Symptom::Hang } else { Symptom::Exit };
-        let gap = self.hosts[attempt.host].suspect_gap(symptom)?;
-        Some(format!("The simulation had refused {gap}. If it needs that, use --simulate=false"))
+        let gap = self.host_of(test, attempt.host).suspect_gap(symptom)?;
+        Some(format!("The simulation had refused {gap}{}", self.testbed.advise_real_time("If it needs that, use")))
     }
 
     fn doubt(&self, reason: String) {

@@ -8,7 +8,7 @@ use super::{Definition, Role, Words, check_name, position};
 use crate::error::DefinitionError::{self, Invalid};
 
 /// The faults of the network that can single out a node.
-const AIMED: [Kind; 6] = [Kind::Partition, Kind::OneWay, Kind::Flapping, Kind::SlowLink, Kind::Stall, Kind::Reset];
+pub const AIMED: [Kind; 6] = [Kind::Partition, Kind::OneWay, Kind::Flapping, Kind::SlowLink, Kind::Stall, Kind::Reset];
 
 /// True if real or simulated time has the fault for the programs of a system file.
 pub fn meets_programs(kind: Kind) -> bool {
@@ -79,7 +79,7 @@ impl Definition {
         }
         // A minority of all nodes could be the majority of a role.
         if role.is_none() && self.has_roles() && kind.has(Tag::Damages) {
-            return Ok(self.roles.iter().map(|role| Choice { role: Some(role), ..kind.into() }).collect());
+            return Ok(self.servers().into_iter().map(|role| Choice { role: Some(role), ..kind.into() }).collect());
         }
         Ok(vec![Choice { kind, role: resolve(role)?, command: None }])
     }

@@ -8,6 +8,7 @@ use std::{env, fs, io};
 
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::cache::cache;
 use crate::error::MachineError;
 
 /// The name and the file of each included system.
@@ -57,13 +58,6 @@ pub fn client(program: &str) -> Option<Result<PathBuf, MachineError>> {
             "{program} is neither beside shakedown nor on the PATH, and could not be built: {error}"
         ))
     }))
-}
-
-/// Shakedown's folder in the user's cache.
-pub fn cache() -> io::Result<PathBuf> {
-    let chosen = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).filter(|cache| cache.is_absolute());
-    let cache = chosen.or_else(|| Some(env::home_dir()?.join(".cache"))).ok_or(io::Error::other("HOME is not set"))?;
-    Ok(cache.join("shakedown"))
 }
 
 fn cached(program: &str, system: &str) -> io::Result<PathBuf> {

@@ -61,6 +61,12 @@ impl<'a> Placeholders<'a> {
         self.definition.role_at(self.own)
     }
 
+    /// A service has the ports that it declares.
+    pub fn port(self, nth: usize) -> u16 {
+        let declared = self.role().service.as_ref().and_then(|service| service.ports.get(nth));
+        declared.copied().unwrap_or(self.nodes[self.own].ports[nth])
+    }
+
     pub fn expand(self, text: &str) -> Result<String, DefinitionError> {
         self.expand_within(text, &[])
     }
@@ -95,9 +101,9 @@ impl<'a> Placeholders<'a> {
             "name" => node.name.clone(),
             "number" => (self.own - peers.start + 1).to_string(),
             "host" => node.host.to_string(),
-            "port" => node.ports[0].to_string(),
-            "port2" => node.ports[1].to_string(),
-            "port3" => node.ports[2].to_string(),
+            "port" => self.port(0).to_string(),
+            "port2" => self.port(1).to_string(),
+            "port3" => self.port(2).to_string(),
             "dir" => node.directory.display().to_string(),
             "nodes" => peers.len().to_string(),
             "majority" => (peers.len() / 2 + 1).to_string(),
@@ -147,6 +153,22 @@ impl<'a> Placeholders<'a> {
     }
 }
 
+/// The text that expands to this one.
+pub fn without_placeholders(mut text: &str) -> String {
+    let mut escaped = String::new();
+    while let Some((before, rest)) = text.split_once('{') {
+        escaped += before;
+        if let Some((name, after)) = name_until(rest, "}") {
+            escaped += &["{{", name, "}}"].concat();
+            text = after;
+        } else {
+            escaped += "{";
+            text = rest;
+        }
+    }
+    escaped + text
+}
+
 fn name_until<'a>(text: &'a str, end: &str) -> Option<(&'a str, &'a str)> {
     let (name, rest) = text.split_at(text.find(|c: char| !c.is_ascii_alphanumeric() && !"_-.".contains(c))?);
     Some((name, rest.strip_prefix(end)?)).filter(|_| name.starts_with(|c: char| c.is_ascii_alphabetic()))
@@ -178,6 +200,13 @@ mod tests {
         assert_eq!(expand(r#"{"port":{port}} {{port}} {} {"#).unwrap(), r#"{"port":2} {port} {} {"#);
         assert!(expand("{prot}").unwrap_err().to_string().contains("no placeholder {prot}"));
         assert_eq!(expand("{loop}").unwrap_err().to_string(), "{loop} contains itself");
+    }
+
+    #[test]
+    fn escaped_text_expands_to_itself() {
+        for text in ["%{http_code}", "{{port}}", "{{{a}", "{ {port}} {}"] {
+            assert_eq!(expand(&without_placeholders(text)).unwrap(), text);
+        }
     }
 
     #[test]

@@ -1,13 +1,15 @@
-//! The kinds of nodes in a system file: `[roles.NAME]`, or `[node]` alone.
+//! The kinds of nodes in a system file: `[roles.NAME]` and the services of a Compose file, or `[node]` alone.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::Arc;
 
 use serde::Deserialize;
 use shakedown_simulator::stand_ins::migrations::{self, Script};
 
 use super::{Definition, List, MOST_NODES, Table, Words, position};
 use crate::definition::Origin;
+use crate::definition::compose::{Service, role_name};
 use crate::definition::included::INCLUDED;
 use crate::error::DefinitionError::{self, Invalid};
 
@@ -32,6 +34,8 @@ pub struct Node {
     pub prepare: Option<Vec<Words>>,
     /// The command that runs the file `migration.sql`.
     pub migrate: Option<Words>,
+    /// Further directories that are on the node's disk.
+    pub volumes: Option<Words>,
 
     // Only roles have these.
     count: Option<usize>,
@@ -79,6 +83,7 @@ impl Node {
             repair: self.repair.or(usual.repair),
             prepare: self.prepare.or(usual.prepare),
             migrate: self.migrate.or(usual.migrate),
+            volumes: self.volumes.or(usual.volumes),
             ..self
         }
     }
@@ -105,6 +110,7 @@ pub struct Role {
     pub refuses_root: bool,
     pub is_included: bool,
     pub install: Option<String>,
+    pub service: Option<Arc<Service>>,
     pub(super) variables: Table,
     pub(super) lists: BTreeMap<String, List>,
 }
@@ -126,6 +132,18 @@ impl Role {
             0 => self.node.clone(),
             _ => self.follower.clone().unwrap_or_default().or(Node { first_start: None, ..self.node.clone() }),
         }
+    }
+
+    /// The keys of the system file take precedence over those of the service.
+    fn of_service(service: &Arc<Service>, table: Node) -> Role {
+        let node = Node {
+            after: Some(table.after.clone().unwrap_or_else(|| service.after.clone())),
+            restart: table.restart.or(Some(service.restart)),
+            // Compose does not look at the status of a service that it stops.
+            exits_after_sigterm: Some(table.exits_after_sigterm.clone().unwrap_or_else(|| (1..128).collect())),
+            ..table
+        };
+        Role { node, service: Some(Arc::clone(service)), ..Role::default() }
     }
 
     fn included(server: &str, mut table: Node, count: usize) -> Result<Role, DefinitionError> {
@@ -162,7 +180,7 @@ fn joined<C: IntoIterator + FromIterator<C::Item>>(first: Option<C>, second: Opt
 
 impl Definition {
     pub(crate) fn has_roles(&self) -> bool {
-        !self.role_tables.is_empty()
+        !self.role_tables.is_empty() || self.has_services()
     }
 
     /// The role of the node at a position.
@@ -175,7 +193,12 @@ impl Definition {
             return Err(Invalid(format!("there is no role {name:?}: the file has no [roles]")));
         }
         let names: Vec<&str> = self.roles.iter().map(|role| role.name.as_str()).collect();
-        position("role", name, &names).map(|at| &self.roles[at])
+        position("role", &self.as_role_name(name), &names).map(|at| &self.roles[at])
+    }
+
+    /// The role of a service may also be called by the name of that service.
+    fn as_role_name(&self, name: &str) -> String {
+        if self.services.all.iter().any(|service| service.name == name) { role_name(name) } else { name.to_owned() }
     }
 
     /// The role that clients talk to.
@@ -205,15 +228,30 @@ impl Definition {
             node.prepare = joined(node.prepare, Some(self.prepare.clone()));
             self.roles = vec![Role { node, follower: self.follower.take(), is_included, ..self.plain_role() }];
         }
+        Ok(())
+    }
 
-        if self.has_only_tests() && self.has_roles() && self.client.role.is_none() {
-            self.client.role = self.roles.last().map(|role| role.name.clone());
-        }
-        match &self.client.role {
-            Some(name) => self.role_named(name).map(drop),
-            None if self.roles.len() > 1 => Err(Invalid("[client] lacks the `role` that it talks to".to_owned())),
-            None => Ok(()),
-        }
+    pub(super) fn resolve_serving_role(&mut self) -> Result<(), DefinitionError> {
+        let role = match &self.client.role {
+            Some(name) => self.role_named(name)?,
+            None if self.has_services() => self.front_service(),
+            None if self.has_only_tests() && self.has_roles() => self.roles.last().expect("it has roles"),
+            None if self.roles.len() > 1 => {
+                return Err(Invalid("[client] lacks the `role` that it talks to".to_owned()));
+            }
+            None => return Ok(()),
+        };
+        self.client.role = Some(role.name.clone());
+        Ok(())
+    }
+
+    /// Clients most probably talk to the project's own code, at a published port.
+    fn front_service(&self) -> &Role {
+        let rank = |role: &&Role| {
+            let service = role.service.as_ref()?;
+            Some((service.published_by(0).next().is_some(), service.is_built, !service.ports.is_empty(), role.stage))
+        };
+        self.servers().into_iter().max_by_key(rank).unwrap_or(&self.roles[0])
     }
 
     fn plain_role(&self) -> Role {
@@ -228,12 +266,8 @@ impl Definition {
             ));
         }
 
-        let mut tables = Vec::from_iter(self.role_tables.clone());
-        tables.sort_by_key(|(name, _)| name.span().start);
-
         let mut nodes = 0;
-        for (name, table) in tables {
-            let name = name.into_inner();
+        for (name, table) in self.tables_of_roles() {
             let role = self.role(&name, table, nodes).map_err(|problem| problem.within(format!("the role {name}")))?;
             nodes = role.among(0).end;
             self.roles.push(role);
@@ -247,21 +281,41 @@ impl Definition {
         self.order_starts()
     }
 
+    /// In the order of the file. The services that it does not name follow.
+    fn tables_of_roles(&self) -> Vec<(String, Node)> {
+        let mut written = Vec::from_iter(self.role_tables.clone());
+        written.sort_by_key(|(name, _)| name.span().start);
+        let mut tables =
+            Vec::from_iter(written.into_iter().map(|(name, table)| (self.as_role_name(name.get_ref()), table)));
+
+        for service in &self.services.all {
+            if tables.iter().all(|(name, _)| *name != service.role) {
+                tables.push((service.role.clone(), Node::default()));
+            }
+        }
+        tables
+    }
+
     fn role(&self, name: &str, table: Node, first: usize) -> Result<Role, DefinitionError> {
         let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
         if !is_plain || !name.starts_with(|c: char| c.is_ascii_alphabetic()) || name == "leader" {
             return Err(Invalid("expected a name of letters, digits and hyphens, other than `leader`".to_owned()));
         }
-        let count = table.count.unwrap_or(1);
+        let service = self.services.all.iter().find(|service| service.role == name);
+        let count = table.count.or(service.map(|service| service.replicas)).unwrap_or(1);
         if !(1..=MOST_NODES - first).contains(&count) {
             let expected = format!("at least 1, and at most {MOST_NODES} nodes in all");
             return Err(DefinitionError::out_of_range("count", count, expected));
         }
 
-        let mut role = match &table.include {
-            Some(server) => Role::included(server, table.clone(), count)?,
-            None if table.start.is_some() => Role { node: table.clone(), ..self.plain_role() },
-            None => return Err(Invalid(r#"it lacks `start`, or a server such as include = "postgres""#.to_owned())),
+        let mut role = match (&table.include, service) {
+            (Some(_), Some(_)) => return Err(Invalid("a service has its image, so leave out `include`".to_owned())),
+            (Some(server), None) => Role::included(server, table.clone(), count)?,
+            (None, Some(service)) => Role::of_service(service, table.clone()),
+            (None, None) if table.start.is_some() => Role { node: table.clone(), ..self.plain_role() },
+            (None, None) => {
+                return Err(Invalid(r#"it lacks `start`, or a server such as include = "postgres""#.to_owned()));
+            }
         };
         role.variables.retain(|name, _| !self.variables.contains_key(name));
         role.variables.extend(table.variables.unwrap_or_default());

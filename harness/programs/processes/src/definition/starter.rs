@@ -1,5 +1,6 @@
 //! The files that `shakedown new` writes: a system file, a client, and a small server.
 
+use crate::definition::placeholders::without_placeholders;
 use crate::definition::{check_name, position};
 use crate::error::DefinitionError;
 
@@ -95,6 +96,23 @@ pub fn starter_tests(name: &str) -> Result<[File; 3], DefinitionError> {
         ("test_bank.py", include_str!("../../templates/test_bank.py")),
     ];
     Ok(files.map(|(name, content)| (name.to_owned(), content.to_owned())))
+}
+
+/// A system file for the services of a Compose file. Without a command, its `[tests]` are a comment.
+pub fn starter_compose(compose: &str, command: &[String]) -> File {
+    // A string of JSON is also one of TOML.
+    let text = |word: &str| serde_json::json!(word).to_string();
+    let tests = |words: &[String]| {
+        let run = Vec::from_iter(words.iter().map(|word| text(&without_placeholders(word)))).join(", ");
+        format!("[tests.suite]\nrun = [{run}]\nmay_fail = true\ntimeout_ms = 300000")
+    };
+
+    let tests = match command {
+        [] => format!("# {}", tests(&["pytest".to_owned()]).replace('\n', "\n# ")),
+        words => tests(words),
+    };
+    let (start, end) = include_str!("../../templates/compose.toml").split_once("@TESTS@").expect("it has the mark");
+    ("shakedown.toml".to_owned(), format!("{}{tests}{end}", start.replace("@COMPOSE@", &text(compose))))
 }
 
 /// A ticket shop over PostgreSQL with a test of its own rules. The system file comes first.

@@ -2,11 +2,13 @@
 
 mod antithesis;
 
+use std::path::Path;
+
 use serde::Deserialize;
 pub use shakedown_results::TESTS_PASS;
 use shakedown_simulator::plan::spec::{RunSpec, Template};
 
-use super::{Definition, Table, Words, check_name};
+use super::{Definition, Role, Table, Words, check_name};
 use crate::error::DefinitionError::{self, Invalid};
 use crate::protocol::starts::TESTS;
 
@@ -15,6 +17,8 @@ pub const FAILED: &str = "failed test: ";
 pub const HANGING: &str = "hanging test: ";
 
 const USUAL_TIMEOUT_MS: u64 = 30_000;
+/// For tests that no system file describes, so that nobody has chosen their limit.
+const GENEROUS_TIMEOUT_MS: u64 = 300_000;
 const TIMEOUT_OF_ONCE_MS: u64 = 300_000;
 const LONGEST_TIMEOUT_MS: u64 = 3_600_000;
 
@@ -48,6 +52,8 @@ impl When {
 pub struct TestTable {
     run: Words,
     folder: Option<String>,
+    /// The service in whose container it runs.
+    service: Option<String>,
     when: Option<When>,
     may_fail: bool,
     env: Table,
@@ -58,6 +64,10 @@ pub struct TestTable {
 pub struct TestCommand {
     pub name: String,
     pub run: Words,
+    /// True if its words have no placeholders, whatever their braces look like.
+    pub is_literal: bool,
+    /// The role of the service in whose first container it runs. `None` for the host of the clients.
+    pub role: Option<String>,
     pub when: When,
     pub may_fail: bool,
     pub env: Table,
@@ -75,6 +85,8 @@ impl TestTable {
         TestCommand {
             name: name.to_owned(),
             run,
+            is_literal: false,
+            role: None,
             when,
             may_fail: self.may_fail,
             env: self.env.clone(),
@@ -90,19 +102,31 @@ impl TestTable {
             return Err(DefinitionError::out_of_range("timeout_ms", time, format!("10 to {LONGEST_TIMEOUT_MS}")));
         }
 
+        let role = self.service.as_ref().map(|name| definition.role_named(name)).transpose()?;
+        if role.is_some_and(|role| role.service.is_none()) {
+            return Err(Invalid("`service` must name a service of the Compose file".to_owned()));
+        }
+
         match (&self.folder, self.when) {
             (Some(_), _) if !self.run.is_empty() => Err(Invalid("expected either `run` or `folder`".to_owned())),
             (Some(_), Some(_)) => {
                 Err(Invalid("the names in a `folder` say when they run, so leave out `when`".to_owned()))
             }
-            (Some(folder), None) => antithesis::read(&definition.path_of(folder.as_ref()), self),
+            (Some(folder), None) => {
+                let folder =
+                    if role.is_some() { Path::new("/").join(folder) } else { definition.path_of(folder.as_ref()) };
+                antithesis::read(&folder, role, self)
+            }
             (None, _) if self.run.is_empty() => {
                 Err(Invalid(r#"it lacks `run`, such as run = ["pytest", "-q"]"#.to_owned()))
             }
             (None, Some(When::First | When::Once)) if self.may_fail => Err(Invalid(
                 "a command that starts only once must succeed, so leave out `may_fail` or `when`".to_owned(),
             )),
-            (None, when) => Ok(vec![self.command(name, self.run.clone(), when.unwrap_or_default())]),
+            (None, when) => {
+                let command = self.command(name, self.run.clone(), when.unwrap_or_default());
+                Ok(vec![TestCommand { role: role.map(|role| role.name.clone()), ..command }])
+            }
         }
     }
 }
@@ -127,6 +151,9 @@ impl Definition {
         if !self.has_only_tests() {
             return Ok(());
         }
+        if self.tests.is_empty() {
+            self.tests = self.tests_of_services()?;
+        }
         if !self.workloads.is_empty() || self.rules.is_some() {
             return Err(Invalid("`workloads` and [rules] need a [client] with `start`".to_owned()));
         }
@@ -139,8 +166,32 @@ impl Definition {
         Ok(())
     }
 
+    /// The command after `--`, or else the templates in the images.
+    fn tests_of_services(&self) -> Result<Vec<TestCommand>, DefinitionError> {
+        let table = TestTable { timeout_ms: Some(GENEROUS_TIMEOUT_MS), ..TestTable::default() };
+
+        if let Some(program) = self.command.first() {
+            let name = program.rsplit('/').next().filter(|name| check_name(name).is_ok()).unwrap_or("command");
+            let command = table.command(name, self.command.clone(), When::Serial);
+            return Ok(vec![TestCommand { is_literal: true, may_fail: true, ..command }]);
+        }
+
+        // Of several services with the same command, one that only has tests runs it.
+        let mut roles = Vec::from_iter(&self.roles);
+        roles.sort_by_key(|role: &&Role| role.service.as_ref().is_some_and(|service| !service.serves_nobody));
+        let commands = antithesis::read_in_images(&roles, &table)?;
+        if commands.is_empty() {
+            return Err(Invalid(format!(
+                "nothing would test it: add the command of your tests, as in `-- pytest`, or [tests] in a system file. \
+                 No image has templates of Antithesis in {}",
+                antithesis::IN_IMAGES
+            )));
+        }
+        Ok(commands)
+    }
+
     pub(crate) fn has_only_tests(&self) -> bool {
-        !self.test_tables.is_empty() && self.client.start.is_empty()
+        (!self.test_tables.is_empty() || self.has_services()) && self.client.start.is_empty()
     }
 
     /// The commands that a seed takes from the folders, if there are any.

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
@@ -50,6 +51,7 @@ pub fn script_to_stop_faults(folder: &Path) -> String {
 #[derive(Deserialize)]
 struct Line {
     antithesis_assert: Option<Assertion>,
+    antithesis_setup: Option<IgnoredAny>,
     /// In seconds.
     shakedown_stop_faults: Option<f64>,
 }
@@ -130,6 +132,8 @@ pub struct Assertions {
     pub reach: BTreeMap<String, u64>,
     /// The longest time without faults that was asked for, since this was last taken.
     pub calm_ms: Option<u64>,
+    /// True once a program has said that the tests may begin.
+    pub is_setup_complete: bool,
     broken: BTreeSet<String>,
     /// The beginning of the next line of each process.
     unfinished: BTreeMap<i32, Vec<u8>>,
@@ -158,6 +162,7 @@ impl Assertions {
                 Ok(Line { shakedown_stop_faults: Some(seconds), .. }) => {
                     self.calm_ms = self.calm_ms.max(Some((seconds * 1e3) as u64));
                 }
+                Ok(Line { antithesis_setup: Some(_), .. }) => self.is_setup_complete = true,
                 Ok(_) => {}
                 Err(error) if error.is_eof() && !text.ends_with('\n') => _ = self.unfinished.insert(process, line),
                 Err(_) if !KEYS.iter().any(|key| text.contains(key)) => {}

@@ -175,7 +175,8 @@ fn create_node(network: &Rc<Network>, position: usize, launch: Launch, host: Pla
     words.extend(options.arguments.clone());
 
     let env = [("SHAKEDOWN_DATA_DIR".to_owned(), directory.display().to_string())].into();
-    Node::new(position, host, Program { words, env, unset: Vec::new(), directory, home: None }, Rc::clone(network))
+    let program = Program { words, env, unset: Vec::new(), directory, home: None, is_in_image: false };
+    Node::new(position, host, program, Rc::clone(network))
 }
 
 struct MaelstromNodes<'a> {

@@ -1,6 +1,6 @@
 //! Names the settings that a real run can't follow as they were given.
 
-use shakedown_results::plural;
+use shakedown_results::{plural, visible};
 use shakedown_simulator::faults::Kind;
 use shakedown_simulator::plan::Deployment;
 use shakedown_simulator::plan::spec::{Details, EngineSpec, RunSpec};
@@ -45,6 +45,28 @@ pub fn on_scenario(definition: &Definition, scenario: &Scenario) -> Vec<String> 
 
     if definition.failover_ms > Some(0) && !definition.has_leader() {
         notes.push(format!("`failover_ms` has no effect, because {name} has no `leader` command"));
+    }
+    notes.extend(on_services(definition));
+    notes
+}
+
+fn on_services(definition: &Definition) -> Vec<String> {
+    let mut notes = Vec::new();
+
+    let unused = &definition.services.unused_keys;
+    if !unused.is_empty() {
+        let keys = Vec::from_iter(unused.iter().map(|(key, services)| format!("{key} ({})", services.join(", "))));
+        notes.push(visible(&format!("these settings of Compose have no effect: {}", keys.join(", "))));
+    }
+
+    let servers = definition.servers();
+    for role in definition.roles.iter().filter(|role| definition.is_tester(role)) {
+        if servers.iter().all(|server| server.name != role.name) {
+            notes.push(format!(
+                "{0} runs tests and serves nobody, so only a fault such as kill:{0} stops it",
+                role.name
+            ));
+        }
     }
     notes
 }

@@ -55,7 +55,9 @@ pub fn stated_faults<'a>(definition: &'a Definition, scenario: &Scenario) -> Opt
 /// The default entries, with the file's commands.
 fn usual_faults<'a>(definition: &'a Definition, scenario: &Scenario) -> Vec<&'a str> {
     let time = definition.time();
-    let mut entries = Kind::names(&time.usual_faults());
+    let mut kinds = time.usual_faults();
+    kinds.retain(|kind| *kind != Kind::PowerLoss || !definition.own_servers().is_empty());
+    let mut entries = Kind::names(&kinds);
 
     // The commands of our own files change members. That needs a whole cluster, and no fault that cuts off a member
     // before it has joined.

@@ -68,9 +68,9 @@ const JHSDB: Tool =
 const GDB: Tool = Tool {
     program: "gdb",
     for_thread: "$TOOL -nx -batch -iex 'set print frame-arguments none' -iex 'set filename-display absolute' \
-        -p $TID -ex 'bt 30' | grep '^#'",
+        -iex \"set sysroot $ROOT\" -p $TID -ex 'bt 30' | grep '^#'",
     for_process: "$TOOL -nx -batch -iex 'set print frame-arguments none' -iex 'set filename-display absolute' \
-        -p $PID -ex 'thread apply all -ascending bt 30' | grep -E '^(#|Thread)'",
+        -iex \"set sysroot $ROOT\" -p $PID -ex 'thread apply all -ascending bt 30' | grep -E '^(#|Thread)'",
 };
 const EU_STACK: Tool =
     Tool { program: "eu-stack", for_thread: "$TOOL -s -n 30 -1 -p $TID", for_process: "$TOOL -s -n 30 -p $PID" };
@@ -100,7 +100,7 @@ pub fn stack(stopped: &Stopped<'_>, threads: Threads, moment: &str) -> Option<Li
             lines.push(format!("Process {}, {}", process.id, process.executable.display()));
         }
         lines.extend(
-            dump(stopped, process, tools_for(&process.executable), is_one)
+            dump(stopped, process, tools_for(&stopped.file(&process.executable)), is_one)
                 .map_or_else(|advice| vec![advice.to_string()], |text| frames(&text)),
         );
     }
@@ -124,7 +124,7 @@ pub fn of_held_thread(stopped: &Stopped<'_>) -> Vec<String> {
     const NATIVE: &[Tool] = &[GDB, EU_STACK];
 
     let Some(process) = stopped.processes().first() else { return Vec::new() };
-    let own = tools_for(&process.executable);
+    let own = tools_for(&stopped.file(&process.executable));
     let kinds = if own.iter().any(|tool| tool.program == GDB.program) { &[own][..] } else { &[NATIVE, own] };
 
     let mut lines = Vec::new();

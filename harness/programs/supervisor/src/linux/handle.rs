@@ -286,10 +286,11 @@ impl Supervisor {
     /// Stops the processes of a host for good, so that a debugger can attach to them. No turn may follow.
     #[doc(hidden)]
     pub fn release(&mut self, host: usize) -> Result<StoppedHost, Error> {
-        let Report::Released(processes) = self.ask(Order::Release(host))? else {
+        let Report::Released { processes, view_of_tools } = self.ask(Order::Release(host))? else {
             return Err(Error::Failed("the stopped processes were not sent".to_owned()));
         };
-        StoppedHost::open(self.connection.process(), processes).context("opening the namespaces of a host")
+        StoppedHost::open(self.connection.process(), processes, view_of_tools)
+            .context("opening the namespaces of a host")
     }
 
     /// The limit behind the last error, if it was one.

@@ -78,7 +78,11 @@ pub enum Report {
     Layer(Layer),
     Changes(Vec<FileChange>),
     Paths(Vec<PathBuf>),
-    Released(Vec<Released>),
+    Released {
+        processes: Vec<Released>,
+        /// For a host with an image, a descriptor of the supervisor for a mount namespace with the real files.
+        view_of_tools: Option<i32>,
+    },
     Limit(Option<Limit>),
     Turn {
         notices: Vec<Notice>,

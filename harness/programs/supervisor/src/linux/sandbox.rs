@@ -6,6 +6,7 @@ mod layers;
 mod mounts;
 mod system;
 pub mod views;
+mod volumes;
 
 use std::fs::File;
 use std::io;

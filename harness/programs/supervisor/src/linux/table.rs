@@ -53,6 +53,14 @@ macro_rules! table {
 /// The kernel performs these, but they can take long, since they wait for all CPUs to forget a mapping.
 pub const OF_MAPPINGS: [i64; 2] = [SYS_munmap, SYS_mremap];
 
+/// The entrypoint of an image may hand its files to a user, and become that user. A host has only one, so these calls
+/// succeed there without an effect.
+#[rustfmt::skip]
+pub const OF_OWNERS: [i64; 11] = [
+    SYS_chown, SYS_fchown, SYS_lchown, SYS_fchownat,
+    SYS_setuid, SYS_setreuid, SYS_setresuid, SYS_setgid, SYS_setregid, SYS_setresgid, SYS_setgroups,
+];
+
 const LOCK_COMMANDS: &[i32] = &[F_SETLK, F_SETLKW, F_OFD_SETLK, F_OFD_SETLKW];
 const SOCKET_REQUESTS: &[i32] =
     &[FIONREAD as i32, TIOCOUTQ as i32, SIOCGIFADDR as i32, SIOCGIFBRDADDR as i32, SIOCGIFNETMASK as i32];

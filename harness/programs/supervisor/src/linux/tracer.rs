@@ -84,6 +84,8 @@ pub struct Tracer {
     early_children: BTreeSet<Tid>,
     cpu: Cpu,
     filter: Vec<libc::sock_filter>,
+    /// The filter on hosts with an image.
+    filter_in_images: Vec<libc::sock_filter>,
 }
 
 /// Serves a run and exits, if this process was started as a supervisor. Call it first in `main`.
@@ -116,10 +118,14 @@ impl Tracer {
         let setup = &start.setup.clone();
         let Machines { takes_partial_writes, is_steady, notes_files, stop_at, .. } = start.machines;
         let switcher = start.machines.switches.clone().map(Switcher::new);
-        let filter = table::filter(start.machines.switches.as_ref());
+        let filter = table::filter(start.machines.switches.as_ref(), &[]);
+        let filter_in_images = table::filter(start.machines.switches.as_ref(), &table::OF_OWNERS);
         let views = sandbox::enter(start)?;
 
-        let hosts = setup.hosts.iter().map(|(name, address)| Host::new(name, *address, setup.seed));
+        let hosts = setup.hosts.iter().enumerate().map(|(host, (name, address))| {
+            let hostname = views.root_of(host).and_then(|root| root.hostname.as_ref());
+            Host::new(name, hostname.unwrap_or(name), *address, setup.seed)
+        });
         let journal = Journal {
             hosts: setup.hosts.iter().map(|(name, _)| name.clone()).collect(),
             call_names: table::TABLE.iter().map(|row| (row.number as u16, table::name(row.number).into())).collect(),
@@ -148,6 +154,7 @@ impl Tracer {
             early_children: BTreeSet::new(),
             cpu: Cpu::new().needing(Right::Call("prctl"))?,
             filter,
+            filter_in_images,
             switcher,
             steps: 0,
             log_writes: 0,
@@ -185,7 +192,7 @@ impl Tracer {
     }
 
     fn obey(&mut self, order: Order) -> Result<Report, Error> {
-        if let Some(host) = host_of_paths(&order) {
+        if let Some(host) = host_of_paths(&order, self.views.plain_host()) {
             self.views.enter(host).context("entering the view of a host")?;
         }
 
@@ -226,7 +233,10 @@ impl Tracer {
                 self.inodes.note_first_date(clocks.date);
                 return self.run_turn(host, clocks);
             }
-            Order::Release(host) => return self.release(host).map(Report::Released).context("releasing a host"),
+            Order::Release(host) => {
+                let processes = self.release(host).context("releasing a host")?;
+                return Ok(Report::Released { processes, view_of_tools: self.views.view_of_tools(host) });
+            }
             Order::TellLimit => return Ok(Report::Limit(self.limit)),
             Order::TakeJournal => return Ok(Report::Journal(std::mem::take(&mut self.journal))),
         }
@@ -265,7 +275,7 @@ impl Tracer {
 }
 
 /// The host in whose view an order uses paths. All views agree on the directories of the hosts.
-fn host_of_paths(order: &Order) -> Option<usize> {
+fn host_of_paths(order: &Order, plain_host: usize) -> Option<usize> {
     match *order {
         Order::Spawn { host, .. } | Order::Run { host, .. } | Order::WriteBack(host) => Some(host),
         Order::TakeSharedChanges(host) | Order::Release(host) => Some(host),
@@ -273,7 +283,7 @@ fn host_of_paths(order: &Order) -> Option<usize> {
         | Order::WriteScript(..)
         | Order::EmptyDirectory(_)
         | Order::Scan(_)
-        | Order::Restore(..) => Some(0),
+        | Order::Restore(..) => Some(plain_host),
         _ => None,
     }
 }

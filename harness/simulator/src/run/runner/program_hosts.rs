@@ -28,7 +28,7 @@ use crate::simulation::host::machine::START_DATE;
 use crate::simulation::host::{Host, NOBODY, current};
 use crate::simulation::network::boundaries::{self, Boundary, Detail};
 use crate::simulation::network::fabric::Fabric;
-use crate::simulation::network::kernel::{self, Descriptor, Kernel, Network};
+use crate::simulation::network::kernel::{self, Descriptor, Exchanges, Kernel, Network};
 use crate::simulation::scheduling::choices::{ChoiceKind, Chooser, Decision, Point};
 use crate::simulation::trace::tap::{Cut, Tap};
 use watches::Watch;
@@ -65,13 +65,6 @@ pub struct ProgramHosts {
     step: u64,
     /// The step in which the load began.
     began: Option<u64>,
-}
-
-/// The numbers of packets with data between the hosts of the clients and the nodes.
-#[derive(Clone, Copy, Default)]
-pub struct Exchanges {
-    pub requests: u64,
-    pub answers: u64,
 }
 
 impl Exchanges {
@@ -192,6 +185,12 @@ impl ProgramHosts {
     /// Makes `localhost` mean this node for a program and its children.
     pub fn set_home(&self, program: u32, node: Host) {
         kernel::with(|kernel| kernel.homes.insert(program, node));
+    }
+
+    /// Leads each of these ports of the clients' `localhost` to a port of a node, and no other port.
+    pub fn publish(&self, ports: impl Iterator<Item = (u16, (Host, u16))>) {
+        let published = ports.map(|(port, (node, target))| (port, (ProgramHosts::address(node), target).into()));
+        kernel::with(|kernel| kernel.published = Some(published.collect()));
     }
 
     pub fn has_carried_messages(&self) -> bool {
@@ -319,6 +318,10 @@ impl ProgramHosts {
             }
         }
         self.observed = self.fabric.passages.len();
+
+        let on_nodes = kernel::with(|kernel| std::mem::take(&mut kernel.exchanges_on_nodes)).unwrap_or_default();
+        self.exchanges.requests += on_nodes.requests;
+        self.exchanges.answers += on_nodes.answers;
     }
 
     /// Only nodes have a disk here.

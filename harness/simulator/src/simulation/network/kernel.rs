@@ -35,6 +35,7 @@ use socket::{Datagrams, Owner, Role, Socket};
 use tcp::Connection;
 
 pub use calls::Descriptor;
+pub use localhost::Exchanges;
 pub use network::Network;
 pub use tcp::LONGEST_TIMEOUT_MS;
 pub use wire::first_address_of;
@@ -75,6 +76,10 @@ pub struct Kernel {
     pub operations: BTreeMap<u32, SpanContext>,
     /// The programs whose [`localhost`] leads to a node, each with that node.
     pub homes: BTreeMap<u32, Host>,
+    /// If set, these are the only ports of the clients' [`localhost`] that lead to a node.
+    pub published: Option<BTreeMap<u16, SocketAddr>>,
+    /// The writes and the reads of the tests that run on a node, since they were last taken.
+    pub exchanges_on_nodes: Exchanges,
 }
 
 struct Machine {
@@ -118,6 +123,8 @@ impl Kernel {
             woken: Vec::new(),
             operations: BTreeMap::new(),
             homes: BTreeMap::new(),
+            published: None,
+            exchanges_on_nodes: Exchanges::default(),
         }
     }
 

@@ -61,6 +61,8 @@ pub struct Program {
     pub directory: PathBuf,
     /// For a test, the position of the node to which its `localhost` leads.
     pub home: Option<usize>,
+    /// True if its paths are those of an image. It then inherits no variable, and its words and values may be secrets.
+    pub is_in_image: bool,
 }
 
 impl Program {

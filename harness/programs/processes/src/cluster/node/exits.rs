@@ -2,6 +2,7 @@
 //! rule decides whether a fault excuses it.
 
 use std::collections::VecDeque;
+use std::rc::Rc;
 use std::time::Duration;
 
 use rustix::process::Signal;
@@ -14,7 +15,6 @@ use super::{Node, State};
 use crate::cluster::host::{Ended, Failed, SIGNALLED, Symptom};
 use crate::cluster::keeper::protocol::Program;
 use crate::definition::Restart;
-use crate::driver::followed_by;
 use crate::output::{Tail, gist, shortened};
 use crate::verdict::EXIT;
 
@@ -42,6 +42,24 @@ pub struct Exit {
 impl Exit {
     pub fn is_clean(&self) -> bool {
         self.death == Death::Clean
+    }
+
+    pub fn is_success(&self) -> bool {
+        self.status == Some(0)
+    }
+
+    pub fn has_run(&self) -> bool {
+        self.status.is_some()
+    }
+}
+
+impl Restart {
+    pub(super) fn follows(self, exit: &Exit) -> bool {
+        match self {
+            Restart::Never => false,
+            Restart::OnFailure => !exit.is_success(),
+            Restart::Always => true,
+        }
     }
 }
 
@@ -167,7 +185,7 @@ impl Node {
         Exit { description, message, status: None, death, panic: None }
     }
 
-    pub(super) fn exited(&self, exit: &Exit) {
+    pub(super) fn exited(self: &Rc<Node>, exit: &Exit) {
         let recorder = &self.recorder;
         let end = &exit.description;
         self.mark(end);
@@ -175,17 +193,22 @@ impl Node {
             return;
         }
 
+        if self.completes_with(exit) {
+            self.has_completed.set(true);
+            return self.kill(false);
+        }
+        if recorder.began.get().is_none() && self.restart_before_load(exit) {
+            return;
+        }
+
         let tail = std::mem::take(&mut self.state.borrow_mut().tail);
         if recorder.began.get().is_none() {
             self.kill(false);
-            return recorder.abort(followed_by(
-                format!(
-                    "{} did not start{}, or did not stay in the foreground: {end}{tail}",
-                    self.name(),
-                    self.as_user()
-                ),
-                self.host.gaps(),
-            ));
+            let problem = match self.recipe.service {
+                Some(_) => "exited before the tests began".to_owned(),
+                None => format!("did not start{}, or did not stay in the foreground", self.as_user()),
+            };
+            return recorder.abort(self.with_remarks(format!("{} {problem}: {end}{tail}", self.name())));
         }
 
         let State { is_terminating, is_losing_power, .. } = *self.state.borrow();
@@ -215,11 +238,7 @@ impl Node {
     }
 
     fn policy_allows(&self, exit: &Exit) -> bool {
-        let restarts = match self.recipe.restart {
-            Restart::Never => false,
-            Restart::OnFailure => exit.status != Some(0),
-            Restart::Always => true,
-        };
+        let restarts = self.recipe.restart.follows(exit);
         let is_bug = matches!(exit.death, Death::Panic | Death::BusError | Death::Crash);
         let breaks_on_sigterm = is_bug && self.state.borrow().is_terminating;
         restarts && !breaks_on_sigterm && self.host.suspect_gap(Symptom::Exit).is_none()
@@ -278,6 +297,9 @@ impl Node {
             sentence +=
                 &format!(". If that is a clean shutdown, set `exits_after_sigterm = [{status}]` beside its `start`");
         }
+        if self.recipe.service.is_some() && self.recipe.restart == Restart::Never && !got_sigterm {
+            sentence += ". It has no `restart`, so it would stay down";
+        }
         self.fail(exit, tail, sentence);
     }
 
@@ -286,13 +308,14 @@ impl Node {
         self.recorder.add_listing(tail.listing(title, |_| false));
 
         let reason = format!("{}: {}: {}", self.role(), exit.description, exit.message);
-        self.recorder.fail(EXIT, None, followed_by(sentence, self.host.gaps()), reason);
+        self.recorder.fail(EXIT, None, self.with_remarks(sentence), reason);
     }
 
     /// A sentence on the refusal that may explain a symptom.
     pub fn suspicion(&self, symptom: Symptom) -> Option<String> {
         let gap = self.host.suspect_gap(symptom)?;
-        Some(format!("On {}, the simulation had refused {gap}. If it needs that, use --simulate=false", self.name()))
+        let advice = self.testbed.advise_real_time("If it needs that, use");
+        Some(format!("On {}, the simulation had refused {gap}{advice}", self.name()))
     }
 }
 

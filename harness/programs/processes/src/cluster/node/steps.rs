@@ -77,6 +77,12 @@ impl Node {
             self.recorder.stops_in_recovery.update(|stops| stops + u64::from(self.state.borrow().is_recovering));
         }
 
+        if let Action::Stop { fault, .. } = *action
+            && self.has_completed.get()
+        {
+            self.recorder.note_interrupted(fault);
+        }
+
         match *action {
             Action::Stop { loss: DiskLoss::Unsynced, fault, .. } => self.lose_power(fault).await,
             Action::Stop { loss, .. } => self.kill(loss == DiskLoss::Everything),
@@ -174,7 +180,7 @@ impl Node {
     }
 
     /// Changes with each stop and each start of the node.
-    fn incarnation(&self) -> Option<task::Id> {
+    pub(super) fn incarnation(&self) -> Option<task::Id> {
         self.state.borrow().incarnation.as_ref().map(JoinHandle::id)
     }
 

@@ -9,7 +9,7 @@ use std::{env, io};
 use shakedown_supervisor::{Command, REPORTS};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
-use super::shims;
+use super::{Containers, shims};
 use crate::cluster::keeper::protocol::Program;
 use crate::driver::assertions;
 
@@ -37,6 +37,17 @@ pub struct Environment {
 
 impl Environment {
     pub fn command(&mut self, program: &Program) -> Command {
+        let Program { words, env: mut own, directory, .. } = program.clone();
+        let mut command =
+            if program.is_in_image { Command { words, env: [].into(), directory } } else { self.of_machine(program) };
+
+        assertions::direct_to(Path::new(REPORTS), super::directory(), &mut own);
+        command.env.extend(own);
+        command
+    }
+
+    /// The command of an installed program, with the variables that it inherits.
+    fn of_machine(&mut self, program: &Program) -> Command {
         let Program { directory, unset, .. } = program;
         let mut words = program.words.clone();
         // With a variable such as `PYENV_VERSION`, only the shim knows the program.
@@ -48,20 +59,18 @@ impl Environment {
         let mut env = INHERITED.clone();
         env.retain(|name, _| !unset.contains(name));
         env.insert("PWD".to_owned(), directory.display().to_string());
-
-        let mut own = program.env.clone();
-        assertions::direct_to(Path::new(REPORTS), super::directory(), &mut own);
-        env.extend(own);
         Command { words, env, directory: directory.clone() }
     }
 
-    /// A line for the machine, one for the variables, and one for each file. Variables may be secrets, so they share a hash.
-    pub fn describe(&self, executables: &BTreeSet<PathBuf>) -> String {
+    /// A line for the machine, one for the variables, and one for each image and file. Variables may be secrets, so they share a hash.
+    pub fn describe(&self, executables: &BTreeSet<PathBuf>, containers: &Containers) -> String {
         let kernel = rustix::system::uname().release().to_string_lossy().into_owned();
         let mut text = format!("shakedown {} on Linux {kernel}, {}\n", env!("CARGO_PKG_VERSION"), processor());
 
         let names = Vec::from_iter(INHERITED.keys().map(String::as_str)).join(" ");
-        text += &format!("{:016x} the variables {names}\n", xxh3_64(format!("{:?}", *INHERITED).as_bytes()));
+        let values = format!("{:?}{}", *INHERITED, containers.settings);
+        text += &format!("{:016x} the variables {names}\n", xxh3_64(values.as_bytes()));
+        text += &containers.images;
 
         for file in self.named.union(executables).filter(|file| file.is_file()) {
             text.extend(hash_of(file).map(|hash| format!("{hash:016x} {}\n", file.display())));

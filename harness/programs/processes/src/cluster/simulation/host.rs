@@ -27,6 +27,10 @@ impl SimulatedHost {
         self.simulation.order(self.position, act)
     }
 
+    fn has_container(&self) -> bool {
+        self.simulation.containers.all.get(self.position).is_some_and(|container| !container.is_plain())
+    }
+
     /// The next messages of the program belong to the operation of this task, if it has one.
     fn attribute(&self, program: ProgramId) {
         if let Some(operation) = current_operation() {
@@ -52,6 +56,10 @@ impl SimulatedHost {
                 simulation.pipes.borrow_mut().close_all_of(position);
                 // As with SIGSTOP, the pause ends with its processes.
                 slot.is_paused.set(false);
+            }
+            // The disk is new, but a service that has ended may have left files in its volumes.
+            Order::Wipe if simulation.time_under_load().is_none() && self.has_container() => {
+                self.reboot(Boot::Fresh)?
             }
             Order::Wipe if simulation.time_under_load().is_none() => {
                 self.order(|supervisor| supervisor.empty_directory(&directory))?;
@@ -132,9 +140,20 @@ impl Host for SimulatedHost {
         let hosts = self.simulation.hosts.borrow();
         let address = hosts.take_refused(self.position)?;
 
+        let nodes = &self.simulation.recorder.nodes;
+        if let Some(published) = &self.simulation.containers.published
+            && address.ip().is_loopback()
+            && self.position >= nodes.len()
+        {
+            let ports = Vec::from_iter(published.iter().map(|(port, (node, _))| format!("{port} ({})", nodes[*node])));
+            let ports = if ports.is_empty() { "no port".to_owned() } else { ports.join(", ") };
+            let sentence = format!("Its connection to {address} was refused; the services publish {ports}");
+            return Some(Refusal { sentence, is_misaddressed: true });
+        }
+
         let mut served = Vec::new();
         let mut is_misaddressed = true;
-        for (node, name) in self.simulation.recorder.nodes.iter().enumerate() {
+        for (node, name) in nodes.iter().enumerate() {
             let ports = hosts.served_ports(node);
             served.extend(ports.iter().map(|port| format!("{name}:{port}")));
             is_misaddressed &= !ports.contains(&address.port());

@@ -1,7 +1,7 @@
 //! Stops a simulated run at a step or a time, so that a command can look at its programs.
 
 use std::cell::RefCell;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::mpsc;
 
@@ -9,6 +9,7 @@ use shakedown_engine::catalogue::Pairing;
 use shakedown_results::visible;
 use shakedown_simulator::plan::{Plan, PlanError};
 use shakedown_simulator::run::runner::MILLISECOND;
+use shakedown_supervisor::containers::below;
 use shakedown_supervisor::{Released, StoppedHost};
 
 use super::Simulation;
@@ -96,7 +97,17 @@ impl Stopped<'_> {
         &self.host.processes
     }
 
-    /// A line for the shell, which runs in the node's directory with `PID`, `TID` and `PIDS`.
+    /// True if the node has an image. A command then sees the files of this machine, and those of the node below `$ROOT`.
+    pub fn has_image(&self) -> bool {
+        self.host.has_image
+    }
+
+    /// The place at which this process finds a file of the node.
+    pub(crate) fn file(&self, path: &Path) -> PathBuf {
+        below(&self.host.root, path)
+    }
+
+    /// A line for the shell, which runs in the node's directory with `PID`, `TID`, `PIDS` and `ROOT`.
     pub fn command(&self, line: &str) -> Command {
         let mut command = self.host.shell(&super::directory().join(self.node), line);
         let ids = Vec::from_iter(self.processes().iter().map(|process| process.id.to_string()));

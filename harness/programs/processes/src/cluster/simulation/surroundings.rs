@@ -7,11 +7,12 @@ use std::{env, fs};
 
 use shakedown_supervisor::files::Layer;
 
-use super::Stop;
+use super::{Containers, Stop};
 
 #[derive(Default)]
 pub struct Surroundings {
     pub project: PathBuf,
+    pub containers: Containers,
     /// The directories whose changes all hosts see.
     pub shared: Vec<PathBuf>,
     /// The directories whose changes are real.

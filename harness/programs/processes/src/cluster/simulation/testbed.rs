@@ -10,10 +10,11 @@ use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::run::nemesis::Action;
 use shakedown_simulator::run::runner::SystemCalls;
 use shakedown_supervisor::Journal;
+use shakedown_supervisor::containers::Container;
 use shakedown_system::Local;
 use shakedown_workloads::interned;
 
-use super::{Simulation, Surroundings, directory, gaps};
+use super::{Containers, Simulation, Surroundings, directory, gaps};
 use crate::cluster::addresses::{simulated_addresses, simulated_circumstances};
 use crate::cluster::evidence::TextFile;
 use crate::cluster::recipe::Recipe;
@@ -38,6 +39,7 @@ pub fn start_hosts(ServerRun { definition, spec, recorder, stop, .. }: ServerRun
     }
 
     let surroundings = Surroundings {
+        containers: Containers::of(&spec.nodes, &recipes, &definition.here.canonicalize()?),
         kept,
         layer: setups.layer.clone(),
         files_of_setups: setups.archives.clone(),
@@ -103,6 +105,11 @@ impl Testbed for Simulation {
         })
     }
 
+    fn advise_real_time(&self, beginning: &str) -> String {
+        let is_possible = self.containers.all.iter().all(Container::is_plain);
+        if is_possible { format!(". {beginning} --simulate=false") } else { String::new() }
+    }
+
     fn has_failed(&self) -> bool {
         self.has_failed.get()
     }
@@ -110,7 +117,7 @@ impl Testbed for Simulation {
     /// Adds the messages, the system calls and a description of the environment to the recording of the run.
     fn record_in(&self, ran: &mut Ran) -> Vec<TextFile> {
         let journal = self.supervisor.borrow_mut().journal();
-        let mut description = self.environment.borrow().describe(journal.executables());
+        let mut description = self.environment.borrow().describe(journal.executables(), &self.containers);
         if let Some(date) = self.moved_date {
             description += &format!("a certificate has moved the start to {} s after 1970\n", date.as_secs());
         }

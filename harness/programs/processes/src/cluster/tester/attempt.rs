@@ -17,7 +17,7 @@ use super::{Test, Tester, skips};
 use crate::cluster::host::{Failed, LAST_LINES, Refusal, Running, read_until_end};
 use crate::cluster::keeper::protocol::Program;
 use crate::definition::test_commands::When;
-use crate::driver::followed_by;
+use crate::driver::{followed_by, until};
 use crate::output::Tail;
 
 /// An interpreter computes for about as long as this number of steps takes, before it runs the first test.
@@ -70,6 +70,8 @@ pub enum End {
     Passed,
     Failed(Failed),
     TimedOut(Duration),
+    /// The container in which it ran has stopped.
+    Interrupted,
 }
 
 /// Continues a sentence about the test.
@@ -79,6 +81,7 @@ impl fmt::Display for End {
             End::Passed => f.write_str("passed"),
             End::Failed(status) => write!(f, "failed ({status})"),
             End::TimedOut(limit) => write!(f, "did not end within {limit:?}"),
+            End::Interrupted => f.write_str("ended with its container"),
         }
     }
 }
@@ -167,7 +170,7 @@ impl Tester {
             message.borrow_mut().push(line);
             skips.update(|skips| skips.saturating_add(skips::count_in(line)));
         };
-        let (end, is_slow) = self.await_end(test, stakes, pin!(self.run_to_end(&program, host, take))).await;
+        let (end, is_slow) = self.await_end(test, stakes, pin!(self.run_to_end(test, &program, host, take))).await;
         self.announce(test, number, TEST_ENDED, ("result", end.to_string()));
 
         Attempt {
@@ -179,7 +182,7 @@ impl Tester {
             has_met_fault: self.recorder.time_since_fault().is_some_and(|time| time < began.elapsed()),
             has_reached: requests.is_none() || self.exchanges().map(|all| all.requests) > requests,
             is_slow,
-            refusal: self.hosts[host].take_refusal(),
+            refusal: self.host_of(test, host).take_refusal(),
             skips: skips.get(),
         }
     }
@@ -220,8 +223,12 @@ impl Tester {
         (End::TimedOut(limit), has_answers && !polls)
     }
 
-    async fn run_to_end(&self, program: &Program, host: usize, take: impl Fn(&str)) -> End {
-        let ended = match Rc::clone(&self.hosts[host]).run(program) {
+    async fn run_to_end(&self, test: &Test, program: &Program, host: usize, take: impl Fn(&str)) -> End {
+        let life = || test.container.as_ref().map(|node| node.container());
+        until(|| life() != Some(None)).await;
+        let life_at_start = life();
+
+        let ended = match Rc::clone(self.host_of(test, host)).run(program) {
             Ok(Running { input, output, errors, ended, .. }) => {
                 drop(input);
                 read_until_end([output, errors], ended, take, |_| LAST_LINES).await
@@ -231,6 +238,10 @@ impl Tester {
 
         match ended {
             Ok(()) => End::Passed,
+            Err(_) if life() != life_at_start => {
+                self.has_killed.set(true);
+                End::Interrupted
+            }
             Err(Failed::Other(reason)) => {
                 self.recorder.abort(format!(
                     "the test `{}` can't run: {reason}{}",
@@ -265,6 +276,10 @@ impl Tester {
 
 /// Continues an error. The kernel's own words for these mistakes point elsewhere.
 fn flaw_of_script(program: &Program) -> &'static str {
+    if program.is_in_image {
+        return "";
+    }
+
     let text = fs::read_to_string(program.directory.join(&program.words[0])).unwrap_or_default();
     match text.split('\n').next() {
         Some(line) if line.ends_with('\r') => ". Its lines end in CR LF: convert them",

@@ -47,7 +47,7 @@ impl Tester {
         match last.end {
             End::Passed => return Ok(()),
             End::TimedOut(_) => self.report(test, &last, ""),
-            End::Failed(_) => {}
+            End::Failed(_) | End::Interrupted => {}
         }
         Err(Error::Program(self.mistake(test, &last)))
     }
@@ -84,7 +84,7 @@ impl Tester {
 
     /// Ends the run with an error, unless it has failed or the simulation may be to blame.
     fn blame_setup(&self, test: &Test, attempt: Attempt) -> Attempt {
-        if !self.recorder.has_failed() && self.suspicion(&attempt).is_none() {
+        if !self.recorder.has_failed() && self.suspicion(test, &attempt).is_none() {
             self.recorder.abort(self.mistake(test, &attempt));
         }
         attempt
@@ -99,6 +99,6 @@ impl Tester {
             text += ". It sent nothing to a node";
         }
 
-        followed_by(attempt.explained(text), self.hosts[attempt.host].gaps())
+        followed_by(attempt.explained(text), self.host_of(test, attempt.host).gaps())
     }
 }

@@ -1,7 +1,7 @@
 //! Reads test templates as Antithesis defines them in its "Test composer reference": folders of programs whose names
 //! say when they run.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -10,6 +10,7 @@ use shakedown_simulator::search::programs::THEME_COUNT;
 use shakedown_simulator::stand_ins::installed::is_executable;
 
 use super::{TestCommand, TestTable, When};
+use crate::definition::Role;
 use crate::error::DefinitionError::{self, Invalid};
 
 /// Antithesis may start an `eventually_` command at any time, after it has ended the faults and all other commands.
@@ -25,58 +26,115 @@ const PREFIXES: [(&str, When); 7] = [
 /// Antithesis starts this kind only if no command was killed.
 const FINALLY: &str = "finally_";
 const HELPER: &str = "helper_";
+/// The folder of the templates in a container.
+pub const IN_IMAGES: &str = "/opt/antithesis/test/v1";
 
-/// The folder may be a template, and may have templates.
-pub fn read(folder: &Path, table: &TestTable) -> Result<Vec<TestCommand>, DefinitionError> {
-    let mut commands = template(folder, "", table)?;
-    for (name, path) in entries(folder)?.into_iter().filter(|(_, path)| path.is_dir()) {
-        commands.extend(template(&path, &format!("{name}/"), table)?);
-    }
-
+/// Reads a real folder, or one in the container of a role.
+pub fn read(folder: &Path, role: Option<&Role>, table: &TestTable) -> Result<Vec<TestCommand>, DefinitionError> {
+    let commands = Files { role }.commands(folder, table)?;
     if commands.is_empty() {
         let prefixes = PREFIXES.map(|(prefix, _)| prefix).join(", ");
         return Err(Invalid(format!("no name in {} begins with one of {prefixes}", folder.display())));
     }
+    checked(commands)
+}
+
+/// A template may have commands in several containers. A command runs in the first one that has it.
+pub fn read_in_images(roles: &[&Role], table: &TestTable) -> Result<Vec<TestCommand>, DefinitionError> {
+    let mut all: Vec<TestCommand> = Vec::new();
+    for role in roles {
+        let files = Files { role: Some(role) };
+        if role.service.is_some() && files.is_folder(Path::new(IN_IMAGES)) {
+            let mut commands = files.commands(Path::new(IN_IMAGES), table)?;
+            commands.retain(|command| all.iter().all(|known| known.name != command.name));
+            all.extend(commands);
+        }
+    }
+    checked(all)
+}
+
+fn checked(commands: Vec<TestCommand>) -> Result<Vec<TestCommand>, DefinitionError> {
+    for template in commands.iter().filter_map(|command| command.template.as_ref()) {
+        let mut own = commands.iter().filter(|command| command.template.as_ref() == Some(template));
+        if own.all(|command| matches!(command.when, When::First | When::Finally)) {
+            return Err(Invalid(format!("{template} has neither a driver nor an `anytime_` command")));
+        }
+    }
     Ok(commands)
 }
 
-/// In the order of their names, without helpers.
-fn entries(folder: &Path) -> Result<Vec<(String, PathBuf)>, DefinitionError> {
-    let failed = |error| DefinitionError::unreadable(folder.display(), error);
-    let mut entries = Vec::new();
-    for entry in fs::read_dir(folder).map_err(failed)? {
-        let entry = entry.map_err(failed)?;
-        entries.push((entry.file_name().to_string_lossy().into_owned(), entry.path()));
-    }
-
-    entries.retain(|(name, _)| !name.starts_with(HELPER));
-    entries.sort();
-    Ok(entries)
+/// The files of this machine, or those of a role's container.
+#[derive(Clone, Copy)]
+struct Files<'a> {
+    role: Option<&'a Role>,
 }
 
-/// `qualifier` begins the name of each command.
-fn template(folder: &Path, qualifier: &str, table: &TestTable) -> Result<Vec<TestCommand>, DefinitionError> {
-    let mut commands = Vec::new();
-    for (name, path) in entries(folder)?.into_iter().filter(|(_, path)| !path.is_dir()) {
-        let Some(&(_, when)) = PREFIXES.iter().find(|(prefix, _)| name.starts_with(prefix)) else { continue };
-        #[cfg(unix)]
-        if !is_executable(&path) {
-            return Err(Invalid(format!(
-                "{} is not executable: run `chmod +x` on it, or rename it to {HELPER}…",
-                path.display()
-            )));
+impl Files<'_> {
+    fn real_path(self, path: &Path) -> PathBuf {
+        self.role
+            .and_then(|role| role.service.as_ref())
+            .map_or_else(|| path.to_owned(), |service| service.real_path(path))
+    }
+
+    fn mounted_in(self, folder: &Path) -> Vec<PathBuf> {
+        self.role.and_then(|role| role.service.as_ref()).map(|service| service.mounted_in(folder)).unwrap_or_default()
+    }
+
+    fn is_folder(self, path: &Path) -> bool {
+        self.real_path(path).is_dir() || !self.mounted_in(path).is_empty()
+    }
+
+    /// In the order of their names, without helpers.
+    fn entries(self, folder: &Path) -> Result<BTreeMap<String, PathBuf>, DefinitionError> {
+        let failed = |error| DefinitionError::unreadable(folder.display(), error);
+        let mut paths = self.mounted_in(folder);
+        match fs::read_dir(self.real_path(folder)) {
+            Ok(listed) => {
+                for entry in listed {
+                    paths.push(folder.join(entry.map_err(failed)?.file_name()));
+                }
+            }
+            Err(error) if paths.is_empty() => return Err(failed(error)),
+            Err(_) => {}
         }
 
-        let command = table.command(&format!("{qualifier}{name}"), vec![path.display().to_string()], when);
-        let template = Some(folder.display().to_string());
-        let may_fail = table.may_fail && when.is_repeated();
-        commands.push(TestCommand { may_fail, template, needs_clean_ends: name.starts_with(FINALLY), ..command });
+        let named =
+            paths.into_iter().map(|path| (path.file_name().unwrap_or_default().to_string_lossy().into_owned(), path));
+        Ok(named.filter(|(name, _)| !name.starts_with(HELPER)).collect())
     }
 
-    if !commands.is_empty() && commands.iter().all(|command| matches!(command.when, When::First | When::Finally)) {
-        return Err(Invalid(format!("{} has neither a driver nor an `anytime_` command", folder.display())));
+    /// The folder may be a template, and may have templates.
+    fn commands(self, folder: &Path, table: &TestTable) -> Result<Vec<TestCommand>, DefinitionError> {
+        let mut commands = self.template(folder, "", table)?;
+        for (name, path) in self.entries(folder)?.into_iter().filter(|(_, path)| self.is_folder(path)) {
+            commands.extend(self.template(&path, &format!("{name}/"), table)?);
+        }
+        Ok(commands)
     }
-    Ok(commands)
+
+    /// `qualifier` begins the name of each command.
+    fn template(self, folder: &Path, qualifier: &str, table: &TestTable) -> Result<Vec<TestCommand>, DefinitionError> {
+        let mut commands = Vec::new();
+        for (name, path) in self.entries(folder)?.into_iter().filter(|(_, path)| !self.is_folder(path)) {
+            let Some(&(_, when)) = PREFIXES.iter().find(|(prefix, _)| name.starts_with(prefix)) else { continue };
+            #[cfg(unix)]
+            if !is_executable(&self.real_path(&path)) {
+                return Err(Invalid(format!(
+                    "{} is not executable: run `chmod +x` on it, or rename it to {HELPER}…",
+                    path.display()
+                )));
+            }
+
+            commands.push(TestCommand {
+                role: self.role.map(|role| role.name.clone()),
+                may_fail: table.may_fail && when.is_repeated(),
+                template: Some(folder.display().to_string()),
+                needs_clean_ends: name.starts_with(FINALLY),
+                ..table.command(&format!("{qualifier}{name}"), vec![path.display().to_string()], when)
+            });
+        }
+        Ok(commands)
+    }
 }
 
 /// A run has one template, and of that one first command, one last one, and either a singleton or the other drivers.

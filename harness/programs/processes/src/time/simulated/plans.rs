@@ -41,13 +41,15 @@ fn value_in_turn(name: &str, values: &[String], seed: u64) -> Option<String> {
     order.into_iter().nth((seed % count) as usize)
 }
 
-fn describe(draft: &Draft<'_>, plan: &RunSpec) -> Programs {
+fn describe<'a>(draft: &Draft<'a>, plan: &RunSpec) -> Programs {
     let Draft { definition, scenario, choices, starts, .. } = *draft;
     let nodes = &plan.nodes;
     let members = |role: &Role| nodes[role.among(nodes.len())].to_vec();
-    let candidate = |choice: &Choice<'_>| Candidate {
+    let targets =
+        |choice: &Choice<'a>| choice.role.map(|role| vec![role]).or_else(|| definition.usual_targets(choice.kind));
+    let candidate = |choice: &Choice<'a>| Candidate {
         kind: choice.kind,
-        role: choice.role.map(members),
+        role: targets(choice).map(|roles| roles.into_iter().flat_map(members).collect()),
         command: choice.command.map(|(name, command)| Command {
             name: name.clone(),
             stops: command.stops(),

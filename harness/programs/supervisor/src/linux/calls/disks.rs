@@ -15,7 +15,7 @@ use rustix::io::Errno;
 use super::status::Inode;
 use super::{Call, Descriptor, Failure};
 use crate::files::{Data, FileChange, FileId, Listed, Name, Opener, Scope};
-use crate::linux::sandbox::views::DISKS;
+use crate::linux::sandbox::views::{DISKS, Views};
 use crate::linux::tracer::Tracer;
 use crate::linux::{Context, trees};
 use crate::{DIRECTORY, Error, Setup};
@@ -69,20 +69,20 @@ impl Disks {
     }
 
     /// The length beyond which a file can't grow, if its disk is full.
-    fn limit_of(&self, file: &Descriptor) -> Option<usize> {
+    fn limit_of(&self, views: &Views, file: &Descriptor) -> Option<usize> {
         if self.full_hosts.is_empty() {
             return None;
         }
 
-        let path = fs::read_link(file.path()).ok()?;
+        let path = views.on_disk(fs::read_link(file.path()).ok()?);
         let is_full = self.full_hosts.iter().any(|host| path.starts_with(&self.directories[*host]));
         let reserved = self.reserved.get(&file.status.st_ino).copied().unwrap_or(0);
         is_full.then(|| reserved.max(file.status.st_size as usize).next_multiple_of(PAGE))
     }
 
     /// Checks that a file may reach this length.
-    pub fn check_room(&self, file: &Descriptor, length: usize) -> Result<(), Errno> {
-        if self.limit_of(file).is_some_and(|limit| length > limit) { Err(Errno::NOSPC) } else { Ok(()) }
+    pub fn check_room(&self, views: &Views, file: &Descriptor, length: usize) -> Result<(), Errno> {
+        if self.limit_of(views, file).is_some_and(|limit| length > limit) { Err(Errno::NOSPC) } else { Ok(()) }
     }
 
     pub fn reserve(&mut self, file: &Stat, length: usize) {
@@ -135,16 +135,16 @@ impl Disks {
     }
 
     /// The path without symbolic links in its parent, if it is mirrored.
-    fn place_of(&self, path: &Path) -> Option<PathBuf> {
+    fn place_of(&self, views: &Views, path: &Path) -> Option<PathBuf> {
         if !self.is_mirrored {
             return None;
         }
-        let place = path.parent()?.canonicalize().ok()?.join(path.file_name()?);
+        let place = views.on_disk(path.parent()?.canonicalize().ok()?.join(path.file_name()?));
         place.starts_with(DIRECTORY).then_some(place)
     }
 
-    pub fn note_creation(&mut self, path: &Path) -> Result<(), Error> {
-        if let Some(place) = self.place_of(path) {
+    pub fn note_creation(&mut self, views: &Views, path: &Path) -> Result<(), Error> {
+        if let Some(place) = self.place_of(views, path) {
             self.changes.push(FileChange::Names { before: Vec::new(), after: names_at(&[place])? });
         }
         Ok(())
@@ -163,7 +163,7 @@ fn opener(call: &Call, file: Option<&Descriptor>) -> Opener {
 
 /// Performs a call that may change the names at these paths, and those below them.
 pub fn change_names(tracer: &mut Tracer, call: &mut Call, paths: &[PathBuf]) -> Result<(), Failure> {
-    let places: Vec<PathBuf> = paths.iter().filter_map(|path| tracer.disks.place_of(path)).collect();
+    let places: Vec<PathBuf> = paths.iter().filter_map(|path| tracer.disks.place_of(&tracer.views, path)).collect();
 
     let before = names_at(&places)?;
     tracer.perform(call)?;

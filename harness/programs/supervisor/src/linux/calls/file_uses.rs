@@ -25,9 +25,11 @@ pub fn describe(tracer: &Tracer, call: &Call, result: i64) -> Option<(String, Fi
             let length = if result > 0 { result as usize } else { message.length() };
             FileUse::Wrote { length, start: message.gather(0, length.min(EXCERPT)).ok()? }
         }
-        SYS_rename => FileUse::Renamed { to: within_host(call, &call.thread.read_path(call.arguments[1]).ok()?)? },
+        SYS_rename => {
+            FileUse::Renamed { to: within_host(tracer, call, &call.thread.read_path(call.arguments[1]).ok()?)? }
+        }
         SYS_renameat | SYS_renameat2 => {
-            FileUse::Renamed { to: below(call, call.int(2), &call.thread.read_path(call.arguments[3]).ok()?)? }
+            FileUse::Renamed { to: below(tracer, call, call.int(2), &call.thread.read_path(call.arguments[3]).ok()?)? }
         }
         SYS_truncate | SYS_ftruncate => FileUse::Resized { length: call.arguments[1] },
         SYS_unlink | SYS_unlinkat => FileUse::Removed,
@@ -36,11 +38,11 @@ pub fn describe(tracer: &Tracer, call: &Call, result: i64) -> Option<(String, Fi
         SYS_openat if !call.path_at(0).ok()?.exists() => FileUse::Missed,
         _ => return None,
     };
-    Some((file_of(call)?, what))
+    Some((file_of(tracer, call)?, what))
 }
 
 fn read(tracer: &Tracer, call: &Call) -> Option<(String, FileUse)> {
-    let name = file_of(call)?;
+    let name = file_of(tracer, call)?;
     let descriptor = tracer.descriptor(call, call.int(0)).ok()?;
     let has_offset = matches!(call.number, SYS_pread64 | SYS_preadv);
     let offset = if has_offset { call.arguments[3] } else { rustix::fs::tell(&descriptor.file).ok()? };
@@ -57,35 +59,37 @@ fn read(tracer: &Tracer, call: &Call) -> Option<(String, FileUse)> {
 }
 
 /// The file of a call's first descriptor or path, if that is in the directory of a host.
-pub fn file_of(call: &Call) -> Option<String> {
+pub fn file_of(tracer: &Tracer, call: &Call) -> Option<String> {
     let has_descriptor =
         call.is_transfer() || matches!(call.number, SYS_ftruncate | SYS_fallocate | SYS_fsync | SYS_fdatasync);
     if !has_descriptor {
-        return named_file(call);
+        return named_file(tracer, call);
     }
 
     let path = fs::read_link(call.thread.descriptor_path(call.int(0))).ok()?;
-    if path.is_absolute() { within_host(call, &path) } else { None }
+    if path.is_absolute() { within_host(tracer, call, &path) } else { None }
 }
 
 /// The same for a path alone.
-pub fn named_file(call: &Call) -> Option<String> {
+pub fn named_file(tracer: &Tracer, call: &Call) -> Option<String> {
     let path = files::subject(call)?;
     match call.number {
-        SYS_openat | SYS_mkdirat | SYS_unlinkat | SYS_renameat | SYS_renameat2 => below(call, call.int(0), &path),
-        _ => within_host(call, &path),
+        SYS_openat | SYS_mkdirat | SYS_unlinkat | SYS_renameat | SYS_renameat2 => {
+            below(tracer, call, call.int(0), &path)
+        }
+        _ => within_host(tracer, call, &path),
     }
 }
 
-fn within_host(call: &Call, path: &Path) -> Option<String> {
-    below(call, AT_FDCWD, path)
+fn within_host(tracer: &Tracer, call: &Call, path: &Path) -> Option<String> {
+    below(tracer, call, AT_FDCWD, path)
 }
 
 /// A relative path begins at the descriptor `directory`.
-fn below(call: &Call, directory: i32, path: &Path) -> Option<String> {
+fn below(tracer: &Tracer, call: &Call, directory: i32, path: &Path) -> Option<String> {
     let link = call.thread.resolve(directory, Path::new(""));
     let directory = if path.is_relative() { fs::read_link(link).ok()? } else { PathBuf::new() };
-    let path = directory.join(path);
+    let path = tracer.views.on_disk(directory.join(path));
 
     let within: PathBuf = path.strip_prefix(DIRECTORY).ok()?.iter().skip(1).collect();
     Some(if within.as_os_str().is_empty() { ".".to_owned() } else { within.display().to_string() })

@@ -76,7 +76,7 @@ pub fn open(tracer: &mut Tracer, call: &mut Call) -> Handled {
         // The path may have ended in a symbolic link.
         let path = std::fs::read_link(&opened).unwrap_or(path);
         modify_parent(tracer, call, &path);
-        tracer.disks.note_creation(&path)?;
+        tracer.disks.note_creation(&tracer.views, &path)?;
     }
     if is_new || flags & O_TRUNC != 0 {
         modify_length(tracer, call, &opened)?;
@@ -115,7 +115,7 @@ pub fn create(tracer: &mut Tracer, call: &mut Call) -> Handled {
         tracer.inodes.modify(Inode::of(&status), call.clock.date());
     }
     modify_parent(tracer, call, &path);
-    tracer.disks.note_creation(&path)?;
+    tracer.disks.note_creation(&tracer.views, &path)?;
 
     if matches!(call.number, SYS_mknod | SYS_mknodat) {
         tracer.inodes.has_fifos = true;
@@ -156,12 +156,12 @@ pub fn allocate(tracer: &mut Tracer, call: &mut Call, file: Descriptor, mode: i3
     let least_length = if mode & FALLOC_FL_KEEP_SIZE == 0 { end } else { 0 };
 
     if kind == 0 && tracer.disks.holds(&file.status) && length > 0 {
-        tracer.disks.check_room(&file, end as usize)?;
+        tracer.disks.check_room(&tracer.views, &file, end as usize)?;
         return reserve(tracer, call, &file, end, least_length);
     }
 
     let outcome = if kind == FALLOC_FL_ZERO_RANGE {
-        tracer.disks.check_room(&file, end as usize)?;
+        tracer.disks.check_room(&tracer.views, &file, end as usize)?;
         rustix::fs::fallocate(&file.file, FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE, start, length)?;
         reserve(tracer, call, &file, end, least_length)?
     } else {
@@ -205,8 +205,10 @@ pub fn map(
     flags: i32,
     file: Descriptor,
 ) -> Handled {
-    if protection & PROT_EXEC != 0 {
-        tracer.journal.executables.extend(std::fs::read_link(file.path()));
+    if protection & PROT_EXEC != 0
+        && let Ok(path) = std::fs::read_link(file.path())
+    {
+        tracer.note_executable(path);
     }
     if protection & PROT_WRITE != 0 && flags & MAP_SHARED != 0 {
         tracer.disks.note_mapping(&file.status);

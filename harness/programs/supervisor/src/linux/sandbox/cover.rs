@@ -11,8 +11,9 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{Access, access};
 
-use super::layers::{below, create_directory};
+use super::layers::create_directory;
 use super::mounts::Mounts;
+use crate::containers::below;
 
 pub struct Cover<'a> {
     pub mounts: &'a Mounts,

@@ -4,20 +4,16 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use rustix::fs::{FileType, XattrFlags, lgetxattr, lsetxattr};
 
+use crate::containers::below;
 use crate::files::{Layer, Listed, Name, Scope};
 use crate::linux::trees;
 
 /// See "whiteouts and opaque directories" in the kernel's `overlayfs.rst`.
 const OPAQUE: &str = "user.overlay.opaque";
-
-/// The place of an absolute path in a tree that stands for the root.
-pub fn below(root: &Path, path: &Path) -> PathBuf {
-    root.join(path.strip_prefix("/").unwrap_or(path))
-}
 
 /// Creates a directory and its ancestors in such a tree, with the modes of the real ones. Returns false if a file or a
 /// link is in the way.

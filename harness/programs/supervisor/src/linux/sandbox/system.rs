@@ -8,6 +8,7 @@ use std::path::Path;
 
 use super::layers::create_directory;
 use super::mounts::Mounts;
+use crate::containers::{Account, below, inside};
 
 const DEVICES: [&str; 6] = ["full", "null", "random", "tty", "urandom", "zero"];
 const DEVICE_LINKS: [(&str, &str); 5] = [
@@ -98,10 +99,24 @@ pub fn write_name_files(layer: &Path, hosts: &[(String, Ipv4Addr)]) -> io::Resul
     let texts = [&hosts, "passwd: files\ngroup: files\nhosts: files\n", "nameserver 127.0.0.1\n"];
 
     for (file, text) in NAME_FILES.into_iter().zip(texts) {
-        let own = super::layers::below(layer, Path::new(file));
+        let own = below(layer, Path::new(file));
         // It may be a link.
         _ = fs::remove_file(&own);
         fs::write(own, text)?;
     }
     Ok(())
+}
+
+/// Names the user of this process in an image. Programs such as `initdb` refuse to run without that.
+pub fn write_account(root: &Path, Account { name, home }: &Account) -> io::Result<()> {
+    let user = rustix::process::geteuid().as_raw();
+    let group = rustix::process::getegid().as_raw();
+
+    let users = inside(root, "/etc/passwd")?;
+    let others = fs::read_to_string(&users).unwrap_or_default();
+    fs::write(users, format!("{name}:x:{user}:{group}::{home}:/bin/sh\n{others}"))?;
+
+    let groups = inside(root, "/etc/group")?;
+    let others = fs::read_to_string(&groups).unwrap_or_default();
+    fs::write(groups, format!("{name}:x:{group}:\n{others}"))
 }

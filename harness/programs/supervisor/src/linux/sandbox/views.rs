@@ -8,12 +8,15 @@
 //! | `/dev`, `/proc`, `/sys` | see [`system`] | |
 //! | all others | the real files, under a layer of the host | is as it was last saved |
 //!
+//! A host with an image has that in place of the real files, of the shared directories and of `/run`. Any host may have
+//! [`volumes`](super::volumes) on top.
+//!
 //! The supervisor enters the view of the host that it serves, so that a path means the same to both.
 
 use std::fs::{self, DirBuilder};
 use std::io;
 use std::net::Ipv4Addr;
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsRawFd, OwnedFd, RawFd};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
@@ -22,11 +25,13 @@ use shakedown_machine::Namespaces;
 use shakedown_machine::rights::Right;
 
 use super::cover::Cover;
-use super::layers::{below, create_directory, truncate_all};
+use super::layers::{create_directory, truncate_all};
 use super::mounts::Mounts;
 pub use super::mounts::{open_path, path_of, slow_points};
 pub use super::system::cpu_list;
+use super::volumes::{Mounter, Volumes};
 use super::{current, system};
+use crate::containers::{Container, Root, Source, below, inside, resolve};
 use crate::files::{Layer, Name, create_numbered};
 use crate::linux::protocol::Start;
 use crate::linux::sys::process;
@@ -39,6 +44,10 @@ pub const PARTS: &str = "/sys";
 pub const DISKS: &str = "/sys/disks";
 /// The part that the views show as [`REPORTS`].
 pub const REPORTED: &str = "/sys/reports";
+/// The part that has the shared directories, at their real paths.
+pub const SHARED: &str = "/sys/shared";
+/// The part that has each [`Source::Shared`].
+pub const SHARED_VOLUMES: &str = "/sys/volumes";
 
 /// The most bytes in [`DIRECTORY`], and the most in all other changed files.
 pub const MOST_BYTES: u64 = 4 << 30;
@@ -62,6 +71,8 @@ pub struct Views {
     /// The namespace that has the real files and the parts.
     outside: OwnedFd,
     hosts: Vec<(String, Ipv4Addr)>,
+    seed: u64,
+    /// It has a container for each host.
     machines: Machines,
     /// None of them is within another.
     shared: Vec<PathBuf>,
@@ -78,6 +89,7 @@ struct View {
     /// The directory of its parts.
     parts: PathBuf,
     saved: Option<Layer>,
+    volumes: Volumes,
 }
 
 impl Views {
@@ -92,6 +104,7 @@ impl Views {
         let shared = outermost(&setup.overlays);
         machines.real = outermost(&machines.real);
         machines.kept = outermost(&machines.kept);
+        machines.containers.resize_with(setup.hosts.len(), Container::default);
 
         let outside = current("mnt").context("opening a namespace")?;
         process::enter_namespace(&outside).needing(Right::Call("setns"))?;
@@ -101,6 +114,7 @@ impl Views {
             mounts,
             outside,
             hosts: setup.hosts,
+            seed: setup.seed,
             machines,
             shared,
             adopted,
@@ -123,7 +137,7 @@ impl Views {
         system::create_proc(&self.mounts, &part("proc"))?;
 
         let layer = &part("shared-layer");
-        let root = &part("shared");
+        let root = Path::new(SHARED);
         let is_shared =
             |name: &Name| self.shared.iter().any(|top| name.path.starts_with(top) || top.starts_with(&name.path));
         fs::create_dir(layer)?;
@@ -143,6 +157,21 @@ impl Views {
         self.machines.cpus.get(host).copied().unwrap_or(1)
     }
 
+    /// The image of a host.
+    pub fn root_of(&self, host: usize) -> Option<&Root> {
+        self.machines.containers[host].root.as_ref()
+    }
+
+    /// The first host that has the real files, and no mounts on its disk.
+    pub fn plain_host(&self) -> usize {
+        self.machines.containers.iter().position(Container::is_plain).unwrap_or(0)
+    }
+
+    /// The descriptor of the namespace that has the user's tools, if this host has an image instead.
+    pub fn view_of_tools(&self, host: usize) -> Option<RawFd> {
+        self.root_of(host).map(|_| self.views[self.plain_host()].namespace.as_raw_fd())
+    }
+
     /// Gives a host a new view. The first calls must follow the order of the hosts.
     pub fn boot(&mut self, host: usize, boot: Boot) -> io::Result<()> {
         self.leave()?;
@@ -155,11 +184,11 @@ impl Views {
         let parts = part(&format!("boot-{}", self.views.len() + self.retired.len()));
         process::unshare(libc::CLONE_NEWNS)?;
         let namespace = current("mnt")?;
-        self.build(host, &parts, saved.as_ref().unwrap_or(&self.machines.layer))?;
+        let volumes = self.build(host, &parts, saved.as_ref())?;
         process::enter_namespace(&namespace)?;
         self.entered = Some(host);
 
-        let view = View { namespace, parts, saved };
+        let view = View { namespace, parts, saved, volumes };
         match self.views.get_mut(host) {
             Some(old) => self.retired.push(std::mem::replace(old, view).namespace),
             None => self.views.push(view),
@@ -167,28 +196,57 @@ impl Views {
         Ok(())
     }
 
-    fn build(&self, host: usize, parts: &Path, changes: &Layer) -> io::Result<()> {
+    fn build(&self, host: usize, parts: &Path, saved: Option<&Layer>) -> io::Result<Volumes> {
         let root = &parts.join("root");
+        let layer = &parts.join("layer");
+        let memory = &parts.join("memory");
         fs::create_dir_all(root)?;
+        fs::create_dir(layer)?;
 
-        self.add_private_files(root, &parts.join("layer"), changes)?;
-        self.add_system(root, &parts.join("memory"), self.cpus(host))?;
-
-        for (directories, tree) in
-            [(&self.shared, part("shared")), (&self.machines.real, "/".into()), (&self.machines.kept, part("kept"))]
-        {
-            directories.iter().try_for_each(|directory| self.attach(&below(&tree, directory), root, directory))?;
+        if let Some(image) = self.root_of(host) {
+            self.add_image(host, image, root, layer, saved)?;
+            self.add_system(root, memory, self.cpus(host))?;
+        } else {
+            self.add_private_files(host, root, layer, saved.unwrap_or(&self.machines.layer))?;
+            self.add_system(root, memory, self.cpus(host))?;
+            self.add_run(root, memory)?;
+            self.add_common_directories(root)?;
         }
+
+        let image = if saved.is_none() { self.root_of(host).map(|image| image.files.as_path()) } else { None };
+        let mounter = Mounter { mounts: &self.mounts, root, image, shared: &self.shared, memory };
+        let volumes = mounter.apply(&self.machines.containers[host].mounts)?;
+        if let Some(image) = self.root_of(host) {
+            fs::create_dir_all(inside(root, &image.working_directory)?)?;
+        }
+
         self.attach(Path::new(DISKS), root, Path::new(DIRECTORY))?;
         self.attach(Path::new(REPORTED), root, Path::new(REPORTS))?;
-        self.mounts.make_root(root)
+        self.mounts.make_root(root)?;
+        Ok(volumes)
     }
 
-    fn add_private_files(&self, root: &Path, layer: &Path, changes: &Layer) -> io::Result<()> {
+    fn add_image(&self, host: usize, image: &Root, root: &Path, layer: &Path, saved: Option<&Layer>) -> io::Result<()> {
+        let work = &layer.with_extension("work");
+        fs::create_dir(work)?;
+        saved.iter().try_for_each(|changes| changes.write(layer, |_| true))?;
+        self.mounts.overlay(&image.files, layer, work, root)?;
+
+        if saved.is_none() {
+            system::write_name_files(root, &self.names_for(host))?;
+            system::write_account(root, &image.account)?;
+        }
+        Ok(())
+    }
+
+    fn add_private_files(&self, host: usize, root: &Path, layer: &Path, changes: &Layer) -> io::Result<()> {
         let is_private = |name: &Name| !self.shared.iter().any(|top| name.path.starts_with(top));
-        fs::create_dir(layer)?;
         changes.write(layer, is_private)?;
-        system::write_name_files(layer, &self.hosts)?;
+        system::write_name_files(layer, &self.names_for(host))?;
+        // The real parent of a target may belong to another user.
+        for mount in &self.machines.containers[host].mounts {
+            create_directory(layer, &resolve(Path::new("/"), &mount.target)?)?;
+        }
         self.mounts.bind(layer, root)?;
 
         let own = OF_BOOT.iter().chain(&system::NAME_FILES).map(PathBuf::from);
@@ -196,22 +254,50 @@ impl Views {
         Cover { mounts: &self.mounts, layer, root, left_out, adopted: &self.adopted }.apply(Path::new("/"))
     }
 
+    /// The entries of a host's `/etc/hosts`. Replicas share an alias, and which comes first depends on the host and the seed.
+    fn names_for(&self, host: usize) -> Vec<(String, Ipv4Addr)> {
+        let mut aliases = Vec::new();
+        for (container, (_, address)) in self.machines.containers.iter().zip(&self.hosts) {
+            aliases.extend(container.aliases.iter().map(|alias| (alias.clone(), *address)));
+        }
+
+        aliases.sort();
+        for replicas in aliases.chunk_by_mut(|one, other| one.0 == other.0) {
+            replicas.rotate_left((self.seed as usize).wrapping_add(host) % replicas.len());
+        }
+        [self.hosts.clone(), aliases].concat()
+    }
+
     fn add_system(&self, root: &Path, memory: &Path, cpus: usize) -> io::Result<()> {
         system::create_sys(&memory.join("sys"), cpus)?;
-        system::create_run(&memory.join("run"))?;
         system::create_shm(&memory.join("shm"))?;
 
         for directory in OF_BOOT {
-            create_directory(root, Path::new(directory))?;
+            if !create_directory(root, Path::new(directory))? {
+                return Err(io::Error::other(format!("its {directory} is no directory")));
+            }
         }
         self.mounts.bind_read_only(&memory.join("sys"), &root.join("sys"))?;
         self.mounts.bind_read_only(&part("dev"), &root.join("dev"))?;
         self.mounts.bind(&memory.join("shm"), &root.join("dev/shm"))?;
-        self.mounts.bind(&part("proc"), &root.join("proc"))?;
+        self.mounts.bind(&part("proc"), &root.join("proc"))
+    }
+
+    fn add_run(&self, root: &Path, memory: &Path) -> io::Result<()> {
+        system::create_run(&memory.join("run"))?;
         self.mounts.bind(&memory.join("run"), &root.join("run"))?;
 
         let cover = Cover { mounts: &self.mounts, layer: memory, root, left_out: &self.shared, adopted: &self.adopted };
         COVERED_IN_RUN.iter().try_for_each(|directory| cover.apply(Path::new(directory)))
+    }
+
+    fn add_common_directories(&self, root: &Path) -> io::Result<()> {
+        for (directories, tree) in
+            [(&self.shared, SHARED.into()), (&self.machines.real, "/".into()), (&self.machines.kept, part("kept"))]
+        {
+            directories.iter().try_for_each(|directory| self.attach(&below(&tree, directory), root, directory))?;
+        }
+        Ok(())
     }
 
     /// Shows `source` at `directory`, unless the host has replaced one of its ancestors.
@@ -247,17 +333,43 @@ impl Views {
         Ok(())
     }
 
+    fn mount_of<'a>(&self, path: &'a Path) -> Option<(&Source, &'a Path)> {
+        self.views[self.entered?].volumes.find(path)
+    }
+
+    fn is_in_image(&self) -> bool {
+        self.entered.is_some_and(|host| self.root_of(host).is_some())
+    }
+
+    /// Translates a path of the entered view that is in a volume to one below [`DIRECTORY`].
+    pub fn on_disk(&self, path: PathBuf) -> PathBuf {
+        match self.mount_of(&path) {
+            Some((Source::Disk(volume), rest)) => Path::new(DIRECTORY).join(volume).iter().chain(rest).collect(),
+            _ => path,
+        }
+    }
+
+    /// The real file that a path of the entered view began as. `None` for one of an image.
+    pub fn real_file(&self, path: PathBuf) -> Option<PathBuf> {
+        match self.mount_of(&path) {
+            Some((Source::Real(source), rest)) => Some(source.iter().chain(rest).collect()),
+            None if !self.is_in_image() => Some(path),
+            _ => None,
+        }
+    }
+
     pub fn storage_of(&self, path: &Path) -> Storage {
         let is_within = |directories: &[PathBuf]| directories.iter().any(|directory| path.starts_with(directory));
 
-        if is_within(&self.machines.kept) {
-            Storage::Kept
-        } else if is_within(&self.shared) {
-            Storage::Shared
-        } else if MEMORY.iter().any(|directory| path.starts_with(directory)) {
-            Storage::Memory
-        } else {
-            Storage::Private
+        match self.mount_of(path) {
+            Some((Source::Real(_) | Source::Shared(_), _)) => Storage::Shared,
+            Some((Source::Memory | Source::Text(_), _)) => Storage::Memory,
+            Some((Source::Disk(_), _)) => Storage::Private,
+            None if self.is_in_image() && !path.starts_with("/dev") => Storage::Private,
+            None if is_within(&self.machines.kept) => Storage::Kept,
+            None if is_within(&self.shared) => Storage::Shared,
+            None if MEMORY.iter().any(|directory| path.starts_with(directory)) => Storage::Memory,
+            None => Storage::Private,
         }
     }
 

@@ -96,6 +96,7 @@ pub(super) unsafe fn set_handler(signal: i32, handler: extern "C" fn(c_int, *mut
 
 /// All that a child needs to become a program.
 pub struct Launch<'a> {
+    pub path: CString,
     pub words: Vec<CString>,
     pub variables: Vec<CString>,
     pub directory: CString,
@@ -154,7 +155,7 @@ impl Launch<'_> {
         let filter = sock_fprog { len: self.filter.len() as u16, filter: self.filter.as_ptr().cast_mut() };
         let flags = SECCOMP_FILTER_FLAG_SPEC_ALLOW as usize;
 
-        // SAFETY: the calls only read the action, the filter and the arrays, which outlive them.
+        // SAFETY: the calls only read the action, the filter, the path and the arrays, which outlive them.
         unsafe {
             for signal in 1..=64 {
                 _ = syscall(SYS_rt_sigaction, [signal, default_action.as_ptr() as usize, 0, size_of::<u64>()]);
@@ -162,7 +163,7 @@ impl Launch<'_> {
 
             syscall(SYS_prctl, [PR_SET_NO_NEW_PRIVS as usize, 1])?;
             syscall(SYS_seccomp, [SECCOMP_SET_MODE_FILTER as usize, flags, &raw const filter as usize])?;
-            syscall(SYS_execve, [words[0], words.as_ptr() as usize, variables.as_ptr() as usize])?;
+            syscall(SYS_execve, [self.path.as_ptr() as usize, words.as_ptr() as usize, variables.as_ptr() as usize])?;
         }
         Err(Errno::NOEXEC)
     }

@@ -13,8 +13,8 @@ use crate::Switches;
 const GROUP: usize = 16;
 
 /// With switches, the calls that change a mask of signals, or the handler of SIGTRAP, stop too. So do [`OF_MAPPINGS`], if threads
-/// are parked there.
-pub fn filter(switches: Option<&Switches>) -> Vec<sock_filter> {
+/// are parked there. The `skipped` calls only return 0.
+pub fn filter(switches: Option<&Switches>, skipped: &[i64]) -> Vec<sock_filter> {
     let follows_signals = switches.is_some();
     let follows_mappings = switches.is_some_and(|switches| switches.mappings);
 
@@ -34,6 +34,7 @@ pub fn filter(switches: Option<&Switches>) -> Vec<sock_filter> {
                 SYS_rt_sigprocmask | SYS_rt_sigreturn if follows_signals => None,
                 SYS_rt_sigaction if follows_signals => Some(stop_if(0, Test::IsOneOf(&[SIGTRAP]))),
                 other if follows_mappings && OF_MAPPINGS.contains(&other) => None,
+                other if skipped.contains(&other) => decision(Class::Fixed(0)),
                 other => decision(class(other)),
             };
             if let Some(decision) = decision {

@@ -108,8 +108,11 @@ impl Tracer {
         }
 
         if self.watches_files && files::may_change(self, &call) {
-            let intent =
-                Report::BeforeChange { call: call.number, file: files::target(&call), path: file_uses::file_of(&call) };
+            let intent = Report::BeforeChange {
+                call: call.number,
+                file: files::target(&call),
+                path: file_uses::file_of(self, &call),
+            };
             self.channel.send(&intent).context("announcing a change of a file")?;
             self.ends_turn = self.channel.receive().context("receiving the end of a turn")?;
         }

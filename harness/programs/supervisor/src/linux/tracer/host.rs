@@ -55,8 +55,8 @@ pub struct Host {
 }
 
 impl Host {
-    pub fn new(name: &str, address: Ipv4Addr, seed: u64) -> io::Result<Host> {
-        let namespaces = HostNamespaces::enter(name, address)?;
+    pub fn new(name: &str, hostname: &str, address: Ipv4Addr, seed: u64) -> io::Result<Host> {
+        let namespaces = HostNamespaces::enter(hostname, address)?;
 
         Ok(Host {
             address,

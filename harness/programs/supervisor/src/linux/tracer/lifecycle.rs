@@ -1,6 +1,6 @@
 //! Follows `clone`, `execve` and the deaths of threads. Each is awaited in full before anything else runs.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use libc::*;
 
@@ -118,12 +118,19 @@ impl Tracer {
         process.breakpoints = process.breakpoints.after_exec();
         process.rotation = None;
 
-        self.journal.executables.extend(path.canonicalize());
+        if let Ok(path) = path.canonicalize() {
+            self.note_executable(path);
+        }
         for mapping in id.proc_text("maps").lines().filter_map(Mapping::parse) {
             if mapping.path.starts_with('/') {
-                self.journal.executables.insert(mapping.path.into());
+                self.note_executable(mapping.path.into());
             }
         }
+    }
+
+    /// The files of an image need no entry, because its digest covers them.
+    pub fn note_executable(&mut self, path: PathBuf) {
+        self.journal.executables.extend(self.views.real_file(path));
     }
 
     pub(super) fn name_index(&mut self, path: &Path) -> u16 {

@@ -49,7 +49,7 @@ impl Tracer {
         match &*call.descriptor.borrow() {
             Some(descriptor) if self.disks.holds(&descriptor.status) => Target::Data,
             Some(descriptor) if self.network.socket_of(descriptor).is_some() => Target::Socket,
-            None if file_uses::named_file(call).is_some() => Target::Data,
+            None if file_uses::named_file(self, call).is_some() => Target::Data,
             _ => Target::Other,
         }
     }
@@ -61,7 +61,7 @@ impl Tracer {
             nth,
             program: program.clone(),
             call: table::name(call.number).to_owned(),
-            file: file_uses::file_of(call),
+            file: file_uses::file_of(self, call),
         });
         self.hosts[call.host].notices.push(Notice::Preempted { nth, program, call: call.number });
     }

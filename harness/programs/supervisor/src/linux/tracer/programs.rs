@@ -5,7 +5,7 @@ use std::ffi::CString;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use libc::*;
 use rustix::buffer::spare_capacity;
@@ -97,20 +97,24 @@ impl Tracer {
         }
 
         let variables = command.env.iter().map(|(name, value)| CString::new(format!("{name}={value}")));
+        let has_image = self.views.root_of(host).is_some();
+        let path = command.words.first().cloned().unwrap_or_default();
+        let found = if has_image { search_path(&path, command) } else { None };
         let launch = Launch {
+            path: CString::new(found.as_deref().unwrap_or(path.as_ref()).as_os_str().as_bytes())?,
             words: command.words.iter().map(|word| CString::new(word.as_str())).collect::<Result<_, _>>()?,
             variables: variables.collect::<Result<_, _>>()?,
             directory: CString::new(command.directory.as_os_str().as_bytes())?,
             stdio: [their_input.into(), their_output.into(), their_errors.into()],
             namespaces: self.hosts[host].namespaces.files(),
             limits: LIMITS,
-            filter: &self.filter,
+            filter: if has_image { &self.filter_in_images } else { &self.filter },
         };
 
         let [input, output, errors] = ours;
         Ok(Program {
             host,
-            path: command.words.first().cloned().unwrap_or_default(),
+            path,
             group: launch.fork()?,
             input: Some(input),
             queued_input: VecDeque::new(),
@@ -243,6 +247,16 @@ impl Tracer {
         let status = (has_executed || WIFSIGNALED(status)).then_some(status);
         self.hosts[program.host].notices.push(Notice::Ended { program: id, result, status });
     }
+}
+
+/// Finds a program in the entered view, as a shell does.
+fn search_path(name: &str, command: &Command) -> Option<PathBuf> {
+    if name.contains('/') {
+        return None;
+    }
+
+    let mut files = command.env.get("PATH")?.split(':').map(|folder| command.directory.join(folder).join(name));
+    files.find(|file| file.is_file() && rustix::fs::access(file, rustix::fs::Access::EXEC_OK).is_ok())
 }
 
 /// The signals that report a bug of the process itself.

@@ -84,6 +84,7 @@ impl Kernel {
         if to.ip().is_unspecified() {
             to.set_ip(Ipv4Addr::LOCALHOST.into());
         }
+        to = self.published_address(socket, to).unwrap_or(to);
         if socket.host >= self.own_nodes
             && let Some(moved) = self.machines.iter().find(|machine| machine.former_addresses.contains(&to.ip()))
         {
@@ -111,12 +112,14 @@ impl Kernel {
         Ok(Route { sender: id, from, to: Endpoint { host, address: to } })
     }
 
-    fn write(&self, socket: &mut Socket, bytes: &[u8]) -> Poll<io::Result<usize>> {
+    fn write(&mut self, socket: &mut Socket, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        let is_of_test = self.is_of_test_on_node(socket);
         let Role::Stream(stream) = &mut socket.role else { return Poll::Ready(Err(ErrorKind::BrokenPipe.into())) };
         let length = ready!(stream.connection.admit(bytes.len())).inspect_err(|_| reactor::count_futile_call())?;
         if length == 0 || stream.vanishes {
             return Poll::Ready(Ok(length));
         }
+        self.exchanges_on_nodes.requests += u64::from(is_of_test);
 
         let size = |bytes: usize| FieldValue::Number(bytes as u64);
         if length < bytes.len() && !std::mem::replace(&mut stream.had_short_write, true) {
@@ -229,7 +232,7 @@ impl shakedown_machine::Socket for Descriptor {
         into: &mut [u8],
         peek: bool,
     ) -> Poll<io::Result<(usize, Option<SocketAddr>)>> {
-        self.change(|_, socket| match &mut socket.role {
+        self.change(|kernel, socket| match &mut socket.role {
             Role::Stream(stream) => {
                 let length = ready!(stream.connection.read(into, peek))?;
                 boundaries::stream(Boundary::Receive, &into[..length]);
@@ -240,6 +243,7 @@ impl shakedown_machine::Socket for Descriptor {
                     spans::handle(stream.question);
                 } else {
                     stream.question = None;
+                    kernel.exchanges_on_nodes.answers += u64::from(kernel.is_of_test_on_node(socket));
                 }
                 Poll::Ready(Ok((length, None)))
             }

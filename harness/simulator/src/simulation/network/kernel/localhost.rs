@@ -1,5 +1,5 @@
 //! Leads the `localhost` of a test to the nodes, as a tunnel would. Both ends of such a connection see the loopback
-//! address, but its packets cross the network, and meet its faults.
+//! address, but its packets cross the network, and meet its faults. A published port is a plain translation instead.
 
 use std::net::SocketAddr;
 
@@ -8,12 +8,31 @@ use super::packet::Route;
 use super::socket::Socket;
 use crate::simulation::host::Host;
 
+/// The numbers of packets with data between the tests or clients, and the nodes.
+#[derive(Clone, Copy, Default)]
+pub struct Exchanges {
+    pub requests: u64,
+    pub answers: u64,
+}
+
 impl Kernel {
+    /// The address at which a node has published this port of a client's `localhost`.
+    pub(super) fn published_address(&self, socket: &Socket, to: SocketAddr) -> Option<SocketAddr> {
+        let address = *self.published.as_ref()?.get(&to.port())?;
+        let is_of_client = socket.host >= self.own_nodes && socket.is_stream();
+        (is_of_client && to.ip().is_loopback() && !self.has_listener(socket.host, to)).then_some(address)
+    }
+
+    /// True for a socket of a test that runs on its home. Its packets look like those of the server there.
+    pub(super) fn is_of_test_on_node(&self, socket: &Socket) -> bool {
+        socket.program.is_some_and(|program| self.homes.get(&program) == Some(&socket.host))
+    }
+
     /// The node that gets a connection to a loopback address. The program's own host comes first, then its home, and
     /// then the other nodes. A node keeps its ports while it is down.
     pub(super) fn node_behind(&self, socket: &Socket, to: SocketAddr) -> Option<Host> {
         let home = *self.homes.get(&socket.program?)?;
-        if !socket.is_stream() || self.has_listener(socket.host, to) {
+        if self.published.is_some() || !socket.is_stream() || self.has_listener(socket.host, to) {
             return None;
         }
 

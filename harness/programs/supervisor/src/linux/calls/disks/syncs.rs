@@ -87,7 +87,7 @@ fn path_of(tracer: &Tracer, mapping: &Mapping<'_>) -> Result<Option<PathBuf>, Fa
     if path.exists() {
         return Ok(Some(path.to_owned()));
     }
-    if !path.starts_with(DIRECTORY) {
+    if !tracer.views.on_disk(path.to_owned()).starts_with(DIRECTORY) {
         return Ok(None);
     }
 
@@ -113,7 +113,7 @@ pub(super) fn begin(tracer: &mut Tracer, opener: Opener, path: &Path, scope: Sco
         Scope::Data(_) | Scope::Disk => false,
     };
 
-    let call = SyncCall { path: name, file: file.st_ino, opener, scope, is_clean };
+    let call = SyncCall { path: tracer.views.on_disk(name), file: file.st_ino, opener, scope, is_clean };
     let changes = std::mem::take(&mut tracer.disks.changes);
     tracer.channel.send(&Report::Sync { changes, call }).context("passing on a sync")?;
     Ok(tracer.channel.receive().context("receiving the course of a sync")?)

@@ -74,7 +74,7 @@ impl<'a> Write<'a> {
             None => rustix::fs::tell(&file.file).unwrap_or(0) as usize,
         };
 
-        let room = tracer.disks.limit_of(file).map_or(usize::MAX, |limit| limit.saturating_sub(at));
+        let room = tracer.disks.limit_of(&tracer.views, file).map_or(usize::MAX, |limit| limit.saturating_sub(at));
         if room < wanted && (room == 0 || !tracer.disks.takes_partial_writes) {
             return Err(Errno::NOSPC);
         }

@@ -1,0 +1,292 @@
+//! The services of a Compose file, as roles. `docs/reference/compose.md` describes what each key becomes.
+//!
+//! ```text
+//!   compose.yaml ──`docker compose config`──► project ──► keys: refused, or without effect
+//!                                                │
+//!                                      images ───┴──► a service for each role
+//! ```
+
+mod keys;
+mod project;
+mod service;
+mod storage;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::{env, fmt};
+
+use serde::Deserialize;
+use shakedown_history::internal::quoted;
+use shakedown_results::visible;
+use shakedown_simulator::faults::{Group, Kind};
+
+use super::faults::AIMED;
+use super::{Definition, Role, Words};
+use crate::error::DefinitionError::{self, Invalid};
+use crate::images::{Image, Search, Sources};
+use project::Project;
+pub use service::{Awaited, Service, role_name};
+pub use storage::{Backing, Volume};
+
+/// The variable that lists archives of images, as `PATH` lists folders.
+const ARCHIVES: &str = "SHAKEDOWN_IMAGES";
+const ENDINGS: [&str; 2] = [".yaml", ".yml"];
+/// The names under which Compose looks for its file, without their endings.
+const USUAL_STEMS: [&str; 2] = ["compose", "docker-compose"];
+const SEPARATOR: &str = " -- ";
+
+/// A Compose file with the command that tests it. As the name of a system, it reads `compose.yaml -- pytest -q`.
+#[doc(hidden)]
+pub struct ComposeName {
+    pub file: String,
+    pub command: Words,
+}
+
+impl ComposeName {
+    /// Returns `None` for the name of any other system.
+    pub fn parse(system: &str) -> Option<ComposeName> {
+        let mut ends = system.match_indices(SEPARATOR).map(|(at, _)| at).chain([system.len()]);
+        let end = ends.find(|end| ENDINGS.iter().any(|ending| system[..*end].ends_with(ending)))?;
+
+        let (file, rest) = system.split_at(end);
+        Some(ComposeName {
+            file: file.to_owned(),
+            command: shlex::split(rest.strip_prefix(SEPARATOR).unwrap_or(rest))?,
+        })
+    }
+
+    /// The file that Compose would take in the current directory.
+    pub fn usual_file() -> Option<String> {
+        let mut names = USUAL_STEMS.iter().flat_map(|stem| ENDINGS.map(|ending| format!("{stem}{ending}")));
+        names.find(|name| Path::new(name).is_file())
+    }
+
+    /// The file, and the override that Compose would add to it.
+    pub fn files(&self) -> Vec<PathBuf> {
+        let file = PathBuf::from(&self.file);
+        let stem = file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+        let overrides = ENDINGS.map(|ending| file.with_file_name(format!("{stem}.override{ending}")));
+
+        let mut files = vec![file];
+        if USUAL_STEMS.contains(&&*stem) {
+            files.extend(overrides.into_iter().find(|file| file.is_file()));
+        }
+        files
+    }
+
+    /// The options that name it on a command line.
+    pub fn options(&self) -> String {
+        let separator = (!self.command.is_empty()).then_some("--");
+        let words =
+            ["--system", &self.file].into_iter().chain(separator).chain(self.command.iter().map(String::as_str));
+        Vec::from_iter(words.map(quoted)).join(" ")
+    }
+}
+
+impl fmt::Display for ComposeName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.file)?;
+        if !self.command.is_empty() {
+            let quoter = shlex::Quoter::new().allow_nul(true);
+            let command = quoter.join(self.command.iter().map(String::as_str)).map_err(|_| fmt::Error)?;
+            write!(f, "{SEPARATOR}{command}")?;
+        }
+        Ok(())
+    }
+}
+
+/// The value of `compose` or `images` in a system file.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(untagged, expecting = "a path, or a list of paths")]
+pub enum Paths {
+    One(PathBuf),
+    Many(Vec<PathBuf>),
+}
+
+impl Paths {
+    pub fn all(&self) -> &[PathBuf] {
+        match self {
+            Paths::One(path) => std::slice::from_ref(path),
+            Paths::Many(paths) => paths,
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct Services {
+    pub all: Vec<Arc<Service>>,
+    /// Each key without an effect, with the services that have it.
+    pub unused_keys: BTreeMap<String, Vec<String>>,
+}
+
+impl Services {
+    /// A command reads its system several times, but asks Compose and the engine only once.
+    fn cached(files: Vec<PathBuf>, archives: Vec<PathBuf>) -> Result<Arc<Services>, DefinitionError> {
+        static KNOWN: Mutex<BTreeMap<[Vec<PathBuf>; 2], Arc<Services>>> = Mutex::new(BTreeMap::new());
+
+        let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+        let key = [files, archives];
+        if !known.contains_key(&key) {
+            let [files, archives] = &key;
+            known.insert(key.clone(), Arc::new(Services::read(files, archives)?));
+        }
+        Ok(Arc::clone(&known[&key]))
+    }
+
+    fn read(files: &[PathBuf], archives: &[PathBuf]) -> Result<Services, DefinitionError> {
+        let project = Project::read(files)?;
+        if project.services.is_empty() {
+            return Err(Invalid("it has no service. Those of a profile need COMPOSE_PROFILES".to_owned()));
+        }
+
+        let mut services = Services::default();
+        for (name, keys) in &project.services {
+            keys.refuse_impossible().map_err(of_service(name))?;
+            for key in keys.without_effect(&project) {
+                services.unused_keys.entry(key).or_default().push(name.clone());
+            }
+        }
+
+        let images = find_images(&project, files, archives)?;
+        for name in project.services.keys() {
+            let service = Service::of(name, &project, &images).map_err(of_service(name))?;
+            if let Some(other) = services.all.iter().find(|other| other.role == service.role) {
+                return Err(Invalid(format!("{} and {name} would both be the node {}", other.name, other.role)));
+            }
+            services.all.push(Arc::new(service));
+        }
+        Ok(services)
+    }
+}
+
+fn of_service(name: &str) -> impl Fn(DefinitionError) -> DefinitionError {
+    move |problem| problem.within(format!("the service {name}"))
+}
+
+/// The image of each service. An error names all that are missing.
+fn find_images(
+    project: &Project,
+    files: &[PathBuf],
+    archives: &[PathBuf],
+) -> Result<BTreeMap<String, Image>, DefinitionError> {
+    let sources = Sources::open(archives).map_err(|error| Invalid(error.to_string()))?;
+    let compose = Vec::from_iter(compose_command(files).iter().map(|word| quoted(word))).join(" ");
+    let mut images = BTreeMap::new();
+    let mut missing = Vec::new();
+    let mut places = Vec::new();
+
+    for (service, keys) in &project.services {
+        let names = project.image_names(service);
+        match sources
+            .find(&names)
+            .map_err(|error| DefinitionError::unreadable(format!("the image {}", names[0]), error))?
+        {
+            Search::Found(image) => _ = images.insert(service.clone(), *image),
+            Search::Missing(searched) => {
+                let verb = if keys.build.is_some() { "build" } else { "pull" };
+                missing.push(format!("\n  {compose} {verb} {}    # {}", quoted(service), visible(&names[0])));
+                if places.is_empty() {
+                    places = searched;
+                }
+            }
+        }
+    }
+
+    if missing.is_empty() {
+        return Ok(images);
+    }
+    Err(Invalid(format!(
+        "images are missing. Get them with:{}\nOr name archives of them in {ARCHIVES}. The first one was looked for here:\n  {}",
+        missing.concat(),
+        places.join("\n  ")
+    )))
+}
+
+/// The words before a subcommand of Compose.
+#[doc(hidden)]
+pub fn compose_command(files: &[PathBuf]) -> Words {
+    let here = env::current_dir().unwrap_or_default();
+    let mut words = vec!["docker".to_owned(), "compose".to_owned()];
+    for file in files {
+        words.extend(["-f".to_owned(), file.strip_prefix(&here).unwrap_or(file).display().to_string()]);
+    }
+    words
+}
+
+impl Definition {
+    /// Its Compose files, in their order.
+    pub(super) fn compose_files(&self) -> Vec<PathBuf> {
+        self.compose.iter().flat_map(Paths::all).map(|file| self.path_of(file)).collect()
+    }
+
+    pub(super) fn resolve_services(&mut self) -> Result<(), DefinitionError> {
+        let files = self.compose_files();
+        if files.is_empty() {
+            return if self.images.is_none() { Ok(()) } else { Err(Invalid("`images` needs `compose`".to_owned())) };
+        }
+
+        let mut archives = Vec::from_iter(self.images.iter().flat_map(Paths::all).map(|path| self.path_of(path)));
+        archives.extend(env::split_paths(&env::var_os(ARCHIVES).unwrap_or_default()));
+        archives.retain(|path| !path.as_os_str().is_empty());
+
+        self.services = Services::cached(files, archives)?;
+        self.simulate = true;
+        Ok(())
+    }
+
+    pub(crate) fn has_services(&self) -> bool {
+        !self.services.all.is_empty()
+    }
+
+    /// True for a service that is only there to run tests.
+    pub(crate) fn is_tester(&self, role: &Role) -> bool {
+        let has_tests = self.tests.iter().any(|test| test.role.as_ref() == Some(&role.name));
+        has_tests && role.service.as_ref().is_some_and(|service| service.serves_nobody)
+    }
+
+    /// The roles that faults aim at, unless the user names one.
+    pub(crate) fn servers(&self) -> Vec<&Role> {
+        let mut roles = Vec::from_iter(&self.roles);
+        roles.retain(|role| role.service.as_ref().is_none_or(|service| service.awaited != Awaited::Completion));
+        if !roles.iter().all(|role| self.is_tester(role)) {
+            roles.retain(|role| !self.is_tester(role));
+        }
+        roles
+    }
+
+    /// Those of them that run the user's code.
+    pub(crate) fn own_servers(&self) -> Vec<&Role> {
+        let mut roles = self.servers();
+        roles.retain(|role| role.service.as_ref().is_none_or(|service| service.is_built));
+        roles
+    }
+
+    /// The roles that a kind of fault aims at. `None` for all.
+    pub(crate) fn usual_targets(&self, kind: Kind) -> Option<Vec<&Role>> {
+        let roles = match kind.group() {
+            Group::Network | Group::Clients if !AIMED.contains(&kind) => return None,
+            _ if kind == Kind::PowerLoss && !self.own_servers().is_empty() => self.own_servers(),
+            _ => self.servers(),
+        };
+        (roles.len() < self.roles.len()).then_some(roles)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_keeps_its_file_and_its_words() {
+        for command in [&[][..], &["pytest", "-k", "a or b"], &["sh", "-c", "echo 'x' -- \"$y\"\n# z.yml", ""]] {
+            let command = Vec::from_iter(command.iter().map(|word| (*word).to_owned()));
+            let name = ComposeName { file: "a -- b/compose.yml".to_owned(), command };
+
+            let parsed = ComposeName::parse(&name.to_string()).unwrap();
+            assert_eq!(parsed.file, name.file);
+            assert_eq!(parsed.command, name.command);
+        }
+        assert!(ComposeName::parse("store.toml").is_none());
+    }
+}

@@ -1,0 +1,203 @@
+//! The output of `docker compose config`, in which variables, anchors, profiles and overrides are resolved, and each key has
+//! its long form. See the "Compose Specification".
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::process::Command;
+
+use serde::Deserialize;
+use serde_json::Value as Json;
+
+use crate::definition::Words;
+use crate::error::DefinitionError::{self, Invalid};
+use crate::images::ask;
+
+const TOOLS: [&[&str]; 3] = [&["docker", "compose"], &["docker-compose"], &["podman", "compose"]];
+
+/// The keys that have no field.
+pub type Others = BTreeMap<String, Json>;
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct Project {
+    pub name: String,
+    pub services: BTreeMap<String, Keys>,
+    pub volumes: BTreeMap<String, Option<Others>>,
+    pub secrets: BTreeMap<String, Content>,
+    pub configs: BTreeMap<String, Content>,
+}
+
+/// The keys of a service.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct Keys {
+    pub image: Option<String>,
+    pub build: Option<Json>,
+    pub entrypoint: Option<Words>,
+    pub command: Option<Words>,
+    /// A variable without a value is unset.
+    pub environment: BTreeMap<String, Option<String>>,
+    pub working_dir: Option<String>,
+    pub user: Option<String>,
+    pub healthcheck: Healthcheck,
+    pub depends_on: BTreeMap<String, Dependency>,
+    pub restart: Option<String>,
+    scale: Option<usize>,
+    pub deploy: Deploy,
+
+    pub container_name: Option<String>,
+    pub hostname: Option<String>,
+    pub links: Vec<String>,
+    pub networks: BTreeMap<String, Option<Attachment>>,
+    pub ports: Vec<Port>,
+    pub expose: Vec<String>,
+
+    pub volumes: Vec<Mount>,
+    pub tmpfs: Vec<String>,
+    pub secrets: Vec<Grant>,
+    pub configs: Vec<Grant>,
+
+    #[serde(flatten)]
+    pub others: Others,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct Healthcheck {
+    pub test: Option<Words>,
+    pub disable: bool,
+    #[serde(flatten)]
+    pub others: Others,
+}
+
+#[derive(Deserialize)]
+pub struct Dependency {
+    pub condition: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct Deploy {
+    replicas: Option<usize>,
+    pub restart_policy: Option<RestartPolicy>,
+    #[serde(flatten)]
+    pub others: Others,
+}
+
+#[derive(Deserialize)]
+pub struct RestartPolicy {
+    pub condition: Option<String>,
+    #[serde(flatten)]
+    pub others: Others,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct Attachment {
+    pub aliases: Vec<String>,
+    #[serde(flatten)]
+    pub others: Others,
+}
+
+#[derive(Deserialize)]
+pub struct Port {
+    pub target: u16,
+    /// A port, or a range for the replicas.
+    pub published: Option<String>,
+    pub protocol: Option<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct Mount {
+    #[serde(rename = "type")]
+    pub kind: String,
+    pub source: Option<String>,
+    pub target: PathBuf,
+    pub read_only: bool,
+    pub volume: VolumeOptions,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct VolumeOptions {
+    pub subpath: PathBuf,
+    #[serde(flatten)]
+    pub others: Others,
+}
+
+/// A service's use of a secret or a config.
+#[derive(Deserialize)]
+pub struct Grant {
+    pub source: String,
+    pub target: Option<String>,
+}
+
+#[derive(Deserialize)]
+pub struct Content {
+    pub file: Option<PathBuf>,
+    pub content: Option<String>,
+    pub environment: Option<String>,
+}
+
+impl Project {
+    pub fn read(files: &[PathBuf]) -> Result<Project, DefinitionError> {
+        for file in files {
+            file.metadata().map_err(|error| DefinitionError::unreadable(file.display(), error))?;
+        }
+
+        let mut command = compose()?;
+        for file in files {
+            command.arg("--file").arg(file);
+        }
+        let output = ask(command.args(["config", "--format", "json"]));
+        Project::parse(&output.map_err(|error| Invalid(format!("Compose can't read it: {error}")))?)
+    }
+
+    pub fn parse(output: &str) -> Result<Project, DefinitionError> {
+        // The output is a Compose file again, so each dollar sign is doubled.
+        let mut project: Project = serde_json::from_str(&output.replace("$$", "$"))
+            .map_err(|error| Invalid(format!("the output of `docker compose config` was not understood: {error}")))?;
+        project.services.retain(|_, keys| keys.replicas() > 0);
+        Ok(project)
+    }
+
+    /// The names that the image of a service may have. Compose 1 and podman-compose join them with an underscore.
+    pub fn image_names(&self, service: &str) -> Vec<String> {
+        match &self.services[service].image {
+            Some(image) => vec![image.clone()],
+            None => ["-", "_"].map(|joint| format!("{}{joint}{}", self.name, service.to_lowercase())).into(),
+        }
+    }
+}
+
+impl Keys {
+    pub fn replicas(&self) -> usize {
+        self.deploy.replicas.or(self.scale).unwrap_or(1)
+    }
+}
+
+impl Port {
+    pub fn is_tcp(&self) -> bool {
+        self.protocol.as_ref().is_none_or(|protocol| protocol == "tcp")
+    }
+}
+
+/// The first installed Compose that can write JSON.
+fn compose() -> Result<Command, DefinitionError> {
+    let command = |words: &[&str]| {
+        let mut command = Command::new(words[0]);
+        command.args(&words[1..]);
+        command
+    };
+    let writes_json =
+        |words: &&[&str]| ask(command(words).args(["config", "--help"])).is_ok_and(|help| help.contains("--format"));
+
+    TOOLS.into_iter().find(writes_json).map(command).ok_or_else(|| {
+        Invalid(
+            "reading it needs Compose 2 or later, as `docker compose` or `docker-compose`. That needs no engine: \
+             install the package docker-compose-plugin of Docker, or docker-compose of conda-forge or Debian 13"
+                .to_owned(),
+        )
+    })
+}

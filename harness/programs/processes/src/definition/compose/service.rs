@@ -1,0 +1,259 @@
+//! Combines the keys of a service with the settings of its image, as a container engine does.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
+
+use shakedown_simulator::faults::{THERE, is_of_clients};
+use shakedown_supervisor::containers::{Account, Root, inside};
+
+use super::project::{Keys, Port, Project};
+use super::storage::{self, Backing, Volume};
+use crate::definition::{Restart, Table, Words};
+use crate::error::DefinitionError::{self, Invalid};
+use crate::images::Image;
+
+const USUAL_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+/// The name of the user where the image would have root. A script that finds itself to be `root` would change its user, and
+/// start over, without end.
+const INSTEAD_OF_ROOT: &str = "shakedown";
+
+#[derive(Debug)]
+pub struct Service {
+    /// As the Compose file has it.
+    pub name: String,
+    pub role: String,
+    pub replicas: usize,
+    pub image: Image,
+    /// True if it has `build`, and so runs the project's own code.
+    pub is_built: bool,
+
+    pub root: Root,
+    pub volumes: Vec<Volume>,
+    pub start: Words,
+    pub env: Table,
+    /// The variables that the Compose file sets, unlike those of the image.
+    pub own_variables: Vec<String>,
+    pub healthcheck: Option<Words>,
+    pub restart: Restart,
+
+    /// The roles on which it depends.
+    pub after: Vec<String>,
+    pub awaited: Awaited,
+    /// True if no service depends on it, and it declares no port of its own.
+    pub serves_nobody: bool,
+
+    /// The names that all replicas have.
+    aliases: BTreeSet<String>,
+    /// A replica's number follows it in the name of its container.
+    prefix_of_containers: String,
+    /// The ports of TCP that it declares, the published ones first.
+    pub ports: Vec<u16>,
+    published: Vec<Published>,
+}
+
+/// The most that another service waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Awaited {
+    Start,
+    Health,
+    Completion,
+}
+
+#[derive(Debug)]
+struct Published {
+    on_localhost: RangeInclusive<u16>,
+    target: u16,
+}
+
+impl Service {
+    /// `images` has that of each service.
+    pub fn of(name: &str, project: &Project, images: &BTreeMap<String, Image>) -> Result<Service, DefinitionError> {
+        let keys = &project.services[name];
+        let image = &images[name];
+        let root = root(keys, image);
+
+        let conditions = project.services.values().filter_map(|other| other.depends_on.get(name));
+        let awaited = conditions.map(|dependency| awaited(&dependency.condition)).max();
+
+        // A client may be built from the image of its server.
+        let has_own_image = images.values().filter(|other| other.digest == image.digest).count() == 1;
+        let ports = ports(keys, image);
+        let has_own_port = !keys.ports.is_empty() || !keys.expose.is_empty() || has_own_image && !ports.is_empty();
+
+        // Compose keeps an optional dependency on a service that does not run.
+        let dependencies = keys.depends_on.keys().filter(|other| project.services.contains_key(*other));
+        let is_built =
+            project.services.iter().any(|(other, keys)| keys.build.is_some() && images[other].digest == image.digest);
+
+        Ok(Service {
+            name: name.to_owned(),
+            role: role_name(name),
+            replicas: keys.replicas(),
+            image: image.clone(),
+            is_built,
+            volumes: storage::volumes(keys, project, image)?,
+            start: start(keys, image)?,
+            env: environment(keys, image, &root),
+            own_variables: keys.environment.keys().cloned().collect(),
+            root,
+            healthcheck: healthcheck(keys, image),
+            restart: restart(keys),
+            after: dependencies.map(|other| role_name(other)).collect(),
+            awaited: awaited.unwrap_or(Awaited::Start),
+            serves_nobody: awaited.is_none() && !has_own_port,
+            aliases: aliases(name, project),
+            prefix_of_containers: format!("{}-{name}-", project.name),
+            ports,
+            published: published(keys),
+        })
+    }
+
+    /// The names of a replica, from 0.
+    pub fn names(&self, replica: usize) -> Vec<String> {
+        let container = format!("{}{}", self.prefix_of_containers, replica + 1);
+        self.aliases.iter().cloned().chain([container]).collect()
+    }
+
+    /// The ports of `localhost` that lead to a replica, each with its own port.
+    pub fn published_by(&self, replica: usize) -> impl Iterator<Item = (u16, u16)> {
+        self.published.iter().filter_map(move |port| Some((port.on_localhost.clone().nth(replica)?, port.target)))
+    }
+
+    /// The real place of the file that a new container has at a path.
+    pub fn real_path(&self, path: &Path) -> PathBuf {
+        let bound = self.volumes.iter().rev().find_map(|volume| match &volume.backing {
+            Backing::Real(source) => Some(source.iter().chain(path.strip_prefix(&volume.target).ok()?).collect()),
+            _ => None,
+        });
+        bound.or_else(|| inside(&self.image.root, path).ok()).unwrap_or_default()
+    }
+
+    /// The entries of a folder that lead to a mount.
+    pub fn mounted_in(&self, folder: &Path) -> Vec<PathBuf> {
+        let entry = |volume: &Volume| Some(folder.join(volume.target.strip_prefix(folder).ok()?.iter().next()?));
+        self.volumes.iter().filter_map(entry).collect()
+    }
+}
+
+/// A node has a name of letters, digits and hyphens, and plans use some names for other things.
+pub fn role_name(service: &str) -> String {
+    let name = service.replace(['_', '.'], "-");
+    let is_reserved = is_of_clients(&name) || [THERE, "leader", "nemesis"].contains(&name.as_str());
+    if is_reserved || !name.starts_with(char::is_alphabetic) { format!("service-{name}") } else { name }
+}
+
+fn awaited(condition: &str) -> Awaited {
+    match condition {
+        "service_healthy" => Awaited::Health,
+        "service_completed_successfully" => Awaited::Completion,
+        _ => Awaited::Start,
+    }
+}
+
+fn root(keys: &Keys, image: &Image) -> Root {
+    let directory = keys.working_dir.as_ref().or(image.settings.working_dir.as_ref());
+    let user = keys.user.as_ref().or(image.settings.user.as_ref());
+    Root {
+        files: image.root.clone(),
+        hostname: keys.hostname.clone(),
+        working_directory: Path::new("/").join(directory.map_or("", String::as_str)),
+        account: account(user.map_or("", String::as_str), &image.root),
+    }
+}
+
+/// `user` is a name or a number, and may have a group after a colon.
+fn account(user: &str, root: &Path) -> Account {
+    let user = user.split(':').next().filter(|user| !user.is_empty()).unwrap_or("0");
+    let users = inside(root, "/etc/passwd").and_then(fs::read_to_string).unwrap_or_default();
+
+    for line in users.lines() {
+        if let [name, _, id, _, _, home, ..] = Vec::from_iter(line.split(':'))[..]
+            && (user == name || user == id)
+        {
+            return Account { name: if id == "0" { INSTEAD_OF_ROOT } else { name }.to_owned(), home: home.to_owned() };
+        }
+    }
+    Account { name: INSTEAD_OF_ROOT.to_owned(), home: "/".to_owned() }
+}
+
+/// An `entrypoint` also drops the command of the image.
+fn start(keys: &Keys, image: &Image) -> Result<Words, DefinitionError> {
+    let parts = match &keys.entrypoint {
+        Some(entrypoint) => [Some(entrypoint), keys.command.as_ref()],
+        None => [image.settings.entrypoint.as_ref(), keys.command.as_ref().or(image.settings.cmd.as_ref())],
+    };
+
+    // An entrypoint of one empty word stands for none.
+    let words = Vec::from_iter(parts.into_iter().flatten().flatten().skip_while(|word| word.is_empty()).cloned());
+    if words.is_empty() { Err(Invalid("neither it nor its image has a command".to_owned())) } else { Ok(words) }
+}
+
+fn environment(keys: &Keys, image: &Image, root: &Root) -> Table {
+    let mut env =
+        Table::from([("PATH".to_owned(), USUAL_PATH.to_owned()), ("HOME".to_owned(), root.account.home.clone())]);
+    for (name, value) in image.settings.env.iter().flatten().filter_map(|entry| entry.split_once('=')) {
+        env.insert(name.to_owned(), value.to_owned());
+    }
+    for (name, value) in &keys.environment {
+        match value {
+            Some(value) => env.insert(name.clone(), value.clone()),
+            None => env.remove(name),
+        };
+    }
+    env
+}
+
+fn healthcheck(keys: &Keys, image: &Image) -> Option<Words> {
+    let of_image = || image.settings.healthcheck.as_ref()?.test.as_ref();
+    let (kind, words) = keys.healthcheck.test.as_ref().or_else(of_image)?.split_first()?;
+
+    match kind.as_str() {
+        _ if keys.healthcheck.disable || words.is_empty() => None,
+        "CMD" => Some(words.to_vec()),
+        "CMD-SHELL" => Some([&["/bin/sh".to_owned(), "-c".to_owned()], words].concat()),
+        _ => None,
+    }
+}
+
+fn restart(keys: &Keys) -> Restart {
+    let of_deploy = keys.deploy.restart_policy.as_ref().map(|policy| policy.condition.as_deref().unwrap_or("any"));
+    match of_deploy.or(keys.restart.as_deref()).unwrap_or_default() {
+        "always" | "unless-stopped" | "any" => Restart::Always,
+        policy if policy.starts_with("on-failure") => Restart::OnFailure,
+        _ => Restart::Never,
+    }
+}
+
+fn aliases(name: &str, project: &Project) -> BTreeSet<String> {
+    let keys = &project.services[name];
+    let mut aliases = BTreeSet::from([name.to_owned()]);
+    aliases.extend(keys.container_name.iter().chain(&keys.hostname).cloned());
+    aliases.extend(keys.networks.values().flatten().flat_map(|attachment| attachment.aliases.clone()));
+
+    let links = project.services.values().flat_map(|other| &other.links).filter_map(|link| link.split_once(':'));
+    aliases.extend(links.filter(|(service, _)| *service == name).map(|(_, alias)| alias.to_owned()));
+    aliases
+}
+
+fn ports(keys: &Keys, image: &Image) -> Vec<u16> {
+    let mut ports = Vec::from_iter(keys.ports.iter().filter(|port| port.is_tcp()).map(|port| port.target));
+    for exposed in keys.expose.iter().chain(image.settings.exposed_ports.iter().flat_map(BTreeMap::keys)) {
+        // Of a range, the first port stands for all.
+        let first = range(exposed.trim_end_matches("/tcp")).map(|range| *range.start());
+        ports.extend(first.filter(|port| !ports.contains(port)));
+    }
+    ports
+}
+
+fn published(keys: &Keys) -> Vec<Published> {
+    let fixed = |port: &Port| Some(Published { on_localhost: range(port.published.as_ref()?)?, target: port.target });
+    keys.ports.iter().filter(|port| port.is_tcp()).filter_map(fixed).collect()
+}
+
+/// Reads `80` or `80-89`.
+fn range(text: &str) -> Option<RangeInclusive<u16>> {
+    let (first, last) = text.split_once('-').unwrap_or((text, text));
+    Some(first.parse().ok()?..=last.parse().ok()?)
+}

@@ -1,0 +1,185 @@
+//! Applies the layers of an image to one tree of files. See "Image Layer Filesystem Changeset" in the specification of OCI.
+//!
+//! A layer may link anywhere, and then write through that link. So the parent of each entry is resolved within the tree,
+//! and the entry itself is never followed.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::{self, BufReader, Read};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use shakedown_readers::decompressed;
+use shakedown_supervisor::containers::inside;
+use tar::{Entry, EntryType};
+
+use super::{at, written_out};
+
+/// The limits of all layers of one image together, without their compression.
+pub const MOST_BYTES: u64 = 20 << 30;
+const MOST_ENTRIES: u64 = 2_000_000;
+
+const WHITEOUT: &str = ".wh.";
+const OPAQUE: &str = ".wh..wh..opq";
+const BUFFER: usize = 256 << 10;
+
+pub struct Tree {
+    root: PathBuf,
+    bytes: u64,
+    entries: u64,
+    /// The entries of the present layer, with their ancestors. Its whiteouts hide only those of earlier layers.
+    fresh: BTreeSet<PathBuf>,
+}
+
+pub fn too_large() -> io::Error {
+    io::Error::other(format!("an image may have at most {} GiB and {MOST_ENTRIES} files", MOST_BYTES >> 30))
+}
+
+impl Tree {
+    pub fn create(root: PathBuf) -> io::Result<Tree> {
+        fs::create_dir(&root)?;
+        Ok(Tree { root, bytes: 0, entries: 0, fresh: BTreeSet::new() })
+    }
+
+    /// `digest` is that of the layer without its compression.
+    pub fn apply(&mut self, layer: impl Read + Send, digest: &str) -> io::Result<()> {
+        let hashing = Hashing { source: decompressed(layer)?.take(MOST_BYTES), hash: hmac_sha256::Hash::new() };
+        let mut archive = tar::Archive::new(BufReader::with_capacity(BUFFER, hashing));
+
+        self.fresh.clear();
+        for entry in archive.entries()? {
+            let mut entry = entry?;
+            self.bytes = self.bytes.saturating_add(entry.size());
+            self.entries += 1;
+            if self.bytes > MOST_BYTES || self.entries > MOST_ENTRIES {
+                return Err(too_large());
+            }
+
+            let name = entry.path()?.into_owned();
+            self.add(&name, &mut entry).map_err(at(&name))?;
+        }
+
+        let mut hashing = archive.into_inner().into_inner();
+        io::copy(&mut hashing, &mut io::sink())?;
+        if written_out(hashing.hash.finalize()) != digest {
+            return Err(io::Error::other("the layer is damaged: it does not have the digest that its image lists"));
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, name: &Path, entry: &mut Entry<'_, impl Read>) -> io::Result<()> {
+        let Some(place) = self.place_of(name)? else { return Ok(()) };
+        let parent = place.parent().expect("an entry is below the root");
+        let own_name = place.file_name().unwrap_or_default().to_string_lossy();
+
+        if own_name == OPAQUE {
+            return self.hide_below(parent);
+        }
+        if let Some(hidden) = own_name.strip_prefix(WHITEOUT) {
+            return if matches!(hidden, "" | "." | "..") { Ok(()) } else { self.hide(&parent.join(hidden)) };
+        }
+
+        fs::create_dir_all(parent)?;
+        self.write(&place, entry)?;
+        for path in place.ancestors() {
+            if !self.fresh.insert(path.to_owned()) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// `None` for the root, and for a name that ends in `..`.
+    fn place_of(&self, name: &Path) -> io::Result<Option<PathBuf>> {
+        match name.parent().zip(name.file_name()) {
+            Some((parent, own)) => Ok(Some(inside(&self.root, parent)?.join(own))),
+            None => Ok(None),
+        }
+    }
+
+    /// The one user of a container stands for root, so it gets all rights that root would have.
+    fn write(&self, place: &Path, entry: &mut Entry<'_, impl Read>) -> io::Result<()> {
+        let kind = entry.header().entry_type();
+        let mode = entry.header().mode()? & 0o1777;
+        let target = entry.link_name()?.unwrap_or_default().into_owned();
+        if !(kind.is_dir() && is_directory(place)) {
+            remove(place)?;
+        }
+
+        match kind {
+            EntryType::Directory => {
+                fs::create_dir_all(place)?;
+                set_mode(place, mode | 0o700)
+            }
+            EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse => {
+                let mut file = File::create_new(place)?;
+                io::copy(entry, &mut file)?;
+
+                // Python compares this time with the one in its compiled files.
+                let modified = SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(entry.header().mtime()?));
+                file.set_modified(modified.unwrap_or(SystemTime::UNIX_EPOCH))?;
+                set_mode(place, mode | if mode & 0o111 == 0 { 0o600 } else { 0o700 })
+            }
+            EntryType::Symlink => symlink(&target, place),
+            EntryType::Link => fs::hard_link(self.place_of(&target)?.ok_or(io::ErrorKind::InvalidData)?, place),
+            // A container gets the devices of the simulation.
+            _ => Ok(()),
+        }
+    }
+
+    /// Removes what earlier layers have at a place.
+    fn hide(&self, place: &Path) -> io::Result<()> {
+        if self.fresh.contains(place) { self.hide_below(place) } else { remove(place) }
+    }
+
+    fn hide_below(&self, place: &Path) -> io::Result<()> {
+        if !is_directory(place) {
+            return Ok(());
+        }
+        fs::read_dir(place)?.try_for_each(|entry| self.hide(&entry?.path()))
+    }
+}
+
+fn is_directory(place: &Path) -> bool {
+    place.symlink_metadata().is_ok_and(|status| status.is_dir())
+}
+
+fn remove(place: &Path) -> io::Result<()> {
+    match place.symlink_metadata() {
+        Ok(status) if status.is_dir() => fs::remove_dir_all(place),
+        Ok(_) => fs::remove_file(place),
+        Err(_) => Ok(()),
+    }
+}
+
+cfg_select! {
+    unix => {
+        use std::os::unix::fs::{PermissionsExt, symlink};
+
+        fn set_mode(place: &Path, mode: u32) -> io::Result<()> {
+            fs::set_permissions(place, fs::Permissions::from_mode(mode))
+        }
+    }
+    _ => {
+        fn symlink(_: &Path, _: &Path) -> io::Result<()> {
+            Err(io::ErrorKind::Unsupported.into())
+        }
+
+        fn set_mode(_: &Path, _: u32) -> io::Result<()> {
+            Err(io::ErrorKind::Unsupported.into())
+        }
+    }
+}
+
+struct Hashing<R> {
+    source: R,
+    hash: hmac_sha256::Hash,
+}
+
+impl<R: Read> Read for Hashing<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.source.read(buffer)?;
+        self.hash.update(&buffer[..length]);
+        Ok(length)
+    }
+}
