@@ -269,7 +269,7 @@ fn out_of_reach(runs: &[(&RunRecord, usize)]) -> Option<String> {
 
     let shown = Vec::from_iter(files.iter().take(SHOWN).map(|file| visible(file))).join(", ");
     let others = if files.len() > SHOWN { " and others" } else { "" };
-    Some(format!("Shared  no power loss reaches {shown}{others}: keep data in {{dir}} or a volume"))
+    Some(format!("Shared  no power loss reaches {shown}{others}: keep data in {{dir}}, or in a volume of one node"))
 }
 
 /// Lines on the exits that did not fail a run.

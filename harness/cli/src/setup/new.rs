@@ -8,7 +8,8 @@ use clap::Args;
 use clap::builder::ArgPredicate;
 use shakedown_history::internal::quoted;
 use shakedown_processes::{
-    LANGUAGES, check_simulation, starter_compose, starter_files, starter_model, starter_service, starter_tests,
+    ComposeName, LANGUAGES, check_simulation, starter_compose, starter_files, starter_model, starter_service,
+    starter_tests,
 };
 
 use crate::output::{CliError, Status, print_line, program, warn};
@@ -38,7 +39,7 @@ pub(crate) struct NewArguments {
     tests: bool,
     /// Write only a system file for this Compose file, to which you can add a client, claims or faults
     #[arg(long, value_name = "FILE", conflicts_with_all = ["client", "model", "service", "tests"])]
-    compose: Option<PathBuf>,
+    compose: Option<String>,
     /// With --compose: the command of your tests, after `--`
     #[arg(last = true)]
     command: Vec<String>,
@@ -56,7 +57,9 @@ pub(crate) fn new(arguments: &NewArguments) -> Result<Status, CliError> {
 
     let path = |name: &str| quoted(&directory.join(name).display().to_string()).to_string();
     let command = if let Some(compose) = compose {
-        let file = starter_compose(&seen_from(directory, compose)?.to_string_lossy(), command);
+        let files = ComposeName { file: compose.clone(), command: Vec::new() }.files();
+        let files: Vec<PathBuf> = files.iter().map(|file| seen_from(directory, file)).collect::<Result<_, _>>()?;
+        let file = starter_compose(&files, command);
         write(directory, std::slice::from_ref(&file))?;
         format!("run --system {}", path(&file.0))
     } else if let Some(language) = model {

@@ -49,7 +49,7 @@ pub enum ProgramError {
     )]
     UnnamedFile { example: String, option: String },
     #[error(
-        "the plan would start the images of a Compose file that you have not named for it. Read that, and then add: {options}"
+        "the plan would start images and run commands that you have not named. If you trust all of this, add: {options}"
     )]
     UnnamedImages { options: String },
     #[error("a command after `--` needs a Compose file")]
@@ -138,7 +138,9 @@ impl Definition {
             None if is_included(system) => None,
             None => identity(Path::new(system)),
         };
-        named.inspect(|named| note(named));
+        if let Some(named) = named {
+            note(&named);
+        }
         Ok(definition)
     }
 }
@@ -170,7 +172,7 @@ fn locate(system: &str, plan: &Path) -> Result<String, ProgramError> {
     if is_included(system) {
         return Ok(system.to_owned());
     }
-    if is_own_below_here(Path::new(system), plan) {
+    if is_own_below_here(Path::new(system), plan) && !has_images(system) {
         confirm(system)?;
         return Ok(system.to_owned());
     }
@@ -232,14 +234,18 @@ fn confirm(system: &str) -> Result<(), ProgramError> {
     Ok(())
 }
 
+fn has_images(system: &str) -> bool {
+    !Definition::compose_files_of(Origin { system: system.to_owned(), claims: Vec::new() }).is_empty()
+}
+
 fn refusal(system: String) -> ProgramError {
     let option = format!("--system {}", quoted(&system));
-    let origin = Origin { system, claims: Vec::new() };
-    if !Definition::compose_files_of(origin.clone()).is_empty() {
+    if has_images(&system) {
         return ProgramError::UnnamedImages { options: option };
     }
 
-    let start = Definition::read(origin).ok().and_then(|definition| definition.roles[0].keys(0).start);
+    let definition = Definition::read(Origin { system, claims: Vec::new() });
+    let start = definition.ok().and_then(|definition| definition.roles[0].keys(0).start);
     let example = start.map(|words| format!(", such as `{}`", words.join(" "))).unwrap_or_default();
     ProgramError::UnnamedFile { example, option }
 }

@@ -329,7 +329,7 @@ impl Definition {
 
     /// False if it has services or volumes, which only the simulation provides.
     pub(crate) fn can_run_in_real_time(&self) -> bool {
-        self.roles.iter().all(|role| role.service.is_none() && (0..2).all(|nth| role.keys(nth).volumes.is_none()))
+        self.roles.iter().all(|role| role.service.is_none() && !role.has_volumes())
     }
 
     /// Makes runs keep the data directories of their nodes.

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 /// Linux has the same limit for one path.
 const MOST_LINKS: usize = 40;
 
-/// All in which a host differs from the real machine.
+/// The files and the names of a host, where they differ from the real machine's.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Container {
     /// Without one, the host has the real files.

@@ -114,7 +114,7 @@ fn a_failure_of_a_project_shrinks_stops_and_is_kept() {
     project.expect(&format!("replay {shrunk} --system compose.yaml {TEST_OF_BANK}"), 1, "byte for byte");
 
     fs::remove_file(project.0.path(".env")).unwrap();
-    project.expect(&run, 0, "PASSED");
+    project.expect(&format!("run --system compose.yaml --seed 0 --time 1s {TEST_OF_BANK}"), 0, "PASSED");
 }
 
 /// It syncs a file of its own, so that it meets power losses, but not the accounts.
@@ -129,13 +129,17 @@ fn with_careless_disk(project: &Compose) {
 fn a_volume_loses_what_was_not_synced() {
     let project = Compose::new(BANK);
     with_careless_disk(&project);
-    project.expect(&format!("run --system compose.yaml --seed 0 --faults power-loss {TEST_OF_BANK}"), 1, "lost power");
+    project.expect(
+        &format!("run --system compose.yaml --seed 0 --faults power-loss --keep none {TEST_OF_BANK}"),
+        1,
+        "failed test",
+    );
 
     let system = "simulate = true\nnodes = 1\n[node]\nvolumes = ['/var/lib/bank']\n\
         start = ['sh', '-c', 'cd /var/lib/bank && exec python3 {here}/bank.py 0.0.0.0 8000 right']\n\
         [tests.suite]\nrun = ['python3', '-m', 'unittest']\nmay_fail = true\n";
     fs::write(project.0.path("code/code.toml"), system).unwrap();
-    project.expect("run --system code/code.toml --seed 0 --faults power-loss", 1, "var/lib/bank/accounts.json");
+    project.expect("run --system code/code.toml --seed 0 --faults power-loss --keep none", 1, "failed test");
     project.expect("run --system code/code.toml --simulate=false", 2, "only in simulated time");
     assert!(!std::path::Path::new("/var/lib/bank").exists());
 }
@@ -221,12 +225,12 @@ fn templates_run_in_their_container_once_the_setup_is_complete() {
     project.write_script("main/serial_driver_suite", &format!("#!/bin/sh\n{suite}; exit 0"));
     project.write_script("main/eventually_suite", &format!("#!/bin/sh\n[ ! -e /too-early ] && {suite}"));
 
-    let run = "run --system compose.yaml --seed 0 --faults kill";
-    project.expect(run, 0, "client runs tests and serves nobody");
-    project.expect(&format!("{run}:client --time 1s"), 0, "PASSED");
+    let run = "run --system compose.yaml --seed 0 --keep none";
+    let output = project.expect(&format!("{run} --faults kill:client --time 1s"), 0, "PASSED");
+    assert!(output.contains("client only runs tests"), "{output}");
 
     fs::write(project.0.path(".env"), "MODE=torn").unwrap();
-    project.expect(run, 1, "failed test: main/eventually_suite");
+    project.expect(&format!("{run} --faults kill"), 1, "failed test: main/eventually_suite");
 }
 
 #[test]
@@ -261,4 +265,16 @@ fn what_cannot_work_is_refused_with_its_reason() {
     project.expect("run --system compose.yaml --seed 0 --time 1s -- true", 3, "does not become a node");
     project.expect("run -- pytest", 2, "run --system compose.yaml -- pytest");
     project.expect("ci github -- --system compose.yaml -- pytest", 0, "docker compose -f compose.yaml build");
+}
+
+#[test]
+#[ignore = "needs Python, Compose and namespaces"]
+fn a_worker_that_gives_up_after_a_fault_fails_the_run() {
+    let project =
+        Compose::new(&format!("{BANK}  worker: {{<<: *base, command: python3 /code/work.py, depends_on: [bank]}}"));
+    let work = "import socket, time\nwhile socket.socket().connect_ex(('bank', 80)) == 0: time.sleep(0.05)";
+    project.write_script("code/work.py", work);
+
+    let run = format!("run --system compose.yaml --seed 0 --faults kill:bank --keep none {TEST_OF_BANK}");
+    project.expect(&run, 1, "worker exited");
 }

@@ -25,6 +25,7 @@ use crate::driver::{Recorder, followed_by, until};
 use crate::error::Error;
 use crate::output::{Tail, shortened};
 use exits::{Exit, Symptoms};
+pub use service::Container;
 pub use steps::Step;
 use steps::Steps;
 
@@ -311,6 +312,7 @@ impl Node {
             .map_err(|error| format!("`{}` can't be started: {error}", program.name()));
         let Running { input, output, errors, ended, crashes } =
             started.inspect_err(|error| self.recorder.abort(error.clone())).map_err(Failed::Other)?;
+        let take = |line: &str| take(&self.recipe.secrets.mask(line));
         let _input = is_server.then_some(input);
         if self.state.borrow().is_paused {
             self.host.tell(&Order::Pause);
@@ -409,7 +411,7 @@ impl Node {
             if Instant::now() > deadline {
                 let problem =
                     format!("{} is not ready within `ready_ms`: {reason}{}", self.name(), self.state.borrow().tail);
-                return Err(Error::Program(self.with_remarks(problem)));
+                return Err(Error::Program(self.with_remarks(problem, &self.state.borrow().tail)));
             }
             sleep(probe_interval(began)).await;
         }

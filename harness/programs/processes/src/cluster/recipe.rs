@@ -15,7 +15,7 @@ use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::stand_ins::installed::{find_program, is_open_to_all};
 
 use super::keeper::protocol::Program;
-use crate::definition::compose::{Awaited, Backing, Service, Volume};
+use crate::definition::compose::{Awaited, Backing, Secrets, Service, Volume};
 use crate::definition::test_commands::TestCommand;
 use crate::definition::{self, Address, Circumstances, Definition, Placeholders, Restart, Table, Words, included};
 use crate::error::DefinitionError::{self, Invalid};
@@ -23,6 +23,7 @@ use crate::error::{Error, MachineError};
 use crate::protocol::starts::Start;
 use crate::time::{self, Time};
 
+const GOFLAGS: &str = "GOFLAGS";
 const PROXIES: [&str; 4] = ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "GRPC_PROXY"];
 /// The beginnings of the variables that configure the included servers and their tools.
 const SETTINGS: [&str; 5] = ["ETCD", "PG", "PSQL", "MYSQL_", "MARIADB_"];
@@ -36,6 +37,7 @@ pub struct Recipe {
     pub service: Option<Arc<Service>>,
     /// Each one follows those above its target.
     pub volumes: Vec<Volume>,
+    pub secrets: Arc<Secrets>,
     pub setup: Vec<Program>,
     /// An archive of the setup's result, if that is the same for all runs.
     pub files_of_setup: Option<Arc<[u8]>>,
@@ -175,10 +177,12 @@ impl Recipe {
             Some(service) => in_container(values, service, expanded(values, &words)?, &env),
             None => within_reach(values, program(values, &words, &env, &address.directory)?),
         };
+        let secrets = &definition.services.secrets;
+        let as_printed = |text: &str| values.expand(text).map(|text| secrets.mask(&text).into_owned());
         let probe = |probe| match probe {
-            definition::Probe { log: Some(text), command: None, output: None } => Ok(Probe::Log(values.expand(&text)?)),
+            definition::Probe { log: Some(text), command: None, output: None } => Ok(Probe::Log(as_printed(&text)?)),
             definition::Probe { log: None, command: Some(words), output } => {
-                Ok(Probe::Command(on_node(words)?, values.expand(&output.unwrap_or_default())?))
+                Ok(Probe::Command(on_node(words)?, as_printed(&output.unwrap_or_default())?))
             }
             _ => Err(Error::from(Invalid(
                 "`ready` and `leader` need either `log`, or `command` with an optional `output`".to_owned(),
@@ -228,6 +232,7 @@ impl Recipe {
             repair: keys.repair.into_iter().flatten().map(on_node).collect::<Result<_, _>>()?,
             role: role.name.clone(),
             service: role.service.clone(),
+            secrets: Arc::clone(secrets),
             volumes: volumes(values, &keys.volumes.unwrap_or_default())?,
             files_of_setup: None,
             files,
@@ -325,15 +330,20 @@ fn test_program(values: Placeholders<'_>, test: &TestCommand) -> Result<Program,
 
         let mut program =
             in_container(Placeholders { own: home, ..values }, service, words, &role.keys(0).env.unwrap_or_default())?;
+        let flags = without_cache_of_go(program.env.get(GOFLAGS).cloned());
+        program.env.insert(GOFLAGS.to_owned(), flags);
         program.env.extend(table(values, &test.env)?);
         return Ok(Program { home: Some(home), ..program });
     }
 
     let mut program = installed(values, words, &test.env, &definition.here)?;
-    // Otherwise `go test` repeats its earlier result, and runs nothing.
-    let flags = std::env::var("GOFLAGS").unwrap_or_default();
-    program.env.entry("GOFLAGS".to_owned()).or_insert_with(|| format!("{flags} -count=1").trim().to_owned());
+    program.env.entry(GOFLAGS.to_owned()).or_insert_with(|| without_cache_of_go(std::env::var(GOFLAGS).ok()));
     Ok(Program { home: Some(own), ..program })
+}
+
+/// Otherwise `go test` repeats its earlier result, and runs nothing.
+fn without_cache_of_go(flags: Option<String>) -> String {
+    format!("{} -count=1", flags.unwrap_or_default()).trim().to_owned()
 }
 
 fn table(values: Placeholders<'_>, table: &Table) -> Result<Table, DefinitionError> {

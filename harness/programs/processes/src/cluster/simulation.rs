@@ -12,7 +12,6 @@ mod file_uses;
 mod gaps;
 mod host;
 mod pipes;
-mod secrets;
 mod shims;
 mod stops;
 mod surroundings;
@@ -295,9 +294,6 @@ impl Simulation {
         let mut pipes = self.pipes.borrow_mut();
         for event in turn.events {
             match event {
-                Event::Wrote { program, stream, bytes } if self.containers.has_image(host) => {
-                    pipes.write(program, stream, &self.containers.secrets.mask(bytes));
-                }
                 Event::Wrote { program, stream, bytes } => pipes.write(program, stream, &bytes),
                 Event::Closed { program, stream } => pipes.close(program, stream),
                 Event::Ended { program, result } => {

@@ -8,6 +8,7 @@
 
 mod keys;
 mod project;
+mod secrets;
 mod service;
 mod storage;
 
@@ -26,6 +27,7 @@ use super::{Definition, Role, Words};
 use crate::error::DefinitionError::{self, Invalid};
 use crate::images::{Image, Search, Sources};
 use project::Project;
+pub use secrets::Secrets;
 pub use service::{Awaited, Service, role_name};
 pub use storage::{Backing, Volume};
 
@@ -58,21 +60,17 @@ impl ComposeName {
 
     /// The file that Compose would take in the current directory.
     pub fn usual_file() -> Option<String> {
-        let mut names = USUAL_STEMS.iter().flat_map(|stem| ENDINGS.map(|ending| format!("{stem}{ending}")));
-        names.find(|name| Path::new(name).is_file())
+        usual_names("").find(|name| Path::new(name).is_file())
     }
 
     /// The file, and the override that Compose would add to it.
     pub fn files(&self) -> Vec<PathBuf> {
         let file = PathBuf::from(&self.file);
-        let stem = file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-        let overrides = ENDINGS.map(|ending| file.with_file_name(format!("{stem}.override{ending}")));
+        let is_usual = USUAL_STEMS.iter().any(|stem| file.file_stem().is_some_and(|own| own == *stem));
+        let mut overrides = usual_names(".override").map(|name| file.with_file_name(name));
 
-        let mut files = vec![file];
-        if USUAL_STEMS.contains(&&*stem) {
-            files.extend(overrides.into_iter().find(|file| file.is_file()));
-        }
-        files
+        let found = if is_usual { overrides.find(|file| file.is_file()) } else { None };
+        [file.clone()].into_iter().chain(found).collect()
     }
 
     /// The options that name it on a command line.
@@ -82,6 +80,11 @@ impl ComposeName {
             ["--system", &self.file].into_iter().chain(separator).chain(self.command.iter().map(String::as_str));
         Vec::from_iter(words.map(quoted)).join(" ")
     }
+}
+
+/// `suffix` precedes the ending.
+fn usual_names(suffix: &str) -> impl Iterator<Item = String> {
+    USUAL_STEMS.iter().flat_map(move |stem| ENDINGS.map(|ending| format!("{stem}{suffix}{ending}")))
 }
 
 impl fmt::Display for ComposeName {
@@ -118,6 +121,7 @@ pub struct Services {
     pub all: Vec<Arc<Service>>,
     /// Each key without an effect, with the services that have it.
     pub unused_keys: BTreeMap<String, Vec<String>>,
+    pub secrets: Arc<Secrets>,
 }
 
 impl Services {
@@ -140,7 +144,7 @@ impl Services {
             return Err(Invalid("it has no service. Those of a profile need COMPOSE_PROFILES".to_owned()));
         }
 
-        let mut services = Services::default();
+        let mut services = Services { secrets: Arc::new(Secrets::of(&project)), ..Services::default() };
         for (name, keys) in &project.services {
             keys.refuse_impossible().map_err(of_service(name))?;
             for key in keys.without_effect(&project) {
@@ -242,7 +246,7 @@ impl Definition {
     /// True for a service that is only there to run tests.
     pub(crate) fn is_tester(&self, role: &Role) -> bool {
         let has_tests = self.tests.iter().any(|test| test.role.as_ref() == Some(&role.name));
-        has_tests && role.service.as_ref().is_some_and(|service| service.serves_nobody)
+        has_tests && role.service.as_ref().is_some_and(|service| service.may_be_client)
     }
 
     /// The roles that faults aim at, unless the user names one.

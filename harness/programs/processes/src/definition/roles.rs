@@ -13,6 +13,9 @@ use crate::definition::compose::{Service, role_name};
 use crate::definition::included::INCLUDED;
 use crate::error::DefinitionError::{self, Invalid};
 
+/// The statuses that no signal causes. Compose does not look at that of a service which it stops.
+const OWN_STATUSES: Range<u8> = 1..128;
+
 /// The keys of `[node]`, `[follower]` or a role.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -126,6 +129,10 @@ impl Role {
         self.follower.is_some()
     }
 
+    pub(super) fn has_volumes(&self) -> bool {
+        self.follower.iter().chain([&self.node]).any(|node| node.volumes.is_some())
+    }
+
     /// The keys of one of its nodes, from 0.
     pub fn keys(&self, nth: usize) -> Node {
         match nth {
@@ -139,8 +146,7 @@ impl Role {
         let node = Node {
             after: Some(table.after.clone().unwrap_or_else(|| service.after.clone())),
             restart: table.restart.or(Some(service.restart)),
-            // Compose does not look at the status of a service that it stops.
-            exits_after_sigterm: Some(table.exits_after_sigterm.clone().unwrap_or_else(|| (1..128).collect())),
+            exits_after_sigterm: Some(table.exits_after_sigterm.clone().unwrap_or_else(|| OWN_STATUSES.collect())),
             ..table
         };
         Role { node, service: Some(Arc::clone(service)), ..Role::default() }
@@ -247,9 +253,22 @@ impl Definition {
 
     /// Clients most probably talk to the project's own code, at a published port.
     fn front_service(&self) -> &Role {
+        /// The earlier fields weigh more.
+        #[derive(PartialEq, Eq, PartialOrd, Ord)]
+        struct Rank {
+            is_published: bool,
+            is_built: bool,
+            has_ports: bool,
+            stage: usize,
+        }
+
         let rank = |role: &&Role| {
-            let service = role.service.as_ref()?;
-            Some((service.published_by(0).next().is_some(), service.is_built, !service.ports.is_empty(), role.stage))
+            role.service.as_ref().map(|service| Rank {
+                is_published: service.published_by(0).next().is_some(),
+                is_built: service.is_built,
+                has_ports: !service.ports.is_empty(),
+                stage: role.stage,
+            })
         };
         self.servers().into_iter().max_by_key(rank).unwrap_or(&self.roles[0])
     }

@@ -1,5 +1,7 @@
 //! The files that `shakedown new` writes: a system file, a client, and a small server.
 
+use std::path::PathBuf;
+
 use crate::definition::placeholders::without_placeholders;
 use crate::definition::{check_name, position};
 use crate::error::DefinitionError;
@@ -99,7 +101,7 @@ pub fn starter_tests(name: &str) -> Result<[File; 3], DefinitionError> {
 }
 
 /// A system file for the services of a Compose file. Without a command, its `[tests]` are a comment.
-pub fn starter_compose(compose: &str, command: &[String]) -> File {
+pub fn starter_compose(compose: &[PathBuf], command: &[String]) -> File {
     // A string of JSON is also one of TOML.
     let text = |word: &str| serde_json::json!(word).to_string();
     let tests = |words: &[String]| {
@@ -107,12 +109,13 @@ pub fn starter_compose(compose: &str, command: &[String]) -> File {
         format!("[tests.suite]\nrun = [{run}]\nmay_fail = true\ntimeout_ms = 300000")
     };
 
+    let files = Vec::from_iter(compose.iter().map(|file| text(&file.to_string_lossy()))).join(", ");
     let tests = match command {
         [] => format!("# {}", tests(&["pytest".to_owned()]).replace('\n', "\n# ")),
         words => tests(words),
     };
     let (start, end) = include_str!("../../templates/compose.toml").split_once("@TESTS@").expect("it has the mark");
-    ("shakedown.toml".to_owned(), format!("{}{tests}{end}", start.replace("@COMPOSE@", &text(compose))))
+    ("shakedown.toml".to_owned(), format!("{}{tests}{end}", start.replace("@COMPOSE@", &format!("[{files}]"))))
 }
 
 /// A ticket shop over PostgreSQL with a test of its own rules. The system file comes first.

@@ -178,7 +178,7 @@ impl Definition {
 
         // Of several services with the same command, one that only has tests runs it.
         let mut roles = Vec::from_iter(&self.roles);
-        roles.sort_by_key(|role: &&Role| role.service.as_ref().is_some_and(|service| !service.serves_nobody));
+        roles.sort_by_key(|role: &&Role| role.service.as_ref().is_some_and(|service| !service.may_be_client));
         let commands = antithesis::read_in_images(&roles, &table)?;
         if commands.is_empty() {
             return Err(Invalid(format!(

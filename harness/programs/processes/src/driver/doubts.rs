@@ -149,7 +149,7 @@ fn nothing_to_lose(execution: &Execution) -> Option<String> {
     let first = losses.peek()?.targets.join(", ");
 
     losses.all(|loss| !loss.effects.contains_key(SET_BACK)).then(|| {
-        format!("the load changed no file in {{dir}} of {first} before its first power loss: keep the data there, or use power-loss:ROLE")
+        format!("the load changed no file in {{dir}} of {first} before its first power loss: keep the data there or in a volume, or use power-loss:ROLE")
     })
 }
 

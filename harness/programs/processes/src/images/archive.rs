@@ -215,13 +215,17 @@ fn normalized(name: &Path) -> PathBuf {
 }
 
 /// `redis:latest` for `redis` and for `docker.io/library/redis`. Podman puts `localhost` before the images that it builds.
-/// An archive does not keep the digest that an image has in a registry.
+/// An archive does not keep the digest that an image has in a registry, so a tag takes precedence.
 fn short_name(name: &str) -> String {
-    let mut name = name.split_once('@').map_or(name, |(name, _)| name);
+    let (mut name, digest) = name.split_once('@').unwrap_or((name, ""));
     for prefix in ["localhost/", "docker.io/", "library/"] {
         name = name.strip_prefix(prefix).unwrap_or(name);
     }
 
     let has_tag = name.rsplit('/').next().is_some_and(|last| last.contains(':'));
-    if has_tag { name.to_owned() } else { format!("{name}:latest") }
+    match digest {
+        _ if has_tag => name.to_owned(),
+        "" => format!("{name}:latest"),
+        _ => format!("{name}@{digest}"),
+    }
 }

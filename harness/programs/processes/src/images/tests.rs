@@ -209,8 +209,11 @@ fn a_damaged_archive_is_refused_or_gives_the_same_files() {
         damaged[used[chance.random_range(0..used.len())]] = chance.random();
 
         let folder = Folder::new();
-        if let Ok(image) = folder.open(&damaged) {
-            assert_eq!(files(&image.root), ["link", "new"]);
+        fs::write(folder.path("images.tar"), damaged).unwrap();
+        if let Ok(archive) = Archive::open(&folder.path("images.tar"), &folder.path("cache"))
+            && unpack(&archive, &archive.manifests[0], &folder.path("cache")).is_ok()
+        {
+            assert_eq!(files(&folder.path("cache/root")), ["link", "new"]);
         }
     }
 }

@@ -63,7 +63,7 @@ fn on_services(definition: &Definition) -> Vec<String> {
     for role in definition.roles.iter().filter(|role| definition.is_tester(role)) {
         if servers.iter().all(|server| server.name != role.name) {
             notes.push(format!(
-                "{0} runs tests and serves nobody, so only a fault such as kill:{0} stops it",
+                "{0} only runs tests, so no fault stops it unless you name one, such as kill:{0}",
                 role.name
             ));
         }

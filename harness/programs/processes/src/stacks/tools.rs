@@ -166,6 +166,9 @@ fn dump(stopped: &Stopped<'_>, process: &Released, tools: &[Tool], is_one: bool)
         let limited = format!("timeout -s KILL 120 {}", quoted(&program.display().to_string()));
 
         let mut command = stopped.command(&line.replace("$TOOL", &limited));
+        if !stopped.has_image() {
+            command.env("ROOT", "/");
+        }
         let output = command.env("PID", process.id.to_string()).stdin(Stdio::null()).output();
         let output =
             output.map_err(|source| Error::Step { step: "no shell can run beside the node".to_owned(), source })?;

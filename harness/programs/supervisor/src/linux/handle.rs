@@ -198,7 +198,7 @@ impl Supervisor {
         }
     }
 
-    /// If files are mirrored: those in [`Setup::overlays`] that a host has changed since the last call, or has ever
+    /// If files are mirrored, or the host has an image: those in [`Setup::overlays`] that a host has changed since the last call, or has ever
     /// mapped for writing.
     #[doc(hidden)]
     pub fn take_shared_changes(&mut self, host: usize) -> Result<Vec<PathBuf>, Error> {

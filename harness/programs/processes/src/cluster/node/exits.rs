@@ -208,7 +208,7 @@ impl Node {
                 Some(_) => "exited before the tests began".to_owned(),
                 None => format!("did not start{}, or did not stay in the foreground", self.as_user()),
             };
-            return recorder.abort(self.with_remarks(format!("{} {problem}: {end}{tail}", self.name())));
+            return recorder.abort(self.with_remarks(format!("{} {problem}: {end}{tail}", self.name()), &tail));
         }
 
         let State { is_terminating, is_losing_power, .. } = *self.state.borrow();
@@ -297,8 +297,8 @@ impl Node {
             sentence +=
                 &format!(". If that is a clean shutdown, set `exits_after_sigterm = [{status}]` beside its `start`");
         }
-        if self.recipe.service.is_some() && self.recipe.restart == Restart::Never && !got_sigterm {
-            sentence += ". It has no `restart`, so it would stay down";
+        if !got_sigterm && self.recipe.service.is_some() {
+            sentence = format!("{}{}", sentence.trim_end_matches('.'), self.advice_on_exit(exit));
         }
         self.fail(exit, tail, sentence);
     }
@@ -308,7 +308,7 @@ impl Node {
         self.recorder.add_listing(tail.listing(title, |_| false));
 
         let reason = format!("{}: {}: {}", self.role(), exit.description, exit.message);
-        self.recorder.fail(EXIT, None, self.with_remarks(sentence), reason);
+        self.recorder.fail(EXIT, None, self.with_remarks(sentence, tail), reason);
     }
 
     /// A sentence on the refusal that may explain a symptom.

@@ -1,4 +1,4 @@
-//! All in which the life of a service of Compose differs: it may need no port, may end once its work is done, and may run tests.
+//! The rules for a node that is a service of Compose: it may need no port, may end once its work is done, and may run tests.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -14,9 +14,12 @@ use crate::cluster::recipe::{Listening, Probe};
 use crate::definition::Restart;
 use crate::driver::followed_by;
 use crate::error::Error;
+use crate::output::Tail;
 
 const ONE_USER: &str =
     "A service has one user, who is not root: `chown` and `gosu` succeed without an effect, and `su` and `sudo` fail";
+/// The parts of a line about missing rights, in lower case.
+const OF_RIGHTS: [&str; 5] = ["root", "permission", "not permitted", "su:", "sudo"];
 
 impl Node {
     pub(super) async fn probe_ports(&self, Listening { ports, patience }: &Listening) -> Result<(), Error> {
@@ -46,14 +49,27 @@ impl Node {
         Ok(())
     }
 
-    /// True if an exit is the end of a job. A server has listened, and `restart: always` is not for jobs.
+    /// True if an exit is the end of a job. A worker that exits after a fault has given up instead.
     pub(super) fn completes_with(&self, exit: &Exit) -> bool {
-        let is_job = match self.recipe.ready {
-            Probe::Completion => true,
-            Probe::Service { .. } => !self.has_listened.get() && self.recipe.restart != Restart::Always,
-            _ => false,
-        };
-        is_job && exit.is_success() && !self.state.borrow().is_terminating
+        let is_calm = !self.recorder.nemesis.borrow().has_begun_fault();
+        exit.is_success() && (matches!(self.recipe.ready, Probe::Completion) || self.may_be_job() && is_calm)
+    }
+
+    /// A server has listened, and `restart: always` is not for jobs.
+    fn may_be_job(&self) -> bool {
+        let is_worker = matches!(self.recipe.ready, Probe::Service { .. }) && !self.has_listened.get();
+        is_worker && self.recipe.restart != Restart::Always
+    }
+
+    /// Further sentences on a service's exit that no fault has asked for.
+    pub(super) fn advice_on_exit(&self, exit: &Exit) -> &'static str {
+        if exit.is_success() && self.may_be_job() {
+            ". If it is a job, let a service wait for it with `service_completed_successfully`"
+        } else if self.recipe.restart == Restart::Never {
+            ". It has no `restart`, so it would stay down"
+        } else {
+            ""
+        }
     }
 
     /// Before the load, a service with `restart` may exit until the others are ready for it. Returns false for any other node.
@@ -77,29 +93,38 @@ impl Node {
         true
     }
 
-    /// Identifies the life of the container, if a test can start in it now.
-    pub fn container(&self) -> Option<Life> {
+    pub fn container(&self) -> Container {
         let state = self.state.borrow();
-        if self.has_completed.get() {
-            return Some(Life(None));
+        let is_up = state.is_running && !state.is_terminating && !state.is_losing_power;
+        match self.incarnation() {
+            _ if self.has_completed.get() => Container::Completed,
+            Some(incarnation) if is_up => Container::Running(incarnation),
+            _ => Container::Down,
         }
-        (state.is_running && !state.is_terminating && !state.is_losing_power).then(|| Life(self.incarnation()))
     }
 
     /// Adds to the message of a failure what may have caused it besides the user's code.
-    pub(super) fn with_remarks(&self, message: String) -> String {
-        let remark = self.recipe.service.as_ref().and_then(|service| match self.recorder.began.get() {
-            None => Some(ONE_USER.to_owned()),
-            Some(_) if service.is_built => None,
-            Some(_) => Some(format!(
-                "{} runs the stock image {}, which this project does not build",
-                self.name(),
-                service.image.name
-            )),
-        });
-        followed_by(followed_by(message, remark), self.host.gaps())
+    pub(super) fn with_remarks(&self, message: String, tail: &Tail) -> String {
+        followed_by(followed_by(message, self.remark_on_service(tail)), self.host.gaps())
+    }
+
+    fn remark_on_service(&self, tail: &Tail) -> Option<String> {
+        let service = self.recipe.service.as_ref()?;
+        if self.recorder.began.get().is_none() {
+            let lines = tail.to_string().to_lowercase();
+            return OF_RIGHTS.iter().any(|word| lines.contains(word)).then(|| ONE_USER.to_owned());
+        }
+
+        let image = &service.image.name;
+        (!service.is_built).then(|| format!("{} has the stock image {image}, which no `build` makes", self.name()))
     }
 }
 
-#[derive(PartialEq)]
-pub struct Life(Option<task::Id>);
+/// The state of a service, for a test that runs in it.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Container {
+    Down,
+    Completed,
+    /// With its incarnation.
+    Running(task::Id),
+}

@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 
 use shakedown_supervisor::containers::{Container, Mount, Source, below};
 
-use super::secrets::Secrets;
 use crate::cluster::recipe::Recipe;
 use crate::definition::compose::{Awaited, Backing, Volume};
 
@@ -21,7 +20,6 @@ pub struct Containers {
     pub images: String,
     /// The commands and the variables of the services, which may be secrets.
     pub settings: String,
-    pub secrets: Secrets,
 }
 
 impl Containers {
@@ -51,7 +49,6 @@ impl Containers {
                 containers.images +=
                     &format!("{} the image {} of {}\n", service.image.digest, service.image.name, nodes[node]);
                 containers.settings += &format!("{:?} {:?}", service.start, service.env);
-                containers.secrets.add(service);
             }
             containers.all.push(container);
         }

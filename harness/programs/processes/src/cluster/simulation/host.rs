@@ -31,6 +31,12 @@ impl SimulatedHost {
         self.simulation.containers.all.get(self.position).is_some_and(|container| !container.is_plain())
     }
 
+    /// No erasure reaches the bind mounts and the shared volumes of a service.
+    fn has_changed_shared_files(&self) -> Result<bool, HostError> {
+        let has_image = self.simulation.containers.has_image(self.position);
+        Ok(has_image && !self.order(|supervisor| supervisor.take_shared_changes(self.position))?.is_empty())
+    }
+
     /// The next messages of the program belong to the operation of this task, if it has one.
     fn attribute(&self, program: ProgramId) {
         if let Some(operation) = current_operation() {
@@ -63,6 +69,9 @@ impl SimulatedHost {
             }
             Order::Wipe if simulation.time_under_load().is_none() => {
                 self.order(|supervisor| supervisor.empty_directory(&directory))?;
+            }
+            Order::Erase if self.has_changed_shared_files()? => {
+                return Err(HostError::failed("its data may be in files that it shares"));
             }
             Order::Wipe | Order::Erase => {
                 self.order(|supervisor| supervisor.empty_directory(&directory))?;

@@ -107,7 +107,7 @@ impl Stopped<'_> {
         below(&self.host.root, path)
     }
 
-    /// A line for the shell, which runs in the node's directory with `PID`, `TID`, `PIDS` and `ROOT`.
+    /// A line for the shell, which runs in the node's directory with `PID`, `TID` and `PIDS`.
     pub fn command(&self, line: &str) -> Command {
         let mut command = self.host.shell(&super::directory().join(self.node), line);
         let ids = Vec::from_iter(self.processes().iter().map(|process| process.id.to_string()));

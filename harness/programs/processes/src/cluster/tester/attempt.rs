@@ -16,6 +16,7 @@ use super::message::Message;
 use super::{Test, Tester, skips};
 use crate::cluster::host::{Failed, LAST_LINES, Refusal, Running, read_until_end};
 use crate::cluster::keeper::protocol::Program;
+use crate::cluster::node::Container;
 use crate::definition::test_commands::When;
 use crate::driver::{followed_by, until};
 use crate::output::Tail;
@@ -165,6 +166,7 @@ impl Tester {
         let message = RefCell::<Message>::default();
         let skips = Cell::new(0_u64);
         let take = |line: &str| {
+            let line = &*self.secrets.mask(line);
             self.log.borrow_mut().push(&format!("{number}| {line}"));
             output.borrow_mut().push(line);
             message.borrow_mut().push(line);
@@ -224,9 +226,9 @@ impl Tester {
     }
 
     async fn run_to_end(&self, test: &Test, program: &Program, host: usize, take: impl Fn(&str)) -> End {
-        let life = || test.container.as_ref().map(|node| node.container());
-        until(|| life() != Some(None)).await;
-        let life_at_start = life();
+        let container = || test.container.as_ref().map(|node| node.container());
+        until(|| container() != Some(Container::Down)).await;
+        let at_start = container();
 
         let ended = match Rc::clone(self.host_of(test, host)).run(program) {
             Ok(Running { input, output, errors, ended, .. }) => {
@@ -238,7 +240,7 @@ impl Tester {
 
         match ended {
             Ok(()) => End::Passed,
-            Err(_) if life() != life_at_start => {
+            Err(_) if container() != at_start => {
                 self.has_killed.set(true);
                 End::Interrupted
             }

@@ -33,8 +33,6 @@ pub struct Service {
     pub volumes: Vec<Volume>,
     pub start: Words,
     pub env: Table,
-    /// The variables that the Compose file sets, unlike those of the image.
-    pub own_variables: Vec<String>,
     pub healthcheck: Option<Words>,
     pub restart: Restart,
 
@@ -42,7 +40,7 @@ pub struct Service {
     pub after: Vec<String>,
     pub awaited: Awaited,
     /// True if no service depends on it, and it declares no port of its own.
-    pub serves_nobody: bool,
+    pub may_be_client: bool,
 
     /// The names that all replicas have.
     aliases: BTreeSet<String>,
@@ -96,13 +94,12 @@ impl Service {
             volumes: storage::volumes(keys, project, image)?,
             start: start(keys, image)?,
             env: environment(keys, image, &root),
-            own_variables: keys.environment.keys().cloned().collect(),
             root,
             healthcheck: healthcheck(keys, image),
             restart: restart(keys),
             after: dependencies.map(|other| role_name(other)).collect(),
             awaited: awaited.unwrap_or(Awaited::Start),
-            serves_nobody: awaited.is_none() && !has_own_port,
+            may_be_client: awaited.is_none() && !has_own_port,
             aliases: aliases(name, project),
             prefix_of_containers: format!("{}-{name}-", project.name),
             ports,

@@ -72,6 +72,9 @@ fn backing(mount: &Mount) -> Result<Backing, DefinitionError> {
     match (mount.kind.as_str(), &mount.source) {
         ("volume", None) => Ok(Backing::Own),
         ("volume", Some(name)) => Ok(Backing::Named { name: name.clone(), subpath: mount.volume.subpath.clone() }),
+        ("bind", Some(source)) if source == "/dev/shm" => Ok(Backing::Memory),
+        // It hides a file of the image.
+        ("bind", Some(source)) if source == "/dev/null" => Ok(Backing::Text(String::new())),
         ("bind", Some(source)) => real(Path::new(source)),
         ("tmpfs", _) => Ok(Backing::Memory),
         (kind, _) => {
@@ -85,7 +88,7 @@ fn real(source: &Path) -> Result<Backing, DefinitionError> {
     let is_special = fs::metadata(&path).is_ok_and(|status| !status.is_file() && !status.is_dir());
 
     let reason = if OF_MACHINE.iter().any(|top| path.starts_with(top)) || Path::new("/run").starts_with(&path) {
-        "a simulated node has no access to the real machine"
+        "a simulated node has its own devices, processes and sockets"
     } else if is_special || path.extension().is_some_and(|ending| ending == "sock") {
         "no container engine takes part in a run, and a node reaches no socket of the real machine"
     } else {

@@ -51,7 +51,9 @@ impl StoppedHost {
     pub fn shell(&self, directory: &Path, line: &str) -> Command {
         let mut command = Command::new("/bin/sh");
         command.args(["-c", WRAPPER, "sh"]).arg(directory).arg(line);
-        command.env("ROOT", if self.has_image { ROOT_OF_SUPERVISOR } else { "/" });
+        if self.has_image {
+            command.env("ROOT", ROOT_OF_SUPERVISOR);
+        }
         process::run_as_debugger_in(&mut command, Arc::clone(&self.namespaces));
         command
     }

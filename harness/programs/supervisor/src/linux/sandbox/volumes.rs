@@ -44,7 +44,6 @@ impl Mounter<'_> {
     fn mount(&self, mount: &Mount, number: usize) -> io::Result<PathBuf> {
         let target = resolve(self.root, &mount.target)?;
         let own = self.memory.join(format!("mount-{number}"));
-        let mut is_read_only = mount.is_read_only;
 
         let source = match &mount.source {
             Source::Disk(path) => self.volume(inside(Path::new(DISKS), path)?, &target)?,
@@ -54,16 +53,13 @@ impl Mounter<'_> {
             Source::Real(path) if self.shared.iter().any(|top| path.starts_with(top)) => {
                 created(inside(Path::new(SHARED), path)?)?
             }
-            Source::Real(path) if path.is_file() => {
-                is_read_only = true;
-                path.clone()
-            }
+            Source::Real(path) if path.is_file() => fs::copy(path, &own).map(|_| own)?,
             Source::Real(path) => return Err(io::Error::other(format!("{} can't get an overlay", path.display()))),
         };
 
         let point = below(self.root, &target);
         create_point(&point, source.is_dir())?;
-        if is_read_only {
+        if mount.is_read_only {
             self.mounts.bind_read_only(&source, &point)?;
         } else {
             self.mounts.bind(&source, &point)?;

@@ -28,7 +28,7 @@ pub struct Mirror {
 /// The reason why the simulation can't decide which files survive a power loss.
 #[derive(Debug, thiserror::Error)]
 pub enum OutOfModel {
-    #[error("it syncs {}, which is outside {{dir}}: keep the data there, or list its folder in `volumes`", .0.display())]
+    #[error("it syncs {}, which is outside {{dir}}: keep the data there, or in one of `volumes` that no other node has", .0.display())]
     SyncOutside(PathBuf),
     #[error("{} has changed in a way that the simulation does not follow", .0.display())]
     UnseenChange(PathBuf),

@@ -37,7 +37,7 @@ impl SharedFiles {
 /// The path may be that of a descriptor.
 pub fn note_use(tracer: &mut Tracer, call: &Call, path: &Path, file: &Stat, kind: Use) {
     let is_regular = FileType::from_raw_mode(file.st_mode) == FileType::RegularFile;
-    if !tracer.disks.is_mirrored || tracer.disks.holds(file) || !is_regular {
+    if !is_followed(tracer, call) || tracer.disks.holds(file) || !is_regular {
         return;
     }
 
@@ -54,13 +54,17 @@ pub fn note_use(tracer: &mut Tracer, call: &Call, path: &Path, file: &Stat, kind
 
 /// Notes a new name, which may be all the data that there is.
 pub fn note_name(tracer: &mut Tracer, call: &Call, path: &Path) {
-    if tracer.disks.is_mirrored
+    if is_followed(tracer, call)
         && let (Some(parent), Some(name)) = (path.parent(), path.file_name())
         && let Ok(parent) = fs::canonicalize(parent)
         && is_shared(tracer, &parent)
     {
         tracer.hosts[call.host].shared_files.changed.insert(parent.join(name));
     }
+}
+
+fn is_followed(tracer: &Tracer, call: &Call) -> bool {
+    tracer.disks.is_mirrored || tracer.views.root_of(call.host).is_some()
 }
 
 fn is_shared(tracer: &Tracer, path: &Path) -> bool {
