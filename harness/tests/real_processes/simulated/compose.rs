@@ -146,6 +146,47 @@ fn a_volume_loses_what_was_not_synced() {
 
 #[test]
 #[ignore = "needs Python, Compose and namespaces"]
+fn a_sync_beside_the_volume_is_named_and_does_not_protect_it() {
+    let project = Compose::new(BANK);
+    with_careless_disk(&project);
+    let code = project.0.read("code/bank.py");
+    let syncs_cache = "f = os.open('/cache', os.O_CREAT | os.O_RDWR); os.write(f, b'x'); os.fsync(f); os.fsync(";
+    fs::write(project.0.path("code/bank.py"), code.replace("os.fsync(", syncs_cache)).unwrap();
+
+    let run = "run --system compose.yaml --seed 0 --keep none";
+    project.expect(&format!("{run} --faults power-loss {TEST_OF_BANK}"), 1, "failed test");
+    project.expect(&format!("{run} --faults kill --time 1s {TEST_OF_BANK}"), 0, "no power loss reaches /cache");
+}
+
+#[test]
+#[ignore = "needs Python, Compose and namespaces"]
+fn an_erasure_spares_the_service_that_only_runs_tests() {
+    let project = Compose::new(
+        "
+  client: {<<: *base, depends_on: [store]}
+  store:
+    <<: *base
+    command: sh -c '[ -e id ] || date +%s%N >id; exec python3 -m http.server 80'
+    working_dir: /data
+    expose: [80]
+",
+    );
+    project.write_script(
+        "code/check",
+        "#!/bin/sh -e
+        python3 -c 'from urllib.request import *; print(urlopen(\"http://store/id\", timeout=3).read())' >/now
+        [ -e /first ] || cp /now /first
+        cmp /first /now",
+    );
+    let system = "compose = 'compose.yaml'\n[tests.same]\nservice = 'client'\nrun = ['/code/check']\nmay_fail = true";
+    fs::write(project.0.path("system.toml"), system).unwrap();
+
+    let output = project.expect("run --system system.toml --seed 0 --faults kill --time 1s", 0, "PASSED");
+    assert!(!output.contains("see lost data"), "{output}");
+}
+
+#[test]
+#[ignore = "needs Python, Compose and namespaces"]
 fn only_built_services_lose_power_by_default() {
     let project = Compose::new(&format!("{BANK}\n  stock: {{image: shell, volumes: [*usr]}}"));
     let power_losses = || {

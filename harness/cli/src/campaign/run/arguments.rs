@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use indexmap::IndexSet;
+use shakedown_checkers::file::internal::ITEM;
 use shakedown_engine::catalogue::Pairing;
 use shakedown_engine::parse_shard;
 use shakedown_processes::ComposeName;
@@ -218,9 +219,9 @@ fn is_system(name: &str) -> bool {
 fn lacks_services(command: Vec<String>) -> CliError {
     let file = ComposeName::usual_file().unwrap_or_else(|| "compose.yaml".to_owned());
     CliError(format!(
-        "a command after `--` tests the services of a Compose file: run {}\n\
-         The servers that tests start themselves do not become nodes. Make them services, or describe them in a system \
-         file with [tests], as `new --tests` shows",
+        "a command after `--` tests the services of a Compose file. Servers that the tests start themselves do not become \
+         nodes:{ITEM}with services, run {}{ITEM}otherwise, describe the servers in a system file with [tests], as \
+         `new --tests` shows",
         ComposeName { file, command }.options()
     ))
 }

@@ -18,6 +18,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::{env, fmt};
 
 use serde::Deserialize;
+use shakedown_checkers::file::internal::ITEM;
 use shakedown_history::internal::quoted;
 use shakedown_results::visible;
 use shakedown_simulator::faults::{Group, Kind};
@@ -147,6 +148,7 @@ impl Services {
         let mut services = Services { secrets: Arc::new(Secrets::of(&project)), ..Services::default() };
         for (name, keys) in &project.services {
             keys.refuse_impossible().map_err(of_service(name))?;
+            storage::check(keys).map_err(of_service(name))?;
             for key in keys.without_effect(&project) {
                 services.unused_keys.entry(key).or_default().push(name.clone());
             }
@@ -189,7 +191,7 @@ fn find_images(
             Search::Found(image) => _ = images.insert(service.clone(), *image),
             Search::Missing(searched) => {
                 let verb = if keys.build.is_some() { "build" } else { "pull" };
-                missing.push(format!("\n  {compose} {verb} {}    # {}", quoted(service), visible(&names[0])));
+                missing.push(format!("{ITEM}{compose} {verb} {}    # {}", quoted(service), visible(&names[0])));
                 if places.is_empty() {
                     places = searched;
                 }
@@ -201,9 +203,10 @@ fn find_images(
         return Ok(images);
     }
     Err(Invalid(format!(
-        "images are missing. Get them with:{}\nOr name archives of them in {ARCHIVES}. The first one was looked for here:\n  {}",
+        "images are missing. Get them with these commands or with Podman, or name archives of them in {ARCHIVES}:{}\
+         {ITEM}the first one was looked for here: {}",
         missing.concat(),
-        places.join("\n  ")
+        places.join("; ")
     )))
 }
 
@@ -216,6 +219,13 @@ pub fn compose_command(files: &[PathBuf]) -> Words {
         words.extend(["-f".to_owned(), file.strip_prefix(&here).unwrap_or(file).display().to_string()]);
     }
     words
+}
+
+impl Role {
+    /// True for a service whose completion others wait for.
+    fn is_job(&self) -> bool {
+        self.service.as_ref().is_some_and(|service| service.awaited == Awaited::Completion)
+    }
 }
 
 impl Definition {
@@ -249,14 +259,14 @@ impl Definition {
         has_tests && role.service.as_ref().is_some_and(|service| service.may_be_client)
     }
 
+    /// True for such a service, unless the project has no other server.
+    pub(crate) fn only_tests_others(&self, role: &Role) -> bool {
+        self.is_tester(role) && self.roles.iter().any(|other| !other.is_job() && !self.is_tester(other))
+    }
+
     /// The roles that faults aim at, unless the user names one.
     pub(crate) fn servers(&self) -> Vec<&Role> {
-        let mut roles = Vec::from_iter(&self.roles);
-        roles.retain(|role| role.service.as_ref().is_none_or(|service| service.awaited != Awaited::Completion));
-        if !roles.iter().all(|role| self.is_tester(role)) {
-            roles.retain(|role| !self.is_tester(role));
-        }
-        roles
+        self.roles.iter().filter(|role| !role.is_job() && !self.only_tests_others(role)).collect()
     }
 
     /// Those of them that run the user's code.

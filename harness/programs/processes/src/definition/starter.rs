@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use crate::definition::placeholders::without_placeholders;
+use crate::definition::test_commands::name_of_test;
 use crate::definition::{check_name, position};
 use crate::error::DefinitionError;
 
@@ -106,7 +107,9 @@ pub fn starter_compose(compose: &[PathBuf], command: &[String]) -> File {
     let text = |word: &str| serde_json::json!(word).to_string();
     let tests = |words: &[String]| {
         let run = Vec::from_iter(words.iter().map(|word| text(&without_placeholders(word)))).join(", ");
-        format!("[tests.suite]\nrun = [{run}]\nmay_fail = true\ntimeout_ms = 300000")
+        let name = name_of_test(&words[0]);
+        let key = if name.contains('.') { text(name) } else { name.to_owned() };
+        format!("[tests.{key}]\nrun = [{run}]\nmay_fail = true\ntimeout_ms = 300000")
     };
 
     let files = Vec::from_iter(compose.iter().map(|file| text(&file.to_string_lossy()))).join(", ");

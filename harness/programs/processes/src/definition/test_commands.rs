@@ -171,8 +171,7 @@ impl Definition {
         let table = TestTable { timeout_ms: Some(GENEROUS_TIMEOUT_MS), ..TestTable::default() };
 
         if let Some(program) = self.command.first() {
-            let name = program.rsplit('/').next().filter(|name| check_name(name).is_ok()).unwrap_or("command");
-            let command = table.command(name, self.command.clone(), When::Serial);
+            let command = table.command(name_of_test(program), self.command.clone(), When::Serial);
             return Ok(vec![TestCommand { is_literal: true, may_fail: true, ..command }]);
         }
 
@@ -182,8 +181,8 @@ impl Definition {
         let commands = antithesis::read_in_images(&roles, &table)?;
         if commands.is_empty() {
             return Err(Invalid(format!(
-                "nothing would test it: add the command of your tests, as in `-- pytest`, or [tests] in a system file. \
-                 No image has templates of Antithesis in {}",
+                "nothing would test it: add the command of your tests, as in `-- pytest`, or [tests] in a system file, \
+                 whose `service` runs them in a container. No image has templates of Antithesis in {}",
                 antithesis::IN_IMAGES
             )));
         }
@@ -216,4 +215,9 @@ impl Definition {
             None => Ok(()),
         }
     }
+}
+
+/// The name of the test that a command after `--` becomes.
+pub(super) fn name_of_test(program: &str) -> &str {
+    program.rsplit('/').next().filter(|name| check_name(name).is_ok()).unwrap_or("command")
 }

@@ -12,6 +12,8 @@ use crate::definition::compose::{Awaited, Backing, Volume};
 pub struct Containers {
     /// One for each node.
     pub all: Vec<Container>,
+    /// The nodes whose images have the user's code.
+    pub built: Vec<usize>,
     /// The real directories that they bind.
     pub bound: Vec<PathBuf>,
     /// Each port of the tests' `localhost`, with its node and the port there. `None` without services.
@@ -43,6 +45,9 @@ impl Containers {
                 container.root = Some(service.root.clone());
                 container.aliases = service.names(replica);
                 container.aliases.retain(|alias| !nodes.contains(alias));
+                if service.is_built {
+                    containers.built.push(node);
+                }
 
                 let published = service.published_by(replica).map(|(port, target)| (port, (node, target)));
                 containers.published.get_or_insert_default().extend(published);

@@ -33,8 +33,8 @@ pub struct Disks {
     effects: BTreeMap<(usize, u32), u64>,
     /// For each host, a file or directory outside the disks that it has synced during the load.
     outside: BTreeMap<usize, PathBuf>,
-    /// The files in shared directories that a node had changed during the load when it lost its power.
-    pub out_of_reach: BTreeSet<PathBuf>,
+    /// The files outside the disks that a node had changed during the load, and that its power loss has left as they were.
+    spared: BTreeSet<PathBuf>,
     nodes: usize,
 }
 
@@ -59,7 +59,7 @@ impl Disks {
             openers: BTreeMap::new(),
             effects: BTreeMap::new(),
             outside: BTreeMap::new(),
-            out_of_reach: BTreeSet::new(),
+            spared: BTreeSet::new(),
             nodes: nodes.len(),
         }
     }
@@ -185,8 +185,15 @@ impl Disks {
     }
 
     /// The processes of the node must be gone.
-    pub fn lose_power(&mut self, node: usize, supervisor: &mut Supervisor) -> Result<PowerCut, Error> {
+    pub fn lose_power(&mut self, node: usize, has_image: bool, supervisor: &mut Supervisor) -> Result<PowerCut, Error> {
         self.disturb(node, HANG, None);
+
+        // A service may sync a cache or a log beside its volumes. All its other files then survive, which any disk allows.
+        if has_image && let Some(path) = self.outside.remove(&node) {
+            self.catch_up(node, supervisor)?;
+            self.spared.insert(path);
+        }
+
         let tree = supervisor.scan(self.mirror.directory(node))?;
         let survivors = match self.outside.get(&node) {
             Some(path) => Err(OutOfModel::SyncOutside(path.clone())),
@@ -201,7 +208,12 @@ impl Disks {
             Err(reason) => PowerCut::OnlyKilled(reason.to_string()),
         };
         self.settle_disk(node, supervisor)?;
-        self.out_of_reach.extend(supervisor.take_shared_changes(node)?);
+        self.spared.extend(supervisor.take_shared_changes(node)?);
         Ok(cut)
+    }
+
+    /// The files that power losses have spared, and those that one of these nodes has synced outside its disk.
+    pub fn out_of_reach(&self, nodes: &[usize]) -> BTreeSet<&PathBuf> {
+        self.spared.iter().chain(nodes.iter().filter_map(|node| self.outside.get(node))).collect()
     }
 }

@@ -98,7 +98,9 @@ impl SimulatedHost {
         self.simulation.hosts.borrow().set_power(self.position, false);
         self.obey(&Order::Kill)?;
 
-        let cut = self.order(|supervisor| self.simulation.disks.borrow_mut().lose_power(self.position, supervisor))?;
+        let has_image = self.simulation.containers.has_image(self.position);
+        let disks = &self.simulation.disks;
+        let cut = self.order(|supervisor| disks.borrow_mut().lose_power(self.position, has_image, supervisor))?;
         if !matches!(cut, PowerCut::OnlyKilled(_)) {
             self.reboot(Boot::Saved)?;
         }

@@ -124,7 +124,7 @@ impl Testbed for Simulation {
         let gaps: String =
             self.slots.iter().map(|slot| String::from_iter(slot.gaps.borrow().lines(&slot.name))).collect();
 
-        for file in self.disks.borrow().out_of_reach.iter().take(MOST_NAMED) {
+        for file in self.disks.borrow().out_of_reach(&self.containers.built).iter().take(MOST_NAMED) {
             ran.execution.figures.extend([(interned(&format!("{OUT_OF_REACH}{}", file.display())), 1)]);
         }
 

@@ -44,14 +44,15 @@ impl Tester {
 
         let mut otherwise = Erasure::Unnoticed;
         for (test, answers) in strict {
-            if self.passes_through(test, answers, erase).await? {
-                continue;
+            let has_survived_kill = passed.tests.get(&test.command.name).is_some_and(|used| used.kills > 0);
+            match self.end_through_erasure(test, answers, erase).await? {
+                End::Passed if !self.recorder.has_failed() => {}
+                // Its own container was erased.
+                End::Interrupted => otherwise = Erasure::Untried,
+                _ if has_survived_kill => return Ok(Erasure::Noticed),
+                // It might fail at any restart.
+                _ => otherwise = Erasure::Untried,
             }
-            if passed.tests.get(&test.command.name).is_some_and(|used| used.kills > 0) {
-                return Ok(Erasure::Noticed);
-            }
-            // It might fail at any restart.
-            otherwise = Erasure::Untried;
         }
 
         erase().await?;
@@ -71,12 +72,12 @@ impl Tester {
     }
 
     /// Erases the nodes once a test has got this many answers, unless it ends before.
-    async fn passes_through(
+    async fn end_through_erasure(
         &self,
         test: &Test,
         answers: u64,
         erase: &impl AsyncFn() -> Result<(), Error>,
-    ) -> Result<bool, Error> {
+    ) -> Result<End, Error> {
         let due = self.answers() + answers;
         let mut attempt = Box::pin(self.attempt(test, self.seed_for(test, 0), 0, Stakes::Low));
 
@@ -87,7 +88,7 @@ impl Tester {
                     if attempt.end != End::Passed {
                         return Err(Error::Program("a test has failed by itself".to_owned()));
                     }
-                    return Ok(true);
+                    return Ok(End::Passed);
                 }
                 () = sleep(Duration::from_millis(1)) => {}
             }
@@ -95,7 +96,7 @@ impl Tester {
 
         let (attempt, erased) = tokio::join!(biased; attempt, erase());
         erased?;
-        Ok(attempt.end == End::Passed && !self.recorder.has_failed())
+        Ok(attempt.end)
     }
 
     /// A broken assertion counts as a failure.

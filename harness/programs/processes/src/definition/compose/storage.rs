@@ -39,6 +39,11 @@ impl Volume {
     }
 }
 
+/// Refuses the mounts that can't work, so that nobody first builds an image for them.
+pub fn check(keys: &Keys) -> Result<(), DefinitionError> {
+    keys.volumes.iter().try_for_each(|mount| backing(mount).map(drop))
+}
+
 /// Each one follows those above its target.
 pub fn volumes(keys: &Keys, project: &Project, image: &Image) -> Result<Vec<Volume>, DefinitionError> {
     let mut all = Vec::new();
