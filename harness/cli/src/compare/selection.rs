@@ -8,6 +8,7 @@ use shakedown_compare::failure::{Failure, Target};
 use shakedown_compare::load::Requests;
 use shakedown_compare::plans::node_names;
 use shakedown_engine::catalogue::Pairing;
+use shakedown_processes::ComposeName;
 use shakedown_simulator::plan::offered;
 use shakedown_simulator::search::{Rollout, Scenario};
 use shakedown_system::paths::Placement;
@@ -31,6 +32,12 @@ type Mode<'a> = (&'a dyn Pairing, &'a ModeInfo);
 /// Returns the pairings that the options may name. For real systems, it replaces paths by names, and lowers the default
 /// numbers of nodes and seeds, because their runs take real time. A mode with many copies raises the number of nodes.
 pub(super) fn load(options: &mut Options) -> Result<Vec<Box<dyn Pairing>>, CliError> {
+    if let Some(name) = options.compare.iter().find(|name| ComposeName::parse(name).is_some()) {
+        return Err(CliError(format!(
+            "{name}: a comparison measures real servers in real time, and Compose projects run only in simulated time"
+        )));
+    }
+
     let origins: Vec<_> = options.compare.iter().filter_map(|name| real::origin(name, &[])).collect();
     for name in &mut options.compare {
         let hint = |CliError(error)| CliError(format!("{error}. If it holds options, use --scenario {name}"));

@@ -327,9 +327,9 @@ impl Definition {
         Definition::parse(origin).map(|definition| definition.compose_files()).unwrap_or_default()
     }
 
-    /// False if it has services or volumes, which only the simulation provides.
-    pub(crate) fn can_run_in_real_time(&self) -> bool {
-        self.roles.iter().all(|role| role.service.is_none() && !role.has_volumes())
+    /// True if it has services or volumes.
+    pub(crate) fn needs_containers(&self) -> bool {
+        self.roles.iter().any(|role| role.service.is_some() || role.has_volumes())
     }
 
     /// Makes runs keep the data directories of their nodes.

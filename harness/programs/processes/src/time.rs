@@ -105,6 +105,10 @@ pub trait Time: Sync {
 
     // Hosts
 
+    /// True if a host can have an image and volumes.
+    #[cfg(unix)]
+    fn has_containers(&self) -> bool;
+
     /// Starts the hosts of a system file's servers and clients.
     #[cfg(unix)]
     fn start_hosts(&self, run: ServerRun<'_>) -> Result<Hosts, Error>;

@@ -304,6 +304,7 @@ fn what_cannot_work_is_refused_with_its_reason() {
     let project = Compose::new(BANK);
     project.expect("run --system compose.yaml", 2, "nothing would test it");
     project.expect("run --system compose.yaml --seed 0 --time 1s -- true", 3, "does not become a node");
+    project.expect("compare compose.yaml", 2, "only in simulated time");
     project.expect("run -- pytest", 2, "run --system compose.yaml -- pytest");
     project.expect("ci github -- --system compose.yaml -- pytest", 0, "docker compose -f compose.yaml build");
 }

@@ -103,13 +103,13 @@ pub fn check_fault(time: &dyn Time, kind: Kind) -> Result<(), Error> {
 
 /// Checks that this machine can run a plan with these kinds of faults.
 pub fn check(definition: &Definition, spec: &RunSpec, kinds: &[Kind]) -> Result<(), Error> {
-    if !spec.is_harsh() && !definition.can_run_in_real_time() {
+    let time = time::of_plan(spec);
+    if definition.needs_containers() && !time.has_containers() {
         return Err(
             Invalid("services and `volumes` exist only in simulated time: use `run --simulate`".to_owned()).into()
         );
     }
 
-    let time = time::of_plan(spec);
     kinds.iter().try_for_each(|kind| time.check_fault(*kind))?;
     time.check_machine(kinds)?;
 

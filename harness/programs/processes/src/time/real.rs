@@ -135,6 +135,11 @@ impl Time for RealTime {
     }
 
     #[cfg(unix)]
+    fn has_containers(&self) -> bool {
+        false
+    }
+
+    #[cfg(unix)]
     fn start_hosts(&self, run: ServerRun<'_>) -> Result<Hosts, Error> {
         kept_testbed::start_hosts(&run)
     }

@@ -108,6 +108,11 @@ impl Time for SimulatedTime {
     }
 
     #[cfg(unix)]
+    fn has_containers(&self) -> bool {
+        true
+    }
+
+    #[cfg(unix)]
     fn start_hosts(&self, run: ServerRun<'_>) -> Result<Hosts, Error> {
         simulation::start_hosts(run)
     }
