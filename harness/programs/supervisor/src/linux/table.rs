@@ -12,7 +12,7 @@ use super::calls::network::{connections, options};
 use super::calls::{
     Handler, aio, blocking, clocks, files, futex, machine, polling, processes, signals, status, timers, transfer,
 };
-use Class::{Fixed, Handled, HandledIf, Kernel, Preemptible, Unsupported};
+use Class::{Fixed, Free, Handled, HandledIf, Kernel, Preemptible, Unsupported};
 use Test::{HasBit, IsOneOf, LacksBit};
 pub use filter::filter;
 
@@ -23,6 +23,8 @@ pub enum Class {
     /// The call does nothing, and returns this error, as on many real machines.
     Fixed(i32),
     Handled(Handler),
+    /// Handled, but it takes no time and is no step. The handler lets the kernel perform it.
+    Free(Handler),
     /// Handled, and a preemption point: another thread could interfere with the call.
     Preemptible(Handler),
     /// Handled if the argument at this position passes the test, and otherwise left to the kernel.
@@ -83,7 +85,7 @@ pub static TABLE: &[Row] = table! {
 
     // Files
     Kernel => SYS_access SYS_faccessat SYS_faccessat2 SYS_getcwd SYS_chdir SYS_fchdir SYS_getdents SYS_getdents64
-        SYS_readlink SYS_readlinkat SYS_umask SYS_chmod SYS_fchmod SYS_fchmodat SYS_chown SYS_fchown SYS_lchown
+        SYS_readlink SYS_readlinkat SYS_umask SYS_chown SYS_fchown SYS_lchown
         SYS_fchownat SYS_readahead SYS_fadvise64 SYS_setxattr SYS_lsetxattr SYS_fsetxattr SYS_getxattr SYS_lgetxattr
         SYS_fgetxattr SYS_listxattr SYS_llistxattr SYS_flistxattr SYS_removexattr SYS_lremovexattr SYS_fremovexattr
         SYS_inotify_init SYS_inotify_init1 SYS_inotify_rm_watch;
@@ -99,6 +101,7 @@ pub static TABLE: &[Row] = table! {
     // It flushes neither metadata nor the cache of the disk, so it makes nothing durable.
     Handled(machine::ignore) => SYS_sync_file_range;
     Handled(files::set_times) => SYS_utime SYS_utimes SYS_futimesat SYS_utimensat;
+    Free(files::change_mode) => SYS_chmod SYS_fchmod SYS_fchmodat;
     Handled(files::watch) => SYS_inotify_add_watch;
     Handled(status::stat) => SYS_stat SYS_lstat SYS_fstat SYS_newfstatat;
     Handled(status::statx) => SYS_statx;

@@ -222,6 +222,21 @@ pub fn watch(tracer: &mut Tracer, _: &mut Call) -> Handled {
     Ok(Outcome::Pass)
 }
 
+/// A worker of Gunicorn shows that it lives by the time of such a change.
+pub fn change_mode(tracer: &mut Tracer, call: &mut Call) -> Handled {
+    tracer.perform(call)?;
+
+    let path = match call.number {
+        SYS_chmod => call.path(0)?,
+        SYS_fchmodat => call.path_at(0)?,
+        _ => call.thread.descriptor_path(call.int(0)),
+    };
+    if let Ok(status) = rustix::fs::stat(&path) {
+        tracer.inodes.change_status(&status, call.clock.date());
+    }
+    Ok(Outcome::Return(0))
+}
+
 pub fn set_times(tracer: &mut Tracer, call: &mut Call) -> Handled {
     tracer.perform(call)?;
 

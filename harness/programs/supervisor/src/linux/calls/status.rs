@@ -89,6 +89,13 @@ impl Inodes {
         times
     }
 
+    /// Like [`Inodes::change`], but a file that is older than the run keeps its other times.
+    pub fn change_status(&mut self, status: &Stat, date: Nanos) {
+        let inode = Inode::of(status);
+        let times = self.shown_times(inode, status.st_mode, status.st_mtime * SECOND + status.st_mtime_nsec);
+        self.times.insert(inode, Times { changed: date, ..times });
+    }
+
     pub fn modify(&mut self, inode: Inode, date: Nanos) {
         self.change(inode, date).modified = date;
         self.dirty.insert(inode);

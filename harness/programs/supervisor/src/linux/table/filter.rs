@@ -56,7 +56,7 @@ fn decision(class: Class) -> Option<Vec<sock_filter>> {
         Class::Kernel => Some(vec![finish(SECCOMP_RET_ALLOW)]),
         Class::Fixed(error) => Some(vec![finish(SECCOMP_RET_ERRNO | error as u32)]),
         Class::HandledIf(position, test, _) => Some(stop_if(position, test)),
-        Class::Handled(_) | Class::Preemptible(_) | Class::Unsupported => None,
+        Class::Handled(_) | Class::Free(_) | Class::Preemptible(_) | Class::Unsupported => None,
     }
 }
 

@@ -17,8 +17,8 @@ use crate::linux::sys::tracee::{Registers, Tid};
 use crate::linux::table::{self, Class};
 use crate::{Error, FileNote};
 
-/// Further writes of a host to its logs in one turn count as calls, so that time passes in a loop of prints.
-const MOST_FREE_WRITES: u64 = 1_000;
+/// Further free calls of a host in one turn count like others, so that time passes in a loop of prints.
+const MOST_FREE_CALLS: u64 = 1_000;
 /// A longer write counts as several.
 const USUAL_LINE: u64 = 1_024;
 
@@ -47,12 +47,23 @@ impl Tracer {
                 call.descriptor = self.descriptor(&call, call.int(0)).ok().into();
             }
 
-            if self.hosts[host].free_writes >= MOST_FREE_WRITES
-                || self.is_at_stop()
-                || !self.take_log_write(&mut call)?
-            {
+            if self.hosts[host].free_calls >= MOST_FREE_CALLS || !self.take_free_call(&mut call)? {
                 return self.begin_call(call, is_slice_over);
             }
+        }
+    }
+
+    /// Completes a call that takes no time. Returns false for any other call.
+    fn take_free_call(&mut self, call: &mut Call) -> Result<bool, Failure> {
+        let Class::Free(handler) = table::class(call.number) else {
+            return Ok(!self.is_at_stop() && self.take_log_write(call)?);
+        };
+
+        self.steps -= 1;
+        self.hosts[call.host].free_calls += 1;
+        match handler(self, call) {
+            Ok(_) | Err(Failure::Errno(_)) => Ok(true),
+            Err(failure) => Err(failure),
         }
     }
 
@@ -64,7 +75,7 @@ impl Tracer {
         self.add_to_journal(call, length);
         self.steps -= 1;
         self.log_writes += 1;
-        self.hosts[call.host].free_writes += 1 + length as u64 / USUAL_LINE;
+        self.hosts[call.host].free_calls += 1 + length as u64 / USUAL_LINE;
         Ok(true)
     }
 
@@ -139,8 +150,10 @@ impl Tracer {
     }
 
     pub(super) fn handle(&mut self, mut call: Call) -> Result<Step, Failure> {
-        let (Class::Handled(handler) | Class::Preemptible(handler) | Class::HandledIf(.., handler)) =
-            table::class(call.number)
+        let (Class::Handled(handler)
+        | Class::Free(handler)
+        | Class::Preemptible(handler)
+        | Class::HandledIf(.., handler)) = table::class(call.number)
         else {
             return Err(self.unsupported_call(&call).into());
         };

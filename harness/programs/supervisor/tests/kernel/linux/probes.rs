@@ -19,7 +19,7 @@ use libc::*;
 
 pub const COMPARED: &[(&str, unsafe fn())] = named! {
     timeouts interrupted_calls signal_masks timers futexes robust_mutex large_transfers children exec_from_thread
-    main_thread_exits_first locks_and_fifos spin_wait asynchronous_io terminal zeroed_range clock_state
+    main_thread_exits_first locks_and_fifos spin_wait asynchronous_io terminal zeroed_range clock_state changed_mode
 };
 
 const OTHERS: &[(&str, unsafe fn())] = named! {
@@ -286,6 +286,23 @@ fn spin_wait() {
         std::hint::spin_loop();
     }
     println!("{VALUE:?}");
+}
+
+unsafe fn changed_mode() {
+    let descriptor = memfd_create(c"heartbeat".as_ptr(), 0);
+    let path = format!("/proc/self/fd/{descriptor}");
+    let times = || {
+        let status = fs::metadata(&path).unwrap();
+        [(status.ctime(), status.ctime_nsec()), (status.mtime(), status.mtime_nsec())]
+    };
+    let [changed, modified] = times();
+
+    // Longer than a tick of the kernel's coarse clock.
+    thread::sleep(4 * MOMENT);
+    show!(fchmod(descriptor, 0o600));
+    println!("changed: {}, modified: {}", times()[0] > changed, times()[1] > modified);
+    show!(fchmod(-1, 0o600));
+    show!(chmod(c"/missing".as_ptr(), 0o600));
 }
 
 unsafe fn sources_of_chance() {
