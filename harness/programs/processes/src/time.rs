@@ -105,7 +105,7 @@ pub trait Time: Sync {
 
     // Hosts
 
-    /// True if a host can have an image and volumes.
+    /// True if each host is like a container: it has one user, and can have an image and volumes.
     #[cfg(unix)]
     fn has_containers(&self) -> bool;
 

@@ -142,6 +142,9 @@ fn a_volume_loses_what_was_not_synced() {
     project.expect("run --system code/code.toml --seed 0 --faults power-loss --keep none", 1, "failed test");
     project.expect("run --system code/code.toml --simulate=false", 2, "only in simulated time");
     assert!(!std::path::Path::new("/var/lib/bank").exists());
+
+    fs::write(project.0.path("code/code.toml"), system.replace("&& exec", "&& chown 999 . && exec")).unwrap();
+    project.expect("run --system code/code.toml --seed 0", 2, "A simulated node has one user");
 }
 
 #[test]

@@ -20,6 +20,10 @@ const ONE_USER: &str =
     "A service has one user, who is not root: `chown` and `gosu` succeed without an effect, and `su` and `sudo` fail";
 /// The parts of a line about missing rights, in lower case.
 const OF_RIGHTS: [&str; 5] = ["root", "permission", "not permitted", "su:", "sudo"];
+const NO_OTHER_USER: &str =
+    "A simulated node has one user, so it can't give files to another one, or become it. Leave out that step";
+/// The parts of a line about a change of the owner or the user, in lower case.
+const OF_OWNERS: [&str; 6] = ["chown", "setpriv", "setuid", "setgroups", "su:", "switching to"];
 
 impl Node {
     pub(super) async fn probe_ports(&self, Listening { ports, patience }: &Listening) -> Result<(), Error> {
@@ -105,16 +109,23 @@ impl Node {
 
     /// Adds to the message of a failure what may have caused it besides the user's code.
     pub(super) fn with_remarks(&self, message: String, tail: &Tail) -> String {
-        followed_by(followed_by(message, self.remark_on_service(tail)), self.host.gaps())
+        let is_at_start = self.recorder.began.get().is_none();
+        let remark = if is_at_start { self.remark_on_users(tail) } else { self.remark_on_image() };
+        followed_by(followed_by(message, remark), self.host.gaps())
     }
 
-    fn remark_on_service(&self, tail: &Tail) -> Option<String> {
-        let service = self.recipe.service.as_ref()?;
-        if self.recorder.began.get().is_none() {
-            let lines = tail.to_string().to_lowercase();
-            return OF_RIGHTS.iter().any(|word| lines.contains(word)).then(|| ONE_USER.to_owned());
-        }
+    fn remark_on_users(&self, tail: &Tail) -> Option<String> {
+        let (parts, remark): (&[&str], _) = match self.recipe.service {
+            Some(_) => (&OF_RIGHTS, ONE_USER),
+            None if self.recorder.time.has_containers() => (&OF_OWNERS, NO_OTHER_USER),
+            None => return None,
+        };
+        let lines = tail.to_string().to_lowercase();
+        parts.iter().any(|part| lines.contains(part)).then(|| remark.to_owned())
+    }
 
+    fn remark_on_image(&self) -> Option<String> {
+        let service = self.recipe.service.as_ref()?;
         let image = &service.image.name;
         (!service.is_built).then(|| format!("{} has the stock image {image}, which no `build` makes", self.name()))
     }
