@@ -186,6 +186,13 @@ fn an_erasure_spares_the_service_that_only_runs_tests() {
 
     let output = project.expect("run --system system.toml --seed 0 --faults kill --time 1s", 0, "PASSED");
     assert!(!output.contains("see lost data"), "{output}");
+
+    // What the client itself prepares at its start is no data that the test has missed.
+    let prepares = "services: {client: {command: sh -c 'rm -f /first; exec sleep infinity'}}";
+    fs::write(project.0.path("prepares.yaml"), prepares).unwrap();
+    fs::write(project.0.path("system.toml"), system.replace("'compose.yaml'", "['compose.yaml', 'prepares.yaml']"))
+        .unwrap();
+    project.expect("run --system system.toml --seed 0 --faults kill --time 1s", 0, "cannot see lost data");
 }
 
 #[test]

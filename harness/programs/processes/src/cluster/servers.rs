@@ -151,28 +151,29 @@ impl<'a> Servers<'a> {
         tester.try_erasure(passed, &async || self.erase().await).await
     }
 
-    /// Replaces all nodes by new ones. A service that only runs tests stays, with all that they remember.
+    /// Replaces all nodes by new ones. A service that only runs tests restarts with its files, which may list what they wrote.
     async fn erase(&self) -> Result<(), Error> {
-        let roles =
-            Vec::from_iter(self.definition.roles.iter().filter(|role| !self.definition.only_tests_others(role)));
-        let nodes = Vec::from_iter(roles.iter().flat_map(|role| &self.nodes[role.among(self.nodes.len())]));
+        let mut erased = Vec::new();
+        for role in &self.definition.roles {
+            let loses_files = !self.definition.only_tests_others(role);
+            for node in &self.nodes[role.among(self.nodes.len())] {
+                node.kill(loses_files);
+                erased.extend(loses_files.then_some(node));
+            }
+        }
 
-        nodes.iter().for_each(|node| node.kill(true));
         self.recorder.assertions.borrow_mut().is_setup_complete = false;
-        try_join_all(nodes.iter().map(|node| node.host.ask(&Order::Erase))).await?;
-        self.start_roles(&roles).await?;
+        try_join_all(erased.iter().map(|node| node.host.ask(&Order::Erase))).await?;
+        self.start_servers().await?;
 
         self.recorder.await_start("its tests, after all nodes were erased".to_owned());
         Ok(())
     }
 
-    async fn start_servers(&self) -> Result<(), Error> {
-        self.start_roles(&Vec::from_iter(&self.definition.roles)).await
-    }
-
     /// Waits until all are ready, and prepares the cluster.
-    async fn start_roles(&self, roles: &[&Role]) -> Result<(), Error> {
-        for stage in 0..self.definition.roles.len() {
+    async fn start_servers(&self) -> Result<(), Error> {
+        let roles = &self.definition.roles;
+        for stage in 0..roles.len() {
             try_join_all(roles.iter().filter(|role| role.stage == stage).map(|role| self.start_role(role))).await?;
         }
 

@@ -259,7 +259,7 @@ impl Definition {
         has_tests && role.service.as_ref().is_some_and(|service| service.may_be_client)
     }
 
-    /// True for such a service, unless the project has no other server.
+    /// Like [`Definition::is_tester`], but false if all servers of the project are testers.
     pub(crate) fn only_tests_others(&self, role: &Role) -> bool {
         self.is_tester(role) && self.roles.iter().any(|other| !other.is_job() && !self.is_tester(other))
     }

@@ -117,6 +117,7 @@ impl Node {
     fn remark_on_users(&self, tail: &Tail) -> Option<String> {
         let (parts, remark): (&[&str], _) = match self.recipe.service {
             Some(_) => (&OF_RIGHTS, ONE_USER),
+            // In real time, a node has the rights of whoever started the run.
             None if self.recorder.time.has_containers() => (&OF_OWNERS, NO_OTHER_USER),
             None => return None,
         };

@@ -33,7 +33,7 @@ pub struct Disks {
     effects: BTreeMap<(usize, u32), u64>,
     /// For each host, a file or directory outside the disks that it has synced during the load.
     outside: BTreeMap<usize, PathBuf>,
-    /// The files in shared directories that a node had changed during the load when it lost its power.
+    /// The files outside the disks that a node had changed during the load, and that its power loss has left as they were.
     spared: BTreeSet<PathBuf>,
     nodes: usize,
 }
@@ -189,7 +189,8 @@ impl Disks {
         self.disturb(node, HANG, None);
 
         // A service may sync a cache or a log beside its volumes. All its other files then survive, which any disk allows.
-        if has_image && self.outside.contains_key(&node) {
+        if has_image && let Some(path) = self.outside.get(&node) {
+            self.spared.insert(path.clone());
             self.catch_up(node, supervisor)?;
         }
 

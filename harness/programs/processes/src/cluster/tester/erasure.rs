@@ -47,7 +47,7 @@ impl Tester {
             let has_survived_kill = passed.tests.get(&test.command.name).is_some_and(|used| used.kills > 0);
             match self.end_through_erasure(test, answers, erase).await? {
                 End::Passed if !self.recorder.has_failed() => {}
-                // Its own container was erased.
+                // The erasure has stopped its own container.
                 End::Interrupted => otherwise = Erasure::Untried,
                 _ if has_survived_kill => return Ok(Erasure::Noticed),
                 // It might fail at any restart.

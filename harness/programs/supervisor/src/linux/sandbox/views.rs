@@ -365,7 +365,7 @@ impl Views {
             Some((Source::Real(_) | Source::Shared(_), _)) => Storage::Shared,
             Some((Source::Memory | Source::Text(_), _)) => Storage::Memory,
             Some((Source::Disk(_), _)) => Storage::Private,
-            None if self.is_in_image() && !path.starts_with("/dev") => Storage::Private,
+            None if self.is_in_image() && MEMORY.iter().all(|top| !path.starts_with(top)) => Storage::Private,
             None if is_within(&self.machines.kept) => Storage::Kept,
             None if is_within(&self.shared) => Storage::Shared,
             None if MEMORY.iter().any(|directory| path.starts_with(directory)) => Storage::Memory,

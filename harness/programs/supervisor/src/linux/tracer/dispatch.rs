@@ -17,8 +17,10 @@ use crate::linux::sys::tracee::{Registers, Tid};
 use crate::linux::table::{self, Class};
 use crate::{Error, FileNote};
 
-/// Further free calls of a host in one turn count like others, so that time passes in a loop of prints.
-const MOST_FREE_CALLS: u64 = 1_000;
+/// Further calls of [`Class::Free`] in one turn of a host count like others, so that time passes in an endless loop of them.
+const MOST_FREE_CALLS: u64 = 100_000;
+/// Further writes of a host to its logs in one turn count as calls, so that time passes in a loop of prints.
+const MOST_FREE_WRITES: u64 = 1_000;
 /// A longer write counts as several.
 const USUAL_LINE: u64 = 1_024;
 
@@ -47,24 +49,35 @@ impl Tracer {
                 call.descriptor = self.descriptor(&call, call.int(0)).ok().into();
             }
 
-            if self.hosts[host].free_calls >= MOST_FREE_CALLS || !self.take_free_call(&mut call)? {
+            if self.take_free_call(&mut call)? {
+                continue;
+            }
+
+            if self.hosts[host].free_writes >= MOST_FREE_WRITES
+                || self.is_at_stop()
+                || !self.take_log_write(&mut call)?
+            {
                 return self.begin_call(call, is_slice_over);
             }
         }
     }
 
-    /// Completes a call that takes no time. Returns false for any other call.
+    /// Completes a call of [`Class::Free`] at once. Returns false for any other call.
     fn take_free_call(&mut self, call: &mut Call) -> Result<bool, Failure> {
-        let Class::Free(handler) = table::class(call.number) else {
-            return Ok(!self.is_at_stop() && self.take_log_write(call)?);
-        };
+        let Class::Free(handler) = table::class(call.number) else { return Ok(false) };
+        if self.hosts[call.host].free_calls >= MOST_FREE_CALLS {
+            return Ok(false);
+        }
 
         self.steps -= 1;
         self.hosts[call.host].free_calls += 1;
         match handler(self, call) {
-            Ok(_) | Err(Failure::Errno(_)) => Ok(true),
-            Err(failure) => Err(failure),
+            Ok(_) | Err(Failure::Errno(_)) => {
+                assert!(call.was_performed(), "the kernel sets the result of a free call")
+            }
+            Err(failure) => return Err(failure),
         }
+        Ok(true)
     }
 
     /// Completes a write to a standard stream at once. Returns false for any other call.
@@ -75,7 +88,7 @@ impl Tracer {
         self.add_to_journal(call, length);
         self.steps -= 1;
         self.log_writes += 1;
-        self.hosts[call.host].free_calls += 1 + length as u64 / USUAL_LINE;
+        self.hosts[call.host].free_writes += 1 + length as u64 / USUAL_LINE;
         Ok(true)
     }
 

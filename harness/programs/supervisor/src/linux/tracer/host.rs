@@ -45,7 +45,9 @@ pub struct Host {
     pub closed_sockets: Vec<SocketId>,
     /// The thread that has ended the last turn early.
     pub held: Option<Tid>,
-    /// The calls in this turn that took no time, such as the writes to logs.
+    /// The writes to logs in this turn that took no time.
+    pub free_writes: u64,
+    /// The other calls in this turn that took no time.
     pub free_calls: u64,
     /// The preemption points that its threads have reached, by their kind.
     pub points: BTreeMap<u32, u32>,
@@ -76,6 +78,7 @@ impl Host {
             notices: Vec::new(),
             closed_sockets: Vec::new(),
             held: None,
+            free_writes: 0,
             free_calls: 0,
             points: BTreeMap::new(),
             preemptions: BTreeMap::new(),

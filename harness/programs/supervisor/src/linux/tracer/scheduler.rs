@@ -29,6 +29,7 @@ impl Tracer {
         self.hosts[host].first_uptime.get_or_insert(start);
         self.hosts[host].clock.set(clocks);
         self.hosts[host].held = None;
+        self.hosts[host].free_writes = 0;
         self.hosts[host].free_calls = 0;
         self.count_turn(host);
         self.steps += 1;
