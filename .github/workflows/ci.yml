@@ -6,7 +6,7 @@ permissions:
   contents: read
 env:
   # The weekly workflow tries newer compilers.
-  RUSTUP_TOOLCHAIN: 1.95.0
+  RUSTUP_TOOLCHAIN: 1.100.1
 jobs:
   ci:
     strategy:
@@ -23,6 +23,9 @@ jobs:
         with:
           key: ${{ matrix.stages }}
       - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: bash .ci/run ${{ matrix.stages }}
       - uses: actions/upload-artifact@v4
         if: always() && startsWith(matrix.stages, 'main')

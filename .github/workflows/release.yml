@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
-      - run: rustup toolchain install 1.95.0 --profile minimal --no-self-update && rustup default 1.95.0
+      - run: rustup toolchain install 1.100.1 --profile minimal --no-self-update && rustup default 1.100.1
       - run: sudo apt-get update && sudo apt-get install -y etcd-server
         if: runner.os == 'Linux'
       - run: .ci/release dist

@@ -12,10 +12,10 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - { rust: 1.95.0, stages: trials clone }
-          - { rust: 1.95.0, stages: platforms versions release }
-          - { rust: 1.95.0, stages: containers conformance tutorial }
-          - { rust: 1.95.0, stages: releases }
+          - { rust: 1.100.1, stages: trials clone }
+          - { rust: 1.100.1, stages: platforms versions release }
+          - { rust: 1.100.1, stages: containers conformance tutorial }
+          - { rust: 1.100.1, stages: releases }
           - { rust: stable, stages: clone servers long }
           - { rust: beta, stages: clone servers long }
     runs-on: ubuntu-latest
@@ -26,4 +26,7 @@ jobs:
       - uses: actions/checkout@v4
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy --no-self-update
       - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: bash .ci/run ${{ matrix.stages }}

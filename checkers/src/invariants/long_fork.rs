@@ -291,7 +291,7 @@ pub(super) fn writes(operation: Operation<'_>) -> usize {
 }
 
 pub(super) fn mismatch(operation: Operation<'_>) -> Option<String> {
-    let judged = [Some(operation.argument()), Some(operation.result()).filter(|_| operation.outcome() == Outcome::Ok)];
+    let judged = [Some(operation.argument()), (operation.outcome() == Outcome::Ok).then(|| operation.result())];
     for transaction in judged.into_iter().flatten().filter(|transaction| **transaction != Value::Nil) {
         let length = match transaction {
             Value::List(parts) => parts.len(),

@@ -279,7 +279,7 @@ impl SuffixCounts {
         let mut count = 0;
         while at < self.0.len() {
             count += self.0[at];
-            at += at & at.wrapping_neg();
+            at += at.isolate_lowest_one();
         }
         count
     }

@@ -106,7 +106,7 @@ fn generate(seed: u64) -> Vec<Op> {
             None => {}
             Some((at, false)) => {
                 let answer = serve(&mut store, ops[at].request);
-                ops[at].answer = Some(answer).filter(|_| chance.below(8) > 0);
+                ops[at].answer = (chance.below(8) > 0).then_some(answer);
                 open[process] = Some((at, true));
             }
             Some((at, true)) => {

@@ -1,8 +1,9 @@
 //! The functions of the C library that this package replaces on Linux.
 //!
-//! The unsafe code follows three rules. Each function has the signature that the C library declares, with variable
-//! arguments as fixed ones, which have the same registers in the calling conventions of Linux. Pointers are used only as
-//! the manual of the function permits its callers to expect. Calls that are not simulated go to the C library unchanged.
+//! The unsafe code follows three rules. Each function has the signature that the C library declares. Except in `open`,
+//! which the compiler checks, variable arguments are fixed ones, which have the same registers in the calling conventions
+//! of Linux. Pointers are used only as the manual of the function permits its callers to expect. Calls that are not
+//! simulated go to the C library unchanged.
 
 /// Defines functions of the C library as calls of other ones.
 macro_rules! forwarded {

@@ -159,7 +159,7 @@ impl System for Fragile {
 
 async fn break_at_the_third(node: Node, loops: bool) -> Result<(), Failure> {
     let socket = node.bind(9)?;
-    for nth in 1.. {
+    for nth in 1..=u32::MAX {
         let (from, _) = socket.receive().await;
         // In a spawned task, as in real services. The panic must not get lost there.
         node.spawn(async move {

@@ -68,9 +68,7 @@ impl Ending<'_> {
                 let (answer, _) = self.for_function(Answer::NotFound, None);
                 return Some((answer, Some(question)));
             }
-            Some((error, Some(cause))) if is_vague() => {
-                (cause, Some(error).filter(|_| renaming.error(error).is_none()))
-            }
+            Some((error, Some(cause))) if is_vague() => (cause, renaming.error(error).is_none().then_some(error)),
             Some((error, Some(Answer::NotFound))) if stated == Answer::Failed && self.is_get() => {
                 let finding = format!("a read failed with `{error:.80}`, and was taken to have found no key");
                 let question = OpenQuestion::new(finding, telling_part(error), "not-found", &["fail"]);

@@ -10,7 +10,7 @@ fn fill(chance: &mut Chance, ops: &mut [Op]) {
     let writes = chance.below(4);
     let mut last = Value::Nil;
     for (at, op) in ops.iter_mut().enumerate() {
-        op.key = Some(number(chance.below(2))).filter(|_| writes > 1);
+        op.key = (writes > 1).then_some(number(chance.below(2)));
         if at < writes && !chance.one_in(6) {
             op.function = ["write", "cas"][chance.below(2)];
             let new = number(chance.below(3));

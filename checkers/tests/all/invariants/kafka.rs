@@ -42,7 +42,7 @@ pub fn fill(chance: &mut Chance, ops: &mut [Op]) {
                     log.push(value);
                 }
                 asked.push(send(value, None));
-                said.push(send(value, Some(at).filter(|_| !chance.one_in(4))));
+                said.push(send(value, (!chance.one_in(4)).then_some(at)));
                 continue;
             }
             let from = chance.below(2).min(log.len());

@@ -14,7 +14,9 @@ pub fn fill(chance: &mut Chance, ops: &mut [Op]) {
         match op.function {
             "enqueue" => {
                 op.argument = number(chance.below(4));
-                inside.extend(Some(op.argument.clone()).filter(|_| op.may_have_happened() && !chance.one_in(10)));
+                if op.may_have_happened() && !chance.one_in(10) {
+                    inside.push(op.argument.clone());
+                }
             }
             "dequeue" if op.happened() => op.result = inside.pop().unwrap_or_default(),
             "drain" if op.happened() => op.result = list(inside.drain(..)),

@@ -13,7 +13,9 @@ fn trace(chance: &mut Chance) -> Vec<Entry> {
         let steps = chance.below(4);
         let done = if chance.one_in(2) { steps } else { chance.below(steps + 1) };
         let mut events = Vec::new();
-        events.extend(Some(SagaEvent::Began(steps)).filter(|_| !chance.one_in(6)));
+        if !chance.one_in(6) {
+            events.push(SagaEvent::Began(steps));
+        }
         events.extend((0..done).map(SagaEvent::Done));
         if done == steps && !chance.one_in(3) {
             events.push(SagaEvent::Completed);

@@ -19,10 +19,12 @@ pub(crate) struct NewArguments {
     /// The directory for the files. Its name is that of the system
     #[arg(
         default_value = "my-store",
-        default_value_if("model", ArgPredicate::IsPresent, "my-model"),
-        default_value_if("service", "true", "my-shop"),
-        default_value_if("tests", "true", "my-bank"),
-        default_value_if("compose", ArgPredicate::IsPresent, ".")
+        default_value_ifs = [
+            ("model", ArgPredicate::IsPresent, "my-model"),
+            ("service", "true".into(), "my-shop"),
+            ("tests", "true".into(), "my-bank"),
+            ("compose", ArgPredicate::IsPresent, "."),
+        ]
     )]
     directory: PathBuf,
     /// The language of the client, and of the small server that stands in for yours

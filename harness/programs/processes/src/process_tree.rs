@@ -117,5 +117,5 @@ fn of_ps() -> io::Result<Vec<(i32, i32)>> {
     let ps = Command::new("/bin/ps").args(["-A", "-o", "pid=", "-o", "ppid="]).stdout(Stdio::piped()).spawn()?;
     let (own, output) = (ps.id() as i32, ps.wait_with_output()?.stdout);
     let numbers: Vec<i32> = String::from_utf8_lossy(&output).split_whitespace().flat_map(str::parse).collect();
-    Ok(numbers.chunks_exact(2).map(|pair| (pair[0], pair[1])).filter(|(pid, _)| *pid != own).collect())
+    Ok(numbers.as_chunks().0.iter().map(|&[pid, parent]| (pid, parent)).filter(|(pid, _)| *pid != own).collect())
 }

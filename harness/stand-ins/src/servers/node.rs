@@ -194,7 +194,7 @@ fn time_of(node: &Node) -> Time {
 }
 
 async fn accept(node: Node, listener: Listener, inputs: UnboundedSender<(u32, Input)>) {
-    for id in 1.. {
+    for id in 1..=u32::MAX {
         if let Ok(stream) = listener.accept().await {
             node.spawn(relay(id, stream, inputs.clone()));
         }

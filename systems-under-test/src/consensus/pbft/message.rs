@@ -19,7 +19,7 @@ pub type Digest = u32;
 
 /// Returns the digest of a value.
 pub fn digest(value: &impl Serialize) -> Digest {
-    crc32fast::hash(&postcard::to_stdvec(value).expect("every value can be encoded"))
+    crc32fast::hash(&postcard::to_vec(value).expect("every value can be encoded"))
 }
 
 /// Requests that are executed together. The default is the null request of the paper, which has no effect.

@@ -199,7 +199,7 @@ fn reached_by_majority(voters: &BTreeSet<NodeId>, value_of: &impl Fn(NodeId) -> 
         return None;
     }
 
-    let mut values = SmallVec::<[u64; INLINE_VOTERS]>::new();
+    let mut values = SmallVec::<u64, INLINE_VOTERS>::new();
     for voter in voters {
         values.push(value_of(*voter));
     }

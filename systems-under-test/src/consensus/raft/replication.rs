@@ -12,7 +12,7 @@ use crate::runtime::decide;
 use crate::system::limit;
 
 /// A list of followers. It allocates only in clusters that are larger than usual.
-type Peers = SmallVec<[NodeId; 16]>;
+type Peers = SmallVec<NodeId, 16>;
 
 /// A received [`Body::Append`].
 pub(super) struct AppendRequest<C> {

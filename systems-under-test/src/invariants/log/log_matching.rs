@@ -12,7 +12,7 @@ use super::sole_voters::SoleVoters;
 #[derive(Default)]
 pub struct LogMatching {
     /// For each index, the first report of each term's entry.
-    entries: Vec<SmallVec<[Report; 1]>>,
+    entries: Vec<SmallVec<Report, 1>>,
     sole_voters: SoleVoters,
 }
 

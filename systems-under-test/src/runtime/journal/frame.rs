@@ -8,7 +8,6 @@
 //! A write interrupted by a power failure leaves a prefix followed by nothing or by zeros. Any other damage happened to
 //! a complete record.
 
-use postcard::ser_flavors::ExtendFlavor;
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::runtime::packet::checksum::checksum;
@@ -24,8 +23,7 @@ const USUAL_SIZE: usize = 64;
 pub fn put(value: &impl Serialize, bytes: &mut Vec<u8>) {
     let begin = bytes.len();
     bytes.extend_from_slice(&[0; HEADER]);
-    *bytes = postcard::serialize_with_flavor(value, ExtendFlavor::new(std::mem::take(bytes)))
-        .expect("every record can be encoded");
+    postcard::to_extend(value, bytes).expect("every record can be encoded");
     let (header, body) = bytes[begin..].split_at_mut(HEADER);
     let length = body.len() as u32;
     let words = [length, checksum(&length.to_le_bytes()), checksum(body)];

@@ -32,7 +32,7 @@ mod tests {
     proptest! {
         #[test]
         fn the_bytes_are_those_of_postcard(value: (u8, u32, Vec<i64>, u128, String)) {
-            prop_assert_eq!(Ok(with_encoded(&value, |bytes| bytes.to_vec())), postcard::to_stdvec(&value));
+            prop_assert_eq!(Ok(with_encoded(&value, |bytes| bytes.to_vec())), postcard::to_vec(&value));
         }
     }
 }

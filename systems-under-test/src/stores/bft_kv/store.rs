@@ -121,7 +121,7 @@ impl Service for Store {
     }
 
     fn state(&self) -> Vec<u8> {
-        postcard::to_stdvec(&(self.index, &self.changed, self.machine.encode())).expect("every state can be encoded")
+        postcard::to_vec(&(self.index, &self.changed, self.machine.encode())).expect("every state can be encoded")
     }
 
     fn restore(&mut self, state: &[u8]) {

@@ -182,7 +182,7 @@ impl Certifying {
         }
         let taken = self.log.raft().snapshot().map_or(0, |snapshot| snapshot.index);
         if self.applied >= taken + limit("snapshot", SNAPSHOT_AFTER as usize) as Index {
-            let state = postcard::to_stdvec(&self.values).expect("every value can be encoded");
+            let state = postcard::to_vec(&self.values).expect("every value can be encoded");
             let applied = self.applied;
             carry_out(self.log.step(|raft, out| raft.compact(applied, state, out)), out);
         }

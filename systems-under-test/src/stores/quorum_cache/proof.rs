@@ -123,7 +123,7 @@ enum Input {
     /// A query for the node's copy of this key.
     Look(u32),
     /// Cells by key, and where the node must store them.
-    Cells(SmallVec<[(u32, Version); 1]>, Slot),
+    Cells(SmallVec<(u32, Version), 1>, Slot),
     /// An answer to the operation with this id.
     Answer(u64),
     Refill(Range),
@@ -134,7 +134,7 @@ enum Input {
     },
     Forget(u32, Stamp),
     /// The keys whose cached values may have become invalid.
-    Invalidate(SmallVec<[u32; 4]>),
+    Invalidate(SmallVec<u32, 4>),
     Other,
 }
 
@@ -355,7 +355,7 @@ impl<'a, 'h> Judge<'a, 'h> {
 
     /// The replicas of a key in each ring of the view, which has two rings while its members change. The rings are not
     /// checked, because any placement is safe.
-    fn replica_groups(&self, key: u32) -> SmallVec<[NodeSet; 2]> {
+    fn replica_groups(&self, key: u32) -> SmallVec<NodeSet, 2> {
         self.server.rings.iter().map(|ring| self.replicas_in(ring, key)).collect()
     }
 

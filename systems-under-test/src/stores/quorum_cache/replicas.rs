@@ -80,7 +80,7 @@ pub(super) struct Responses {
     /// The digest of each replica's copy.
     pub answers: LiteMap<NodeId, Digest>,
     /// The digests of the values received, sorted. A replica with one of these digests has nothing new.
-    pub known: SmallVec<[Digest; 2]>,
+    pub known: SmallVec<Digest, 2>,
     /// The replicas that were asked for their value because their digest differs.
     pub asked_for_value: NodeSet,
     /// The greatest stamp received, if only stamps were requested.

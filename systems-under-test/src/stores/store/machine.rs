@@ -208,7 +208,7 @@ impl Machine {
         if self.flaw == Some(Flaw::SessionsNotInSnapshot) {
             state.sessions.clear();
         }
-        postcard::to_stdvec(&state).expect("every state can be encoded")
+        postcard::to_vec(&state).expect("every state can be encoded")
     }
 
     /// Replaces the state with that of a snapshot. Returns false if it is malformed.

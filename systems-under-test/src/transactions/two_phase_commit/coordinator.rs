@@ -117,7 +117,7 @@ pub(super) struct Shard {
 }
 
 /// Indices into the steps of a transaction.
-type StepIndices = SmallVec<[usize; 4]>;
+type StepIndices = SmallVec<usize, 4>;
 
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub(super) enum Stage {
@@ -305,7 +305,7 @@ impl Coordinator {
             self.time_out(id, context);
         }
 
-        let unanswered: SmallVec<[TransactionId; 4]> =
+        let unanswered: SmallVec<TransactionId, 4> =
             self.open.iter().filter(|(_, open)| now >= open.resend_at).map(|(id, _)| *id).collect();
         for id in unanswered {
             self.resend(id, context);

@@ -47,7 +47,7 @@ pub struct Locks {
 }
 
 /// Sorted keys.
-type Keys = SmallVec<[u32; 4]>;
+type Keys = SmallVec<u32, 4>;
 
 fn insert_sorted(keys: &mut Keys, key: u32) {
     if let Err(place) = keys.binary_search(&key) {
@@ -61,7 +61,7 @@ type Claim = (Owner, Mode);
 /// The lock of one key.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Lock {
-    pub holders: SmallVec<[Claim; 1]>,
+    pub holders: SmallVec<Claim, 1>,
     queue: VecDeque<Claim>,
 }
 

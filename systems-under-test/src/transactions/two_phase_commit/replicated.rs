@@ -262,7 +262,7 @@ impl Replicated {
             return;
         }
 
-        let state = postcard::to_stdvec(&(&self.outcomes, &self.horizons)).expect("every outcome has an encoding");
+        let state = postcard::to_vec(&(&self.outcomes, &self.horizons)).expect("every outcome has an encoding");
         let effects = self.log.step(|raft, out| raft.compact(self.applied, state, out));
         output_effects(effects, context);
     }

@@ -232,7 +232,7 @@ impl<'a> Session<'a> {
 /// The code and the message of an `ErrorResponse`.
 fn error(body: Cursor<'_>) -> Label {
     let field = |code: u8| body.rest().split(|byte| *byte == 0).find_map(|field| field.strip_prefix(&[code]));
-    let [code, message] = [b'C', b'M'].map(|code| String::from_utf8_lossy(field(code).unwrap_or_default()));
+    let [code, message] = b"CM".map(|code| String::from_utf8_lossy(field(code).unwrap_or_default()));
     label::with_detail_length("ERROR", &format!("{code} {message}"), STATEMENT_LENGTH)
 }
 

@@ -64,6 +64,17 @@ pub unsafe extern "C" fn openat(directory: c_int, path: Text, flags: c_int, mode
 }
 
 /// # Safety
+/// As for `open(2)`.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn open(path: Text, flags: c_int, mut rest: ...) -> c_int {
+    let creates = flags & libc::O_CREAT != 0 || flags & libc::O_TMPFILE == libc::O_TMPFILE;
+    // SAFETY: a call that creates a file has a mode.
+    let mode = if creates { unsafe { rest.next_arg::<c_uint>() } } else { 0 };
+    // SAFETY: the manual defines this function as that call.
+    unsafe { openat(AT_FDCWD, path, flags, mode) }
+}
+
+/// # Safety
 /// As for `mkdirat(2)`.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn mkdirat(directory: c_int, path: Text, mode: c_uint) -> c_int {
@@ -137,7 +148,7 @@ pub unsafe extern "C" fn linkat(from_at: c_int, from: Text, to_at: c_int, to: Te
 const CREATE: c_int = libc::O_CREAT | libc::O_WRONLY | libc::O_TRUNC;
 
 forwarded! {
-    open open64: fn(path: Text, flags: c_int, mode: c_uint) -> c_int = openat(AT_FDCWD, path, flags, mode);
+    open64: fn(path: Text, flags: c_int, mode: c_uint) -> c_int = openat(AT_FDCWD, path, flags, mode);
     openat64: fn(directory: c_int, path: Text, flags: c_int, mode: c_uint) -> c_int = openat(directory, path, flags, mode);
     creat creat64: fn(path: Text, mode: c_uint) -> c_int = openat(AT_FDCWD, path, CREATE, mode);
     // C code that is compiled with `_FORTIFY_SOURCE` calls these.

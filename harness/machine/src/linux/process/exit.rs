@@ -62,6 +62,7 @@ pub fn fail_program() -> ! {
 /// # Safety
 /// As for `exit(3)`.
 #[unsafe(no_mangle)]
+#[expect(invalid_runtime_symbol_definitions, reason = "it unwinds on purpose")]
 pub unsafe extern "C-unwind" fn exit(status: c_int) -> ! {
     let Some(running) = current() else {
         // SAFETY: the call is passed on unchanged.

@@ -171,7 +171,7 @@ pub fn without_placeholders(mut text: &str) -> String {
 
 fn name_until<'a>(text: &'a str, end: &str) -> Option<(&'a str, &'a str)> {
     let (name, rest) = text.split_at(text.find(|c: char| !c.is_ascii_alphanumeric() && !"_-.".contains(c))?);
-    Some((name, rest.strip_prefix(end)?)).filter(|_| name.starts_with(|c: char| c.is_ascii_alphabetic()))
+    name.starts_with(|c: char| c.is_ascii_alphabetic()).then_some((name, rest.strip_prefix(end)?))
 }
 
 #[cfg(test)]

@@ -213,7 +213,7 @@ impl Channel {
     pub fn send(&mut self, message: &impl Serialize) -> io::Result<()> {
         let mut frame = Vec::with_capacity(256);
         frame.extend([0; size_of::<usize>()]);
-        frame = postcard::to_extend(message, frame).map_err(io::Error::other)?;
+        postcard::to_extend(message, &mut frame).map_err(io::Error::other)?;
 
         let (length, body) = frame.split_at_mut(size_of::<usize>());
         length.copy_from_slice(&body.len().to_ne_bytes());

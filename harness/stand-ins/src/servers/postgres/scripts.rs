@@ -34,8 +34,8 @@ fn describe(script: &Script, error: &[u8]) -> String {
     let position = wire::field(error, b'P').and_then(|position| position.parse::<usize>().ok());
     let line = |position: usize| script.sql.chars().take(position.saturating_sub(1)).filter(|c| *c == '\n').count();
     let place = position.map(|position| format!(" at line {}", line(position) + 1)).unwrap_or_default();
-    let [message, code] = [b'M', b'C'].map(|code| wire::field(error, code).unwrap_or_default());
-    let details = [b'D', b'H'].into_iter().filter_map(|code| wire::field(error, code));
+    let [message, code] = b"MC".map(|code| wire::field(error, code).unwrap_or_default());
+    let details = b"DH".iter().filter_map(|code| wire::field(error, *code));
     let details = details.chain((code == "25001").then(|| "Give this statement a file of its own.".to_owned()));
     details.fold(format!("{place}: {message} ({code})"), |text, detail| format!("{text} {detail}"))
 }

@@ -4,11 +4,14 @@ mod memory;
 mod network;
 
 use std::collections::BTreeMap;
-use std::io::Cursor;
 use std::sync::Arc;
+use std::{fmt, io};
 
 use network::{Peers, Request, call};
-use openraft::{BasicNode, Config, Raft, SnapshotPolicy};
+use openraft::errors::{ClientWriteError, RaftError};
+use openraft::raft::StreamAppendError;
+use openraft::{BasicNode, Config, ReadPolicy, SnapshotPolicy};
+use serde::{Deserialize, Serialize};
 use shakedown::kv::KvOperation;
 #[cfg(not(target_os = "linux"))]
 use shakedown::net::TcpListener;
@@ -22,8 +25,20 @@ use tokio::net::TcpListener;
 pub type Answer = Result<Option<i64>, String>;
 openraft::declare_raft_types!(
     /// The type configuration of openraft.
-    pub Types: D = KvOperation, R = Answer
+    pub Types: D = Command, R = Answer
 );
+type Raft = openraft::Raft<Types, memory::Memory>;
+
+/// An operation in the log, which openraft must be able to print.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Command(KvOperation);
+
+impl fmt::Display for Command {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{:?}", self.0)
+    }
+}
+
 /// The store.
 #[derive(Clone)]
 pub struct OpenraftStore;
@@ -47,10 +62,11 @@ async fn serve(node: Node) -> Result<(), Failure> {
         election_timeout_min: least,
         election_timeout_max: least + 1,
         snapshot_policy: SnapshotPolicy::Never,
+        allow_log_reversion: Some(true),
         ..Config::default()
     };
     let memory = memory::Memory::default();
-    let raft = Raft::<Types>::new(id, Arc::new(config.validate()?), Peers, memory.clone(), memory.clone()).await?;
+    let raft = Raft::new(id, Arc::new(config.validate()?), Peers, memory.clone(), memory.clone()).await?;
     let members = (0..).zip(&*node.cluster).map(|(id, name)| (id, BasicNode::new(name)));
     let _ = raft.initialize(members.collect::<BTreeMap<u64, BasicNode>>()).await;
     let listener = TcpListener::bind(("0.0.0.0", 7000)).await?;
@@ -62,10 +78,11 @@ async fn serve(node: Node) -> Result<(), Failure> {
             stream.read_to_end(&mut request).await?;
             let answer = match serde_json::from_slice(&request)? {
                 Request::Append(rpc) => {
-                    serde_json::to_vec(&raft.append_entries(rpc).await.map_err(std::io::Error::other)?)?
+                    let appended = raft.append_entries(rpc).await.map_err(io::Error::other)?;
+                    serde_json::to_vec(&appended.map_err(StreamAppendError::from))?
                 }
-                Request::Vote(rpc) => serde_json::to_vec(&raft.vote(rpc).await.map_err(std::io::Error::other)?)?,
-                Request::Do(operation) => serde_json::to_vec(&perform(&raft, &memory, operation).await)?,
+                Request::Vote(rpc) => serde_json::to_vec(&raft.vote(rpc).await.map_err(io::Error::other)?)?,
+                Request::Do(operation) => serde_json::to_vec(&perform(&raft, &memory, operation).await?)?,
             };
             stream.write_all(&answer).await
         });
@@ -73,14 +90,21 @@ async fn serve(node: Node) -> Result<(), Failure> {
 }
 
 /// The answer, or the node to ask instead, if known.
-async fn perform(raft: &Raft<Types>, memory: &memory::Memory, operation: KvOperation) -> Result<Answer, Option<u64>> {
+type Reply = Result<Answer, Option<u64>>;
+
+/// Fails if a write may still take effect. The client then gets no reply.
+async fn perform(raft: &Raft, memory: &memory::Memory, operation: KvOperation) -> io::Result<Reply> {
     if let KvOperation::Read { key } = operation {
-        let checked = raft.ensure_linearizable().await;
-        checked.map_err(|error| error.forward_to_leader().and_then(|to| to.leader_id))?;
-        return Ok(Ok(memory.with(|inside| inside.values.get(&key).copied())));
+        return Ok(match raft.ensure_linearizable(ReadPolicy::ReadIndex).await {
+            Ok(_) => Ok(Ok(memory.with(|inside| inside.values.get(&key).copied()))),
+            Err(error) => Err(error.forward_to_leader().and_then(|to| to.leader_id)),
+        });
     }
-    let written = raft.client_write(operation).await;
-    written.map(|written| written.data).map_err(|error| error.forward_to_leader().and_then(|to| to.leader_id))
+    match raft.client_write(Command(operation)).await {
+        Ok(written) => Ok(Ok(written.data)),
+        Err(RaftError::APIError(ClientWriteError::ForwardToLeader(to))) => Ok(Err(to.leader_id)),
+        Err(error) => Err(io::Error::other(error)),
+    }
 }
 
 /// Sends requests to the node that it believes to lead.
@@ -94,7 +118,7 @@ impl Invoke<Kv> for StoreClient {
         let until = tokio::time::Instant::now() + Duration::from_millis(900);
         while tokio::time::Instant::now() < until {
             let (node, request) = (self.client.cluster[self.leader].clone(), Request::Do(*operation));
-            let asked = tokio::time::timeout_at(until, call::<Result<Answer, Option<u64>>>(&node, &request)).await;
+            let asked = tokio::time::timeout_at(until, call::<Reply>(&node, &request)).await;
             match asked {
                 Ok(Ok(Ok(Ok(value)))) => return Outcome::Ok(value),
                 Ok(Ok(Ok(Err(why)))) => return Outcome::Fail(why),

@@ -2,10 +2,12 @@
 use std::io::Result;
 
 use openraft::BasicNode;
-use openraft::error::{InstallSnapshotError, NetworkError, RPCError, RaftError};
-use openraft::network::{RPCOption, RaftNetwork, RaftNetworkFactory};
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse};
-use openraft::raft::{VoteRequest, VoteResponse};
+use openraft::alias::{SnapshotOf, VoteOf};
+use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError};
+use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
+use openraft::raft::{
+    AppendEntriesRequest, AppendResult, SnapshotResponse, StreamAppendResult, VoteRequest, VoteResponse,
+};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use shakedown::kv::KvOperation;
 #[cfg(not(target_os = "linux"))]
@@ -16,7 +18,7 @@ use tokio::net::TcpStream;
 
 use super::Types;
 
-type Called<T, E = RaftError<u64>> = std::result::Result<T, RPCError<u64, BasicNode, E>>;
+type Called<T, E = RPCError<Types>> = std::result::Result<T, E>;
 
 /// A request to a node.
 #[derive(Serialize, Deserialize)]
@@ -24,7 +26,7 @@ pub enum Request {
     /// From its leader.
     Append(AppendEntriesRequest<Types>),
     /// From a candidate.
-    Vote(VoteRequest<u64>),
+    Vote(VoteRequest<Types>),
     /// From a client.
     Do(KvOperation),
 }
@@ -43,27 +45,27 @@ pub async fn call<T: DeserializeOwned>(node: &str, request: &Request) -> Result<
 pub struct Peer(String);
 
 impl Peer {
-    async fn call<T: DeserializeOwned, E: std::error::Error>(&self, request: Request) -> Called<T, E> {
+    async fn call<T: DeserializeOwned>(&self, request: Request) -> Called<T> {
         call(&self.0, &request).await.map_err(|error| RPCError::Network(NetworkError::new(&error)))
     }
 }
 
-impl RaftNetwork<Types> for Peer {
-    async fn append_entries(
-        &mut self,
-        rpc: AppendEntriesRequest<Types>,
-        _: RPCOption,
-    ) -> Called<AppendEntriesResponse<u64>> {
-        self.call(Request::Append(rpc)).await
+impl RaftNetworkV2<Types> for Peer {
+    type SnapshotData = ();
+    async fn append_entries(&mut self, rpc: AppendEntriesRequest<Types>, _: RPCOption) -> Called<AppendResult<Types>> {
+        let appended: StreamAppendResult<Types> = self.call(Request::Append(rpc)).await?;
+        Ok(appended.map_err(Into::into))
     }
-    async fn vote(&mut self, rpc: VoteRequest<u64>, _: RPCOption) -> Called<VoteResponse<u64>> {
+    async fn vote(&mut self, rpc: VoteRequest<Types>, _: RPCOption) -> Called<VoteResponse<Types>> {
         self.call(Request::Vote(rpc)).await
     }
-    async fn install_snapshot(
+    async fn full_snapshot(
         &mut self,
-        _: InstallSnapshotRequest<Types>,
+        _: VoteOf<Types>,
+        _: SnapshotOf<Types, ()>,
+        _: impl Future<Output = ReplicationClosed> + Send + 'static,
         _: RPCOption,
-    ) -> Called<InstallSnapshotResponse<u64>, RaftError<u64, InstallSnapshotError>> {
+    ) -> Called<SnapshotResponse<Types>, StreamingError<Types>> {
         unreachable!("there are no snapshots")
     }
 }

@@ -119,9 +119,9 @@ mod tests {
     proptest! {
         #[test]
         fn the_bytes_are_those_of_postcard(list in vec((any::<i64>(), 0..64).prop_map(|(all, by)| all >> by), 0..200)) {
-            let bytes = postcard::to_stdvec(&list).unwrap();
+            let bytes = postcard::to_vec(&list).unwrap();
             let list = Fast(list);
-            prop_assert_eq!(&postcard::to_stdvec(&list).unwrap(), &bytes);
+            prop_assert_eq!(&postcard::to_vec(&list).unwrap(), &bytes);
             prop_assert_eq!(postcard::from_bytes(&bytes), Ok(list));
             prop_assert!(postcard::from_bytes::<Fast>(&bytes[..bytes.len() - 1]).is_err());
         }

@@ -20,9 +20,9 @@ use crate::stores::quorum_cache::version::Context;
 pub struct Merged {
     version: Option<Version>,
     /// The copies that are part of that version.
-    included: SmallVec<[Outline; 4]>,
+    included: SmallVec<Outline, 4>,
     /// The copies that each node has reported, in full or by their digests.
-    reported: SmallVec<[(NodeId, Outline); 4]>,
+    reported: SmallVec<(NodeId, Outline), 4>,
 }
 
 impl Merged {

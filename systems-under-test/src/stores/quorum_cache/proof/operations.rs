@@ -40,10 +40,10 @@ pub struct Operation {
     is_storing: bool,
     /// The node's own stamp at the start. Its messages to itself are not visible.
     own_stamp_at_start: Option<Stamp>,
-    copies: SmallVec<[ReportedCopy; 4]>,
+    copies: SmallVec<ReportedCopy, 4>,
     /// Present for a read of a cell without a stamp, until one of its answers becomes void.
     pub merged: Option<Box<Merged>>,
-    acknowledgements: SmallVec<[Acknowledgement; 8]>,
+    acknowledgements: SmallVec<Acknowledgement, 8>,
 }
 
 /// A node's answer to a query.

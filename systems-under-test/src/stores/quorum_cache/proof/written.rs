@@ -28,7 +28,7 @@ pub struct Written {
     pub epochs: Epochs,
     pub last: Position,
     /// The keys that this step has changed.
-    pub changed: SmallVec<[u32; 4]>,
+    pub changed: SmallVec<u32, 4>,
     /// True if this step has recorded a new epoch of the node itself.
     pub has_new_epoch: bool,
 }

@@ -14,7 +14,7 @@ pub(crate) const COMPARE_INTERVAL: Duration = Duration::from_millis(60);
 pub(crate) const HINT_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The ids of the operations that are due in one tick. Up to eight need no allocation.
-type DueOperations = SmallVec<[u64; 8]>;
+type DueOperations = SmallVec<u64, 8>;
 
 impl Server {
     /// Handles expired timers: the retries of operations, anti-entropy with the collection of tombstones, and the

@@ -18,7 +18,7 @@ use crate::transactions::two_phase_commit::output::Prepared;
 /// In place of the number of rounds, for a transaction of an earlier process.
 const RECOVERED: u8 = u8::MAX;
 
-type Steps = SmallVec<[Step; 4]>;
+type Steps = SmallVec<Step, 4>;
 
 /// The steps that a shard was asked for, and those that it has executed.
 #[derive(Clone, Default)]
@@ -42,7 +42,7 @@ struct Requested {
 #[derive(Clone, Default)]
 struct Work {
     rounds: u8,
-    locks: SmallVec<[(u32, Mode); 4]>,
+    locks: SmallVec<(u32, Mode), 4>,
     writes: Steps,
 }
 

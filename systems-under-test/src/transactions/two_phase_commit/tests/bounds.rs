@@ -10,7 +10,7 @@ impl Cluster {
         let machine = &mut self.machines[usize::from(node)];
         machine.disk = machine.server.as_mut().map(Server::checkpoint).unwrap_or_default();
         machine.durable = machine.disk.len();
-        postcard::to_stdvec(&machine.disk).map_or(0, |bytes| bytes.len())
+        postcard::to_vec(&machine.disk).map_or(0, |bytes| bytes.len())
     }
 }
 
