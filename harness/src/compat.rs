@@ -1,4 +1,4 @@
-//! Released paths that the documentation does not show. rustdoc ignores `doc(hidden)` on a glob, so each has its own.
+//! Released paths that the documentation does not show.
 
 // Short paths of items that the documentation shows in a module.
 #[doc(hidden)]

@@ -1,7 +1,7 @@
 //! The imports that a test of a system needs: `use shakedown::prelude::*`.
 
-pub use std::future::Future;
-pub use std::time::Duration;
+#[doc(no_inline)]
+pub use std::{future::Future, time::Duration};
 
 pub use shakedown_checkers::Level::{
     Causal, Eventual, Linearizable, ReadCommitted, Sequential, Serializable, SnapshotIsolation, StrictSerializable,

@@ -7,6 +7,7 @@ pub use crate::system as door;
 pub use crate::transactions::{saga, two_phase_commit};
 
 /// Building blocks shared by several systems.
+#[doc(hidden)]
 pub mod parts {
     pub use crate::clients::{asker, route};
     pub use crate::consensus::replicated_log;

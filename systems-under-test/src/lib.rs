@@ -24,7 +24,6 @@ pub mod stores;
 #[doc(hidden)]
 pub mod transactions;
 
-#[doc(hidden)]
 pub use compat::*;
 #[doc(no_inline)]
 pub use shakedown_system as system;
