@@ -1,6 +1,5 @@
 //! openraft 0.9.26, Raft on tokio. Promise: reads after `Raft::ensure_linearizable` "are linearizable across the cluster"
 //! (its documentation), and answered writes are committed. The log is a synced journal, so nodes may lose their power.
-//! Peers talk to each other as in Shakedown's example.
 //!
 //! Options: names of faults replace the default, which is every fault.
 use std::collections::BTreeMap;
@@ -13,7 +12,6 @@ use shakedown::kv::KvOperation;
 use shakedown::prelude::*;
 use store::Store;
 
-#[path = "../../../integrations/examples/openraft_store/network.rs"]
 mod network;
 mod store;
 
