@@ -23,9 +23,6 @@ jobs:
         with:
           key: ${{ matrix.stages }}
       - uses: mamba-org/setup-micromamba@v2
-      - uses: actions/setup-node@v4
-        with:
-          node-version: 26
       - run: bash .ci/run ${{ matrix.stages }}
       - uses: actions/upload-artifact@v4
         if: always() && startsWith(matrix.stages, 'main')

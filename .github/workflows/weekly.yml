@@ -26,7 +26,4 @@ jobs:
       - uses: actions/checkout@v4
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy --no-self-update
       - uses: mamba-org/setup-micromamba@v2
-      - uses: actions/setup-node@v4
-        with:
-          node-version: 26
       - run: bash .ci/run ${{ matrix.stages }}
