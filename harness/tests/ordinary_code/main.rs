@@ -196,21 +196,28 @@ fn threads_repeat() {
 #[test]
 #[ignore = "long"]
 fn threads_with_locks_of_parking_lot_repeat() {
-    repeats(|| {
-        let shared = Arc::new((parking_lot::Mutex::new(Vec::new()), parking_lot::Condvar::new()));
-        for number in 0..4 {
-            let shared = Arc::clone(&shared);
-            std::thread::spawn(move || {
-                shared.0.lock().push(number);
-                shared.1.notify_one();
+    macro_rules! repeats_with {
+        ($locks:ident) => {
+            repeats(|| {
+                let shared = Arc::new(($locks::Mutex::new(Vec::new()), $locks::Condvar::new()));
+                for number in 0..4 {
+                    let shared = Arc::clone(&shared);
+                    std::thread::spawn(move || {
+                        shared.0.lock().push(number);
+                        shared.1.notify_one();
+                    });
+                }
+                let mut numbers = shared.0.lock();
+                while numbers.len() < 4 {
+                    shared.1.wait(&mut numbers);
+                }
+                format!("{numbers:?}")
             });
-        }
-        let mut numbers = shared.0.lock();
-        while numbers.len() < 4 {
-            shared.1.wait(&mut numbers);
-        }
-        format!("{numbers:?}")
-    });
+        };
+    }
+
+    repeats_with!(parking_lot);
+    repeats_with!(parking_lot_12);
 }
 
 /// Starts a task when it is dropped, as the connections of some pools do to return to them.

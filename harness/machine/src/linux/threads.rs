@@ -10,8 +10,8 @@
 //! call `futex`, so that is where turns change. When all threads wait for a time, simulated time passes.
 //!
 //! Starting or waking a thread does not end a turn, because libraries do both while they hold a lock. The other thread
-//! would then find the lock taken, and parking_lot decides who gets it next by a state that outlives the run. parking_lot
-//! itself holds no lock when it wakes a thread, so that thread continues at once.
+//! would then find the lock taken, and parking_lot 0.12 decides who gets it next by a state that outlives the run.
+//! parking_lot itself holds no lock when it wakes a thread, so that thread continues at once.
 
 mod answers;
 mod calls;

@@ -66,8 +66,8 @@ impl Here {
 
     /// Gives the turn to the thread that parking_lot wakes at this address. Returns false if there is none.
     ///
-    /// Whoever unlocks a lock of parking_lot either passes it on to the woken thread or only releases it, as a timer of the
-    /// whole program decides. If the woken thread continues at once, it gets the lock in both cases.
+    /// Whoever unlocks a lock of parking_lot 0.12 either passes it on to the woken thread or only releases it, as a timer
+    /// of the whole program decides. If the woken thread continues at once, it gets the lock in both cases.
     pub fn continue_parked(&self, address: usize) -> bool {
         // parking_lot has reset the value. A `Condvar` has counted on, and a thread that parked again still has this one.
         let is_woken = |known: &Known| {
