@@ -31,10 +31,18 @@ pub fn command(test: &str) -> String {
 pub fn name_of_program() -> String {
     let program = env::current_exe().unwrap_or_default();
     let stem = program.file_stem().unwrap_or_default().to_string_lossy();
-    match stem.rsplit_once('-') {
-        Some((name, hash)) if hash.len() == 16 && hash.bytes().all(|byte| byte.is_ascii_hexdigit()) => name.to_owned(),
-        _ => stem.into_owned(),
-    }
+    without_hash(&stem).unwrap_or(&stem).to_owned()
+}
+
+/// This program, if cargo has built it as a test. Its name shows that; the folders of cargo change between versions.
+pub fn test_program() -> Option<PathBuf> {
+    let program = env::current_exe().ok()?;
+    without_hash(program.file_stem()?.to_str()?).is_some().then_some(program)
+}
+
+fn without_hash(stem: &str) -> Option<&str> {
+    let (name, hash) = stem.rsplit_once('-')?;
+    (hash.len() == 16 && hash.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(name)
 }
 
 /// The argument of `cargo test` that selects the program, if it is an integration test.

@@ -15,7 +15,7 @@ use shakedown_results::store::journal::JUNIT;
 use shakedown_results::{RunRecord, VerdictWord};
 
 use super::execution::ErasedTest;
-use super::program::{MAIN, name_of_program, target_of};
+use super::program::{MAIN, name_of_program, target_of, test_program};
 use super::replay::plan_file;
 use super::{FailureKind, Summary, TestFailure};
 use crate::campaign::Job;
@@ -88,8 +88,7 @@ fn is_gone(test: &str) -> bool {
 }
 
 fn listed_tests() -> Option<Vec<String>> {
-    let program =
-        env::current_exe().ok().filter(|program| program.parent().is_some_and(|folder| folder.ends_with("deps")))?;
+    let program = test_program()?;
     // A program with a harness of its own may ignore the flag, and run its tests.
     if env::args_os().any(|argument| argument == "--list") {
         return None;
