@@ -10,7 +10,7 @@ use shakedown::runner;
 use shakedown::scenario::Scenario;
 use shakedown::{Kv, SystemWithModes, Workload};
 use shakedown_systems::RaftKv;
-use shakedown_systems::raft_kv::{Reads, Settings};
+use shakedown_systems::stores::raft_kv::{Reads, Settings};
 
 /// Takes ten seeds in turn, so that no single schedule dominates.
 const SEEDS: u64 = 10;

@@ -11,7 +11,6 @@
 //! | `clients`, `invariants`, `description` | parts that several systems share |
 
 mod clients;
-mod compat;
 #[doc(hidden)]
 pub mod consensus;
 mod description;
@@ -24,7 +23,6 @@ pub mod stores;
 #[doc(hidden)]
 pub mod transactions;
 
-pub use compat::*;
 #[doc(no_inline)]
 pub use shakedown_system as system;
 

@@ -14,7 +14,7 @@ use cpu_time::ProcessTime;
 use rand::{RngExt, SeedableRng};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_systems::RaftKv;
-use shakedown_systems::raft_kv::{Reads, Settings};
+use shakedown_systems::stores::raft_kv::{Reads, Settings};
 use shakedown_systems::system::{
     Address, Backend, Chance, Client, Clock, Datagrams, Disk, Failure, Family, Files, Local, Node, Sent, Socket, System,
 };

@@ -7,7 +7,7 @@ use shakedown::runner;
 use shakedown::scenario::Scenario;
 use shakedown::{Family, Kv, Workload};
 use shakedown_systems::RaftKv;
-use shakedown_systems::raft_kv::{Reads, Settings};
+use shakedown_systems::stores::raft_kv::{Reads, Settings};
 
 fn main() {
     let pairings = pairings();
