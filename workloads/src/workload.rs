@@ -360,10 +360,15 @@ pub trait Invoke<W: Workload> {
     /// outcome for certain, it must return [`Outcome::Info`].
     fn invoke(&mut self, operation: &W::Operation) -> impl Future<Output = Outcome<W::Value>>;
 
-    /// Performs one operation, starting with the given node. The reads at the end use this to ask each replica for its
-    /// state.
+    /// Performs one operation, starting with the given node.
     fn invoke_at(&mut self, node: &str, operation: &W::Operation) -> impl Future<Output = Outcome<W::Value>> {
         let _ = node;
         self.invoke(operation)
+    }
+
+    /// Performs one of the reads at the end, which ask each replica for its state. Implement it if a replica can show
+    /// its own copy without asking the others.
+    fn read_replica(&mut self, node: &str, read: &W::Operation) -> impl Future<Output = Outcome<W::Value>> {
+        self.invoke_at(node, read)
     }
 }

@@ -79,6 +79,17 @@ impl<S: System> Cluster for S {
     }
 }
 
+/// The node at which a client begins an operation.
+#[derive(Clone, Copy)]
+pub enum Contact<'a> {
+    /// The client chooses.
+    Any,
+    /// This node first, for an ordinary operation.
+    First(&'a str),
+    /// This replica, for a final read of its state.
+    Replica(&'a str),
+}
+
 /// A client of a run: a client of the system, together with the state of its workload.
 pub trait AnyClient {
     /// True if operations arrive at planned times, see [`Workload::open_load`].
@@ -99,9 +110,8 @@ pub trait AnyClient {
     }
     /// Chooses the next operation. Returns its form in the history.
     fn resolve(&mut self, planned: &Planned) -> Invocation;
-    /// Invokes the chosen operation, first at the given node if there is one. Returns the outcome as recorded in the
-    /// history.
-    fn invoke<'a>(&'a mut self, at: Option<&'a str>) -> Local<'a, Outcome<Value>>;
+    /// Invokes the chosen operation. Returns the outcome as recorded in the history.
+    fn invoke<'a>(&'a mut self, contact: Contact<'a>) -> Local<'a, Outcome<Value>>;
 }
 
 /// Creates a client of a run. The argument creates contexts for clients of the system.
@@ -172,14 +182,15 @@ impl<C: Invoke<W>, W: Workload> AnyClient for TypedClient<C, W> {
         W::invocation(self.operation.insert(operation))
     }
 
-    fn invoke<'a>(&'a mut self, at: Option<&'a str>) -> Local<'a, Outcome<Value>> {
+    fn invoke<'a>(&'a mut self, contact: Contact<'a>) -> Local<'a, Outcome<Value>> {
         Box::pin(async move {
             let operation = self.operation.as_ref().expect("an operation is resolved before it is invoked");
             let index = current_operation().unwrap_or_default();
             self.workload.witness(index, operation, None);
-            let outcome = match at {
-                Some(node) => self.client.invoke_at(node, operation).await,
-                None => self.client.invoke(operation).await,
+            let outcome = match contact {
+                Contact::First(node) => self.client.invoke_at(node, operation).await,
+                Contact::Replica(node) => self.client.read_replica(node, operation).await,
+                Contact::Any => self.client.invoke(operation).await,
             };
             W::remember(&mut self.memory, operation, &outcome);
             let recorded = match &outcome {

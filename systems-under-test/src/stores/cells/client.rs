@@ -130,12 +130,11 @@ impl<P: CellPacket> CellClient<P> {
         }
     }
 
-    /// Sends future requests to this node. Returns true if only the node's own copy should be read.
-    fn prefer_node(&mut self, node: &str) -> bool {
+    /// Sends future requests to this node.
+    fn prefer_node(&mut self, node: &str) {
         if let Some(node) = self.context.cluster.iter().position(|known| **known == *node) {
             self.caller.ask_at(node as NodeId);
         }
-        self.options.reads_one_copy
     }
 }
 
@@ -258,8 +257,13 @@ macro_rules! serves {
             }
 
             async fn invoke_at(&mut self, node: &str, operation: &$operation) -> Outcome<<$workload as Workload>::Value> {
-                let local = self.prefer_node(node);
-                outcome::<$operation>(self.call(operation.call(local)).await)
+                self.prefer_node(node);
+                outcome::<$operation>(self.call(operation.call(false)).await)
+            }
+
+            async fn read_replica(&mut self, node: &str, read: &$operation) -> Outcome<<$workload as Workload>::Value> {
+                self.prefer_node(node);
+                outcome::<$operation>(self.call(read.call(self.options.reads_one_copy)).await)
             }
         }
     )*};

@@ -5,7 +5,7 @@ use shakedown_checkers::Value;
 use shakedown_simulator::plan::PlanError;
 use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::run::clients::Step;
-use shakedown_simulator::run::untyped::{AnyClient, Planned};
+use shakedown_simulator::run::untyped::{AnyClient, Contact, Planned};
 use shakedown_system::Local;
 use shakedown_workloads::{FinalRead, Invocation, Outcome, Reader, interned};
 
@@ -118,10 +118,10 @@ impl AnyClient for Starting {
         }
     }
 
-    fn invoke<'a>(&'a mut self, at: Option<&'a str>) -> Local<'a, Outcome<Value>> {
+    fn invoke<'a>(&'a mut self, contact: Contact<'a>) -> Local<'a, Outcome<Value>> {
         match &self.start {
             Some(start) => self.session.transport.run_test(self.session.client, start),
-            None => self.client.invoke(at),
+            None => self.client.invoke(contact),
         }
     }
 }

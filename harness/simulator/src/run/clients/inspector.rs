@@ -34,7 +34,7 @@ pub enum Attempt {
 impl Attempt {
     /// Performs the first read as one operation.
     pub async fn single(client: &mut ClientRun, reads: &[Planned], node: Option<&str>) -> Attempt {
-        if client.perform(&reads[0], node).await { Attempt::Answered(1) } else { Attempt::Failed }
+        if client.perform_final_read(&reads[0], node).await { Attempt::Answered(1) } else { Attempt::Failed }
     }
 }
 

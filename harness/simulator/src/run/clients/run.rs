@@ -10,7 +10,7 @@ use shakedown_workloads::{FINAL_READ_ATTEMPTS, FinalRead, Invocation, Outcome};
 use tokio::time::sleep;
 
 use super::{Pace, Phase, Shared, Step, pace};
-use crate::run::untyped::{AnyClient, Planned};
+use crate::run::untyped::{AnyClient, Contact, Planned};
 use crate::simulation::host::{Host, host_context};
 
 /// The client that performs the workload's setup.
@@ -116,7 +116,7 @@ impl ClientRun {
         let reads = self.system_client.last_look(self.seat.number, self.seat.shared.clients, nodes);
         for FinalRead { operation, at } in reads {
             for _ in 0..FINAL_READ_ATTEMPTS {
-                if self.perform(&operation, at.as_deref()).await {
+                if self.perform_final_read(&operation, at.as_deref()).await {
                     self.seat.shared.note_progress();
                     break;
                 }
@@ -142,19 +142,28 @@ impl ClientRun {
 
     /// Invokes an operation and records it. Returns true if it succeeded.
     pub async fn perform(&mut self, planned: &Planned, at: Option<&str>) -> bool {
+        self.record(planned, at.map_or(Contact::Any, Contact::First)).await
+    }
+
+    /// Like [`ClientRun::perform`], for a read that asks one replica for its state.
+    pub async fn perform_final_read(&mut self, read: &Planned, at: Option<&str>) -> bool {
+        self.record(read, at.map_or(Contact::Any, Contact::Replica)).await
+    }
+
+    async fn record(&mut self, planned: &Planned, contact: Contact<'_>) -> bool {
         let Seat { shared, host, .. } = &*self.seat;
         let Invocation { function, key, value } = self.system_client.resolve(planned);
         if self.system_client.is_aside(planned) {
             shared.note(function.to_owned(), &value.to_string());
             self.was_answered = true;
-            return matches!(self.system_client.invoke(at).await, Outcome::Ok(_));
+            return matches!(self.system_client.invoke(contact).await, Outcome::Ok(_));
         }
 
         let process = Process::Client(self.process);
         let index = shared.push(process.clone(), EventType::Invoke, function, key.clone(), value.clone(), None);
 
         let began = host_context::now();
-        let outcome = host_context::for_operation(*host, index, self.system_client.invoke(at)).await;
+        let outcome = host_context::for_operation(*host, index, self.system_client.invoke(contact)).await;
         if let Outcome::Fail(why) | Outcome::Info(why) = &outcome {
             shared.last_error.replace(Some(why.clone()));
         }
