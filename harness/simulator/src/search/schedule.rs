@@ -4,6 +4,7 @@
 //! of the nodes that are never healed.
 
 mod episodes;
+mod members;
 mod messages;
 mod rounds;
 mod script;

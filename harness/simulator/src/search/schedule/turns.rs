@@ -2,8 +2,8 @@
 
 use rand::RngExt;
 
-use super::{Bounds, Script, episodes, messages, rounds, updates};
-use crate::faults::Kind;
+use super::{Bounds, Script, episodes, members, messages, rounds, updates};
+use crate::faults::{Kind, Tag};
 use crate::plan::SearchSetting;
 use crate::plan::spec::FaultSpec;
 use crate::search::Generator;
@@ -13,6 +13,9 @@ const TOUR_PERIOD: u64 = 256;
 
 /// The share of the runs of built-in systems that also crash inside durable updates.
 const INTERRUPTED_UPDATES: f64 = 0.15;
+
+/// The share of the runs with chains of commands, among those of built-in systems that may change the members freely.
+const CHAINS_OF_COMMANDS: f64 = 0.25;
 
 /// The length is a prime, so that workloads which also take turns meet every schedule.
 const TURNS: [Turn; 11] = {
@@ -68,9 +71,21 @@ impl Generator<'_> {
         script.faults
     }
 
+    fn has_chains_of_commands(&self, bounds: &Bounds) -> bool {
+        let may_change_members = bounds.kinds.iter().any(|kind| kind.has(Tag::ChangesMembers));
+        // Beside a damaged disk, only one node may leave. A rollout has its own commands.
+        let is_free = bounds.leaver.is_none() && self.scenario.rollout().is_none();
+
+        self.is_built_in()
+            && may_change_members
+            && is_free
+            && self.seed.stream("chains").random_bool(CHAINS_OF_COMMANDS)
+    }
+
     fn draw_schedule(&self, bounds: &Bounds, search: &mut SearchSetting) -> Vec<FaultSpec> {
         let draw = match self.turn() {
             Turn::Tour => return episodes::tour(bounds, self.seed, search),
+            _ if self.has_chains_of_commands(bounds) => members::draw,
             Turn::Episodes => return episodes::draw(bounds, self.scenario.rollout().is_some(), self.seed, search),
             Turn::Rounds => rounds::draw,
             Turn::Messages => messages::draw,
