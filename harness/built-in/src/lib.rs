@@ -7,7 +7,7 @@ mod pairings;
 
 #[doc(hidden)]
 pub use pairings::AIMED_RUNS;
-pub use pairings::{pairings, pairings_with};
+pub use pairings::{modes_of_defects, pairings, pairings_with};
 pub use shakedown_systems::services::lock_service::LOCK_SERVER;
 #[doc(hidden)]
 pub use shakedown_systems::stores::quorum_cache::quorums::FORMS as QUORUM_FORMS;

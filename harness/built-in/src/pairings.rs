@@ -26,10 +26,20 @@ pub fn pairings_with(modes: &[&str]) -> Result<Vec<Box<dyn Pairing>>, ModeError>
     for (at, name) in modes.iter().enumerate() {
         let Some(quorums) = Quorums::named(name)?.filter(|_| !modes[..at].contains(name)) else { continue };
         let last = all.iter().rposition(|pairing| pairing.system().name == QuorumCache::NAME);
-        let pairing = pair_mode(quorums.system(), (name, &quorums.summary()), quorums.claims(), Registers::default());
+        let pairing = pair_mode(
+            move |bug| quorums.system(bug),
+            (name, &quorums.summary()),
+            quorums.claims(),
+            Registers::default(),
+        );
         all.insert(last.map_or(all.len(), |last| last + 1), pairing);
     }
     Ok(all)
+}
+
+/// The modes in which the defects of quorum-cache are planted. [`pairings`] lacks those that are named by their numbers.
+pub fn modes_of_defects() -> Vec<&'static str> {
+    QuorumCache::DEFECTS.iter().map(|defect| defect.info.mode).collect()
 }
 
 /// Lists each built-in system with each workload that it serves.

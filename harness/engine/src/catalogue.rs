@@ -263,15 +263,16 @@ impl<F: SystemWithModes> Source for OfFamily<F> {
 }
 
 /// A mode that is not among [`SystemWithModes::MODES`].
-struct UnlistedMode<F>(F);
+struct UnlistedMode<F: SystemWithModes>(Box<dyn Fn(Option<F::Bug>) -> F + Send + Sync>);
 
-impl<F: SystemWithModes + Clone + Send + Sync> Source for UnlistedMode<F> {
+impl<F: SystemWithModes> Source for UnlistedMode<F> {
     type System = F;
 
     const SERVES_MANY: bool = true;
 
-    fn build(&self, _: &str, _: Option<&str>) -> F {
-        self.0.clone()
+    fn build(&self, _: &str, defect: Option<&str>) -> F {
+        let defect = F::DEFECTS.iter().find(|known| Some(known.info.name) == defect);
+        self.0(defect.map(|defect| defect.bug))
     }
 }
 
@@ -353,20 +354,27 @@ where
     Box::new(Pair { source, info, workload, conditions })
 }
 
-/// Pairs a built-in system with a workload, in a mode that was created at run time. It has no defects.
+/// Pairs a built-in system with a workload, in a mode that was created at run time. `build` plants a defect of
+/// that mode.
 #[doc(hidden)]
-pub fn pair_mode<F, W>(system: F, (name, summary): (&str, &str), claims: &[Claim], workload: W) -> Box<dyn Pairing>
+pub fn pair_mode<F, W>(
+    build: impl Fn(Option<F::Bug>) -> F + Send + Sync + 'static,
+    (name, summary): (&str, &str),
+    claims: &[Claim],
+    workload: W,
+) -> Box<dyn Pairing>
 where
-    F: SystemWithModes + Clone + Send + Sync,
+    F: SystemWithModes,
     W: Workload + Send + Sync,
     F::Client: Invoke<W>,
 {
     let mut info =
-        SystemInfo { summary: F::SUMMARY.to_owned(), ..without_signals(SystemInfo::of_system(&system, claims)) };
+        SystemInfo { summary: F::SUMMARY.to_owned(), ..without_signals(SystemInfo::of_system(&build(None), claims)) };
+    info.defects = F::DEFECTS.iter().map(|defect| defect.info).filter(|defect| defect.mode == name).collect();
     info.modes[0].name = name.to_owned();
     info.modes[0].summary = summary.to_owned();
 
-    Box::new(Pair { source: UnlistedMode(system), info, workload, conditions: Conditions::default() })
+    Box::new(Pair { source: UnlistedMode(Box::new(build)), info, workload, conditions: Conditions::default() })
 }
 
 /// Pairs a system with a workload, and states the system's claims.

@@ -15,6 +15,7 @@ mod primary_replica;
 mod quorum_cache;
 mod quorums;
 mod raft_kv;
+mod ring_changes;
 mod rollouts;
 mod scripted;
 mod service_tiers;

@@ -8,7 +8,7 @@ use crate::consensus::raft::Time;
 use crate::runtime::packet;
 use crate::runtime::process::NodeId;
 use crate::system::tuning::{COPY_HELD, Terms};
-use crate::system::{Address, Node};
+use crate::system::{Address, FaultName, Node};
 
 /// The facts about a process that never change. [`Node`] describes most of them.
 pub struct Host {
@@ -48,6 +48,19 @@ impl Host {
     /// The names of some nodes, separated by spaces.
     pub fn names<'a>(&self, nodes: impl IntoIterator<Item = &'a NodeId>) -> String {
         nodes.into_iter().map(|node| self.name(*node)).collect::<Vec<_>>().join(" ")
+    }
+
+    /// The number of planned faults that damage the content of a disk. Only judges may know it.
+    pub fn damages(&self) -> usize {
+        const DAMAGES: [FaultName; 3] = [FaultName::Rot, FaultName::LostEntry, FaultName::Misread];
+        self.terms.faults.iter().filter(|fault| DAMAGES.contains(fault)).count()
+    }
+
+    /// True if the plan can take synced records from a journal unnoticed. Only judges may know it.
+    pub fn may_lose_synced_records(&self) -> bool {
+        let faults = &self.terms.faults;
+        // A journal can't notice the loss of a segment together with the note of its length.
+        faults.contains(&FaultName::LyingSync) || self.damages() > 1 && faults.contains(&FaultName::LostEntry)
     }
 
     /// Returns `None` for the address of a client.

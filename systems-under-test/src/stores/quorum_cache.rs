@@ -27,17 +27,15 @@
 //!                      older is left
 //!   cache              a near cache with leases against late fills, and numbered invalidations
 //!                      (Nishtala et al. 2013, §3.2.1)
-//!   server/membership  a quorum of the old ring and one of the new ring, until all data has moved
+//!   server/membership  changes of the ring, and why an acknowledged write survives them
+//!   server/refill      a node that has lost its disk acknowledges nothing until the others have returned its data
 //!   epoch              nodes refuse messages sent before a lost disk or a collected tombstone
 //!   staleness          measures how far each read is behind
-//!   proof              the lemmas by which each step is judged
+//!   proof              the lemmas and theorems by which each step is judged
 //! ```
-//!
-//! A node that has lost its disk acknowledges nothing until all other members have returned its data.
 
 pub mod cache;
 pub mod collector;
-mod compat;
 pub mod defects;
 pub mod epoch;
 pub mod explored;
@@ -47,16 +45,16 @@ mod levels;
 pub mod merkle;
 pub mod message;
 pub mod mint;
-pub mod node;
+mod node;
 pub mod operation;
-pub mod operator;
+mod operator;
 mod paths;
 mod proof;
 pub mod quorums;
-pub mod record;
+mod record;
 mod refills;
 pub mod replica;
-pub mod replicas;
+mod replicas;
 pub mod ring;
 pub mod server;
 pub mod staleness;
@@ -73,8 +71,8 @@ use crate::runtime::tuning::Switch;
 use crate::runtime::{self, packet};
 use crate::system::paths::Quorum;
 use crate::system::{
-    Client, Command, Defect, DefectInfo, Design, Failure, FaultName, Invariant, Mechanism, Mode, Node, Properties,
-    Recovery, System, SystemWithModes,
+    Client, Command, Defect, Design, Failure, FaultName, Invariant, Mechanism, Mode, Node, Properties, Recovery,
+    System, SystemWithModes,
 };
 
 use shakedown_workloads::set::WRITES_KEPT;
@@ -85,8 +83,6 @@ use levels::Levels;
 use message::{Message, Packet};
 use staleness::Staleness;
 
-pub use self::compat::{coherence, deletions, stable_answers};
-pub use crate::runtime::link;
 pub use crate::stores::cells::client::PORT;
 pub use crate::stores::cells::{Holds, call, cell, client, version};
 
@@ -115,7 +111,7 @@ pub enum Repair {
     None,
     /// Send them the newest value without waiting.
     After,
-    /// Answer only once the newest value is on a majority.
+    /// Answer only once the newest value is on a write quorum.
     Before,
 }
 
@@ -213,8 +209,6 @@ pub struct QuorumCache {
     /// nodes.
     copies: Option<usize>,
     bug: Option<Bug>,
-    /// Plants [`defects::ANSWER_OF_OLD_RING`].
-    keeps_old_answers: bool,
     /// Set if a quorum depends on zones. R and W of the settings are then only lower bounds.
     levels: Option<Levels>,
 }
@@ -325,15 +319,7 @@ impl SystemWithModes for QuorumCache {
     const DEFECTS: &'static [Defect<Bug>] = defects::LIST;
 
     fn new(mode: Settings, bug: Option<Bug>) -> QuorumCache {
-        QuorumCache { settings: mode, copies: None, bug, keeps_old_answers: false, levels: None }
-    }
-
-    fn added_defects() -> Vec<DefectInfo> {
-        vec![defects::ANSWER_OF_OLD_RING]
-    }
-
-    fn with_added_defect(self, name: &str) -> QuorumCache {
-        QuorumCache { keeps_old_answers: name == defects::ANSWER_OF_OLD_RING.name, ..self }
+        QuorumCache { settings: mode, copies: None, bug, levels: None }
     }
 }
 
@@ -341,7 +327,7 @@ impl System for QuorumCache {
     type Client = CellClient<Packet>;
 
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
-        boxed(node::serve_system(node, *self))
+        boxed(node::serve(node, *self))
     }
 
     fn client(&self, client: Client) -> CellClient<Packet> {
@@ -367,7 +353,7 @@ impl System for QuorumCache {
         let drift_bound = if self.settings.caching == Caching::Ttl { Some(TTL_DRIFT_BOUND) } else { None };
 
         Properties {
-            moments: &["write-missed-replica", "hint-stored", "replica-repaired"],
+            moments: &["write-missed-replica", "hint-stored", "replica-repaired", "view-changed", "key-handed-over"],
             marks: MARKS,
             message_kinds: message_kinds(),
             recovery,

@@ -32,8 +32,7 @@ pub(crate) struct DoctorArguments {
 }
 
 pub(crate) fn doctor(arguments: &DoctorArguments, json: bool) -> Result<Status, CliError> {
-    let pairings =
-        crate::options::real::pairings(arguments.what.named_mode().as_slice(), arguments.what.origin().as_slice())?;
+    let pairings = crate::options::real::pairings(&arguments.what.modes(), arguments.what.origin().as_slice())?;
     pairings.iter().try_for_each(|pairing| crate::options::real::refuse(&**pairing, "doctor"))?;
     let mut status = Status::Held;
     for (pairing, scenario) in wanted(&arguments.what, &pairings)? {

@@ -12,7 +12,7 @@ use comfy_table::{CellAlignment, Table, presets};
 use cpu_time::ProcessTime;
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
-use shakedown_built_in::pairings;
+use shakedown_built_in::{modes_of_defects, pairings_with};
 use shakedown_checkers::parallel;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_engine::campaign::{self, Campaign, Job};
@@ -123,7 +123,7 @@ pub(crate) fn hunt(arguments: &HuntArguments, json: bool) -> Result<Status, CliE
         print(table(&all));
         return Ok(Status::Held);
     }
-    let pairings = pairings();
+    let pairings = pairings_with(&modes_of_defects())?;
     let wanted = defects(arguments, &pairings)?;
     let stop_ms = simulated_time(&arguments.time)?;
     let mut all = Vec::new();

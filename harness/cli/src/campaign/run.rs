@@ -72,7 +72,7 @@ pub(crate) fn run(arguments: &RunArguments, json: bool) -> Result<Status, CliErr
 fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), CliError> {
     let begun = Instant::now();
     let rows = arguments.suite.as_deref().map_or_else(|| vec![arguments.what.clone()], suite::rows);
-    let modes: Vec<&str> = rows.iter().filter_map(ScenarioArguments::named_mode).collect();
+    let modes: Vec<&str> = rows.iter().flat_map(ScenarioArguments::modes).collect();
     let origins: Vec<_> = rows.iter().filter_map(ScenarioArguments::origin).collect();
     let overrides = real::Overrides { keeps_data: arguments.keep_data, is_simulated: arguments.simulate };
     let pairings = real::pairings_under(&modes, &origins, overrides)?;

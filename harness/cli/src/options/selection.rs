@@ -99,13 +99,15 @@ const WORKLOADS_OF_DEFECTS: [(&str, &str); 10] = [
 ];
 
 /// The defects that have no effect in a small cluster, each with the least number of nodes.
-const NODES_OF_DEFECTS: [(&str, u32); 3] = [
+const NODES_OF_DEFECTS: [(&str, u32); 4] = [
     // Taking turns must need longer than the idle time before the final reads.
     ("gossip-in-step", 24),
     // The coordinator of the write must not hold a replica itself, and each key has three replicas.
     ("ack-of-lost-disk", 5),
     // The primary and one replica must not be a majority of the nodes with data.
     ("progress-kept-after-rollback", 5),
+    // The key must keep its five replicas while one zone loses a node.
+    ("zone-shrinks-unfilled", 6),
 ];
 
 fn workload_for_defect(defect: &str) -> Option<&'static str> {
@@ -153,6 +155,15 @@ impl ScenarioArguments {
     /// The mode that the user named, alone or after the system.
     pub(crate) fn named_mode(&self) -> Option<&str> {
         self.mode.as_deref().or_else(|| split_name(self.system.as_deref()?).1)
+    }
+
+    /// The modes that the request may need: the named one, and those of planted defects.
+    pub(crate) fn modes(&self) -> Vec<&str> {
+        let mut modes = Vec::from_iter(self.named_mode());
+        if self.defect.is_some() {
+            modes.extend(shakedown_built_in::modes_of_defects());
+        }
+        modes
     }
 
     /// The real system that the user named.

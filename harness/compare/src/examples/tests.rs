@@ -314,7 +314,12 @@ fn a_broken_promise_that_the_search_meets_counts_against_the_mode() {
 
     let [weak, strong] = ["n3-r1-w1", "n3-r2-w2"].map(|name| Quorums::named(name).unwrap().unwrap());
     let workload = shakedown_workloads::Registers::default();
-    let pairings = [shakedown_engine::catalogue::pair_mode(weak.system(), ("boasting", ""), strong.claims(), workload)];
+    let pairings = [shakedown_engine::catalogue::pair_mode(
+        move |bug| weak.system(bug),
+        ("boasting", ""),
+        strong.claims(),
+        workload,
+    )];
 
     let mut row = rows(&pairings).remove(0);
     let runs = complete(&pairings, &mut row);

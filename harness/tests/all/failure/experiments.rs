@@ -8,6 +8,7 @@ use shakedown::checkers::parallel;
 use shakedown::plan::{Plan, Step};
 use shakedown::shrink::{Effort, Failure, shrink};
 use shakedown::{experiments, explain};
+use shakedown_built_in::{modes_of_defects, pairings_with};
 use shakedown_checkers::transactions::{self, NO_DEPENDENCY, Options, Workload};
 use shakedown_checkers::{Budget, Level};
 use shakedown_results::VerdictWord;
@@ -75,7 +76,7 @@ fn check(kept: &Kept, all: &[Box<dyn Pairing>]) -> Result<Option<bool>, String> 
 #[test]
 #[ignore = "long"]
 fn the_experiments_of_every_planted_defect_replay() {
-    let all = pairings();
+    let all = pairings_with(&modes_of_defects()).expect("the modes are valid");
     if let Ok(wanted) = std::env::var("SHAKEDOWN_RENEW") {
         kept::renew(&wanted, &all);
     }

@@ -16,8 +16,6 @@ use crate::runtime::protocol::{Found, Protocol};
 use crate::runtime::storage::Storage;
 use crate::system::{Address, FaultName};
 
-const DAMAGES: [FaultName; 3] = [FaultName::Rot, FaultName::LostEntry, FaultName::Misread];
-
 /// The history variables that all processes of a run share.
 struct Ledger<P: Protocol> {
     proof: Option<P::Proof>,
@@ -45,18 +43,13 @@ impl<P: Protocol> Ledger<P> {
 
     fn judge_recovery(&mut self, found: &Found<P>, step: &mut Step) {
         let Some(disk) = self.disks.remove(&step.host.me) else { return };
-        let faults = &step.host.terms.faults;
-        let damages = faults.iter().filter(|fault| DAMAGES.contains(fault)).count();
 
         // What a node may do after it has lost everything depends on its protocol.
-        let is_lost = P::Storage::is_blank(found) && (step.host.has_new_disk || damages > 0);
-        // A journal can't notice the loss of a segment together with the note of its length.
-        let may_be_deceived =
-            faults.contains(&FaultName::LyingSync) || damages > 1 && faults.contains(&FaultName::LostEntry);
+        let is_lost = P::Storage::is_blank(found) && (step.host.has_new_disk || step.host.damages() > 0);
         require!(
             step,
             PERSISTENT_STATE,
-            is_lost || may_be_deceived || disk.may_yield(found),
+            is_lost || step.host.may_lose_synced_records() || disk.may_yield(found),
             "restarted with other records than it had synced"
         );
     }

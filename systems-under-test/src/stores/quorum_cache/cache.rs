@@ -239,20 +239,30 @@ impl NearCache {
     }
 
     /// Records the sequence number of an invalidation. Returns true if an earlier invalidation from the same node may
-    /// have been lost: either the node has restarted, or a gap in its numbers has stayed open for too long.
+    /// have been lost: either its process is new to this cache, or a gap in its numbers has stayed open for too long.
     fn track_sequence(&mut self, from: NodeId, process: u32, number: u64, has_keys: bool, now: Duration) -> bool {
-        let received = self.received.entry(from).or_insert_with(|| Received { life: process, ..Received::default() });
-
-        let has_sender_restarted = received.life != process;
-        if has_sender_restarted {
-            // Each process has its own numbering, so no gap would reveal that the last invalidations of the previous
-            // process were lost. Assume that they were, and track the new process from this number on.
-            *received = Received { life: process, complete_up_to: number, last: number, ..Received::default() };
-            return true;
+        if self.bug == Some(Bug::FirstProcessTrusted) {
+            // Planted defect: an earlier process of the node may have sent invalidations that never arrived.
+            self.received.entry(from).or_insert_with(|| Received { life: process, ..Received::default() });
         }
 
-        received.record(number, has_keys);
-        received.give_up_on_old_gap(now)
+        if let Some(received) = self.received.get_mut(&from)
+            && received.life == process
+        {
+            received.record(number, has_keys);
+            return received.give_up_on_old_gap(now);
+        }
+
+        // Each process has its own numbering, so no gap would reveal that the last invalidations of an earlier process
+        // were lost. Assume that they were, and track this process from this number on.
+        let received = Received { life: process, complete_up_to: number, last: number, ..Received::default() };
+        self.received.insert(from, received);
+        true
+    }
+
+    /// Returns true if the planted defect makes the cache keep its entries at the first message from a node.
+    pub(super) fn trusts_by_defect(&self, from: NodeId) -> bool {
+        self.bug == Some(Bug::FirstProcessTrusted) && !self.received.contains_key(&from) && !self.entries.is_empty()
     }
 
     /// Removes a value that is older than `stamp`, and keeps the current reads from caching such a value.
@@ -306,6 +316,7 @@ mod tests {
     fn a_value_invalidated_during_the_read_is_not_cached() {
         for (bug, is_held) in [(None, false), (Some(Bug::LateFill), true)] {
             let mut cache = NearCache::new(Caching::Invalidated, bug);
+            cache.invalidate(2, (5, 0), &[], Duration::ZERO);
             cache.lease(1, 7, Duration::ZERO);
             assert!(!cache.invalidate(2, (5, 1), &[(7, stamp(2))], Duration::ZERO));
             cache.fill(1, &found(1));
@@ -314,8 +325,20 @@ mod tests {
     }
 
     #[test]
+    fn the_first_message_of_a_process_empties_the_cache() {
+        let mut cache = NearCache::new(Caching::Invalidated, None);
+        for (life, is_kept) in [(5, false), (5, true), (6, false)] {
+            cache.lease(1, 7, Duration::ZERO);
+            cache.fill(1, &found(1));
+            cache.invalidate(2, (life, 0), &[], Duration::ZERO);
+            assert_eq!(cache.get(7, Duration::ZERO, EVER).is_some(), is_kept, "process {life}");
+        }
+    }
+
+    #[test]
     fn a_gap_in_the_numbers_empties_the_cache() {
         let mut cache = NearCache::new(Caching::Invalidated, None);
+        cache.invalidate(2, (5, 0), &[], Duration::ZERO);
         cache.lease(1, 7, Duration::ZERO);
         cache.fill(1, &found(1));
         let mut hears = |nth, keys: &[(u32, Stamp)], at| {

@@ -112,6 +112,11 @@ impl Collector {
         needs
     }
 
+    /// Forgets all confirmations. A change of the ring moves older values to nodes that may have confirmed already.
+    pub fn restart_rounds(&mut self) {
+        self.rounds.clear();
+    }
+
     /// Drops the rounds of tombstones that have been collected or overwritten.
     fn drop_obsolete_rounds(&mut self, tombstones: &[(u32, Stamp, u32)]) {
         self.rounds.retain(|round_key, round| {

@@ -2,7 +2,6 @@
 
 use crate::description::defects::defects;
 use crate::stores::cells::Flaw;
-use crate::system::DefectInfo;
 
 defects! {
     RepairWithFirstAnswer, "repair-with-first-answer" in "abd", 1:
@@ -41,16 +40,17 @@ defects! {
         "nodes that restart in the same second use the same identifiers for their writes" ("basho/riak_kv#1027");
     OrsetKeepsRemoved, "orset-keeps-removed" in "crdt", 5:
         "an element on both replicas survives a merge although each has seen the other's removed" ("basho/riak_dt#82");
+    AnswerOfOldRing, "answer-of-old-ring" in "abd", 5:
+        "a replica's answer from before a change of the ring counts towards the new ring's quorum" ("found in this system");
+    MissedViewDiscards, "missed-view-discards" in "abd", 4:
+        "a node that has missed a view of the ring discards its data, even if it is still a replica" ("found in this system");
+    HintsNotHandedOver, "hints-not-handed-over" in "sloppy", 4:
+        "a change of the ring neither moves nor keeps the hints that counted as copies" ("found in this system");
+    FirstProcessTrusted, "first-process-trusted" in "near-cache-invalidate", 4:
+        "a cache assumes that it has missed nothing from a node before it first hears of that node" ("found in this system");
+    ZoneShrinksUnfilled, "zone-shrinks-unfilled" in "n5-rlocal-weach", 4:
+        "the replicas that stay in a shrinking zone get no handover, so a majority of them can lack a write" ("found in this system");
 }
-
-/// Not a [`Bug`], because that released enum gains no variant.
-pub(super) const ANSWER_OF_OLD_RING: DefectInfo = DefectInfo {
-    name: "answer-of-old-ring",
-    wrong: "a replica's answer from before a change of the ring counts towards the new ring's quorum",
-    source: "found in this system",
-    mode: "abd",
-    difficulty: 5,
-};
 
 impl Bug {
     /// The corresponding defect of merging, if it is one.

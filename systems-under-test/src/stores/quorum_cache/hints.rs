@@ -46,25 +46,21 @@ impl Hints {
         self.kept.clear();
     }
 
-    /// Merges a cell into the hint for the replica `home` and this key, and returns the merged cell. `since` is the
-    /// time of the write; a hint expires by the age of its oldest write.
-    pub fn keep(&mut self, home: NodeId, key: u32, cell: Cell, since: Duration) -> &Cell {
-        match self.kept.entry((home, key)) {
-            Entry::Vacant(entry) => &entry.insert(Hint { cell, since, offered: NOT_OFFERED }).cell,
+    /// Merges a cell into the hint for the replica `home` and this key. `since` is the time of the write; a hint expires
+    /// by the age of its oldest write. Returns the merged cell, and the time of that oldest write.
+    pub fn keep(&mut self, home: NodeId, key: u32, cell: Cell, since: Duration) -> (&Cell, Duration) {
+        let hint = match self.kept.entry((home, key)) {
+            Entry::Vacant(entry) => entry.insert(Hint { cell, since, offered: NOT_OFFERED }),
             Entry::Occupied(entry) => {
                 let hint = entry.into_mut();
                 hint.cell.join(cell, None);
                 hint.since = hint.since.min(since);
                 // The acknowledgement of an earlier offer does not cover this cell, and must not remove the hint.
                 hint.offered = NOT_OFFERED;
-                &hint.cell
+                hint
             }
-        }
-    }
-
-    /// Returns true if there is a hint for this node and key.
-    pub(super) fn has(&self, home: NodeId, key: u32) -> bool {
-        self.kept.contains_key(&(home, key))
+        };
+        (&hint.cell, hint.since)
     }
 
     /// Removes the hint for a node and key.

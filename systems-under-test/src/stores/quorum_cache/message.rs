@@ -24,19 +24,21 @@ pub enum Packet {
     Request(Request),
     /// A reply to a client.
     Reply(Reply),
-    /// An operator's request with its number. It installs a view, or only queries the node if there is none.
-    Operate(u64, Option<View>),
-    /// The response to an operator: the request's number, the node's view, and true if the node has handed over all
-    /// data that now belongs to others.
-    Told(u64, View, bool),
+    /// An operator's request to install a view.
+    Operate(View),
+    /// The response to an operator.
+    Told {
+        /// The version of the node's view.
+        view: u64,
+        /// True if the node has all its own data, and has completed the handover of that view.
+        is_ready: bool,
+    },
     /// A part of a packet that exceeds the size of a datagram.
     Part(Part),
 }
 
 /// The names under which message diagrams show fields.
 pub(crate) const FIELD_NAMES: FieldNames = &[
-    ("Operate", "_"),
-    ("Told", "_"),
     ("Envelope", "_ _"),
     ("Confirmed", "_"),
     ("Forget", "key stamp"),
@@ -54,7 +56,7 @@ impl Packet {
             Packet::Node(envelope) => Some((&envelope.message).into()),
             Packet::Request(_) => Some("request"),
             Packet::Reply(_) => Some("reply"),
-            Packet::Operate(..) | Packet::Told(..) | Packet::Part(_) => None,
+            Packet::Operate(..) | Packet::Told { .. } | Packet::Part(_) => None,
         }
     }
 }

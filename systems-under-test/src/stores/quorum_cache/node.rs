@@ -7,31 +7,21 @@ use crate::runtime::journal::Journal;
 use crate::runtime::link::Link;
 use crate::runtime::stepped::unhashed::Unhashed;
 use crate::runtime::{Boot, Context, Durability, Host, Needs, Protocol, decide, driver, storage};
-use crate::system::{Address, Failure, Node, SystemWithModes, limit};
+use crate::system::{Address, Failure, Node, limit};
 
 use super::cell::Cell;
-use super::defects::Bug;
 use super::message::{Message, Packet};
 use super::proof::CacheProof;
 use super::record::Record;
 use super::server::{CacheEvent, Output, Server, Start, Time};
 use super::version::Dot;
-use super::{COPIES, PORT, QuorumCache, Settings};
+use super::{PORT, QuorumCache};
 
 /// The minimum number of records before the journal is compacted.
 const COMPACT_AFTER: usize = 200;
 
 /// Runs a node until its process dies.
-pub async fn serve(node: Node, settings: Settings, bug: Option<Bug>) -> Result<(), Failure> {
-    serve_copies(node, settings, COPIES, bug).await
-}
-
-/// Like [`serve`], with this many replicas of each key.
-pub async fn serve_copies(node: Node, settings: Settings, copies: usize, bug: Option<Bug>) -> Result<(), Failure> {
-    serve_system(node, QuorumCache { copies: Some(copies), ..QuorumCache::new(settings, bug) }).await
-}
-
-pub(super) async fn serve_system(mut node: Node, system: QuorumCache) -> Result<(), Failure> {
+pub(super) async fn serve(mut node: Node, system: QuorumCache) -> Result<(), Failure> {
     let link = Link::new(node.bind(PORT)?);
     let opened = storage::open_or_discard(&node.disk, || Journal::open(node.disk.clone(), None)).await?;
 
@@ -68,17 +58,20 @@ impl Protocol for CacheNode {
             records: records_on_disk,
             is_replaced: is_disk_empty && host.has_new_disk,
             life: chance.next_u64() as u32,
-            settings: system.settings,
-            bug: system.bug,
+            nth_start: host.start,
+            system,
         };
         let mut out = Vec::new();
-        let server = Server::recover(start, host.start, system.copies(), &host.terms, time_of(cx), &mut out)
-            .with_extra_settings_of(&system, host.nodes());
+        let server = Server::recover(start, &host.terms, time_of(cx), &mut out);
 
         if is_disk_empty {
             // The initial state is saved atomically with the journal's first segment. Otherwise a node that has lost
             // its data could crash with an empty journal, and restart without knowing that data is missing.
-            cx.save(vec![server.all()]);
+            let Some(Output::Write(initial)) = out.extract_if(.., |output| matches!(output, Output::Write(_))).next()
+            else {
+                unreachable!("a node on an empty disk writes its initial state first")
+            };
+            cx.save(vec![initial]);
         } else {
             tracing::info!(event = "recovered-from-disk", records, missing_ranges = server.missing_ranges());
         }
@@ -103,12 +96,12 @@ impl Protocol for CacheNode {
                 self.server.receive(peer, envelope, time, out);
             }
             Packet::Request(request) => self.server.request(from, request, time, out),
-            Packet::Operate(number, view) => {
-                let (view, is_ready) = self.server.operate(view, time, out);
+            Packet::Operate(view) => {
+                let is_ready = self.server.operate(view, time, out);
                 decide::send_kind("Told");
-                out.push(Output::Told(from, number, view, is_ready));
+                out.push(Output::Told(from, self.server.view.version, is_ready));
             }
-            Packet::Reply(_) | Packet::Told(..) | Packet::Part(_) => {}
+            Packet::Reply(_) | Packet::Told { .. } | Packet::Part(_) => {}
         }
 
         self.submit(needs, cx);
@@ -127,7 +120,7 @@ impl Protocol for CacheNode {
         match output {
             Output::Send(to, envelope) => cx.send_to_node(to, &Packet::Node(envelope)),
             Output::Reply(client, reply) => cx.send(&client, &Packet::Reply(reply)),
-            Output::Told(operator, number, view, is_ready) => cx.send(&operator, &Packet::Told(number, view, is_ready)),
+            Output::Told(operator, view, is_ready) => cx.send(&operator, &Packet::Told { view, is_ready }),
             Output::Tell(event) => report(cx.host, event),
             // `submit` passes records to the journal, so none arrives here.
             Output::Write(_) => {}

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!   read    query all replicas of the key, until R agree ──► answer ──► repair those that differ
-//!                                                    └──► or first store the newest value on a majority, then answer
+//!                                                    └──► or first store the newest value on W replicas, then answer
 //!   write   [query the newest stamp] ──► store on all replicas, until W have it ──► answer ──► leave hints
 //! ```
 //!
@@ -47,8 +47,6 @@ const REPLY_MARGIN: Duration = Duration::from_millis(40);
 /// The lower bits of an id count within a process. The upper bits identify the process.
 const COUNTER_BITS: u32 = 32;
 
-#[doc(hidden)]
-pub use self::{OperationContext as Desk, Replicas as Homes};
 pub use super::replicas::Replicas;
 
 /// An action for the coordinating node.
@@ -151,25 +149,8 @@ impl<'a> OperationContext<'a> {
 }
 
 impl CoordinatedOperation {
-    /// Starts a read, or a write if `request` has a change. The first messages or an immediate answer go to `out`.
-    pub fn begin(
-        target: (u64, u32, Replicas),
-        request: (Option<Change>, u64),
-        mode: (Settings, Option<Bug>),
-        cx: OperationContext<'_>,
-        out: &mut Vec<Step>,
-    ) -> CoordinatedOperation {
-        let (id, key, replicas) = target;
-        let (change, client_seen) = request;
-        let (settings, bug) = mode;
-
-        let tuning = Tuning::default();
-        let new = NewOperation { id, key, replicas, change, client_seen, settings, bug, tuning, zoned: None };
-        CoordinatedOperation::start(new, cx, out)
-    }
-
     /// Starts an operation: refuses a compare-and-set, queries the replicas if the operation needs their copies, and
-    /// otherwise writes at once. Unlike [`CoordinatedOperation::begin`], it also takes tuning and zones.
+    /// otherwise writes at once.
     pub(super) fn start(new: NewOperation, mut cx: OperationContext<'_>, out: &mut Vec<Step>) -> CoordinatedOperation {
         let mut operation = CoordinatedOperation {
             id: new.id,

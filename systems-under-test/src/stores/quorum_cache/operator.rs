@@ -1,258 +1,150 @@
 //! Administrative commands of the store: membership changes of the ring.
+//!
+//! One operator runs the commands in turn and remembers the latest view, as a control plane does. So the views form one
+//! sequence without any consensus among the nodes. `server/membership.rs` says why its steps lose no write.
 
 use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use crate::clients::asker::Asker;
+use crate::consensus::node_set::NodeSet;
 use crate::system::{Client, Command, Failure};
 
 use super::message::Packet;
 use super::ring::{NodeId, View};
 use super::{PORT, Settings};
 
-/// The time limit of a command. An incomplete change is safe, and the next command completes it first.
-const PATIENCE: Duration = Duration::from_secs(2);
-/// The time to wait for one response.
-const ATTEMPT: Duration = Duration::from_millis(25);
-/// The number of attempts before another node is asked.
-const ATTEMPTS: u32 = 4;
+/// The time limit of a command. An incomplete change is safe. The same command continues it, and any other replaces it.
+const PATIENCE: Duration = Duration::from_secs(1);
+/// The interval after which the operator asks the nodes again.
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
 /// The supported commands.
 pub const COMMANDS: &[&str] = &["remove", "add", "reconfigure"];
 
-/// Changes the members of the ring. Nodes that are removed may be dead.
-pub async fn operate(client: Client, command: Command, settings: Settings) -> Result<(), Failure> {
-    let named = node_ids(&command, &client);
-    let leaving = leaving_nodes(&command, &named, client.cluster.len() as NodeId);
-    let mut operator = Operator::new(client, leaving, settings);
+/// Changes the members of the ring. Nodes that are removed may be dead, if they are fewer than any quorum.
+pub(super) async fn operate(client: Client, command: Command, settings: Settings) -> Result<(), Failure> {
+    let mut operator = Operator::new(client, settings);
+    let current = operator.view.members.clone();
+    let wanted = members_after(&command, &operator.client, &current)?;
 
-    // Find the latest view. If it has next members, an earlier command gave up in the middle of its change.
-    let mut view = operator.agree_on_view(None).await?;
-    if view.next.is_some() {
-        view = operator.finish_change(view).await?;
+    if wanted != current {
+        // The next ring needs quorums at once, so the change starts only when its new members respond.
+        let joining: NodeSet = wanted.difference(&current).copied().collect();
+        operator.wait_for(|_, responses| joining.without(responses.in_view)).await?;
+
+        operator.issue_view(current, Some(wanted.clone()));
+        operator.wait_for(Operator::obstacles_to_handover).await?;
     }
 
-    let members = members_after(&command, named, &view)?;
-    if members != view.members {
-        operator.change_members(view, members).await?;
-    }
-    Ok(())
+    let members: NodeSet = wanted.iter().copied().collect();
+    operator.issue_view(wanted, None);
+    operator.wait_for(|_, responses| members.without(responses.in_view)).await
 }
 
-/// The nodes that a command names. Unknown names are ignored.
-fn node_ids(command: &Command, client: &Client) -> BTreeSet<NodeId> {
-    let mut ids = BTreeSet::new();
-    for name in &command.nodes {
-        if let Some(index) = client.cluster.iter().position(|known| **known == **name) {
-            ids.insert(index as NodeId);
-        }
-    }
-    ids
-}
+/// The members that the ring has after a command. Unknown names are ignored.
+fn members_after(command: &Command, client: &Client, members: &BTreeSet<NodeId>) -> Result<BTreeSet<NodeId>, Failure> {
+    let positions = command.nodes.iter().filter_map(|name| client.cluster.iter().position(|known| **known == **name));
+    let named: BTreeSet<NodeId> = positions.map(|position| position as NodeId).collect();
 
-/// The nodes that a command excludes from the ring.
-fn leaving_nodes(command: &Command, named: &BTreeSet<NodeId>, cluster_size: NodeId) -> BTreeSet<NodeId> {
-    match command.name {
-        "remove" => named.clone(),
-        "reconfigure" => (0..cluster_size).filter(|node| !named.contains(node)).collect(),
-        _ => BTreeSet::new(),
-    }
-}
-
-/// The members that the ring has after a command.
-fn members_after(command: &Command, named: BTreeSet<NodeId>, view: &View) -> Result<BTreeSet<NodeId>, Failure> {
-    let members: BTreeSet<NodeId> = match command.name {
-        "remove" => view.members.difference(&named).copied().collect(),
-        "add" => view.members.union(&named).copied().collect(),
+    let after = match command.name {
+        "remove" => members - &named,
+        "add" => members | &named,
         "reconfigure" => named,
         other => return Err(format!("unsupported command: {other}").into()),
     };
 
-    if members.is_empty() {
+    if after.is_empty() {
         return Err("the change would leave no members".into());
     }
-    Ok(members)
+    Ok(after)
 }
 
 /// The state of one command.
 struct Operator {
     client: Client,
     asker: Asker,
+    settings: Settings,
     deadline: Duration,
-    /// The number of the last request.
-    number: u64,
-    /// Nodes that are being removed and may be dead.
-    leaving: BTreeSet<NodeId>,
-    /// The leaving nodes that the operator has stopped waiting for.
-    absent: BTreeSet<NodeId>,
-    /// The number of members that may be absent. At least one node with each acknowledged write must be present to hand
-    /// it over.
-    max_absent: usize,
+    /// The latest view.
+    view: View,
+    /// The same view, for the next command.
+    memory: Arc<Mutex<View>>,
 }
 
-/// A node's response to the operator.
-struct Status {
-    view: View,
-    /// True if the node has all its own data, and has handed over what belongs to others in this view.
-    is_ready: bool,
+/// The nodes that have responded to the latest view.
+#[derive(Default)]
+struct Responses {
+    in_view: NodeSet,
+    /// Those among them that have all their own data, and have completed their handover.
+    ready: NodeSet,
 }
 
 impl Operator {
-    fn new(client: Client, leaving: BTreeSet<NodeId>, settings: Settings) -> Operator {
+    fn new(client: Client, settings: Settings) -> Operator {
+        let nodes = client.cluster.len() as NodeId;
+        let memory = client.terms().operator.get_or_insert_with(|| Mutex::new(View::first(nodes)));
+        let view = memory.lock().unwrap_or_else(PoisonError::into_inner).clone();
+
         let asker = Asker::new(&client, PORT);
         let deadline = client.clock.now() + PATIENCE;
-        let max_absent = usize::from(settings.writes) - 1;
-        Operator { client, asker, deadline, number: 0, leaving, absent: BTreeSet::new(), max_absent }
+        Operator { client, asker, settings, deadline, view, memory }
     }
 
-    fn nodes(&self) -> std::ops::Range<NodeId> {
-        0..self.client.cluster.len() as NodeId
-    }
-
-    /// Changes the ring in two views: the first has the old and the new members, the second only the new ones.
-    async fn change_members(&mut self, view: View, members: BTreeSet<NodeId>) -> Result<(), Failure> {
-        // The change starts only when all new members respond.
-        for node in members.difference(&view.members) {
-            self.wait_for(*node).await?;
+    /// Makes these rings the latest view, unless they are already. The nodes get it in [`Operator::wait_for`].
+    fn issue_view(&mut self, members: BTreeSet<NodeId>, next: Option<BTreeSet<NodeId>>) {
+        if members == self.view.members && next == self.view.next {
+            return;
         }
 
-        let version = view.next_version(self.client.chance.next_u64());
-        let joint_view = self.agree_on_view(Some(View { version, next: Some(members), ..view })).await?;
-        self.finish_change(joint_view).await?;
-        Ok(())
+        self.view = View { version: self.view.version + 1, members, next };
+        self.memory.lock().unwrap_or_else(PoisonError::into_inner).clone_from(&self.view);
     }
 
-    /// Brings all nodes to the same view: the given one, or a later one that some of them already have. With `None`, it
-    /// is the latest view that any node has. Returns that view. Silent nodes that the change does not need are skipped.
-    async fn agree_on_view(&mut self, mut latest: Option<View>) -> Result<View, Failure> {
-        loop {
-            let mut all_agree = true;
-            let mut silent = Vec::new();
-            for node in self.nodes() {
-                match self.ask(node, latest.clone()).await {
-                    Some(status) if latest.as_ref() == Some(&status.view) => {}
-                    // A node installs `latest` if that is newer than its own view, so a different view is a later one.
-                    // The next round brings the later view to all nodes.
-                    Some(status) => {
-                        all_agree = false;
-                        latest = Some(status.view);
-                    }
-                    None => silent.push(node),
-                }
+    /// The nodes that keep the next ring from taking over. All its members must be ready. Leaving members need not be,
+    /// as long as they are fewer than any quorum: then each write has another holder, and they serve no client alone.
+    fn obstacles_to_handover(&self, responses: &Responses) -> NodeSet {
+        let members: NodeSet = self.view.members.iter().copied().collect();
+        let next: NodeSet = self.view.next.iter().flatten().copied().collect();
+
+        // In a small ring, a quorum is all members.
+        let smallest_quorum = usize::from(self.settings.reads.min(self.settings.writes)).min(members.len());
+        let unready_leavers = members.without(next).without(responses.ready);
+        if unready_leavers.len() >= smallest_quorum { unready_leavers } else { next.without(responses.ready) }
+    }
+
+    /// Sends the latest view to all nodes until no node is `awaited` any more, or the time limit has passed.
+    async fn wait_for(&mut self, awaited: impl Fn(&Operator, &Responses) -> NodeSet) -> Result<(), Failure> {
+        let mut responses = Responses::default();
+        while let Some(node) = awaited(self, &responses).iter().next() {
+            if self.client.clock.now() >= self.deadline {
+                let name = &self.client.cluster[usize::from(node)];
+                return Err(format!("{name} was not ready before the time limit").into());
             }
-
-            if all_agree && let Some(view) = &latest {
-                // Only the nodes that were silent in this round count as absent.
-                self.absent.clear();
-                if silent.iter().all(|node| self.try_to_skip(*node, view)) {
-                    return Ok(view.clone());
-                }
-            }
-            self.check_time(silent.first().copied())?;
-        }
-    }
-
-    /// Completes a change: waits until all nodes have handed over the data that will belong to others, then makes the
-    /// next members the current ones.
-    async fn finish_change(&mut self, view: View) -> Result<View, Failure> {
-        let Some(members) = view.next.clone() else { return Ok(view) };
-        for node in self.nodes() {
-            self.wait_for_handover(node, &view).await?;
-        }
-
-        let version = view.next_version(self.client.chance.next_u64());
-        self.agree_on_view(Some(View { version, members, next: None })).await
-    }
-
-    /// Waits until a node has handed over its data in this view, or can be skipped.
-    async fn wait_for_handover(&mut self, node: NodeId, view: &View) -> Result<(), Failure> {
-        loop {
-            let is_done = match self.ask(node, None).await {
-                Some(status) if status.view.version > view.version => {
-                    return Err("another change replaced this one".into());
-                }
-                // The node is still handing over data, or recovering its own.
-                Some(status) if !status.is_ready => false,
-                Some(status) if status.view == *view => true,
-                // A node in an earlier view has handed over nothing for this one, so it counts as silent.
-                Some(_) | None => self.try_to_skip(node, view),
-            };
-            if is_done {
-                return Ok(());
-            }
-
-            self.check_time(Some(node))?;
-            self.client.clock.sleep(ATTEMPT).await;
-        }
-    }
-
-    /// Returns true if the change may continue without this silent node. A member can be skipped only if it is leaving
-    /// the ring, and is then added to `absent`. It does no harm later, because it finds no quorum with its old view.
-    fn try_to_skip(&mut self, node: NodeId, view: &View) -> bool {
-        let is_current_or_next_member = view.all().contains(&node);
-        if !is_current_or_next_member {
-            return true;
-        }
-        if !self.leaving.contains(&node) {
-            return false;
-        }
-
-        self.absent.insert(node);
-        self.is_every_write_on_a_present_member(view)
-    }
-
-    /// Returns true if each acknowledged write is on a member that is not absent, which can hand it over.
-    fn is_every_write_on_a_present_member(&self, view: &View) -> bool {
-        // A write is on W members, and `max_absent` is W - 1.
-        let are_few_enough_absent = self.absent.len() <= self.max_absent;
-        // In a ring of fewer than W members, a write is on every member instead. One of them must be present.
-        let is_a_member_present = !view.members.is_subset(&self.absent);
-        are_few_enough_absent && is_a_member_present
-    }
-
-    /// Waits until a node responds.
-    async fn wait_for(&mut self, node: NodeId) -> Result<(), Failure> {
-        while self.ask(node, None).await.is_none() {
-            self.check_time(Some(node))?;
+            self.poll(&mut responses).await;
         }
         Ok(())
     }
 
-    /// Fails after the time limit, and names the node that the command was waiting for.
-    fn check_time(&self, awaited: Option<NodeId>) -> Result<(), Failure> {
-        if self.client.clock.now() < self.deadline {
-            return Ok(());
-        }
+    /// Sends the latest view to the nodes that are not ready in it, and collects responses for one interval.
+    async fn poll(&mut self, responses: &mut Responses) {
+        let request = Packet::Operate(self.view.clone());
+        let unready = (0..self.client.cluster.len()).filter(|node| !responses.ready.contains(*node as NodeId));
+        let requests: Vec<(usize, &Packet)> = unready.map(|node| (node, &request)).collect();
 
-        let name: &str = match awaited {
-            Some(node) => &self.client.cluster[usize::from(node)],
-            None => "the cluster",
+        let latest = self.view.version;
+        let note = |node: usize, packet| {
+            if let Packet::Told { view, is_ready } = packet
+                && view == latest
+            {
+                responses.in_view.insert(node as NodeId);
+                if is_ready {
+                    responses.ready.insert(node as NodeId);
+                }
+            }
+            None::<()>
         };
-        Err(format!("{name} was not ready before the time limit").into())
-    }
-
-    /// Asks a node for its status, after it has installed `view` if that is newer than its own. Repeats the request a
-    /// few times, and returns `None` if the node stays silent.
-    async fn ask(&mut self, node: NodeId, view: Option<View>) -> Option<Status> {
-        // All attempts have the same number, so that a response counts even if it takes longer than one attempt.
-        self.number += 1;
-        let number = self.number;
-        let question = Packet::Operate(number, view);
-
-        for _ in 0..ATTEMPTS {
-            let status = self.asker.ask(node.into(), &question, ATTEMPT, |packet| status_in(packet, number)).await;
-            if status.is_some() {
-                return status;
-            }
-        }
-        None
-    }
-}
-
-/// The status in a packet, if the packet answers the request with this number.
-fn status_in(packet: Packet, request: u64) -> Option<Status> {
-    match packet {
-        Packet::Told(number, view, is_ready) if number == request => Some(Status { view, is_ready }),
-        _ => None,
+        self.asker.ask_nodes(&requests, POLL_INTERVAL, note).await;
     }
 }

@@ -4,17 +4,20 @@
 //! both stay true when rings change, disks are lost and tombstones are collected.
 //!
 //! ```text
+//!   acknowledged  the theorems: disks keep acknowledged writes, and reads find them
 //!   version     the specification of a merge
 //!   written     the result of a node's records, which its memory must match
 //!   replica     what a replica may accept, answer and drop
 //!   operations  the answers that a coordinator may count, and when they suffice
 //!   merged      reads of cells without stamps
-//!   transfers   data on its way to another node: hints, a new ring, a new disk
+//!   transfers   data on its way to another node: hints, and the data of a lost disk
+//!   views       the handover to a new ring
 //!   tombstones  the two rounds before a tombstone is collected
 //!   caches      near caches
 //!   duties      hints, read repair and anti-entropy, which a node must not omit
 //! ```
 
+mod acknowledged;
 mod caches;
 mod duties;
 pub(crate) mod lemmas;
@@ -26,27 +29,32 @@ mod tests;
 mod tombstones;
 mod transfers;
 mod version;
+mod views;
 mod written;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
 use litemap::LiteMap;
 use rustc_hash::{FxHashMap, FxHashSet};
 use smallvec::SmallVec;
 
-use self::caches::{Announced, Stream, Unannounced};
+use self::acknowledged::{Acknowledged, HeldReply};
+use self::caches::{Announced, Announcer, Stream, Unannounced};
 use self::duties::{CacheDuty, Sent, Spreading};
 use self::operations::Operation;
+use self::replica::Void;
 use self::tombstones::Round;
-use self::transfers::{Handover, Transfers};
+use self::transfers::Transfers;
 use self::version::{Outline, Version};
+use self::views::{Handover, LatestView};
 use self::written::{Slot, Written};
 use super::cell::{Cell, Digest};
 use super::merkle::Range;
 use super::message::{Ask, By, Envelope, Message, Packet, Request};
 use super::node::CacheNode;
 use super::record::Record;
-use super::ring::{NodeId, Ring};
+use super::ring::{NodeId, Ring, View};
 use super::server::{Output, Server};
 use super::version::{Dot, Stamp};
 use super::{Hints, QuorumCache};
@@ -61,6 +69,14 @@ const MISSING_DIGEST: Digest = 0;
 /// The history variables of a cluster.
 #[derive(Clone)]
 pub(super) struct CacheProof {
+    /// The result of each node's records. The states of `explore` share those that they have not changed.
+    disks: Vec<Arc<Written>>,
+    cluster: Cluster,
+}
+
+/// The history variables of a cluster, apart from its disks.
+#[derive(Clone)]
+struct Cluster {
     system: QuorumCache,
     /// The stamp behind each digest of a register, and the digest of each stamp.
     stamps: FxHashMap<Digest, Stamp>,
@@ -73,8 +89,10 @@ pub(super) struct CacheProof {
     ids: FxHashMap<(NodeId, u64), u32>,
     /// The changes that each node has begun, by client and number.
     changes: FxHashSet<(NodeId, u32, u64)>,
-    /// By the version of a view with two rings.
-    handovers: BTreeMap<u64, Handover>,
+    latest: LatestView,
+    acknowledged: Acknowledged,
+    /// The invalidations that each node has sent.
+    announcers: LiteMap<NodeId, Announcer>,
     /// The last tombstone that each node has collected for a key.
     collected: FxHashMap<(NodeId, u32), Stamp>,
 }
@@ -82,10 +100,12 @@ pub(super) struct CacheProof {
 /// The history variables of a process.
 #[derive(Clone)]
 pub(super) struct CacheProcess {
-    written: Written,
     input: Input,
     operations: LiteMap<u64, Box<Operation>>,
+    /// The replies that acknowledge writes and wait for the disk.
+    held_replies: VecDeque<HeldReply>,
     transfers: Transfers,
+    handover: Option<Handover>,
     /// The rounds of confirmations, by key.
     rounds: BTreeMap<u32, Round>,
     /// The stamps that were announced to this node's cache, by key.
@@ -118,8 +138,8 @@ enum Input {
         is_local: bool,
         id: u64,
     },
-    /// A message that must have no effect, and the reason.
-    Void(NodeId, &'static str),
+    /// A message that must have no effect.
+    Void(NodeId, Void),
     /// A query for the node's copy of this key.
     Look(u32),
     /// Cells by key, and where the node must store them.
@@ -140,8 +160,12 @@ enum Input {
 
 /// Judges one step of one node.
 struct Judge<'a, 'h> {
-    cluster: &'a mut CacheProof,
+    cluster: &'a mut Cluster,
     process: &'a mut CacheProcess,
+    /// The result of this node's records.
+    written: &'a mut Written,
+    /// The same for the nodes before this one, and for those after it.
+    other_disks: [&'a [Arc<Written>]; 2],
     server: &'a Server,
     step: &'a mut Step<'h>,
     sent: Sent,
@@ -150,8 +174,8 @@ struct Judge<'a, 'h> {
 impl Proof<CacheNode> for CacheProof {
     type Process = CacheProcess;
 
-    fn new(system: &QuorumCache, _: &Host) -> Option<CacheProof> {
-        Some(CacheProof {
+    fn new(system: &QuorumCache, host: &Host) -> Option<CacheProof> {
+        let cluster = Cluster {
             system: *system,
             stamps: FxHashMap::default(),
             digests: FxHashMap::default(),
@@ -159,24 +183,30 @@ impl Proof<CacheNode> for CacheProof {
             dots: FxHashMap::default(),
             ids: FxHashMap::default(),
             changes: FxHashSet::default(),
-            handovers: BTreeMap::new(),
+            latest: LatestView::new(View::first(host.nodes()), host),
+            acknowledged: Acknowledged::new(host),
+            announcers: LiteMap::new(),
             collected: FxHashMap::default(),
-        })
+        };
+        let empty_disk = Arc::new(Written::of(&[], 0, host.nodes()));
+        Some(CacheProof { disks: vec![empty_disk; host.nodes().into()], cluster })
     }
 
     /// A new process knows only the records that it has `found` on its disk.
     fn start(&mut self, found: &Vec<Record>, step: &mut Step) -> CacheProcess {
         // They get the position 0, because they are durable before the process writes anything.
-        let written = Written::of(found, 0, step.host.nodes());
+        self.disks[usize::from(step.host.me)] = Arc::new(Written::of(found, 0, step.host.nodes()));
+
         CacheProcess {
-            transfers: Transfers::awaiting(written.lacking.clone()),
-            written,
             input: Input::Recovery { is_replaced: found.is_empty() && step.host.has_new_disk },
             operations: LiteMap::new(),
+            held_replies: VecDeque::new(),
+            transfers: Transfers::default(),
+            handover: None,
             rounds: BTreeMap::new(),
             invalidations: FxHashMap::default(),
             last_operation_before_loss: 0,
-            streams: LiteMap::new(),
+            streams: caches::streams_from_now(&self.cluster.announcers),
             unannounced: Vec::new(),
             spreading: Vec::new(),
             duties: Duties::default(),
@@ -210,7 +240,7 @@ impl Proof<CacheNode> for CacheProof {
     fn judge(&mut self, process: &mut CacheProcess, node: &CacheNode, acts: Acts<CacheNode>, step: &mut Step) {
         // A timer without any effect leaves nothing to judge.
         let mut acts = acts.peekable();
-        if acts.peek().is_none() && matches!(process.input, Input::Timer) {
+        if acts.peek().is_none() && matches!(process.input, Input::Timer) && process.held_replies.is_empty() {
             return;
         }
 
@@ -218,6 +248,8 @@ impl Proof<CacheNode> for CacheProof {
         let input = std::mem::replace(&mut process.input, Input::Timer);
         let mut judge = Judge::new(self, process, &node.server, step);
 
+        judge.release_replies();
+        judge.begin_process(&input);
         judge.begin_operation(&input);
         for act in acts {
             match act {
@@ -236,12 +268,27 @@ impl Proof<CacheNode> for CacheProof {
 
 impl<'a, 'h> Judge<'a, 'h> {
     fn new(
-        cluster: &'a mut CacheProof,
+        proof: &'a mut CacheProof,
         process: &'a mut CacheProcess,
         server: &'a Server,
         step: &'a mut Step<'h>,
     ) -> Judge<'a, 'h> {
-        Judge { cluster, process, server, step, sent: Sent::default() }
+        let CacheProof { disks, cluster } = proof;
+        let (before, rest) = disks.split_at_mut(step.host.me.into());
+        let (own, after) = rest.split_first_mut().expect("each node has a disk");
+
+        let written = Arc::make_mut(own);
+        Judge { cluster, process, written, other_disks: [before, after], server, step, sent: Sent::default() }
+    }
+
+    /// The result of a node's records.
+    fn disk(&self, node: NodeId) -> &Written {
+        let [before, after] = self.other_disks;
+        match usize::from(node).checked_sub(before.len()) {
+            None => &before[usize::from(node)],
+            Some(0) => self.written,
+            Some(distance) => &after[distance - 1],
+        }
     }
 
     /// Notes a message before the node handles it. Returns what the rest of the step is judged against.
@@ -295,7 +342,7 @@ impl<'a, 'h> Judge<'a, 'h> {
             Output::Send(to, envelope) => self.judge_message(*to, envelope, promise, input),
             Output::Reply(client, reply) => self.judge_reply(client, reply, promise, input),
             // The answer to an operator's request.
-            Output::Told(_, _, _, is_ready) => self.judge_readiness(*is_ready, promise),
+            Output::Told(_, _, is_ready) => self.judge_readiness(*is_ready, promise),
             Output::Write(_) | Output::Tell(_) => {}
         }
     }
@@ -332,7 +379,7 @@ impl<'a, 'h> Judge<'a, 'h> {
             Message::Store { key, cell, by: By::Write, .. } => self.judge_write_counter(*key, cell, promise),
             Message::Confirm { id, key, stamp, is_last } => self.judge_round(*id, *key, *stamp, *is_last),
             Message::Forget(key, stamp) => self.judge_both_rounds_confirmed(*key, *stamp),
-            Message::Invalidate { keys, .. } => self.note_announcement(to, keys),
+            Message::Invalidate { life, nth, keys } => self.note_announcement(to, *life, *nth, keys),
             _ => {}
         }
     }
@@ -348,6 +395,8 @@ impl<'a, 'h> Judge<'a, 'h> {
 
         self.judge_memory();
         self.judge_transfers();
+        self.follow_refill(matches!(input, Input::Recovery { .. }));
+        self.note_handover();
         self.judge_operations(input);
         self.judge_announcements();
         self.judge_request_was_answered(input);
@@ -389,6 +438,6 @@ impl<'a, 'h> Judge<'a, 'h> {
 
     /// This node's copy of a key, according to its records.
     fn version(&self, key: u32) -> Option<&Version> {
-        self.process.written.cells.get(&key).map(|held| &held.version)
+        self.written.cells.get(&key).map(|held| &held.version)
     }
 }

@@ -10,11 +10,11 @@ use crate::runtime::process::MOST_NODES;
 use crate::system::SystemWithModes;
 use crate::system::paths::Quorum;
 
+use super::defects::Bug;
 use super::levels::Levels;
 use super::{EVENTUAL, LINEARIZABLE, QuorumCache, READ_YOUR_WRITES, Settings};
 
 /// The forms of these names, for messages.
-#[doc(hidden)]
 pub const FORMS: &str = "nN-rR-wW, LEVEL-nN or abd-nN, where R and W are numbers or levels: one, quorum, all, \
                          local-one, local-quorum (local), each-quorum (each)";
 
@@ -80,7 +80,7 @@ impl Quorums {
     }
 
     /// The store in this mode. It needs at least N nodes.
-    pub fn system(self) -> QuorumCache {
+    pub fn system(self, bug: Option<Bug>) -> QuorumCache {
         let reads = size_in_settings(self.levels.read);
         let writes = size_in_settings(self.levels.write);
         let settings = if self.is_atomic {
@@ -91,7 +91,7 @@ impl Quorums {
 
         // The settings express plain numbers fully. Only quorums that depend on zones need the levels.
         let levels = if self.levels.depend_on_zones() { Some(self.levels) } else { None };
-        QuorumCache { copies: Some(self.copies), levels, ..QuorumCache::new(settings, None) }
+        QuorumCache { copies: Some(self.copies), levels, ..QuorumCache::new(settings, bug) }
     }
 
     /// The guarantees that follow from the numbers.
@@ -239,7 +239,7 @@ mod tests {
             ("abd-n7", LINEARIZABLE, Recovery::AllBut(3)),
         ] {
             let quorums = Quorums::named(name).unwrap().unwrap();
-            assert_eq!((quorums.claims(), quorums.system().properties().recovery), (claims, recovery), "{name}");
+            assert_eq!((quorums.claims(), quorums.system(None).properties().recovery), (claims, recovery), "{name}");
         }
     }
 

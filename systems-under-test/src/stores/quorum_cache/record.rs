@@ -1,14 +1,13 @@
 //! The records in a node's journal.
 
+use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::cell::Cell;
 use super::epoch::Epochs;
-use super::merkle::Range;
 use super::mint::Given;
 use super::ring::{NodeId, View};
 
@@ -25,8 +24,8 @@ pub enum Record {
     HintGone(NodeId, u32),
     /// The view of the ring.
     View(View),
-    /// The data that a node is missing after it lost its disk: the nodes that must return it, and the ranges.
-    Lacking(BTreeSet<(NodeId, Range)>),
+    /// True if the node has lost its disk, and false once the others have returned its data.
+    Refilling(bool),
     /// The known epochs.
     Epochs(Epochs),
     /// The counters of this node's identifiers for writes of a key.
@@ -41,7 +40,7 @@ impl Record {
         match *self {
             Record::Cell(key, _) | Record::Gone(key) | Record::Given(key, _) => Some(key),
             Record::Hint(_, key, ..) | Record::HintGone(_, key) => Some(key),
-            Record::View(_) | Record::Lacking(_) | Record::Epochs(_) | Record::All(_) => None,
+            Record::View(_) | Record::Refilling(_) | Record::Epochs(_) | Record::All(_) => None,
         }
     }
 }
@@ -55,8 +54,8 @@ pub struct Remembered {
     pub cells: BTreeMap<u32, Cell>,
     /// The hints, with the time of the oldest write in each.
     pub hints: BTreeMap<(NodeId, u32), (Cell, Duration)>,
-    /// The missing data, see [`Record::Lacking`].
-    pub lacking: BTreeSet<(NodeId, Range)>,
+    /// See [`Record::Refilling`].
+    pub is_refilling: bool,
     /// The known epochs.
     pub epochs: Epochs,
     /// The counters of identifiers for writes, by key.
@@ -86,7 +85,7 @@ impl Remembered {
                 self.hints.remove(&(home, key));
             }
             Record::View(view) => self.view = Some(view),
-            Record::Lacking(lacking) => self.lacking = lacking,
+            Record::Refilling(is_refilling) => self.is_refilling = is_refilling,
             Record::Epochs(epochs) => self.epochs = epochs,
             Record::Given(key, given) => {
                 self.given.insert(key, given);
@@ -109,7 +108,7 @@ impl Remembered {
 
     /// Converts the content to a snapshot: a single record that replaces all earlier ones.
     pub fn record(self) -> Record {
-        let mut records = vec![Record::Lacking(self.lacking), Record::Epochs(self.epochs)];
+        let mut records = vec![Record::Refilling(self.is_refilling), Record::Epochs(self.epochs)];
         if let Some(view) = self.view {
             records.push(Record::View(view));
         }

@@ -1,7 +1,5 @@
 //! The replicas of a key, and what they have answered.
 
-use std::collections::BTreeSet;
-
 use litemap::LiteMap;
 use smallvec::SmallVec;
 
@@ -28,21 +26,8 @@ pub struct Replicas {
 
 impl Replicas {
     /// The replicas of all groups.
-    pub fn all(&self) -> BTreeSet<NodeId> {
-        self.groups.iter().flatten().copied().collect()
-    }
-
-    /// Like [`Replicas::all`], without allocating.
     pub(super) fn nodes(&self) -> NodeSet {
         self.groups.iter().flatten().copied().collect()
-    }
-
-    /// Returns true if these nodes include a majority of each group.
-    pub(super) fn have_majority(&self, nodes: NodeSet) -> bool {
-        self.groups.iter().all(|group| {
-            let count = group.iter().filter(|node| nodes.contains(**node)).count();
-            count > group.len() / 2
-        })
     }
 
     /// Returns true if at least `size` replicas of each group have responded, or all of a smaller group.

@@ -55,7 +55,6 @@ impl Ring {
 
     /// Spreads the copies of each key evenly over zones (§4.6). A zone gets a further copy only after each other zone
     /// has as many copies, or has no machine left.
-    #[doc(hidden)]
     pub fn over_zones(self, zones: Vec<usize>) -> Ring {
         Ring { zones, ..self }
     }
@@ -143,13 +142,10 @@ fn mix(number: u64) -> u64 {
     z ^ (z >> 31)
 }
 
-/// The version of a view is its number times this step, plus a random part below the step.
-const VERSION_STEP: u64 = 1 << 16;
-
 /// A node's view of the membership.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct View {
-    /// The version, which increases from view to view; see [`View::next_version`].
+    /// The number of this view in the operator's sequence, from 1.
     pub version: u64,
     /// The machines on the ring.
     pub members: BTreeSet<NodeId>,
@@ -160,32 +156,12 @@ pub struct View {
 impl View {
     /// The initial view, which includes all nodes.
     pub fn first(nodes: u8) -> View {
-        View { version: VERSION_STEP, members: (0..nodes).collect(), next: None }
+        View { version: 1, members: (0..nodes).collect(), next: None }
     }
 
-    /// The number of this view in the sequence, from 1.
-    pub fn number(&self) -> u64 {
-        self.version / VERSION_STEP
-    }
-
-    /// The version of the next view: the next number in the upper bits, and `random` in the lower bits. Two views can
-    /// have the same number if an operator gave up after reaching only a node that then died. `random` tells them
-    /// apart.
-    pub fn next_version(&self, random: u64) -> u64 {
-        (self.number() + 1) * VERSION_STEP + random % VERSION_STEP
-    }
-
-    /// Returns true if at least one view between the two was missed.
-    pub fn is_far_behind(&self, later: &View) -> bool {
-        later.number() > self.number() + 1
-    }
-
-    /// The members of this view and of the next one.
-    pub fn all(&self) -> BTreeSet<NodeId> {
-        match &self.next {
-            Some(next) => self.members.union(next).copied().collect(),
-            None => self.members.clone(),
-        }
+    /// The members, and then the next members if there are any.
+    pub fn rings(&self) -> impl Iterator<Item = &BTreeSet<NodeId>> {
+        std::iter::once(&self.members).chain(&self.next)
     }
 }
 

@@ -1,7 +1,8 @@
 //! A node of the store as a pure state machine: its data, its hints, and the operations that it coordinates.
 //!
 //! This file handles the requests of clients. Messages between nodes are in `messages`, periodic work is in `upkeep`,
-//! changes of the ring are in `membership`, and the start from a disk is in `recovery`.
+//! changes of the ring are in `membership` and `handover`, the start from a disk is in `recovery`, and the return of a
+//! lost disk's data is in `refill`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -29,12 +30,14 @@ use super::record::Record;
 use super::replica::Replica;
 use super::ring::{NodeId, Ring, View};
 use super::version::Stamp;
-use super::{Caching, Hints as Hinting, Repair, Settings};
+use super::{Caching, Hints as Hinting, QuorumCache, Repair, Settings};
 
+mod handover;
 mod membership;
 mod messages;
 mod output;
 mod recovery;
+mod refill;
 #[cfg(test)]
 mod tests;
 pub(crate) mod upkeep;
@@ -57,10 +60,10 @@ pub struct Start {
     pub is_replaced: bool,
     /// A number that identifies the process among all processes of the node.
     pub life: u32,
-    /// The settings of the mode.
-    pub settings: Settings,
-    /// A planted defect.
-    pub bug: Option<Bug>,
+    /// The number of the process among those of the node, on all its machines.
+    pub nth_start: u32,
+    /// The mode and the planted defect.
+    pub system: QuorumCache,
 }
 
 /// A node of the store.
@@ -75,15 +78,12 @@ pub struct Server {
     /// The number of replicas of each key (N).
     copies: usize,
     bug: Option<Bug>,
-    /// Plants [`ANSWER_OF_OLD_RING`](super::defects::ANSWER_OF_OLD_RING).
-    keeps_old_answers: bool,
     pub(super) view: View,
     /// The ring of the current view, and that of the next one during a change.
     pub(super) rings: Vec<Ring>,
     pub(super) replica: Replica,
-    /// The data that this node has lost and not recovered yet. Until then it is not a replica: it answers and
-    /// acknowledges nothing.
-    lacking: BTreeSet<(NodeId, Range)>,
+    /// Present while this node recovers a lost disk: the ranges that each other node has yet to return.
+    lacking: Option<BTreeSet<(NodeId, Range)>>,
     hints: Hints,
     /// The data to hand over to the replicas of the next view.
     handover: Hints,
@@ -182,11 +182,6 @@ impl Server {
         self.last_changes.get(&session).is_some_and(|last| number <= *last)
     }
 
-    /// Returns true if this node has lost its data, and the others have not returned all of it yet.
-    fn is_refilling(&self) -> bool {
-        !self.lacking.is_empty()
-    }
-
     fn is_overloaded(&self) -> bool {
         self.operations.len() >= self.tuning.capacity(MAX_OPERATIONS)
     }
@@ -236,7 +231,7 @@ impl Server {
             match step {
                 Step::Send(to, message) => self.send(to, message, out),
                 Step::Answer(answer) => self.answer(id, key, answer, out),
-                Step::Hint(home, cell) => self.store_hint(home, key, cell, time, out),
+                Step::Hint(home, cell) => self.keep_for(home, key, cell, time, out),
                 Step::Missed => out.push(Output::Tell(CacheEvent::WriteMissedReplica(key))),
                 Step::DefectBit => out.push(Output::Tell(CacheEvent::DefectBit)),
             }
@@ -262,15 +257,25 @@ impl Server {
         }
     }
 
+    /// Stores a cell for a replica of its key: as this node's own copy, or as a hint for another node.
+    fn keep_for(&mut self, replica: NodeId, key: u32, cell: Cell, time: Time, out: &mut Vec<Output>) {
+        if replica == self.me {
+            let is_repair = false;
+            self.join(key, cell, is_repair, out);
+        } else {
+            self.store_hint(replica, key, cell, time, out);
+        }
+    }
+
     /// Keeps a cell for the replica `home`, and writes the hint to the disk.
     fn store_hint(&mut self, home: NodeId, key: u32, cell: Cell, time: Time, out: &mut Vec<Output>) {
-        let merged = self.hints.keep(home, key, cell, time.now).clone();
+        let (merged, since) = self.hints.keep(home, key, cell, time.now);
 
         if self.bug == Some(Bug::HintsInMemory) {
             // Planted defect: the hint may count towards a quorum, but a crash loses it.
             out.push(Output::Tell(CacheEvent::DefectBit));
         } else {
-            out.push(Output::Write(decide::write(Record::Hint(home, key, merged, time.now))));
+            out.push(Output::Write(decide::write(Record::Hint(home, key, merged.clone(), since))));
         }
         out.push(Output::Tell(CacheEvent::HintStored(home, key)));
     }
@@ -347,24 +352,6 @@ impl Server {
         out.push(Output::Reply(client, decide::send(reply)));
     }
 
-    /// The keys and versions of the acknowledged writes that this node still coordinates.
-    pub fn acknowledged(&self) -> impl Iterator<Item = (u32, Stamp)> {
-        self.operations.values().filter_map(|open| {
-            let version = open.operation.acknowledged()?;
-            Some((open.operation.key(), version))
-        })
-    }
-
-    /// Returns true if the node has this version of a key, or will get it back because it is restoring a lost disk.
-    pub fn has(&self, key: u32, version: Stamp) -> bool {
-        if self.is_refilling() {
-            return true;
-        }
-
-        let held = self.replica.get(key).and_then(Cell::stamp);
-        held.is_some_and(|held| held >= version)
-    }
-
     /// The latest time at which [`Server::tick`] must be called next.
     pub fn deadline(&self) -> Duration {
         // The timers of anti-entropy and of the delivery of hints.
@@ -393,7 +380,7 @@ impl ShowState for Server {
 
         state.field("epochs", &self.epochs);
         state.field("view", &self.view);
-        state.field("missing_ranges", &self.lacking.len());
+        state.field("missing_ranges", &self.missing_ranges().unwrap_or(0));
 
         let operations = self.operations.iter().map(|(id, open)| (short_id(*id), open.operation.shown()));
         state.table("operations", "", operations);

@@ -94,14 +94,15 @@ impl CoordinatedOperation {
         let cell = self.cell_for_repair(newest, responses.first.as_ref(), out);
         let holders = responses.with_digest(newest.digest());
 
-        // Until the value is on a majority, a later read could miss it and return an older one.
-        let needs_write_back = self.settings.repair == Repair::Before && !self.replicas.have_majority(holders);
+        // Until the value is on a write quorum, a later read could miss it and return an older one. A majority is not
+        // enough in a ring of fewer than N nodes: a change of the ring could leave all its holders behind.
+        let needs_write_back = self.settings.repair == Repair::Before && !self.is_write_quorum(holders);
         if needs_write_back {
             if self.bug == Some(Bug::NoWriteBack) {
                 out.push(Step::DefectBit);
                 return self.answer(answer, out);
             }
-            // The client gets `answer` only once a majority has stored the cell.
+            // The client gets `answer` only once a write quorum has stored the cell.
             return self.begin_storing(cell, By::Repair, holders, answer, cx, out);
         }
 

@@ -11,7 +11,7 @@ use crate::stores::quorum_cache::defects::Bug;
 use crate::stores::quorum_cache::message::{By, CellAnswer, Change};
 use crate::stores::quorum_cache::replicas::Responses;
 use crate::stores::quorum_cache::ring::NodeId;
-use crate::stores::quorum_cache::version::{Context, Dot, Dotted, Stamp};
+use crate::stores::quorum_cache::version::{Context, Dot, Dotted};
 use crate::stores::quorum_cache::{Holds, Stamps};
 
 impl CoordinatedOperation {
@@ -111,32 +111,17 @@ impl CoordinatedOperation {
 
     /// Answers the client if enough replicas have the cell and the client has no answer yet.
     pub(super) fn answer_if_stored(&mut self, out: &mut Vec<Step>) {
-        let Phase::Store { holders, by, answer, .. } = &self.phase else { return };
-
-        let is_stored = match by {
-            By::Write => self.is_write_quorum(*holders),
-            // A value that was read must be on a majority of each ring, so that every later read sees it.
-            By::Repair | By::Hint => self.replicas.have_majority(*holders),
-        };
-        if is_stored && !self.is_answered {
+        let Phase::Store { holders, answer, .. } = &self.phase else { return };
+        if self.is_write_quorum(*holders) && !self.is_answered {
             self.answer(answer.clone(), out);
         }
     }
 
-    fn is_write_quorum(&self, holders: NodeSet) -> bool {
+    pub(super) fn is_write_quorum(&self, holders: NodeSet) -> bool {
         match &self.zoned {
             Some(zoned) => self.replicas.have_level(zoned, zoned.levels.write, |node| holders.contains(node)),
             None => self.replicas.have_quorum(self.settings.writes, |node| holders.contains(node)),
         }
-    }
-
-    /// The version of a write that was acknowledged because enough replicas had stored it.
-    pub fn acknowledged(&self) -> Option<Stamp> {
-        let Phase::Store { cell, by: By::Write, holders, .. } = &self.phase else { return None };
-
-        // A write that timed out is answered too, but without a quorum.
-        let is_acknowledged = self.is_answered && self.is_write_quorum(*holders);
-        if is_acknowledged { cell.stamp() } else { None }
     }
 }
 

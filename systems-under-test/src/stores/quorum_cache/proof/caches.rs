@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use litemap::LiteMap;
+
 use super::lemmas::CACHE_COHERENCE;
 use super::{Input, Judge};
 use crate::consensus::node_set::NodeSet;
@@ -13,6 +15,22 @@ use crate::stores::quorum_cache::cell::Cell;
 use crate::stores::quorum_cache::message::CellAnswer;
 use crate::stores::quorum_cache::ring::NodeId;
 use crate::stores::quorum_cache::version::Stamp;
+
+/// The invalidations that a node has sent, whether or not they have arrived.
+#[derive(Clone, Copy)]
+pub struct Announcer {
+    /// The first of its processes that has sent any.
+    first_life: u32,
+    /// The latest one, and the number of its last invalidation.
+    life: u32,
+    last: u64,
+}
+
+/// A cache that starts now is empty, so it needs exactly the invalidations that follow those sent so far.
+pub fn streams_from_now(announcers: &LiteMap<NodeId, Announcer>) -> LiteMap<NodeId, Stream> {
+    let stream = |sent: &Announcer| Stream { life: sent.life, last: sent.last, missing: BTreeMap::new() };
+    announcers.iter().map(|(node, sent)| (*node, stream(sent))).collect()
+}
 
 /// The numbered invalidations that one process has sent to this node.
 #[derive(Clone, Default)]
@@ -82,7 +100,9 @@ impl Judge<'_, '_> {
         }
 
         let now = Gap { since: self.step.now, last_operation: self.server.last };
-        let stream = self.process.streams.entry(from).or_insert_with(|| Stream { life, ..Stream::default() });
+        // Without a stream, the sender had sent nothing when this cache began.
+        let first_life = self.cluster.announcers.get(&from).map_or(life, |announcer| announcer.first_life);
+        let stream = self.process.streams.entry(from).or_insert(Stream { life: first_life, ..Stream::default() });
         let has_keys = !keys.is_empty();
         let Some(lost) = stream.receive(life, nth, has_keys, now) else {
             return Input::Invalidate(keys.iter().map(|(key, _)| *key).collect());
@@ -94,12 +114,8 @@ impl Judge<'_, '_> {
     }
 
     /// Notes that the node has changed a register, and so owes an invalidation to all caches, its own included.
-    pub fn expect_invalidation(&mut self, key: u32, cell: &Cell, input: &Input) {
+    pub fn expect_invalidation(&mut self, key: u32, cell: &Cell) {
         if self.cluster.system.settings.caching != Caching::Invalidated {
-            return;
-        }
-        // A command of the operator is an `Input::Other`. After one, the invalidation may wait for the next step.
-        if matches!(input, Input::Other) {
             return;
         }
         let Some(stamp) = cell.stamp() else { return };
@@ -108,10 +124,14 @@ impl Judge<'_, '_> {
         self.process.unannounced.push(Unannounced { key, stamp, uninformed });
     }
 
-    /// Notes that the node has sent an invalidation of these keys to the cache of `to`.
-    pub fn note_announcement(&mut self, to: NodeId, keys: &[(u32, Stamp)]) {
+    /// Notes that the node has sent the invalidation number `nth` of these keys to the cache of `to`.
+    pub fn note_announcement(&mut self, to: NodeId, life: u32, nth: u64, keys: &[(u32, Stamp)]) {
+        let first = Announcer { first_life: life, life, last: nth };
+        let announcer = self.cluster.announcers.entry(self.step.host.me).or_insert(first);
+        *announcer = Announcer { life, last: nth, ..*announcer };
+
         for change in &mut self.process.unannounced {
-            if keys.contains(&(change.key, change.stamp)) {
+            if keys.iter().any(|(key, stamp)| *key == change.key && *stamp >= change.stamp) {
                 change.uninformed.remove(to);
             }
         }

@@ -161,12 +161,13 @@ impl Judge<'_, '_> {
 
     /// The messages that the node must send periodically in its present state.
     fn current_duties(&self) -> Vec<CacheDuty> {
-        let written = &self.process.written;
+        let written = &self.written;
         let mut duties = Vec::from_iter(written.hints.keys().map(|&(key, home)| CacheDuty::Offer(home, key)));
-        duties.extend(written.lacking.iter().map(|&(node, range)| CacheDuty::Refill(node, range)));
 
         // A comparison needs the node's own data, and another node.
-        if written.lacking.is_empty() && self.step.host.nodes() > 1 {
+        if written.is_refilling {
+            duties.extend(self.awaited_ranges().into_iter().map(|(node, range)| CacheDuty::Refill(node, range)));
+        } else if self.step.host.nodes() > 1 {
             duties.push(CacheDuty::Compare);
         }
         if self.cluster.system.settings.caching == Caching::Invalidated {

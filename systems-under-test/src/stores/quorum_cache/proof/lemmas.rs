@@ -22,7 +22,7 @@ pub const CURRENT_ANSWERS: Lemma = Lemma::new(
 
 pub const STABLE_ANSWERS: Lemma = Lemma::new(
     "stable-answers",
-    "an answer needs a quorum of each ring, and an atomic read first puts its value on a majority (Dynamo §4.5; ABD)",
+    "an answer needs a quorum of each ring, and an atomic read first puts its value on a write quorum (Dynamo §4.5; ABD)",
     "a read can miss an earlier write",
 );
 
@@ -44,7 +44,21 @@ pub const CACHE_COHERENCE: Lemma = Lemma::new(
     "clients can keep getting the old value from this cache",
 );
 
-pub const ALL: [Lemma; 9] = [
+pub const WRITES_ON_DISKS: Lemma = Lemma::new(
+    "writes-on-disks",
+    "each acknowledged write is on the disks of a write quorum of the members, unless a fault has taken a disk",
+    "a read can miss the write, and fewer faults than the mode tolerates can lose it",
+)
+.theorem();
+
+pub const CURRENT_READS: Lemma = Lemma::new(
+    "current-reads",
+    "if quorums intersect, a read of a register finds each write that was acknowledged before it began",
+    "the client can miss writes that had been acknowledged before it asked",
+)
+.theorem();
+
+pub const ALL: [Lemma; 11] = [
     MERGES,
     VERSIONS,
     CURRENT_ANSWERS,
@@ -52,6 +66,8 @@ pub const ALL: [Lemma; 9] = [
     TRANSFERS,
     DELETIONS,
     CACHE_COHERENCE,
+    WRITES_ON_DISKS,
+    CURRENT_READS,
     PERSISTENT_STATE,
     DUTIES,
 ];

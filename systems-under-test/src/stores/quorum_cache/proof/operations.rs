@@ -40,6 +40,10 @@ pub struct Operation {
     is_storing: bool,
     /// The node's own stamp at the start. Its messages to itself are not visible.
     own_stamp_at_start: Option<Stamp>,
+    /// The stamp of the latest write that had been acknowledged at the start.
+    latest_at_start: Option<Stamp>,
+    /// The number of disks that had been lost by then.
+    losses: u32,
     copies: SmallVec<ReportedCopy, 4>,
     /// Present for a read of a cell without a stamp, until one of its answers becomes void.
     pub merged: Option<Box<Merged>>,
@@ -125,11 +129,13 @@ impl<'a> Judge<'a, '_> {
             number,
             key,
             began: self.step.now,
-            first_record: self.process.written.last + 1,
+            first_record: self.written.last + 1,
             seen_by_client,
             is_local: is_local && self.is_replica(me, key),
             is_storing: false,
             own_stamp_at_start: self.version(key).and_then(Version::stamp),
+            latest_at_start: self.cluster.acknowledged.latest_stamp(key),
+            losses: self.cluster.acknowledged.losses,
             copies: SmallVec::new(),
             merged: if merges_copies { Some(self.begin_merge(key)) } else { None },
             acknowledgements: SmallVec::new(),
@@ -226,7 +232,7 @@ impl<'a> Judge<'a, '_> {
     /// Reports that an operation counts a node towards its quorum without a valid answer from that node.
     fn report_count_without_answer(&mut self, node: NodeId, key: u32) {
         let name = self.step.host.name(node);
-        let view = self.server.view.number();
+        let view = self.server.view.version;
         let fact = format_args!(
             "counts {name} towards a quorum for key {key}, without an answer from its present disk in view {view}"
         );

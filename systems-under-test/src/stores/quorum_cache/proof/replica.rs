@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use super::Judge;
-use super::lemmas::{CURRENT_ANSWERS, MERGES, VERSIONS};
+use super::lemmas::{CURRENT_ANSWERS, DELETIONS, MERGES, VERSIONS};
 use super::transfers::has_later_disk;
 use super::version::{Outline, Version, is_version_of};
 use super::written::{Held, Slot};
@@ -13,15 +13,27 @@ use crate::stores::quorum_cache::message::{Envelope, Message, Seen};
 use crate::stores::quorum_cache::ring::NodeId;
 use crate::stores::quorum_cache::version::Stamp;
 
+/// The reason why a message must have no effect.
+#[derive(Clone, Copy)]
+pub enum Void {
+    LostDisk,
+    /// The sender has ended an epoch since, by its last confirmation of a tombstone.
+    EarlierEpoch,
+    OtherView,
+    /// The recipient has lost its disk, and has not got its data back.
+    Refilling,
+}
+
 impl Judge<'_, '_> {
     /// Notes the epochs of a message. Returns a reason if its content must have no effect.
-    pub fn reason_to_ignore(&mut self, from: NodeId, envelope: &Envelope) -> Option<&'static str> {
+    pub fn reason_to_ignore(&mut self, from: NodeId, envelope: &Envelope) -> Option<Void> {
         // Each message carries the epochs of all nodes, as far as its sender knows them.
         let Envelope { epochs: heard, view, message } = envelope;
         let known = &self.server.epochs;
         if heard != known {
             if heard.of(from) < known.of(from) {
-                return Some("it is from an earlier epoch of its sender");
+                let is_same_disk = heard.of(from).is_on_disk_of(known.of(from));
+                return Some(if is_same_disk { Void::EarlierEpoch } else { Void::LostDisk });
             }
             self.learn_epochs(heard);
         }
@@ -31,7 +43,7 @@ impl Judge<'_, '_> {
             return None;
         }
         if *view != self.server.view.version {
-            return Some("it is from another view");
+            return Some(Void::OtherView);
         }
 
         // A node that has lost its data takes part only in refills, by which the other nodes return that data.
@@ -48,7 +60,7 @@ impl Judge<'_, '_> {
 
         // The message itself may bring the news that this node's disk was replaced.
         let lacks_data = has_later_disk(heard, known, me) || !self.has_its_data();
-        if lacks_data { Some("it has not got its own data back") } else { None }
+        if lacks_data { Some(Void::Refilling) } else { None }
     }
 
     /// A node must not give a request an id that it used before a restart. An answer names its request only by that id,
@@ -66,9 +78,15 @@ impl Judge<'_, '_> {
     }
 
     /// Reports that the node has acted on a message that it had to ignore.
-    pub fn report_forbidden_effect(&mut self, from: NodeId, reason: &str) {
+    pub fn report_forbidden_effect(&mut self, from: NodeId, void: Void) {
+        let (lemma, reason) = match void {
+            Void::LostDisk => (&CURRENT_ANSWERS, "its sender has lost its disk since"),
+            Void::EarlierEpoch => (&DELETIONS, "its sender has agreed since to collect a tombstone"),
+            Void::OtherView => (&CURRENT_ANSWERS, "it is from another view"),
+            Void::Refilling => (&CURRENT_ANSWERS, "it has not got its own data back"),
+        };
         let sender = self.step.host.name(from);
-        self.step.breaks(&CURRENT_ANSWERS, format_args!("acted on a message of {sender}, although {reason}"));
+        self.step.breaks(lemma, format_args!("acted on a message of {sender}, although {reason}"));
     }
 
     /// The stamp of the copy that a replica has reported. It is `None` for a missing cell and for one that is no
@@ -104,12 +122,15 @@ impl Judge<'_, '_> {
 
     /// The version that the node must report to a read. In a sloppy quorum, that includes its hints.
     pub fn reportable_version(&self, key: u32) -> Option<Cow<'_, Version>> {
+        if self.is_sloppy() { self.version_with_hints(key) } else { self.version(key).map(Cow::Borrowed) }
+    }
+
+    /// The merge of the node's own copy of a key and its hints.
+    pub fn version_with_hints(&self, key: u32) -> Option<Cow<'_, Version>> {
         let mut version = self.version(key).map(Cow::Borrowed);
-        if self.is_sloppy() {
-            for hint in self.process.written.hints_of(key) {
-                let merged = version.get_or_insert(Cow::Borrowed(&hint.version));
-                merged.to_mut().join(&hint.version);
-            }
+        for hint in self.written.hints_of(key) {
+            let merged = version.get_or_insert(Cow::Borrowed(&hint.version));
+            merged.to_mut().join(&hint.version);
         }
         version
     }
@@ -121,7 +142,7 @@ impl Judge<'_, '_> {
 
     /// The version of a key that the records have in a slot: as the node's own copy, or as a hint.
     fn held(&self, key: u32, slot: Slot) -> Option<&Held> {
-        let written = &self.process.written;
+        let written = &self.written;
         match slot {
             Slot::Own => written.cells.get(&key),
             Slot::HintFor(home) => written.hints.get(&(key, home)),
@@ -209,7 +230,7 @@ impl Judge<'_, '_> {
         }
         let Some(used) = self.server.mint.given().get(&key) else { return };
 
-        let written = &mut self.process.written;
+        let written = &mut *self.written;
         let position = match written.counters.get(&key) {
             Some(recorded) if recorded.given == *used => recorded.position,
             // The record may follow the message in the same step.

@@ -62,7 +62,7 @@ impl Judge<'_, '_> {
 
     /// Judges this node's confirmation that a tombstone may be collected. `is_last` marks the second of the two rounds.
     pub fn judge_confirmation(&mut self, key: u32, stamp: Stamp, is_last: bool, promise: &mut Promise) {
-        promise.relies_on(self.process.written.last, "its earlier records");
+        promise.relies_on(self.written.last, "its earlier records");
 
         if let Some(obstacle) = self.obstacle_to_collection(key, stamp, is_last) {
             let fact = format_args!("agreed to collect the tombstone of key {key}, although {obstacle}");
@@ -73,7 +73,7 @@ impl Judge<'_, '_> {
     /// The first reason why the node must not confirm a tombstone. In the second round, `is_last`, the node must also
     /// end its epoch, which voids its earlier messages.
     fn obstacle_to_collection(&self, key: u32, stamp: Stamp, is_last: bool) -> Option<&'static str> {
-        let written = &self.process.written;
+        let written = &self.written;
         let lacks_tombstone = match self.version(key) {
             Some(version) => version.stamp() < Some(stamp),
             // A node without the key needs the tombstone only if it is a replica.
@@ -106,10 +106,13 @@ impl Judge<'_, '_> {
         );
     }
 
-    /// A replica may remove only a tombstone, and only after both rounds. Other nodes may remove any cell.
+    /// A replica may remove only a tombstone, and only after both rounds. Another node may remove a copy that it
+    /// keeps for the replicas.
     pub fn judge_removal(&mut self, key: u32, input: &Input) {
         let me = self.step.host.me;
         if !self.is_replica(me, key) {
+            let is_kept = self.version(key).is_none_or(|version| self.is_passed_on(me, key, version));
+            require!(self.step, TRANSFERS, is_kept, "dropped key {key} without keeping it for its new replicas");
             return;
         }
         let Some(&Version::Register { stamp, is_tombstone: true }) = self.version(key) else {
@@ -134,12 +137,13 @@ impl Judge<'_, '_> {
             "removed the tombstone of key {key} before it had recorded the epochs that void older messages"
         );
         self.cluster.collected.insert((me, key), stamp);
+        self.cluster.acknowledged.collect(key, stamp);
     }
 
     /// True if the recorded epochs are up to date: they show that this tombstone was collected, and have the latest
     /// known epoch of each other node.
     fn has_recorded_epochs(&self, tombstone: Stamp) -> bool {
-        let recorded = &self.process.written.epochs;
+        let recorded = &self.written.epochs;
         let known = &self.server.epochs;
         recorded.collected() >= tombstone.time && self.other_nodes().all(|node| recorded.of(node) == known.of(node))
     }

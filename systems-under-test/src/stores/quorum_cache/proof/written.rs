@@ -1,7 +1,7 @@
 //! The result of a node's records. Its memory must match that after each step and after a restart, and so must each
 //! checkpoint.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use smallvec::SmallVec;
 
@@ -12,7 +12,6 @@ use super::{Input, Judge};
 use crate::runtime::proof::{PERSISTENT_STATE, Position, require};
 use crate::stores::quorum_cache::cell::Cell;
 use crate::stores::quorum_cache::epoch::{Epoch, Epochs};
-use crate::stores::quorum_cache::merkle::Range;
 use crate::stores::quorum_cache::mint::Given;
 use crate::stores::quorum_cache::record::Record;
 use crate::stores::quorum_cache::ring::{NodeId, View};
@@ -24,7 +23,7 @@ pub struct Written {
     pub hints: BTreeMap<(u32, NodeId), Held>,
     pub counters: BTreeMap<u32, Counter>,
     pub view: View,
-    pub lacking: BTreeSet<(NodeId, Range)>,
+    pub is_refilling: bool,
     pub epochs: Epochs,
     pub last: Position,
     /// The keys that this step has changed.
@@ -77,7 +76,7 @@ impl Written {
             hints: BTreeMap::new(),
             counters: BTreeMap::new(),
             view: View::first(nodes),
-            lacking: BTreeSet::new(),
+            is_refilling: false,
             epochs: Epochs::default(),
             last: position,
             changed: SmallVec::new(),
@@ -105,7 +104,7 @@ impl Written {
                 self.counters.insert(*key, Counter { given: *given, position });
             }
             Record::View(view) => self.view = view.clone(),
-            Record::Lacking(lacking) => self.lacking.clone_from(lacking),
+            Record::Refilling(is_refilling) => self.is_refilling = *is_refilling,
             Record::Epochs(epochs) => self.epochs = epochs.clone(),
             Record::All(records) => *self = Written::of(records, position, nodes),
         }
@@ -135,8 +134,8 @@ impl Written {
             Some("counters of writes")
         } else if self.view != summary.view {
             Some("members")
-        } else if self.lacking != summary.lacking {
-            Some("missing ranges")
+        } else if self.is_refilling != summary.is_refilling {
+            Some("claims to have its data")
         } else if !includes(&summary.epochs, &self.epochs, nodes) {
             // A node does not record every epoch that it learns, so a summary may have later ones.
             Some("epochs")
@@ -169,9 +168,15 @@ impl Judge<'_, '_> {
             _ => self.judge_change(record, input),
         }
 
-        self.process.written.apply(record, position, self.step.host.nodes());
+        self.written.apply(record, position, self.step.host.nodes());
         if let Record::Cell(key, _) | Record::Gone(key) = record {
-            self.process.written.changed.push(*key);
+            self.written.changed.push(*key);
+        }
+
+        match *record {
+            Record::Gone(key) => self.judge_key(key, "dropped its copy"),
+            Record::HintGone(_, key) if self.is_sloppy() => self.judge_spreading_writes(key, "dropped a hint"),
+            _ => {}
         }
     }
 
@@ -180,7 +185,7 @@ impl Judge<'_, '_> {
         match record {
             Record::Cell(key, cell) => {
                 self.judge_new_cell(*key, cell);
-                self.expect_invalidation(*key, cell, input);
+                self.expect_invalidation(*key, cell);
             }
             Record::Gone(key) => self.judge_removal(*key, input),
             Record::Hint(home, key, cell, _) => {
@@ -193,19 +198,18 @@ impl Judge<'_, '_> {
                 self.judge_end_of_hint(*home, *key, None);
             }
             Record::View(view) => self.judge_view(view),
-            // The ranges of a lost disk that are still missing.
-            Record::Lacking(lacking) => {
-                self.judge_missing_ranges(lacking);
+            Record::Refilling(false) => {
+                self.judge_end_of_refill();
                 if let Input::Cells(cells, _) = input {
                     self.judge_refill_is_recorded(cells);
                 }
             }
             Record::Epochs(epochs) => {
                 let me = self.step.host.me;
-                let written = &mut self.process.written;
+                let written = &mut *self.written;
                 written.has_new_epoch |= epochs.of(me) > written.epochs.of(me);
             }
-            Record::Given(..) | Record::All(_) => {}
+            Record::Refilling(true) | Record::Given(..) | Record::All(_) => {}
         }
     }
 
@@ -213,7 +217,7 @@ impl Judge<'_, '_> {
     pub fn judge_summary(&mut self, records: &[Record], position: Position) {
         let host = self.step.host;
         let summary = Written::of(records, position, host.nodes());
-        let written = &mut self.process.written;
+        let written = &mut *self.written;
 
         // A node's epoch names its disk. If the summary names another disk, the node has discarded its data.
         let is_checkpoint = summary.epochs.of(host.me).is_on_disk_of(written.epochs.of(host.me));
@@ -236,7 +240,7 @@ impl Judge<'_, '_> {
     pub fn judge_recovery(&mut self, is_replaced: bool) {
         let host = self.step.host;
         let memory = Written::of(&[self.server.all()], 0, host.nodes());
-        if let Some(part) = self.process.written.difference(&memory, host.nodes()) {
+        if let Some(part) = self.written.difference(&memory, host.nodes()) {
             self.step.breaks(&PERSISTENT_STATE, format_args!("restarted with other {part} than its disk has"));
         }
 
@@ -249,17 +253,17 @@ impl Judge<'_, '_> {
 
     /// Compares the node's memory with its records, at the end of a step.
     pub fn judge_memory(&mut self) {
-        for key in std::mem::take(&mut self.process.written.changed) {
+        for key in std::mem::take(&mut self.written.changed) {
             self.judge_memory_of_key(key);
         }
-        self.process.written.has_new_epoch = false;
+        self.written.has_new_epoch = false;
 
         require!(
             self.step,
             PERSISTENT_STATE,
-            self.process.written.view.version == self.server.view.version,
+            self.written.view.version == self.server.view.version,
             "uses view {} without a record of it",
-            self.server.view.number()
+            self.server.view.version
         );
     }
 
@@ -272,7 +276,7 @@ impl Judge<'_, '_> {
             "holds a cell for key {key} that is not the merge of those that it has stored"
         );
 
-        let recorded = self.process.written.counters.get(&key).map(|counter| &counter.given);
+        let recorded = self.written.counters.get(&key).map(|counter| &counter.given);
         require!(
             self.step,
             PERSISTENT_STATE,

@@ -1,33 +1,44 @@
-//! Membership changes of the ring. Data is moved before a new node counts towards quorums.
+//! Changes of the ring, and the replicas of a key in each view.
 //!
 //! ```text
-//!   {a b c} ──operator──► {a b c} and next {a b c d} ──all data handed over──► {a b c d}
+//!   {a b c} ──operator──► {a b c} and next {b c d} ──handover──► {b c d}
 //!                          quorums of both are needed
 //! ```
 //!
-//! The operator installs each view on all nodes before the next one. Any two quorums of consecutive views intersect,
-//! either in the old ring or in the new one. (If a new view takes effect at once, its quorums can miss those of the old
-//! one: scylladb#5251.) Nodes respond to each other only if they have the same view, so a removed node that is unaware
-//! of its removal finds no quorum in its old ring. For the same reason, a response counts only in the view that it was
-//! given in.
+//! # Why an acknowledged write survives
+//!
+//! The claim: each acknowledged write is on a write quorum of the `members` of the latest view.
+//!
+//! 1. One operator numbers all views, so they form one sequence. Nodes cooperate only within one view, and a response
+//!    counts only in the view in which it was given. (scylladb#5251 shows what happens otherwise.)
+//! 2. Each view needs quorums of its `members`. So the claim stays true while they are the same, however many `next`
+//!    rings the operator tries and abandons, and however many of these views a node misses.
+//! 3. In a view with a `next` ring, a node hands over all that it holds, copies and hints, to all next replicas. It is
+//!    *ready* once they have stored that. Until then it gives nothing away, so a restart finds the same to hand over.
+//! 4. The `next` ring becomes the `members` only when the members that are not ready are fewer than any quorum. So a
+//!    write from an earlier view had a ready holder, and is on all next replicas. A write from this view has a quorum of
+//!    them already. And the members that stay behind in an old view can serve nobody there.
+//!
+//! No view makes a node lose data: what it holds for a former replica becomes hints for the present ones. The file
+//! `refill` says how a lost disk keeps the claim true.
 
+use super::super::cell::Cell;
+use super::super::defects::Bug;
+use super::super::operation::{Replicas, Time};
+use super::super::record::Record;
+use super::super::ring::{NodeId, Ring, VIRTUAL_NODES, View};
+use super::{CacheEvent, Output, Server};
 use crate::consensus::node_set::NodeSet;
 use crate::runtime::decide;
 
-use super::super::merkle::Range;
-use super::super::ring::{VIRTUAL_NODES, token};
-use super::*;
-
 impl Server {
-    /// Handles an operator's request, which installs a new view or only queries the node. Returns the node's view, and
-    /// true if the node has all its own data and has handed over what belongs to others.
-    pub fn operate(&mut self, new_view: Option<View>, time: Time, out: &mut Vec<Output>) -> (View, bool) {
-        if let Some(view) = new_view {
-            self.install_view(view, time, out);
-        }
+    /// Handles an operator's request to install a view. Returns true if the node is ready in its present view: it has
+    /// all its own data, and has completed its handover.
+    pub fn operate(&mut self, view: View, time: Time, out: &mut Vec<Output>) -> bool {
+        self.install_view(view, time, out);
+        self.finish_step(time, out);
 
-        let is_ready = self.handover.is_empty() && !self.is_refilling();
-        (self.view.clone(), is_ready)
+        self.handover.is_empty() && !self.is_refilling()
     }
 
     /// Installs a view if it is newer than the current one.
@@ -44,119 +55,73 @@ impl Server {
             out.push(Output::Tell(CacheEvent::DefectBit));
         }
 
-        out.push(Output::Tell(CacheEvent::View(view.number(), view.members.len())));
+        let has_missed_a_view = view.version > self.view.version + 1;
+        out.push(Output::Tell(CacheEvent::View(view.version, view.members.len())));
         out.push(Output::Write(decide::write(Record::View(view.clone()))));
-        let has_missed_a_view = self.view.is_far_behind(&view);
         self.view = view;
-        self.apply_view(time);
 
-        if has_missed_a_view {
-            // While this node was out of touch, its values may have been deleted and their tombstones collected.
-            // Keeping the values would bring them back.
+        if self.bug == Some(Bug::MissedViewDiscards) && has_missed_a_view && !self.is_refilling() {
+            // Planted defect: the node takes its data for outdated, although it may hold one of the last copies.
+            out.push(Output::Tell(CacheEvent::DefectBit));
             self.discard_data(out);
         }
 
-        self.stop_waiting_for_former_members(out);
-        self.redirect_hints(time, out);
-        self.delete_foreign_keys(out);
+        self.enter_view(time, out);
         self.move_operations(out);
     }
 
-    /// Computes the rings of the current view and the data to hand over.
-    pub(super) fn apply_view(&mut self, time: Time) {
-        self.rings = vec![self.ring_of(&self.view.members)];
-        self.handover.clear();
+    /// Begins the work of the current view. A restart repeats this, since a crash may have interrupted it.
+    pub(super) fn enter_view(&mut self, time: Time, out: &mut Vec<Output>) {
+        let ring_of = |members| Ring::new(members, VIRTUAL_NODES).over_zones(self.zones.clone());
+        self.rings = self.view.rings().map(ring_of).collect();
 
-        let Some(next) = &self.view.next else { return };
-        self.rings.push(self.ring_of(next));
-
-        let keys: Vec<u32> = self.replica.cells().map(|(key, _)| key).collect();
-        for key in keys {
-            self.hand_over(key, None, time);
-        }
-    }
-
-    fn ring_of(&self, members: &BTreeSet<NodeId>) -> Ring {
-        Ring::new(members, VIRTUAL_NODES).over_zones(self.zones.clone())
-    }
-
-    /// During a change of the ring, queues this node's copy of a key for the new replicas. `delta` is the cell that was
-    /// just merged into the copy, if it is known.
-    pub(super) fn hand_over(&mut self, key: u32, delta: Option<&Cell>, time: Time) {
-        let replicas = self.replicas(key);
-        // A key has two groups of replicas only while the ring changes. Only the old group hands over data.
-        let [old, new] = replicas.groups.as_slice() else { return };
-        let Some(copy) = self.replica.get(key) else { return };
-        if !old.contains(&self.me) {
-            return;
-        }
-
-        // If the number of replicas shrinks, a new majority could consist only of nodes that missed a write. In that
-        // case, the replicas that stay get the data too.
-        let is_shrinking = new.len() < old.len();
-        for &recipient in new {
-            let needs_data = is_shrinking || !old.contains(&recipient);
-            if recipient == self.me || !needs_data {
-                continue;
-            }
-
-            let cell = match delta {
-                // Sets can be large. If the set is queued already, adding its latest change is enough.
-                Some(delta @ Cell::Siblings(_)) if self.handover.has(recipient, key) => delta,
-                _ => copy,
-            };
-            self.handover.keep(recipient, key, cell.clone(), time.now);
-        }
-    }
-
-    /// If this node is recovering the data of a lost disk, stops expecting data from nodes that have left the ring,
-    /// because they may be dead.
-    fn stop_waiting_for_former_members(&mut self, out: &mut Vec<Output>) {
+        // Responses from another view do not count.
+        self.collector.restart_rounds();
         if self.is_refilling() {
-            let members = self.view.all();
-            self.lacking.retain(|(node, _)| members.contains(node));
-            self.report_if_refilled(out);
+            self.begin_refill(out);
         }
-        out.push(Output::Write(decide::write(Record::Lacking(self.lacking.clone()))));
+
+        self.redirect_hints(time, out);
+        self.redirect_copies(time, out);
+        self.begin_handover(time, out);
     }
 
-    /// Moves hints for nodes that are no longer replicas of a key to the current replicas.
+    /// Moves the hints for nodes that are no longer replicas of their keys to the current replicas.
     fn redirect_hints(&mut self, time: Time, out: &mut Vec<Output>) {
-        let hints: Vec<(NodeId, u32, Cell)> =
-            self.hints.all().map(|(home, key, cell, _)| (home, key, cell.clone())).collect();
+        let outdated = self.hints.all().filter(|(home, key, ..)| !self.replica_set(*key).contains(*home));
+        let outdated: Vec<(NodeId, u32, Cell)> =
+            outdated.map(|(home, key, cell, _)| (home, key, cell.clone())).collect();
 
-        for (old_recipient, key, cell) in hints {
-            let replicas = self.replica_set(key);
-            if replicas.contains(old_recipient) {
-                continue;
-            }
-
-            for replica in replicas.iter() {
-                if replica == self.me {
-                    let is_repair = false;
-                    self.join(key, cell.clone(), is_repair, time, out);
-                } else {
-                    self.store_hint(replica, key, cell.clone(), time, out);
-                }
+        for (home, key, cell) in outdated {
+            if self.bug == Some(Bug::HintsNotHandedOver) {
+                // Planted defect: the hint is dropped, although it counted as a copy.
+                out.push(Output::Tell(CacheEvent::DefectBit));
+            } else {
+                self.keep_for_replicas(key, &cell, time, out);
             }
 
             // The old hint is removed last, so that the write survives if a power failure keeps only the first records.
-            self.hints.remove(old_recipient, key);
-            out.push(Output::Write(decide::write(Record::HintGone(old_recipient, key))));
+            self.hints.remove(home, key);
+            out.push(Output::Write(decide::write(Record::HintGone(home, key))));
         }
     }
 
-    /// Deletes the keys that belong to other nodes, once the change of the ring is complete.
-    fn delete_foreign_keys(&mut self, out: &mut Vec<Output>) {
-        if self.view.next.is_some() {
-            return;
-        }
+    /// Turns the copies of keys of which this node is no longer a replica into hints for the current replicas. The node
+    /// may have missed the handover, and a fault may have taken the other copies since.
+    fn redirect_copies(&mut self, time: Time, out: &mut Vec<Output>) {
+        let foreign = self.replica.cells().filter(|(key, _)| !self.is_replica_of(*key));
+        let foreign: Vec<(u32, Cell)> = foreign.map(|(key, cell)| (key, cell.clone())).collect();
 
-        let keys = self.replica.cells().map(|(key, _)| key);
-        let foreign: Vec<u32> = keys.filter(|key| !self.is_replica_of(*key)).collect();
-        for key in foreign {
+        for (key, cell) in foreign {
+            self.keep_for_replicas(key, &cell, time, out);
             self.replica.forget(key);
             out.push(Output::Write(decide::write(Record::Gone(key))));
+        }
+    }
+
+    fn keep_for_replicas(&mut self, key: u32, cell: &Cell, time: Time, out: &mut Vec<Output>) {
+        for replica in self.replica_set(key).iter() {
+            self.keep_for(replica, key, cell.clone(), time, out);
         }
     }
 
@@ -172,7 +137,7 @@ impl Server {
                 continue;
             }
 
-            if self.keeps_old_answers {
+            if self.bug == Some(Bug::AnswerOfOldRing) {
                 // Planted defect: responses from the old ring count towards a quorum of the new one.
                 out.push(Output::Tell(CacheEvent::DefectBit));
             } else {
@@ -184,36 +149,30 @@ impl Server {
     /// The nodes responsible for a key: a group of replicas for each ring (two while the ring changes), and the
     /// fallback nodes.
     pub(super) fn replicas(&self, key: u32) -> Replicas {
-        // The preference list of each ring begins with its replicas. The remaining nodes are fallback nodes.
-        let mut groups: Vec<Vec<NodeId>> = Vec::with_capacity(self.rings.len());
-        let mut others = Vec::new();
-        for ring in &self.rings {
-            let mut preference = ring.clockwise(key);
-            groups.push(preference.by_ref().take(self.copies_in(ring)).collect());
-            others.extend(preference);
-        }
+        let groups: Vec<Vec<NodeId>> = self.rings.iter().map(|ring| self.replicas_in(ring, key).collect()).collect();
+        let replicas: NodeSet = groups.iter().flatten().copied().collect();
 
-        // A replica in one ring is no fallback node for the other ring.
-        others.retain(|node| !is_in_a_group(*node, &groups));
+        // A hint counts towards the quorums of both rings, so its holder must be a member whichever of them remains.
+        let mut others = self.rings[0].preference(key);
+        others.retain(|node| !replicas.contains(*node) && self.view.rings().all(|members| members.contains(node)));
 
         // A read asks the nearest replica for the value, and the other replicas only for digests.
-        let current_group = &groups[0];
-        let nearest = if is_in_a_group(self.me, &groups) { self.me } else { current_group[0] };
+        let nearest = if replicas.contains(self.me) { self.me } else { groups[0][0] };
         Replicas { groups, others, nearest }
     }
 
     /// The replicas of a key, in the current ring and in the next one.
     pub(super) fn replica_set(&self, key: u32) -> NodeSet {
-        self.rings.iter().flat_map(|ring| ring.clockwise(key).take(self.copies_in(ring))).collect()
+        self.rings.iter().flat_map(|ring| self.replicas_in(ring, key)).collect()
+    }
+
+    /// The replicas of a key in one ring, which may have fewer than N nodes.
+    pub(super) fn replicas_in<'r>(&self, ring: &'r Ring, key: u32) -> impl Iterator<Item = NodeId> + use<'r> {
+        ring.clockwise(key).take(self.settings.copies(self.copies, ring.size()))
     }
 
     pub(super) fn is_replica_of(&self, key: u32) -> bool {
         self.replica_set(key).contains(self.me)
-    }
-
-    /// The number of replicas of each key in a ring, which may have fewer than N nodes.
-    fn copies_in(&self, ring: &Ring) -> usize {
-        self.settings.copies(self.copies, ring.size())
     }
 
     /// Returns a predicate for keys of which both this node and `peer` are replicas.
@@ -223,57 +182,4 @@ impl Server {
             replicas.contains(self.me) && replicas.contains(peer)
         }
     }
-
-    /// The cells in a range of which both this node and `peer` are replicas.
-    pub(super) fn cells_shared_with(&self, peer: NodeId, range: Range) -> Vec<(u32, Cell)> {
-        let is_shared = self.shared_with(peer);
-
-        let mut cells = Vec::new();
-        for (key, cell) in self.replica.cells() {
-            if range.has(token(key)) && is_shared(key) {
-                cells.push((key, cell.clone()));
-            }
-        }
-        cells
-    }
-
-    /// Stores a range that another node has returned after this one lost its disk. Once all nodes have returned all
-    /// ranges, this node has every write that was acknowledged by a quorum it was part of.
-    pub(super) fn refill(
-        &mut self,
-        from: NodeId,
-        range: Range,
-        cells: Vec<(u32, Cell)>,
-        time: Time,
-        out: &mut Vec<Output>,
-    ) {
-        let was_lacking = self.lacking.remove(&(from, range));
-        if !was_lacking {
-            return;
-        }
-
-        let is_repair = true;
-        for (key, cell) in cells {
-            self.join(key, cell, is_repair, time, out);
-        }
-
-        // Mark the range as received after its cells, because a power failure may keep only the first records.
-        out.push(Output::Write(decide::write(Record::Lacking(self.lacking.clone()))));
-        self.report_if_refilled(out);
-    }
-
-    /// The number of ranges that other nodes have yet to return, or `None` if this node has all its data.
-    pub(crate) fn missing_ranges(&self) -> Option<usize> {
-        if self.is_refilling() { Some(self.lacking.len()) } else { None }
-    }
-
-    pub(super) fn report_if_refilled(&self, out: &mut Vec<Output>) {
-        if !self.is_refilling() {
-            out.push(Output::Tell(CacheEvent::Refilled));
-        }
-    }
-}
-
-fn is_in_a_group(node: NodeId, groups: &[Vec<NodeId>]) -> bool {
-    groups.iter().any(|group| group.contains(&node))
 }

@@ -31,7 +31,7 @@ impl Server {
                 out.push(Output::Tell(CacheEvent::DefectBit));
             }
         }
-        self.merge_epochs(&epochs, out);
+        self.merge_epochs(&epochs, time, out);
 
         if self.is_refilling() && !self.accepts_while_refilling(&message, &epochs) {
             return;
@@ -61,7 +61,7 @@ impl Server {
 
     /// Adopts the newer epochs that a message carries. A node's epoch identifies its disk, so this is how this node
     /// learns of lost disks.
-    fn merge_epochs(&mut self, received: &Epochs, out: &mut Vec<Output>) {
+    fn merge_epochs(&mut self, received: &Epochs, time: Time, out: &mut Vec<Output>) {
         let has_nothing_new = self.epochs.include(received);
         if has_nothing_new {
             return;
@@ -74,17 +74,18 @@ impl Server {
         }
 
         for node in nodes_with_lost_disk {
-            self.on_disk_lost(node, out);
+            self.on_disk_lost(node, time, out);
         }
         out.push(Output::Write(decide::write(Record::Epochs(self.epochs.clone()))));
     }
 
     /// Stops relying on the data of a node that is now known to have lost its disk.
-    fn on_disk_lost(&mut self, node: NodeId, out: &mut Vec<Output>) {
+    fn on_disk_lost(&mut self, node: NodeId, time: Time, out: &mut Vec<Output>) {
         if node == self.me {
             // Others know of a later disk of this node than the one in use. That disk may have held acknowledged
             // writes, so this node starts again with a refill.
             self.discard_data(out);
+            self.enter_view(time, out);
         }
 
         if self.bug == Some(Bug::AckOfLostDisk) {
@@ -123,13 +124,13 @@ impl Server {
                 self.send(from, Message::Stored { id, home: Some(home) }, out);
             }
             Message::Store { id, key, cell, home, by } => {
-                self.store_own_copy(key, cell, by, time, out);
+                self.store_own_copy(key, cell, by, out);
                 self.send(from, Message::Stored { id, home }, out);
             }
 
             // Responses to this node. `home` is the sender itself only if it acknowledges a hint or handed-over data.
             Message::Seen { id, seen } => self.on_read_response(from, id, seen, time, out),
-            Message::Stored { id, home } if home == Some(from) => self.on_hint_or_handover_delivered(from, id, out),
+            Message::Stored { id, home } if home == Some(from) => self.on_delivered(from, id, out),
             Message::Stored { id, home } => self.on_store_ack(from, id, home, time, out),
 
             // Anti-entropy.
@@ -146,20 +147,17 @@ impl Server {
                 }
             }
             Message::Want(keys) => self.send(from, self.replica.send(&keys), out),
-            Message::Cells(cells) => self.catch_up(cells, time, out),
+            Message::Cells(cells) => self.catch_up(cells, out),
 
             // Lost disks, the ring and the caches.
-            Message::Refill(range) => {
-                let cells = self.cells_shared_with(from, range);
-                self.send(from, Message::Refilled(range, cells), out);
-            }
+            Message::Refill(range) => self.answer_refill(from, range, out),
             Message::Refilled(range, cells) => self.refill(from, range, cells, time, out),
             Message::View(view) => self.on_view(from, view, time, out),
             Message::Invalidate { life, nth, keys } => self.on_invalidate(from, life, nth, &keys, time, out),
 
             // The collection of tombstones.
             Message::Confirm { id, key, stamp, is_last } => {
-                if self.confirm_tombstone(key, stamp, is_last, time, out) {
+                if self.confirm_tombstone(key, stamp, is_last, out) {
                     self.send(from, Message::Confirmed(id), out);
                 }
             }
@@ -190,9 +188,9 @@ impl Server {
         }
     }
 
-    fn store_own_copy(&mut self, key: u32, cell: Cell, by: By, time: Time, out: &mut Vec<Output>) {
+    fn store_own_copy(&mut self, key: u32, cell: Cell, by: By, out: &mut Vec<Output>) {
         let is_repair = by == By::Repair;
-        let has_changed = self.join(key, cell, is_repair, time, out);
+        let has_changed = self.join(key, cell, is_repair, out);
         if is_repair && has_changed {
             out.push(Output::Tell(CacheEvent::Repaired(key)));
         }
@@ -219,20 +217,8 @@ impl Server {
         self.carry_out_steps(id, key, steps, time, out);
     }
 
-    /// Removes the hint or the handed-over cell that the replica `home` has acknowledged. `id` belongs to only one of
-    /// the two queues.
-    fn on_hint_or_handover_delivered(&mut self, home: NodeId, id: u64, out: &mut Vec<Output>) {
-        if let Some(key) = self.hints.delivered(home, id) {
-            out.push(Output::Write(decide::write(Record::HintGone(home, key))));
-            out.push(Output::Tell(CacheEvent::HintReplayed(home, key)));
-        } else if let Some(key) = self.handover.delivered(home, id) {
-            // The handover has no records: a restart computes it again from the view.
-            out.push(Output::Tell(CacheEvent::HandedOver(home, key)));
-        }
-    }
-
     /// Merges the cells that anti-entropy has sent because this node's copies differ.
-    fn catch_up(&mut self, cells: Vec<(u32, Cell)>, time: Time, out: &mut Vec<Output>) {
+    fn catch_up(&mut self, cells: Vec<(u32, Cell)>, out: &mut Vec<Output>) {
         let is_repair = true;
         for (key, cell) in cells {
             // The sender may still hold a tombstone that this node has collected.
@@ -240,7 +226,7 @@ impl Server {
                 continue;
             }
 
-            let has_changed = self.join(key, cell, is_repair, time, out);
+            let has_changed = self.join(key, cell, is_repair, out);
             if has_changed {
                 out.push(Output::Tell(CacheEvent::CaughtUp(key)));
             }
@@ -275,6 +261,9 @@ impl Server {
         out: &mut Vec<Output>,
     ) {
         self.report_invalidated_reads(keys, out);
+        if self.cache.trusts_by_defect(from) {
+            out.push(Output::Tell(CacheEvent::DefectBit));
+        }
 
         let was_emptied = self.cache.invalidate(from, (life, nth), keys, time.now);
         if was_emptied && self.settings.caching == Caching::Invalidated {
@@ -284,13 +273,13 @@ impl Server {
 
     /// Stores a tombstone that a node wants to collect, and returns true if this node agrees to the collection.
     /// All nodes must agree in two rounds. `is_last` is true in the second.
-    fn confirm_tombstone(&mut self, key: u32, stamp: Stamp, is_last: bool, time: Time, out: &mut Vec<Output>) -> bool {
+    fn confirm_tombstone(&mut self, key: u32, stamp: Stamp, is_last: bool, out: &mut Vec<Output>) -> bool {
         // The planted defect `TreeBlindToDeletes` makes anti-entropy miss deletes. Storing the tombstone here would
         // deliver them anyway, and hide the defect.
         let stores_tombstone = self.bug != Some(Bug::TreeBlindToDeletes);
         if stores_tombstone && self.is_replica_of(key) {
             let is_repair = false;
-            self.join(key, Cell::Register(stamp, None), is_repair, time, out);
+            self.join(key, Cell::Register(stamp, None), is_repair, out);
         }
 
         if !self.may_collect_tombstone(key, stamp) {
@@ -307,7 +296,7 @@ impl Server {
 
     /// Merges a cell into this node's copy of a key. If the copy changes, writes the cell to the journal and returns
     /// true. `is_repair` matters only to a planted defect.
-    pub(super) fn join(&mut self, key: u32, cell: Cell, is_repair: bool, time: Time, out: &mut Vec<Output>) -> bool {
+    pub(super) fn join(&mut self, key: u32, cell: Cell, is_repair: bool, out: &mut Vec<Output>) -> bool {
         let joined = self.replica.join(key, cell.clone(), is_repair);
         if joined.defect_bit {
             out.push(Output::Tell(CacheEvent::DefectBit));
@@ -316,16 +305,8 @@ impl Server {
             return false;
         }
 
-        // While the ring changes, the new replicas need this change too. The received cell serves as the delta,
-        // unless a planted defect may have altered the merge. Without a delta, the new replicas get the whole copy.
-        let is_ring_changing = self.view.next.is_some();
-        let delta = if is_ring_changing && self.bug.is_none() { Some(cell.clone()) } else { None };
-
         out.push(Output::Write(decide::write(Record::Cell(key, cell))));
         self.announce_change(key, out);
-        if is_ring_changing {
-            self.hand_over(key, delta.as_ref(), time);
-        }
         true
     }
 

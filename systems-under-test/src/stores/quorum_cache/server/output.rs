@@ -2,7 +2,7 @@
 
 use crate::stores::quorum_cache::message::{Envelope, Reply};
 use crate::stores::quorum_cache::record::Record;
-use crate::stores::quorum_cache::ring::{NodeId, View};
+use crate::stores::quorum_cache::ring::NodeId;
 use crate::stores::quorum_cache::version::Dot;
 use crate::system::Address;
 
@@ -15,9 +15,8 @@ pub enum Output {
     Send(NodeId, Envelope),
     /// Send a reply to a client.
     Reply(Address, Reply),
-    /// Answer an operator's request with this number: the node's view, and true if it has handed over all data that
-    /// belongs to others.
-    Told(Address, u64, View, bool),
+    /// Answer an operator with the version of the node's view, and true if the node is ready in it.
+    Told(Address, u64, bool),
     /// Report an event.
     Tell(CacheEvent),
 }

@@ -4,19 +4,18 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use litemap::LiteMap;
 
+use super::super::QuorumCache;
 use super::super::cache::NearCache;
 use super::super::collector::Collector;
 use super::super::defects::Bug;
 use super::super::hints::Hints;
 use super::super::levels::ZonedLevels;
-use super::super::merkle::Range;
 use super::super::mint::Mint;
 use super::super::operation::id_base;
 use super::super::record::{Record, Remembered};
 use super::super::replica::Replica;
 use super::super::ring::{NodeId, View};
 use super::super::version::Actor;
-use super::super::{COPIES, QuorumCache};
 use super::{CacheEvent, Output, Server, Start, Time};
 use crate::runtime::decide;
 use crate::runtime::process::Process;
@@ -31,30 +30,12 @@ const DISK_STEP: u32 = 0x9e37_79b9;
 const HANDOVER_ID_OFFSET: u64 = 1 << 31;
 
 impl Server {
-    /// Creates a node from the records on its disk.
-    pub fn new(start: Start, time: Time, out: &mut Vec<Output>) -> Server {
-        Server::with_copies(start, COPIES, time, out)
-    }
-
-    /// Like [`Server::new`], with this many replicas of each key.
-    pub fn with_copies(start: Start, copies: usize, time: Time, out: &mut Vec<Output>) -> Server {
-        let nth_start = 0;
-        Server::recover(start, nth_start, copies, &Terms::default(), time, out)
-    }
-
     /// Creates a node from the records on its disk. A machine that replaces a lost one starts to recover its data from
-    /// the other nodes. `nth_start` counts the starts of the node on all its machines.
-    pub(in crate::stores::quorum_cache) fn recover(
-        start: Start,
-        nth_start: u32,
-        copies: usize,
-        terms: &Terms,
-        time: Time,
-        out: &mut Vec<Output>,
-    ) -> Server {
+    /// the other nodes.
+    pub fn recover(start: Start, terms: &Terms, time: Time, out: &mut Vec<Output>) -> Server {
+        let Start { is_replaced, nth_start, .. } = start;
         let is_disk_empty = start.records.is_empty();
-        let is_replaced = start.is_replaced;
-        let mut server = Server::from_records(start, copies, terms, time);
+        let mut server = Server::from_records(start, terms, time);
 
         let is_restart = !is_disk_empty || is_replaced;
         if server.bug == Some(Bug::ActorIdsCollide) && is_restart {
@@ -64,7 +45,6 @@ impl Server {
         }
 
         server.cache.tune(terms.tuning);
-        server.apply_view(time);
 
         if is_replaced {
             // The lost disk may have held acknowledged writes, so the node is no replica until it has them again.
@@ -74,12 +54,16 @@ impl Server {
             // This is the node's first start, so the journal begins with a snapshot of the initial state.
             out.push(Output::Write(decide::write(server.all())));
         }
+
+        server.enter_view(time, out);
+        server.finish_step(time, out);
         server
     }
 
-    /// Restores the durable state. The caller must then compute the rings with `apply_view`.
-    fn from_records(start: Start, copies: usize, terms: &Terms, time: Time) -> Server {
-        let Start { me, nodes, records, life, settings, bug, .. } = start;
+    /// Restores the durable state. The caller must then call `enter_view`.
+    fn from_records(start: Start, terms: &Terms, time: Time) -> Server {
+        let Start { me, nodes, records, life, system, .. } = start;
+        let QuorumCache { settings, bug, levels, .. } = system;
         let remembered = Remembered::of(records);
         let id_base = id_base(life);
 
@@ -98,13 +82,12 @@ impl Server {
             life,
             next_disk: life,
             settings,
-            copies,
+            copies: system.copies(),
             bug,
-            keeps_old_answers: false,
             view: remembered.view.unwrap_or_else(|| View::first(nodes)),
             rings: Vec::new(),
             replica: Replica::new(remembered.cells, bug),
-            lacking: remembered.lacking,
+            lacking: remembered.is_refilling.then(BTreeSet::new),
             hints,
             handover: Hints::new(id_base + HANDOVER_ID_OFFSET),
             collector: Collector::new(id_base),
@@ -122,24 +105,17 @@ impl Server {
             offer_at: time.now,
             tuning: terms.tuning,
             zones: terms.zones.clone(),
-            zoned: None,
+            zoned: levels.map(|levels| ZonedLevels::new(levels, me, nodes, &terms.zones)),
         }
     }
 
-    /// Adds the quorums that depend on zones and the defect `answer-of-old-ring`. They are not in [`Start`], because a
-    /// new field in that public struct would break its users.
-    pub(in crate::stores::quorum_cache) fn with_extra_settings_of(self, system: &QuorumCache, nodes: NodeId) -> Server {
-        let zoned = system.levels.map(|levels| ZonedLevels::new(levels, self.me, nodes, &self.zones));
-        Server { keeps_old_answers: system.keeps_old_answers, zoned, ..self }
-    }
-
     /// Discards all data. The node becomes a new replica, to which the others must return the data that belongs to it.
+    /// The caller must then call `enter_view`.
     pub(super) fn discard_data(&mut self, out: &mut Vec<Output>) {
         self.replica = Replica::new(BTreeMap::new(), self.bug);
         self.hints.clear();
-        self.handover.clear();
         self.discard_responses_of(self.me);
-        self.lacking = self.ranges_to_refill();
+        self.lacking = Some(BTreeSet::new());
 
         // The emptied disk counts as a new one. Its number is part of later write identifiers, so it must differ each
         // time that this process discards its data.
@@ -148,8 +124,6 @@ impl Server {
         self.replace_actor(out);
 
         out.push(Output::Write(decide::write(self.all())));
-        // A node without peers has nothing to wait for.
-        self.report_if_refilled(out);
     }
 
     /// Makes the open operations discard the responses of a node that has lost its disk.
@@ -157,17 +131,6 @@ impl Server {
         for (_, open) in self.operations.iter_mut() {
             open.operation.lost(node);
         }
-    }
-
-    /// The requests that restore a lost disk: each other member must return each top-level range of keys.
-    fn ranges_to_refill(&self) -> BTreeSet<(NodeId, Range)> {
-        let mut ranges = BTreeSet::new();
-        for node in self.view.all() {
-            if node != self.me {
-                ranges.extend(Range::ALL.parts().into_iter().map(|range| (node, range)));
-            }
-        }
-        ranges
     }
 
     /// Switches to a new actor after a lost disk. A write identifier consists of an actor and a counter. The counters
@@ -195,7 +158,7 @@ impl Server {
             view: Some(self.view.clone()),
             cells: cells.collect(),
             hints: hints.collect(),
-            lacking: self.lacking.clone(),
+            is_refilling: self.is_refilling(),
             epochs: self.epochs.clone(),
             given: self.mint.given().clone(),
         };

@@ -4,16 +4,15 @@ use std::sync::Arc;
 
 use super::super::cell::Value;
 use super::super::message::Change;
+use super::super::quorums::Quorums;
 use super::super::version::Context;
-use super::super::{QuorumCache, Settings};
 use super::*;
 use crate::system::SystemWithModes;
 use crate::system::tuning::Terms;
 
 struct Cluster {
     servers: Vec<Server>,
-    settings: Settings,
-    bug: Option<Bug>,
+    system: QuorumCache,
     time: Time,
     /// The links that are cut, as pairs of sender and recipient.
     cut: BTreeSet<(NodeId, NodeId)>,
@@ -23,8 +22,11 @@ struct Cluster {
     number: u64,
 }
 
-fn settings(mode: &str) -> Settings {
-    QuorumCache::MODES.iter().find(|known| known.name == mode).expect("the mode exists").value
+fn system(mode: &str, bug: Option<Bug>) -> QuorumCache {
+    match QuorumCache::MODES.iter().find(|known| known.name == mode) {
+        Some(listed) => QuorumCache::new(listed.value, bug),
+        None => Quorums::named(mode).unwrap().expect("the mode exists").system(bug),
+    }
 }
 
 impl Cluster {
@@ -36,8 +38,7 @@ impl Cluster {
         let time = Time { now: Duration::from_secs(1), wall: Duration::from_secs(1) };
         let mut cluster = Cluster {
             servers: Vec::new(),
-            settings: settings(mode),
-            bug,
+            system: system(mode, bug),
             time,
             cut: BTreeSet::new(),
             under_way: Vec::new(),
@@ -52,9 +53,9 @@ impl Cluster {
     }
 
     fn server(&self, me: NodeId, nodes: u8, is_replaced: bool, life: u32) -> Server {
-        let (settings, bug) = (self.settings, self.bug);
-        let start = Start { me, nodes, records: Vec::new(), is_replaced, life, settings, bug };
-        Server::new(start, self.time, &mut Vec::new())
+        let system = self.system;
+        let start = Start { me, nodes, records: Vec::new(), is_replaced, life, nth_start: 0, system };
+        Server::recover(start, &Terms::default(), self.time, &mut Vec::new())
     }
 
     /// Restarts a node with an empty disk.
@@ -147,6 +148,18 @@ impl Cluster {
 
     fn heal(&mut self) {
         self.cut.clear();
+    }
+
+    /// Gives these nodes the view with this version and these rings, and runs until a handover can be complete.
+    fn install(&mut self, nodes: &[NodeId], version: u64, members: &[NodeId], next: Option<&[NodeId]>) {
+        let set = |nodes: &[NodeId]| nodes.iter().copied().collect();
+        for &node in nodes {
+            let view = View { version, members: set(members), next: next.map(set) };
+            let mut out = Vec::new();
+            self.servers[usize::from(node)].operate(view, self.time, &mut out);
+            self.carry_out(node, out);
+        }
+        self.run(200);
     }
 }
 
@@ -276,21 +289,103 @@ fn new_replicas_have_the_data_before_they_count() {
     for key in 0..20 {
         cluster.write(0, key, i64::from(key));
     }
-    let mut view = View::first(5);
-    for (members, next) in [(0..5, Some(0..3)), (0..3, None), (0..3, Some(2..5)), (2..5, None)] {
-        view = View { version: view.next_version(0), members: members.collect(), next: next.map(Iterator::collect) };
-        for node in 0..5 {
-            let (mut out, time) = (Vec::new(), cluster.time);
-            cluster.servers[node].operate(Some(view.clone()), time, &mut out);
-            cluster.carry_out(node as NodeId, out);
-        }
-        cluster.run(200);
+    let all = [0, 1, 2, 3, 4];
+    let views: [(&[_], Option<&[_]>); 4] =
+        [(&all, Some(&all[..3])), (&all[..3], None), (&all[..3], Some(&all[2..])), (&all[2..], None)];
+    for (version, (members, next)) in (2..).zip(views) {
+        cluster.install(&all, version, members, next);
         assert!(cluster.servers.iter().all(|server| server.handover.is_empty()));
     }
     for key in 0..20 {
         assert_eq!(cluster.read(1, key), [i64::from(key)]);
     }
     assert!(cluster.servers[0].replica.cells().next().is_none(), "data of other nodes is deleted");
+}
+
+#[test]
+fn the_fallback_nodes_of_a_changing_ring_are_distinct_members_of_both_rings() {
+    let all = [0, 1, 2, 3, 4, 5, 6];
+    let mut cluster = Cluster::new(7, "sloppy");
+    cluster.install(&all, 2, &all[..6], Some(&all[1..]));
+
+    for key in 0..50 {
+        let replicas = cluster.servers[0].replicas(key);
+        let expected = Vec::from_iter((1..6).filter(|node| !replicas.nodes().contains(*node)));
+        let mut others = replicas.others;
+        others.sort_unstable();
+        assert_eq!(others, expected, "key {key}");
+    }
+}
+
+/// With W = 3, two of three members may be left behind. They must not be the only holders of a value that was read.
+#[test]
+fn an_atomic_read_writes_back_to_a_write_quorum_of_a_small_ring() {
+    let all = [0, 1, 2, 3, 4];
+    let mut cluster = Cluster::new(5, "abd-n5");
+    cluster.install(&all, 2, &all, Some(&all[..3]));
+    cluster.install(&all, 3, &all[..3], None);
+    cluster.write(0, 7, 1);
+
+    let newer = Cell::Register(Stamp { time: 9, ..cluster.servers[0].mint.stamp(0) }, Some(Value::Int(2)));
+    for node in [0, 1] {
+        cluster.servers[node].replica.join(7, newer.clone(), false);
+    }
+
+    let read = cluster.request(0, 7, Ask::Read { local: false });
+    for _ in 0..200 {
+        cluster
+            .under_way
+            .retain(|(.., envelope)| matches!(envelope.message, Message::Look { .. } | Message::Seen { .. }));
+        cluster.run(1);
+    }
+    assert_eq!(cluster.answer(read), CellAnswer::Missed);
+}
+
+/// Node 0 stays behind in a ring of two. Node 1 forgets with its disk that the ring has moved on.
+#[test]
+fn a_lost_disk_does_not_revive_an_old_small_ring() {
+    let all = [0, 1, 2, 3, 4];
+    let mut cluster = Cluster::new(5, "abd");
+    cluster.install(&all, 2, &all, Some(&all[..2]));
+    cluster.install(&all, 3, &all[..2], None);
+    cluster.write(0, 7, 1);
+
+    cluster.cut(&all[1..], &[0]);
+    cluster.install(&all[1..], 4, &all[..2], Some(&all[2..]));
+    cluster.install(&all[1..], 5, &all[2..], None);
+    cluster.write(2, 7, 2);
+
+    cluster.heal();
+    cluster.cut(&all[2..], &all[..2]);
+    cluster.under_way.clear();
+    cluster.wipe(1);
+    cluster.run(300);
+    assert_eq!(cluster.ask(0, 7, Ask::Read { local: false }), CellAnswer::Missed);
+}
+
+/// A hint that leaves during the handover would be missing from the handover of the next process.
+#[test]
+fn a_hint_stays_until_the_handover_is_complete() {
+    let all = [0, 1, 2, 3, 4];
+    let mut cluster = Cluster::new(5, "sloppy");
+    let Replicas { groups, others, .. } = cluster.servers[0].replicas(7);
+    let holder = others[0];
+    cluster.cut(&others, &groups[0]);
+    cluster.write(holder, 7, 5);
+
+    // The holder has a hint for the first or second replica, and can reach both. It can't reach the third.
+    let mut replicas = groups[0].clone();
+    replicas.sort_unstable();
+    let next = Vec::from_iter(all.into_iter().filter(|node| *node != replicas[0]));
+    cluster.install(&all, 2, &all, Some(&next));
+    cluster.heal();
+    cluster.cut(&others, &replicas[2..]);
+    cluster.run(200);
+    assert!(!cluster.servers[usize::from(holder)].hints.is_empty());
+
+    cluster.heal();
+    cluster.run(200);
+    assert!(cluster.servers[usize::from(holder)].hints.is_empty());
 }
 
 /// A replica acknowledges a write and loses its disk. The other nodes return their data without this write, which has
@@ -310,7 +405,7 @@ fn acknowledgements_from_before_the_loss_of_a_disk_do_not_count() {
         assert_eq!(cluster.servers[usize::from(lost)].replica.get(7).map(Cell::values), Some(vec![Value::Int(2)]));
         cluster.wipe(lost);
         cluster.run(5);
-        assert!(cluster.servers[usize::from(lost)].lacking.is_empty(), "the other nodes have restored its data");
+        assert!(cluster.servers[usize::from(lost)].lacking.is_none(), "the other nodes have restored its data");
         cluster.cut.remove(&(coordinator, second));
         assert!(matches!(cluster.answer(write), CellAnswer::Done(_)));
         cluster.cut(&[second], &[reader]);
@@ -375,10 +470,10 @@ fn a_process_that_discards_its_data_twice_gives_no_identifier_twice() {
 
 #[test]
 fn late_messages_of_a_lost_machine_do_not_make_its_successor_discard_its_data() {
-    let replace = |cluster: &mut Cluster, nth, life| {
-        let settings = cluster.settings;
-        let start = Start { me: 2, nodes: 3, records: Vec::new(), is_replaced: true, life, settings, bug: None };
-        cluster.servers[2] = Server::recover(start, nth, 3, &Terms::default(), cluster.time, &mut Vec::new());
+    let replace = |cluster: &mut Cluster, nth_start, life| {
+        let system = cluster.system;
+        let start = Start { me: 2, nodes: 3, records: Vec::new(), is_replaced: true, life, nth_start, system };
+        cluster.servers[2] = Server::recover(start, &Terms::default(), cluster.time, &mut Vec::new());
     };
     let mut cluster = Cluster::new(3, "abd");
     replace(&mut cluster, 2, 99);

@@ -103,13 +103,6 @@ impl Server {
         }
     }
 
-    /// Asks for the ranges that are still missing after the loss of a disk.
-    fn request_refills(&mut self, out: &mut Vec<Output>) {
-        for (node, range) in self.lacking.clone() {
-            self.send(node, Message::Refill(range), out);
-        }
-    }
-
     /// Advances the collection of each tombstone that this node holds: asks all nodes to confirm that it is obsolete,
     /// and after two rounds of confirmations tells them to delete it.
     fn collect_tombstones(&mut self, time: Time, out: &mut Vec<Output>) {

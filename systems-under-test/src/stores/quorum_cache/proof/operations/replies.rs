@@ -2,12 +2,12 @@
 //! & Dolev 1995).
 
 use super::Operation;
-use super::quorums::includes_majority;
 use crate::consensus::node_set::NodeSet;
 use crate::runtime::proof::{DUTIES, Promise, require};
 use crate::stores::quorum_cache::Repair;
 use crate::stores::quorum_cache::message::{CellAnswer, Reply};
 use crate::stores::quorum_cache::operation::{FALLBACK_AFTER, Phase};
+use crate::stores::quorum_cache::proof::acknowledged::HeldReply;
 use crate::stores::quorum_cache::proof::lemmas::STABLE_ANSWERS;
 use crate::stores::quorum_cache::proof::merged::Merged;
 use crate::stores::quorum_cache::proof::version::Version;
@@ -94,13 +94,17 @@ impl Judge<'_, '_> {
             self.judge_query(operation, found);
         }
 
+        if operation.losses == self.cluster.acknowledged.losses {
+            self.judge_read_is_current(operation.key, operation.latest_at_start, found);
+        }
+
         let is_atomic = self.cluster.system.settings.repair == Repair::Before;
         if is_atomic && let Some(stamp) = found {
             self.judge_write_back(operation, stamp, promise);
         }
     }
 
-    /// An atomic read must first put its result on a majority. Otherwise, a later read could return an older value.
+    /// An atomic read must first put its result on a write quorum. Otherwise, a later read could return an older value.
     fn judge_write_back(&mut self, operation: &Operation, stamp: Stamp, promise: &mut Promise) {
         let key = operation.key;
 
@@ -116,10 +120,19 @@ impl Judge<'_, '_> {
         require!(
             self.step,
             STABLE_ANSWERS,
-            self.replica_groups(key).into_iter().all(|group| includes_majority(holders, group)),
-            "answered a read of key {key} with version {} before it knew that a majority of the replicas had it",
+            self.replica_groups(key).into_iter().all(|group| self.is_write_quorum(holders, group)),
+            "answered a read of key {key} with version {} before it knew that a write quorum had it",
             stamp.time
         );
+
+        // The client may rely on the result as on an acknowledged write.
+        self.hold_reply(operation, version, promise);
+    }
+
+    /// Passes a version to the theorems, from the time at which its reply leaves the node.
+    fn hold_reply(&mut self, operation: &Operation, version: Version, promise: &Promise) {
+        let Operation { key, losses, .. } = *operation;
+        self.process.held_replies.push_back(HeldReply { key, version, position: promise.position(), losses });
     }
 
     /// The merge of the copies that a read has received. Returns `None` if the operation has no merge, or if the result
@@ -185,6 +198,10 @@ impl Judge<'_, '_> {
                 holders.len(),
                 group.len()
             );
+        }
+
+        if let Some(version) = version {
+            self.hold_reply(operation, version, promise);
         }
     }
 

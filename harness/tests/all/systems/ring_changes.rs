@@ -1,0 +1,223 @@
+//! Plans against the quorum cache in which nodes are down while the ring changes. Each passes, and each that has a
+//! planted defect harms a client with it.
+
+use serde_json::{Value as Json, json};
+use shakedown::catalogue::JudgedRun;
+use shakedown_built_in::pairings_with;
+use shakedown_results::VerdictWord;
+
+/// A plan with one client, whose steps are at fixed times.
+struct Script {
+    plan: Json,
+    last_step_ms: u64,
+}
+
+impl Script {
+    /// With five nodes, the replicas of key 0 are n2, n4 and n5.
+    fn new(mode: &str, workload: &str, nodes: u32) -> Script {
+        let nodes = Vec::from_iter((1..=nodes).map(|node| format!("n{node}")));
+        let mut parameters = json!({"shakedown:ending": {"reads_first": true}});
+        if workload != "set" {
+            parameters["keys"] = json!(4);
+        }
+
+        let plan = json!({
+            "schema": "shakedown/plan/2", "name": "script", "system": "quorum-cache", "mode": mode, "defect": null,
+            "workload": workload, "parameters": parameters, "seed": 3, "nodes": nodes, "healed": nodes,
+            "latency_ms": [1, 1], "sync_ms": [0, 0], "stop_ms": 4_000, "recovery_ms": 5_000, "quiet_ms": 800,
+            "faults": [], "clients": [{"operations": []}],
+        });
+        Script { plan, last_step_ms: 0 }
+    }
+
+    fn fault(mut self, span_ms: std::ops::Range<u64>, fault: Json) -> Script {
+        let faults = self.plan["faults"].as_array_mut().expect("it is a list");
+        let id = faults.len();
+        let lasts_ms = span_ms.end - span_ms.start;
+        faults.push(
+            json!({"id": id, "seed": id, "begins": {"at_ms": span_ms.start}, "lasts_ms": lasts_ms, "fault": fault}),
+        );
+        self
+    }
+
+    /// The step begins at this time, plus the durations of the earlier ones.
+    fn step(mut self, at_ms: u64, operation: Json) -> Script {
+        let steps = self.plan["clients"][0]["operations"].as_array_mut().expect("it is a list");
+        steps.push(json!({"after_ms": at_ms - self.last_step_ms, "do": operation}));
+        Script { last_step_ms: at_ms, ..self }
+    }
+
+    fn run(&self, defect: Option<&str>) -> JudgedRun {
+        let mut plan = self.plan.clone();
+        plan["defect"] = json!(defect);
+        let plan: shakedown::plan::Plan = serde_json::from_value(plan).expect("it is a plan");
+
+        let pairings = pairings_with(&[&plan.mode]).expect("the mode is valid");
+        let pairing = pairings.iter().find(|pairing| {
+            let system = pairing.system();
+            system.name == plan.system && system.mode(&plan.mode).is_some() && pairing.workload() == plan.workload
+        });
+        pairing.expect("the mode serves the workload").run(plan).expect("the plan is valid")
+    }
+
+    #[track_caller]
+    fn assert_passes(&self) -> JudgedRun {
+        let run = self.run(None);
+        assert_eq!(run.record.verdict, VerdictWord::Valid, "{:?}", run.record.anomalies);
+        run
+    }
+
+    /// The plan must pass, and with the defect it must break all these guarantees and invariants.
+    #[track_caller]
+    fn assert_needs(&self, defect: &str, broken: &[&str]) {
+        self.assert_passes();
+
+        let anomalies = self.run(Some(defect)).record.anomalies;
+        for name in broken {
+            let is_broken = anomalies.iter().any(|it| it.claimed && (it.name == *name || it.breaks == *name));
+            assert!(is_broken, "{defect} does not break {name}: {anomalies:?}");
+        }
+    }
+}
+
+fn on(kind: &str, nodes: &[&str]) -> Json {
+    json!({"kind": kind, "nodes": nodes})
+}
+
+fn cut_off(nodes: &[&str]) -> Json {
+    json!({"kind": "partition", "sides": [nodes]})
+}
+
+fn reconfigure(members: &[&str]) -> Json {
+    json!({"kind": "reconfigure", "members": members})
+}
+
+fn write(key: u32, value: i64, node: &str) -> Json {
+    json!({"f": "write", "key": key, "value": value, "at": node})
+}
+
+fn read(key: u32, node: &str) -> Json {
+    json!({"f": "read", "key": key, "at": node})
+}
+
+/// The operator's commands in order, each with true if it succeeded.
+fn commands(run: &JudgedRun) -> Vec<(String, bool)> {
+    let lines = run.trace().into_iter().filter(|line| line.event == "operated");
+    let command = |fields: &serde_json::Map<String, Json>| fields["command"].as_str().expect("it is a name").to_owned();
+    lines.map(|line| (command(&line.fields), !line.fields.contains_key("error"))).collect()
+}
+
+#[test]
+fn replicas_that_have_missed_views_keep_their_data() {
+    Script::new("abd", "registers", 5)
+        .fault(100..2_500, cut_off(&["n2"]))
+        .step(200, write(0, 1, "n4"))
+        .fault(300..2_700, on("kill", &["n4", "n5"]))
+        .fault(400..1_500, on("remove", &["n1"]))
+        .step(3_500, read(0, "n3"))
+        .assert_needs("missed-view-discards", &["linearizable", "writes-on-disks", "current-reads"]);
+}
+
+#[test]
+fn hints_that_counted_as_copies_reach_the_next_ring() {
+    Script::new("sloppy", "set", 5)
+        .fault(100..1_000, json!({"kind": "partition", "sides": [["n1", "n3"], ["n2", "n4", "n5"]]}))
+        .step(200, json!({"f": "add", "element": 1, "at": "n1"}))
+        .fault(400..2_000, reconfigure(&["n1", "n3", "n5"]))
+        .assert_needs("hints-not-handed-over", &["writes-kept", "writes-on-disks"]);
+}
+
+#[test]
+fn a_removed_node_passes_on_the_last_copy() {
+    // The write is on n2, and on a fallback node as a hint. That node loses its disk, and n2 is removed while it is down.
+    let apart = json!({"kind": "partition", "sides": [["n1", "n2"], ["n3", "n4", "n5"]]});
+    let run = Script::new("sloppy", "set", 5)
+        .fault(100..400, apart)
+        .step(200, json!({"f": "add", "element": 1, "at": "n2"}))
+        .fault(300..310, on("wipe", &["n1"]))
+        .fault(400..3_000, json!({"kind": "partition", "sides": [["n2"], ["n3", "n4", "n5"]]}))
+        .fault(800..2_000, on("kill", &["n2"]))
+        .fault(900..3_500, on("remove", &["n2"]))
+        .assert_passes();
+    assert_eq!(commands(&run)[0], ("remove".to_owned(), true));
+}
+
+#[test]
+fn a_cache_does_not_trust_the_first_process_that_it_hears_of() {
+    // n1 is no replica. It restarts and fills its cache between two announcements of the others.
+    Script::new("near-cache-invalidate", "registers", 4)
+        .step(100, write(0, 1, "n2"))
+        .fault(368..370, on("kill", &["n1"]))
+        .step(375, read(0, "n1"))
+        .fault(405..900, cut_off(&["n1"]))
+        .step(450, write(0, 2, "n2"))
+        .fault(700..705, on("kill", &["n2", "n3", "n4"]))
+        .assert_needs("first-process-trusted", &["eventual", "cache-coherence"]);
+}
+
+#[test]
+fn the_replica_that_stays_in_a_shrinking_zone_gets_all_writes() {
+    let mut script = Script::new("n5-rlocal-weach", "registers", 7)
+        .fault(100..2_000, cut_off(&["n3"]))
+        .fault(600..3_000, reconfigure(&["n3", "n4", "n5", "n6", "n7"]));
+    for key in 0..4 {
+        script = script.step(200, write(key, 1 + i64::from(key), "n1"));
+    }
+    for key in 0..4 {
+        script = script.step(1_000, read(key, "n3"));
+    }
+
+    let regions = json!([{"name": "a", "nodes": ["n1", "n2", "n3"]}, {"name": "b", "nodes": ["n4", "n5", "n6", "n7"]}]);
+    script.plan["parameters"]["shakedown:deployment"] = json!({"regions": regions, "rtt_ms": [["a", "b", 2]]});
+    script.plan["parameters"]["shakedown:search"] = json!({"tuning": ["zones"]});
+    script.assert_needs("zone-shrinks-unfilled", &["read-your-writes", "writes-on-disks", "current-reads"]);
+}
+
+#[test]
+fn a_node_that_could_serve_reads_alone_is_not_left_behind_in_its_view() {
+    let run = Script::new("r1-w3", "registers", 5)
+        .step(100, write(0, 1, "n1"))
+        .fault(200..1_500, on("kill", &["n2"]))
+        .fault(200..3_000, cut_off(&["n2"]))
+        .fault(300..3_500, on("remove", &["n2"]))
+        .step(1_800, write(0, 2, "n3"))
+        .step(1_900, read(0, "n2"))
+        .assert_passes();
+    assert_eq!(commands(&run)[0], ("remove".to_owned(), false));
+}
+
+#[test]
+fn a_node_that_dies_while_it_joins_can_be_removed() {
+    let run = Script::new("abd", "registers", 5)
+        .step(100, write(0, 1, "n1"))
+        .fault(200..600, on("remove", &["n4"]))
+        .fault(640..3_900, on("kill", &["n4"]))
+        .fault(2_000..3_900, on("remove", &["n4"]))
+        .assert_passes();
+
+    let results = Vec::from_iter(commands(&run).into_iter().map(|(_, has_succeeded)| has_succeeded));
+    assert_eq!(results[..3], [true, false, true], "remove, add, remove");
+}
+
+#[test]
+fn a_planned_read_at_a_node_needs_its_quorum() {
+    let run = Script::new("r2-w2", "registers", 3)
+        .fault(50..600, cut_off(&["n1"]))
+        .step(100, write(0, 1, "n2"))
+        .step(150, read(0, "n1"))
+        .assert_passes();
+    assert!(run.record.reach["quorum-missed"] > 0);
+}
+
+#[test]
+fn a_hint_keeps_its_age_over_a_restart() {
+    let run = Script::new("abd", "registers", 3)
+        .fault(50..3_000, cut_off(&["n2"]))
+        .step(100, write(0, 1, "n3"))
+        .step(700, write(0, 2, "n3"))
+        .fault(800..805, on("kill", &["n3"]))
+        .assert_passes();
+
+    let expired = run.trace().into_iter().find(|line| line.event == "hint-expired").expect("the hint expires");
+    assert!((900..1_050).contains(&(expired.time / 1_000_000)), "{expired:?}");
+}
