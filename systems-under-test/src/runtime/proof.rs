@@ -113,11 +113,6 @@ impl Promise {
             *self = Promise { position, what };
         }
     }
-
-    /// The position whose sync lets the output leave.
-    pub fn position(&self) -> Position {
-        self.position
-    }
 }
 
 /// One effect of a step.

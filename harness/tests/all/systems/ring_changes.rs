@@ -6,7 +6,7 @@ use shakedown::catalogue::JudgedRun;
 use shakedown_built_in::pairings_with;
 use shakedown_results::VerdictWord;
 
-/// A plan with one client, whose steps are at fixed times.
+/// A plan whose faults and steps are at fixed times.
 struct Script {
     plan: Json,
     last_step_ms: u64,
@@ -18,7 +18,7 @@ impl Script {
         let nodes = Vec::from_iter((1..=nodes).map(|node| format!("n{node}")));
         let mut parameters = json!({"shakedown:ending": {"reads_first": true}});
         if workload != "set" {
-            parameters["keys"] = json!(4);
+            parameters["keys"] = json!(6);
         }
 
         let plan = json!({
@@ -42,14 +42,26 @@ impl Script {
 
     /// The step begins at this time, plus the durations of the earlier ones.
     fn step(mut self, at_ms: u64, operation: Json) -> Script {
-        let steps = self.plan["clients"][0]["operations"].as_array_mut().expect("it is a list");
+        let client = self.plan["clients"].as_array_mut().and_then(|clients| clients.last_mut()).expect("there is one");
+        let steps = client["operations"].as_array_mut().expect("it is a list");
         steps.push(json!({"after_ms": at_ms - self.last_step_ms, "do": operation}));
         Script { last_step_ms: at_ms, ..self }
+    }
+
+    /// The following steps belong to a further client.
+    fn next_client(mut self) -> Script {
+        self.plan["clients"].as_array_mut().expect("it is a list").push(json!({"operations": []}));
+        Script { last_step_ms: 0, ..self }
     }
 
     fn run(&self, defect: Option<&str>) -> JudgedRun {
         let mut plan = self.plan.clone();
         plan["defect"] = json!(defect);
+
+        // The faults would end with the last operation.
+        let read = if plan["workload"] == "set" { json!({"f": "read"}) } else { json!({"f": "read", "key": 0}) };
+        let clients = plan["clients"].as_array_mut().expect("it is a list");
+        clients.push(json!({"operations": [{"after_ms": 3_900, "do": read}]}));
         let plan: shakedown::plan::Plan = serde_json::from_value(plan).expect("it is a plan");
 
         let pairings = pairings_with(&[&plan.mode]).expect("the mode is valid");
@@ -88,6 +100,10 @@ fn cut_off(nodes: &[&str]) -> Json {
     json!({"kind": "partition", "sides": [nodes]})
 }
 
+fn apart(some: &[&str], others: &[&str]) -> Json {
+    json!({"kind": "partition", "sides": [some, others]})
+}
+
 fn reconfigure(members: &[&str]) -> Json {
     json!({"kind": "reconfigure", "members": members})
 }
@@ -121,7 +137,7 @@ fn replicas_that_have_missed_views_keep_their_data() {
 #[test]
 fn hints_that_counted_as_copies_reach_the_next_ring() {
     Script::new("sloppy", "set", 5)
-        .fault(100..1_000, json!({"kind": "partition", "sides": [["n1", "n3"], ["n2", "n4", "n5"]]}))
+        .fault(100..1_000, apart(&["n1", "n3"], &["n2", "n4", "n5"]))
         .step(200, json!({"f": "add", "element": 1, "at": "n1"}))
         .fault(400..2_000, reconfigure(&["n1", "n3", "n5"]))
         .assert_needs("hints-not-handed-over", &["writes-kept", "writes-on-disks"]);
@@ -130,12 +146,11 @@ fn hints_that_counted_as_copies_reach_the_next_ring() {
 #[test]
 fn a_removed_node_passes_on_the_last_copy() {
     // The write is on n2, and on a fallback node as a hint. That node loses its disk, and n2 is removed while it is down.
-    let apart = json!({"kind": "partition", "sides": [["n1", "n2"], ["n3", "n4", "n5"]]});
     let run = Script::new("sloppy", "set", 5)
-        .fault(100..400, apart)
+        .fault(100..400, apart(&["n1", "n2"], &["n3", "n4", "n5"]))
         .step(200, json!({"f": "add", "element": 1, "at": "n2"}))
         .fault(300..310, on("wipe", &["n1"]))
-        .fault(400..3_000, json!({"kind": "partition", "sides": [["n2"], ["n3", "n4", "n5"]]}))
+        .fault(400..3_000, apart(&["n2"], &["n3", "n4", "n5"]))
         .fault(800..2_000, on("kill", &["n2"]))
         .fault(900..3_500, on("remove", &["n2"]))
         .assert_passes();
@@ -157,15 +172,12 @@ fn a_cache_does_not_trust_the_first_process_that_it_hears_of() {
 
 #[test]
 fn the_replica_that_stays_in_a_shrinking_zone_gets_all_writes() {
+    // Key 5 has three replicas in zone a, and afterwards only n3.
     let mut script = Script::new("n5-rlocal-weach", "registers", 7)
         .fault(100..2_000, cut_off(&["n3"]))
-        .fault(600..3_000, reconfigure(&["n3", "n4", "n5", "n6", "n7"]));
-    for key in 0..4 {
-        script = script.step(200, write(key, 1 + i64::from(key), "n1"));
-    }
-    for key in 0..4 {
-        script = script.step(1_000, read(key, "n3"));
-    }
+        .fault(600..3_000, reconfigure(&["n3", "n4", "n5", "n6", "n7"]))
+        .step(200, write(5, 1, "n1"))
+        .step(1_000, read(5, "n3"));
 
     let regions = json!([{"name": "a", "nodes": ["n1", "n2", "n3"]}, {"name": "b", "nodes": ["n4", "n5", "n6", "n7"]}]);
     script.plan["parameters"]["shakedown:deployment"] = json!({"regions": regions, "rtt_ms": [["a", "b", 2]]});
@@ -184,6 +196,71 @@ fn a_node_that_could_serve_reads_alone_is_not_left_behind_in_its_view() {
         .step(1_900, read(0, "n2"))
         .assert_passes();
     assert_eq!(commands(&run)[0], ("remove".to_owned(), false));
+}
+
+#[test]
+fn a_node_is_not_ready_any_more_once_it_has_lost_its_disk() {
+    // The operator is among `clients-1`. Only n2 hears it at first, and is then refilled in the first view.
+    Script::new("abd", "registers", 5)
+        .fault(90..400, apart(&["n1", "n3", "n4", "n5"], &["clients-1"]))
+        .fault(90..200, apart(&["n2"], &["n1", "n3", "n4", "n5"]))
+        .fault(100..2_900, on("remove", &["n2", "n4"]))
+        .fault(145..2_000, apart(&["n2", "n4"], &["clients-1"]))
+        .fault(150..160, on("wipe", &["n2"]))
+        .fault(390..2_000, apart(&["n2", "n4"], &["n1", "n3", "n5"]))
+        .step(900, read(0, "n1"))
+        .next_client()
+        .step(700, write(0, 1, "n2"))
+        .assert_passes();
+}
+
+#[test]
+fn a_write_in_a_new_ring_follows_a_tombstone_that_the_old_one_has_collected() {
+    // n6 still has the tombstone, and the next members have not heard that the others have collected it.
+    let run = Script::new("abd", "registers", 6)
+        .step(100, write(0, 1, "n2"))
+        .step(110, write(0, 2, "n2"))
+        .step(120, json!({"f": "delete", "key": 0, "at": "n2"}))
+        .fault(2_060..2_800, apart(&["n2", "n5", "n6"], &["n1", "n3", "n4"]))
+        .fault(2_060..2_800, on("kill", &["n6"]))
+        .fault(2_200..3_900, reconfigure(&["n1", "n3", "n4"]))
+        .step(2_470, write(0, 3, "n1"))
+        .step(3_100, read(0, "n1"))
+        .assert_passes();
+    assert!(run.record.reach["tombstone-collected"] > 0);
+}
+
+#[test]
+fn a_refilled_node_ignores_messages_from_before_a_collection_after_its_restart() {
+    let late_copy = json!({
+        "kind": "late-message", "message": "store", "by_ms": 2_900, "from": ["n1"], "to": ["n3"], "count": 1, "copy": true
+    });
+    let run = Script::new("abd", "registers", 3)
+        .fault(50..115, late_copy)
+        .step(100, write(0, 1, "n1"))
+        .step(130, json!({"f": "delete", "key": 0, "at": "n1"}))
+        .fault(2_400..2_410, on("wipe", &["n3"]))
+        .fault(2_990..3_003, on("kill", &["n3"]))
+        .step(3_330, read(0, "n1"))
+        .assert_passes();
+    assert!(run.record.reach["tombstone-collected"] > 0);
+}
+
+#[test]
+fn a_cache_keeps_no_value_from_another_ring() {
+    // A write reaches only n2, which then becomes the only member. Its copy never changes again.
+    let run = Script::new("near-cache-invalidate", "registers", 4)
+        .step(200, write(0, 1, "n2"))
+        .fault(205..1_500, apart(&["n2"], &["n3", "n4"]))
+        .fault(1_200..1_230, apart(&["n1"], &["n2"]))
+        .fault(1_300..3_900, reconfigure(&["n2"]))
+        .next_client()
+        .step(1_205, read(0, "n1"))
+        .step(2_500, read(0, "n1"))
+        .assert_passes();
+
+    let mut hits = run.trace().into_iter().filter(|line| line.event == "cache-hit");
+    assert!(hits.all(|hit| hit.time > 3_900_000_000));
 }
 
 #[test]

@@ -279,7 +279,7 @@ impl NearCache {
     }
 
     /// Removes all entries, and keeps the current reads from caching their results.
-    fn clear(&mut self) {
+    pub(super) fn clear(&mut self) {
         self.entries.clear();
         for lease in self.leases.values_mut() {
             lease.is_revoked = true;

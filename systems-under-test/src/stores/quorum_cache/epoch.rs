@@ -53,8 +53,8 @@ impl Epoch {
 pub struct Epochs {
     /// The latest epoch of each node, except those still in their first.
     latest: LiteMap<NodeId, Epoch>,
-    /// The time of the latest stamp among collected tombstones. New writes need a later stamp, since some replicas may
-    /// still hold the tombstone.
+    /// The time of the latest stamp among the tombstones that may have been collected. New writes need a later stamp,
+    /// since some replicas may still hold the tombstone.
     collected: u64,
 }
 

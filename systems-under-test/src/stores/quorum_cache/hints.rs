@@ -2,7 +2,8 @@
 //! 2007, §4.6).
 //!
 //! A hint must not outlive the tombstone that deletes its value: if delivered after the tombstone was collected, it
-//! would restore the deleted value. Hints therefore expire before tombstones are collected.
+//! would restore the deleted value. So a node with an older hint does not agree to the collection, and the hints of
+//! registers expire, since they count as no copy.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

@@ -32,6 +32,8 @@ pub enum Packet {
         view: u64,
         /// True if the node has all its own data, and has completed the handover of that view.
         is_ready: bool,
+        /// The epochs known to the node, which show the lost disks.
+        epochs: Epochs,
     },
     /// A part of a packet that exceeds the size of a datagram.
     Part(Part),

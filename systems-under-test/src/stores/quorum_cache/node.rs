@@ -99,7 +99,7 @@ impl Protocol for CacheNode {
             Packet::Operate(view) => {
                 let is_ready = self.server.operate(view, time, out);
                 decide::send_kind("Told");
-                out.push(Output::Told(from, self.server.view.version, is_ready));
+                out.push(Output::Told(from, self.server.view.version, is_ready, self.server.epochs.clone()));
             }
             Packet::Reply(_) | Packet::Told { .. } | Packet::Part(_) => {}
         }
@@ -120,7 +120,9 @@ impl Protocol for CacheNode {
         match output {
             Output::Send(to, envelope) => cx.send_to_node(to, &Packet::Node(envelope)),
             Output::Reply(client, reply) => cx.send(&client, &Packet::Reply(reply)),
-            Output::Told(operator, view, is_ready) => cx.send(&operator, &Packet::Told { view, is_ready }),
+            Output::Told(operator, view, is_ready, epochs) => {
+                cx.send(&operator, &Packet::Told { view, is_ready, epochs })
+            }
             Output::Tell(event) => report(cx.host, event),
             // `submit` passes records to the journal, so none arrives here.
             Output::Write(_) => {}

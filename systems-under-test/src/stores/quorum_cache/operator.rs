@@ -11,6 +11,7 @@ use crate::clients::asker::Asker;
 use crate::consensus::node_set::NodeSet;
 use crate::system::{Client, Command, Failure};
 
+use super::epoch::Epochs;
 use super::message::Packet;
 use super::ring::{NodeId, View};
 use super::{PORT, Settings};
@@ -79,6 +80,26 @@ struct Responses {
     in_view: NodeSet,
     /// Those among them that have all their own data, and have completed their handover.
     ready: NodeSet,
+    /// The merge of the epochs in all responses.
+    epochs: Epochs,
+}
+
+impl Responses {
+    /// A response counts only while its node has the same disk. A new disk may be refilled in an earlier view, but only
+    /// by nodes that have yet to respond, and whose responses then show that disk.
+    fn add(&mut self, node: NodeId, is_ready: bool, epochs: &Epochs) {
+        for lost in self.epochs.join(epochs) {
+            self.in_view.remove(lost);
+            self.ready.remove(lost);
+        }
+
+        if epochs.of(node).is_on_disk_of(self.epochs.of(node)) {
+            self.in_view.insert(node);
+            if is_ready {
+                self.ready.insert(node);
+            }
+        }
+    }
 }
 
 impl Operator {
@@ -135,13 +156,10 @@ impl Operator {
 
         let latest = self.view.version;
         let note = |node: usize, packet| {
-            if let Packet::Told { view, is_ready } = packet
+            if let Packet::Told { view, is_ready, epochs } = packet
                 && view == latest
             {
-                responses.in_view.insert(node as NodeId);
-                if is_ready {
-                    responses.ready.insert(node as NodeId);
-                }
+                responses.add(node as NodeId, is_ready, &epochs);
             }
             None::<()>
         };

@@ -278,6 +278,7 @@ impl<'a, 'h> Judge<'a, 'h> {
         let (own, after) = rest.split_first_mut().expect("each node has a disk");
 
         let written = Arc::make_mut(own);
+        written.synced = step.synced;
         Judge { cluster, process, written, other_disks: [before, after], server, step, sent: Sent::default() }
     }
 
@@ -342,7 +343,7 @@ impl<'a, 'h> Judge<'a, 'h> {
             Output::Send(to, envelope) => self.judge_message(*to, envelope, promise, input),
             Output::Reply(client, reply) => self.judge_reply(client, reply, promise, input),
             // The answer to an operator's request.
-            Output::Told(_, _, is_ready) => self.judge_readiness(*is_ready, promise),
+            Output::Told(_, _, is_ready, _) => self.judge_readiness(*is_ready, promise),
             Output::Write(_) | Output::Tell(_) => {}
         }
     }

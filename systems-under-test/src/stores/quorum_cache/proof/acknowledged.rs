@@ -27,7 +27,7 @@ pub struct Acknowledged {
 /// The acknowledged writes of one key.
 #[derive(Clone, Default)]
 struct Writes {
-    /// The merge of those that have reached all replicas. From then on it counts as one write.
+    /// The merge of those that all replicas have synced. From then on it counts as one write.
     settled: Option<Version>,
     /// The others, oldest first. Each may be on another quorum.
     spreading: VecDeque<Version>,
@@ -64,6 +64,11 @@ impl Acknowledged {
     pub fn latest_stamp(&self, key: u32) -> Option<Stamp> {
         let writes = self.by_key.get(&key)?;
         writes.settled.iter().chain(&writes.spreading).filter_map(Version::stamp).max()
+    }
+
+    /// The latest tombstone of a key that any replica has collected.
+    pub fn collected(&self, key: u32) -> Option<Stamp> {
+        self.by_key.get(&key)?.collected
     }
 
     /// Notes that a replica has collected the tombstone of a key.
@@ -122,10 +127,16 @@ impl Judge<'_, '_> {
         writes.add(write);
 
         // This keeps the list short, so that each later step has few writes to judge.
-        while let Some(write) = writes.spreading.pop_front_if(|write| self.copies_of(key, write, group) == group) {
+        while let Some(write) = writes.spreading.pop_front_if(|write| self.is_synced_by_all(key, write, group)) {
             writes.settle(write);
         }
         self.cluster.acknowledged.by_key.insert(key, writes);
+    }
+
+    fn is_synced_by_all(&self, key: u32, write: &Version, replicas: NodeSet) -> bool {
+        replicas.iter().map(|node| self.disk(node)).all(|disk| {
+            disk.cells.get(&key).is_some_and(|held| held.position <= disk.synced && held.version.covers(write))
+        })
     }
 
     /// Notes that a fault has taken this node's disk.
@@ -167,7 +178,7 @@ impl Judge<'_, '_> {
         }
     }
 
-    /// Judges all writes of a key, and forgets those that are gone.
+    /// Judges all writes of a key, and forgets those that a fault has taken.
     pub fn judge_key(&mut self, key: u32, deed: &str) {
         self.judge_spreading_writes(key, deed);
 
@@ -188,7 +199,8 @@ impl Judge<'_, '_> {
         self.cluster.acknowledged.by_key.entry(key).or_default().spreading = spreading;
     }
 
-    /// A write must be on a write quorum of `group`, its replicas in the latest view. Returns true if it is.
+    /// A write must be on a write quorum of `group`, its replicas in the latest view. Returns false if a fault
+    /// has taken all its copies.
     fn judge_write_on_disks(&mut self, key: u32, write: &Version, group: NodeSet, deed: &str) -> bool {
         let fate = self.fate_of(key, write, group);
         if let Fate::Short(holders) = fate {
@@ -203,7 +215,7 @@ impl Judge<'_, '_> {
             );
             self.step.breaks(&WRITES_ON_DISKS, fact);
         }
-        fate == Fate::Kept
+        fate != Fate::TakenByFault
     }
 
     fn fate_of(&self, key: u32, write: &Version, group: NodeSet) -> Fate {
@@ -214,17 +226,29 @@ impl Judge<'_, '_> {
         }
 
         if self.is_sloppy() {
-            for &member in &self.cluster.latest.view.members {
-                if self.disk(member).hints_of(key).any(|hint| hint.version.covers(write)) {
-                    holders.insert(member);
-                }
-            }
+            holders = self.with_hints(key, write, group, holders);
         }
 
         // A quorum may depend on the zone of the coordinator, which may have been any node.
         let counted: NodeSet = holders.iter().chain(lost.iter()).collect();
         let is_quorum = (0..self.step.host.nodes()).any(|node| self.is_write_quorum_for(node, counted, group));
         if is_quorum { Fate::Kept } else { Fate::Short(holders) }
+    }
+
+    /// Adds to the `replicas` that have a write the members that keep it as a hint. A hint counts only for a replica of
+    /// the `group` that nobody else stands for, since its delivery would otherwise leave one copy of two.
+    fn with_hints(&self, key: u32, write: &Version, group: NodeSet, replicas: NodeSet) -> NodeSet {
+        let mut holders = replicas;
+        let mut homes = replicas;
+        for &member in &self.cluster.latest.view.members {
+            for home in group.iter() {
+                if self.disk(member).hints.get(&(key, home)).is_some_and(|hint| hint.version.covers(write)) {
+                    holders.insert(member);
+                    homes.insert(home);
+                }
+            }
+        }
+        holders.iter().take(homes.len()).collect()
     }
 
     /// Those of the nodes whose own copy of a key includes a write.

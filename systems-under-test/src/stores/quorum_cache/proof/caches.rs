@@ -113,6 +113,14 @@ impl Judge<'_, '_> {
         Input::Invalidate(self.server.cache.entries.keys().copied().collect())
     }
 
+    /// The replicas of another view may have had a write for long, and so announce it no more.
+    pub fn judge_cache_is_emptied(&mut self) {
+        if self.cluster.system.settings.caching == Caching::Invalidated {
+            self.process.last_operation_before_loss = self.server.last;
+            self.server.cache.entries.keys().for_each(|key| self.judge_cached(*key));
+        }
+    }
+
     /// Notes that the node has changed a register, and so owes an invalidation to all caches, its own included.
     pub fn expect_invalidation(&mut self, key: u32, cell: &Cell) {
         if self.cluster.system.settings.caching != Caching::Invalidated {

@@ -275,8 +275,8 @@ impl<'a> Judge<'a, '_> {
                     stamp.time
                 );
                 // The quorum may have collected a tombstone that other replicas still hold, so the write must also
-                // follow the latest collected tombstone.
-                self.server.epochs.collected()
+                // follow the latest tombstone that any node has collected.
+                self.cluster.acknowledged.collected(key).map_or(0, |tombstone| tombstone.time)
             }
         };
 

@@ -90,6 +90,8 @@ impl Judge<'_, '_> {
             Some("the ring is changing")
         } else if is_last && !written.has_new_epoch {
             Some("it has not recorded the end of its epoch")
+        } else if is_last && written.epochs.collected() < stamp.time {
+            Some("it has not recorded the version that later writes must follow")
         } else {
             None
         }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashMap;
 
-use super::lemmas::{CURRENT_ANSWERS, TRANSFERS};
+use super::lemmas::{CURRENT_ANSWERS, DELETIONS, TRANSFERS};
 use super::version::{Version, is_version_of};
 use super::written::{Slot, includes};
 use super::{Input, Judge};
@@ -202,6 +202,14 @@ impl Judge<'_, '_> {
             let name = self.step.host.name(*node);
             self.step.breaks(&TRANSFERS, format_args!("stopped waiting for data that {name} has not returned"));
         }
+
+        let has_recorded_epochs = includes(&self.written.epochs, &self.server.epochs, self.step.host.nodes());
+        require!(
+            self.step,
+            DELETIONS,
+            has_recorded_epochs,
+            "ended its refill before it had recorded the epochs that void older messages"
+        );
     }
 
     /// The `cells` of the last range must be recorded before the record that the refill is complete. A power failure

@@ -26,6 +26,8 @@ pub struct Written {
     pub is_refilling: bool,
     pub epochs: Epochs,
     pub last: Position,
+    /// The last position that was durable at the node's last step.
+    pub synced: Position,
     /// The keys that this step has changed.
     pub changed: SmallVec<u32, 4>,
     /// True if this step has recorded a new epoch of the node itself.
@@ -79,6 +81,7 @@ impl Written {
             is_refilling: false,
             epochs: Epochs::default(),
             last: position,
+            synced: 0,
             changed: SmallVec::new(),
             has_new_epoch: false,
         };

@@ -61,8 +61,8 @@ impl Server {
             return;
         }
 
-        // The handover has no records: a restart computes it again from the copies and the hints. So the hints stay
-        // until it is complete.
+        // The handover has no records: a restart computes it again from the copies and the hints. So a delivered
+        // hint stays until the handover is complete.
         if self.handover.is_empty()
             && let Some(key) = self.hints.delivered(home, id)
         {

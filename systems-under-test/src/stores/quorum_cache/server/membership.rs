@@ -14,13 +14,14 @@
 //! 2. Each view needs quorums of its `members`. So the claim stays true while they are the same, however many `next`
 //!    rings the operator tries and abandons, and however many of these views a node misses.
 //! 3. In a view with a `next` ring, a node hands over all that it holds, copies and hints, to all next replicas. It is
-//!    *ready* once they have stored that. Until then it gives nothing away, so a restart finds the same to hand over.
+//!    *ready* once they have stored that. Until then it drops nothing that counts as a copy, so a restart finds the
+//!    same to hand over. Like an acknowledgement, readiness ends with the disk ([epochs](super::super::epoch)).
 //! 4. The `next` ring becomes the `members` only when the members that are not ready are fewer than any quorum. So a
 //!    write from an earlier view had a ready holder, and is on all next replicas. A write from this view has a quorum of
 //!    them already. And the members that stay behind in an old view can serve nobody there.
 //!
-//! No view makes a node lose data: what it holds for a former replica becomes hints for the present ones. The file
-//! `refill` says how a lost disk keeps the claim true.
+//! A lost disk is one copy less until its `refill` is complete, and a lost hint does not return at all. So a node does not
+//! rely on the handover of others: what it holds for a former replica becomes hints for the present ones.
 
 use super::super::cell::Cell;
 use super::super::defects::Bug;
@@ -75,8 +76,9 @@ impl Server {
         let ring_of = |members| Ring::new(members, VIRTUAL_NODES).over_zones(self.zones.clone());
         self.rings = self.view.rings().map(ring_of).collect();
 
-        // Responses from another view do not count.
+        // Responses from another view do not count, and neither do the reads that rest on them.
         self.collector.restart_rounds();
+        self.cache.clear();
         if self.is_refilling() {
             self.begin_refill(out);
         }

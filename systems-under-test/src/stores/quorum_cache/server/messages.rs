@@ -69,7 +69,8 @@ impl Server {
 
         let nodes_with_lost_disk = self.epochs.join(received);
         if nodes_with_lost_disk.is_empty() {
-            // The new epochs need not be durable until a tombstone is collected, and `forget` writes them then.
+            // The new epochs need to be durable only when this node is without a collected tombstone. `forget` and the
+            // end of a refill write them then.
             return;
         }
 
@@ -289,6 +290,8 @@ impl Server {
         if is_last {
             // Earlier messages of this node may carry the deleted value. The new epoch makes other nodes ignore them.
             self.epochs.advance(self.me);
+            // Any node may coordinate a write in a later ring, and must give it a later stamp than the tombstone's.
+            self.epochs.collect(stamp.time);
             out.push(Output::Write(decide::write(Record::Epochs(self.epochs.clone()))));
         }
         true

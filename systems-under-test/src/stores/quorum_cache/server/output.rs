@@ -1,5 +1,6 @@
 //! The actions and events that a node returns to its driver.
 
+use crate::stores::quorum_cache::epoch::Epochs;
 use crate::stores::quorum_cache::message::{Envelope, Reply};
 use crate::stores::quorum_cache::record::Record;
 use crate::stores::quorum_cache::ring::NodeId;
@@ -15,8 +16,8 @@ pub enum Output {
     Send(NodeId, Envelope),
     /// Send a reply to a client.
     Reply(Address, Reply),
-    /// Answer an operator with the version of the node's view, and true if the node is ready in it.
-    Told(Address, u64, bool),
+    /// Answer an operator. [`Packet::Told`](crate::stores::quorum_cache::message::Packet::Told) describes the fields.
+    Told(Address, u64, bool, Epochs),
     /// Report an event.
     Tell(CacheEvent),
 }

@@ -1,5 +1,5 @@
-//! The refill of a node that has lost its disk. It is no replica until all other nodes of one view have returned what
-//! they hold of its keys. Then it has each write again that it had acknowledged and that has another copy. The
+//! The refill of a node that has lost its disk. It is no replica until all other members of one view have returned
+//! what they hold of its keys. Then it has each write again that it had stored and that another replica has. The
 //! [epochs](super::super::epoch) cover the writes that are still under way.
 
 use std::collections::BTreeSet;
@@ -48,8 +48,8 @@ impl Server {
 
     /// The nodes that must answer in this node's view. Former members may be dead, and are usually not needed.
     fn sources_of_refill(&self) -> BTreeSet<NodeId> {
-        // The latest view was lost with the disk, so this one may be outdated. Among N members, one would know that:
-        // fewer than a quorum stay behind in a view, and the lost disks leave a quorum. In a smaller ring, none may.
+        // This node has lost the latest view with its disk, so its present view may be outdated. A ring of N members has
+        // one that knows better: fewer than a quorum stay behind, and a quorum keeps its disks. A smaller ring may not.
         let has_small_ring = self.view.rings().any(|members| members.len() < self.copies);
         if has_small_ring { (0..self.nodes).collect() } else { self.view.rings().flatten().copied().collect() }
     }
@@ -96,6 +96,9 @@ impl Server {
     }
 
     fn end_refill(&mut self, out: &mut Vec<Output>) {
+        // The epochs that this node has learnt stand for the tombstones that were collected before it lost its disk.
+        out.push(Output::Write(decide::write(Record::Epochs(self.epochs.clone()))));
+
         self.lacking = None;
         out.push(Output::Write(decide::write(Record::Refilling(false))));
         out.push(Output::Tell(CacheEvent::Refilled));

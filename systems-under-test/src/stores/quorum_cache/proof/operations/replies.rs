@@ -1,7 +1,7 @@
 //! The replies to clients. Each must rest on the answers that its operation has received (Dynamo §4.5; Attiya, Bar-Noy
 //! & Dolev 1995).
 
-use super::Operation;
+use super::{Acknowledgement, Operation};
 use crate::consensus::node_set::NodeSet;
 use crate::runtime::proof::{DUTIES, Promise, require};
 use crate::stores::quorum_cache::Repair;
@@ -16,6 +16,12 @@ use crate::stores::quorum_cache::proof::{Input, Judge};
 use crate::stores::quorum_cache::ring::NodeId;
 use crate::stores::quorum_cache::version::Stamp;
 use crate::system::Address;
+
+/// The nodes that are known to hold a write, and the replicas for which they hold it.
+struct Confirmed {
+    holders: NodeSet,
+    homes: NodeSet,
+}
 
 impl Judge<'_, '_> {
     /// Judges a reply to a client: as the result of an operation, or else as a hit in the cache.
@@ -126,13 +132,13 @@ impl Judge<'_, '_> {
         );
 
         // The client may rely on the result as on an acknowledged write.
-        self.hold_reply(operation, version, promise);
+        self.hold_reply(operation, version);
     }
 
-    /// Passes a version to the theorems, from the time at which its reply leaves the node.
-    fn hold_reply(&mut self, operation: &Operation, version: Version, promise: &Promise) {
+    /// Passes a version to the theorems, once all records before its reply are synced. By then the reply has left.
+    fn hold_reply(&mut self, operation: &Operation, version: Version) {
         let Operation { key, losses, .. } = *operation;
-        self.process.held_replies.push_back(HeldReply { key, version, position: promise.position(), losses });
+        self.process.held_replies.push_back(HeldReply { key, version, position: self.written.last, losses });
     }
 
     /// The merge of the copies that a read has received. Returns `None` if the operation has no merge, or if the result
@@ -185,8 +191,8 @@ impl Judge<'_, '_> {
         let version = self.version_being_stored(id);
 
         for group in self.replica_groups(key) {
-            let mut holders = self.acknowledged_holders(operation, group);
-            if self.holds_for_group(key, version.as_ref(), group, promise) {
+            let Confirmed { mut holders, homes } = self.confirmed_in(operation, group);
+            if self.holds_for_any(key, version.as_ref(), group.without(homes), promise) {
                 holders.insert(self.step.host.me);
             }
 
@@ -201,7 +207,7 @@ impl Judge<'_, '_> {
         }
 
         if let Some(version) = version {
-            self.hold_reply(operation, version, promise);
+            self.hold_reply(operation, version);
         }
     }
 
@@ -214,12 +220,15 @@ impl Judge<'_, '_> {
         }
     }
 
-    /// The nodes that have acknowledged a write for a group. A node counts once, even if it holds several hints.
-    fn acknowledged_holders(&self, operation: &Operation, group: NodeSet) -> NodeSet {
+    /// The other nodes that have a write for a group. A node counts once, even if it holds several hints, and so does a
+    /// replica, even if several nodes hold the write for it.
+    fn confirmed_in(&self, operation: &Operation, group: NodeSet) -> Confirmed {
         let mut holders = NodeSet::default();
-        for acknowledgement in &operation.acknowledgements {
-            if group.contains(acknowledgement.home) && self.may_hold_for(acknowledgement.from, acknowledgement.home) {
-                holders.insert(acknowledgement.from);
+        let mut homes = NodeSet::default();
+        for &Acknowledgement { from, home } in &operation.acknowledgements {
+            if group.contains(home) && self.may_hold_for(from, home) {
+                holders.insert(from);
+                homes.insert(home);
             }
         }
 
@@ -228,16 +237,17 @@ impl Judge<'_, '_> {
             for home in group.iter() {
                 if self.is_delivered(home, operation.key, operation.first_record) {
                     holders.insert(home);
+                    homes.insert(home);
                 }
             }
         }
-        holders
+        Confirmed { holders: holders.iter().take(homes.len()).collect(), homes }
     }
 
-    /// True if this node holds the version for some replica of a group: as its own copy, or as a hint that counts. If
+    /// True if this node holds the version for one of these replicas: as its own copy, or as a hint that counts. If
     /// the version is `None`, it is unknown and assumed to be held.
-    fn holds_for_group(&self, key: u32, version: Option<&Version>, group: NodeSet, promise: &mut Promise) -> bool {
-        for home in group.iter() {
+    fn holds_for_any(&self, key: u32, version: Option<&Version>, homes: NodeSet, promise: &mut Promise) -> bool {
+        for home in homes.iter() {
             if !self.may_hold_for(self.step.host.me, home) {
                 continue;
             }
