@@ -26,8 +26,6 @@ use super::{Bug, Policy};
 
 /// The interval at which a node reports a digest of its data, if it has changed.
 const REPORT: Duration = Duration::from_millis(50);
-/// The maximum number of writes kept until those that they depend on have arrived. Others are sent again.
-const MAX_HELD_BACK: usize = 512;
 
 /// A durable record.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -50,11 +48,10 @@ pub struct Asynchronous {
     /// The greatest time of a stamp that this node has seen.
     clock: u64,
     outbox: Outbox,
-    /// Writes that arrived too early.
+    /// Writes that arrived too early. The [`Outbox`] of their primary limits their number.
     held_back: BTreeMap<(NodeId, u64), Write>,
     /// The time of the next report, if anything has changed since the last one.
     report_at: Option<Duration>,
-    tuning: Tuning,
 }
 
 impl Asynchronous {
@@ -140,18 +137,26 @@ impl Asynchronous {
     fn receive_writes(&mut self, from: NodeId, writes: Vec<Write>, now: Duration, out: &mut Out) {
         for write in writes {
             let id = write.id(from);
-            // Others may wait for the next write of a node, so there is always room for it.
-            let is_next = id.nth == self.applied.of(from) + 1;
-            if !self.applied.has(id) && (is_next || self.held_back.len() < self.tuning.capacity(MAX_HELD_BACK)) {
+            if !self.applied.has(id) {
                 self.held_back.insert((from, id.nth), write);
             }
         }
+
+        let applied_before = self.applied.clone();
         self.apply_received(now, out);
         let nth = self.applied.of(from) + 1;
         if self.held_back.contains_key(&(from, nth)) {
             out.push(Output::Tell(Event::HeldBack(WriteId { node: from, nth })));
         }
-        out.push(Output::Send(from, decide::send(Message::Confirmed(self.applied.of(from)))));
+
+        // Writes of other primaries may have waited for these. Without a confirmation, those would send no more until
+        // their timeout.
+        for node in 0..self.start.nodes {
+            let applied = self.applied.of(node);
+            if node == from || applied > applied_before.of(node) {
+                out.push(Output::Send(node, decide::send(Message::Confirmed(applied))));
+            }
+        }
     }
 
     /// Applies a record found on the disk.
@@ -198,7 +203,6 @@ impl Primary for Asynchronous {
             outbox: Outbox::new(peers(), VecDeque::new(), 0),
             held_back: BTreeMap::new(),
             report_at: Some(time.now + REPORT),
-            tuning: Tuning::default(),
         };
         let mut own = VecDeque::new();
         records.into_iter().for_each(|record| primary.recover(record, &mut own, out));
@@ -207,7 +211,6 @@ impl Primary for Asynchronous {
     }
 
     fn tune(&mut self, tuning: Tuning) {
-        self.tuning = tuning;
         self.outbox.tuning = tuning;
     }
 
@@ -289,6 +292,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
+    use crate::runtime::tuning::Switch;
     use crate::stores::cells::cell::Value;
     use crate::stores::cells::message::Ask;
     use crate::stores::cells::version::Context;
@@ -350,6 +354,59 @@ mod tests {
             assert_eq!(out.contains(&Output::Tell(Event::DefectBit)), bug.is_some());
             nodes[2].receive(0, sent(&first, 2), at(5), &mut out);
             assert_eq!(value(&nodes[2]), [Value::Int(2)]);
+        }
+    }
+
+    /// Lets the last node catch up within one millisecond, so that nothing is repeated. The messages of each round trip
+    /// arrive in reverse order.
+    fn catch_up(nodes: &mut [Asynchronous], time: Time) {
+        let (late, others) = nodes.split_last_mut().expect("there are nodes");
+        loop {
+            let mut messages = Vec::new();
+            for (from, primary) in (0..).zip(others.iter_mut()) {
+                let mut out = Vec::new();
+                primary.settle(time, &mut out);
+                messages.extend(out.into_iter().filter_map(|output| match output {
+                    Output::Send(2, message) => Some((from, message)),
+                    _ => None,
+                }));
+            }
+            if messages.is_empty() {
+                return;
+            }
+
+            let mut answers = Vec::new();
+            for (from, message) in messages.into_iter().rev() {
+                late.receive(from, message, time, &mut answers);
+            }
+            for answer in answers {
+                if let Output::Send(to, message) = answer {
+                    others[usize::from(to)].receive(2, message, time, &mut Vec::new());
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_node_that_is_far_behind_catches_up_without_a_timeout() {
+        const WRITES: u64 = 1_500;
+        for policy in [Policy::Merge, Policy::Causal] {
+            for tuning in [Tuning::default(), Tuning::of(&[Switch::WideWindows])] {
+                let mut nodes = primaries(policy, None);
+                nodes.iter_mut().for_each(|node| node.tune(tuning));
+
+                // The first two nodes take turns, and each write depends on the one before. The third gets nothing.
+                for number in 1..=WRITES {
+                    for (writer, reader) in [(0, 1), (1, 0)] {
+                        let out = change(&mut nodes[usize::from(writer)], number, Change::Count(1), at(1));
+                        nodes[usize::from(reader)].receive(writer, sent(&out, reader), at(1), &mut Vec::new());
+                        nodes[usize::from(writer)].receive(reader, Message::Confirmed(number), at(1), &mut Vec::new());
+                    }
+                }
+
+                catch_up(&mut nodes, at(1_000));
+                assert_eq!(value(&nodes[2]), [Value::Int(2 * WRITES as i64)], "{policy:?} {tuning:?}");
+            }
         }
     }
 

@@ -15,6 +15,8 @@ use super::message::Write;
 pub const REPEAT: Duration = Duration::from_millis(60);
 /// The maximum number of writes in a message.
 const BATCH: usize = 64;
+/// The maximum number of writes that are sent ahead of a node's confirmation. The node keeps all that arrive too early.
+const WINDOW: usize = 512;
 
 /// The writes of a primary that some other node lacks.
 #[derive(Clone, Debug, Hash)]
@@ -79,9 +81,10 @@ impl Outbox {
         due
     }
 
-    /// Returns all writes that were not sent yet. If confirmations stop, it goes back to the last one.
+    /// Returns the writes in the window that were not sent yet. If confirmations stop, it goes back to the last one.
     fn pipelined(&mut self, now: Duration) -> Vec<(NodeId, Vec<Write>)> {
         let first = self.end - self.writes.len() as u64;
+        let window = self.tuning.capacity(WINDOW) as u64;
         let writes = self.writes.make_contiguous();
         let mut due = Vec::new();
 
@@ -93,9 +96,10 @@ impl Outbox {
                 let unconfirmed = &writes[(progress.confirmed - first) as usize..];
                 due.extend(unconfirmed.chunks(BATCH).next().map(|batch| (*peer, batch.to_vec())));
             } else if progress.sent > 0 || progress.repeat_at.is_none() {
-                let unsent = &writes[(progress.sent.max(progress.confirmed) - first) as usize..];
+                let last = self.end.min(progress.confirmed + window);
+                let unsent = &writes[(progress.sent.max(progress.confirmed) - first) as usize..(last - first) as usize];
                 due.extend(unsent.chunks(BATCH).map(|batch| (*peer, batch.to_vec())));
-                progress.sent = self.end;
+                progress.sent = last;
             }
             progress.repeat_at.get_or_insert(now + REPEAT);
         }
@@ -136,5 +140,17 @@ mod tests {
         assert_eq!(keys(outbox.due(now + REPEAT)), [(2, vec![8])]);
         outbox.confirm(2, 8);
         assert_eq!((outbox.deadline(), outbox.unconfirmed().count()), (Duration::MAX, 0));
+    }
+
+    #[test]
+    fn a_pipeline_stays_within_its_window() {
+        let write = Write { key: 0, update: Update::Count(1), after: VersionVector::new(2) };
+        let mut outbox = Outbox::new([1].into_iter(), vec![write; 2 * WINDOW].into(), 2 * WINDOW as u64);
+        outbox.tuning = Tuning::of(&[Switch::WideWindows]);
+        let count = |due: Vec<(NodeId, Vec<Write>)>| due.iter().map(|(_, writes)| writes.len()).sum::<usize>();
+
+        assert_eq!(count(outbox.due(Duration::ZERO)), WINDOW);
+        outbox.confirm(1, 10);
+        assert_eq!(count(outbox.due(Duration::ZERO)), 10);
     }
 }
