@@ -3,6 +3,7 @@
 //! A run fails if a claim is broken, a node panics, an invariant breaks that belongs to no claim, or the cluster does
 //! not recover. Anomalies that the mode permits are reported, but do not fail the run.
 
+mod catching_up;
 mod leaders;
 mod proof;
 mod versions;
@@ -18,6 +19,7 @@ use shakedown_record::{
     AnomalyRecord, ClaimRecord, ExplanationRecord, FaultRecord, Outcomes, RUN_SCHEMA, RuledOut, RunRecord, VerdictWord,
 };
 use shakedown_system::ModeInfo;
+use shakedown_workloads::set::WRITES_KEPT;
 use shakedown_workloads::{Check, Workload};
 
 use crate::faults::{AnyFault, Kind};
@@ -38,8 +40,16 @@ const QUICK_BUDGET: Budget = Budget { bytes: BUDGET.bytes, ..Budget::of_configur
 
 /// Invariants of built-in systems that break before clients can notice. For example, a node has forgotten its vote, but
 /// no other candidate has asked for it yet. A later violation is more informative, so it is reported before these.
-const PRECURSORS: [&str; 6] =
-    ["persistent-state", "current-reads", "stable-answers", "cache-coherence", "deletions-kept", "features-known"];
+const PRECURSORS: [&str; 8] = [
+    "persistent-state",
+    "durable-commits",
+    "durable-outcomes",
+    "current-reads",
+    "stable-answers",
+    "cache-coherence",
+    "deletions-kept",
+    "features-known",
+];
 
 /// Judges the execution of a plan.
 ///
@@ -89,11 +99,12 @@ fn record(
     spec: &RunSpec,
     plan_hash: String,
     mode: &ModeInfo,
-    judged: Judgement,
+    mut judged: Judgement,
     figures: &[(&'static str, u64)],
     execution: &Execution,
 ) -> RunRecord {
     let history = &execution.history;
+    judged.withdraw_unproven_loss(mode, execution);
     let anomalies = anomalies(&judged, mode, execution);
     let Decision { verdict, claims, undecided } = Decision::of(&judged, mode, execution, &anomalies);
 
@@ -300,6 +311,24 @@ impl Judgement {
             return Judgement::of(checks, execution, &LOAD_BUDGET);
         }
         judged
+    }
+
+    /// A replica that is still catching up when the time is over breaks the promise to converge. Its reads do not prove
+    /// that a write is lost.
+    fn withdraw_unproven_loss(&mut self, mode: &ModeInfo, execution: &Execution) {
+        let eventual = Claim::Level(Level::Eventual);
+        let has_diverged =
+            mode.claims.contains(&eventual) && matches!(self.verdict(eventual, execution), Verdict::Invalid(_));
+        if !has_diverged || !catching_up::has_new_answer(&execution.history) {
+            return;
+        }
+
+        for (claim, verdict) in &mut self.claims {
+            if *claim == Claim::Rule(WRITES_KEPT) && matches!(verdict, Verdict::Invalid(_)) {
+                let reason = "the final reads were still changing, so a missing write may yet arrive".to_owned();
+                *verdict = Verdict::Unknown(Undecided { reason });
+            }
+        }
     }
 
     fn of(checks: &[Check], execution: &Execution, for_levels: &Budget) -> Judgement {

@@ -99,6 +99,29 @@ fn merged_counters_sell_the_last_item_twice() {
     assert!(seen.len() > 2 && seen[2..].iter().all(|value| **value == Value::Int(-1)), "{seen:?}");
 }
 
+/// The third node is cut off from the others during the whole load. Its links are so slow afterwards that it cannot
+/// catch up within `recovery_ms`.
+#[test]
+fn a_node_that_is_still_catching_up_has_lost_no_write() {
+    let pairing = serving(NAME, "counter");
+    let scenario = Scenario { nodes: Some(3), faults: Some(Vec::new()), ..Scenario::new(NAME, "crdt") };
+    let mut plan = pairing.draw(&scenario, 1).expect("the plan is valid");
+    let add = Step { after_ms: 0, operation: json!({"f": "add", "key": 0, "amount": 1, "at": "n1"}) };
+    plan.clients = vec![ClientPlan { operations: vec![add; 100] }; 40];
+    plan.faults =
+        vec![at(0, 0, 6_000, FaultKind::Partition(Partition { sides: vec![names(&["n1", "n2"]), names(&["n3"])] }))];
+    plan.latency_ms = [30, 30];
+    plan.quiet_ms = 100;
+    plan.recovery_ms = 500;
+
+    let record = pairing.run(plan).expect("the plan is valid").record;
+    let verdict = |name: &str| record.claims.iter().find(|claim| claim.claim == name).map(|claim| claim.verdict);
+    assert_eq!(verdict("eventual"), Some(VerdictWord::Invalid), "{:?}", record.claims);
+    assert_eq!(verdict("strong-convergence"), Some(VerdictWord::Invalid), "{:?}", record.claims);
+    assert_eq!(verdict("writes-kept"), Some(VerdictWord::Unknown), "{:?}", record.claims);
+    assert!(record.anomalies.iter().all(|anomaly| anomaly.breaks != "writes-kept"));
+}
+
 #[test]
 #[ignore = "long"]
 fn planted_defects_are_found_and_runs_without_them_pass() {

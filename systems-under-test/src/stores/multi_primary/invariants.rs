@@ -102,15 +102,18 @@ pub struct StrongConvergence {
     seen: BTreeMap<u64, (u64, String)>,
     /// The writes that each node had applied at its last report.
     latest: BTreeMap<String, u64>,
-    /// The time of the last report, and of the last event.
-    reported: u64,
-    now: u64,
     judged: u64,
 }
 
-/// The time after the last report within which all nodes must have received all writes, in nanoseconds. A client's
-/// request can arrive late, even at the end of a run.
-const SETTLED: u64 = 400_000_000;
+impl StrongConvergence {
+    /// Two nodes that have last reported different writes.
+    fn differing_nodes(&self) -> Option<(&str, &str)> {
+        let mut nodes = self.latest.iter();
+        let (first, writes) = nodes.next()?;
+        let (other, _) = nodes.find(|(_, other)| *other != writes)?;
+        Some((first, other))
+    }
+}
 
 impl Invariant for StrongConvergence {
     fn name(&self) -> &'static str {
@@ -126,11 +129,9 @@ impl Invariant for StrongConvergence {
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
-        self.now = seen.at();
         let ("data-held", Some(writes), Some(data)) = (seen.event(), seen.number("writes"), seen.number("data")) else {
             return Ok(());
         };
-        self.reported = self.now;
         let node = seen.node();
         self.latest.insert(node.to_owned(), writes);
         let (known, first) = self.seen.entry(writes).or_insert_with(|| (data, node.to_owned()));
@@ -144,14 +145,14 @@ impl Invariant for StrongConvergence {
         }))
     }
 
+    /// A node may still be catching up, and a client's request can arrive late, even at the end of a run.
+    fn is_waiting(&self) -> bool {
+        self.differing_nodes().is_some()
+    }
+
     fn finish(&mut self) -> Result<(), Violation> {
-        let mut nodes = self.latest.iter();
-        let Some((first, writes)) = nodes.next() else { return Ok(()) };
-        if self.now < self.reported + SETTLED {
-            return Ok(());
-        }
-        match nodes.find(|(_, other)| *other != writes) {
-            Some((other, _)) => {
+        match self.differing_nodes() {
+            Some((first, other)) => {
                 Err(Violation(format!("{first} and {other} have not received the same writes in the end")))
             }
             None => Ok(()),
@@ -227,9 +228,8 @@ mod tests {
         assert_eq!(observe(&mut rule, &same), [true, true]);
         assert!(rule.judged() == 1 && rule.finish().is_ok());
         assert_eq!(observe(&mut rule, &[held("n1", &[("writes", 2), ("data", 6)])]), [true]);
-        assert!(rule.finish().is_ok(), "n2 may still receive the write");
-        rule.now = SETTLED;
-        assert!(rule.finish().is_err());
+        assert!(rule.is_waiting(), "n2 may still receive the write");
+        assert!(rule.finish().is_err(), "however recent the last report is");
         assert_eq!(observe(&mut rule, &[held("n2", &[("writes", 2), ("data", 7)])]), [false]);
     }
 
