@@ -38,6 +38,8 @@ pub struct Bench<P: Protocol> {
     is_lost: Loss<P>,
     /// The packets that clients have received.
     pub replies: Vec<P::Packet>,
+    /// The reason of the first process that has exited. The bench lets it continue.
+    pub exit: Option<String>,
     /// The name of each broken lemma, with its fact.
     broken: Vec<(&'static str, String)>,
 }
@@ -61,6 +63,7 @@ impl<P: Protocol> Bench<P> {
             tampering: Box::new(|_| true),
             is_lost: Box::new(|_, _| false),
             replies: Vec::new(),
+            exit: None,
             broken: Vec::new(),
         };
         (0..NODES).for_each(|node| bench.start(node, 1, Found::<P>::default()));
@@ -87,6 +90,10 @@ impl<P: Protocol> Bench<P> {
 
     pub fn node(&mut self, node: NodeId) -> &mut P {
         &mut self.nodes[usize::from(node)].protocol
+    }
+
+    pub fn disk(&mut self, node: NodeId) -> &mut Found<P> {
+        &mut self.nodes[usize::from(node)].disk
     }
 
     pub fn send(&mut self, from: Party, to: NodeId, packet: P::Packet) {
@@ -193,7 +200,11 @@ impl<P: Protocol> Bench<P> {
                 Effect::Save(save) => P::Storage::persisted(disk, save),
                 Effect::Output(_, output, _) => _ = self.call(node, |protocol, cx| protocol.emit(output, cx)),
                 Effect::Track(position) => durable = durable.max(Some(position)),
-                Effect::DropHeld | Effect::Exit(_) => {}
+                Effect::Exit(reason) => {
+                    self.exit.get_or_insert(reason);
+                    return;
+                }
+                Effect::DropHeld => {}
             }
         }
         self.step(node, |protocol, cx| protocol.resume(durable, cx));

@@ -125,12 +125,13 @@ impl Service for Store {
     }
 
     fn restore(&mut self, state: &[u8]) {
-        if let Ok((index, changed, machine)) = postcard::from_bytes::<(u64, BTreeMap<u32, u64>, Vec<u8>)>(state)
-            && self.machine.restore(&machine)
-        {
-            (self.index, self.changed) = (index, changed);
-            self.events.push(StoreEvent::Restored(self.index));
-        }
+        let (index, changed, machine): (u64, BTreeMap<u32, u64>, Vec<u8>) =
+            postcard::from_bytes(state).expect("a state with a valid digest can be decoded");
+        assert!(self.machine.restore(&machine), "a state with a valid digest can be decoded");
+
+        self.index = index;
+        self.changed = changed;
+        self.events.push(StoreEvent::Restored(index));
     }
 }
 

@@ -164,11 +164,10 @@ impl Certifying {
         let Some(snapshot) = self.log.raft().snapshot().filter(|snapshot| snapshot.index > self.applied) else {
             return;
         };
-        if let Ok(values) = postcard::from_bytes(&snapshot.state) {
-            (self.values, self.applied) = (values, snapshot.index);
-            // The snapshot may include them, but does not say whether they were refused.
-            self.pending.clear();
-        }
+        self.values = postcard::from_bytes(&snapshot.state).expect("a snapshot with a valid checksum can be decoded");
+        self.applied = snapshot.index;
+        // The snapshot may include them, but does not say whether they were refused.
+        self.pending.clear();
     }
 
     fn apply_committed(&mut self, out: &mut Out) {

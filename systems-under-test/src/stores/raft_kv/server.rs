@@ -44,7 +44,7 @@ pub enum Output {
     Agree(NodeId),
     /// Tell a node with an empty disk that it must agree before it is admitted.
     RequireAgreement(NodeId),
-    /// Exit, because this version cannot run in this cluster.
+    /// Exit, because this process cannot run in this cluster.
     Exit(Unfit),
     /// Report an event.
     Tell(RaftKvEvent),
@@ -275,7 +275,7 @@ impl Server {
         };
         let is_restored = self.machine.restore(state);
         if !is_restored {
-            return;
+            return out.push(Output::Exit(Unfit::Undecodable(snapshot.index)));
         }
         self.applied = snapshot.index;
         out.push(Output::Tell(RaftKvEvent::Restored(self.applied)));

@@ -114,8 +114,8 @@ impl Protocol for ShardNode {
             }
             Output::Reply(client, reply) => cx.send(&client, &Packet::Reply(reply)),
             Output::Tell(event) => trace_event(cx.host, &event),
-            // `resume` has passed the records to the driver.
-            Output::Write(_) | Output::Force(_) => {}
+            // `resume` has passed the records and the exit to the driver.
+            Output::Write(_) | Output::Force(_) | Output::ExitAtSnapshot(_) => {}
         }
     }
 
@@ -144,6 +144,7 @@ impl Protocol for ShardNode {
                         cx.track(end);
                     }
                 }
+                Output::ExitAtSnapshot(index) => cx.exit(format!("the snapshot up to entry {index} cannot be decoded")),
                 _ => cx.output(needs(&output), output),
             }
         }

@@ -32,6 +32,8 @@ pub enum Output {
     Reply(Address, Reply),
     /// Report an event to the trace.
     Tell(TransactionEvent),
+    /// Exit, because the snapshot of the replicated log up to this index cannot be decoded.
+    ExitAtSnapshot(raft::Index),
 }
 
 /// A prepared transaction, with everything that the shard needs to commit or abort it.

@@ -49,9 +49,9 @@ struct Proposal {
 
 impl Replicated {
     /// Creates a replica from the state recovered from its disk.
-    pub fn new((me, nodes): (NodeId, NodeId), kept: Kept<Decision>, seed: u64, now: Duration) -> Replicated {
+    pub fn new((me, nodes): (NodeId, NodeId), kept: Kept<Decision>, seed: u64, context: &mut Context) -> Replicated {
         let mut replicated = Replicated {
-            log: ReplicatedLog::new((me, nodes), kept, seed, now),
+            log: ReplicatedLog::new((me, nodes), kept, seed, context.now),
             applied: 0,
             outcomes: BTreeMap::new(),
             horizons: Horizons::default(),
@@ -60,7 +60,7 @@ impl Replicated {
             asked: BTreeSet::new(),
             appended: BTreeSet::new(),
         };
-        replicated.adopt_snapshot();
+        replicated.adopt_snapshot(context);
         replicated
     }
 
@@ -193,19 +193,21 @@ impl Replicated {
             self.appended.clear();
         }
 
-        self.adopt_snapshot();
+        self.adopt_snapshot(context);
         self.apply_committed_entries(context);
         self.compact_if_due(context);
         std::mem::take(&mut self.decided)
     }
 
     /// Adopts the decisions of a snapshot that is ahead of this replica.
-    fn adopt_snapshot(&mut self) {
+    fn adopt_snapshot(&mut self, context: &mut Context) {
         let Some(snapshot) = self.log.raft().snapshot() else { return };
         if snapshot.index <= self.applied {
             return;
         }
-        let Ok((outcomes, horizons)) = postcard::from_bytes(&snapshot.state) else { return };
+        let Ok((outcomes, horizons)) = postcard::from_bytes(&snapshot.state) else {
+            return context.out.push(Output::ExitAtSnapshot(snapshot.index));
+        };
 
         self.outcomes = outcomes;
         self.horizons = horizons;

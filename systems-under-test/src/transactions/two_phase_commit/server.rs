@@ -93,7 +93,9 @@ impl Server {
         let participant = Participant::new((me, nodes, epoch), settings, bug, found.shard, &mut context);
         let coordinator = Coordinator::new((me, nodes, epoch), settings, bug, found.coordinator, &mut context);
         let consensus = match settings.protocol {
-            Protocol::ReplicatedLog => Consensus::Log(Box::new(Replicated::new((me, nodes), found.log, seed, now))),
+            Protocol::ReplicatedLog => {
+                Consensus::Log(Box::new(Replicated::new((me, nodes), found.log, seed, &mut context)))
+            }
             Protocol::PaxosCommit => Consensus::Votes(Acceptor::new((me, nodes), found.accepted, horizons)),
             Protocol::TwoPhase(_) | Protocol::ThreePhase => Consensus::None,
         };

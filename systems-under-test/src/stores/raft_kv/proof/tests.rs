@@ -77,3 +77,23 @@ fn a_leader_appends_no_retry_of_a_waiting_request() {
     bench.run(100);
     assert_eq!(bench.replies.len(), 1);
 }
+
+/// Commits enough entries for a snapshot.
+fn fill_log(bench: &mut Bench<RaftNode>, leader: NodeId) {
+    for sequence in 0..300 {
+        bench.ask(leader, request(1 << 63, sequence, StoreOperation::Read { key: 0 }), 3);
+    }
+}
+
+#[test]
+fn a_node_exits_if_it_cannot_decode_its_snapshot() {
+    let (mut bench, leader) = elected();
+    fill_log(&mut bench, leader);
+
+    let snapshot = bench.disk(leader).snapshot.as_mut().unwrap();
+    snapshot.state.truncate(snapshot.state.len() - 1);
+    let reason = format!("the snapshot up to entry {} cannot be decoded", snapshot.index);
+    bench.restart(leader);
+    bench.run(1);
+    assert_eq!(bench.exit, Some(reason));
+}

@@ -170,11 +170,13 @@ impl Release {
 /// The number of learners that a cluster may have at a time, as in etcd. Only [`Bug::OldSnapshotTrusted`] checks it.
 const MAX_LEARNERS: usize = 1;
 
-/// The reason why a version cannot run in a cluster.
+/// The reason why a process cannot run in a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Unfit {
     /// The snapshot up to this index has a newer format.
     Snapshot(Index),
+    /// The state in the snapshot up to this index cannot be decoded.
+    Undecodable(Index),
     /// The disk is empty, and the cluster uses newer features.
     Cluster,
     /// A snapshot lists this many learners.
@@ -185,6 +187,7 @@ impl fmt::Display for Unfit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Unfit::Snapshot(index) => write!(f, "the snapshot up to entry {index} needs version 2"),
+            Unfit::Undecodable(index) => write!(f, "the snapshot up to entry {index} cannot be decoded"),
             Unfit::Cluster => f.write_str("the cluster needs version 2"),
             Unfit::Learners(found) => {
                 write!(f, "too many learners in the cluster: found {found}, expected at most {MAX_LEARNERS}")

@@ -2,6 +2,7 @@
 
 use shakedown_workloads::txn::{Found, Step};
 
+use crate::consensus::raft::{Configuration, Snapshot};
 use crate::consensus::replicated_log::Record as LogRecord;
 use crate::runtime::proof::bench::{Bench, Made, mode};
 use crate::system::SystemWithModes;
@@ -143,4 +144,15 @@ fn both_the_shard_and_its_coordinator_must_end_a_doubt() {
         bench.run(1_000);
         bench.assert_first_broken("duties", words);
     }
+}
+
+#[test]
+fn a_node_exits_if_it_cannot_decode_the_snapshot_of_its_log() {
+    let mut bench = cluster("raft-coordinator");
+    let snapshot = Snapshot { index: 9, term: 1, chain: 0, configuration: Configuration::default(), state: vec![255] };
+    bench.disk(1).push(Record::Raft(LogRecord::Snapshot(Box::new(snapshot), None)));
+
+    bench.restart(1);
+    bench.run(1);
+    assert_eq!(bench.exit.as_deref(), Some("the snapshot up to entry 9 cannot be decoded"));
 }
