@@ -17,6 +17,7 @@ mod scheduler;
 mod spins;
 mod stops;
 mod switches;
+mod terminals;
 pub mod thread;
 mod watchdog;
 

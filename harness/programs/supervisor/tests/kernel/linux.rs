@@ -97,7 +97,7 @@ fn compare_with_kernel(probe: &str) {
     });
 
     // A worker of the kernel moves the bytes of a pseudo-terminal in real time.
-    if probe != "terminal" {
+    if !probe.starts_with("terminal") {
         assert_eq!(first.first_difference(&second), None);
         assert_eq!(first.digest(), second.digest());
     }

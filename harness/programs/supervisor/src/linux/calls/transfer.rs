@@ -60,6 +60,7 @@ fn receive_real(tracer: &mut Tracer, call: &mut Call, descriptor: Descriptor, me
         return read_text(call, &descriptor, message, text.as_bytes());
     }
 
+    tracer.hosts[call.host].has_used_terminal |= is_terminal(&descriptor);
     match descriptor.kind() {
         FileType::CharacterDevice if RANDOM_DEVICES.contains(&descriptor.status.st_rdev) => {
             let bytes = tracer.hosts[call.host].random_bytes(message.length().min(MOST_RANDOM_BYTES));
@@ -105,6 +106,8 @@ fn send_real(tracer: &mut Tracer, call: &mut Call, descriptor: Descriptor, messa
         unix::check_peer(tracer, call, &receiver)?;
     }
 
+    let is_terminal = is_terminal(&descriptor);
+    tracer.hosts[call.host].has_used_terminal |= is_terminal;
     match descriptor.kind() {
         _ if descriptor.status.st_dev == tracer.inodes.reports_device => report(tracer, call, message),
         FileType::RegularFile => disks::write(tracer, call, &descriptor, Source::Memory { message, offset }),
@@ -113,13 +116,13 @@ fn send_real(tracer: &mut Tracer, call: &mut Call, descriptor: Descriptor, messa
         FileType::Fifo | FileType::Socket if call.number != SYS_sendmmsg => {
             transfer_all(tracer, call, descriptor, message, POLLOUT)
         }
-        FileType::CharacterDevice if is_terminal(&descriptor) => send_to_terminal(call, descriptor, message),
+        _ if is_terminal => send_to_terminal(call, descriptor, message),
         _ => blocking::attempt_on(tracer, call, descriptor, POLLOUT),
     }
 }
 
 fn is_terminal(descriptor: &Descriptor) -> bool {
-    std::io::IsTerminal::is_terminal(&descriptor.file)
+    descriptor.kind() == FileType::CharacterDevice && std::io::IsTerminal::is_terminal(&descriptor.file)
 }
 
 /// A terminal gives up an attempt before its first byte, so the supervisor writes in the place of the thread.

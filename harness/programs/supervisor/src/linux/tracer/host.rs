@@ -33,6 +33,8 @@ pub struct Host {
     pub waiting: BTreeMap<Tid, Wait>,
     /// True if a thread became ready since the last turn, and the handle does not know yet.
     pub needs_turn: bool,
+    /// True if a thread has read or written a terminal since the host was last idle.
+    pub has_used_terminal: bool,
     pub busy_period: BusyPeriod,
     pub timers: Timers,
     pub contexts: Contexts,
@@ -69,6 +71,7 @@ impl Host {
             ready: VecDeque::new(),
             waiting: BTreeMap::new(),
             needs_turn: false,
+            has_used_terminal: false,
             busy_period: BusyPeriod::default(),
             timers: Timers::default(),
             contexts: Contexts::default(),

@@ -71,6 +71,10 @@ impl Tracer {
         loop {
             self.wake_due(host)?;
             self.wake_polled(host);
+            if self.hosts[host].ready.is_empty() && std::mem::take(&mut self.hosts[host].has_used_terminal) {
+                self.await_terminals(host);
+                self.wake_polled(host);
+            }
 
             while self.hosts[host].ready.is_empty() {
                 self.hosts[host].busy_period = BusyPeriod::default();

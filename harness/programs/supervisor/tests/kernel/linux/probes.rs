@@ -20,6 +20,7 @@ use libc::*;
 pub const COMPARED: &[(&str, unsafe fn())] = named! {
     timeouts interrupted_calls signal_masks timers futexes robust_mutex large_transfers children exec_from_thread
     main_thread_exits_first locks_and_fifos spin_wait asynchronous_io terminal zeroed_range clock_state changed_mode
+    terminal_in_epoll
 };
 
 const OTHERS: &[(&str, unsafe fn())] = named! {
@@ -403,6 +404,25 @@ unsafe fn terminal() {
     let reader = thread::spawn(move || controller.read_exact(&mut [0; 100_000]).map(|()| controller));
     println!("{:?}", terminal.write(&[b'x'; 100_000]));
     println!("{}", reader.join().unwrap().is_ok());
+}
+
+/// Each byte arrives before the timeout. Unlike `poll`, an epoll does not wait for the worker that moves the byte.
+unsafe fn terminal_in_epoll() {
+    let mut controller = 0;
+    let mut terminal = 0;
+    show!(openpty(&raw mut controller, &raw mut terminal, null_mut(), null(), null()));
+
+    let epoll = epoll_create1(0);
+    let mut event = epoll_event { events: EPOLLIN as u32, u64: 0 };
+    show!(epoll_ctl(epoll, EPOLL_CTL_ADD, controller, &raw mut event));
+
+    let mut timeouts = 0;
+    for _ in 0..1_000 {
+        write(terminal, b"x".as_ptr().cast(), 1);
+        timeouts += u32::from(epoll_wait(epoll, &raw mut event, 1, 60_000) == 0);
+        read(controller, [0_u8].as_mut_ptr().cast(), 1);
+    }
+    println!("{timeouts} timeouts");
 }
 
 unsafe fn zeroed_range() {
