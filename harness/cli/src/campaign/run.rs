@@ -173,7 +173,7 @@ impl<'a> Request<'a> {
             None => (wanted(&arguments.what, pairings)?, None),
         };
         if arguments.is_default_suite() && arguments.what.network.is_none() {
-            add_turmoil_runs(&mut wanted);
+            use_turmoil_for_main_systems(&mut wanted);
         }
         if arguments.is_default_suite() {
             add_aimed_runs(&mut wanted);
@@ -210,11 +210,13 @@ impl<'a> Request<'a> {
     }
 }
 
-/// The default suite also runs the first mode of each main system with `--network turmoil`.
-fn add_turmoil_runs(wanted: &mut Vec<Selected<'_>>) {
-    for system in MAIN_SYSTEMS {
-        let first = wanted.iter().find(|(_, scenario)| scenario.system == system).cloned();
-        wanted.extend(first.map(|(pairing, scenario)| (pairing.with_network(Network::Turmoil), scenario)));
+/// The default suite runs the main systems over turmoil's hosts and links. The direct network gives the same runs in
+/// less time, so all other campaigns use that.
+fn use_turmoil_for_main_systems(wanted: &mut [Selected<'_>]) {
+    for (pairing, scenario) in wanted {
+        if MAIN_SYSTEMS.contains(&scenario.system.as_str()) {
+            *pairing = pairing.clone().with_network(Network::Turmoil);
+        }
     }
 }
 

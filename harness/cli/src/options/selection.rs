@@ -53,7 +53,7 @@ pub(crate) struct ScenarioArguments {
     #[arg(long, value_name = "LIST")]
     pub(crate) rtt: Option<String>,
     /// How datagrams travel: `direct` in memory between nodes that share one turmoil host, or through `turmoil`'s UDP
-    /// with a host for each node [default: direct; the default suite uses both]
+    /// with a host for each node [default: direct; in the default suite, turmoil for the three main systems]
     #[arg(long, value_name = "WAY")]
     pub(crate) network: Option<String>,
     /// Number of clients [default: 10; each seed of simulated programs draws its own]

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 
+use shakedown::plan::{Network, Plan};
 use shakedown_results::{RunRecord, VerdictWord};
 
 use super::{folder, shakedown, text, trouble};
@@ -96,6 +97,38 @@ fn the_default_suite_keeps_one_passing_run_for_each_system() {
         }
     }
     assert!(runs.len() > 2 * systems.len(), "{}", text(&output.stderr));
+}
+
+#[test]
+fn the_default_suite_runs_the_main_systems_over_turmoil_and_replays_them() {
+    let folder = folder();
+    let records = |command: &str| -> Vec<RunRecord> {
+        let short = "--seed 0 --time 100ms --operations 3 --clients 2 --faults none --format json";
+        let output = shakedown(folder.path(), &Vec::from_iter(command.split(' ').chain(short.split(' '))));
+        text(&output.stdout).lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
+    };
+    let network = |directory: &str| {
+        let plan = fs::read_to_string(folder.path().join(directory).join("plan.json")).unwrap();
+        serde_json::from_str::<Plan>(&plan).unwrap().simulation().network
+    };
+
+    let mut over_turmoil = BTreeSet::new();
+    for run in records("run") {
+        let is_main = ["raft-kv", "quorum-cache", "two-phase-commit"].contains(&run.system.as_str());
+        assert_eq!(run.run.ends_with("-turmoil"), is_main, "{}", run.run);
+
+        let Some(directory) = &run.directory else { continue };
+        assert_eq!(network(directory) == Network::Turmoil, is_main, "{}", run.run);
+        if is_main {
+            let replay = shakedown(folder.path(), &["replay", directory, "--format", "json"]);
+            assert!(replay.status.success() && text(&replay.stdout).contains(&run.events_hash), "{}", run.run);
+            over_turmoil.insert(run.system);
+        }
+    }
+    assert_eq!(over_turmoil.len(), 3);
+
+    let named = records("run raft-kv/log --workload kv");
+    assert_eq!(network(named[0].directory.as_ref().unwrap()), Network::Direct);
 }
 
 #[test]
