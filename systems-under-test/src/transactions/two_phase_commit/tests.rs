@@ -105,6 +105,7 @@ impl Cluster {
             }
             for output in out {
                 match output {
+                    Output::ExitAtSnapshot(index) => panic!("the snapshot up to entry {index} cannot be decoded"),
                     Output::Write(record) => machine.disk.push(record),
                     Output::Force(record) => {
                         machine.disk.push(record);
