@@ -145,6 +145,7 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
     }
 
     fn emit(&mut self, output: P::Output, promise: Promise, origin: Origin) {
+        self.judge.emit(&self.protocol, &output, &self.host, self.time.now);
         self.record(|recorder| recorder.set_emitting(Some(origin)));
         self.call(|protocol, cx| protocol.emit(output, cx));
         self.record(|recorder| recorder.set_emitting(None));

@@ -45,6 +45,9 @@ pub(crate) trait Proof<P: Protocol>: Clone + Send + 'static {
     /// Called after the recovery and after each step.
     fn judge(&mut self, process: &mut Self::Process, node: &P, acts: Acts<P>, step: &mut Step);
 
+    /// Called just before an output leaves, which may be long after its step. Others learn of a sync only this way.
+    fn emit(&mut self, _: &mut Self::Process, _: &P, _: &P::Output, _: &mut Step) {}
+
     /// Called when the node has handled all its packets, and all timers that are due.
     fn judge_duties(&mut self, process: &mut Self::Process, node: &P, step: &mut Step);
 }

@@ -130,6 +130,10 @@ impl<P: Protocol, O: Observer<P>> Stepped<P, O> {
                     Effect::Write(record, _) => P::Storage::appended(Arc::make_mut(&mut self.disk), record),
                     Effect::Save(save) => P::Storage::persisted(Arc::make_mut(&mut self.disk), save),
                     Effect::Output(_, output, _) => {
+                        if let Some(Judged { process, written }) = &mut self.judged {
+                            let step = Step::new(cx.host, self.time.now, *written);
+                            prove::<P>(ledger, step, |proof, step| proof.emit(process, &self.protocol, &output, step));
+                        }
                         self.observed.observe(&output);
                         self.protocol.emit(output, cx);
                     }

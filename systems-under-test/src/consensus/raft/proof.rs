@@ -6,11 +6,15 @@
 //!   members     changes of the configuration
 //!   reads       rounds of heartbeats, and leases
 //!   promises    what messages say about the disk, and recovery
+//!   disks       the committed entries survive any election after a power loss
 //!   duties      what a node must do of its own accord
+//!   followers   a leader must bring them forward
 //! ```
 
+mod disks;
 mod duties;
 mod elections;
+mod followers;
 pub(crate) mod lemmas;
 mod logs;
 mod members;
@@ -24,11 +28,13 @@ use std::time::Duration;
 use litemap::LiteMap;
 use rustc_hash::FxHashMap;
 
+use self::disks::Disk;
 use self::duties::RaftDuty;
+use self::followers::Exchange;
 use self::logs::Digests;
 use self::promises::Written;
 use self::reads::Rounds;
-use super::{Body, Command, Configuration, HardState, Index, Life, Message, NodeId, Place, Raft, Role, Term};
+use super::{Body, Command, Configuration, HardState, Index, Life, Log, Message, NodeId, Place, Raft, Role, Term};
 use crate::consensus::node_set::NodeSet;
 use crate::runtime::proof::{Duties, Step};
 
@@ -48,10 +54,22 @@ pub(crate) struct RaftProof<C> {
     /// Every configuration that a leader has appended, after the initial one.
     configurations: Vec<AppendedConfiguration>,
     machines: Vec<Machine>,
+    disks: Vec<Disk>,
+    last_committed: LogEnd,
+    /// True if a commit or a restart has not been compared with the disks yet.
+    has_unjudged_disks: bool,
     /// True once two logs were committed. Later facts about "the" committed log would mean nothing.
     has_diverged: bool,
-    /// False if the nodes are configured to acknowledge entries before they are durable.
-    syncs_entries: bool,
+    promises: Promises,
+}
+
+/// The settings of a cluster that decide what its nodes promise.
+#[derive(Clone, Copy)]
+pub(crate) struct Promises {
+    /// False if the nodes may acknowledge entries before they are durable.
+    pub syncs_entries: bool,
+    /// True if a leader may answer reads under a lease.
+    pub has_leases: bool,
 }
 
 #[derive(Clone)]
@@ -82,6 +100,8 @@ struct Machine {
     /// The last acknowledgement and the last vote that another node has received from it.
     acknowledged: Acknowledgement,
     vote: Option<GrantedVote>,
+    /// The entries that its present process has found to match a leader's, whether or not they are synced.
+    received: Acknowledgement,
     /// The time at which it last accepted a message of a leader.
     leader_heard: Option<Duration>,
 }
@@ -113,6 +133,8 @@ pub(crate) struct RaftProcess {
     /// The time of the start, or of the last message of a leader.
     leader_silent_since: Duration,
     is_recovering: bool,
+    /// True for a new incarnation that no leader has addressed yet.
+    is_joining: bool,
     written: Written,
     duties: Duties<RaftDuty>,
 }
@@ -144,6 +166,7 @@ struct InTerm {
     /// The index up to which this follower has compared its log with the leader's.
     verified: Index,
     rounds: Rounds,
+    exchanges: LiteMap<NodeId, Exchange>,
 }
 
 /// The circumstances in which a node stood for election.
@@ -207,10 +230,9 @@ pub(crate) struct Judge<'a, 'h, C> {
     pub step: &'a mut Step<'h>,
 }
 
-impl<C> RaftProof<C> {
-    /// The history of a new cluster. `syncs_entries` is false if its nodes may acknowledge entries before they are
-    /// durable.
-    pub fn new(nodes: NodeId, syncs_entries: bool) -> RaftProof<C> {
+impl<C: Command> RaftProof<C> {
+    /// The history of a new cluster.
+    pub fn new(nodes: NodeId, promises: Promises) -> RaftProof<C> {
         let founders = Configuration { voters: (0..nodes).collect(), ..Configuration::default() };
         RaftProof {
             leaders: BTreeMap::new(),
@@ -220,8 +242,11 @@ impl<C> RaftProof<C> {
             applied: 0,
             configurations: vec![AppendedConfiguration { place: Place::default(), members: Arc::new(founders) }],
             machines: vec![Machine::default(); nodes.into()],
+            disks: vec![Disk::new::<C>(None, &Log::default()); nodes.into()],
+            last_committed: LogEnd { term: 0, index: 0 },
+            has_unjudged_disks: false,
             has_diverged: false,
-            syncs_entries,
+            promises,
         }
     }
 
@@ -274,6 +299,9 @@ impl<C: Command> Judge<'_, '_, C> {
         let listed_life = members::life_of(from, &self.process.configuration.members);
         let kind = self.classify(&message.body, listed_life);
         self.process.input = Some(Input { from, term: message.term, kind });
+        if matches!(kind, Kind::FromLeader { .. }) {
+            self.process.is_joining = false;
+        }
 
         let is_of_current_term = message.term == self.process.before.state.term;
         if kind == Kind::Response && is_of_current_term {
@@ -299,7 +327,7 @@ impl<C: Command> Judge<'_, '_, C> {
             }
 
             // Until a new machine is admitted, only the messages of a leader concern it.
-            _ if self.raft.is_joining => Kind::OtherIncarnation,
+            _ if self.process.is_joining => Kind::OtherIncarnation,
 
             // A response names the incarnation of its sender.
             Body::Vote { life, .. }
@@ -330,9 +358,13 @@ impl<C: Command> Judge<'_, '_, C> {
         let term = message.term;
         match message.body {
             Body::Vote { granted: true, .. } => self.count_vote(from, life, term),
-            Body::Matched { index, round, .. } => self.count_answer(from, life, term, Answered { index, round }),
+            Body::Matched { index, round, .. } => {
+                self.judge_round_trip(from, round, &message.body);
+                self.count_answer(from, life, term, Answered { index, round });
+            }
             // These responses acknowledge no entry, but they answer a round of heartbeats.
             Body::Conflict { round, .. } | Body::SnapshotWants { round, .. } => {
+                self.judge_round_trip(from, round, &message.body);
                 self.count_answer(from, life, term, Answered { index: 0, round });
             }
             _ => {}
@@ -394,6 +426,7 @@ impl<C: Command> Judge<'_, '_, C> {
             self.judge_reaction(input, answer);
         }
         self.process.before = after;
+        self.judge_disks();
     }
 
     /// Checks how the node has reacted to `input`, the message of this step. `answer` is its response, if any.

@@ -86,6 +86,10 @@ impl<P: Protocol> Judge<P> {
         self.prove(host, now, |proof, judged, step| judged.judge(proof, node, effects, step));
     }
 
+    pub fn emit(&mut self, node: &P, output: &P::Output, host: &Host, now: Duration) {
+        self.prove(host, now, |proof, judged, step| proof.emit(&mut judged.process, node, output, step));
+    }
+
     pub fn judge_duties(&mut self, node: &P, host: &Host, now: Duration) {
         self.prove(host, now, |proof, judged, step| proof.judge_duties(&mut judged.process, node, step));
     }

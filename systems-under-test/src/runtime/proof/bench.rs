@@ -88,6 +88,13 @@ impl<P: Protocol> Bench<P> {
         assert!(is_it, "{:?}", self.broken.first());
     }
 
+    /// A theorem is judged even if a lemma has broken before.
+    #[track_caller]
+    pub fn assert_broken(&self, theorem: &str, words: &str) {
+        let is_broken = self.broken.iter().any(|(name, fact)| *name == theorem && fact.contains(words));
+        assert!(is_broken, "{:?}", self.broken);
+    }
+
     pub fn node(&mut self, node: NodeId) -> &mut P {
         &mut self.nodes[usize::from(node)].protocol
     }
@@ -198,7 +205,10 @@ impl<P: Protocol> Bench<P> {
             match effect {
                 Effect::Write(record, _) => P::Storage::appended(disk, record),
                 Effect::Save(save) => P::Storage::persisted(disk, save),
-                Effect::Output(_, output, _) => _ = self.call(node, |protocol, cx| protocol.emit(output, cx)),
+                Effect::Output(_, output, _) => {
+                    self.prove(node, |proof, judged, node, step| proof.emit(&mut judged.process, node, &output, step));
+                    self.call(node, |protocol, cx| protocol.emit(output, cx));
+                }
                 Effect::Track(position) => durable = durable.max(Some(position)),
                 Effect::Exit(reason) => {
                     self.exit.get_or_insert(reason);

@@ -9,13 +9,13 @@ mod tests;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use self::model::Model;
-use super::Settings;
 use super::invariants::{PREFIX_READS as PREFIX_READS_RULE, WRITES_KEPT};
 use super::message::{Command, Packet};
 use super::node::{Config, RaftNode};
 use super::server::{Output, Server};
+use super::{Reads, Settings};
 use crate::consensus::raft::proof::lemmas::{self, CURRENT_READS, LEASES};
-use crate::consensus::raft::proof::{Arrival, Change, Judge, RaftProcess, RaftProof};
+use crate::consensus::raft::proof::{Arrival, Change, Judge, Promises, RaftProcess, RaftProof};
 use crate::consensus::raft::{self, HardState, Index, NodeId};
 use crate::runtime::Host;
 use crate::runtime::proof::{Act, Acts, DUTIES, Lemma, PERSISTENT_STATE, Proof, Step, require};
@@ -113,8 +113,9 @@ impl Proof<RaftNode> for StoreProof {
     fn new(config: &Config, host: &Host) -> Option<StoreProof> {
         let settings = config.settings;
         let model = Model::new(!settings.without_sessions, host.terms.tuning);
+        let promises = Promises { syncs_entries: !settings.lazy_sync, has_leases: settings.reads == Reads::Lease };
         Some(StoreProof {
-            raft: RaftProof::new(host.nodes(), !settings.lazy_sync),
+            raft: RaftProof::new(host.nodes(), promises),
             store: StoreFacts { settings, model, read_ids: FxHashSet::default() },
         })
     }
@@ -185,6 +186,10 @@ impl Proof<RaftNode> for StoreProof {
         }
     }
 
+    fn emit(&mut self, process: &mut StoreProcess, node: &RaftNode, _: &Output, step: &mut Step) {
+        Judge { cluster: &mut self.raft, process: &mut process.raft, raft: node.server.raft(), step }.judge_disks();
+    }
+
     /// Checks that the node is not late with what it must do, such as sending heartbeats or applying entries.
     fn judge_duties(&mut self, process: &mut StoreProcess, node: &RaftNode, step: &mut Step) {
         let mut judge = Judge { cluster: &mut self.raft, process: &mut process.raft, raft: node.server.raft(), step };
@@ -227,7 +232,7 @@ fn judge_agreement(has_marked_disk: bool, step: &mut Step) {
 fn raft_change_in(record: &Record) -> Option<Change<'static>> {
     match *record {
         Record::State(term, vote, life) => Some(Change::State(HardState { term, vote, life })),
-        Record::Entry(_) => Some(Change::Entry),
+        Record::Entry(ref entry) => Some(Change::Entry(entry.term)),
         Record::Truncate(from) => Some(Change::Truncation(from)),
         _ => None,
     }

@@ -11,10 +11,14 @@
 //!   horizons     the transactions that have ended everywhere
 //!   consensus    Paxos Commit, and the replicated log
 //!   duties       what a node must not omit
+//!   disks        the synced records of all nodes
+//!   durability   what clients were told survives a power loss
 //! ```
 
 mod consensus;
 mod coordinator;
+mod disks;
+mod durability;
 mod duties;
 mod horizons;
 mod isolation;
@@ -30,6 +34,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use self::consensus::{Ballots, DecisionLog};
 use self::coordinator::Coordinated;
+use self::durability::Durability;
 use self::duties::{CommitDuty, Reaction};
 use self::horizons::EndedEverywhere;
 use self::isolation::Executions;
@@ -66,6 +71,7 @@ pub(super) struct CommitProof {
     /// The last epoch of each node.
     epochs: Vec<Epoch>,
     log: Option<DecisionLog>,
+    durability: Durability,
 }
 
 #[derive(Clone, Copy)]
@@ -164,11 +170,13 @@ impl Proof<ShardNode> for CommitProof {
             gave_up: BTreeSet::new(),
             epochs: vec![0; host.nodes().into()],
             log: if has_log { Some(DecisionLog::new(host.nodes())) } else { None },
+            durability: Durability::new(host),
         })
     }
 
     fn start(&mut self, found: &Vec<Record>, step: &mut Step) -> CommitProcess {
         let written = Written::of(found);
+        self.durability.start(step.host, found);
 
         // A crash may have removed records, so only the disk says which transactions are still in doubt here.
         let me = step.host.me;
@@ -178,7 +186,7 @@ impl Proof<ShardNode> for CommitProof {
         CommitProcess {
             executions: Executions::after(&written),
             written,
-            raft: self.log.as_ref().map(|log| Box::new(log.start(found, step))),
+            raft: self.log.as_mut().map(|log| Box::new(log.start(found, step))),
             ..CommitProcess::default()
         }
     }
@@ -204,7 +212,7 @@ impl Proof<ShardNode> for CommitProof {
         match packet {
             Packet::Node(message) => {
                 judge.receive(peer, message);
-                judge.expect_reaction(message.id, &message.body);
+                judge.expect_reaction(peer, message.id, &message.body);
             }
             Packet::Raft(message) if let Some(mut raft) = judge.raft_judge() => raft.receive(peer, message),
             _ => {}
@@ -223,7 +231,7 @@ impl Proof<ShardNode> for CommitProof {
             judge.process.is_state_judged = false;
             match act {
                 Act::Write(record, position) => judge.judge_record(record, position),
-                Act::Save(records, _) => judge.judge_checkpoint(records),
+                Act::Save(records, position) => judge.judge_checkpoint(records, position),
                 Act::Output(output, promise) => judge.judge_output(output, promise),
             }
         }
@@ -233,6 +241,19 @@ impl Proof<ShardNode> for CommitProof {
             judge.end_batch();
         }
         judge.judge_agreement();
+        judge.judge_disks();
+    }
+
+    fn emit(&mut self, process: &mut CommitProcess, node: &ShardNode, output: &Output, step: &mut Step) {
+        let mut judge = Judge { cluster: self, process, server: &node.server, step };
+        if let Output::Reply(_, reply) = output {
+            judge.note_acknowledgement(reply);
+        }
+
+        if let Some(mut raft) = judge.raft_judge() {
+            raft.judge_disks();
+        }
+        judge.judge_disks();
     }
 
     fn judge_duties(&mut self, process: &mut CommitProcess, node: &ShardNode, step: &mut Step) {
@@ -322,15 +343,25 @@ impl<'a> Judge<'a, '_> {
         let id = message.id;
         match message.body {
             // Execution.
-            Body::Execute { epoch, round, ref last, horizon, .. } => {
+            Body::Execute { epoch, round, ref steps, ref last, horizon, .. } => {
                 self.judge_horizon(horizon);
                 self.judge_request(to, id, epoch, Some(round));
+                if steps.iter().any(|step| !step.is_read()) {
+                    self.note_writer(to, id);
+                }
                 // The last round also asks for the vote.
                 if let Some(participants) = last {
                     self.judge_call_for_votes(id, participants, promise);
                 }
             }
-            Body::Executed { round, found: Ok(_), .. } => self.judge_execution(id, round, promise),
+            Body::Executed { round, ref found, settled, .. } => {
+                self.judge_settled_epochs(id.coordinator, settled);
+                if found.is_ok() {
+                    self.judge_execution(id, round, promise);
+                } else if !self.is_past(id) {
+                    self.judge_refusal(id);
+                }
+            }
 
             // Votes. In Paxos Commit, a participant votes by a proposal in round 0.
             Body::Prepare { epoch, ref participants } => {

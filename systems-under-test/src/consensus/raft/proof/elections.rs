@@ -66,7 +66,7 @@ impl<C: Command> Judge<'_, '_, C> {
 
         // A voter must wait for the old leader's lease to end. A leadership transfer is exempt, since that leader has
         // given up its lease.
-        if self.raft.lease && !is_transfer {
+        if self.cluster.promises.has_leases && !is_transfer {
             self.judge_wait_for_lease();
         }
     }

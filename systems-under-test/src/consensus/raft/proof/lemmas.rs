@@ -52,6 +52,13 @@ pub const LEADER_COMPLETENESS: Lemma = Lemma::new(
 )
 .theorem();
 
+pub const DURABLE_COMMITS: Lemma = Lemma::new(
+    "durable-commits",
+    "a committed entry must be on enough disks that no node can win an election without it (Raft §5.4.3)",
+    "after a power loss, a new leader can replace writes that were acknowledged",
+)
+.theorem();
+
 pub const STATE_MACHINE_SAFETY: Lemma = Lemma::new(
     "state-machine-safety",
     "a node keeps committed entries, and its state and snapshots are their result (Raft §5.4.3, §7)",
@@ -74,4 +81,4 @@ pub const LEASES: Lemma = Lemma::new(
 /// Together, these give each term one log.
 pub const OF_TERMS: [Lemma; 5] = [TERMS, VOTES, ELECTION_SAFETY, LEADER_APPEND_ONLY, LOG_MATCHING];
 /// Together, these keep committed entries.
-pub const OF_COMMITS: [Lemma; 4] = [COMMITMENT, MEMBERSHIP, LEADER_COMPLETENESS, STATE_MACHINE_SAFETY];
+pub const OF_COMMITS: [Lemma; 5] = [COMMITMENT, MEMBERSHIP, DURABLE_COMMITS, LEADER_COMPLETENESS, STATE_MACHINE_SAFETY];

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::lemmas::{COMMITMENT, LEADER_APPEND_ONLY, LOG_MATCHING, STATE_MACHINE_SAFETY};
 use super::members::has_majority;
-use super::{AppendedConfiguration, Committed, Judge, Kind, Summary};
+use super::{Acknowledgement, AppendedConfiguration, Committed, Judge, Kind, LogEnd, Summary};
 use crate::consensus::raft::{Body, Command, Entry, Index, Log, Message, NodeId, Payload, Place, Term};
 use crate::runtime::proof::{DUTIES, require};
 
@@ -240,7 +240,7 @@ impl<C: Command> Judge<'_, '_, C> {
         // The leader's own copy must be written, and also synced unless the cluster is configured not to wait for that.
         let Some(position) = self.process.written.position_of(index) else { return false };
         let is_synced = position <= self.step.synced;
-        is_synced || !self.cluster.syncs_entries
+        is_synced || !self.cluster.promises.syncs_entries
     }
 
     /// Adds a leader's entries up to `commit` to the committed log, if the leader's log continues that log.
@@ -254,6 +254,14 @@ impl<C: Command> Judge<'_, '_, C> {
             // The digest is from before the step, because the step may have compacted the entry already.
             let Some(digest) = self.process.log.at(index) else { break };
             self.cluster.committed.push(Committed { digest, in_term: term });
+        }
+
+        let index = self.cluster.commit();
+        if index > cluster_commit
+            && let Some(term) = self.raft.log.term_at(index)
+        {
+            self.cluster.last_committed = LogEnd { term, index };
+            self.cluster.has_unjudged_disks = true;
         }
     }
 
@@ -278,6 +286,7 @@ impl<C: Command> Judge<'_, '_, C> {
         let Body::Matched { index, round, .. } = answer.body else { return };
 
         self.process.in_term.verified = self.process.in_term.verified.max(index);
+        self.own_machine().received = Acknowledgement { term: answer.term, index: self.process.in_term.verified };
         require!(self.step, LOG_MATCHING, round <= asked, "answered round {round} to a message of round {asked}");
 
         // Committed entries need no comparison, because every later leader has them.

@@ -96,6 +96,7 @@ impl<C: Command> Judge<'_, '_, C> {
 
         // What the old machine has acknowledged no longer counts.
         self.process.in_term.answers.remove(&node);
+        self.process.in_term.exchanges.remove(&node);
     }
 
     /// A node must use the latest configuration in its log, even an uncommitted one.

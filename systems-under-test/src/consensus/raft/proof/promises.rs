@@ -3,17 +3,21 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use super::disks::Disk;
 use super::duties::RaftDuty;
 use super::lemmas::{LEASES, LOG_MATCHING, MEMBERSHIP, STATE_MACHINE_SAFETY, VOTES};
 use super::logs::{Digests, end_of};
-use super::{GrantedVote, InTerm, Judge, LogEnd, LoggedConfiguration, RaftProcess, RaftProof, Summary};
+use super::{
+    Acknowledgement, GrantedVote, InTerm, Judge, LogEnd, LoggedConfiguration, RaftProcess, RaftProof, Summary,
+};
 use crate::consensus::raft::{Body, Command, ELECTION_TIMEOUT, HardState, Index, Log, Message, NodeId, Snapshot, Term};
 use crate::runtime::proof::{Duties, PERSISTENT_STATE, Position, Promise, Step, require};
 
 /// The effect of a record on the durable variables.
 pub(crate) enum Change<'a> {
     State(HardState),
-    Entry,
+    /// An entry of this term.
+    Entry(Term),
     Truncation(Index),
     /// A snapshot, and the new base of the log. Without one, the log is discarded.
     Snapshot(&'a Snapshot, Option<Index>),
@@ -59,7 +63,7 @@ impl Written {
                 self.state = Some(state);
                 self.state_position = position;
             }
-            Change::Entry => {
+            Change::Entry(_) => {
                 self.end += 1;
                 self.unsynced.push_back(LogRecord { first: self.end, position });
             }
@@ -85,7 +89,12 @@ impl Written {
 impl<C: Command> RaftProof<C> {
     /// The history variables of a process that has found this state and log on its disk. `state` is `None` if the disk
     /// is empty.
-    pub fn start(&self, state: Option<HardState>, log: &Log<C>, step: &Step) -> RaftProcess {
+    pub fn start(&mut self, state: Option<HardState>, log: &Log<C>, step: &Step) -> RaftProcess {
+        let me = usize::from(step.host.me);
+        self.machines[me].received = Acknowledgement::default();
+        self.disks[me] = Disk::new(state.map(|state| state.life), log);
+        self.has_unjudged_disks = true;
+
         let end = end_of(log);
         RaftProcess {
             before: Summary { state: state.unwrap_or_default(), leads: false, base: log.base(), end, commit: 0 },
@@ -95,6 +104,7 @@ impl<C: Command> RaftProof<C> {
             in_term: InTerm::default(),
             leader_silent_since: step.now,
             is_recovering: true,
+            is_joining: false,
             written: Written { state, state_position: 0, end: end.index, unsynced: VecDeque::new() },
             duties: Duties::default(),
         }
@@ -129,6 +139,8 @@ impl<C: Command> Judge<'_, '_, C> {
     /// A machine with an empty disk cannot keep its earlier promises, so it must start as a new incarnation.
     fn judge_empty_disk(&mut self, after: Summary) {
         let earlier = std::mem::take(self.own_machine());
+        // The first machine of a name needs no admission.
+        self.process.is_joining = after.state.life != 0;
 
         // The cause decides which lemma is broken. After a disk replacement, the node could vote twice. Without one,
         // the disk is empty because the node has failed to persist its state.
@@ -154,7 +166,7 @@ impl<C: Command> Judge<'_, '_, C> {
         );
 
         self.forget_unsynced_terms(after.state.term);
-        if self.raft.lease {
+        if self.cluster.promises.has_leases {
             self.judge_recovered_lease();
         }
     }
@@ -221,6 +233,7 @@ impl<C: Command> Judge<'_, '_, C> {
     pub fn write(&mut self, change: Change, position: Position) {
         self.process.written.forget_synced(self.step.synced);
         self.process.written.apply(&change, position);
+        self.cluster.disks[usize::from(self.step.host.me)].write(&change, position);
 
         if let Change::Snapshot(snapshot, _) = change {
             self.judge_snapshot(snapshot);
@@ -304,6 +317,9 @@ impl<C: Command> Judge<'_, '_, C> {
                 }
                 self.judge_recorded_entry(index, promise);
             }
+            Body::Append { .. } | Body::InstallSnapshot { .. } if is_current => {
+                self.note_message_to_follower(to, &message.body);
+            }
             Body::TimeoutNow if is_current => self.process.in_term.rounds.has_handed_over = true,
             _ => {}
         }
@@ -367,7 +383,7 @@ impl<C: Command> Judge<'_, '_, C> {
             return;
         };
 
-        if self.cluster.syncs_entries {
+        if self.cluster.promises.syncs_entries {
             promise.relies_on(position, "an entry of its log");
         }
     }

@@ -12,7 +12,7 @@ use crate::runtime::proof::require;
 
 #[derive(Clone, Default)]
 pub(super) struct Rounds {
-    latest: u64,
+    pub latest: u64,
     /// With leases, the rounds that no majority has answered.
     open: VecDeque<OpenRound>,
     /// The start of the last round that a majority has answered.
@@ -47,7 +47,7 @@ impl<C: Command> Judge<'_, '_, C> {
         }
 
         // One step may begin several rounds. They share a start time, so the first stands for all of them.
-        if self.raft.lease {
+        if self.cluster.promises.has_leases {
             rounds.open.push_back(OpenRound { number: rounds.latest + 1, began: self.step.now });
         }
         rounds.latest = reads.round();

@@ -6,6 +6,7 @@ use crate::stores::raft_kv::message::{Command, Packet, Reply, Request, StoreAnsw
 use crate::stores::raft_kv::node::{Config, RaftNode};
 use crate::stores::raft_kv::server::Output;
 use crate::stores::raft_kv::{Reads, Settings};
+use crate::stores::store::storage::Record;
 use crate::system::explored::Party;
 
 /// A cluster with its leader.
@@ -96,4 +97,76 @@ fn a_node_exits_if_it_cannot_decode_its_snapshot() {
     bench.restart(leader);
     bench.run(1);
     assert_eq!(bench.exit, Some(reason));
+}
+
+#[test]
+fn a_committed_entry_must_be_on_the_disks_of_a_majority() {
+    let (mut bench, leader) = elected();
+
+    // The leader writes first.
+    let mut copies = 0;
+    bench.tamper(move |made| {
+        let is_entry = matches!(made, Made::Record(Record::Entry(_)));
+        copies += u32::from(is_entry);
+        !is_entry || copies == 1
+    });
+    bench.ask(leader, request(1 << 63, 0, StoreOperation::OpenSession), 20);
+    bench.assert_broken("durable-commits", "could win an election without it");
+}
+
+#[test]
+fn a_restart_must_not_leave_a_committed_entry_on_a_minority() {
+    let (mut bench, leader) = elected();
+    let [follower, cut_off] = [1, 2].map(|offset| (leader + offset) % 3);
+    bench.lose(move |to, _| to == Party::Node(cut_off));
+    bench.ask(leader, request(1 << 63, 0, StoreOperation::OpenSession), 20).unwrap();
+    bench.restart(follower);
+    bench.tamper(|_| true);
+
+    let log = &mut bench.disk(follower).log;
+    log.truncate_from(log.last_index());
+    bench.restart(follower);
+    bench.assert_broken("durable-commits", "could win an election without it");
+}
+
+#[test]
+fn a_leader_must_send_the_entries_that_a_follower_lacks() {
+    let (mut bench, leader) = elected();
+    let follower = (leader + 1) % 3;
+    omit(&mut bench, move |to, body| {
+        to == follower && matches!(body, Body::Append { entries, .. } if !entries.is_empty())
+    });
+
+    bench.ask(leader, request(1 << 63, 0, StoreOperation::OpenSession), 1_000);
+    bench.assert_first_broken("duties", "nothing that brings its log forward");
+}
+
+#[test]
+fn a_leader_is_not_blamed_for_entries_that_the_network_loses() {
+    let (mut bench, leader) = elected();
+    bench.lose(|_, packet| {
+        matches!(packet, Packet::Node(raft::Message { body: Body::Append { entries, .. }, .. }) if !entries.is_empty())
+    });
+
+    assert_eq!(bench.ask(leader, request(1 << 63, 0, StoreOperation::OpenSession), 1_000), None);
+    bench.tamper(|_| true);
+}
+
+#[test]
+fn a_leader_must_finish_a_snapshot() {
+    let (mut bench, leader) = elected();
+    bench.lose(move |to, _| to == Party::Node((leader + 1) % 3));
+    fill_log(&mut bench, leader);
+
+    bench.lose(|_, _| false);
+    bench.tamper(|made| {
+        if let Made::Output(Output::Raft(raft::Output::Send(_, message))) = made
+            && let Body::InstallSnapshot { last, .. } = &mut message.body
+        {
+            *last = false;
+        }
+        true
+    });
+    bench.run(1_000);
+    bench.assert_first_broken("duties", "nothing that brings its log forward");
 }

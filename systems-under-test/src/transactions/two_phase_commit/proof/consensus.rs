@@ -9,7 +9,7 @@ use super::Judge;
 use super::lemmas::BALLOTS;
 use crate::consensus::node_set::NodeSet;
 use crate::consensus::raft::proof::lemmas::STATE_MACHINE_SAFETY;
-use crate::consensus::raft::proof::{self as raft, Change, RaftProcess, RaftProof};
+use crate::consensus::raft::proof::{self as raft, Change, Promises, RaftProcess, RaftProof};
 use crate::consensus::raft::{HardState, Log, Place, Snapshot};
 use crate::consensus::replicated_log::Record as LogRecord;
 use crate::runtime::proof::{PERSISTENT_STATE, Position, Promise, Step, require};
@@ -67,12 +67,12 @@ pub struct DecisionLog {
 
 impl DecisionLog {
     pub fn new(nodes: NodeId) -> DecisionLog {
-        let syncs_entries = true;
-        DecisionLog { raft: RaftProof::new(nodes, syncs_entries), chosen: FxHashMap::default(), entries: Vec::new() }
+        let promises = Promises { syncs_entries: true, has_leases: false };
+        DecisionLog { raft: RaftProof::new(nodes, promises), chosen: FxHashMap::default(), entries: Vec::new() }
     }
 
     /// Starts Raft's proof for a process that has found these records on its disk.
-    pub fn start(&self, found: &[Record], step: &Step) -> RaftProcess {
+    pub fn start(&mut self, found: &[Record], step: &Step) -> RaftProcess {
         let written = WrittenLog::of(found);
         self.raft.start(Some(written.state), &written.log, step)
     }
@@ -163,7 +163,7 @@ impl<'h> Judge<'_, 'h> {
         recorded.copied().chain(self.shards_of(id))
     }
 
-    fn is_majority(&self, count: usize) -> bool {
+    pub fn is_majority(&self, count: usize) -> bool {
         2 * count > self.step.host.nodes().into()
     }
 
@@ -350,7 +350,7 @@ impl<'h> Judge<'_, 'h> {
         let Some(mut raft) = self.raft_judge() else { return };
         let change = match *record {
             LogRecord::State(term, vote, life) => Change::State(HardState { term, vote, life }),
-            LogRecord::Entry(_) => Change::Entry,
+            LogRecord::Entry(ref entry) => Change::Entry(entry.term),
             LogRecord::Truncate(from) => Change::Truncation(from),
             LogRecord::Snapshot(ref snapshot, base) => Change::Snapshot(snapshot, base),
             LogRecord::Begin(..) => return,

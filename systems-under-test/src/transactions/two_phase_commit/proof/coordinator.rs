@@ -11,6 +11,7 @@ use litemap::LiteMap;
 
 use super::Judge;
 use super::lemmas::{DECISIONS, EPOCHS, PRESUMPTION};
+use crate::consensus::node_set::NodeSet;
 use crate::runtime::proof::{Promise, require};
 use crate::transactions::two_phase_commit::coordinator::Stage;
 use crate::transactions::two_phase_commit::message::{Body, Epoch, NodeId, TransactionId, Vote};
@@ -19,6 +20,8 @@ use crate::transactions::two_phase_commit::message::{Body, Epoch, NodeId, Transa
 #[derive(Clone, Default)]
 pub struct Coordinated {
     shards: LiteMap<NodeId, Shard>,
+    /// The shards that were asked to write.
+    writers: NodeSet,
     phase: Phase,
     has_announced_abort: bool,
 }
@@ -166,6 +169,14 @@ impl Judge<'_, '_> {
         if coordinated.phase == Phase::Executing {
             coordinated.phase = Phase::Alone { has_committed: false, has_aborted: false };
         }
+    }
+
+    pub fn note_writer(&mut self, shard: NodeId, id: TransactionId) {
+        self.process.coordinated.entry(id).or_default().writers.insert(shard);
+    }
+
+    pub fn writers_of(&self, id: TransactionId) -> NodeSet {
+        self.process.coordinated.get(&id).map(|coordinated| coordinated.writers).unwrap_or_default()
     }
 
     /// The shards to which this process has sent requests as the coordinator of a transaction.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::Judge;
 use crate::runtime::Host;
-use crate::runtime::proof::{DUTIES, Duty, require};
+use crate::runtime::proof::{DUTIES, Duty};
 use crate::transactions::two_phase_commit::coordinator::AGAIN;
 use crate::transactions::two_phase_commit::message::{Body, NodeId, TransactionId};
 use crate::transactions::two_phase_commit::participant::DOUBT;
@@ -44,50 +44,54 @@ impl Duty for CommitDuty {
 }
 
 /// The effect that a message must have by the end of its batch.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 pub enum Reaction {
-    /// The shard ends a transaction that it has prepared.
     End(TransactionId),
     /// The shard ends a transaction, unless it has prepared it.
     Release(TransactionId),
+    Acknowledge(TransactionId),
 }
 
 impl Judge<'_, '_> {
     /// Notes what the shard must have done about a message of another node by the end of the batch.
-    pub fn expect_reaction(&mut self, id: TransactionId, body: &Body) {
+    pub fn expect_reaction(&mut self, from: NodeId, id: TransactionId, body: &Body) {
         let own_epoch = self.cluster.epochs[usize::from(self.step.host.me)];
         let is_prepared = self.process.written.prepared.contains_key(&id);
 
-        let reaction = match *body {
+        match *body {
             // A shard ignores a decision that is meant for another of its epochs.
-            Body::Decided { epoch, .. } if epoch == own_epoch && is_prepared => Reaction::End(id),
+            Body::Decided { epoch, commit } if epoch == own_epoch => {
+                // Without a yes of this shard, a commit is only the presumed answer to a late question.
+                if is_prepared || commit.is_none() {
+                    self.expect(Reaction::End(id));
+                }
+                // The coordinator keeps any other decision than the presumed one until it is acknowledged.
+                if from == id.coordinator && !self.is_presumed(commit.is_some()) {
+                    self.expect(Reaction::Acknowledge(id));
+                }
+            }
             // The decision of the replicated log.
-            Body::Agreed(_) if is_prepared => Reaction::End(id),
-            Body::Release => Reaction::Release(id),
-            _ => return,
-        };
+            Body::Agreed(_) if is_prepared => self.expect(Reaction::End(id)),
+            Body::Release => self.expect(Reaction::Release(id)),
+            _ => {}
+        }
+    }
+
+    fn expect(&mut self, reaction: Reaction) {
         self.process.reactions.push(reaction);
         self.process.is_state_judged = false;
     }
 
-    /// By the end of a batch, the shard must have ended each prepared transaction whose decision has arrived, and each
-    /// unprepared one that its coordinator has released.
+    /// Judges the reactions that are due at the end of a batch.
     pub fn judge_reactions(&mut self) {
-        let prepared = &self.process.written.prepared;
-        for reaction in self.process.reactions.drain(..) {
+        while let Some(reaction) = self.process.reactions.pop() {
             match reaction {
-                Reaction::End(id) => require!(
-                    self.step,
-                    DUTIES,
-                    !prepared.contains_key(&id),
-                    "received the decision on {id}, but stayed in doubt"
-                ),
-                Reaction::Release(id) => require!(
-                    self.step,
-                    DUTIES,
-                    prepared.contains_key(&id) || !self.server.participant.open.contains_key(&id),
-                    "kept {id} open after its coordinator had released it"
-                ),
+                Reaction::End(id) => self.judge_closed(id, &DUTIES, format_args!("received the decision on {id}")),
+                Reaction::Release(id) if self.process.written.prepared.contains_key(&id) => {}
+                Reaction::Release(id) => self.judge_closed(id, &DUTIES, format_args!("was told to release {id}")),
+                Reaction::Acknowledge(id) => {
+                    self.step.breaks(&DUTIES, format_args!("did not acknowledge the decision on {id}"));
+                }
             }
         }
     }

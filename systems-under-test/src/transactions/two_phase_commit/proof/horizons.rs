@@ -60,6 +60,23 @@ impl Judge<'_, '_> {
         }
     }
 
+    /// With its results, a shard reports that no transaction of the coordinator's epochs before `settled` is open there.
+    /// Once all shards have, the outcomes of those transactions are forgotten.
+    pub fn judge_settled_epochs(&mut self, coordinator: NodeId, settled: Epoch) {
+        let first = TransactionId { coordinator, epoch: 0, number: 0 };
+        if let Some((id, _)) =
+            self.process.written.prepared.range(first..TransactionId { epoch: settled, ..first }).next()
+        {
+            let fact = format_args!("reported that the epoch of {id} had ended there, although it is in doubt");
+            self.step.breaks(&PRESUMPTION, fact);
+        }
+    }
+
+    /// True if no process coordinates the transaction any more: it was reported as ended, or its coordinator has restarted.
+    pub fn is_past(&self, id: TransactionId) -> bool {
+        self.cluster.epochs[usize::from(id.coordinator)] > id.epoch || self.cluster.ended_everywhere.includes(id)
+    }
+
     /// True if a coordinator may report a transaction as ended, although a shard's records leave it in doubt.
     fn may_stay_in_doubt(&self, id: TransactionId, shard: NodeId, own_epoch: Epoch) -> bool {
         if self.server.coordinator.open.contains_key(&id) {

@@ -78,6 +78,11 @@ impl Executions {
         self.open.get(&id).is_some_and(|work| work.writes.is_empty()) || self.closed.get(&id) == Some(&true)
     }
 
+    /// Notes that the shard has reported the end of a transaction, even of one whose steps have not arrived.
+    pub fn close(&mut self, id: TransactionId) {
+        self.closed.entry(id).or_default();
+    }
+
     /// True if the transaction is open, and was prepared before the last restart.
     pub fn is_recovered(&self, id: TransactionId) -> bool {
         self.open.get(&id).is_some_and(|work| work.rounds == RECOVERED)

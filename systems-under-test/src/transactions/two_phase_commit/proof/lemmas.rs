@@ -61,8 +61,26 @@ pub const AGREEMENT: Lemma = Lemma::new(
 )
 .theorem();
 
-pub const OWN: [Lemma; 10] =
-    [LOCKS, SNAPSHOTS, EPOCHS, BINDING_VOTES, DECISIONS, PRESUMPTION, NON_BLOCKING, BALLOTS, PERSISTENT_STATE, DUTIES];
+pub const DURABLE_OUTCOMES: Lemma = Lemma::new(
+    "durable-outcomes",
+    "the disks must yield the outcome that a client was told, at each shard of the transaction",
+    "after a power loss, the transaction can end otherwise than its client believes",
+)
+.theorem();
+
+pub const OWN: [Lemma; 11] = [
+    LOCKS,
+    SNAPSHOTS,
+    EPOCHS,
+    BINDING_VOTES,
+    DECISIONS,
+    PRESUMPTION,
+    NON_BLOCKING,
+    BALLOTS,
+    DURABLE_OUTCOMES,
+    PERSISTENT_STATE,
+    DUTIES,
+];
 
 pub fn of(protocol: Protocol) -> Vec<Lemma> {
     if protocol == Protocol::ReplicatedLog { [&OWN[..], &OF_TERMS, &OF_COMMITS].concat() } else { OWN.to_vec() }

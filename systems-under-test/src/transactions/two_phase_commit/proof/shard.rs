@@ -1,11 +1,14 @@
 //! What a shard may say about a transaction, and when it may end a prepared one (Bernstein, Hadzilacos & Goodman 1987,
 //! §7.4 and §7.5).
 
+use std::fmt;
+
 use litemap::LiteMap;
 
-use super::lemmas::{BINDING_VOTES, NON_BLOCKING, PRESUMPTION, SNAPSHOTS};
+use super::duties::Reaction;
+use super::lemmas::{BINDING_VOTES, DECISIONS, NON_BLOCKING, PRESUMPTION, SNAPSHOTS};
 use super::{Judge, outcome};
-use crate::runtime::proof::{PERSISTENT_STATE, Promise, require};
+use crate::runtime::proof::{Lemma, PERSISTENT_STATE, Promise, require};
 use crate::transactions::two_phase_commit::message::{Body, NodeId, Progress, Timestamp, TransactionId, Vote};
 use crate::transactions::two_phase_commit::{Isolation, Protocol};
 
@@ -66,12 +69,15 @@ impl Judge<'_, '_> {
     pub fn judge_vote(&mut self, id: TransactionId, vote: Vote, promise: &mut Promise) {
         match vote {
             Vote::Yes(at) => self.judge_yes(id, at, promise),
-            Vote::ReadOnly => require!(
-                self.step,
-                BINDING_VOTES,
-                self.process.executions.has_only_read(id),
-                "voted read-only on {id}, although this process has not executed just reads of it"
-            ),
+            Vote::ReadOnly => {
+                require!(
+                    self.step,
+                    BINDING_VOTES,
+                    self.process.executions.has_only_read(id),
+                    "voted read-only on {id}, although this process has not executed just reads of it"
+                );
+                self.judge_closed(id, &BINDING_VOTES, format_args!("voted read-only on {id}"));
+            }
             Vote::No => self.judge_refusal(id),
         }
     }
@@ -93,14 +99,21 @@ impl Judge<'_, '_> {
         );
     }
 
-    /// True if the shard has not voted yes, and no longer can.
-    pub fn has_refused(&self, id: TransactionId) -> bool {
-        !self.server.participant.open.contains_key(&id) && !self.process.written.prepared.contains_key(&id)
+    /// Checks the state that a shard promises when it reports the end of a transaction: it has closed the transaction,
+    /// and late steps cannot open it again. `report` says what the shard did.
+    pub fn judge_closed(&mut self, id: TransactionId, lemma: &'static Lemma, report: fmt::Arguments) {
+        let shard = &self.server.participant;
+        let is_open = shard.open.contains_key(&id) || self.process.written.prepared.contains_key(&id);
+        require!(self.step, *lemma, !is_open, "{report}, but keeps it open");
+
+        let refuses_late_steps = shard.ended.contains_key(&id) || self.is_past(id);
+        require!(self.step, *lemma, refuses_late_steps, "{report}, but would still execute its steps");
+        self.process.executions.close(id);
     }
 
     /// A shard that reports a transaction as aborted must have closed it, so that it cannot vote yes later.
     pub fn judge_refusal(&mut self, id: TransactionId) {
-        require!(self.step, BINDING_VOTES, self.has_refused(id), "reported {id} as aborted, but keeps it open");
+        self.judge_closed(id, &BINDING_VOTES, format_args!("reported {id} as aborted"));
     }
 
     /// Judges a step in which another participant has asked about a transaction that this shard did not know. The shard
@@ -148,19 +161,24 @@ impl Judge<'_, '_> {
         }
     }
 
-    /// A shard may acknowledge a decision only after it has recorded the end of the transaction.
+    /// An acknowledgement promises that the shard has heard the decision and ended the transaction, in whichever state
+    /// the decision found it.
     pub fn judge_acknowledgement(&mut self, id: TransactionId, promise: &mut Promise) {
-        let written = &self.process.written;
+        self.process.reactions.retain(|reaction| *reaction != Reaction::Acknowledge(id));
+
+        let has_heard = self.has_heard(id, true) || self.has_heard(id, false);
+        require!(self.step, DECISIONS, has_heard, "acknowledged a decision on {id} that it had not received");
         require!(
             self.step,
             PERSISTENT_STATE,
-            !written.prepared.contains_key(&id),
+            !self.process.written.prepared.contains_key(&id),
             "acknowledged the decision on {id} without a record of it"
         );
+        self.judge_closed(id, &BINDING_VOTES, format_args!("acknowledged the decision on {id}"));
 
         // The coordinator may now forget the decision, and answer later questions with the presumed outcome. So any
         // other outcome must be durable at the shard.
-        if let Some(ended) = written.ended.get(&id)
+        if let Some(ended) = self.process.written.ended.get(&id)
             && !self.is_presumed(ended.is_commit)
         {
             promise.relies_on(ended.position, "the end of a transaction");
@@ -287,7 +305,17 @@ impl Judge<'_, '_> {
 
     /// A shard may confirm a pre-commit only once its record of that pre-commit is durable.
     pub fn judge_pre_commit_confirmation(&mut self, id: TransactionId, promise: &mut Promise) {
-        let Some(prepared) = self.process.written.prepared.get(&id) else { return };
+        let Some(prepared) = self.process.written.prepared.get(&id) else {
+            // Nobody counts the answer to a late request.
+            require!(
+                self.step,
+                NON_BLOCKING,
+                self.is_past(id),
+                "confirmed the pre-commit of {id}, which is not prepared"
+            );
+            return;
+        };
+
         promise.relies_on(prepared.position, "its pre-commit");
         require!(
             self.step,
@@ -303,7 +331,10 @@ impl Judge<'_, '_> {
 
         let has_committed = self.process.written.ended.get(&id).is_some_and(|ended| ended.is_commit);
         let is_accurate = match progress {
-            Progress::Aborted => self.has_refused(id) && !has_committed,
+            Progress::Aborted => {
+                self.judge_closed(id, &NON_BLOCKING, format_args!("reported {id} as aborted"));
+                !has_committed
+            }
             Progress::Committed(_) => has_committed || self.has_heard(id, true),
             _ => Some(progress) == self.own_progress(id),
         };

@@ -208,10 +208,12 @@ impl Judge<'_, '_> {
             Record::Collecting(..) | Record::Clock(_) | Record::Shard(_) | Record::Coordinator(_) => {}
         }
         self.process.written.apply(record, position);
+        self.cluster.durability.disks.write(self.step.host.me, record, position);
     }
 
     /// Judges records that replace all earlier ones.
-    pub fn judge_checkpoint(&mut self, records: &[Record]) {
+    pub fn judge_checkpoint(&mut self, records: &[Record], position: Position) {
+        self.cluster.durability.disks.checkpoint(self.step.host.me, records, position);
         self.judge_log_checkpoint(records);
 
         let kept = Written::of(records);
@@ -223,8 +225,11 @@ impl Judge<'_, '_> {
         }
         self.judge_kept_parts(&kept);
 
-        // The proof now forgets the same transactions as the node, so that later steps are not held to those records.
-        self.process.written.ended.retain(|id, _| self.server.participant.ended.contains_key(id));
+        // Later steps are not held to the records that the checkpoint may omit.
+        for (id, _) in self.process.written.ended.extract_if(|id, _| !lists_outcome(records, *id)) {
+            let may_forget = self.cluster.ended_everywhere.includes(id);
+            require!(self.step, PERSISTENT_STATE, may_forget, "made a checkpoint without the outcome of {id}");
+        }
         self.process.written.accepted.retain(|id, _| kept.accepted.contains_key(id));
     }
 
@@ -244,19 +249,12 @@ impl Judge<'_, '_> {
         }
     }
 
-    /// An acceptor may forget a transaction only once its outcome is durable, or it has ended everywhere.
+    /// An acceptor may forget a transaction only once it has ended everywhere.
     fn keeps_acceptor_states(&self, kept: &Written) -> bool {
-        for (id, recorded) in &self.process.written.accepted {
-            if kept.accepted.get(id).is_some_and(|kept| kept.value == recorded.value) {
-                continue;
-            }
-
-            let is_settled = self.cluster.outcomes.contains_key(id) || self.cluster.ended_everywhere.includes(*id);
-            if !is_settled {
-                return false;
-            }
-        }
-        true
+        self.process.written.accepted.iter().all(|(id, recorded)| {
+            let is_kept = kept.accepted.get(id).is_some_and(|kept| kept.value == recorded.value);
+            is_kept || self.cluster.ended_everywhere.includes(*id)
+        })
     }
 
     /// A shard may forget a commit only once the transaction has ended everywhere.
@@ -300,4 +298,8 @@ impl Judge<'_, '_> {
             require!(self.step, PRESUMPTION, is_open, "restarted without {id}, which its disk lists as unfinished");
         }
     }
+}
+
+fn lists_outcome(checkpoint: &[Record], id: TransactionId) -> bool {
+    matches!(checkpoint.first(), Some(Record::Shard(shard)) if shard.ended.contains_key(&id))
 }
