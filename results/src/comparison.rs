@@ -161,6 +161,9 @@ pub struct GuaranteeRecord {
     pub summary: String,
     /// True if the mode claims it.
     pub claimed: bool,
+    /// True if the mode's system has no column for it, but the mode's claims imply it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub foreign: bool,
     /// The number of runs in which it held.
     pub held: usize,
     /// The number of runs in which it was broken.
@@ -216,11 +219,6 @@ impl GuaranteeRecord {
     fn is_broken(&self) -> bool {
         self.broken > 0 || (!self.claimed && self.example.is_some())
     }
-
-    /// Returns true if the mode promises the guarantee, and no run broke it.
-    fn is_kept(&self) -> bool {
-        self.claimed && self.broken == 0
-    }
 }
 
 impl ModeRecord {
@@ -249,12 +247,6 @@ impl ModeRecord {
     /// Returns what the mode is, in a few words: the first clause of its summary.
     pub(crate) fn brief(&self) -> String {
         visible(self.summary.split([';', ':']).next().unwrap_or_default().trim())
-    }
-
-    /// Returns the names of the guarantees that the mode promises and kept, for the selection.
-    fn kept(&self) -> String {
-        let kept = self.guarantees.iter().filter(|guarantee| guarantee.is_kept());
-        kept.map(|guarantee| guarantee.name.as_str()).collect::<Vec<_>>().join(" ")
     }
 
     fn guarantee(&self, name: &str) -> Option<&GuaranteeRecord> {

@@ -23,6 +23,14 @@
     body.append(...unchosen);
   };
 
+  /** Gives the charts and the further tables the order of the main tables. */
+  const followMainTables = () => {
+    const names = all(".scorecard tbody tr").map((row) => row.dataset.name);
+    const place = (row) => names.indexOf(row.dataset.name);
+    for (const body of all(".strips tbody, .figures tbody"))
+      body.append(...all("tr", body).sort((one, other) => place(one) - place(other)));
+  };
+
   const listed = (names) => (names.length > 1 ? `${names.slice(0, -1).join(", ")} and ${names.at(-1)}` : names[0]);
 
   /** Names the first of the ordered rows, with its rivals if it has any. */
@@ -46,8 +54,10 @@
     return `${qualified} of ${modes.length} mode${modes.length > 1 ? "s" : ""} ${qualified > 1 ? "qualify" : "qualifies"} for ${names}`;
   };
 
+  const ticked = () => boxes.filter((box) => box.checked).map((box) => box.value);
+
   const choose = () => {
-    const need = boxes.filter((box) => box.checked).map((box) => box.value);
+    const need = ticked();
     const lacking = (kept) => need.filter((name) => !words(kept).includes(name)).length;
     // If no mode qualifies, the nearest lack the fewest of the needed guarantees, and keep the most others.
     const distance = (kept) => lacking(kept) && lacking(kept) - words(kept).length / (boxes.length + 1);
@@ -57,6 +67,7 @@
     for (const row of all(".scorecard tbody tr"))
       row.classList.toggle("unchosen", distance(row.dataset.offers) !== nearest);
     for (const body of all(".scorecard tbody")) order(body, need.length > 0);
+    followMainTables();
 
     const qualified = modes.filter((mode) => !lacking(mode.dataset.offers)).length;
     for (const mode of all("#rejected li")) show(mode, lacking(mode.dataset.offers));
@@ -80,7 +91,21 @@
     }
     byId("headline").textContent = isInitial ? document.title : headline(need, qualified);
   };
-  boxes.forEach((box) => box.addEventListener("change", choose));
+
+  // The address keeps the selection, for Back and for links. Its fragment belongs to the sections.
+  const remember = () => history.replaceState(null, "", `?need=${ticked().map(encodeURIComponent)}${location.hash}`);
+  const recall = () => {
+    const need = new URLSearchParams(location.search).get("need")?.split(",");
+    if (!need) return;
+    for (const box of boxes) box.checked = need.includes(box.value);
+    if (ticked().length) boxes[0].closest("details").open = true;
+  };
+
+  for (const box of boxes) {
+    box.addEventListener("change", choose);
+    box.addEventListener("change", remember);
+  }
+  recall();
   choose();
 
   const unfold = (hash) => byId(hash.slice(1))?.closest("details")?.setAttribute("open", "");

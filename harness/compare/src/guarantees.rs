@@ -30,12 +30,16 @@ pub fn row<'a>(system: &SystemInfo, mode: &ModeInfo, runs: impl Iterator<Item = 
     }
 }
 
-/// Adds the needed guarantees that are rules of another system, if the promises of this mode imply them.
-pub fn add_implied(record: &mut ModeRecord, mode: &ModeInfo, need: &[String]) {
-    let promises = record.failed == 0 && record.guarantees.iter().any(|guarantee| guarantee.claimed);
-    for name in need.iter().filter(|name| promises && is_promised(mode, name)) {
-        if record.guarantees.iter().all(|known| known.name != *name) {
-            record.guarantees.push(GuaranteeRecord { name: name.clone(), claimed: true, ..Default::default() });
+/// Adds those of these guarantees that are no column of the mode's system, but follow from its promises.
+pub fn add_implied(record: &mut ModeRecord, mode: &ModeInfo, names: &[&str]) {
+    if record.failed > 0 || record.guarantees.iter().all(|guarantee| !guarantee.claimed) {
+        return;
+    }
+
+    for &name in names {
+        if is_promised(mode, name) && record.guarantees.iter().all(|known| known.name != name) {
+            let implied = GuaranteeRecord { name: name.to_owned(), claimed: true, foreign: true, ..Default::default() };
+            record.guarantees.push(implied);
         }
     }
 }

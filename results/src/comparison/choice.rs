@@ -1,5 +1,5 @@
 //! The modes that qualify for the needed guarantees, their order, and the reasons against the others. `compare.js`
-//! selects and orders modes in the same way when the reader changes the guarantees.
+//! selects and orders modes in the same way when the reader changes the guarantees, and `.ci/chooser.js` tests that.
 
 use std::cmp::Reverse;
 
@@ -70,7 +70,17 @@ impl Objection {
 }
 
 impl ModeRecord {
-    /// Says why the mode does not offer a guarantee, or returns `None` if it does.
+    fn offered(&self) -> impl Iterator<Item = &str> {
+        self.guarantees.iter().map(|guarantee| guarantee.name.as_str()).filter(|name| self.lacks(name).is_none())
+    }
+
+    /// Returns the guarantees that the mode offers, for the page's chooser.
+    pub(super) fn kept(&self) -> String {
+        Vec::from_iter(self.offered()).join(" ")
+    }
+
+    /// Says why the mode does not offer a guarantee, or returns `None` if it does. This decides both `--need` and the
+    /// page's chooser.
     pub(super) fn lacks(&self, name: &str) -> Option<String> {
         if !self.unless.is_empty() && !self.promises_any() {
             return Some(format!("promises nothing if {}", visible(&self.unless.join(" or "))));
@@ -148,7 +158,7 @@ impl Study {
     pub(super) fn is_chosen(&self, mode: &ModeRecord) -> bool {
         let distance = |mode: &ModeRecord| match self.objections(mode).len() {
             0 => (0, Reverse(0)),
-            lacking => (lacking, Reverse(mode.guarantees.iter().filter(|guarantee| guarantee.is_kept()).count())),
+            lacking => (lacking, Reverse(mode.offered().count())),
         };
         self.modes.iter().all(|other| distance(mode) <= distance(other))
     }

@@ -131,7 +131,7 @@ impl<'a> Matrices<'a> {
 pub(super) fn tested<'a>(modes: impl Iterator<Item = &'a ModeRecord>) -> Vec<&'a GuaranteeRecord> {
     let mut all: Vec<&GuaranteeRecord> = Vec::new();
     for guarantee in modes.flat_map(|mode| &mode.guarantees) {
-        if all.iter().all(|known| known.name != guarantee.name) {
+        if !guarantee.foreign && all.iter().all(|known| known.name != guarantee.name) {
             all.push(guarantee);
         }
     }

@@ -206,8 +206,14 @@ fn noun(guarantee: &str) -> String {
 
 impl Report<'_> {
     /// Returns the trade-off between the modes of a table. Modes that broke a promise take no part in it.
+    /// Returns `None` if the user needs other guarantees than the one that it is about.
     pub(super) fn trade_off(&self, modes: &[&MeasuredMode]) -> Option<Sentence> {
         let guarantee = strongest_promise(modes)?;
+        let need = &self.scenario.need;
+        if !need.is_empty() && need.iter().all(|needed| needed != guarantee) {
+            return None;
+        }
+
         let sound = modes.iter().copied().filter(|mode| mode.failed == 0);
         let (strong, others): (Vec<&MeasuredMode>, Vec<&MeasuredMode>) =
             sound.partition(|mode| mode.lacks(guarantee).is_none());

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use shakedown_compare::contestant::Contestant;
+use shakedown_compare::guarantees::table;
 use shakedown_compare::setting::Setting;
 use shakedown_compare::{guarantees, variations};
 use shakedown_engine::catalogue::JudgedRun;
@@ -64,8 +65,13 @@ impl Incident {
 impl Measurement<'_> {
     pub fn run(&self) -> Result<Vec<Outcome>, Stop> {
         let mut outcomes = self.measure(&self.contestants)?;
+
+        // The reader of the page may need the guarantees of any system, whatever `--need` says.
+        let of_systems = self.contestants.iter().flat_map(|contestant| table::names(contestant.pairing.system()));
+        let mut selectable: Vec<&str> = of_systems.collect();
+        selectable.extend(self.need.iter().map(String::as_str));
         for (outcome, contestant) in outcomes.iter_mut().zip(&self.contestants) {
-            guarantees::add_implied(&mut outcome.mode.record, contestant.mode, &self.need);
+            guarantees::add_implied(&mut outcome.mode.record, contestant.mode, &selectable);
         }
         Ok(outcomes)
     }
