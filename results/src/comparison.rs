@@ -6,6 +6,7 @@ mod cell;
 mod charts;
 mod choice;
 mod conditions;
+mod copies;
 mod costs;
 mod failures;
 mod focus;
@@ -41,6 +42,7 @@ use serde::{Deserialize, Serialize};
 use crate::record::ONLY_MODE;
 use crate::text::{counted, visible};
 
+pub use copies::Copies;
 pub(crate) use matrix::Matrices;
 pub use rollouts::RolloutRecord;
 pub use situation::{Course, Figure, Group, Interval, LEAST_REQUESTS, Service, Situation};

@@ -29,6 +29,9 @@ pub const SAGAS_WHOLE: Rule = Rule {
     summary: "in the end, all steps of a saga are done, or those done are compensated once each, in reverse order",
 };
 
+/// The trace event of a client whose order is recorded durably, but has not ended yet.
+pub const ORDER_ACCEPTED: &str = "order-accepted";
+
 /// Clients place orders, some of which are refused at a step, and read the orders of others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Saga {
@@ -88,6 +91,10 @@ pub enum SagaOperation {
         /// The step that is refused, for instance because a card is declined. The steps done before it must then be
         /// compensated.
         refused: Option<Step>,
+        /// The item whose stock the first step changes, and for which orders compete. Items have numbers that no order
+        /// has. A shard has the items and the first steps whose numbers are equal modulo the number of nodes.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        item: Option<u32>,
     },
     /// Reads the effects on an order so far.
     Look {
@@ -151,7 +158,7 @@ impl Workload for Saga {
         let mut draw = |nth| match rounds.own(client, nth).filter(|order| placed != Some(*order)) {
             Some(order) => {
                 placed = Some(order);
-                SagaOperation::Place { order, refused: Step::ALL.get(chance.random_range(0..6)).copied() }
+                SagaOperation::Place { order, refused: Step::ALL.get(chance.random_range(0..6)).copied(), item: None }
             }
             None => SagaOperation::Look { order: rounds.current(chance.random_range(0..clients), nth), last: false },
         };
@@ -160,7 +167,7 @@ impl Workload for Saga {
 
     /// Places an order that occurs in no plan.
     fn probe(&self, client: u32, attempt: u32) -> Vec<SagaOperation> {
-        vec![SagaOperation::Place { order: self.orders + attempt * 1_000 + client, refused: None }]
+        vec![SagaOperation::Place { order: self.orders + attempt * 1_000 + client, refused: None, item: None }]
     }
 
     /// All clients together read every order.
@@ -185,7 +192,7 @@ impl Workload for Saga {
 
     fn invocation(operation: &SagaOperation) -> Invocation {
         let (function, order, value) = match operation {
-            SagaOperation::Place { order, refused } => {
+            SagaOperation::Place { order, refused, .. } => {
                 ("place", order, refused.map_or(Value::Nil, |step| Value::text(step.name())))
             }
             SagaOperation::Look { order, last: false } => ("look", order, Value::Nil),
@@ -223,7 +230,8 @@ impl Workload for Saga {
 
 /// The end of an order as recorded in the history.
 const DONE: &str = "done";
-const COMPENSATED: &str = "compensated";
+/// The result of an order that was compensated.
+pub const COMPENSATED: &str = "compensated";
 /// Prefix of the names of compensated steps.
 const UNDO: &str = "undo ";
 
@@ -299,7 +307,7 @@ mod tests {
 
     /// Returns the violations for an order with this end and these final effects.
     fn broken(end: crate::Outcome<SagaAnswer>, effects: &[Effect]) -> Vec<&'static str> {
-        let place = (0, SagaOperation::Place { order: 7, refused: None }, end);
+        let place = (0, SagaOperation::Place { order: 7, refused: None, item: None }, end);
         let look = (1, SagaOperation::Look { order: 7, last: true }, Ok(SagaAnswer::Effects(effects.to_vec())));
         Judged::of(&Saga::default(), &[place, look]).rules.swap_remove(0).1
     }
@@ -311,7 +319,7 @@ mod tests {
             let look = |last, effects: &[Effect]| {
                 (1, SagaOperation::Look { order: 7, last }, Ok(SagaAnswer::Effects(effects.to_vec())))
             };
-            let place = (0, SagaOperation::Place { order: 7, refused: None }, end);
+            let place = (0, SagaOperation::Place { order: 7, refused: None, item: None }, end);
             Judged::of(&Saga::default(), &[place, look(false, seen), look(true, &whole)]).broken()
         };
 

@@ -8,6 +8,7 @@ use shakedown_simulator::run::runner::MILLISECOND;
 use shakedown_simulator::search::Scenario;
 use shakedown_system::{Consensus, Constant, Design, Mechanism, ModeInfo};
 
+use super::defaults::Row;
 use super::failure::{Failure, Target};
 use super::guarantees::table;
 use super::load::{Load, Requests};
@@ -31,8 +32,12 @@ pub struct Contestant<'a> {
 }
 
 impl Contestant<'_> {
-    fn design(&self) -> Design {
+    pub fn design(&self) -> Design {
         self.pairing.design(&self.mode.name)
+    }
+
+    pub fn has_leader(&self) -> bool {
+        Row { system: &self.pairing.system().name, mode: self.mode, design: self.design() }.has_leader()
     }
 
     fn tests(&self) -> Vec<LoadTest<'_>> {

@@ -14,7 +14,7 @@ pub struct Row<'a> {
 
 impl Row<'_> {
     /// True if one node at a time has a role, other than that of holding a lock.
-    fn has_leader(&self) -> bool {
+    pub(crate) fn has_leader(&self) -> bool {
         !self.mode.roles.is_empty() && !self.design.has_lock()
     }
 }

@@ -13,6 +13,7 @@
 mod arithmetic;
 #[doc(hidden)]
 pub mod contestant;
+mod copies;
 #[doc(hidden)]
 pub mod defaults;
 #[doc(hidden)]

@@ -1,5 +1,7 @@
 //! The requests of a comparison. They arrive at a fixed rate, and depend on the seed but not on the mode.
 
+mod orders;
+
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -10,12 +12,12 @@ use shakedown_results::comparison::LoadRecord;
 use shakedown_simulator::plan::{ClientPlan, Step};
 use shakedown_simulator::simulation::chance::Seed;
 use shakedown_workloads::txn::{self, Contention, Transaction};
-use shakedown_workloads::{RegistersOperation, SagaOperation, SetOperation, saga};
+use shakedown_workloads::{RegistersOperation, SetOperation};
+
+use orders::Orders;
 
 /// The most requests in a second.
 pub const MOST_RATE: f64 = 50_000.0;
-/// The card of every tenth order is declined, after its goods were reserved.
-const DECLINED: u32 = 10;
 /// A read asks for one of the orders of this many [exchanges](Timing::exchange_steps), so that some are still under way.
 const RECENT_EXCHANGES: f64 = 8.0;
 /// The exchanges in which a new connection finds the leader, opens its session and writes, and then reads.
@@ -54,12 +56,13 @@ impl Requests {
         }
     }
 
-    /// The default number of keys, if there are keys. Transactions lock theirs, so they get more.
+    /// The default number of keys, if there are keys. Transactions lock theirs, so they get more. The keys
+    /// of orders are their items.
     pub fn usual_keys(self) -> Option<u32> {
         match self {
             Requests::Registers => Some(100),
-            Requests::Transactions => Some(1_000),
-            Requests::Orders | Requests::Set => None,
+            Requests::Transactions | Requests::Orders => Some(1_000),
+            Requests::Set => None,
         }
     }
 }
@@ -89,7 +92,7 @@ struct Arrival {
     /// The ranks of two keys. Only transactions use the second one.
     keys: [usize; 2],
     /// For a read of an order, the number of later orders.
-    age: u32,
+    age: usize,
 }
 
 impl Load {
@@ -134,7 +137,7 @@ impl Load {
     }
 
     /// Returns the parameters of the workload and the operations of each client.
-    pub fn draw(&self, seed: u64, clients: usize, mut timing: Timing) -> (Json, Vec<ClientPlan>) {
+    pub fn draw(&self, seed: u64, nodes: usize, clients: usize, mut timing: Timing) -> (Json, Vec<ClientPlan>) {
         let chance = &mut Seed(seed).stream("compare/load");
         let mut arrivals = Vec::new();
         // Only the stores of registers have sessions.
@@ -145,6 +148,7 @@ impl Load {
         arrivals.extend(self.arrivals(&timing, chance));
 
         let numbers = number_keys(&arrivals, timing.watched_from);
+        let mut orders = Orders::new(nodes);
         let mut plans = vec![(0, ClientPlan { operations: Vec::new() }); clients];
         let (mut writes, mut order): (u32, Vec<usize>) = (0, (0..clients).collect());
         for (nth, arrival) in arrivals.iter().enumerate() {
@@ -153,7 +157,7 @@ impl Load {
                 order.shuffle(chance);
             }
             writes += u32::from(!arrival.is_read);
-            let operation = self.operation(arrival, arrival.keys.map(|rank| numbers[&rank]), writes);
+            let operation = self.operation(arrival, arrival.keys.map(|rank| numbers[&rank]), writes, &mut orders);
             let (last_step, plan) = &mut plans[order[nth % clients]];
             plan.operations.push(Step { after_ms: arrival.step - *last_step, operation });
             *last_step = arrival.step;
@@ -162,7 +166,7 @@ impl Load {
         let parameters = match self.requests {
             Requests::Registers => json!({"keys": keys.min(FINAL_REGISTERS)}),
             Requests::Transactions => json!(Contention { keys: keys.min(FINAL_LISTS), ..Contention::default() }),
-            Requests::Orders => json!({"orders": writes.max(1)}),
+            Requests::Orders => json!({"orders": orders.limit()}),
             Requests::Set => Json::Null,
         };
         (parameters, plans.into_iter().map(|(_, plan)| plan).collect())
@@ -199,7 +203,7 @@ impl Load {
             let first = self.draw_rank(chance);
             let second = if self.requests == Requests::Transactions { self.draw_rank(chance) } else { first };
             let age = if self.requests == Requests::Orders { chance.random::<f64>() * recent_orders } else { 0.0 };
-            Arrival { step, is_read, keys: [first, second], age: age as u32 }
+            Arrival { step, is_read, keys: [first, second], age: age as usize }
         };
         (0..).map(arrival).take_while(|arrival| arrival.step < time.end).collect()
     }
@@ -210,7 +214,7 @@ impl Load {
     }
 
     /// `writes` counts the writes so far, including this one, so it is a unique value.
-    fn operation(&self, arrival: &Arrival, keys: [u32; 2], writes: u32) -> Json {
+    fn operation(&self, arrival: &Arrival, keys: [u32; 2], writes: u32, orders: &mut Orders) -> Json {
         let Arrival { is_read, age, .. } = *arrival;
         let (key, value) = (keys[0], i64::from(writes));
         match (self.requests, is_read) {
@@ -218,13 +222,8 @@ impl Load {
             (Requests::Registers, false) => json!(RegistersOperation::Write { key, value }),
             (Requests::Set, true) => json!(SetOperation::Read),
             (Requests::Set, false) => json!(SetOperation::Add { element: value }),
-            (Requests::Orders, true) => {
-                json!(SagaOperation::Look { order: writes.saturating_sub(1 + age), last: false })
-            }
-            (Requests::Orders, false) => {
-                let refused = writes.is_multiple_of(DECLINED).then_some(saga::Step::Charge);
-                json!(SagaOperation::Place { order: writes - 1, refused })
-            }
+            (Requests::Orders, true) => json!(orders.look(age)),
+            (Requests::Orders, false) => json!(orders.place(arrival.keys[0])),
             (Requests::Transactions, _) => {
                 let keys = &keys[..if keys[0] == keys[1] { 1 } else { 2 }];
                 let appends = keys.iter().filter(|_| !is_read).map(|key| txn::Step::Append(*key, value));
@@ -254,6 +253,7 @@ mod tests {
         let record = LoadRecord { rate: 1_500.0, reads: 0.9, keys: Some(3), skew: 1.0 };
         let (_, clients) = Load::new(Requests::Registers, record).draw(
             1,
+            3,
             4,
             Timing { time: 500..10_500, watched_from: 0, exchange_steps: 0 },
         );

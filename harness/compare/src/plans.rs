@@ -99,7 +99,7 @@ impl Adapter for LoadTest<'_> {
         let time = setting.range_of_steps(self.loaded());
         let timing = Timing { time, watched_from, exchange_steps: setting.exchange_steps() };
         let (parameters, clients) =
-            drawn.per_step(setting.steps_per_ms).draw(seed, setting.clients(&load.record), timing);
+            drawn.per_step(setting.steps_per_ms).draw(seed, setting.nodes, setting.clients(&load.record), timing);
         let failure = failure.to_string().replace(':', "-");
 
         let mut plan = RunSpec {

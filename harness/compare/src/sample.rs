@@ -6,8 +6,7 @@ use shakedown_checkers::freshness::Writes;
 use shakedown_checkers::{Operation, Outcome, Value, read_rounds};
 use shakedown_engine::catalogue::JudgedRun;
 use shakedown_results::RunRecord;
-use shakedown_results::comparison::Risk;
-use shakedown_simulator::faults::FaultKind;
+use shakedown_results::comparison::{Copies, Risk};
 use shakedown_simulator::plan::{Deployment, Plan};
 use shakedown_simulator::run::runner::{Execution, MILLISECOND};
 use shakedown_system::Mechanism;
@@ -16,7 +15,7 @@ use shakedown_workloads::saga;
 use super::arithmetic::Arithmetic;
 use super::load::Requests;
 use super::plans::LoadTest;
-use super::risk;
+use super::{copies, orders, risk};
 
 /// Fewer writes in a row may all have gone to the one dead node.
 const LEAST_WAITING: usize = 5;
@@ -33,7 +32,10 @@ pub struct Request {
     pub at: u64,
     /// `None` if it got no answer.
     pub latency_us: Option<u64>,
+    /// For an order, the time until it was accepted. That of a transaction is its latency.
+    pub accepted_us: Option<u64>,
     pub is_read: bool,
+    pub is_order: bool,
     /// The index of the client's region.
     pub region: usize,
     /// True if the client is on the side of a partition with fewer nodes.
@@ -48,10 +50,13 @@ impl Request {
     /// The request of an operation, without its place and its staleness.
     pub fn of(operation: Operation<'_>, steps_per_ms: u64) -> Option<Request> {
         let at = operation.invoked_at()?;
+        let latency_us = answered(&operation).map(|end| true_microseconds(end - at, steps_per_ms));
         Some(Request {
             at: at / MILLISECOND / steps_per_ms,
-            latency_us: answered(&operation).map(|end| true_microseconds(end - at, steps_per_ms)),
+            latency_us,
+            accepted_us: latency_us,
             is_read: only_reads(&operation),
+            is_order: orders::is_order(operation),
             region: 0,
             is_in_minority: false,
             staleness_us: None,
@@ -73,13 +78,15 @@ fn true_microseconds(simulated: u64, steps_per_ms: u64) -> u64 {
 /// The measurements of one run.
 #[derive(Default)]
 pub struct Sample {
-    /// All requests of the load, in the order of their arrival.
+    /// The requests of the load, in the order of their arrival. Declined orders are left out, since their answers
+    /// would hide an outage.
     pub requests: Vec<Request>,
     pub lost_writes: Option<u64>,
     /// The acknowledged writes whose loss would have been seen.
     pub checked_writes: u64,
     pub blocked_ms: Option<u64>,
     pub risk: Option<Risk>,
+    pub copies: Option<Copies>,
     /// The region of the leader, or without regions its name.
     pub leader: Option<String>,
 }
@@ -106,8 +113,13 @@ impl Sample {
         let arithmetic = Arithmetic::of(test, deployment, &plan.nodes, position.unwrap_or(0));
 
         let steps_per_ms = test.setting.steps_per_ms;
+        let acceptances = orders::acceptances(execution);
         let request = |operation| {
-            let request = Request::of(operation, steps_per_ms)?;
+            let mut request = Request::of(operation, steps_per_ms)?;
+            if let Some(accepted) = acceptances.get(&operation.index()) {
+                request.accepted_us = Some(true_microseconds(accepted - operation.invoked_at()?, steps_per_ms));
+            }
+
             let region = operation.process() as usize % plan.clients.len() % deployment.regions.len();
             let is_answered_read = request.is_read && request.latency_us.is_some();
             let writes = if is_answered_read { writes.as_ref() } else { None };
@@ -123,8 +135,9 @@ impl Sample {
         });
 
         // The probes of the recovery and the final reads follow the planned operations.
+        let planned = execution.history.operations().take(plan.operations());
         let requests: Vec<Request> =
-            execution.history.operations().take(plan.operations()).filter_map(request).collect();
+            planned.filter(|operation| !orders::is_declined(*operation)).filter_map(request).collect();
         let counted_lost = counted_lost(record, test);
         let acknowledged = requests.iter().filter(|request| !request.is_read && request.latency_us.is_some()).count();
         let checked_writes = match &writes {
@@ -141,6 +154,7 @@ impl Sample {
             checked_writes: checked_writes as u64,
             blocked_ms: blocked_ms(record, test),
             risk: risk::of(judged, test),
+            copies: copies::count(judged, test),
             leader,
         }
     }
@@ -180,6 +194,13 @@ impl Sample {
         }
         longest
     }
+
+    /// True if an outage lasted from the first quarter of the failure until its end. A lease may serve before that.
+    pub fn is_endless(&self, outage_ms: u64, failure: &Range<u64>) -> bool {
+        let later = failure.start + (failure.end - failure.start) / 4..failure.end;
+        let mut acknowledged = self.requests.iter().filter(|request| !request.is_read).filter_map(Request::answered_at);
+        outage_ms > later.end - later.start && !acknowledged.any(|at| later.contains(&at))
+    }
 }
 
 /// True if writes outside a gap wait so often, as for a dead shard, that those within it could all do so by chance.
@@ -195,7 +216,7 @@ fn may_be_chance<'a>(gap: &Range<u64>, writes: impl Iterator<Item = &'a Request>
 
 /// The lost writes that the system counts. Final reads do not show those that were overwritten later.
 fn counted_lost(record: &RunRecord, test: &LoadTest<'_>) -> Option<u64> {
-    let Mechanism::Failover { lost_writes } = test.design.mechanism? else { return None };
+    let Mechanism::Failover { lost_writes, .. } = test.design.mechanism? else { return None };
     record.figures.get(lost_writes).copied()
 }
 
@@ -216,11 +237,7 @@ fn blocked_ms(record: &RunRecord, test: &LoadTest<'_>) -> Option<u64> {
 
 /// For each region, true if the plan's partition leaves it on the side with fewer nodes, or in the half that is cut off.
 fn minority(plan: &Plan, deployment: &Deployment) -> Vec<bool> {
-    let nodes = |side: &&Vec<String>| side.iter().filter(|host| plan.nodes.contains(host)).count();
-    let smaller = plan.faults.iter().find_map(|fault| match &fault.fault {
-        FaultKind::Partition(partition) => partition.sides.iter().min_by_key(nodes),
-        _ => None,
-    });
+    let smaller = copies::smaller_side(plan);
     deployment.regions.iter().map(|region| smaller.is_some_and(|side| side.contains(&region.clients()))).collect()
 }
 
@@ -237,7 +254,7 @@ fn leader<'a>(judged: &'a JudgedRun, test: &LoadTest<'_>) -> Option<&'a str> {
 /// so does an order that is declined.
 pub fn answered(operation: &Operation<'_>) -> Option<u64> {
     let is_answer = match operation.outcome() {
-        Outcome::Ok => true,
+        Outcome::Ok => !orders::was_given_up(*operation),
         Outcome::Fail => operation.function() == "cas" || operation.error() == Some(&Value::text(saga::REFUSED)),
         Outcome::Info => false,
     };
@@ -266,7 +283,9 @@ mod tests {
                 Request {
                     at: 10 * nth,
                     latency_us,
+                    accepted_us: None,
                     is_read: false,
+                    is_order: false,
                     region,
                     is_in_minority: false,
                     staleness_us: None,

@@ -14,8 +14,9 @@ use super::failure::Failure;
 use super::plans::LoadTest;
 use super::sample::{MICROSECONDS, Request, Sample};
 
-/// The number of intervals in the course of a run.
-const INTERVALS: u64 = 30;
+/// The number of intervals in the course of a run. A chart has no room for more.
+const MIN_INTERVALS: u64 = 30;
+const MAX_INTERVALS: u64 = 240;
 /// The width of the sampling error of a percentile, to each side.
 const STANDARD_ERRORS: f64 = 2.0;
 
@@ -40,6 +41,8 @@ impl Selection {
                 request.latency_us = None;
                 request.staleness_us = None;
             }
+            let at = request.at;
+            request.accepted_us.take_if(|time| at + *time / MICROSECONDS > ends);
         }
         selection
     }
@@ -135,12 +138,26 @@ impl Selection {
 
     fn group(&self, name: &str) -> Group {
         let [reads, writes] = self.reads_and_writes().map(|selection| selection.service());
-        Group { name: name.to_owned(), reads, writes }
+        Group { name: name.to_owned(), reads, writes, accepted: self.acceptance() }
+    }
+
+    /// The service for orders if it ended with their acceptance. Returns `None` without orders.
+    fn acceptance(&self) -> Option<Service> {
+        let mut orders = self.only(|request| request.is_order);
+        orders.all().next()?;
+
+        orders.plans.iter_mut().flatten().for_each(|order| order.latency_us = order.accepted_us);
+        Some(orders.service())
     }
 
     /// The number of requests that got an answer.
     pub fn answers(&self) -> u64 {
         self.all().filter(|request| request.latency_us.is_some()).count() as u64
+    }
+
+    /// The sorted times of the answers that met the deadline.
+    fn times_of_service(&self) -> Vec<u64> {
+        sorted(self.all().filter(|request| self.is_in_time(request)).filter_map(Request::answered_at))
     }
 
     fn latencies(&self) -> Vec<u64> {
@@ -199,6 +216,7 @@ pub fn situation(samples: &[Sample], test: &LoadTest<'_>) -> Situation {
     let outage = |sample: &Sample| {
         sample.write_outage(&setting.failure(), setting.least_outage_ms(), test.design.consensus.is_some())
     };
+    let has_stopped = |sample: &Sample| has_outage && sample.is_endless(outage(sample), &setting.failure());
 
     Situation {
         name: failure.to_string(),
@@ -207,10 +225,12 @@ pub fn situation(samples: &[Sample], test: &LoadTest<'_>) -> Situation {
         regions: setting.region_names().into_iter().enumerate().map(region).collect(),
         sides: sides.filter(|_| matches!(failure, Failure::Partition(_))).map(side).collect(),
         write_outage_ms: of_plans(&|sample| has_outage.then(|| outage(sample))),
+        stopped_plans: (0..samples.len()).filter(|plan| has_stopped(&samples[*plan])).collect(),
         lost_writes: of_plans(&|sample| sample.lost_writes),
         stale_reads: reads.share(|read| read.staleness_us.map(|age| age > 0)),
         staleness_p99_ms: reads.percentile(|read| read.staleness_us, 99),
         blocked_ms: of_plans(&|sample| sample.blocked_ms),
+        copies: samples.iter().filter_map(|sample| sample.copies).collect(),
         leaders: samples.iter().filter_map(|sample| sample.leader.clone()).collect(),
         mean_latencies_ms: all.mean_latencies(),
         course: course(samples, test),
@@ -222,9 +242,16 @@ pub fn situation(samples: &[Sample], test: &LoadTest<'_>) -> Situation {
 fn course(samples: &[Sample], test: &LoadTest<'_>) -> Course {
     let (setting, loaded) = (test.setting, test.loaded());
     let start = loaded.start.max(setting.calm().start);
-    let interval_ms = ((loaded.end - start) / INTERVALS).max(1);
+    let duration_ms = loaded.end - start;
+    // A longer interval could contain both a failover and the late answers that make up for it.
+    let within_failover_ms = setting.policy.detect_ms * 2 / 3;
+    let interval_ms = within_failover_ms.clamp(duration_ms / MAX_INTERVALS, duration_ms / MIN_INTERVALS).max(1);
     let is_timed = *test.failure != Failure::None && !test.failure.follows_requests(test.mode);
     let failure = setting.failure();
+
+    // Counted by their arrival, requests would hide every outage that is shorter than the deadline.
+    let [read_answers, write_answers] =
+        Selection::within(samples, &loaded, setting.deadline_ms).reads_and_writes().map(|of| of.times_of_service());
 
     // Such requests would show as service before the failure has ended.
     let waits_for_end = |request: &Request| {
@@ -233,15 +260,19 @@ fn course(samples: &[Sample], test: &LoadTest<'_>) -> Course {
     };
     let interval = |nth: u64| {
         let from = start + nth * interval_ms;
-        let [reads, writes] = Selection::within(samples, &(from..from + interval_ms), setting.deadline_ms)
+        let time = from..from + interval_ms;
+        let [reads, writes] = Selection::within(samples, &time, setting.deadline_ms)
             .only(|request| !waits_for_end(request))
             .reads_and_writes();
         let seconds = (interval_ms * samples.len() as u64) as f64 / 1e3;
-        let per_second = |of: &Selection| of.all().filter(|request| of.is_in_time(request)).count() as f64 / seconds;
+        let per_second = |answers: &[u64]| {
+            let before = |limit: u64| answers.partition_point(|at| *at < limit);
+            (before(time.end) - before(time.start)) as f64 / seconds
+        };
         let median = |of: &Selection| percentile(&of.latencies(), 50).map(milliseconds);
         Interval {
-            reads_per_second: per_second(&reads),
-            writes_per_second: per_second(&writes),
+            reads_per_second: per_second(&read_answers),
+            writes_per_second: per_second(&write_answers),
             read_p50_ms: median(&reads),
             write_p50_ms: median(&writes),
         }
@@ -249,7 +280,7 @@ fn course(samples: &[Sample], test: &LoadTest<'_>) -> Course {
     Course {
         interval_ms: interval_ms as f64,
         failure_ms: is_timed.then(|| [failure.start, failure.end].map(|at| (at - start) as f64)),
-        intervals: (0..(loaded.end - start) / interval_ms).map(interval).collect(),
+        intervals: (0..duration_ms / interval_ms).map(interval).collect(),
     }
 }
 

@@ -20,6 +20,10 @@ pub struct Design {
     /// The silence after which a node replaces its leader, on its own clock. A comparison sets the rate of the clocks so
     /// that this time is the same for all modes.
     pub detects_after: Option<Duration>,
+    /// True if a comparison cannot set the time to detect a failure.
+    pub has_fixed_timers: bool,
+    /// True if a client never asks another node than its first.
+    pub has_fixed_clients: bool,
     /// The choices of the implementation that a comparison cannot make equal, and shows instead.
     pub constants: &'static [Constant],
     /// The switches that the system obeys. The search draws them, together with those that concern all clients.
@@ -51,10 +55,12 @@ pub enum Mechanism {
         /// The name of the node that the lock protects.
         resource: &'static str,
     },
-    /// A replica takes over from a primary.
+    /// A replica takes over from a primary. The last node is a witness without data, which chooses it.
     Failover {
         /// The figure that counts lost writes, including those that were overwritten later.
         lost_writes: &'static str,
+        /// True if a write waits for a majority of the copies.
+        waits_for_majority: bool,
     },
     /// All nodes accept writes, and resolve their conflicts.
     ConflictResolution,
@@ -132,6 +138,23 @@ impl Design {
     #[must_use]
     pub fn for_rollouts(self) -> Design {
         Design { suits_rollouts: true, ..self }
+    }
+
+    /// Sets [`Design::has_fixed_clients`].
+    #[must_use]
+    pub fn with_fixed_clients(self, has_fixed_clients: bool) -> Design {
+        Design { has_fixed_clients, ..self }
+    }
+
+    /// Sets [`Design::has_fixed_timers`].
+    #[must_use]
+    pub fn with_fixed_timers(self) -> Design {
+        Design { has_fixed_timers: true, ..self }
+    }
+
+    /// True if the last node is a witness.
+    pub fn has_witness(&self) -> bool {
+        matches!(self.mechanism, Some(Mechanism::Failover { .. }))
     }
 
     /// True if nodes compete for a lock.

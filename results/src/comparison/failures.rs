@@ -105,11 +105,9 @@ impl Table<'_> {
         group: &Group,
         quantity: Quantity,
     ) {
-        for kind in Kind::BOTH {
-            let mut situations = self.rows.iter().flat_map(|row| &row.mode.situations);
-            if situations.any(|situation| kind.of(&situation.all).requests > 0) {
-                self.add(topic, &visible(heading), kind.name(), &|mode| quantity(mode.service(situation, group, kind)));
-            }
+        let calm = self.rows.iter().find_map(|row| row.mode.situations.first());
+        for kind in calm.map(|calm| Kind::shown_for(&calm.all)).unwrap_or_default() {
+            self.add(topic, &visible(heading), kind.name(), &|mode| quantity(mode.service(situation, group, kind)));
         }
     }
 

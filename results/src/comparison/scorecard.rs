@@ -9,9 +9,8 @@ use askama::Template;
 
 use super::choice::{Objection, Rank};
 use super::focus::Focus;
-use super::respects::some_of;
 use super::table::meanings;
-use super::{MeasuredMode, Report, Situation};
+use super::{MeasuredMode, Report};
 use crate::text::{anomaly_words, visible};
 use columns::{Column, Subject};
 use reading::{Gauge, Reading};
@@ -26,8 +25,8 @@ const USUAL_COLUMNS: usize = 5;
 pub(super) struct Scorecard<'a> {
     rows: Vec<Row<'a>>,
     columns: Vec<Column>,
-    /// Sentences without which the figures mislead.
-    pub caveats: Vec<String>,
+    /// A sentence without which the figures mislead.
+    pub caveat: Option<&'static str>,
 }
 
 struct Row<'a> {
@@ -35,6 +34,8 @@ struct Row<'a> {
     name: String,
     rank: Rank,
     objections: Vec<Objection>,
+    /// The failures that the mode does not survive, each with the copies that it takes.
+    fatal_failures: Vec<String>,
     example: Option<Example>,
 }
 
@@ -54,6 +55,7 @@ impl<'a> Scorecard<'a> {
             name: report.label(mode),
             rank: Rank::of(report, mode, table),
             objections: Objection::all(report, mode, guarantees),
+            fatal_failures: report.fatal_failures_of(mode),
             example: Example::of(mode, strongest),
         };
 
@@ -64,7 +66,7 @@ impl<'a> Scorecard<'a> {
                 Some(focus) => columns::measured(report, &modes, focus),
                 None => columns::totals(&modes),
             },
-            caveats: focus.map(|focus| caveats(report, &modes, &focus)).unwrap_or_default(),
+            caveat: focus.and_then(|focus| caveat(&modes, &focus)),
         }
     }
 
@@ -111,21 +113,7 @@ impl Example {
     }
 }
 
-fn caveats(report: &Report<'_>, modes: &[&MeasuredMode], focus: &Focus<'_>) -> Vec<String> {
-    let mut caveats = Vec::new();
-    if let Some(failure) = focus.outage
-        && modes.iter().any(|mode| mode.loses_another_node(failure))
-    {
-        caveats.push("A mode without a leader loses another node".to_owned());
-    }
-
-    // A short outage in one failure must not hide an endless one in another.
-    for failure in focus.failures.iter().filter(|failure| focus.outage.is_none_or(|one| one.name != failure.name)) {
-        let stops = |mode: &&&MeasuredMode| mode.situation(&failure.name).is_some_and(Situation::stops_in_some_plans);
-        let names: Vec<String> = modes.iter().filter(stops).map(|mode| report.label(mode)).collect();
-        if !names.is_empty() {
-            caveats.push(format!("In some plans, writes stop in {} {}", some_of(names), failure.circumstance()));
-        }
-    }
-    caveats
+fn caveat(modes: &[&MeasuredMode], focus: &Focus<'_>) -> Option<&'static str> {
+    let failure = focus.outage?;
+    modes.iter().any(|mode| mode.loses_another_node(failure)).then_some("A mode without a leader loses another node")
 }

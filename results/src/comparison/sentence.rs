@@ -69,8 +69,11 @@ enum Merit<'a> {
 }
 
 impl<'a> Merit<'a> {
+    /// Writes that contention leaves unanswered matter more than any latency.
     fn without_failure(focus: &Focus<'a>) -> Vec<Merit<'a>> {
-        focus.kinds().into_iter().map(Merit::Latency).collect()
+        let mut merits = vec![Merit::Service(focus.calm, &focus.calm.all, Kind::Write)];
+        merits.extend(focus.kinds().into_iter().map(Merit::Latency));
+        merits
     }
 
     /// In a partition, the minority side comes first, because designs differ most there.

@@ -14,22 +14,36 @@ pub(super) type Measure = fn(&Situation) -> Option<Figure>;
 pub(super) enum Kind {
     Read,
     Write,
+    /// An order until it is accepted.
+    Accepted,
+    /// An order until it is done. It is a write, under the name that tells it from the acceptance.
+    Done,
 }
 
 impl Kind {
     pub const BOTH: [Kind; 2] = [Kind::Read, Kind::Write];
 
+    /// Returns the kinds that have columns for a group of clients.
+    pub fn shown_for(group: &Group) -> Vec<Kind> {
+        let kinds: &[Kind] =
+            if group.accepted.is_some() { &[Kind::Read, Kind::Accepted, Kind::Done] } else { &Kind::BOTH };
+        kinds.iter().copied().filter(|kind| kind.of(group).requests > 0).collect()
+    }
+
     pub fn name(self) -> &'static str {
         match self {
             Kind::Read => "read",
             Kind::Write => "write",
+            Kind::Accepted => "accepted",
+            Kind::Done => "done",
         }
     }
 
     pub fn of(self, group: &Group) -> Service {
         match self {
             Kind::Read => group.reads,
-            Kind::Write => group.writes,
+            Kind::Write | Kind::Done => group.writes,
+            Kind::Accepted => group.accepted.unwrap_or_default(),
         }
     }
 }

@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::Copies;
+
 /// The least number of requests, over all plans, on which a figure may rest.
 pub const LEAST_REQUESTS: usize = 100;
 
@@ -51,8 +53,11 @@ pub struct Group {
     pub name: String,
     /// Requests that change nothing.
     pub reads: Service,
-    /// All other requests.
+    /// All other requests. An order is answered when it is done.
     pub writes: Service,
+    /// For orders, the same writes until they were accepted: recorded durably, whether or not they can be completed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accepted: Option<Service>,
 }
 
 /// Normal operation, or a failure.
@@ -70,6 +75,9 @@ pub struct Situation {
     pub sides: Vec<Group>,
     /// The longest time during the failure for which a write was waiting and none was acknowledged.
     pub write_outage_ms: Option<Figure>,
+    /// The indices of the plans in which that outage took up most of the failure, and lasted until its end.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stopped_plans: Vec<usize>,
     /// The number of acknowledged writes that were lost.
     pub lost_writes: Option<Figure>,
     /// The share of reads that missed a write which had been acknowledged before they began, from 0 to 1.
@@ -78,6 +86,9 @@ pub struct Situation {
     pub staleness_p99_ms: Option<Figure>,
     /// The longest time for which a prepared transaction held its locks and waited for the decision.
     pub blocked_ms: Option<Figure>,
+    /// For each plan, the copies that the failure takes. Empty if it takes no node, or if their places are unknown.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub copies: Vec<Copies>,
     /// For each plan, the region of the first leader, or without regions its name. Empty for systems without a leader.
     pub leaders: Vec<String>,
     /// For each plan with answers, their mean latency. All modes ran the same plans, so these compare in pairs.
@@ -97,19 +108,19 @@ pub struct Course {
     pub interval_ms: f64,
     /// The start and the end of the failure. Absent if there is none, or if its time differs between the plans.
     pub failure_ms: Option<[f64; 2]>,
-    /// The requests that arrived in each interval.
+    /// The intervals, in order.
     pub intervals: Vec<Interval>,
 }
 
-/// The requests that arrived in one interval, over all plans.
+/// The requests of one interval, over all plans.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Interval {
-    /// Reads per second that were answered within the deadline.
+    /// Reads per second that were answered in the interval, and within their deadline.
     pub reads_per_second: f64,
-    /// Writes per second that were answered within the deadline.
+    /// The same for writes.
     pub writes_per_second: f64,
-    /// The median latency of the answered reads.
+    /// The median latency of the answered reads that arrived in the interval.
     pub read_p50_ms: Option<f64>,
-    /// The median latency of the answered writes.
+    /// The same for writes.
     pub write_p50_ms: Option<f64>,
 }

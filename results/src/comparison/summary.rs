@@ -46,7 +46,7 @@ impl Report<'_> {
         let above = lines(workload.apart.clone().into_iter().chain(sentence));
 
         let footnotes = joined(conditions.footnotes().chain(scorecard.footnotes()).collect());
-        let below = lines(footnotes.into_iter().chain(scorecard.caveats.clone()));
+        let below = lines(footnotes.into_iter().chain(scorecard.caveat.map(str::to_owned)));
 
         let parts: Vec<String> = above.into_iter().chain([scorecard.text(&conditions)]).chain(below).collect();
         parts.join("\n\n")

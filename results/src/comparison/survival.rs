@@ -4,7 +4,7 @@
 use super::cell::{Cell, duration};
 use super::respects::some_of;
 use super::service::{Kind, situations};
-use super::{Course, Figure, Interval, MeasuredMode, Report, Situation, distinct};
+use super::{Course, Figure, Interval, MeasuredMode, Report, Situation, copies, distinct};
 use crate::text::visible;
 
 /// A few requests may still be answered in the first moments.
@@ -36,14 +36,12 @@ impl Situation {
         };
 
         let is_silent = self.is_unanswered_later(|interval| interval.write_p50_ms);
-        let has_stopped =
-            |share: f64, outage_ms: f64| (is_silent || share < NONE) && outage_ms > (ends - begins) * 0.75;
-        if has_stopped(share.most, outage.least) {
+        if (is_silent || share.most < NONE) && outage.least > (ends - begins) * 0.75 {
             Plans::All
-        } else if has_stopped(share.least, outage.most) {
-            Plans::Some
-        } else {
+        } else if self.stopped_plans.is_empty() {
             Plans::None
+        } else {
+            Plans::Some
         }
     }
 
@@ -188,6 +186,37 @@ impl Report<'_> {
             failure.all.writes.requests > 0 && failure.all.writes.availability.is_none() && !failure.is_fatal()
         };
         failures.any(is_unjudged).then(|| "Too few requests to judge survival".to_owned())
+    }
+
+    /// Example: `does not survive the loss of eu: 2 of 4 copies are left; the witness has none`. Failures that differ
+    /// only in their names share a sentence.
+    pub(super) fn fatal_failures_of(&self, mode: &MeasuredMode) -> Vec<String> {
+        let fatal = || mode.failures().iter().filter_map(|failure| Some((failure, self.how_it_stops(failure)?)));
+
+        let sentence = |ending: String| {
+            let losses = losses(fatal().filter(|(_, other)| *other == ending).map(|(failure, _)| failure))?;
+            Some(format!("does not {} {losses}{ending}", self.verb("")))
+        };
+        distinct(fatal().map(|(_, ending)| ending)).into_iter().filter_map(sentence).collect()
+    }
+
+    /// The end of such a sentence: the plans, unless it concerns all, and their copies. `None` if the mode survives.
+    fn how_it_stops(&self, failure: &Situation) -> Option<String> {
+        let mut ending = String::new();
+        let mut copies = failure.copies.clone();
+        if !failure.is_fatal() {
+            if !failure.stops_in_some_plans() {
+                return None;
+            }
+            ending = format!(" in {} of {} plans", failure.stopped_plans.len(), self.seeds);
+            copies = failure.stopped_plans.iter().filter_map(|plan| failure.copies.get(*plan).copied()).collect();
+        }
+
+        let is_partition = !failure.sides.is_empty();
+        Some(match copies::in_words(&copies, is_partition) {
+            Some(reason) => format!("{ending}: {reason}"),
+            None => ending,
+        })
     }
 
     /// Names the modes that do not survive a failure which others do.

@@ -31,7 +31,12 @@ fn mode(name: &str, latencies: &[f64], writes: &[f64]) -> MeasuredMode {
         p99_ms: None,
     };
     let situation = |name: &str, writes: &[f64]| {
-        let group = |name: &str| Group { name: name.to_owned(), reads: service(&[1.0]), writes: service(writes) };
+        let group = |name: &str| Group {
+            name: name.to_owned(),
+            reads: service(&[1.0]),
+            writes: service(writes),
+            accepted: None,
+        };
         let interval = Interval { reads_per_second: 95.0, read_p50_ms: Some(4.0), ..Interval::default() };
         Situation {
             name: name.to_owned(),

@@ -98,9 +98,9 @@ pub const TWO_PHASE_COMMIT: &[Constant] = &[
 pub const SAGA: &[Constant] = &[
     Time("an orchestrator repeats commands after", saga::orchestrator::AGAIN),
     Time("it gives up a step after", saga::orchestrator::PATIENCE),
-    Behaviour("the shard of the first step orchestrates, so a client has no other node to ask"),
+    Behaviour("the nearest node orchestrates, and an order is repeated only at the same node"),
     Behaviour("a client opens each saga in a round trip of its own"),
-    Behaviour("a read visits the three shards in turn"),
+    Behaviour("a step holds no lock while it syncs, so orders for one item do not wait for each other"),
     SHARDS,
 ];
 

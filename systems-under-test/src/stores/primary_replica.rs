@@ -186,7 +186,8 @@ impl System for PrimaryReplica {
     descriptions!(glossary::glossary, Packet, message::FIELD_NAMES);
 
     fn compared_as(&self) -> Design {
-        Design::of(Mechanism::Failover { lost_writes: "writes-lost" })
+        let waits_for_majority = self.policy.copies == policy::Copies::Majority;
+        Design::of(Mechanism::Failover { lost_writes: "writes-lost", waits_for_majority })
             .detecting_after(witness::LEASE)
             .with_constants(crate::description::constants::PRIMARY_REPLICA)
             .with_switches(&[

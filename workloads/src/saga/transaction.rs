@@ -1,4 +1,4 @@
-//! An order as one transaction over three keys, so that sagas and atomic commitment can do the same work.
+//! An order as one transaction over three keys and the stock of its item, so that sagas and atomic commitment can do the same work.
 
 use super::{Effect, SagaAnswer, SagaOperation, Step};
 use crate::txn::{self, Found, Next, Program};
@@ -19,11 +19,14 @@ impl Program for SagaOperation {
             SagaOperation::Look { order, .. } if found.is_empty() => {
                 Next::Steps(Step::ALL.map(|step| txn::Step::Read(key(order, step))).into())
             }
-            SagaOperation::Place { order, refused } if found.is_empty() => {
+            SagaOperation::Place { order, refused, item } if found.is_empty() => {
                 let done = Step::ALL.into_iter().take_while(|step| Some(*step) != refused);
                 let writes = done.map(|step| txn::Step::Write(key(order, step), order.into()));
+                // The stock stays locked until the whole order has ended.
+                let stock = item.map(|item| txn::Step::Write(key(item, Step::Reserve), order.into()));
                 // The shard of a step must be asked before it can refuse.
-                Next::Steps(writes.chain(refused.map(|step| txn::Step::Read(key(order, step)))).collect())
+                let refusal = refused.map(|step| txn::Step::Read(key(order, step)));
+                Next::Steps(stock.into_iter().chain(writes).chain(refusal).collect())
             }
             SagaOperation::Place { refused: Some(_), .. } => Next::Abort(REFUSED),
             _ => Next::Commit,

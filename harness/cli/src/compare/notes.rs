@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use shakedown_compare::contestant::Contestant;
 use shakedown_results::comparison::{LEAST_REQUESTS, MeasuredMode};
 use shakedown_results::plural;
+use shakedown_system::Mechanism;
 
 use super::question::Question;
 use super::runs::Outcome;
 
-pub(super) fn of(question: &Question, outcomes: &[Outcome]) -> Vec<String> {
+pub(super) fn of(question: &Question, contestants: &[Contestant<'_>], outcomes: &[Outcome]) -> Vec<String> {
     let (plans, nodes) = (question.plans(), question.setting.nodes);
     let mut notes = Vec::from_iter(provenance(outcomes));
     notes.extend(question.rounding.sentence());
@@ -50,6 +52,7 @@ pub(super) fn of(question: &Question, outcomes: &[Outcome]) -> Vec<String> {
         let systems: BTreeSet<&str> = modes.map(|mode| mode.record.system.as_str()).collect();
         notes.extend(systems.iter().map(|name| format!("{name} has no witness: the node in its place keeps data too")));
     }
+    notes.extend(too_few_copies(contestants, nodes));
     for Outcome { mode, undecided, .. } in outcomes {
         let Some(reason) = undecided.first() else { continue };
         notes.push(format!(
@@ -59,6 +62,19 @@ pub(super) fn of(question: &Question, outcomes: &[Outcome]) -> Vec<String> {
         ));
     }
     notes
+}
+
+/// Three nodes suffice for other majorities, so a reader would expect these modes to survive the loss of one.
+fn too_few_copies(contestants: &[Contestant<'_>], nodes: usize) -> Option<String> {
+    if nodes > 3 {
+        return None;
+    }
+
+    let has_majorities = |contestant: &&Contestant<'_>| {
+        matches!(contestant.design().mechanism, Some(Mechanism::Failover { waits_for_majority: true, .. }))
+    };
+    let system = &contestants.iter().find(has_majorities)?.pairing.system().name;
+    Some(format!("{system} needs four nodes for a majority to survive the loss of one, since its witness has no copy"))
 }
 
 /// True for a failure that names no node, role or region.

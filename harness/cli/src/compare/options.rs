@@ -75,7 +75,7 @@ pub(super) struct Options {
     #[arg(long, value_name = "SHARE", allow_negative_numbers = true)]
     #[serde(deserialize_with = "text")]
     pub reads: Option<String>,
-    /// Number of keys [default: 100, for transactions 1000]
+    /// Number of keys, or of the items that orders compete for [default: 100, for transactions and orders 1000]
     #[arg(long, visible_alias = "key-count", value_name = "N")]
     #[serde(deserialize_with = "text")]
     pub keys: Option<String>,

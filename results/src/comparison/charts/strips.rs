@@ -18,6 +18,8 @@ const UP: [f64; 2] = [HEIGHT - 2.0, 3.0];
 /// The least distance between labels. Those of a logarithmic axis come in larger steps, so they may be closer.
 const LABEL_GAP: f64 = 80.0;
 const LOGARITHMIC_LABEL_GAP: f64 = 36.0;
+/// The top of a chart of rates, as a multiple of the rate before the failure.
+const HEADROOM: f64 = 1.4;
 
 /// Charts beside each other.
 #[derive(Template)]
@@ -85,17 +87,34 @@ impl<'a> Strips<'a> {
 
 /// Reads and writes have their own scales, because either may be rare.
 fn served(situations: &[Option<&Situation>]) -> Option<Chart> {
-    let most = |kind| intervals(situations).map(|interval| rate(interval, kind)).fold(0.0, f64::max);
+    let most = |kind| highest_rate(situations, kind).min(highest_shown_rate(situations, kind));
     let scales = Kind::BOTH.into_iter().filter(|kind| most(*kind) > 0.0);
     let scales: Vec<String> = scales.map(|kind| format!("{} {}s/s", number(most(kind)), kind.name())).collect();
+    let is_cut = Kind::BOTH.into_iter().any(|kind| most(kind) < highest_rate(situations, kind));
 
     let [reads, writes] = Kind::BOTH.map(|kind| Axis::linear([0.0, most(kind)], UP));
     let height = |interval: &Interval, kind: Kind| {
         let axis = if kind == Kind::Read { reads } else { writes };
         (axis.values[1] > 0.0).then(|| axis.at(rate(interval, kind)))
     };
-    let scale = if scales.is_empty() { "none".to_owned() } else { format!("0 to {}", scales.join(", ")) };
+    let bursts = if is_cut { "; bursts are cut off" } else { "" };
+    let scale = if scales.is_empty() { "none".to_owned() } else { format!("0 to {}{bursts}", scales.join(", ")) };
     over_time("Requests served", scale, situations, height)
+}
+
+fn highest_rate(situations: &[Option<&Situation>], kind: Kind) -> f64 {
+    intervals(situations).map(|interval| rate(interval, kind)).fold(0.0, f64::max)
+}
+
+/// The burst of answers after an outage would flatten all curves, so the scale follows the rate before the failure.
+fn highest_shown_rate(situations: &[Option<&Situation>], kind: Kind) -> f64 {
+    let before_failure = situations.iter().flatten().flat_map(|Situation { course, .. }| {
+        let begins_ms = course.failure_ms.map_or(0.0, |[begins, _]| begins);
+        course.intervals.iter().take((begins_ms / course.interval_ms) as usize)
+    });
+
+    let usual = before_failure.map(|interval| rate(interval, kind)).fold(0.0, f64::max);
+    if usual > 0.0 { HEADROOM * usual } else { f64::INFINITY }
 }
 
 fn latency(situations: &[Option<&Situation>]) -> Option<Chart> {
@@ -186,20 +205,20 @@ fn intervals<'a>(situations: &[Option<&'a Situation>]) -> impl Iterator<Item = &
 fn rate(interval: &Interval, kind: Kind) -> f64 {
     match kind {
         Kind::Read => interval.reads_per_second,
-        Kind::Write => interval.writes_per_second,
+        _ => interval.writes_per_second,
     }
 }
 
 fn median(interval: &Interval, kind: Kind) -> Option<f64> {
     match kind {
         Kind::Read => interval.read_p50_ms,
-        Kind::Write => interval.write_p50_ms,
+        _ => interval.write_p50_ms,
     }
 }
 
 fn percentiles(situation: &Situation, kind: Kind) -> &[f64] {
     match kind {
         Kind::Read => &situation.read_percentiles_ms,
-        Kind::Write => &situation.write_percentiles_ms,
+        _ => &situation.write_percentiles_ms,
     }
 }

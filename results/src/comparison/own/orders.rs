@@ -43,6 +43,11 @@ fn share(mode: &ModeRecord, part: &str, whole: &str) -> Cell {
 
 pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> {
     let mut table = Table::new(study, "Orders", modes);
+    table.add(NO_TOPIC, "p99 until", "done, ms", &|mode| {
+        // The few popular items do not move the median.
+        let tail = mode.situations.first().and_then(|calm| calm.all.writes.p99_ms);
+        Cell { wide_range: None, ..Cell::latency(tail) }
+    });
     table.add(NO_TOPIC, "coordinator dies:", "locks held, s", &|mode| match study.blocks(mode) {
         Some(false) if mode.coordinator_blocks_ms.is_none() => Cell::text("no locks"),
         _ => Cell::seconds(mode.coordinator_blocks_ms),
@@ -56,7 +61,9 @@ pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> 
         result: (!exposed.is_empty())
             .then(|| format!("No isolation in {}: clients saw half-done orders", listed(&exposed))),
         note: "Each order reserves, charges and ships on three shards, and every tenth card is declined. A saga then \
-               compensates the reservation; a transaction aborts. Each read asks for a recent order. The shares are \
+               compensates the reservation; a transaction aborts. Orders compete for items, which are the keys: a \
+               transaction locks the stock until it ends. A saga accepts an order once it is on the orchestrator's disk, \
+               and a transaction only when it is done. Each read asks for a recent order. The p99 and the shares are \
                those without a failure.",
         ..table
     }

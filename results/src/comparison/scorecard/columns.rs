@@ -3,6 +3,7 @@
 use super::reading::Reading;
 use crate::comparison::cell::{Cell, DASH, milliseconds, percent};
 use crate::comparison::focus::Focus;
+use crate::comparison::respects::CLEAR_FACTOR;
 use crate::comparison::risk::{Harm, LOST_WRITES, Risk, STALE_READS};
 use crate::comparison::service::Kind;
 use crate::comparison::survival::ENDLESS;
@@ -40,6 +41,8 @@ pub(super) struct Entry {
     pub readings: Vec<Reading>,
     /// A figure without which the readings would mislead.
     pub warning: Option<String>,
+    /// A worse figure in another failure than that of the column.
+    pub worse: Option<String>,
     /// A further figure that the terminal shows too.
     pub remark: Option<String>,
     /// Lines that only the page has.
@@ -48,7 +51,8 @@ pub(super) struct Entry {
 
 impl Entry {
     fn of(readings: impl IntoIterator<Item = Reading>) -> Entry {
-        Entry { readings: readings.into_iter().collect(), warning: None, remark: None, details: Vec::new() }
+        let readings = readings.into_iter().collect();
+        Entry { readings, warning: None, worse: None, remark: None, details: Vec::new() }
     }
 
     /// Returns the lines that the page shows when the reader selects the entry.
@@ -116,7 +120,7 @@ impl Column {
 
 /// Returns the columns of modes that were measured under a load.
 pub(super) fn measured(report: &Report<'_>, modes: &[&MeasuredMode], focus: &Focus<'_>) -> Vec<Column> {
-    let kinds = focus.kinds();
+    let kinds = Kind::shown_for(&focus.calm.all);
     let mut columns = vec![usual_latency(report, modes, focus)];
     if modes.iter().any(|mode| is_short_without_failure(mode)) {
         columns.push(served(modes, focus.calm, &kinds));
@@ -130,7 +134,7 @@ pub(super) fn measured(report: &Report<'_>, modes: &[&MeasuredMode], focus: &Foc
             in_failures.iter_mut().flat_map(|column| &mut column.entries).for_each(|entry| entry.warning = None);
             in_failures.push(served(modes, failure, &kinds));
         }
-        Some(partition) => in_failures.extend(served_in_partition(report, modes, partition, &kinds)),
+        Some(partition) => in_failures.extend(served_in_partition(report, modes, partition, &focus.kinds())),
         None => {}
     }
     columns.extend(in_failures);
@@ -192,7 +196,7 @@ fn shares(mode: &MeasuredMode, situation: &Situation, kinds: &[Kind]) -> Vec<Rea
 }
 
 fn usual_latency(report: &Report<'_>, modes: &[&MeasuredMode], focus: &Focus<'_>) -> Column {
-    let kinds = focus.kinds();
+    let kinds = Kind::shown_for(&focus.calm.all);
     let entry = |mode: &MeasuredMode| {
         let mut entry = Entry::of(kinds.iter().map(|kind| percentile(mode.latency_of(&[*kind]), *kind)));
         entry.details.push(tails(mode, focus.calm, &kinds));
@@ -217,23 +221,43 @@ fn outage(modes: &[&MeasuredMode], failure: &Situation, kinds: &[Kind]) -> Colum
     let entry = |mode: &MeasuredMode| {
         let Some(own) = mode.situation(&failure.name) else { return Entry::of([Reading::words(DASH.to_owned())]) };
 
-        let figure = own.outage_figure();
-        let reading = match figure {
-            Some(time) if time.least.is_infinite() => Reading { figure, ..Reading::words(ENDLESS[0].to_owned()) },
-            Some(time) if time.most.is_infinite() => {
-                let shortest = Cell::seconds(Figure::of([time.least])).text;
-                Reading { figure, ..Reading::words(format!("{shortest} s, or {}", ENDLESS[0])) }
-            }
-            Some(time) if time.most == 0.0 => Reading { figure, ..Reading::words("none".to_owned()) },
-            _ => Reading::of(figure, Cell::seconds, "s"),
-        };
         let served = detail("served", shares(mode, failure, kinds).into_iter());
         let warning = own
             .partial_service()
             .map(|(kind, share)| format!("serves {} % of {}s", percent(100.0 * share), kind.name()));
-        Entry { warning, details: vec![served, tails(mode, failure, kinds)], ..Entry::of([reading]) }
+        Entry {
+            warning,
+            worse: worse_outage(mode, own),
+            details: vec![served, tails(mode, failure, kinds)],
+            ..Entry::of([outage_reading(own.outage_figure())])
+        }
     };
     Column::new(Subject::Outage, "outage", modes, entry).during(failure)
+}
+
+fn outage_reading(figure: Option<Figure>) -> Reading {
+    let words = match figure {
+        Some(time) if time.least.is_infinite() => ENDLESS[0].to_owned(),
+        Some(time) if time.most.is_infinite() => {
+            let shortest = Cell::seconds(Figure::of([time.least])).text;
+            format!("{shortest} s, or {}", ENDLESS[0])
+        }
+        Some(time) if time.most == 0.0 => "none".to_owned(),
+        _ => return Reading::of(figure, Cell::seconds, "s"),
+    };
+    Reading { figure, ..Reading::words(words) }
+}
+
+/// Names the mode's longest outage, if that in the `shown` failure would hide it.
+fn worse_outage(mode: &MeasuredMode, shown: &Situation) -> Option<String> {
+    let outages = mode.failures().iter().filter_map(|failure| Some((failure, failure.outage_figure()?)));
+    // Of outages that are endless in some plans, the worst is endless in all.
+    let (failure, worst) = outages
+        .max_by(|(_, one), (_, other)| one.mean.total_cmp(&other.mean).then(one.least.total_cmp(&other.least)))?;
+
+    let shown = shown.outage_figure().unwrap_or_default();
+    let is_worse = worst.mean > shown.mean * CLEAR_FACTOR || worst.least.is_infinite() && shown.least.is_finite();
+    is_worse.then(|| format!("{} {}", outage_reading(Some(worst)).text, failure.circumstance()))
 }
 
 fn is_short_without_failure(mode: &MeasuredMode) -> bool {

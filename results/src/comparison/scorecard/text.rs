@@ -66,7 +66,7 @@ impl Scorecard<'_> {
             let row = &self.rows[at];
             lines.push(figures);
             lines.extend(with_remarks(format!("  {}", describe(row)), &self.remarks(at), width(columns)));
-            lines.extend(objections(row));
+            lines.extend(self.objections(at));
         }
         joined(lines)
     }
@@ -78,7 +78,7 @@ impl Scorecard<'_> {
             lines.push(clipped(&format!("{}: {}", row.name, describe(row)), WIDTH.max(row.name.len() + 1)));
             lines.push(figures);
             lines.extend(with_remarks(String::new(), &self.remarks(at), GAP + width(columns)));
-            lines.extend(objections(row));
+            lines.extend(self.objections(at));
         }
         joined(lines)
     }
@@ -92,10 +92,21 @@ impl Scorecard<'_> {
         }
         remarks.join("; ")
     }
-}
 
-fn objections(row: &Row<'_>) -> impl Iterator<Item = String> {
-    row.objections.iter().map(|objection| format!("  ✗ {}", objection.text))
+    /// The lines on a mode's worse outages, on the failures that it does not survive, and on the guarantees that it lacks.
+    fn objections(&self, at: usize) -> Vec<String> {
+        let row = &self.rows[at];
+        let worse = self.columns.iter().filter_map(|column| column.entry(at).worse.as_ref());
+        let mut lines: Vec<String> = worse.map(|outage| format!("  longest outage: {outage}")).collect();
+
+        for failure in &row.fatal_failures {
+            let text = if failure.chars().count() + GAP <= WIDTH { failure.clone() } else { paragraph(failure) };
+            lines.extend(text.lines().map(|line| format!("  {line}")));
+        }
+
+        lines.extend(row.objections.iter().map(|objection| format!("  ✗ {}", objection.text)));
+        lines
+    }
 }
 
 /// Aligns the remarks with the right edge of the table, on the line of the text if both fit.

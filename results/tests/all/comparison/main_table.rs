@@ -136,3 +136,29 @@ fn long_names_move_above_their_figures() {
     assert!(study.summary().contains(&format!("\n{name}: linearizable\n")), "{}", study.summary());
     assert_in_order(&words(&study), &["linearizable 5 ms 5 ms 0.20 s 100 % 0 %"]);
 }
+
+#[test]
+fn a_short_outage_does_not_hide_a_longer_one() {
+    let with_other_outage = |outage_ms: f64| {
+        let mut mode = with_outages(steady("a", &[5.0]), &[260.0]);
+        let write_outage_ms = Figure::of([outage_ms]);
+        mode.situations.push(Situation { name: "node".to_owned(), write_outage_ms, ..mode.situations[1].clone() });
+        study(&[], vec![mode])
+    };
+
+    let worse = with_other_outage(900.0);
+    for text in [words(&worse), page(&worse)] {
+        assert_in_order(&text, &["0.26 s", "0.90 s with a node down"]);
+    }
+    assert!(!words(&with_other_outage(100.0)).contains("0.10 s"));
+}
+
+#[test]
+fn the_sentence_is_not_about_a_guarantee_that_is_not_needed() {
+    let mut ordered = weak("ordered");
+    ordered.record.guarantees[1] = guarantee("sequential", true, 0);
+    let text = |need| words(&study(&[need], vec![steady("a", &[5.0]), ordered.clone()]));
+
+    assert!(text("linearizable").contains("a promises linearizability"), "{}", text("linearizable"));
+    assert!(!text("sequential").contains("linearizability"), "{}", text("sequential"));
+}

@@ -1,8 +1,8 @@
 //! The calls of a client as a pure state machine. All requests are idempotent, so an unanswered one is repeated.
 //!
 //! ```text
-//!   place:  Open ──► Opened ──► Place ──► Placed          a failure to open is definite, since nothing has been done yet
-//!   look:   Look ──► Effects, for each step
+//!   place:  Open ──► Opened ──► Place ──► accepted ──► ended      until Place, nothing is done: another node may
+//!   look:   Look ──► Effects, at the shards of all steps at once  take over, and a failure is definite
 //! ```
 
 use std::time::Duration;
@@ -12,6 +12,7 @@ use shakedown_workloads::saga::{Effect, SagaAnswer, SagaOperation, Step};
 
 use super::message::{NodeId, Packet, Placed, SagaId};
 use super::node::number_of_host;
+use crate::clients::route::Route;
 use crate::runtime::tuning::Retries;
 
 /// The time after which an unanswered request is sent again.
@@ -22,8 +23,8 @@ pub const PATIENCE: Duration = Duration::from_millis(1_000);
 /// An action for the driver.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Next {
-    /// Send a request to a node.
-    Send(NodeId, Packet),
+    /// Send each request to its node.
+    Send(Vec<(NodeId, Packet)>),
     /// The operation has ended.
     Done(Outcome<SagaAnswer>),
 }
@@ -32,6 +33,9 @@ pub enum Next {
 #[derive(Clone, Debug, Hash)]
 pub struct Caller {
     nodes: NodeId,
+    route: Route,
+    /// The node of the route that is asked to orchestrate. Without a route, the nodes take turns by order.
+    orchestrator: Option<NodeId>,
     /// The number of the last question. It ties an answer to its question, because a late answer to an earlier one may
     /// miss newer effects. It's unique, also among clients that replace each other.
     question: u64,
@@ -46,16 +50,41 @@ pub struct Caller {
 /// The request that awaits its answer.
 #[derive(Clone, Debug, Hash)]
 enum Request {
-    Open { order: u32, refused: Option<Step> },
-    Place { saga: SagaId, order: u32, refused: Option<Step> },
-    Look { order: u32, step: Step, found: Vec<(u64, Effect)> },
+    Open {
+        order: u32,
+        refused: Option<Step>,
+    },
+    Place {
+        saga: SagaId,
+        order: u32,
+        refused: Option<Step>,
+    },
+    Look {
+        order: u32,
+        /// The steps whose shards have not answered, each with the number of its question.
+        open: Vec<(u64, Step)>,
+        found: Vec<(u64, Effect)>,
+    },
 }
 
 impl Caller {
     /// Creates a client of a cluster with this many nodes.
     pub fn new(session: u32, nodes: NodeId) -> Caller {
-        let question = u64::from(session) << 32;
-        Caller { nodes, question, request: None, due: Duration::MAX, until: Duration::MAX, retries: Retries::default() }
+        Caller {
+            nodes,
+            route: Route::default(),
+            orchestrator: None,
+            question: u64::from(session) << 32,
+            request: None,
+            due: Duration::MAX,
+            until: Duration::MAX,
+            retries: Retries::default(),
+        }
+    }
+
+    /// Lets the nearest node that answers orchestrate.
+    pub(super) fn with_route(self, route: Route) -> Caller {
+        Caller { orchestrator: route.nearest(), route, ..self }
     }
 
     /// The time at which [`Caller::timeout`] must be called.
@@ -65,19 +94,22 @@ impl Caller {
 
     /// Begins an operation.
     pub fn begin(&mut self, operation: &SagaOperation, now: Duration) -> Next {
-        self.ask(
-            match *operation {
-                SagaOperation::Place { order, refused } => Request::Open { order, refused },
-                SagaOperation::Look { order, .. } => Request::Look { order, step: Step::Reserve, found: Vec::new() },
-            },
-            now,
-        )
+        let request = match *operation {
+            // The item has chosen the order's shards. No lock outlasts a step, so it needs nothing else.
+            SagaOperation::Place { order, refused, .. } => {
+                self.question += 1;
+                Request::Open { order, refused }
+            }
+            SagaOperation::Look { order, .. } => {
+                let open = (self.question + 1..).zip(Step::ALL).collect();
+                self.question += Step::ALL.len() as u64;
+                Request::Look { order, open, found: Vec::new() }
+            }
+        };
+        self.ask(request, now)
     }
 
     fn ask(&mut self, request: Request, now: Duration) -> Next {
-        if !matches!(request, Request::Place { .. }) {
-            self.question += 1;
-        }
         // With a policy, all requests of an operation share one time limit.
         if self.request.is_none() || !self.retries.has_policy() {
             self.until = now + self.retries.patience(PATIENCE);
@@ -88,19 +120,29 @@ impl Caller {
 
     fn send(&mut self, now: Duration) -> Next {
         self.due = now + self.retries.timeout(ATTEMPT);
-        let (order, step, packet) = match self.request.as_ref().expect("a request is under way") {
-            Request::Open { order, .. } => (*order, Step::Reserve, Packet::Open(self.question)),
-            Request::Place { saga, order, refused } => (*order, Step::Reserve, Packet::Place(*saga, *order, *refused)),
-            Request::Look { order, step, .. } => (*order, *step, Packet::Look(self.question, *order, *step)),
-        };
-        Next::Send(number_of_host(self.nodes, order, step), packet)
+
+        Next::Send(match *self.request.as_ref().expect("a request is under way") {
+            Request::Open { order, .. } => {
+                let in_turn = (order % u32::from(self.nodes)) as NodeId;
+                vec![(self.orchestrator.unwrap_or(in_turn), Packet::Open(self.question))]
+            }
+            Request::Place { saga, order, refused } => vec![(saga.orchestrator, Packet::Place(saga, order, refused))],
+            Request::Look { order, ref open, .. } => {
+                let shard = |step| number_of_host(self.nodes, order, step);
+                open.iter().map(|&(question, step)| (shard(step), Packet::Look(question, order, step))).collect()
+            }
+        })
     }
 
     /// Handles the end of an attempt.
     pub fn timeout(&mut self, now: Duration) -> Next {
+        if let Some(Request::Open { .. }) = self.request {
+            self.orchestrator = self.orchestrator.and_then(|silent| self.route.after(silent));
+        }
         if now < self.until {
             return self.send(now);
         }
+
         Next::Done(match self.request.take() {
             Some(Request::Place { .. }) => Outcome::Info("its orchestrator does not answer".to_owned()),
             Some(Request::Look { .. }) => Outcome::Fail("a shard does not answer".to_owned()),
@@ -108,7 +150,13 @@ impl Caller {
         })
     }
 
-    /// Handles a reply. Returns `None` if it does not answer the current request.
+    /// Returns the current order if the reply says that it is accepted.
+    pub(super) fn accepted_order(&self, reply: &Packet) -> Option<u32> {
+        let Some(Request::Place { saga, order, .. }) = self.request else { return None };
+        (*reply == Packet::Placed(saga, Placed::Accepted)).then_some(order)
+    }
+
+    /// Handles a reply. Returns `None` if the client must keep waiting.
     pub fn reply(&mut self, reply: &Packet, now: Duration) -> Option<Next> {
         let next = match (self.request.as_mut()?, reply) {
             (Request::Open { order, refused }, Packet::Opened(question, opened)) if *question == self.question => {
@@ -121,25 +169,64 @@ impl Caller {
                 }
             }
             (Request::Place { saga, .. }, Packet::Placed(of, placed)) if of == saga => match placed {
+                Placed::Accepted => return None,
                 Placed::Completed => Outcome::Ok(SagaAnswer::Done),
                 Placed::Compensated => Outcome::Ok(SagaAnswer::Compensated),
                 Placed::Compensating => Outcome::Info("a compensation keeps failing".to_owned()),
                 Placed::Unknown => Outcome::Info("its orchestrator has forgotten it".to_owned()),
             },
-            (Request::Look { order, step, found }, Packet::Effects(question, effects))
-                if *question == self.question =>
-            {
+            (Request::Look { open, found, .. }, Packet::Effects(question, effects)) => {
+                open.remove(open.iter().position(|(asked, _)| asked == question)?);
                 found.extend(effects);
-                if let Some(next) = Step::ALL.into_iter().find(|other| *other > *step) {
-                    let request = Request::Look { order: *order, step: next, found: std::mem::take(found) };
-                    return Some(self.ask(request, now));
+                // Logical times may tie, and the order of the answers must not decide then.
+                found.sort_by_key(|&(at, Effect::Done(step) | Effect::Compensated(step))| (at, step));
+                if !open.is_empty() {
+                    return None;
                 }
-                found.sort_by_key(|(at, _)| *at);
                 Outcome::Ok(SagaAnswer::Effects(found.drain(..).map(|(_, effect)| effect).collect()))
             }
             _ => return None,
         };
         self.request = None;
         Some(Next::Done(next))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NOW: Duration = Duration::from_secs(1);
+
+    fn nodes(next: Next) -> Vec<NodeId> {
+        let Next::Send(requests) = next else { panic!("{next:?}") };
+        requests.into_iter().map(|(node, _)| node).collect()
+    }
+
+    #[test]
+    fn a_read_asks_all_shards_at_once_and_repeats_only_open_questions() {
+        let mut caller = Caller::new(0, 3);
+        assert_eq!(nodes(caller.begin(&SagaOperation::Look { order: 0, last: false }, NOW)), [0, 1, 2]);
+
+        let charged = Packet::Effects(2, vec![(5, Effect::Done(Step::Charge))]);
+        assert_eq!(caller.reply(&charged, NOW), None);
+        assert_eq!(caller.reply(&charged, NOW), None, "a duplicate");
+        assert_eq!(nodes(caller.timeout(NOW + ATTEMPT)), [0, 2]);
+
+        assert_eq!(caller.reply(&Packet::Effects(3, Vec::new()), NOW), None);
+        let end = caller.reply(&Packet::Effects(1, vec![(2, Effect::Done(Step::Reserve))]), NOW);
+        let effects = vec![Effect::Done(Step::Reserve), Effect::Done(Step::Charge)];
+        assert_eq!(end, Some(Next::Done(Outcome::Ok(SagaAnswer::Effects(effects)))));
+    }
+
+    #[test]
+    fn an_order_goes_only_to_the_node_that_opened_its_saga() {
+        let mut caller = Caller::new(0, 3).with_route(Route::new(vec![2, 1, 0]));
+        assert_eq!(nodes(caller.begin(&SagaOperation::Place { order: 0, refused: None, item: None }, NOW)), [2]);
+        assert_eq!(nodes(caller.timeout(NOW + ATTEMPT)), [1]);
+
+        let late = Packet::Opened(1, Some(SagaId { orchestrator: 2, epoch: 1, number: 1 }));
+        assert_eq!(caller.reply(&late, NOW + ATTEMPT).map(nodes), Some(vec![2]));
+        assert_eq!(nodes(caller.timeout(NOW + 2 * ATTEMPT)), [2]);
     }
 }

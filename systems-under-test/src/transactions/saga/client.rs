@@ -1,9 +1,10 @@
 //! A client that places orders and reads their effects.
 
-use shakedown_workloads::saga::{SagaAnswer, SagaOperation};
+use shakedown_workloads::saga::{ORDER_ACCEPTED, SagaAnswer, SagaOperation};
 use shakedown_workloads::{Invoke, Outcome, Saga};
 
 use crate::clients::asker::Asker;
+use crate::clients::route::Route;
 use crate::runtime::tuning::Retries;
 use crate::system;
 
@@ -21,7 +22,7 @@ pub struct SagaClient {
 impl SagaClient {
     /// Creates a client that hasn't contacted any node yet.
     pub fn new(context: system::Client) -> SagaClient {
-        let caller = Caller::new(context.session, context.cluster.len() as u8);
+        let caller = Caller::new(context.session, context.cluster.len() as u8).with_route(Route::of(&context));
         SagaClient { asker: Asker::new(&context, PORT), context, caller }
     }
 }
@@ -33,14 +34,21 @@ impl Invoke<Saga> for SagaClient {
         let clock = &self.context.clock;
         let mut next = self.caller.begin(operation, clock.monotonic());
         loop {
-            let (node, packet) = match next {
-                Next::Send(node, packet) => (node, packet),
+            let requests = match next {
+                Next::Send(requests) => requests,
                 Next::Done(outcome) => return outcome,
             };
+            let requests = Vec::from_iter(requests.iter().map(|(node, packet)| (usize::from(*node), packet)));
+
             let caller = &mut self.caller;
             let patience = caller.due().saturating_sub(clock.monotonic());
-            let accept = |reply| caller.reply(&reply, clock.monotonic());
-            let answer = self.asker.ask(usize::from(node), &packet, patience, accept).await;
+            let accept = |reply| {
+                if let Some(order) = caller.accepted_order(&reply) {
+                    tracing::info!(event = ORDER_ACCEPTED, order);
+                }
+                caller.reply(&reply, clock.monotonic())
+            };
+            let answer = self.asker.ask_all(&requests, patience, accept).await;
             next = answer.unwrap_or_else(|| self.caller.timeout(clock.monotonic()));
         }
     }

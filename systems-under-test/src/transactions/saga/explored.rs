@@ -21,8 +21,8 @@ pub struct SagaNode {
 
 fn carry_out(next: Next, sent: &mut Messages<Packet>) -> Option<Ended<Saga>> {
     match next {
-        Next::Send(node, packet) => {
-            sent.push((Party::Node(node), packet));
+        Next::Send(requests) => {
+            sent.extend(requests.into_iter().map(|(node, packet)| (Party::Node(node), packet)));
             None
         }
         Next::Done(outcome) => Some(outcome),
@@ -41,7 +41,7 @@ impl Explored for Sagas {
 
     fn operations(&self, client: u8, done: u8) -> Vec<SagaOperation> {
         let order = u32::from(client) * 10 + u32::from(done);
-        let place = |refused| SagaOperation::Place { order, refused };
+        let place = |refused| SagaOperation::Place { order, refused, item: None };
         vec![place(None), place(Some(Step::Ship)), SagaOperation::Look { order: 0, last: false }]
     }
 

@@ -1,10 +1,12 @@
 //! The words in which reports describe the events and invariants.
 
 use shakedown_system::{Glossary, Meaning};
+use shakedown_workloads::saga::ORDER_ACCEPTED;
 
 use crate::description::glossary::DISK;
 
 const EVENTS: &[(&str, &str)] = &[
+    (ORDER_ACCEPTED, "learnt that order {order} was accepted"),
     ("step-done", "did step {step} of order {order}"),
     ("step-compensated", "undid step {step} of order {order}"),
     ("compensation-failed", "failed to undo step {step} of order {order}"),

@@ -105,6 +105,8 @@ pub enum Placed {
     Compensating,
     /// The saga has ended and been forgotten, or never began.
     Unknown,
+    /// The order is on the orchestrator's disk, so it will be completed or compensated.
+    Accepted,
 }
 
 /// The state of a step at its shard.

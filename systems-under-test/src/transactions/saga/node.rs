@@ -37,9 +37,10 @@ pub async fn serve(node: Node, course: Course, bug: Option<Bug>) -> Result<(), F
     driver::run::<OrderNode>(node, socket, opened.into(), Config { course, bug, epoch, failing }).await
 }
 
-/// Returns the number of the node that executes a step of an order.
+/// Returns the number of the node that executes a step of an order. Two-phase commit has the step on the same node, so
+/// a failure hits the same orders of both.
 pub fn number_of_host(nodes: NodeId, order: u32, step: Step) -> NodeId {
-    ((order as usize + step as usize) % usize::from(nodes)) as NodeId
+    ((order as usize * Step::ALL.len() + step as usize) % usize::from(nodes)) as NodeId
 }
 
 /// Returns the node that executes a step of an order.

@@ -176,18 +176,19 @@ impl Orchestrator {
                 None if saga.failures >= FAILURES => Placed::Compensating,
                 None => {
                     if !saga.clients.contains(&from) {
-                        saga.clients.push(from);
+                        saga.clients.push(from.clone());
                     }
-                    return;
+                    Placed::Accepted
                 }
             },
             None if self.openings.remove(&id).is_some() => {
                 let progress = Progress::Begun(refused);
-                let clients = vec![from];
+                let clients = vec![from.clone()];
                 self.sagas.insert(id, Saga { clients, ..Saga::new(order, progress, now) });
                 out.push(Output::Force(decide::write(Record::Saga(id, order, progress))));
                 out.push(Output::Tell(OrchestratorEvent::Began(order)));
-                return self.begin_step(id, Step::Reserve, now, out);
+                self.begin_step(id, Step::Reserve, now, out);
+                Placed::Accepted
             }
             None => Placed::Unknown,
         };
@@ -393,7 +394,7 @@ mod tests {
         }
     }
 
-    /// Places an order, answers each step with `respond`, and returns the replies to the client.
+    /// Places an order, answers each step with `respond`, and returns the replies to the client after its acceptance.
     fn place(
         orchestrator: &mut Orchestrator,
         id: SagaId,
@@ -405,7 +406,7 @@ mod tests {
             for output in std::mem::take(&mut out) {
                 match output {
                     Output::Ask(message) => orchestrator.receive(message, respond(&message), now, &mut out),
-                    Output::Reply(_, Packet::Placed(_, placed)) => heard.push(placed),
+                    Output::Reply(_, Packet::Placed(_, placed)) if placed != Placed::Accepted => heard.push(placed),
                     _ => {}
                 }
             }

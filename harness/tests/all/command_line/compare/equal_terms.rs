@@ -172,8 +172,8 @@ fn transactions_block_and_sagas_show_half_done_orders() {
     assert_eq!((&commit.workload, &commit.load), (&saga.workload, &saga.load));
 
     for mode in [commit, saga] {
-        // An order needs three of five shards, and a declined one two.
-        assert!((availability(situation(mode, "node").all.writes) - 0.42).abs() < 0.03, "{}", mode.name());
+        // An order needs three of five shards.
+        assert!((availability(situation(mode, "node").all.writes) - 0.4).abs() < 0.03, "{}", mode.name());
     }
     assert!(commit.coordinator_blocks_ms.unwrap().least > 1_900.0 && saga.coordinator_blocks_ms.is_none());
     for figure in ["calm-orders-compensated", "calm-reads-half-done"] {

@@ -59,3 +59,57 @@ fn a_sweep_names_the_values_at_which_survival_was_not_judged() {
     assert!(answer.contains("At --rate 100: Too few requests to judge survival"), "{answer}");
     assert!(answer.contains("endless"), "{answer}");
 }
+
+#[test]
+fn a_row_names_the_copies_that_a_fatal_failure_takes() {
+    let places = "--regions a=2,b=2,c=1 --rtt a-b=6ms,a-c=6ms,b-c=6ms --leader a --witness c";
+    let cases = [
+        (
+            format!("primary-replica/quorum-epoch {places} --lose region:a"),
+            "a: 2 of 4 copies are left; the witness has none",
+        ),
+        (
+            format!("primary-replica/sync {places} --lose partition:b"),
+            "b: 2 of 4 copies are cut off; the witness has none",
+        ),
+        (format!("primary-replica/async {places} --lose region:c"), "c: 4 of 4 copies are left; the witness is down"),
+        ("quorum-cache/abd-n5 --lose nodes:3".to_owned(), "3 nodes: 2 of 5 copies are left"),
+        ("raft-kv/log --nodes 3 --lose nodes:2".to_owned(), "2 nodes: 1 of 3 copies is left"),
+    ];
+
+    for (question, expected) in cases {
+        let answer = output(&format!("{question} --seeds 1 --time 200ms"));
+        assert!(answer.contains(expected), "{question}: {answer}");
+    }
+}
+
+#[test]
+fn an_outage_is_endless_although_a_lease_served_first_and_other_plans_recover() {
+    let answer = output("primary-replica/async --nodes 3 --lose leader,node --seeds 3 --time 200ms");
+
+    assert!(answer.contains("longest outage: 0 s, or endless with a node down"), "{answer}");
+    assert!(answer.contains("in 1 of 3 plans: 2 of 2 copies are left; the witness is down"), "{answer}");
+}
+
+#[test]
+fn a_majority_beside_a_witness_needs_four_nodes() {
+    let has_note = |question: &str| {
+        let study = study(&format!("primary-replica/{question} --lose none --seeds 1 --time 200ms"));
+        study.scenario.notes.iter().any(|note| note.contains("needs four nodes"))
+    };
+
+    assert!(has_note("quorum-epoch --nodes 3"));
+    assert!(!has_note("quorum-epoch --nodes 4") && !has_note("sync --nodes 3"));
+}
+
+#[test]
+fn an_outage_within_the_deadline_is_a_dip_in_the_served_requests() {
+    for lasts in ["2s", "10s"] {
+        let study = study(&format!("raft-kv/log --nodes 3 --lose leader --lose-for {lasts} --seeds 1 --time 200ms"));
+        let failure = situation(&study.modes[0], "leader");
+        assert_eq!(availability(failure.all.writes), 1.0);
+
+        let rates = failure.course.intervals.iter().map(|interval| interval.writes_per_second);
+        assert!(rates.fold(f64::MAX, f64::min) < 25.0, "a quarter of the usual rate: {:?}", failure.course);
+    }
+}
