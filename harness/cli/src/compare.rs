@@ -1,6 +1,7 @@
 //! `shakedown compare`: measures several modes under the same load and failures.
 
 mod capacity;
+mod effects;
 mod hardware;
 mod measurement;
 mod notes;
@@ -105,11 +106,12 @@ pub(crate) fn compare(arguments: &CompareArguments, json: bool) -> Result<Status
     questions.iter_mut().for_each(|question| question.fewest_nodes = fewest_nodes);
 
     let mut measurements = Vec::new();
-    for (options, question) in all.into_iter().zip(&questions) {
+    for (options, question) in all.iter().zip(&questions) {
         let contestants = selection::contestants(options, question, &pairings).map_err(located)?;
         let threads = arguments.jobs.map_or_else(|| threads(&contestants), |jobs| jobs as usize);
         measurements.push(Measurement { question, need: need(options, &contestants)?, contestants, threads, json });
     }
+    effects::check(&all, &measurements).map_err(located)?;
 
     let _root = directory::prepare(&arguments.out)?;
     match answer(&mut measurements, points.as_ref(), &pairings, arguments) {

@@ -159,6 +159,7 @@ impl System for MultiPrimary {
     fn compared_as(&self) -> Design {
         let design = Design::of(Mechanism::ConflictResolution)
             .with_constants(crate::description::constants::MULTI_PRIMARY)
+            .with_fixed_clients(self.policy == Policy::Causal)
             .with_switches(&[Switch::GroupCommit, Switch::WideWindows, Switch::LargeTables]);
         if self.policy == Policy::Certify {
             design.with_consensus(Consensus::CrashTolerant).electing("leader")

@@ -17,6 +17,7 @@ use crate::options::seeds;
 use crate::output::CliError;
 
 pub(super) const NODES: usize = 5;
+pub(super) const CLIENTS: u32 = 10;
 const PLANS: usize = 5;
 /// The default rate before the timeout factor applies. The number of requests is thus independent of the latency.
 const RATE: f64 = 200.0;
@@ -53,7 +54,7 @@ pub(super) struct Question {
 
 impl Question {
     pub fn new(options: &Options) -> Result<Question, CliError> {
-        let clients = number("--clients", &options.clients, 2..=1_000, "10")?.unwrap_or(10);
+        let clients = number("--clients", &options.clients, 2..=1_000, "10")?.unwrap_or(CLIENTS);
         let time_ms = options.time.as_deref().map(simulated_time).transpose()?;
         let (mut setting, rounding) = finest_setting(options, clients, time_ms)?;
         let rate = number("--rate", &options.rate, 1.0..=MOST_RATE, "500")?;

@@ -168,11 +168,22 @@ fn modes<'a>(options: &Options, pairings: &'a [Box<dyn Pairing>]) -> Result<Vec<
         return Ok(all);
     }
     let mut modes = Vec::new();
+    let mut filtered = Vec::new();
     for name in &options.compare {
-        let named = named(name, &all)?.into_iter().filter(|mode| split_name(name).1.is_some() || is_wanted(mode));
-        named.for_each(|mode| add_once(&mut modes, mode));
+        let mut named = named(name, &all)?;
+        if split_name(name).1.is_none() {
+            named.retain(is_wanted);
+            filtered.extend(named.iter().copied());
+        }
+        named.into_iter().for_each(|mode| add_once(&mut modes, mode));
     }
-    Ok(modes)
+
+    match options.modes.iter().find(|name| !filtered.iter().any(|mode| is_listed(mode, name))) {
+        Some(name) => Err(CliError(format!(
+            "--modes {name} has no effect: it is no mode of a system that is named without one; leave it out"
+        ))),
+        None => Ok(modes),
+    }
 }
 
 /// The mode in which the rollouts of a system are compared.

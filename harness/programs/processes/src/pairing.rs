@@ -213,7 +213,7 @@ impl<W: Served> Pairing for RealPair<W> {
 
         match self.definition.follows_detect() {
             true => Design::default().with_constants(&[FILE, CLIENTS, WRITES]),
-            false => Design::default().with_constants(&[FILE, CLIENTS, WRITES, DETECT]),
+            false => Design::default().with_constants(&[FILE, CLIENTS, WRITES, DETECT]).with_fixed_timers(),
         }
     }
 

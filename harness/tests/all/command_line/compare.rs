@@ -1,6 +1,7 @@
 //! Tests of `compare`. The expected figures come from the protocols' papers, by arithmetic on the options.
 
 mod equal_terms;
+mod orders;
 mod risks;
 mod survival;
 
@@ -270,6 +271,48 @@ fn a_scenario_file_gives_the_result_of_its_flags_and_each_example_has_its_page()
         assert!(text(&replayed.stdout).contains("byte for byte"), "{}", text(&replayed.stderr));
     }
     crate::failure::links::assert_no_dead_links(&folder.path().join("results/compare"));
+}
+
+#[test]
+fn a_flag_without_effect_is_an_error() {
+    let regions = "--regions eu=2,us=1 --rtt eu-us=80ms";
+    let cases = [
+        ("lock-service/lease", "--keys 5"),
+        ("multi-primary/crdt --workload set", "--skew 1"),
+        ("raft-kv/log --keys 1", "--skew 1"),
+        (&format!("quorum-cache/abd saga {regions}"), "--leader eu"),
+        ("raft-kv/log --regions eu=3,us=0 --rtt eu-us=80ms", "--leader eu"),
+        (&format!("raft-kv/log {regions}"), "--witness us"),
+        ("raft-kv/log --lose none", "--lose-for 5s"),
+        ("raft-kv/log --lose none", "--retries 2"),
+        ("raft-kv/log --lose none", "--next-node random"),
+        ("multi-primary/causal", "--next-node random"),
+        ("primary-replica/async --nodes 3", "--next-node random"),
+        ("raft-kv/log --rate 20", "--clients 50"),
+        ("raft-kv/log", "--modes lease"),
+        ("raft-kv --modes log", "--modes abd"),
+    ];
+
+    let folder = folder();
+    for (question, flag) in cases {
+        let arguments = format!("compare {question} {flag}");
+        let error = trouble(folder.path(), &Vec::from_iter(arguments.split(' ')));
+
+        let name = flag.split(' ').next().unwrap();
+        assert!(error.contains(name) && error.contains("has no effect"), "{arguments}: {error}");
+    }
+}
+
+#[test]
+fn a_mode_has_the_guarantees_of_other_systems_that_its_claims_imply() {
+    let study = study("raft-kv/log primary-replica/async multi-primary/lww --lose none --seeds 1 --time 200ms");
+    let promises = |mode: &MeasuredMode, name: &str| mode.guarantees.iter().any(|one| one.name == name && one.claimed);
+    let promising =
+        |name| Vec::from_iter(study.modes.iter().filter(|mode| promises(mode, name)).map(|mode| &mode.mode));
+
+    assert_eq!(promising("loss-bounded"), ["log", "async"]);
+    assert_eq!(promising("shown-writes-kept"), ["log"]);
+    assert_eq!(promising("one-primary"), ["async"]);
 }
 
 #[test]
