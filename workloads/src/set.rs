@@ -10,8 +10,10 @@ use crate::workload::{nodes_read_last, unique, unique_for_probe};
 use crate::{Check, FinalRead, Invocation, Workload};
 
 /// The promise of every system that keeps acknowledged writes.
-pub const WRITES_KEPT: Rule =
-    Rule { name: "writes-kept", summary: "acknowledged writes are never lost or replaced by other values" };
+pub const WRITES_KEPT: Rule = Rule {
+    name: "writes-kept",
+    summary: "acknowledged writes are never lost; in a mode that applies retries twice, an older write can overwrite them",
+};
 
 /// Clients add elements to one set and read it. No element is added twice.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
