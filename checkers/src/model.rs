@@ -153,6 +153,12 @@ pub trait Model {
         format!("{state:?}")
     }
 
+    /// Like [`describe`](Model::describe), for a state that names processes. The history has their names.
+    fn describe_in(&self, state: &Self::State, history: &History) -> String {
+        let _ = history;
+        self.describe(state)
+    }
+
     /// Returns the heap memory of a state in bytes, which counts towards the memory limit of a search.
     fn heap_bytes(&self, state: &Self::State) -> usize {
         let _ = state;

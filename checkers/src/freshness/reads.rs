@@ -86,7 +86,7 @@ impl<'a> Reads<'a> {
 
         let sentence = format!(
             "a read by process {} missed the {} of {}, {} ms after it was acknowledged",
-            read.process(),
+            read.client(),
             write.function(),
             write.argument(),
             age_ms(write, read)?
@@ -98,7 +98,7 @@ impl<'a> Reads<'a> {
         let earlier = self.missed_own_writes(read).next()?;
 
         let sentence =
-            format!("process {} added {}, and then read the set without it", read.process(), earlier.argument());
+            format!("process {} added {}, and then read the set without it", read.client(), earlier.argument());
         Some(Miss { name: "own-write-missed", breaks: Claim::Level(Level::ReadYourWrites), sentence, earlier, read })
     }
 
@@ -106,7 +106,7 @@ impl<'a> Reads<'a> {
         let earlier = *self.reads.iter().rfind(|earlier| precedes_in_session(**earlier, read))?;
         let gone = elements(earlier).iter().find(|element| !elements(read).contains(element))?;
 
-        let sentence = format!("process {} read the set with {gone}, and then without it", read.process());
+        let sentence = format!("process {} read the set with {gone}, and then without it", read.client());
         Some(Miss { name: "non-monotonic-read", breaks: Claim::Level(Level::MonotonicReads), sentence, earlier, read })
     }
 
@@ -118,8 +118,8 @@ impl<'a> Reads<'a> {
         let sentence = format!(
             "process {} read the set with {effect} and without {cause}, although process {} had read {cause} before it \
              added {effect}",
-            read.process(),
-            addition.process()
+            read.client(),
+            addition.client()
         );
 
         // The outcome of the first addition may be unknown.

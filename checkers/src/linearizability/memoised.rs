@@ -22,6 +22,7 @@ pub(super) trait Calls: Sync {
 
 pub(super) struct Modelled<'a, M: Model> {
     model: &'a M,
+    history: &'a History,
     classes: Vec<Class>,
     calls: Vec<ModelCall<'a>>,
 }
@@ -39,7 +40,7 @@ impl<'a, M: Model> Modelled<'a, M> {
         let mut calls: IndexSet<ModelCall<'a>, FxBuildHasher> = IndexSet::default();
         let class = |operation| calls.insert_full(ModelCall::of(operation, model)).0 as Class;
         let classes = history.operations().map(class).collect();
-        Ok(Modelled { model, classes, calls: calls.into_iter().collect() })
+        Ok(Modelled { model, history, classes, calls: calls.into_iter().collect() })
     }
 
     /// Relies on the model alone: a custom model may not declare any observers.
@@ -114,7 +115,7 @@ impl<M: Model> Automaton for Memoised<'_, M> {
     }
 
     fn describe(&self, state: State) -> String {
-        self.modelled.model.describe(&self.states[state as usize])
+        self.modelled.model.describe_in(&self.states[state as usize], self.modelled.history)
     }
 }
 

@@ -1,5 +1,6 @@
 //! A lock that only the process that acquired it can release.
 
+use crate::History;
 use crate::history::Value;
 
 use super::{Call, Model};
@@ -89,9 +90,14 @@ impl Model for OwnedMutex {
     }
 
     fn describe(&self, state: &Self::State) -> String {
+        self.describe_in(state, &History::default())
+    }
+
+    fn describe_in(&self, state: &Self::State, history: &History) -> String {
+        let name = |process: u32| history.client_name(process).map_or(Value::Int(process.into()), Value::text);
         let holder = match state.holder {
-            Some((process, 1)) => format!("held by process {process}"),
-            Some((process, times)) => format!("held {times} times by process {process}"),
+            Some((process, 1)) => format!("held by process {}", name(process)),
+            Some((process, times)) => format!("held {times} times by process {}", name(process)),
             None => "free".to_owned(),
         };
         match state.token {

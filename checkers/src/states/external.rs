@@ -1,7 +1,7 @@
 //! The states of a model that another program computes.
 
 use crate::model::External;
-use crate::{Operation, Value};
+use crate::{History, Operation, Value};
 
 use super::machine::{Machine, StateId};
 
@@ -30,7 +30,7 @@ impl Machine for &External {
         true
     }
 
-    fn describe(&self, state: StateId) -> String {
+    fn describe(&self, state: StateId, _: &History) -> String {
         self.answers().describe(state as u32)
     }
 

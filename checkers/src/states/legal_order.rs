@@ -169,9 +169,10 @@ impl OrderSearch<'_> {
         let mut steps = Vec::new();
         let mut last = self.partials.first().and_then(|partial| partial.last);
         while let Some(link) = last.map(|last| &self.links[last]) {
+            let operation = self.operations[link.operation];
             steps.push(KeyStep {
-                operation: self.operations[link.operation].id(),
-                state: self.machine.describe(link.state),
+                operation: operation.id(),
+                state: self.machine.describe(link.state, operation.history()),
                 is_legal: link.is_legal,
             });
             last = link.before;

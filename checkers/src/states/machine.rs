@@ -4,7 +4,7 @@ use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 
 use crate::model::{Call, Model};
-use crate::{Operation, Value};
+use crate::{History, Operation, Value};
 
 pub(crate) type StateId = usize;
 
@@ -31,7 +31,7 @@ pub(crate) trait Machine {
 
     fn supports(&self, operation: Operation<'_>) -> bool;
 
-    fn describe(&self, state: StateId) -> String;
+    fn describe(&self, state: StateId, history: &History) -> String;
 
     fn heap_bytes(&self, state: StateId) -> usize;
 }
@@ -65,8 +65,8 @@ impl<M: Model> Machine for Numbered<M> {
         self.model.refuses(Call::of(operation, &self.model)).is_none()
     }
 
-    fn describe(&self, state: StateId) -> String {
-        self.model.describe(&self.states[state])
+    fn describe(&self, state: StateId, history: &History) -> String {
+        self.model.describe_in(&self.states[state], history)
     }
 
     fn heap_bytes(&self, state: StateId) -> usize {

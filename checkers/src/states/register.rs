@@ -110,7 +110,7 @@ impl Machine for Register<'_> {
         matches!(operation.function(), "read" | "write" | "cas")
     }
 
-    fn describe(&self, state: StateId) -> String {
+    fn describe(&self, state: StateId, _: &History) -> String {
         self.states.get_index(state).unwrap_or(&Value::Nil).to_string()
     }
 

@@ -47,7 +47,7 @@ impl Machine for OneKey {
         self.store.is_some()
     }
 
-    fn describe(&self, state: StateId) -> String {
+    fn describe(&self, state: StateId, _: &History) -> String {
         self.states[state].describe_key(&self.key)
     }
 

@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 
 use crate::History;
 use crate::causal::lists::micro_operations;
-use crate::history::{Operation, OperationId, Outcome, Value};
+use crate::history::{Client, Operation, OperationId, Outcome, Value};
 use crate::verdict::Anomaly;
 
 /// The appends and the successful reads of a history.
@@ -79,8 +79,9 @@ impl<'h> Observations<'h> {
                 let missing = required.filter(|&&element| !is_shown[element]).map(|&element| &self.elements[element]);
                 if let Some(Element { key, value, writer, .. }) = missing.min_by_key(|element| element.value) {
                     let sentence = format!(
-                        "process {session} read list {key} without {value}, although it had seen another append of the \
-                         same transaction"
+                        "process {} read list {key} without {value}, although it had seen another append of the same \
+                         transaction",
+                        read.operation.client()
                     );
                     return Some(anomaly("monotonic-reads", [*writer, seen[&(session, *writer)], reader], sentence));
                 }
@@ -109,7 +110,7 @@ impl<'h> Observations<'h> {
                 let Some((place, shown_by)) = places.insert((session, element), (now, reader)) else { continue };
                 if let Some((_, other, before)) = last.replace((place, shown_by, element)).filter(|last| last.0 > place)
                 {
-                    let sentence = self.reversal(read, [before, element], session, "had read");
+                    let sentence = self.reversal(read, [before, element], read.operation.client(), "had read");
                     return Some(anomaly("monotonic-reads", [shown_by, other, reader], sentence));
                 }
             }
@@ -129,7 +130,7 @@ impl<'h> Observations<'h> {
                 if writer.outcome() == Outcome::Ok
                     && let Some(before) = last.insert(writer.process(), element).filter(|&before| before > element)
                 {
-                    let sentence = self.reversal(read, [before, element], writer.process(), "appended");
+                    let sentence = self.reversal(read, [before, element], writer.client(), "appended");
                     let proof = [writer.id(), self.elements[before].writer, read.operation.id()];
                     return Some(anomaly("monotonic-writes", proof, sentence));
                 }
@@ -139,9 +140,10 @@ impl<'h> Observations<'h> {
     }
 
     /// Describes a read of two elements that `session` read or appended in the opposite order.
-    fn reversal(&self, read: &Read<'_>, elements: [usize; 2], session: u32, verb: &str) -> String {
+    fn reversal(&self, read: &Read<'_>, elements: [usize; 2], session: Client<'_>, verb: &str) -> String {
         let [first, second] = elements.map(|element| self.elements[element].value);
-        let (reader, key) = (read.operation.process(), read.key);
+        let reader = read.operation.client();
+        let key = read.key;
         format!(
             "process {reader} read {first} before {second} in list {key}, although process {session} {verb} {second} \
              before {first}"
