@@ -6,6 +6,7 @@ use std::time::Instant;
 use super::accounted::{Again, Check, Read};
 use super::{CheckError, CheckOptions, Checked, ErrorKind, Request, proposal};
 use crate::history::{Pipe, ReadError, ReadOptions, Reader};
+use crate::locks::log::LockLog;
 use crate::requests::log::is_request_log;
 use crate::{History, Value};
 
@@ -87,6 +88,12 @@ fn with_advice(check: Check<'_>, read: Read, again: Again<'_>) -> Result<Checked
             error.with_advice("its last line is incomplete: --partial ignores it")
         } else if are_requests {
             error.with_advice("for retries and overload: --model requests")
+        } else if is_lock_log(check) {
+            match has_unknown_names {
+                true => CheckError::new(ErrorKind::Read, "this is a log of locks and no history: use --model locks")
+                    .in_file(check.file),
+                false => error.with_advice("for a log of locks: --model locks"),
+            }
         } else if has_unknown_names && is_repeatable(check.file) && proposal::of(check.request, check.file).is_ok() {
             error.with_advice("--propose prints a mapping to begin with")
         } else {
@@ -110,6 +117,14 @@ fn has_no_record(read: &Read) -> bool {
 fn has_whole_lines(Check { request, file, begun, .. }: Check<'_>) -> bool {
     let read = request.reader().history(file, &ReadOptions { whole_lines: true, ..request.reading(begun) });
     read.is_ok_and(|(history, account)| !history.is_empty() && account.unreadable == 0)
+}
+
+/// True if `--model locks` understands every record.
+fn is_lock_log(Check { request, file, begun, .. }: Check<'_>) -> bool {
+    let is_understood = || {
+        LockLog::read(request.reader(), file, &request.reading(begun)).is_ok_and(|(_, account)| account.unreadable == 0)
+    };
+    is_repeatable(file) && !request.has_mapping() && is_understood()
 }
 
 fn has_requests(history: &History) -> bool {
