@@ -193,3 +193,42 @@ fn the_moments_have_what_a_restart_has_lost() {
     let moments = outline_of("token-restarts")["moments"].to_string();
     assert!(moments.contains("lost “granted” in its restart"), "{moments}");
 }
+
+fn texts_of(outline: &serde_json::Value) -> Vec<&str> {
+    outline["moments"].as_array().unwrap().iter().map(|moment| moment["text"].as_str().unwrap()).collect()
+}
+
+#[test]
+fn the_moments_of_a_transaction_have_its_takeover_and_no_other_transaction() {
+    let outline = outline_of("terminates-at-once");
+    let texts = texts_of(&outline);
+
+    let names = texts.iter().flat_map(|text| text.split([' ', ','])).filter(|word| word.starts_with('#'));
+    assert_eq!(HashSet::<&str>::from_iter(names).len(), 1, "{texts:?}");
+    assert!(texts.iter().any(|text| text.contains("took over")), "{texts:?}");
+}
+
+#[test]
+fn the_picture_has_the_request_that_came_before_the_work() {
+    let outline = outline_of("prepared-reaped");
+    let first_moment = outline["moments"].as_array().unwrap().iter().find(|moment| moment["kind"] == "step").unwrap();
+
+    let operations = outline["operations"].as_array().unwrap();
+    let earliest = operations.iter().flat_map(|one| [&one["earlier_requests"][0][1], &one["request"][1]]);
+    let sent = earliest.filter_map(serde_json::Value::as_u64).min();
+    assert!(sent.is_some() && sent < first_moment["at"].as_u64(), "{operations:?}");
+}
+
+#[test]
+fn the_variables_have_the_entry_of_the_write_and_not_that_of_its_session() {
+    for defect in ["read-without-quorum", "ack-before-sync"] {
+        let outline = outline_of(defect);
+
+        let moments = outline["moments"].as_array().unwrap();
+        let rows = moments.iter().flat_map(|moment| moment["variables"]["rows"].as_array().unwrap());
+        let entries = rows.filter(|row| row["name"].as_str().unwrap().starts_with("log["));
+        let entries = Vec::from_iter(entries.map(ToString::to_string));
+
+        assert!(!entries.is_empty() && !entries.concat().contains("open-session"), "{defect}: {entries:?}");
+    }
+}

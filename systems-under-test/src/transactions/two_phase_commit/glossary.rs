@@ -22,6 +22,8 @@ const HEADLINES: &[(&str, &str, &str)] = &[
     ("shard", "prepared", "prepared transaction {key}"),
     ("coordinator", "commit", "decided to commit {key}"),
     ("coordinator", "abort", "decided to abort {key}"),
+    ("shard", "pre-committed", "pre-committed its part of {key}"),
+    ("backup", "polling", "took over {key} from its coordinator, and asked the other participants for their states"),
     ("shard", "committed", "committed its part of {key}"),
     ("shard", "aborted", "aborted its part of {key}"),
     ("locks", "", ""),

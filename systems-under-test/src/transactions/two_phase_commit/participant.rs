@@ -423,7 +423,11 @@ impl ShowState for Participant {
         let ended = self.ended.iter().filter(|(id, _)| !self.open.contains_key(id));
         let ended = ended.map(|(id, ending)| (id, ending_word(*ending)));
 
+        let is_polling = |open: &Open| open.doubt().is_some_and(|doubt| doubt.poll.is_some());
+        let polls = self.open.iter().filter(|(_, open)| is_polling(open)).map(|(id, _)| (id, "polling"));
+
         state.table("shard", "", open.chain(ended));
+        state.table("backup", "", polls);
         self.store.show_state(state);
         self.locks.show_state(state);
     }

@@ -108,7 +108,8 @@ impl<'a> Slice<'a> {
         Some(Slice { topic: slice.topic(&cause.evidence), ..slice })
     }
 
-    /// The subjects of the proof's requests, and those that the evidence names, or else those of the roots.
+    /// The subjects of the proof's requests, and those that the evidence names, or else those of the roots. A root without
+    /// subjects only passes on the work of its batch, which may otherwise be about anything.
     fn topic(&self, evidence: &[TraceLine]) -> BTreeSet<Subject> {
         let named = |line| NOUNS.iter().filter_map(move |(field, noun)| Some((*noun, number(line, field)?)));
         let mut topic = BTreeSet::from_iter(evidence.iter().flat_map(named));
@@ -116,10 +117,17 @@ impl<'a> Slice<'a> {
         if topic.is_empty() {
             for root in self.roots.iter().map(|root| &self.steps[*root]) {
                 let batch = root.causes.iter().map(|cause| &self.steps[*cause]).filter(|cause| cause.node == root.node);
-                topic.extend(batch.chain([root]).flat_map(|step| &step.subjects));
+                match &root.subjects[..] {
+                    [] => topic.extend(batch.flat_map(|step| &step.subjects)),
+                    own => topic.extend(own),
+                }
             }
         }
-        topic.extend(self.steps.iter().filter(|step| self.serves_proof(step)).flat_map(|step| &step.subjects));
+
+        // A request that only takes a place in a log, such as one for a session, is not what its operation is about.
+        let names_more = |step: &&Step| step.subjects.iter().any(|(noun, _)| *noun != "index");
+        let requests = self.steps.iter().filter(|step| self.serves_proof(step));
+        topic.extend(requests.filter(names_more).flat_map(|step| &step.subjects));
         topic
     }
 
