@@ -61,9 +61,9 @@ pub use record::{
 };
 #[doc(hidden)]
 pub use text::nouns::fault_noun;
-#[doc(hidden)]
-pub use text::plural;
 pub use text::visible;
+#[doc(hidden)]
+pub use text::{plural, prefix};
 
 /// The level for traces and pages. With the default of 6, compression is the largest part of writing a run.
 const COMPRESSION: flate2::Compression = flate2::Compression::new(2);

@@ -8,6 +8,7 @@ use serde_json::{Map, Value as Json};
 use shakedown_checkers::measure::{Measure, Unit};
 use shakedown_checkers::{Operation, Outcome, Value};
 use shakedown_history::internal::{printable, store_words};
+use unicode_segmentation::GraphemeCursor;
 
 /// Formats simulated nanoseconds as seconds, with millisecond precision.
 pub fn seconds(nanoseconds: u64) -> String {
@@ -46,14 +47,29 @@ pub fn visible(text: &str) -> String {
     printable(text).into_owned()
 }
 
-/// Returns [`visible`] text of at most `limit` characters, with the total length if it's longer.
+/// Returns the start of the character that a reader sees at a byte offset. It may have several code points, as a flag has.
+pub fn grapheme_start(text: &str, offset: usize) -> usize {
+    let offset = text.floor_char_boundary(offset);
+    let mut cursor = GraphemeCursor::new(offset, text.len(), true);
+
+    match cursor.is_boundary(text, 0) {
+        Ok(false) => cursor.prev_boundary(text, 0).ok().flatten().unwrap_or(0),
+        _ => offset,
+    }
+}
+
+/// Returns at most the first `limit` code points of a text, without splitting a character.
+pub fn prefix(text: &str, limit: usize) -> &str {
+    text.char_indices().nth(limit).map_or(text, |(end, _)| &text[..grapheme_start(text, end)])
+}
+
+/// Returns the first `limit` characters of [`visible`] text and its total length, unless the whole text is shorter than
+/// that.
 pub fn shortened(text: &str, limit: usize) -> String {
     let total = text.chars().count();
-    if total <= limit {
-        return visible(text);
-    }
-    let kept: String = text.chars().take(limit).collect();
-    format!("{}… ({} characters in all)", visible(&kept), grouped(total as u64))
+    let note = format!("… ({} characters in all)", grouped(total as u64));
+
+    if total <= limit.saturating_add(note.len()) { visible(text) } else { visible(prefix(text, limit)) + &note }
 }
 
 /// Returns [`visible`] text of at most `limit` characters, with an ellipsis if it's longer.
@@ -61,8 +77,7 @@ pub fn clipped(text: &str, limit: usize) -> String {
     if text.chars().count() <= limit {
         return visible(text);
     }
-    let kept: String = text.chars().take(limit.saturating_sub(1)).collect();
-    format!("{}…", visible(&kept))
+    visible(prefix(text, limit.saturating_sub(1))) + "…"
 }
 
 /// Formats the name of an anomaly: `stale-read` becomes `stale read`, but names such as `G-single` are kept.
@@ -254,6 +269,13 @@ mod tests {
     fn invisible_characters_are_made_visible() {
         assert_eq!(visible("a\u{0}b\u{202e}c\n"), "a␀b\u{200e}<202E>\u{200e}c␊");
         assert_eq!(shortened(&"x".repeat(10_000), 3), "xxx… (10,000 characters in all)");
+    }
+
+    #[test]
+    fn cut_text_is_shorter_and_has_whole_characters() {
+        assert_eq!(shortened(&"x".repeat(309), 300), "x".repeat(309));
+        assert_eq!([clipped("🇩🇪🇩🇰🇫🇷", 4), clipped("a👍🏽b👍🏽", 3)], ["🇩🇪…", "a…"]);
+        assert!(shortened(&"e\u{301}".repeat(99), 3).starts_with("e\u{301}…"));
     }
 
     #[test]

@@ -53,7 +53,7 @@ fn shown(plan: &Json) -> (String, Vec<String>) {
         notes.push(format!("{} of long lists", counted(left_out.items, "item")));
     }
     let total = pretty.chars().count();
-    let mut text: String = pretty.chars().take(CHARACTERS).collect();
+    let mut text = crate::text::prefix(&pretty, CHARACTERS).to_owned();
     if total > CHARACTERS {
         notes.push(format!("the last {}", counted((total - CHARACTERS) as u64, "character")));
         text.push('…');

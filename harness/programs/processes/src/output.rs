@@ -62,10 +62,8 @@ impl Lines {
 
 /// The start of a line, without control characters.
 pub fn shortened(line: &str) -> String {
-    match line.char_indices().nth(SHOWN) {
-        Some((end, _)) => visible(&line[..end]) + "…",
-        None => visible(line),
-    }
+    let start = shakedown_results::prefix(line, SHOWN);
+    visible(start) + if start.len() < line.len() { "…" } else { "" }
 }
 
 /// The words of some lines that stay the same from run to run: without numbers, dates and folders.

@@ -4,7 +4,7 @@ use shakedown_checkers::sorting::SharedSort;
 
 use super::values::shows;
 use super::{Delivery, Diagram, Kind, LONG, Lane, LaneState, Row};
-use crate::text::{counted, grouped, seconds, visible};
+use crate::text::{counted, grouped, prefix, seconds, visible};
 
 /// A message that waits this long for its receiver is remarked on, in nanoseconds.
 const LONG_QUEUE: u64 = 20_000_000;
@@ -179,5 +179,5 @@ pub fn fitted(text: &str, limit: usize) -> String {
         used += character_columns(character);
         used <= limit
     });
-    kept.chain((limit > 0).then_some('…')).collect()
+    prefix(&text, kept.count()).to_owned() + if limit > 0 { "…" } else { "" }
 }

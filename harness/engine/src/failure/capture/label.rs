@@ -89,8 +89,7 @@ pub fn shortened(text: &str, length: usize) -> String {
     if line.chars().count() <= length {
         return line.into_owned();
     }
-    let start: String = line.chars().take(length - 1).collect();
-    format!("{}…", start.trim_end())
+    format!("{}…", shakedown_results::prefix(&line, length - 1).trim_end())
 }
 
 /// The bytes as text, if they are UTF-8 without control characters other than white space.

@@ -60,7 +60,8 @@ fn action_of(act: &Act) -> Action {
 }
 
 fn action(at: u64, mut words: String) -> Action {
-    if let Some((end, _)) = words.char_indices().nth(LONGEST) {
+    let end = shakedown_results::prefix(&words, LONGEST).len();
+    if end < words.len() {
         words.replace_range(end.., "…");
     }
     Action { at, words }
