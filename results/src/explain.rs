@@ -8,6 +8,7 @@ pub mod diagram;
 pub(crate) mod events;
 #[doc(hidden)]
 pub mod explanation;
+pub(crate) mod long_values;
 pub(crate) mod nearest;
 mod phrases;
 pub(crate) mod roles;

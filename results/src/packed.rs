@@ -1,4 +1,4 @@
-//! Compression of embedded text: deflated and encoded in base64. `unpacked` in `switches.js` reverses it.
+//! Compression of embedded text: deflated and encoded in base64. `unpacked` in `payload.js` reverses it.
 
 use std::io::{Read, Write};
 

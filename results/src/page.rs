@@ -63,6 +63,7 @@ use shakedown_checkers::check::QuestionSpec;
 
 use crate::explain::diagram::{Diagram, steps};
 use crate::explain::explanation::Explanation;
+use crate::explain::long_values::with_short_values;
 use crate::explain::nearest::Nearest;
 use crate::record::trace::{MessageLine, TraceLine};
 use crate::record::{RunRecord, VerdictWord};
@@ -111,6 +112,7 @@ struct Report {
     /// False for a checked history file, which has no plan, faults or trace.
     is_run: bool,
     is_real: bool,
+    is_log: bool,
     /// Says what a replay does.
     replay_note: &'static str,
     /// The script adds the selected step to this command.
@@ -149,24 +151,34 @@ pub fn render(page: &RunPage<'_>) -> String {
 
 /// Like [`render`], with the stored explanation of a failure.
 pub(crate) fn render_explained(page: &RunPage<'_>, explanation: Option<&Explanation>) -> String {
-    html(&report(page, explanation, None))
+    html(&report(page, explanation, Source::History(None)))
 }
 
 /// Renders the page of a checked file. `reading` says how the file was understood. `has_skipped` is true if the verdict
 /// ignores something that was not understood.
 pub fn render_checked(page: &RunPage<'_>, reading: &[String], has_skipped: bool) -> String {
-    render_answered(page, None, reading, has_skipped)
+    render_answered(page, Source::History(None), reading, has_skipped)
 }
 
-/// Like [`render_checked`], with the question whose model and initial value the page uses.
+/// What the operations of a page were read from.
+#[derive(Clone, Copy, Debug)]
+pub enum Source<'a> {
+    /// With the question whose model and initial value the page uses.
+    History(Option<&'a QuestionSpec>),
+    /// A log of events, which has neither latencies nor a model.
+    Log,
+}
+
+impl Source<'_> {
+    fn is_log(self) -> bool {
+        matches!(self, Source::Log)
+    }
+}
+
+/// Like [`render_checked`], for any kind of file.
 #[doc(hidden)]
-pub fn render_answered(
-    page: &RunPage<'_>,
-    question: Option<&QuestionSpec>,
-    reading: &[String],
-    has_skipped: bool,
-) -> String {
-    let mut report = report(page, None, question);
+pub fn render_answered(page: &RunPage<'_>, source: Source<'_>, reading: &[String], has_skipped: bool) -> String {
+    let mut report = report(page, None, source);
     report.reading = reading.iter().map(|line| visible(line)).collect();
     if has_skipped {
         report.explanation.line += ", except for what was not understood (--skip-unreadable)";
@@ -188,10 +200,11 @@ fn spaced(&RunPage { history, record, trace, .. }: &RunPage<'_>) -> Option<Histo
     (!is_timed && !history.is_empty()).then(|| history.clone().with_times(|position| u64::from(position) * 1_000_000))
 }
 
-fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, question: Option<&QuestionSpec>) -> Report {
+fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, source: Source<'_>) -> Report {
     let spaced = spaced(page);
     let is_untimed = spaced.is_some();
-    let page = RunPage { history: spaced.as_ref().unwrap_or(page.history), ..*page };
+    let record = with_short_values(page.record, page.history);
+    let page = RunPage { record: &record, history: spaced.as_ref().unwrap_or(page.history), ..*page };
     let RunPage { record, history, trace, .. } = page;
 
     let diagram = explanation.and_then(|explanation| explanation.diagram.as_ref());
@@ -209,7 +222,7 @@ fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, question: Optio
     let (drawn, drawn_left_out) = Drawn::all(&analysis.scene(), &witnesses);
     // Requests have their keys inside their values, so the table would count only the final reads.
     let (keys, all_keys) = if record.has_open_load() { (Vec::new(), 0) } else { keys::rows(history, first) };
-    let has_latency = !is_untimed && !history.is_empty();
+    let has_latency = !is_untimed && !history.is_empty() && !source.is_log();
 
     Report {
         policy: policy::content_security_policy(policy::STYLE, policy::REPORT_SCRIPT),
@@ -219,6 +232,7 @@ fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, question: Optio
         run: visible(&record.run),
         is_run: !record.nodes.is_empty(),
         is_real: record.is_real(),
+        is_log: source.is_log(),
         replay_note: next_steps::replay_note(record),
         stop: next_steps::stop(record),
         next: witnesses.main().and_then(|main| NextSteps::of(&analysis, main)),
@@ -234,7 +248,7 @@ fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, question: Optio
         aside: Aside::of(&analysis),
         drawn,
         drawn_left_out,
-        timeline: TimelineSection::of(&analysis, &witnesses, question),
+        timeline: TimelineSection::of(&analysis, &witnesses, source),
         turning: record.turning_point.as_ref().map(|turning| Turning::of(turning, trace, &analysis.transactions)),
         has_latency,
         paces: performance::rows(history, &record.applied_faults, analysis.end),

@@ -18,9 +18,10 @@ use terminal_size::terminal_size_of;
 use crate::explain::cause::seen_by_clients;
 use crate::explain::diagram::Outline;
 use crate::explain::explanation::Explanation;
+use crate::explain::long_values::LongValues;
 use crate::explain::nearest::{Nearest, Row};
 use crate::explain::roles::Epoch;
-use crate::explain::witness::letter as letter_of;
+use crate::explain::witness::{client_words, letter as letter_of};
 use crate::record::replay::ReplayCommand;
 use crate::record::trace::TraceLine;
 use crate::record::{AnomalyRecord, FaultRecord, ONLY_MODE, RuledOut, RunRecord};
@@ -199,6 +200,8 @@ pub fn anomaly(history: &History, anomaly: &Anomaly) -> String {
 /// Like [`anomaly`], under its `names` in the literature, and with its common name.
 #[doc(hidden)]
 pub fn named_anomaly(history: &History, anomaly: &Anomaly, names: &str, common: Option<&str>) -> String {
+    let values = values_in(history, anomaly);
+    let clipped = |text: &str, limit| clipped(&values.apply(text), limit);
     let sentence = clipped(&anomaly.sentence, 600);
     let common = common.filter(|common| *common != anomaly_words(anomaly.name)).or_else(|| causal_noun(anomaly.name));
     let common = common.map(|common| format!(" ({common})")).unwrap_or_default();
@@ -210,12 +213,9 @@ pub fn named_anomaly(history: &History, anomaly: &Anomaly, names: &str, common: 
         let at = shown.iter().position(|shown| shown == id);
         at.map_or_else(|| format!("#{}", history.operation(*id).index()), letter_of)
     };
-    lines.extend(
-        shown
-            .iter()
-            .take(OPERATIONS)
-            .map(|id| operation(&letter(id), history.operation(*id), None, !anomaly.proof.contains(id) && !is_context)),
-    );
+    lines.extend(shown.iter().take(OPERATIONS).map(|id| {
+        operation(&letter(id), history.operation(*id), &values, None, !anomaly.proof.contains(id) && !is_context)
+    }));
     if shown.len() > OPERATIONS {
         lines.push(format!("    and {}; --format json lists all", more(shown.len() - OPERATIONS, "operation")));
     }
@@ -229,7 +229,7 @@ pub fn named_anomaly(history: &History, anomaly: &Anomaly, names: &str, common: 
             lines.push(wrapped(&format!("{taken}, {} is not legal: {}", letter(id), clipped(why, 240))));
         }
     }
-    let is_in_sentence = |edge: &Edge| sentence.contains(&edge.reason);
+    let is_in_sentence = |edge: &Edge| sentence.contains(&values.apply(&edge.reason));
     if !anomaly.edges.is_empty() && anomaly.edges.iter().all(is_in_sentence) {
         let step = |edge: &Edge| format!("{} before {} ({})", letter(&edge.from), letter(&edge.to), edge.kind);
         lines.push(wrapped(&anomaly.edges.iter().map(step).collect::<Vec<_>>().join(", ")));
@@ -250,6 +250,15 @@ pub fn named_anomaly(history: &History, anomaly: &Anomaly, names: &str, common: 
     lines.join("\n")
 }
 
+/// Shortens the long keys and values of an anomaly in a text about it.
+pub fn with_short_values(text: &str, history: &History, anomaly: &Anomaly) -> String {
+    values_in(history, anomaly).apply(text)
+}
+
+fn values_in(history: &History, anomaly: &Anomaly) -> LongValues {
+    LongValues::in_operations(history, anomaly.operations().into_iter().map(|id| history.operation(id)))
+}
+
 /// Example: `1 more operation`.
 fn more(number: usize, one: &str) -> String {
     plural(number, &format!("more {one}"))
@@ -262,12 +271,13 @@ const ORDERS: usize = 4;
 fn witness(history: &History, trace: &[TraceLine], anomaly: &AnomalyRecord) -> Vec<String> {
     let wanted: HashSet<u64> = anomaly.operations.iter().copied().collect();
     let shown = history.operations().filter(|operation| wanted.contains(&operation.index()));
+    let values = LongValues::in_operations(history, shown.clone());
     let mut lines = Vec::new();
     for (at, shown) in shown.take(OPERATIONS).enumerate() {
         let answered = trace.iter().rfind(|line| {
             line.event == "answered" && line.fields.get("operation").and_then(|o| o.as_u64()) == Some(shown.index())
         });
-        lines.push(operation(&letter_of(at), shown, answered, anomaly.sources.contains(&shown.index())));
+        lines.push(operation(&letter_of(at), shown, &values, answered, anomaly.sources.contains(&shown.index())));
     }
     if wanted.len() > OPERATIONS {
         lines.push(format!("    and {}; the report shows all", more(wanted.len() - OPERATIONS, "operation")));
@@ -275,9 +285,15 @@ fn witness(history: &History, trace: &[TraceLine], anomaly: &AnomalyRecord) -> V
     lines
 }
 
-fn operation(letter: &str, operation: Operation<'_>, answered: Option<&TraceLine>, source: bool) -> String {
+fn operation(
+    letter: &str,
+    operation: Operation<'_>,
+    values: &LongValues,
+    answered: Option<&TraceLine>,
+    source: bool,
+) -> String {
     let words = operation_words(operation);
-    let what = clipped(&words, columns().map_or(40, |columns| columns.saturating_sub(48).clamp(18, 40)));
+    let room = columns().map_or(40, |columns| columns.saturating_sub(48).clamp(18, 40));
     // A transaction, a variant of the user's own type, or a request to a store is long, and its result comes last. It
     // gets a line of its own.
     let has_parts = [operation.argument(), operation.result()].iter().any(|value| matches!(value, Value::Map(_)));
@@ -287,13 +303,13 @@ fn operation(letter: &str, operation: Operation<'_>, answered: Option<&TraceLine
             has_parts || matches!(function, "txn" | "etcd" | "batch") || function.starts_with(char::is_uppercase)
         }
     };
-    let is_below = what.ends_with('…') && is_long;
+    let is_below = is_long && visible(&words).chars().count() > room;
     let below = if is_below {
-        format!("\n{}", filled(&clipped(&words, 240), "     ", 6, columns().unwrap_or(LINE)))
+        format!("\n{}", filled(&values.fitted(&words, 240), "     ", 6, columns().unwrap_or(LINE)))
     } else {
         String::new()
     };
-    let what = if is_below { clipped(operation.function(), 18) } else { what };
+    let what = if is_below { clipped(operation.function(), 18) } else { clipped(&values.fitted(&words, room), room) };
     let when = operation.period();
     let outcome = match operation.outcome() {
         Outcome::Ok => "ok",
@@ -312,17 +328,10 @@ fn operation(letter: &str, operation: Operation<'_>, answered: Option<&TraceLine
         "write" | "put" | "cas" | "append" | "txn" => "  (wrote the value)",
         _ => "  (context)",
     };
-    let (index, process) = (format!("#{}", operation.index()), client(operation));
+    let index = format!("#{}", operation.index());
+    let process = client_words(operation.history(), operation.process());
     let line = format!("    {letter} {index:<6} {process:<10} {what:<18} {when:<18} {outcome:<4}");
     beside(line, &visible(&format!("{}{note}", by.unwrap_or_default())), columns()) + &below
-}
-
-/// The name of a client, or `process 3`.
-fn client(operation: Operation<'_>) -> String {
-    match operation.history().client_name(operation.process()) {
-        Some(_) => visible(&operation.client().to_string()),
-        None => format!("process {}", operation.process()),
-    }
 }
 
 /// Appends `more` to the line, or puts it below if the terminal is too narrow.

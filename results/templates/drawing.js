@@ -8,8 +8,11 @@ const GUTTER = 112,
   LATENCY = 52,
   GAP = 6;
 
-/** Computes the vertical positions of all rows. */
-function layOut(run, hasLatency) {
+/**
+ * Computes the vertical positions of all rows. The nodes come before the clients, of which there may be many.
+ * @param {any} run @param {boolean} hasLatency @param {number[]} shown the lanes of clients, from the top
+ */
+function layOut(run, hasLatency, shown) {
   const kinds = [];
   for (const fault of run.faults) {
     let row = kinds.find(
@@ -30,12 +33,21 @@ function layOut(run, hasLatency) {
     row.y = y;
     y += FAULT;
   }
-  const latencyTop = kinds.length ? y + GAP : y;
-  const laneTop = hasLatency ? latencyTop + LATENCY + GAP : latencyTop;
-  const valueTop = laneTop + lanes * lane + GAP;
-  const nodeTop = run.values.size ? valueTop + NODE + GAP : valueTop;
-  const height = nodeTop + run.nodes.length * NODE + (run.phases.length ? 18 : GAP);
-  return { kinds, lane, latencyTop, laneTop, valueTop, nodeTop, height };
+  const nodeTop = kinds.length ? y + GAP : y;
+  const valueTop = run.nodes.length ? nodeTop + run.nodes.length * NODE + GAP : nodeTop;
+  const laneTop = run.values.size ? valueTop + NODE + GAP : valueTop;
+  const latencyTop = laneTop + shown.length * lane + GAP;
+  const height = latencyTop + (hasLatency ? LATENCY : 0) + (run.phases.length ? 18 : GAP);
+  const tops = new Map(shown.map((n, place) => [n, laneTop + place * lane]));
+  return { kinds, lane, shown, tops, latencyTop, laneTop, valueTop, nodeTop, height };
+}
+
+const SEGMENTER = new Intl.Segmenter();
+
+/** A part of a number would read as another number, and a part of an emoji as none. @param {string} text */
+function indivisibleParts(text) {
+  if (/[^ -~…→]/.test(text)) return Array.from(SEGMENTER.segment(text), (part) => part.segment);
+  return text.match(/(?<!\d)\d{1,12}(?!\d)|./g);
 }
 
 /** Resolves the colours of the style sheet, because a canvas can't use CSS variables. */
@@ -134,12 +146,13 @@ function decadesOf(run) {
 }
 
 class Drawing {
-  constructor(run, canvas) {
+  constructor(run, canvas, axisCopy) {
     this.run = run;
     this.canvas = canvas;
+    this.axisCopy = axisCopy;
     this.pen = canvas.getContext("2d", { alpha: false });
     this.decades = "latency" in canvas.dataset ? decadesOf(run) : null;
-    this.layout = layOut(run, this.decades !== null);
+    this.layout = layOut(run, this.decades !== null, []);
     this.view = { from: 0, to: Math.max(run.end, run.tick) };
     this.selected = -1;
     this.letters = new Map();
@@ -149,8 +162,43 @@ class Drawing {
     this.range = null;
     /** The key whose values are shown. */
     this.valued = run.values.keys().next().value;
-    this.canvas.style.height = `${this.layout.height}px`;
     this.theme();
+
+    // The page must not move when lanes appear.
+    const all = layOut(run, this.decades !== null, [...run.rowsOf.keys()]);
+    canvas.parentElement.style.height = `${all.height + 2}px`;
+    axisCopy.style.height = `${OVERVIEW + AXIS}px`;
+    canvas.style.marginTop = `-${OVERVIEW + AXIS}px`;
+  }
+
+  /** A client gets its lane once one of its operations is in view, and keeps it. Those of the proof come first. */
+  addLanes() {
+    const { run, view, layout } = this;
+    const isInView = (lane) => {
+      const rows = run.rowsOf[lane],
+        last = firstAt(rows, run.start, view.to + run.tick) - 1;
+      return last >= 0 && this.until(rows, last) >= view.from;
+    };
+    const ofProof = [...this.letters.keys()].map((row) => run.lane[row]).sort((a, b) => a - b);
+    const shown = [...new Set([...layout.shown, ...ofProof, ...[...run.rowsOf.keys()].filter(isInView)])];
+    if (shown.length === layout.shown.length) return;
+
+    this.layout = layOut(run, this.decades !== null, shown);
+    this.ratio = 0;
+  }
+
+  /** Scrolls the lane of an operation into sight. @param {number} row */
+  scrollTo(row) {
+    this.addLanes();
+    const stage = this.canvas.parentElement,
+      top = this.layout.tops.get(this.run.lane[row]);
+    const lowest = top + this.layout.lane - stage.clientHeight;
+    stage.scrollTop = Math.min(Math.max(stage.scrollTop, lowest), top - OVERVIEW - AXIS);
+  }
+
+  /** Returns the lane of a client at a height, if there is one. @param {number} y */
+  laneAt(y) {
+    return this.layout.shown[Math.floor((y - this.layout.laneTop) / this.layout.lane)];
   }
 
   theme() {
@@ -167,6 +215,9 @@ class Drawing {
     this.ratio = ratio;
     this.canvas.width = Math.round(width * ratio);
     this.canvas.height = Math.round(this.layout.height * ratio);
+    this.canvas.style.height = `${this.layout.height}px`;
+    this.axisCopy.width = this.canvas.width;
+    this.axisCopy.height = Math.round((OVERVIEW + AXIS) * ratio);
     const c = this.colours;
     this.infoHatch = hatch(this.pen, c["info-ground"], c.info, 6, ratio);
     this.downHatch = hatch(this.pen, c.down, c["down-line"], 5, ratio);
@@ -193,6 +244,7 @@ class Drawing {
   }
 
   draw() {
+    this.addLanes();
     this.fit();
     const { pen, run, layout, colours: c } = this;
     pen.setTransform(this.ratio, 0, 0, this.ratio, 0, 0);
@@ -214,11 +266,12 @@ class Drawing {
     run.nodes.forEach((node, n) => this.node(node, layout.nodeTop + n * NODE));
     this.values();
     if (this.decades) this.latencies();
-    run.rowsOf.forEach((rows, n) => this.lane(rows, layout.laneTop + n * layout.lane));
+    layout.tops.forEach((top, n) => this.lane(run.rowsOf[n], top));
     this.marks();
     this.highlights();
     pen.restore();
     this.names();
+    if (this.canvas.width) this.axisCopy.getContext("2d").drawImage(this.canvas, 0, 0);
   }
 
   font(size, weight = "", family = this.colours.font) {
@@ -280,7 +333,7 @@ class Drawing {
       const left = this.x(fault.from),
         right = this.x(fault.to);
       if (right >= GUTTER && left <= this.width)
-        pen.fillRect(left, layout.latencyTop - 3, Math.max(1, right - left), layout.nodeTop - layout.latencyTop - 3);
+        pen.fillRect(left, layout.nodeTop - 3, Math.max(1, right - left), layout.height);
     }
     pen.globalAlpha = 1;
   }
@@ -309,17 +362,29 @@ class Drawing {
     );
   }
 
+  /** Shortens a text in its middle: its end has the value of an operation, or the number of a client. */
+  fitted(text, room) {
+    const width = (shown) => this.pen.measureText(shown).width;
+    if (width(text) <= room) return text;
+
+    const letters = indivisibleParts(text);
+    for (
+      let kept = Math.min(Math.ceil((letters.length * room) / width(text)), letters.length - 1);
+      kept >= 2;
+      kept -= 1
+    ) {
+      const start = Math.ceil(kept / 2);
+      const shown = `${letters.slice(0, start).join("")}…${letters.slice(start - kept).join("")}`;
+      if (width(shown) <= room) return shown;
+    }
+    return "";
+  }
+
   /** Writes text, shortened to the available width, or nothing if there is too little room. */
   write(text, x, y, room, ink, halo) {
     const { pen } = this;
-    if (room < 14 || !text) return;
-    let shown = text;
-    if (pen.measureText(shown).width > room) {
-      let length = Math.max(0, Math.floor((shown.length * room) / pen.measureText(shown).width));
-      while (length > 0 && pen.measureText(`${shown.slice(0, length)}…`).width > room) length -= 1;
-      if (length < 2) return;
-      shown = `${shown.slice(0, length)}…`;
-    }
+    const shown = room >= 14 && text ? this.fitted(text, room) : "";
+    if (!shown) return;
     pen.textAlign = "left";
     if (halo) {
       pen.fillStyle = halo;
@@ -535,7 +600,7 @@ class Drawing {
     for (const [row, letter] of this.letters) {
       const rows = run.rowsOf[run.lane[row]],
         n = run.place[row];
-      const top = layout.laneTop + run.lane[row] * layout.lane + 2,
+      const top = layout.tops.get(run.lane[row]) + 2,
         height = layout.lane - 4;
       const left = this.x(run.start[row]),
         right = this.x(this.until(rows, n));
@@ -573,7 +638,7 @@ class Drawing {
           text,
           (inside ? right : badge + letters) + 4,
           top + height / 2 + 0.5,
-          Math.min(160, free - letters - 4),
+          Math.min(160, free - letters - 4, GUTTER + this.plot - right - letters - 8),
           c.ink,
           c.panel,
         );
@@ -595,7 +660,7 @@ class Drawing {
       pen.strokeStyle = c.ink;
       pen.lineWidth = 1.5;
       pen.setLineDash([4, 2]);
-      pen.strokeRect(left - 3, layout.laneTop + run.lane[row] * layout.lane - 0.5, right - left + 6, layout.lane + 1);
+      pen.strokeRect(left - 3, layout.tops.get(run.lane[row]) - 0.5, right - left + 6, layout.lane + 1);
       pen.setLineDash([]);
     }
   }
@@ -622,18 +687,20 @@ class Drawing {
         pen.fillText(`${Number(`1e${decade + 3}`)} ms`, GUTTER - 4, layout.latencyTop + (n ? 4 : LATENCY - 4)),
       );
     }
-    if (layout.lane >= 12)
-      run.laneNames.forEach((text, n) => name(text, layout.laneTop + (n + 0.5) * layout.lane, c.ink));
+    if (layout.lane >= 12) layout.tops.forEach((top, n) => name(run.laneNames[n], top + layout.lane / 2, c.ink));
     if (run.values.has(this.valued))
-      name(this.valued ? `model, key ${this.valued}` : "model's value", layout.valueTop + 0.5 * NODE, c.ink);
+      name(
+        this.valued ? `model, key ${run.values.get(this.valued).label}` : "model's value",
+        layout.valueTop + 0.5 * NODE,
+        c.ink,
+      );
     run.nodes.forEach((node, n) => name(node.name, layout.nodeTop + (n + 0.5) * NODE, c.ink));
   }
 
   /** Returns the operation at a point, or -1. */
   operationAt(x, y) {
-    const { run, layout } = this;
-    const n = Math.floor((y - layout.laneTop) / layout.lane);
-    const rows = run.rowsOf[n];
+    const { run } = this;
+    const rows = run.rowsOf[this.laneAt(y)];
     if (!rows || x < GUTTER) return -1;
     const at = firstAt(rows, run.start, this.time(x));
     let best = -1,
@@ -657,9 +724,9 @@ class Drawing {
     const row = this.operationAt(x, y);
     const span = (from, to) => `${from.toFixed(3)}..${Number.isNaN(to) ? "never" : to.toFixed(3)} s`;
     if (row >= 0)
-      return `#${run.index[row]} p${run.process(row)} ${run.long(row)} · ${["ok", "fail", "info"][run.outcome[row]]} · ${span(run.start[row], run.finish[row])}`;
+      return `#${run.index[row]} ${run.client(row)} ${run.long(row)} · ${["ok", "fail", "info"][run.outcome[row]]} · ${span(run.start[row], run.finish[row])}`;
     const time = this.time(x);
-    if (x < GUTTER) return run.laneTitles[Math.floor((y - layout.laneTop) / layout.lane)] ?? "";
+    if (x < GUTTER) return run.laneTitles[this.laneAt(y)] ?? "";
     for (const kind of layout.kinds) {
       if (y < kind.y || y >= kind.y + FAULT) continue;
       const fault = kind.faults.find((candidate) => candidate.from <= time && time <= candidate.to);

@@ -67,6 +67,39 @@ startTabs(byId("side-tabs"), "data-side");
 // A run that passed opens with what it has tested.
 reveal(document.querySelector(".evidence"));
 
+/** Scrolls the picture of the first screen to the selected moment, if the screen is too narrow for all of it. */
+function scrollToMoment() {
+  const moment = document.querySelector(".moments label:has(:checked)")?.getAttribute("data-moment");
+  const number = document.querySelector(`.course [data-moment="${moment}"]`);
+  if (!number) return;
+
+  const box = number.closest(".scroll"),
+    inner = number.getBoundingClientRect(),
+    outer = box.getBoundingClientRect();
+  // What led to a moment lies to its left.
+  if (inner.left < outer.left || inner.right > outer.right)
+    box.scrollLeft += inner.left - outer.left - outer.width * 0.75;
+}
+document.querySelector(".moments")?.addEventListener("change", scrollToMoment);
+
+/** Keeps the label of a bar in sight while the bar is. @param {Element} box scrolls the picture */
+function keepLabelsInSight(box) {
+  const edge = box.getBoundingClientRect().left + 4;
+  for (const label of /** @type {NodeListOf<SVGTextElement>} */ (box.querySelectorAll("svg svg > text"))) {
+    // A label above its bar is a block of its own.
+    let block = /** @type {Element} */ (label.parentElement);
+    if (block.matches(".fault-name")) block = block.previousElementSibling;
+    if (block.matches(".caption")) block = block.nextElementSibling;
+
+    label.style.translate = "";
+    const text = label.getBoundingClientRect(),
+      bar = block.querySelector("rect").getBoundingClientRect();
+    label.style.translate = `${Math.max(0, Math.min(edge - text.left, bar.right - text.right - 15))}px`;
+  }
+}
+const pictureBox = document.querySelector(".lanes-of-failure .scroll");
+pictureBox?.addEventListener("scroll", () => keepLabelsInSight(pictureBox));
+
 // The picture of the first screen repeats the numbers of its moments.
 for (const number of document.querySelectorAll(".course [data-moment]")) {
   number.addEventListener("click", () => byId(`moment-${number.getAttribute("data-moment")}`).click());

@@ -9,9 +9,25 @@
  * @property {Int32Array} lane @property {Uint8Array} outcome 0 ok, 1 fail, 2 info
  * @property {Int32Array} place the position within its lane
  * @property {number[][]} rowsOf the rows of each lane, ordered by start
- * @property {Map<string, { rows: number[], texts: string[], illegal: Set<number> }>} values the values of each key, in the order of its operations
+ * @property {Map<string, { label: string, rows: number[], texts: string[], illegal: Set<number> }>} values the values of each key, in the order of its operations
  * @property {(row: number) => string} short `w 7=5`
  */
+
+/** Decompresses an embedded text. @param {string} id */
+async function unpacked(id) {
+  const packed = byId(id).textContent;
+  return new Response(new Blob([bytesOf(packed)]).stream().pipeThrough(new DecompressionStream("deflate-raw"))).text();
+}
+
+/** @param {string} packed base64 @returns {Uint8Array<ArrayBuffer>} */
+function bytesOf(packed) {
+  if ("fromBase64" in Uint8Array) return /** @type {any} */ (Uint8Array).fromBase64(packed);
+  // Older browsers: a plain loop takes a tenth of the time of an iterator.
+  const letters = atob(packed),
+    bytes = new Uint8Array(letters.length);
+  for (let at = 0; at < bytes.length; at += 1) bytes[at] = letters.charCodeAt(at);
+  return bytes;
+}
 
 async function readRun() {
   const p = JSON.parse(await unpacked("payload"));
@@ -65,12 +81,21 @@ async function readRun() {
   const answers = new Map(p.answered.row.map((by, n) => [(answered += by), n]));
   const errors = new Map(p.error.row.map((row, n) => [row, p.strings[p.error.text[n]]]));
 
+  /** A long string has a short form, which keeps the places where it differs from similar ones. */
+  const brief = (at) => p.labels[at] ?? p.strings[at];
+  const client = (process) => p.names[process] ?? `process ${process}`;
+  const laneName = (processes, most, separator) => {
+    const names = processes.map((process, n) => (n === 0 || process in p.names ? client(process) : process));
+    return names.length > most ? `${names[0]}, …` : names.join(separator);
+  };
+
   const values = new Map(
     p.states.map((key) => [
       p.strings[p.key[key.row[0]]] ?? "",
       {
+        label: brief(p.key[key.row[0]]),
         rows: key.row,
-        texts: key.value.map((text) => p.strings[text]),
+        texts: key.value.map(brief),
         illegal: new Set(key.illegal),
       },
     ]),
@@ -84,15 +109,14 @@ async function readRun() {
       got = p.result[row];
     if (!asked && text("function", row) === "write") return "nil";
     if (!asked && (!ok || (!got && text("function", row) !== "read"))) return "";
-    if (!asked) return got ? p.strings[got] : "nil";
+    if (!asked) return got ? brief(got) : "nil";
     const isRecord = text("function", row) === "call" && p.strings[asked].startsWith("{");
-    if (!ok || !got || (got === asked && (isRecord || p.echoing.includes(text("function", row)))))
-      return p.strings[asked];
-    if (p.strings[asked].startsWith("[[") && p.strings[got].startsWith("[")) return p.strings[got];
-    return `${p.strings[asked]} → ${p.strings[got]}`;
+    if (!ok || !got || (got === asked && (isRecord || p.echoing.includes(text("function", row))))) return brief(asked);
+    if (p.strings[asked].startsWith("[[") && p.strings[got].startsWith("[")) return brief(got);
+    return `${brief(asked)} → ${brief(got)}`;
   };
   const label = (row, name) => {
-    const key = text("key", row),
+    const key = brief(p.key[row]),
       said = value(row);
     return name + (key ? ` ${key}` : "") + (said ? (key ? "=" : " ") + said : "");
   };
@@ -108,10 +132,8 @@ async function readRun() {
     outcome,
     rowsOf,
     rowOf,
-    laneNames: p.lanes.map(
-      (processes) => `process ${processes.length > 2 ? `${processes[0]}, …` : processes.join(", ")}`,
-    ),
-    laneTitles: p.lanes.map((processes) => `process ${processes.join(", then ")}`),
+    laneNames: p.lanes.map((processes) => laneName(processes, 2, ", ")),
+    laneTitles: p.lanes.map((processes) => laneName(processes, Infinity, ", then ")),
     faults: p.faults.map((fault) => ({ ...fault, from: seconds(fault.from), to: seconds(fault.to) })),
     nodes: p.nodes.map((node) => ({
       name: node.name,
@@ -135,8 +157,9 @@ async function readRun() {
       return label(row, name === "read" ? "r" : name === "write" ? "w" : name);
     },
     long: (row) => label(row, text("function", row)),
-    process: (row) => p.process[row],
+    client: (row) => client(p.process[row]),
     key: (row) => text("key", row),
+    keyLabel: (row) => brief(p.key[row]),
     /** Returns labels and texts for the details of an operation. */
     details: (row) => {
       const n = answers.get(row);
@@ -150,7 +173,7 @@ async function readRun() {
             (!epoch ? "" : role ? ` of ${epoch}` : `, in ${epoch}`);
       const rows = [
         ["operation", `#${index[row]}`],
-        ["process", String(p.process[row])],
+        ["client", client(p.process[row])],
         ["function", text("function", row)],
         ["key", text("key", row)],
         ["argument", text("argument", row) || "nil"],

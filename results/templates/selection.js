@@ -10,9 +10,8 @@ function markSelected(selected) {
     else old.classList.remove("chosen");
   }
   for (const chart of document.querySelectorAll("svg[data-axis]")) markChart(chart, selected);
-  trace.range = selected && [Math.floor(selected.from * 1000) / 1000, Math.ceil(selected.to * 1000) / 1000];
   trace.operation = selected?.operation === undefined ? "" : String(selected.operation);
-  listTrace();
+  markTrace(selected ? [selected.from, selected.to] : []);
   if (!selected) return;
   for (const link of document.querySelectorAll(".faults a[href^='#t=']")) {
     const [from, to] = rangeOf(link.getAttribute("href").slice(3));
@@ -66,7 +65,7 @@ function valuesOf(run, key, selected) {
   const title = document.createElement("h3"),
     note = document.createElement("p"),
     table = document.createElement("table");
-  title.textContent = key ? `Key ${key} after each operation` : "The value after each operation";
+  title.textContent = key ? `Key ${values.label} after each operation` : "The value after each operation";
   note.className = "note";
   note.textContent =
     "The operations are in an order that their times allow. The values are the model's, and no node need have held them." +
@@ -75,7 +74,7 @@ function valuesOf(run, key, selected) {
       ? ` Showing ${Math.min(to, values.rows.length) - from} of ${values.rows.length}.`
       : "");
   const head = table.createTHead().insertRow();
-  for (const name of ["#", "completed, s", "process", "operation", "value after it"]) {
+  for (const name of ["#", "completed, s", "client", "operation", "value after it"]) {
     const cell = document.createElement("th");
     cell.scope = "col";
     cell.textContent = name;
@@ -90,7 +89,7 @@ function valuesOf(run, key, selected) {
     link.textContent = String(run.index[row]);
     line.insertCell().append(link);
     const completed = Number.isNaN(run.finish[row]) ? "never" : run.finish[row].toFixed(3);
-    for (const text of [completed, String(run.process(row)), run.long(row), values.texts[at]]) {
+    for (const text of [completed, run.client(row), run.long(row), values.texts[at]]) {
       const cell = line.insertCell();
       cell.textContent = text;
       cell.dir = "auto";

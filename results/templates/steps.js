@@ -28,11 +28,14 @@ class Stepper {
   /**
    * @param {Steps} data @param {string[]} nodes
    * @param {(selection: string) => void} select selects `op=3` or `t=1.20..1.35` in the rest of the page
+   * @param {(selection: string) => void} link puts `step=3` into the address
    */
-  constructor(data, nodes, select) {
+  constructor(data, nodes, select, link) {
     this.data = data;
     this.nodes = nodes;
     this.select = select;
+    this.link = link;
+    this.rows = [...document.querySelectorAll(".diagram .row")];
     this.step = -1;
     /** @type {Element | null} */
     this.row = null;
@@ -45,7 +48,7 @@ class Stepper {
   }
 
   listenToStory() {
-    for (const row of document.querySelectorAll(".diagram .row")) {
+    for (const row of this.rows) {
       row.addEventListener("click", () => this.toRow(row));
       row.addEventListener("keydown", (/** @type {KeyboardEvent} */ event) => {
         if (event.key !== "Enter" && event.key !== " ") return;
@@ -66,12 +69,12 @@ class Stepper {
   }
 
   filter() {
-    const words = byId("step-filter").value.toLowerCase().split(" "),
+    const matches = matcherOf(byId("step-filter").value),
       onlyMessages = byId("only-messages").checked;
     this.found = [...this.data.steps.keys()].filter((n) => {
       const step = this.data.steps[n];
-      const text = [secondsOf(step), step.route, step.text, step.whole, step.source].join(" ").toLowerCase();
-      return (!onlyMessages || step.kind === "message") && words.every((word) => text.includes(word));
+      const text = [secondsOf(step), step.route, step.text, step.whole, step.source].join(" ");
+      return (!onlyMessages || step.kind === "message") && matches(text);
     });
     this.listAroundStep();
   }
@@ -128,6 +131,34 @@ class Stepper {
     this.showRow(row);
     scrollPaneTo(row);
     leaveFirstScreen();
+
+    // Some rows have no step, or share it with another row.
+    const n = stepOfRow(row);
+    if (this.data.steps[n]) markTrace([this.data.steps[n].at / 1e9, ...(trace.range ?? [])]);
+    this.link(row === this.rowOfStep(n) ? `step=${n}` : `row=${this.rows.indexOf(row)}`);
+  }
+
+  /** @param {number} n @returns {Element | undefined} */
+  rowOfStep(n) {
+    return this.data.steps[n] && this.rows.find((row) => stepOfRow(row) === n);
+  }
+
+  /** Opens the story at a row that an address names. @param {Element | undefined} row */
+  openRow(row) {
+    if (!row) return;
+    reveal(row);
+    row.closest("details")?.toggleAttribute("open", true);
+    this.toRow(row);
+  }
+
+  /** Opens the story at a step that an address names, or else the list. @param {number} n */
+  openStep(n) {
+    const row = this.rowOfStep(n);
+    if (row) this.openRow(row);
+    else if (this.data.steps[n]) {
+      reveal(byId("messages"));
+      this.toStep(n);
+    }
   }
 
   /** @param {Element} row */
@@ -149,6 +180,7 @@ class Stepper {
     this.show(n, above ?? n - 1, [`${secondsOf(step)} ${step.route} ${step.text}`, step.whole]);
     document.querySelector(`.diagram [data-step="${n}"]`)?.classList.add("opened");
     leaveFirstScreen();
+    this.link(`step=${n}`);
   }
 
   /** @param {number} seconds */

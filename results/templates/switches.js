@@ -1,5 +1,5 @@
 "use strict";
-// Theme, copying, dialogs and the trace search: everything except the timeline.
+// Theme, copying and dialogs, which all pages have.
 document.documentElement.classList.add("scripts");
 
 /** @param {string} id @returns {any} the element with this id, or null */
@@ -65,68 +65,3 @@ for (const button of document.querySelectorAll("[data-copies]")) {
   button.addEventListener("click", () => copy(button.getAttribute("data-copies")));
 }
 byId("help")?.addEventListener("click", () => byId("keys").showModal());
-
-// Scroll the trace to the last line of the witness.
-const marked = [...document.querySelectorAll("#log tr.m")].at(-1);
-if (marked instanceof HTMLElement) {
-  const box = byId("log").parentElement;
-  box.scrollTop = Math.max(0, marked.offsetTop - box.clientHeight / 2);
-}
-
-/** Decompresses an embedded text. @param {string} id */
-async function unpacked(id) {
-  const packed = byId(id).textContent;
-  return new Response(new Blob([bytesOf(packed)]).stream().pipeThrough(new DecompressionStream("deflate-raw"))).text();
-}
-
-/** @param {string} packed base64 @returns {Uint8Array<ArrayBuffer>} */
-function bytesOf(packed) {
-  if ("fromBase64" in Uint8Array) return /** @type {any} */ (Uint8Array).fromBase64(packed);
-  // Older browsers: a plain loop takes a tenth of the time of an iterator.
-  const letters = atob(packed),
-    bytes = new Uint8Array(letters.length);
-  for (let at = 0; at < bytes.length; at += 1) bytes[at] = letters.charCodeAt(at);
-  return bytes;
-}
-
-// The trace: all lines if they are embedded, otherwise those shown. A search and a selected time range restrict it.
-const filter = byId("filter"),
-  FOUND = 500;
-const trace = { lines: null, opened: null, range: null, operation: "" };
-
-async function listTrace() {
-  const table = byId("log");
-  if (!table) return;
-  const body = table.tBodies[0];
-  trace.opened ??= [...body.rows];
-  trace.lines ??= byId("lines")
-    ? (await unpacked("lines")).trimEnd().split("\n")
-    : trace.opened.map((row) => [...row.cells].map((cell) => cell.textContent.trim()).join("\t"));
-  // Read the input only now: it may have changed during decompression.
-  const wanted = filter.value.toLowerCase(),
-    { range, operation } = trace;
-  if (!wanted && !range) {
-    body.replaceChildren(...trace.opened);
-    byId("filtered").textContent = "";
-    return;
-  }
-  const isDuring = (line) => {
-    const time = parseFloat(line);
-    return range[0] <= time && time <= range[1];
-  };
-  const found = trace.lines.filter((line) => (!range || isDuring(line)) && line.toLowerCase().includes(wanted));
-  body.replaceChildren(
-    ...found.slice(0, FOUND).map((line) => {
-      const row = document.createElement("tr");
-      for (const text of line.split("\t")) row.insertCell().textContent = text;
-      if (operation && ` ${line.split("\t")[3]} `.includes(` operation=${operation} `)) row.className = "m";
-      return row;
-    }),
-  );
-  const during = range ? ` during the selection, ${range[0].toFixed(3)} to ${range[1].toFixed(3)} s` : "";
-  byId("filtered").textContent =
-    (found.length > FOUND
-      ? `${found.length} lines; showing the first ${FOUND}`
-      : `${found.length} of ${trace.lines.length} lines`) + during;
-}
-filter?.addEventListener("input", listTrace);

@@ -3,17 +3,19 @@
 async function startTimeline() {
   const run = await readRun();
   const canvas = byId("canvas");
-  const drawing = new Drawing(run, canvas);
+  const drawing = new Drawing(run, canvas, byId("axis"));
   const whole = { from: 0, to: Math.max(run.end, run.tick * 10) };
   const shortest = run.tick * 8;
   const stepper = new Stepper(
     await readSteps(),
     run.nodes.map((node) => node.name),
     selectPart,
+    address,
   );
   let witness = 0,
     step = -1,
-    asked = 0;
+    asked = 0,
+    isFollowing = false;
 
   const redraw = () => {
     if (asked) return;
@@ -137,11 +139,7 @@ async function startTimeline() {
       say(null, "Nothing is selected.");
       mark(null);
       // Otherwise, following the same link again would do nothing.
-      try {
-        history.replaceState(null, "", location.href.split("#")[0]);
-      } catch {
-        /* the address keeps its fragment */
-      }
+      if (link) address("");
       return;
     }
     const letter = drawing.letters.get(row);
@@ -154,15 +152,30 @@ async function startTimeline() {
       const span = Math.max(Math.min(view.to - view.from, Math.max((to - from) * 20, 0.4)), (to - from) * 1.5);
       show((from + to - span) / 2, (from + to + span) / 2);
     }
+    drawing.scrollTo(row);
     mark({ from: run.start[row], to, operation: run.index[row], key: run.key(row) });
     if (link) address(`op=${run.index[row]}`);
   }
 
-  function address(text) {
+  /** Puts a selection into the address, last. A moment is selected independently of the others. */
+  function address(selection) {
+    if (isFollowing) return;
+    const isMoment = (part) => part.startsWith("moment=");
+    const parts = location.hash.slice(1).split("&");
+    const kept = parts.filter((part) => part.includes("=") && isMoment(part) !== isMoment(selection));
+    const fragment = [...kept, selection].filter(Boolean).join("&");
+
+    // Back should not retrace each step.
+    const isStep = (part) => /^(step|row)=/.test(part);
+    const replaces = !selection || (isStep(selection) && isStep(parts.at(-1)));
     try {
-      history.pushState(null, "", `#${text}`);
+      history[replaces ? "replaceState" : "pushState"](
+        null,
+        "",
+        fragment ? `#${fragment}` : location.href.split("#")[0],
+      );
     } catch {
-      location.hash = text;
+      if (fragment) location.hash = fragment;
     }
   }
 
@@ -177,7 +190,7 @@ async function startTimeline() {
     }
   }
 
-  /** Follows links such as `#op=123`, `#w=1`, `#key=7` and `#t=1.20..1.35`, which `&` combines. The browser handles all others. */
+  /** Follows links such as `#op=123`, `#step=45` and `#t=1.20..1.35`, which `&` combines. The browser handles all others. */
   function follow() {
     const parts = new Map(
       location.hash
@@ -188,10 +201,19 @@ async function startTimeline() {
           return [part.slice(0, at), part.slice(at + 1)];
         }),
     );
-    if (!["w", "key", "t", "op", "step"].some((name) => parts.has(name))) {
-      if (!location.hash && (drawing.selected >= 0 || drawing.range)) select(-1);
-      return;
-    }
+
+    isFollowing = true;
+    if (["w", "key", "t", "op", "step", "row"].some((name) => parts.has(name))) followSelection(parts);
+    else if ((!location.hash || parts.has("moment")) && (drawing.selected >= 0 || drawing.range)) select(-1);
+
+    const moment = location.hash ? byId(`moment-${parts.get("moment")}`) : document.querySelector(".moments [checked]");
+    moment?.click();
+    if ([...parts.keys()].at(-1) === "moment") moment?.closest(".outline").scrollIntoView({ behavior: "instant" });
+    isFollowing = false;
+  }
+
+  /** @param {Map<string, string>} parts of the address */
+  function followSelection(parts) {
     drawing.selected = -1;
     drawing.range = null;
     mark(null);
@@ -214,7 +236,7 @@ async function startTimeline() {
       say(
         null,
         rows.length
-          ? `Key ${key}: ${rows.length} operation${rows.length === 1 ? "" : "s"}. Press Esc to show the other keys again.`
+          ? `Key ${run.keyLabel(rows[0])}: ${rows.length} operation${rows.length === 1 ? "" : "s"}. Press Esc to show the other keys again.`
           : `There is no operation on key ${key} in this run.`,
       );
       drawing.selected = -1;
@@ -233,10 +255,15 @@ async function startTimeline() {
       else select(row, false);
       visit();
     }
-    if (parts.has("step")) stepper.toStep(Number(parts.get("step")));
+    if (parts.has("step")) stepper.openStep(Number(parts.get("step")));
+    if (parts.has("row")) stepper.openRow(stepper.rows[Number(parts.get("row"))]);
   }
 
   function nextOfWitness(by) {
+    // A broken invariant has no operations, but the harm that clients saw has.
+    const first = run.witnesses.findIndex((rows) => rows.length > 0);
+    if (!run.witnesses[witness]?.length && first >= 0) choose(first);
+
     const rows = run.witnesses[witness] ?? [];
     if (!rows.length) return;
     step = step < 0 && by < 0 ? rows.length - 1 : (step + by + rows.length) % rows.length;
@@ -284,9 +311,10 @@ async function startTimeline() {
   addEventListener("keydown", (event) => {
     const inside =
       event.target instanceof HTMLElement &&
-      event.target.closest("input:not([type=range], [type=checkbox]), textarea, select, dialog");
+      event.target.closest("input:not([type=range], [type=checkbox], [type=radio]), textarea, select, dialog");
     if (inside || event.ctrlKey || event.metaKey || event.altKey || !keys[event.key]) return;
-    if (event.target === byId("position") && event.key.startsWith("Arrow")) return;
+    const usesArrows = event.target instanceof HTMLElement && event.target.matches("input, .scroll");
+    if (usesArrows && event.key.startsWith("Arrow")) return;
     event.preventDefault();
     const moves = ["z", "w", "W", "n", "p"].includes(event.key);
     keys[event.key]();
@@ -323,15 +351,19 @@ async function startTimeline() {
     { passive: false },
   );
 
+  /** The axis stays at the top when the lanes scroll, and covers some of them. */
+  const fromTop = (event) => event.offsetY - byId("stage").scrollTop;
+  const laneY = (event) => (fromTop(event) < OVERVIEW + AXIS ? 0 : event.offsetY);
+
   let held = null;
   canvas.addEventListener("pointerdown", (event) => {
     if (event.button !== 0) return;
-    const isOnAxis = event.offsetY >= OVERVIEW && event.offsetY < OVERVIEW + AXIS;
+    const isOnAxis = fromTop(event) >= OVERVIEW && fromTop(event) < OVERVIEW + AXIS;
     held = {
       x: event.offsetX,
       view: { ...drawing.view },
       moved: false,
-      overview: event.offsetY < OVERVIEW,
+      overview: fromTop(event) < OVERVIEW,
       selects: isOnAxis || event.shiftKey,
     };
     canvas.setPointerCapture(event.pointerId);
@@ -354,8 +386,8 @@ async function startTimeline() {
       }
       return;
     }
-    const words = drawing.wordsAt(event.offsetX, event.offsetY);
-    canvas.classList.toggle("on", drawing.operationAt(event.offsetX, event.offsetY) >= 0);
+    const words = drawing.wordsAt(event.offsetX, laneY(event));
+    canvas.classList.toggle("on", drawing.operationAt(event.offsetX, laneY(event)) >= 0);
     tip.hidden = !words;
     tip.textContent = words;
     tip.style.left = `${Math.max(0, Math.min(event.offsetX + 12, drawing.width - tip.offsetWidth - 4))}px`;
@@ -373,7 +405,7 @@ async function startTimeline() {
           half = (drawing.view.to - drawing.view.from) / 2;
         show(middle - half, middle + half);
       } else {
-        const row = drawing.operationAt(event.offsetX, event.offsetY);
+        const row = drawing.operationAt(event.offsetX, laneY(event));
         if (row >= 0 || drawing.selected >= 0 || drawing.range) select(row);
         if (row < 0) stepper.toTime(drawing.time(event.offsetX));
       }
@@ -403,6 +435,9 @@ async function startTimeline() {
     redraw();
   });
   addEventListener("hashchange", follow);
+  for (const label of document.querySelectorAll(".moments label")) {
+    label.addEventListener("change", () => address(`moment=${label.getAttribute("data-moment")}`));
+  }
   new ResizeObserver(redraw).observe(canvas);
 
   const wrong = document.querySelector(".diagram [data-wrong]");

@@ -103,7 +103,7 @@ fn explain(
 /// `process 2 did increment 1 on key hits and got 2 at 0.060 s`.
 pub(super) fn did(operation: Operation<'_>) -> String {
     if let Some(words) = store_words(operation) {
-        return format!("process {} did `{words:.400}` {}", operation.client(), operation.ended());
+        return format!("process {} did `{words}` {}", operation.client(), operation.ended());
     }
 
     let function = operation.function();
@@ -114,7 +114,7 @@ pub(super) fn did(operation: Operation<'_>) -> String {
 
     let mut words = format!("process {} did {function}", operation.client());
     if argument != Value::Nil {
-        words += &format!(" {:.200}", argument.to_string());
+        words += &format!(" {argument}");
     }
     if let Some(key) = operation.key() {
         words += &format!(" on key {key}");
@@ -122,7 +122,7 @@ pub(super) fn did(operation: Operation<'_>) -> String {
     // Under the user's own model, only a flat record is both the input and the output.
     let is_echo = result == argument && (function != "call" || matches!(result, Value::Map(_)));
     if argument == Value::Nil || result != Value::Nil && !is_echo {
-        words += &format!(" and got {:.200}", result.to_string());
+        words += &format!(" and got {result}");
     }
     format!("{words} {}", operation.ended())
 }

@@ -16,6 +16,7 @@ use shakedown_checkers::{History, Operation, Outcome};
 use crate::explain::cycle;
 use crate::explain::diagram::{Diagram, Outline};
 use crate::explain::explanation::{Explanation, Timings};
+use crate::explain::long_values::LongValues;
 use crate::explain::verdict::failing;
 use crate::record::names::{both_names, common_name_in, is_lost_write};
 use crate::record::trace::TraceLine;
@@ -60,7 +61,11 @@ impl Cause {
         let is_transaction = wrong.is_some_and(|wrong| wrong.function() == "txn");
         let cycle_sentence = cycles::sentence(anomaly).filter(|_| is_transaction);
         let replaced = wrong.and_then(|wrong| roles::replaced(record, trace, wrong));
-        let mut symptom = cycle_sentence.unwrap_or_else(|| shortened(&anomaly.sentence, SYMPTOM));
+        let values = LongValues::in_anomaly(history, anomaly);
+        let mut symptom = match cycle_sentence {
+            Some(sentence) => values.apply(&sentence),
+            None => shortened(&values.apply(&anomaly.sentence), SYMPTOM),
+        };
         if let Some(transaction) = trigger.as_ref().and_then(|trigger| trigger.number("transaction")) {
             symptom = format!("in transaction {transaction}, {symptom}");
         }

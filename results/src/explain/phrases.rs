@@ -4,7 +4,8 @@ use std::fmt;
 
 use shakedown_checkers::{Operation, Outcome, Value};
 
-use crate::text::{clipped, operation_words};
+use super::long_values::LongValues;
+use crate::text::operation_words;
 
 /// The number of characters that are kept of a value, and of any other operation.
 const LONGEST_VALUE: usize = 60;
@@ -30,12 +31,12 @@ impl fmt::Display for Phrase {
 }
 
 /// If a transaction has steps on the `contended` keys, its other steps are left out.
-pub fn phrase(operation: Operation<'_>, contended: &[&Value]) -> Phrase {
+pub fn phrase(operation: Operation<'_>, contended: &[&Value], values: &LongValues) -> Phrase {
     let is_answered = operation.outcome() == Outcome::Ok;
     let argument = operation.argument();
     let result = operation.result();
     let is_echo = !is_answered || [&Value::Nil, argument].contains(&result);
-    let short = |value: &Value| clipped(&value.to_string(), LONGEST_VALUE);
+    let short = |value: &Value| values.fitted(&value.to_string(), LONGEST_VALUE);
 
     match (operation.function(), operation.key(), argument) {
         ("read" | "get", Some(key), Value::Nil) if is_answered => {
@@ -48,11 +49,11 @@ pub fn phrase(operation: Operation<'_>, contended: &[&Value]) -> Phrase {
             Phrase::Change(format!("set key {} from {} to {}", short(key), short(&pair[0]), short(&pair[1])))
         }
         ("txn", ..) if let Some(steps) = steps(if is_answered { result } else { argument }) => {
-            let words = clipped(&transaction_words(&steps, contended, is_answered), LONGEST);
+            let words = values.fitted(&transaction_words(&steps, contended, is_answered), LONGEST);
             if steps.iter().all(Step::is_read) { Phrase::Other(words) } else { Phrase::Change(words) }
         }
-        _ if is_echo && *argument != Value::Nil => Phrase::Change(clipped(&operation_words(operation), LONGEST)),
-        _ => Phrase::Other(clipped(&operation_words(operation), LONGEST)),
+        _ if is_echo && *argument != Value::Nil => Phrase::Change(values.fitted(&operation_words(operation), LONGEST)),
+        _ => Phrase::Other(values.fitted(&operation_words(operation), LONGEST)),
     }
 }
 

@@ -4,12 +4,13 @@ use std::collections::{HashMap, HashSet};
 
 use shakedown_checkers::history::NEVER;
 use shakedown_checkers::sorting::SharedSort;
-use shakedown_checkers::{History, OperationId, Outcome};
+use shakedown_checkers::{History, Operation, OperationId, Outcome, Value};
 
+use super::long_values::LongValues;
 use super::roles::Answer;
 use crate::record::trace::TraceLine;
 use crate::record::{AnomalyRecord, FaultRecord};
-use crate::text::{clipped, operation_words, outcome_word, seconds, shortened};
+use crate::text::{clipped, operation_words, outcome_word, seconds, shortened, visible};
 
 /// The time range around an anomaly without operations, in simulated nanoseconds.
 const AROUND: u64 = 500_000_000;
@@ -27,10 +28,12 @@ pub struct Proof {
     /// The index of the invocation.
     pub index: u64,
     pub process: u32,
+    /// The name that the history has for the process, or `process 3`.
+    pub client: String,
     /// Example: `write 7=5`.
     pub words: String,
-    /// A shorter form for the chart.
-    pub short: String,
+    /// The same for the chart, which shortens it to its room. A transaction has only its steps.
+    pub whole: String,
     /// The time of the invocation.
     pub from: u64,
     /// The time of the completion, if there is one.
@@ -72,6 +75,7 @@ pub struct Witness {
     pub included: Option<(u64, u64)>,
     /// True if operations are labelled with their numbers, because the sentences mention these.
     pub is_numbered: bool,
+    pub long_values: LongValues,
 }
 
 impl Witness {
@@ -90,8 +94,9 @@ impl Witness {
             true => format!("#{}", history.operation(id).index()),
             false => letter(n),
         };
-        let proofs: Vec<Proof> =
-            found.into_iter().enumerate().map(|(n, (_, id))| proof(label(n, id), id, history, answers)).collect();
+        let long_values = LongValues::in_operations(history, found.iter().map(|(_, id)| history.operation(*id)));
+        let proof = |(n, (_, id))| proof(label(n, id), history.operation(id), answers, &long_values);
+        let proofs: Vec<Proof> = found.into_iter().enumerate().map(proof).collect();
         let missing = named.into_iter().filter(|index| proofs.iter().all(|proof| proof.index != *index)).collect();
         let (from, to) = match (proofs.iter().map(|proof| proof.from).min(), anomaly.at) {
             (Some(from), _) => {
@@ -101,7 +106,7 @@ impl Witness {
             (None, Some(at)) => (at.saturating_sub(AROUND), at + AROUND),
             (None, None) => return None,
         };
-        Some(Witness { proofs, missing, from, to, at: anomaly.at, included: None, is_numbered })
+        Some(Witness { proofs, missing, from, to, at: anomaly.at, included: None, is_numbered, long_values })
     }
 
     /// Moves a witness without operations to the event of the mistake. Some rules are only checked at the end of the run.
@@ -152,21 +157,29 @@ fn named(anomaly: &AnomalyRecord) -> Vec<u64> {
     anomaly.operations.iter().copied().chain(edges).filter(|index| seen.insert(*index)).collect()
 }
 
-fn proof(letter: String, id: OperationId, history: &History, answers: &HashMap<u64, Answer<'_>>) -> Proof {
-    let operation = history.operation(id);
+fn proof(letter: String, operation: Operation<'_>, answers: &HashMap<u64, Answer<'_>>, values: &LongValues) -> Proof {
     let words = operation_words(operation);
     Proof {
         letter,
-        id,
+        id: operation.id(),
         index: operation.index(),
         process: operation.process(),
-        short: clipped(inside(&words), 48),
-        words: shortened(&words, 160),
+        client: client_words(operation.history(), operation.process()),
+        whole: inside(&words).to_owned(),
+        words: values.fitted(&words, 160),
         from: operation.invoked_at().unwrap_or_default(),
         to: if operation.completed() == NEVER { None } else { operation.completed_at() },
         outcome: operation.outcome(),
         answered: answers.get(&operation.index()).map(Answer::words),
         error: operation.error().map(|error| shortened(&error.to_string(), 160)),
+    }
+}
+
+/// The name of a client in its history, or `process 3`.
+pub fn client_words(history: &History, process: u32) -> String {
+    match history.client_name(process) {
+        Some(name) => visible(&Value::text(name).to_string()),
+        None => format!("process {process}"),
     }
 }
 

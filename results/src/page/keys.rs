@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, ValueId};
 
-use super::timeline::LONGEST_VALUE;
+use crate::explain::long_values::LongValues;
 use crate::explain::witness::Witness;
-use crate::text::{clipped, grouped, shortened};
+use crate::text::{grouped, visible};
 
 /// The maximum number of keys listed.
 const MOST: usize = 40;
@@ -55,9 +55,12 @@ pub fn rows(history: &History, witness: Option<&Witness>) -> (Vec<KeyRow>, usize
     keys.shared_sort_by_key(|(key, seen, letters)| {
         (letters.is_empty(), std::cmp::Reverse(seen.outcomes.iter().sum::<u64>()), *key)
     });
-    let rows = keys.into_iter().take(MOST).map(|(key, seen, letters)| KeyRow {
-        key: clipped(&history.value(key).to_string(), 80),
-        link: shortened(&history.value(key).to_string(), LONGEST_VALUE),
+    keys.truncate(MOST);
+
+    let names = LongValues::new(keys.iter().map(|(key, ..)| history.value(*key).to_string()).collect());
+    let rows = keys.into_iter().map(|(key, seen, letters)| KeyRow {
+        key: names.fitted(&history.value(key).to_string(), 80),
+        link: visible(&history.value(key).to_string()),
         letters,
         outcomes: seen.outcomes.map(grouped),
         processes: grouped(seen.processes.len() as u64),

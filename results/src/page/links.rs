@@ -39,9 +39,7 @@ impl Links {
         let advice = anchor(&self.reduced, "Open the shrunk run").map(|link| {
             format!("<p class=\"reduction\"><b>{link}</b>: the smallest plan that was found for this failure.</p>")
         });
-        // Phones show no navigation, so the footer repeats it.
-        let footer = if anchors.is_empty() { String::new() } else { format!("See also: {}. ", anchors.join(", ")) };
-        let slots = [("links", anchors.concat()), ("reduction", advice.unwrap_or_default()), ("see-also", footer)];
+        let slots = [("links", anchors.concat()), ("reduction", advice.unwrap_or_default())];
         let mut page = page.to_owned();
         slots.iter().for_each(|(slot, content)| fill_slot(&mut page, slot, content));
         page

@@ -27,6 +27,7 @@ use self::labels::{fitting, legend};
 use self::shapes::{Label, Line, Picture, Rect, Strip, px};
 use super::circumstances::Circumstances;
 use crate::explain::cycle::EdgeRow;
+use crate::explain::long_values::LongValues;
 use crate::explain::roles::Band;
 use crate::explain::transactions::Transaction;
 use crate::explain::witness::Witness;
@@ -92,9 +93,9 @@ fn witness_chart(scene: &Scene<'_>, witness: &Witness, zones: &[ZoneRecord], edg
     let axis = Axis { right: width - 1.0, ..Axis::new(from, ends as f64 + span * 0.06) };
     let mut canvas = Canvas::begin(axis, scene, &Circumstances::of(record, witness).faults);
     canvas.cited(scene);
-    canvas.zones(zones, end);
+    canvas.zones(zones, &witness.long_values, end);
     let proofs = &witness.proofs[..witness.proofs.len().min(OPERATIONS)];
-    let places = canvas.lanes(proofs, !edges.is_empty());
+    let places = canvas.lanes(proofs, &witness.long_values, !edges.is_empty());
     canvas.picture.arrows = arrows::between(&places, edges);
     if let Some(at) = witness.at.filter(|_| witness.proofs.is_empty()) {
         canvas.moment(at);
@@ -104,7 +105,7 @@ fn witness_chart(scene: &Scene<'_>, witness: &Witness, zones: &[ZoneRecord], edg
         (false, true) => "Operations that prove the anomaly",
         (false, false) => "Operations that prove the anomaly, with ordering constraints",
     };
-    let mut summary: Vec<String> = proofs.iter().map(|proof| format!("{} {}", proof.letter, proof.short)).collect();
+    let mut summary: Vec<String> = proofs.iter().map(|proof| format!("{} {}", proof.letter, proof.words)).collect();
     summary.extend(edges.iter().map(|edge| format!("{} before {} ({})", edge.from.name, edge.to.name, edge.kind)));
     summary.push(format!("from {} to {} s", seconds(witness.from), seconds(witness.to)));
     canvas.finish(title, format!("{}.", summary.join("; ")))
@@ -262,7 +263,7 @@ impl Canvas {
     }
 
     /// Adds a row for each value that the register must, or may, have held.
-    fn zones(&mut self, zones: &[ZoneRecord], end: u64) {
+    fn zones(&mut self, zones: &[ZoneRecord], values: &LongValues, end: u64) {
         for zone in zones {
             let (from, to) = (zone.from.unwrap_or(0), zone.to.unwrap_or(end));
             let (class, words) = match zone.forward {
@@ -271,7 +272,7 @@ impl Canvas {
             };
             let band = self.band(class, from, to, words);
             let title = zone.sentence.clone();
-            self.strip(&format!("= {}", clipped(&zone.value, 10)), vec![Rect { title, ..band }]);
+            self.strip(&format!("= {}", values.fitted(&zone.value, 10)), vec![Rect { title, ..band }]);
         }
         if !zones.is_empty() {
             self.y += 4.0;

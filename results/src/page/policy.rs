@@ -25,6 +25,7 @@ pub const REPORT_SCRIPT: &str = concat!(
     include_str!("../../templates/switches.js"),
     include_str!("../../templates/edges.js"),
     include_str!("../../templates/payload.js"),
+    include_str!("../../templates/trace.js"),
     include_str!("../../templates/drawing.js"),
     include_str!("../../templates/selection.js"),
     include_str!("../../templates/panes.js"),

@@ -6,14 +6,12 @@ use shakedown_checkers::states::{KeyStates, key_states};
 
 use crate::explain::witness::Witness;
 use crate::record::RunRecord;
-use crate::text::{clipped, grouped};
+use crate::text::grouped;
 
 /// The maximum number of operations with a value on a page.
 const OPERATIONS: usize = 4_000;
 /// Longer histories are not examined.
 const LONGEST_HISTORY: usize = 20_000;
-/// The maximum number of characters of a value.
-const LONGEST_VALUE: usize = 80;
 
 /// Returns the values of the keys, first those of the witness. Returns nothing if no model of single keys fits, or if
 /// the history is long.
@@ -28,16 +26,12 @@ pub fn of(
     }
 
     let proof: Vec<_> = witness.iter().flat_map(|witness| &witness.proofs).map(|proof| proof.id).collect();
-    let mut states = key_states(history, question, &proof, OPERATIONS);
+    let states = key_states(history, question, &proof, OPERATIONS);
 
     // Values that contradict the verdict come from another model than the one that was checked.
     let is_linearizable = record.fingerprint.iter().any(|level| level == "linearizable");
     if is_linearizable && !states.iter().all(KeyStates::is_legal) {
         return Vec::new();
-    }
-
-    for step in states.iter_mut().flat_map(|key| &mut key.steps) {
-        step.state = clipped(&step.state, LONGEST_VALUE);
     }
     states
 }

@@ -9,42 +9,47 @@
 //! | `argument`, `result` | strings, 0 for none. Positions count back from the newest one used in these two columns: that one is 2, the next new one is 1 |
 //! | `outcome` | one character: `o`, `f`, `i` |
 //!
-//! `states` holds the values of each key, with the rows of its operations in a legal order.
+//! `labels` holds short forms of the long strings, by their position. `states` holds the values of each key, with the rows of its operations in a legal order.
 //!
 //! `answered` and `error` only contain rows with a value; `answered.row` holds differences too. The columns form a JSON
 //! object in an inert script element, [packed].
 
-use std::collections::HashMap;
+mod strings;
+
+use std::collections::{BTreeMap, HashMap};
 
 use serde::Serialize;
-use shakedown_checkers::check::QuestionSpec;
 use shakedown_checkers::history::NEVER;
 use shakedown_checkers::states::KeyStates;
-use shakedown_checkers::{History, Operation, Outcome, Value, ValueId};
+use shakedown_checkers::{History, Operation, Outcome};
 
 use super::analysis::{Analysis, Witnesses};
 use super::lanes::lanes;
 use super::totals::Totals;
-use super::{RunPage, states};
+use super::{RunPage, Source, states};
 use crate::explain::roles::Answer;
-use crate::explain::witness::{FaultRow, Witness};
+use crate::explain::witness::{FaultRow, Witness, client_words};
 use crate::packed::packed;
 use crate::record::{FaultRecord, RunRecord};
 use crate::text::{ECHOING, counted, grouped, seconds, shortened, visible};
+use strings::{Strings, Texts};
 
 /// The maximum length of an embedded value, in characters.
-pub const LONGEST_VALUE: usize = 240;
+const LONGEST_VALUE: usize = 240;
 
 #[derive(Serialize)]
 struct Payload {
     unit: u64,
     end: u64,
-    strings: Vec<String>,
+    #[serde(flatten)]
+    texts: Texts,
     /// The functions whose result is not shown if it equals the argument.
     echoing: &'static [&'static str],
     #[serde(flatten)]
     operations: Columns,
     lanes: Vec<Vec<u32>>,
+    /// The processes that have names.
+    names: BTreeMap<u32, String>,
     faults: Vec<FaultBand>,
     nodes: Vec<NodeBands>,
     states: Vec<KeyValues>,
@@ -135,14 +140,17 @@ pub struct TimelineSection {
 }
 
 impl TimelineSection {
-    pub fn of(analysis: &Analysis<'_>, witnesses: &Witnesses<'_>, question: Option<&QuestionSpec>) -> TimelineSection {
+    pub fn of(analysis: &Analysis<'_>, witnesses: &Witnesses<'_>, source: Source<'_>) -> TimelineSection {
         let RunPage { record, history, .. } = analysis.page;
-        let states = states::of(record, history, question, witnesses.first());
+        let states = match source {
+            Source::History(question) => states::of(record, history, question, witnesses.first()),
+            Source::Log => Vec::new(),
+        };
         TimelineSection {
             summary: summary(analysis, witnesses.first().filter(|_| analysis.failing.is_some())),
             operations: history.len(),
             has_witness: witnesses.all.iter().any(|witness| !witness.proofs.is_empty()),
-            values_missing: states::missing(history, &states),
+            values_missing: if source.is_log() { None } else { states::missing(history, &states) },
             totals: Totals::of(analysis),
             faults: record.applied_faults.iter().filter(|_| record.nodes.is_empty()).map(FaultRow::recorded).collect(),
             payload: payload(analysis, witnesses, &states),
@@ -176,11 +184,15 @@ fn payload(analysis: &Analysis<'_>, witnesses: &Witnesses<'_>, states: &[KeyStat
     let ids = |witness: &Witness| witness.proofs.iter().map(|proof| proof.id.0).collect();
     let without_operations = witnesses.first().filter(|witness| witness.proofs.is_empty());
     let mut strings = Strings::new(history);
+    let lanes = lanes(history);
+    let named = lanes.iter().flatten().filter(|process| history.client_name(**process).is_some());
+
     let payload = Payload {
         unit,
         end: ticks(analysis.end),
         operations: Columns::of(history, &analysis.answers, unit, &mut strings),
-        lanes: lanes(history),
+        names: named.map(|process| (*process, client_words(history, *process))).collect(),
+        lanes,
         faults: faults(&record.applied_faults, analysis.end, unit),
         nodes: nodes(analysis, unit),
         states: states.iter().map(|key| values(key, &mut strings)).collect(),
@@ -189,7 +201,7 @@ fn payload(analysis: &Analysis<'_>, witnesses: &Witnesses<'_>, states: &[KeyStat
         numbered: witnesses.all.iter().map(|witness| witness.is_numbered).collect(),
         moment: without_operations.and_then(|witness| witness.at).map(ticks),
         opens: witnesses.main().map(|witness| (ticks(witness.from), ticks(witness.to))),
-        strings: strings.shown,
+        texts: strings.finish(),
         echoing: &ECHOING,
     };
     packed(&serde_json::to_string(&payload).expect("columns of numbers and strings are JSON"))
@@ -225,7 +237,7 @@ impl Columns {
     fn add_words(&mut self, operation: Operation<'_>, strings: &mut Strings<'_>, back: &mut Back) {
         self.process.push(operation.process());
         self.function.push(strings.value(operation.function_id()));
-        self.key.push(operation.key_id().map_or(0, |key| strings.value(key)));
+        self.key.push(operation.key_id().map_or(0, |key| strings.key(key)));
         let (argument, result) = (strings.value(operation.argument_id()), strings.value(operation.result_id()));
         self.argument.push(back.from(argument));
         self.result.push(back.from(result));
@@ -273,47 +285,6 @@ impl Back {
         self.newest = self.newest.max(place);
         // Zero means none.
         if back > 0 { back } else { back - 1 }
-    }
-}
-
-/// The distinct strings of the page. The first one stands for none and for nil.
-struct Strings<'a> {
-    history: &'a History,
-    values: HashMap<ValueId, u32>,
-    texts: HashMap<String, u32>,
-    shown: Vec<String>,
-}
-
-impl<'a> Strings<'a> {
-    fn new(history: &'a History) -> Strings<'a> {
-        Strings {
-            history,
-            values: HashMap::from([(ValueId::NIL, 0)]),
-            texts: HashMap::new(),
-            shown: vec![String::new()],
-        }
-    }
-
-    fn value(&mut self, id: ValueId) -> u32 {
-        if let Some(&place) = self.values.get(&id) {
-            return place;
-        }
-        let place = match self.history.value(id) {
-            Value::Nil => 0,
-            value => self.text(value.to_string()),
-        };
-        self.values.insert(id, place);
-        place
-    }
-
-    fn text(&mut self, text: String) -> u32 {
-        if let Some(&place) = self.texts.get(&text) {
-            return place;
-        }
-        let place = self.shown.len() as u32;
-        self.shown.push(shortened(&text, LONGEST_VALUE));
-        self.texts.insert(text, place);
-        place
     }
 }
 

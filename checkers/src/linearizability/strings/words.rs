@@ -35,17 +35,12 @@ pub(super) fn describe(
     Anomaly { name, proof, sources, sentence, why, ..Anomaly::default() }
 }
 
-/// Quotes a string. Long strings are reduced to their end and their length.
+/// Quotes a whole string. Only a report, which compares it with the others, knows which part of it matters.
 pub(super) fn quoted(text: &str) -> String {
-    let characters = text.chars().count();
-    if characters <= LONG {
-        return format!("{text:?}");
-    }
-    let end: String = text.chars().skip(characters - LONG).collect();
-    format!("{:?} ({characters} characters)", format!("…{end}"))
+    format!("{text:?}")
 }
 
-/// The most characters that are shown.
+/// The number of characters that are shown of what nothing explains.
 const LONG: usize = 48;
 
 /// The name, the sentence, and related operations.
@@ -257,7 +252,7 @@ impl<'a> Words<'a, '_> {
         format!("#{}: process {} {did}, from {from}{end}", operation.index(), operation.client())
     }
 
-    /// `process 3 got "…x 4 17 y" (1204 characters) from key 7 at 1.204 s`.
+    /// `process 3 got "x 4 17 y" from key 7 at 1.204 s`.
     fn got(&self, get: Operation<'_>) -> String {
         format!(
             "process {} got {} from {} {}",

@@ -1,5 +1,7 @@
 //! `shakedown check --model locks`: judges recorded logs of locks by the rules for leases and fencing tokens.
 
+mod history;
+
 use std::path::Path;
 
 use serde_json::json;
@@ -11,8 +13,9 @@ use shakedown_checkers::{Anomaly, Rule};
 use shakedown_results::plural;
 
 use super::CheckArguments;
-use super::rules::{RuleResults, Rules, asked_rule, judge_files, refuse_options, refuse_undecidable};
+use super::rules::{DrawnLog, RuleResults, Rules, asked_rule, judge_files, refuse_options, refuse_undecidable};
 use crate::output::{CliError, Status};
+use history::LockHistory;
 
 /// The name of the model.
 pub(super) const MODEL: &str = "locks";
@@ -25,12 +28,14 @@ pub(super) fn check(arguments: &CheckArguments, json: bool) -> Result<Option<Sta
     refuse_options(arguments, MODEL)?;
     let rules = [&RULES[..], &[WRITES_UNDER_LOCK]].concat();
     let asked = asked_rule(arguments, &rules, MODEL)?;
-    judge_files(arguments, json, &Locks { rules: asked.map_or(rules, |only| vec![only]), asked }).map(Some)
+    let locks = Locks { rules: asked.map_or(rules, |only| vec![only]), asked, draws: arguments.report.is_some() };
+    judge_files(arguments, json, &locks).map(Some)
 }
 
 struct Locks {
     rules: Vec<Rule>,
     asked: Option<Rule>,
+    draws: bool,
 }
 
 impl Rules for Locks {
@@ -56,7 +61,7 @@ impl Rules for Locks {
             self.rules.iter().map(|rule| (*rule, judge_rule(*rule).map_err(str::to_owned))).collect();
         refuse_undecidable(self.asked, &judged)?;
         let judgements = judged.iter().filter_map(|(_, judgement)| judgement.as_ref().ok());
-        let anomalies = judgements.flat_map(|judgement| judgement.verdict.anomalies());
+        let anomalies = Vec::from_iter(judgements.flat_map(|judgement| judgement.verdict.anomalies()));
         let beginning = log.entries.iter().map(|entry| entry.at).min().unwrap_or(0);
         let reads = (log.plain_reads() > 0)
             .then(|| format!("no rule judges the {} without a token", plural(log.plain_reads(), "read")));
@@ -70,7 +75,8 @@ impl Rules for Locks {
             operations: log.entries.len(),
             successes: log.entries.len(),
             notes: reads.into_iter().chain(locks).collect(),
-            proofs: anomalies.map(|anomaly| proof(log, anomaly, beginning)).collect(),
+            proofs: anomalies.iter().map(|anomaly| proof(log, anomaly, beginning)).collect(),
+            drawn: self.draws.then(|| drawn(log, &anomalies)),
             judged,
             ..RuleResults::default()
         })
@@ -89,6 +95,19 @@ impl Rules for Locks {
             let (line, time, mode) = (log.lines[row], log.entries[row].at, log.is_shared(row).then_some("shared"));
             json!({"line": line, "time_ns": time, "lock": lock, "event": event, "holder": &**holder, "token": token, "mode": mode})
         })
+    }
+}
+
+fn drawn(log: &LockLog, anomalies: &[&Anomaly]) -> DrawnLog {
+    let locks = LockHistory::new(log);
+    let numbers = if locks.has_line_numbers { "; # is the line" } else { "" };
+
+    DrawnLog {
+        anomalies: anomalies.iter().map(|anomaly| locks.anomaly(anomaly)).collect(),
+        notes: vec![format!(
+            "a hold lasts until its release or the end of its lease, and its value is the token{numbers}"
+        )],
+        history: locks.history,
     }
 }
 

@@ -8,11 +8,11 @@ use shakedown_checkers::file::internal::{Reading, VerdictKind, is_repeatable, un
 use shakedown_checkers::history::{Account, ReadError, ReadOptions, Reader};
 use shakedown_checkers::locks::FENCED;
 use shakedown_checkers::requests::{self, DEADLINE_KEPT, Judgement};
-use shakedown_checkers::{Rule, Verdict};
+use shakedown_checkers::{Anomaly, History, Rule, Verdict};
 use shakedown_results::{terminal, visible};
 
 use super::output::Format;
-use super::{graver, reading, suspects};
+use super::{graver, locks, page, reading, suspects};
 use crate::check::CheckArguments;
 use crate::options::list::unknown;
 use crate::output::{CliError, Status, print, warn};
@@ -57,11 +57,13 @@ pub(super) fn judge_files(arguments: &CheckArguments, json: bool, rules: &impl R
             }
             suspects::settled(results, file, &reader, again)
         });
-        let status = match settled {
-            Ok(results) => {
+        let reported = settled.and_then(|results| Ok((results.write_page(file, arguments)?, results)));
+        let status = match reported {
+            Ok((page, results)) => {
+                let text = results.text(file) + &page;
                 match converts {
-                    true => results.text(file).lines().for_each(warn),
-                    false => print(if json { results.json(file, begun.elapsed()) } else { results.text(file) }),
+                    true => text.lines().for_each(warn),
+                    false => print(if json { results.json(file, begun.elapsed()) } else { text }),
                 }
                 Status::of_file(results.verdict())
             }
@@ -111,7 +113,7 @@ pub(super) fn refuse_options(arguments: &CheckArguments, model: &str) -> Result<
     let misfits = [
         ("--follow", arguments.follow),
         ("--join", arguments.join),
-        ("--report", arguments.report.is_some()),
+        ("--report", arguments.report.is_some() && model != locks::MODEL),
         ("--initial", arguments.initial.is_some()),
         ("--max-lost", arguments.invariants.max_lost.is_some()),
         ("--all", arguments.output.all),
@@ -167,6 +169,18 @@ pub(super) struct RuleResults {
     /// The reason why the verdict cannot be valid, whatever the rules say.
     pub undecided: Option<String>,
     pub reading: Reading,
+    /// With `--report`.
+    pub drawn: Option<DrawnLog>,
+}
+
+/// A log as the operations that its page draws.
+#[derive(Default)]
+pub(super) struct DrawnLog {
+    pub history: History,
+    /// Those of the judgements, in order, with the operations of `history` as their proofs.
+    pub anomalies: Vec<Anomaly>,
+    /// How to read the operations.
+    pub notes: Vec<String>,
 }
 
 impl RuleResults {
@@ -195,7 +209,7 @@ impl RuleResults {
         })
     }
 
-    fn judgements(&self) -> impl Iterator<Item = (&Rule, &Judgement)> {
+    pub fn judgements(&self) -> impl Iterator<Item = (&Rule, &Judgement)> {
         self.judged.iter().filter_map(|(rule, judgement)| Some((rule, judgement.as_ref().ok()?)))
     }
 
@@ -205,6 +219,16 @@ impl RuleResults {
         let too_few = (found < least)
             .then(|| format!("only {found} of {all} operations succeeded, and --at-least requires {least}"));
         RuleResults { undecided: self.undecided.or(too_few), ..self }
+    }
+
+    /// Writes the page that `--report` asks for, and returns the line that names it.
+    fn write_page(&self, file: &Path, arguments: &CheckArguments) -> Result<String, CliError> {
+        let Some(out) = &arguments.report else { return Ok(String::new()) };
+
+        // A file beyond the limits has no operations, but its page says why.
+        let empty = DrawnLog::default();
+        let path = page::write_log(self, self.drawn.as_ref().unwrap_or(&empty), &file.display().to_string(), out)?;
+        Ok(format!("\n  report   {}", path.display()))
     }
 
     pub fn text(&self, file: &Path) -> String {

@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use serde_json::{Value as Json, json};
+
 use super::{folder, shakedown, text};
 
 /// Checks a history, and returns the terminal's text and the page.
@@ -67,4 +69,95 @@ fn the_page_of_a_bank_plots_its_total() {
     assert!(page.contains("In 2 of 3 reads, the accounts did not hold the expected total, 10."));
     let (_, page) = checked(&history, &["--model", "bank"]);
     assert!(page.contains("In 1 of 3 reads, the accounts did not hold the most common total, 7."));
+}
+
+/// A history of calls that follow each other: the client, the function, the key, the argument and the result.
+fn in_turn(calls: &[(&str, &str, &str, Json, Json)]) -> String {
+    let events = calls.iter().flat_map(|(client, function, key, argument, result)| {
+        [("invoke", argument), ("ok", result)]
+            .map(|(kind, value)| json!({"process": client, "type": kind, "f": function, "key": key, "value": value}))
+    });
+    events.map(|event| format!("{event}\n")).collect()
+}
+
+/// The texts of all elements whose opening tag begins in this way.
+fn texts<'a>(page: &'a str, tag: &str) -> Vec<&'a str> {
+    let elements = page.split(tag).skip(1).filter_map(|rest| rest.split_once('>')?.1.split('<').next());
+    elements.map(str::trim).collect()
+}
+
+#[test]
+fn clients_have_the_names_of_the_file() {
+    let lock = |client, function| (client, function, "door", Json::Null, Json::Null);
+    let history = in_turn(&[lock("payments-worker-7", "acquire"), lock("payments-worker-8", "release")]);
+
+    let (terminal, page) = checked(&history, &["--model", "owned-mutex"]);
+
+    assert!(terminal.contains("payments-worker-7") && page.contains("<bdi>payments-worker-8</bdi>"), "{terminal}");
+    for output in [&terminal, page.split("<script").next().unwrap()] {
+        assert!(!output.contains("process 0") && !output.contains("process 1"), "{terminal}");
+    }
+    let lanes = texts(&page, "<text class=\"lane strong\"");
+    assert!(lanes.iter().any(|lane| lane.ends_with("-8")), "{lanes:?}");
+}
+
+#[test]
+fn long_keys_and_values_are_shortened_around_their_differences() {
+    let key = "tenants/".repeat(40);
+    let padding = "some words ".repeat(100);
+    let as_text = |mark: &str| json!(format!("{padding}{mark}{padding}"));
+    let as_map = |mark: &str| json!({"after": padding, "mark": mark, "more": padding});
+
+    for (write, read, value) in [("write", "read", &as_map as &dyn Fn(&str) -> Json), ("put", "get", &as_text)] {
+        let history = in_turn(&[
+            ("a", write, &key, value("OLD"), value("OLD")),
+            ("b", write, &key, value("NEW"), value("NEW")),
+            ("c", read, &key, Json::Null, value("OLD")),
+        ]);
+
+        let (terminal, page) = checked(&history, &[]);
+
+        let sentence = texts(&page, "<p class=\"sentence\"")[0];
+        let (found, reason) = sentence.split_once("although").expect(sentence);
+        assert!(found.contains("OLD") && reason.contains("NEW") && sentence.len() < 400, "{sentence}");
+
+        let labels = texts(&page, "<text class=\"words\"");
+        assert_eq!(labels.iter().take(3).filter(|label| label.contains("OLD")).count(), 2, "{labels:?}");
+        assert!(terminal.contains("NEW") && terminal.len() < 2_000, "{terminal}");
+    }
+}
+
+const LOCKS: &str = r#"{"time":1.0,"event":"acquired","holder":"east","token":7}
+{"time":1.5,"event":"write","holder":"east","token":7}
+{"time":2.0,"event":"released","holder":"east","token":7}
+{"time":3.0,"event":"acquired","holder":"west","token":8}
+{"time":3.5,"event":"write","holder":"west","token":8}
+{"time":4.0,"event":"write","holder":"east","token":7}
+"#;
+
+#[test]
+fn the_page_of_a_log_of_locks_draws_the_proof_beside_the_holds() {
+    let (terminal, page) = checked(LOCKS, &["--model", "locks"]);
+
+    assert!(terminal.contains("report   pages/h.html"), "{terminal}");
+    assert!(page.contains("<title>FAILED: h was checked for fenced"));
+    for bar in ["#1 east hold 7 0.000..1.000", "#4 west acquire 8", "#5 west access 8", "#6 east access 7 3.000..3.000"]
+    {
+        assert!(page.contains(&format!("<title>{bar}")), "{bar}");
+    }
+    assert!(page.contains("one-holder was not judged") && !page.contains("data-latency"));
+
+    let (_, page) = checked(LOCKS, &["--model", "locks", "--consistency", "tokens-grow"]);
+    assert!(page.contains("h was checked for tokens-grow; it held"));
+}
+
+#[test]
+fn a_log_of_locks_is_recognised_without_its_model() {
+    let folder = folder();
+    fs::write(folder.path().join("h"), LOCKS).unwrap();
+
+    let output = shakedown(folder.path(), &["check", "h"]);
+
+    assert_eq!(output.status.code(), Some(2));
+    assert!(text(&output.stderr).contains("--model locks"), "{}", text(&output.stderr));
 }

@@ -155,7 +155,7 @@ fn selection(row: &Row) -> String {
     let [from, to] = row.transit.unwrap_or([row.since.unwrap_or(row.at), row.at]);
     match row.operation {
         Some(index) => format!("op={index}"),
-        None => format!("t={}..{}", seconds(from), seconds(to.max(row.until.unwrap_or(0)))),
+        None => format!("t={}..{}", seconds(from), seconds(to.max(row.until.unwrap_or(row.at)))),
     }
 }
 

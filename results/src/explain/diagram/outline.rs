@@ -131,6 +131,9 @@ struct OperationSpan {
     to: Option<u64>,
     /// The node that got its last request, and the time of that request.
     request: Option<(String, u64)>,
+    /// The same for its first request to each node that acted on it, if that was not the last one.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    earlier_requests: Vec<(String, u64)>,
     answered_by: Option<String>,
 }
 
@@ -285,6 +288,12 @@ impl Moment {
             Verdict::Failed => "FAILED",
             Verdict::Harm => "HARM",
         }
+    }
+}
+
+impl OperationSpan {
+    fn requests(&self) -> impl Iterator<Item = &(String, u64)> {
+        self.earlier_requests.iter().chain(&self.request)
     }
 }
 

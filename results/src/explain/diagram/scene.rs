@@ -8,7 +8,8 @@ use super::Delivery;
 use super::items::{Item, Source};
 use crate::explain::cause::{seen_by_clients, wrong_operation};
 use crate::explain::explanation::Explanation;
-use crate::explain::phrases::contended_keys;
+use crate::explain::long_values::LongValues;
+use crate::explain::phrases::{Phrase, contended_keys, phrase};
 use crate::explain::roles::Answer;
 use crate::explain::transactions::{ShortNames, transactions};
 use crate::explain::witness::{Proof, Witness, is_numbered};
@@ -71,7 +72,8 @@ pub struct Scene<'a> {
     /// True if sentences name the operations by their numbers.
     pub is_numbered: bool,
     /// The keys on which the transactions of the failure or of its harm conflict.
-    pub contended_keys: Vec<&'a Value>,
+    contended_keys: Vec<&'a Value>,
+    pub long_values: LongValues,
     /// Positions in `proofs`, by the index of the operation.
     positions: HashMap<u64, usize>,
 }
@@ -104,6 +106,7 @@ impl<'a> Scene<'a> {
             answers,
             is_numbered: is_numbered(seen, history),
             contended_keys: contended_keys(&involved),
+            long_values: LongValues::in_operations(history, involved),
             harm: if shows_harm { harm(record, history) } else { None },
             names: ShortNames::of(&transactions(trace, Some(explanation))),
             record,
@@ -125,6 +128,10 @@ impl<'a> Scene<'a> {
     /// Returns an operation if it belongs to the anomaly.
     pub fn proof(&self, operation: Option<u64>) -> Option<&Proof> {
         self.proofs.get(*self.positions.get(&operation?)?)
+    }
+
+    pub fn phrase(&self, operation: Operation<'_>) -> Phrase {
+        phrase(operation, &self.contended_keys, &self.long_values)
     }
 
     /// False for the setup, the probes and the final reads.

@@ -1,11 +1,14 @@
 //! The operations of the chart: a bar on the lane of the process, with the operation above it and the answering node
 //! below.
 
+use std::collections::BTreeSet;
+
 use shakedown_checkers::Outcome;
 use shakedown_checkers::sorting::SharedSort;
 
 use super::shapes::{Bar, Label, px};
 use super::{CHARACTER, Canvas, LEFT, SMALL_CHARACTER};
+use crate::explain::long_values::LongValues;
 use crate::explain::witness::Proof;
 use crate::text::clipped;
 
@@ -15,7 +18,10 @@ pub const WIDE_ROW: f64 = 62.0;
 /// The height of a bar, and its offset within the row.
 pub const BAR: f64 = 10.0;
 const BAR_TOP: f64 = 20.0;
-/// With more than `FEW` operations, the text of each is limited to `FEW_WORDS` characters.
+/// The characters that fit beside a lane.
+const NAME: usize = 12;
+/// The text of an operation is limited to `WORDS` characters, and to `FEW_WORDS` among more than `FEW` operations.
+const WORDS: usize = 64;
 const FEW: usize = 5;
 const FEW_WORDS: usize = 28;
 
@@ -70,32 +76,31 @@ struct BarText {
 }
 
 impl Canvas {
-    /// Draws a lane for each process, with as many rows as necessary to keep texts apart.
-    pub(super) fn lanes(&mut self, proofs: &[Proof], with_arrows: bool) -> Vec<Place> {
+    /// Draws a lane for each client, with as many rows as necessary to keep texts apart.
+    pub(super) fn lanes(&mut self, proofs: &[Proof], values: &LongValues, with_arrows: bool) -> Vec<Place> {
         let height = if with_arrows { WIDE_ROW } else { ROW };
-        let longest = if proofs.len() > FEW { FEW_WORDS } else { usize::MAX };
+        let longest = if proofs.len() > FEW { FEW_WORDS } else { WORDS };
         let mut places = Vec::with_capacity(proofs.len());
-        let mut processes: Vec<u32> = proofs.iter().map(|proof| proof.process).collect();
-        processes.sort_unstable();
-        processes.dedup();
+        let clients = clients(proofs);
+        let names = LongValues::new(clients.iter().map(|client| (*client).to_owned()).collect());
         if with_arrows {
             self.y += 8.0;
         }
-        for process in processes {
-            let mut own: Vec<&Proof> = proofs.iter().filter(|proof| proof.process == process).collect();
+        for client in clients {
+            let mut own: Vec<&Proof> = proofs.iter().filter(|proof| proof.client == client).collect();
             own.shared_sort_by_key(|proof| proof.from);
             // The right edge of the last operation in each row.
             let mut rows: Vec<f64> = Vec::new();
             for proof in own {
                 let (x, width) = self.bar_extent(proof);
-                let text = self.bar_text(proof, x, longest);
+                let text = self.bar_text(proof, values, x, longest);
                 let text_right = text.left + text.words_width.max(text.answered_width);
                 let row = free_row(&mut rows, text.left.min(x), text_right.max(x + width));
                 let top = self.y + height * row as f64;
                 places.push(place(proof, &text, (x, width), top));
                 self.picture.bars.push(bar(proof, text, (x, width), top));
             }
-            self.picture.lanes.push(Label { y: px(self.y + 29.0), text: format!("process {process}") });
+            self.picture.lanes.push(Label { y: px(self.y + 29.0), text: names.fitted(client, NAME) });
             self.y += height * rows.len() as f64 + 2.0;
         }
         places
@@ -103,11 +108,11 @@ impl Canvas {
 
     /// Places the texts of an operation at its bar, or further left if they would not fit. `longest` limits the number of
     /// characters.
-    fn bar_text(&self, proof: &Proof, x: f64, longest: usize) -> BarText {
+    fn bar_text(&self, proof: &Proof, values: &LongValues, x: f64, longest: usize) -> BarText {
         let (right, room) = (self.axis.right, self.axis.right - LEFT - 2.0);
         let badge = 6.0 + CHARACTER * proof.letter.len() as f64 + 3.0;
         let fitting = ((room - badge - 5.0) / CHARACTER) as usize - " · info".len();
-        let words = format!("{} · {}", clipped(&proof.short, longest.min(fitting)), proof.outcome());
+        let words = format!("{} · {}", values.fitted(&proof.whole, longest.min(fitting)), proof.outcome());
         let answered = clipped(&answer_words(proof), (room / SMALL_CHARACTER) as usize);
         let words_width = badge + 5.0 + CHARACTER * words.chars().count() as f64;
         let answered_width = SMALL_CHARACTER * answered.chars().count() as f64;
@@ -123,6 +128,15 @@ impl Canvas {
         };
         (x.min(self.axis.right - 4.0), (ends - x).max(4.0))
     }
+}
+
+/// The distinct clients in the order of their processes. Several processes may have one name.
+fn clients(proofs: &[Proof]) -> Vec<&str> {
+    let mut sorted = Vec::from_iter(proofs);
+    sorted.shared_sort_by_key(|proof| proof.process);
+
+    let mut seen = BTreeSet::new();
+    sorted.into_iter().map(|proof| &*proof.client).filter(|client| seen.insert(*client)).collect()
 }
 
 /// Returns the first row that is free from `left` on, and fills it up to `right`.
@@ -153,7 +167,7 @@ fn place(proof: &Proof, text: &BarText, (x, width): (f64, f64), top: f64) -> Pla
 }
 
 fn bar(proof: &Proof, text: BarText, (x, width): (f64, f64), top: f64) -> Bar {
-    let Proof { index, process, words, .. } = proof;
+    let Proof { index, client, words, .. } = proof;
     Bar {
         outcome: proof.outcome(),
         badge_x: px(text.left),
@@ -170,7 +184,7 @@ fn bar(proof: &Proof, text: BarText, (x, width): (f64, f64), top: f64) -> Bar {
         answered: text.answered,
         answered_x: px(text.left),
         answered_y: px(top + 42.0),
-        title: format!("#{index} process {process} {words} {} s {}", proof.span(), proof.outcome()),
+        title: format!("#{index} {client} {words} {} s {}", proof.span(), proof.outcome()),
         index: *index,
     }
 }

@@ -10,10 +10,10 @@ use super::{FaultSpan, OperationSpan, Outline};
 use crate::explain::diagram::items::{Item, Source};
 use crate::explain::diagram::scene::{Actor, CLIENTS, Scene};
 use crate::explain::diagram::{Condition, Lane, LaneState, rows};
-use crate::explain::phrases::phrase;
 use crate::explain::roles::{self, Band, State};
 use crate::record::FaultRecord;
 use crate::record::step::variable;
+use crate::record::traffic::Message;
 use crate::text::clipped;
 
 /// Of a larger cluster, only the nodes that take part get a lane.
@@ -26,6 +26,7 @@ const MOST_STATES: usize = 60;
 const COLOURS: usize = 5;
 const SHORT_VALUE: usize = 40;
 const LONGEST_LABEL: usize = 80;
+const EARLIER_REQUESTS: usize = 2;
 const TICK_NS: u64 = 1_000_000;
 /// The effect of a fault that ends processes.
 const STOPPED: &str = "processes stopped";
@@ -92,13 +93,9 @@ fn span(scene: &Scene<'_>, items: &[Item<'_>], operation: Operation<'_>, last: u
         None => scene.answers.get(&index).map(|answer| answer.node),
     };
 
-    let mut requests = scene.traffic.messages.iter().filter(|message| {
-        message.operation == Some(index) && message.from == CLIENTS && !message.is_overhead && !message.is_duplicate
-    });
-    let request = requests.rfind(|request| {
-        request.arrived.is_some_and(|arrived| arrived <= to.unwrap_or(last))
-            && answered_by.is_none_or(|node| node == request.to)
-    });
+    let requests = arrived_requests(scene, index, to.unwrap_or(last));
+    let request = requests.iter().rfind(|request| answered_by.is_none_or(|node| node == request.to));
+    let earlier = request.map(|last| earlier_requests(scene, &requests, last)).unwrap_or_default();
 
     let name = match scene.proof(Some(index)) {
         _ if scene.is_numbered || operation.function() == "txn" => format!("#{index} "),
@@ -107,9 +104,9 @@ fn span(scene: &Scene<'_>, items: &[Item<'_>], operation: Operation<'_>, last: u
     };
     let words = match (to, operation.outcome()) {
         (None, _) => rows::invocation_words(operation),
-        (_, Outcome::Ok) => phrase(operation, &scene.contended_keys).to_string(),
-        (_, Outcome::Fail) => format!("failed: {}", phrase(operation, &scene.contended_keys)),
-        (_, Outcome::Info) => format!("unknown: {}", phrase(operation, &scene.contended_keys)),
+        (_, Outcome::Ok) => scene.phrase(operation).to_string(),
+        (_, Outcome::Fail) => format!("failed: {}", scene.phrase(operation)),
+        (_, Outcome::Info) => format!("unknown: {}", scene.phrase(operation)),
     };
     let precedes = |other: &Operation<'_>| {
         other.completed_at() == operation.invoked_at() && other.completed() < operation.invoked()
@@ -118,12 +115,37 @@ fn span(scene: &Scene<'_>, items: &[Item<'_>], operation: Operation<'_>, last: u
         is_after_tie: scene.operations.values().any(precedes),
         index,
         client: Actor::Client(operation.process()).name(),
-        label: clipped(&(name + &words), LONGEST_LABEL),
+        label: scene.long_values.fitted(&(name + &words), LONGEST_LABEL),
         from: operation.invoked_at().unwrap_or_default(),
         to,
         request: request.map(|request| (request.to.clone(), request.sent)),
+        earlier_requests: earlier.iter().map(|request| (request.to.clone(), request.sent)).collect(),
         answered_by: answered_by.map(str::to_owned),
     }
+}
+
+fn arrived_requests<'a>(scene: &Scene<'a>, operation: u64, until: u64) -> Vec<&'a Message> {
+    let requests = scene.traffic.messages.iter().filter(|message| {
+        message.operation == Some(operation) && message.from == CLIENTS && !message.is_overhead && !message.is_duplicate
+    });
+    requests.filter(|request| request.arrived.is_some_and(|arrived| arrived <= until)).collect()
+}
+
+/// A node begins its work with the first request. With only the last retry in the picture, it would seem to act unasked.
+fn earlier_requests<'a>(scene: &Scene<'a>, requests: &[&'a Message], last: &Message) -> Vec<&'a Message> {
+    let traffic = scene.traffic;
+    let has_effect = |request: &Message| {
+        let mut acts = traffic.steps.iter().filter(|step| !step.changes.is_empty());
+        traffic.steps.is_empty() || acts.any(|step| traffic.input(step).is_some_and(|read| std::ptr::eq(read, request)))
+    };
+
+    let mut first: Vec<&Message> = Vec::new();
+    for request in requests.iter().filter(|request| request.sent < last.sent) {
+        if first.len() < EARLIER_REQUESTS && first.iter().all(|known| known.to != request.to) && has_effect(request) {
+            first.push(request);
+        }
+    }
+    first
 }
 
 /// The lanes that moments mark, and that their messages connect.
@@ -153,7 +175,7 @@ fn node_lanes(outline: &mut Outline, scene: &Scene<'_>, last: u64) -> Vec<Lane> 
 
     let mut involved = marked_lanes(outline);
     for span in &outline.operations {
-        involved.extend(span.answered_by.as_deref().into_iter().chain(span.request.as_ref().map(|(node, _)| &**node)));
+        involved.extend(span.answered_by.as_deref().into_iter().chain(span.requests().map(|(node, _)| &**node)));
     }
 
     let mut lanes = Vec::new();

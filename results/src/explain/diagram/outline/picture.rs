@@ -1,10 +1,13 @@
 //! Lays out the picture of an outline: a lane for each client and node, and time from left to right, not to scale.
 //!
-//! Horizontal positions are percentages, so the picture fits any screen without scaling its text. Vertical ones are pixels.
+//! Horizontal positions are percentages, so the picture stretches without scaling its text. Vertical ones are pixels.
+//! A screen that is too narrow for the labels scrolls it.
+
+use std::collections::BTreeMap;
 
 use super::{Moment, OperationSpan, Outline};
 use crate::explain::diagram::view::{columns, fitted};
-use crate::explain::diagram::{Condition, Delivery, Kind, Lane, LaneState};
+use crate::explain::diagram::{Arrow, Condition, Delivery, Kind, Lane, LaneState};
 use crate::text::visible;
 
 const LANE: i32 = 42;
@@ -96,7 +99,7 @@ impl Axis {
         for span in &outline.operations {
             let own = if span.is_after_tie { &mut anchors } else { &mut others };
             own.push(other(span.from, AFTER_START));
-            others.extend(span.request.iter().map(|(_, at)| *at).chain(span.to).map(|at| other(at, AFTER_OTHER)));
+            others.extend(span.requests().map(|(_, at)| *at).chain(span.to).map(|at| other(at, AFTER_OTHER)));
         }
         others.extend(outline.faults.iter().filter_map(|fault| fault.to).map(|at| other(at, AFTER_OTHER)));
         if outline.followed.is_some() {
@@ -111,6 +114,11 @@ impl Axis {
             }
         }
         anchors.sort_by_key(|anchor| anchor.at);
+
+        // The last moment often sets the value that the lanes follow.
+        if let (Some(last), Some(_)) = (anchors.last_mut(), &outline.followed) {
+            last.room = last.room.max(AFTER_START);
+        }
 
         // The lanes begin with the states before the first instant.
         let lead_in = AFTER_MOMENT * 0.8;
@@ -145,6 +153,10 @@ impl Axis {
         self.0.iter().rfind(|anchor| anchor.at == at).map_or(0.0, |anchor| anchor.x)
     }
 
+    fn of_start(&self, span: &OperationSpan) -> f64 {
+        if span.is_after_tie { self.after(span.from) } else { self.of_time(span.from) }
+    }
+
     fn of_time(&self, at: u64) -> f64 {
         let (earlier, later) = self.0.split_at(self.0.partition_point(|anchor| anchor.at < at));
         match (earlier.last(), later.first()) {
@@ -162,13 +174,16 @@ struct Layout<'a> {
     outline: &'a Outline,
     lanes: &'a [Lane],
     axis: Axis,
+    /// The end of the last caption at each height.
+    caption_ends: BTreeMap<i32, f64>,
     picture: Picture,
 }
 
 impl Picture {
     pub fn of(outline: &Outline) -> Picture {
         let lanes = &outline.lanes[..outline.lanes.len().min(MOST_LANES)];
-        let mut layout = Layout { outline, lanes, axis: Axis::of(outline), picture: Picture::default() };
+        let axis = Axis::of(outline);
+        let mut layout = Layout { outline, lanes, axis, caption_ends: BTreeMap::new(), picture: Picture::default() };
 
         layout.add_names();
         layout.add_faults();
@@ -263,16 +278,19 @@ impl Layout<'_> {
         let own = moments.iter().position(|moment| moment.operation == Some(span.index));
         let is_wrong = own.is_some_and(|nth| moments[nth].is_wrong());
 
-        let from = if span.is_after_tie { self.axis.after(span.from) } else { self.axis.of_time(span.from) };
+        let from = self.axis.of_start(span);
         let to = span.to.map_or(100.0, |to| own.map_or(self.axis.of_time(to), |nth| self.axis.of_moment(nth)));
         let class = match own {
             _ if is_wrong => "wrong",
             Some(_) => "proving",
             None => "other",
         };
-        self.picture.blocks.push(block(&format!("call {class}"), [from, to.max(from + 1.0)], top, BAR, &span.label));
+        let bar = [from, to.max(from + 1.0)];
+        let inside = self.add_caption(span, bar, top);
+        let whole = block(&format!("call {class}"), bar, top, BAR, &span.label);
+        self.picture.blocks.push(Block { label: label(bar, inside), ..whole });
 
-        if let Some((node, at)) = &span.request {
+        for (node, at) in span.requests() {
             self.add_wire(class, self.axis.of_time(*at).max(from + 0.8), [&span.client, node]);
         }
         if let Some(node) = &span.answered_by {
@@ -280,13 +298,37 @@ impl Layout<'_> {
         }
     }
 
+    /// The value comes last in a label, so one that is too long for its bar stands above it, where it has room up to the
+    /// client's next operation. Returns the words that remain for the bar.
+    fn add_caption<'s>(&mut self, span: &'s OperationSpan, bar: [f64; 2], top: i32) -> &'s str {
+        if columns(&span.label) <= room_for(bar, &span.label) {
+            return &span.label;
+        }
+
+        let own = self.outline.operations.iter().filter(|other| other.client == span.client);
+        let next = own.map(|other| self.axis.of_start(other)).filter(|start| *start > bar[0]).fold(100.0, f64::min);
+        let y = top - BAR_TOP + 1;
+        let taken = self.caption_ends.get(&y).copied().unwrap_or(0.0);
+        let width = columns(&span.label) as f64 * CHARACTER_SHARE;
+        let from = (next - width).clamp(taken.min(bar[0]), bar[0]);
+
+        let (above, inside) = split_words(&span.label, ((next - from) / CHARACTER_SHARE).round() as usize);
+        let to = from + columns(above) as f64 * CHARACTER_SHARE;
+        self.caption_ends.insert(y, to + CHARACTER_SHARE);
+        let caption = block("caption", [from, next], y, BAR_TOP - 1, &span.label);
+        self.picture.blocks.push(Block { label: visible(above), ..caption });
+        inside
+    }
+
     fn add_moments(&mut self) {
         for (nth, moment) in self.outline.moments().iter().enumerate() {
             let x = self.axis.of_moment(nth);
-            // A client's request has the arrow of its operation.
-            let is_drawn = |client: &str| self.outline.operations.iter().any(|span| span.client == client);
+            // A client's request has the arrow of its operation, unless it came late.
+            let is_drawn = |arrow: &Arrow| {
+                arrow.delivery != Delivery::Late && self.outline.operations.iter().any(|span| span.client == arrow.from)
+            };
             let is_new_step = self.outline.moments()[..nth].iter().all(|earlier| earlier.step != moment.step);
-            if let Some(arrow) = moment.arrow.as_ref().filter(|arrow| is_new_step && !is_drawn(&arrow.from)) {
+            if let Some(arrow) = moment.arrow.as_ref().filter(|arrow| is_new_step && !is_drawn(arrow)) {
                 let class = if arrow.delivery == Delivery::Lost { "lost" } else { "other" };
                 self.add_wire(class, x, [&arrow.from, &arrow.to]);
             }
@@ -336,9 +378,23 @@ fn block(class: &str, span @ [from, to]: [f64; 2], y: i32, height: i32, words: &
     }
 }
 
+/// Returns the first words that fit into `limit` columns, and the others.
+fn split_words(text: &str, limit: usize) -> (&str, &str) {
+    let ends = text.match_indices(' ').map(|(at, _)| at).chain([text.len()]);
+    let end = ends.take_while(|end| columns(&text[..*end]) <= limit).last().unwrap_or(0);
+    (&text[..end], text[end..].trim_start())
+}
+
 /// The first few letters alone would say nothing.
 fn label(span: [f64; 2], words: &str) -> String {
-    if room(span) >= columns(words).min(6) { fitted(words, room(span)) } else { String::new() }
+    let room = room_for(span, words);
+    if room >= columns(words).min(6) { fitted(words, room) } else { String::new() }
+}
+
+/// Digits are wider than the average letter.
+fn room_for(span: [f64; 2], words: &str) -> usize {
+    let digits = words.chars().take(room(span)).filter(char::is_ascii_digit).count();
+    room(span) - digits / 5
 }
 
 /// The number of characters that fit. The number of a moment may cover either end.

@@ -5,16 +5,15 @@ use std::collections::{BTreeMap, HashMap};
 use serde::{Deserialize, Serialize};
 
 use crate::explain::diagram::scene::Scene;
+use crate::explain::long_values::LongValues;
 use crate::record::step::{Change, Step, variable};
 use crate::record::traffic::{Instant, StateChange};
-use crate::text::{clipped, visible};
+use crate::text::visible;
 
 const MOST_ROWS: usize = 4;
 /// The rows for what the moment itself has changed.
 const CHANGED_ROWS: usize = 2;
 const LONGEST_VALUE: usize = 48;
-/// The characters that a long value keeps before the place where it has changed.
-const CONTEXT: usize = 12;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -47,24 +46,21 @@ impl Variables {
 }
 
 impl VariableRow {
+    /// Long values keep the places in which they differ between the nodes, and from their earlier values.
+    fn new(name: String, mut cells: Vec<Cell>) -> VariableRow {
+        let texts = Vec::from_iter(cells.iter_mut().flat_map(|cell| cell.before.iter_mut().chain([&mut cell.value])));
+        let values = LongValues::new(texts.iter().map(|text| String::clone(text)).collect());
+
+        texts.into_iter().for_each(|text| *text = values.fitted(text, LONGEST_VALUE));
+        VariableRow { name, cells }
+    }
+
     pub fn name(&self) -> String {
         visible(&self.name)
     }
 }
 
 impl Cell {
-    /// Long values keep their starts, unless these would hide the change.
-    fn new(value: &str, before: Option<&str>) -> Cell {
-        let shared = before.map_or(0, |before| before.chars().zip(value.chars()).take_while(|(a, b)| a == b).count());
-        let shorten = |text: &str| {
-            if shared < LONGEST_VALUE - CONTEXT || text.chars().count() <= LONGEST_VALUE {
-                return clipped(text, LONGEST_VALUE);
-            }
-            clipped(&String::from_iter("…".chars().chain(text.chars().skip(shared - CONTEXT))), LONGEST_VALUE)
-        };
-        Cell { value: shorten(value), before: before.map(shorten) }
-    }
-
     pub fn value(&self) -> String {
         visible(&self.value)
     }
@@ -125,9 +121,9 @@ impl<'a> States<'a> {
             |node: &&&str| scene.record.nodes.iter().any(|own| own == **node) || !self.nodes[**node].is_empty();
         let nodes = Vec::from_iter(self.nodes.keys().filter(is_shown).copied());
 
-        let row = |name: Name<'a>| VariableRow {
-            name: scene.names.apply(&variable(name.0, name.1)),
-            cells: nodes.iter().map(|node| self.cell(scene, node, name, step)).collect(),
+        let row = |name: Name<'a>| {
+            let cells = nodes.iter().map(|node| self.cell(scene, node, name, step));
+            VariableRow::new(scene.names.apply(&variable(name.0, name.1)), cells.collect())
         };
         let rows = self.names(scene, step).into_iter().map(row).collect();
         Variables { nodes: nodes.into_iter().map(str::to_owned).collect(), rows }
@@ -163,7 +159,7 @@ impl<'a> States<'a> {
         let changes = step.filter(|step| step.node == node && !step.is_twin).into_iter().flat_map(|step| &step.changes);
         let change = changes.into_iter().find(|change| (change.field, &*change.key) == name);
         let before = change.map(|change| words(change.before.as_deref().unwrap_or_default()));
-        Cell::new(&words(values.get(&name).copied().unwrap_or_default()), before.as_deref())
+        Cell { value: words(values.get(&name).copied().unwrap_or_default()), before }
     }
 }
 
@@ -179,12 +175,14 @@ pub fn headline_variables<'a>(scene: &Scene<'a>) -> Vec<Name<'a>> {
     names
 }
 
-/// A row on the topic comes before any other.
+/// A row on the topic comes before any other, and one with a value, such as the entry of a write, before that of a read.
 fn closest_key<'a>(scene: &Scene<'a>, field: &str) -> Option<&'a str> {
     let ranked = scene.traffic.steps.iter().filter(|step| step.rank.is_some() && !step.is_unrelated);
     let changes = ranked.flat_map(|step| step.changes.iter().map(move |change| (step.rank, change)));
     let own = changes.filter(|(_, change)| change.field == field);
-    own.min_by_key(|(rank, change)| (!change.is_on_topic, *rank)).map(|(_, change)| &*change.key)
+
+    let has_value = |change: &Change| change.is_on_topic && change.subjects.iter().any(|(noun, _)| *noun == "value");
+    own.min_by_key(|(rank, change)| (!change.is_on_topic, !has_value(change), *rank)).map(|(_, change)| &*change.key)
 }
 
 #[cfg(test)]
@@ -194,10 +192,12 @@ mod tests {
     #[test]
     fn a_change_at_the_end_of_a_long_value_is_shown() {
         let log = |last: u32| format!("{:?}", Vec::from_iter((100..130).chain([last])));
-        let cell = Cell::new(&log(7), Some(&log(8)));
+        let cells = vec![Cell { value: log(7), before: Some(log(8)) }, Cell { value: log(9), before: None }];
 
-        assert_eq!(cell.before().as_deref(), Some("…, 128, 129, 8]"));
-        assert_eq!(cell.value(), "…, 128, 129, 7]");
-        assert!(Cell::new(&log(7), None).value().starts_with("[100, 101"));
+        let row = VariableRow::new("log".to_owned(), cells);
+
+        assert_eq!(row.cells[0].before().as_deref(), Some("[100, 101, 102…, 128, 129, 8]"));
+        assert_eq!(row.cells[0].value(), "[100, 101, 102…, 128, 129, 7]");
+        assert_eq!(row.cells[1].value(), "[100, 101, 102…, 128, 129, 9]");
     }
 }

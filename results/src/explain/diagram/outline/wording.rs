@@ -9,7 +9,7 @@ use crate::explain::diagram::items::{Item, Source};
 use crate::explain::diagram::scene::{Actor, Scene};
 use crate::explain::diagram::{Delivery, Kind, Row, rows};
 use crate::explain::events::{event_words, filled};
-use crate::explain::phrases::{Phrase, phrase};
+use crate::explain::phrases::Phrase;
 use crate::explain::witness::Proof;
 use crate::record::FaultRecord;
 use crate::record::step::Change;
@@ -96,6 +96,7 @@ fn change_words(change: &Change, template: &str) -> String {
 fn fault_words(fault: &FaultRecord) -> String {
     let subject = a_fault(&fault.kind);
     let object = if fault.description == "all" { "all nodes" } else { &fault.description };
+    let object = with_halves_explained(object);
     let mut words = match VERBS.iter().find(|(kind, _)| *kind == fault.kind) {
         Some((_, verb)) if object.matches('|').count() <= 1 => {
             format!("{subject} {verb} {}", object.replace('|', "from"))
@@ -112,9 +113,19 @@ fn fault_words(fault: &FaultRecord) -> String {
     words
 }
 
+/// A plan calls the halves of the clients `clients-1` and `clients-2`, which are on no lane of the picture.
+fn with_halves_explained(targets: &str) -> String {
+    let mut meanings = ["half of the clients", "the other half"].into_iter();
+    let explained = targets.split(' ').map(|target| {
+        let meaning = if matches!(target, "clients-1" | "clients-2") { meanings.next() } else { None };
+        meaning.map_or_else(|| target.to_owned(), |meaning| format!("{target} ({meaning})"))
+    });
+    Vec::from_iter(explained).join(" ")
+}
+
 fn operation_sentence(scene: &Scene<'_>, proof: &Proof, item: &Item<'_>) -> String {
     let Some(operation) = scene.operations.get(&proof.index) else { return proof.words.clone() };
-    let phrase = phrase(*operation, &scene.contended_keys);
+    let phrase = scene.phrase(*operation);
     let client = match scene.is_numbered {
         true => format!("process {} (#{})", proof.process, proof.index),
         false => format!("process {}", proof.process),
