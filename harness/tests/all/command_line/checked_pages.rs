@@ -91,7 +91,7 @@ fn clients_have_the_names_of_the_file() {
     let lock = |client, function| (client, function, "door", Json::Null, Json::Null);
     let history = in_turn(&[lock("payments-worker-7", "acquire"), lock("payments-worker-8", "release")]);
 
-    let (terminal, page) = checked(&history, &["--model", "owned-mutex"]);
+    let (terminal, page) = checked(&history, &["--model", "owner-mutex"]);
 
     assert!(terminal.contains("payments-worker-7") && page.contains("<bdi>payments-worker-8</bdi>"), "{terminal}");
     for output in [&terminal, page.split("<script").next().unwrap()] {
@@ -118,11 +118,11 @@ fn long_keys_and_values_are_shortened_around_their_differences() {
         let (terminal, page) = checked(&history, &[]);
 
         let sentence = texts(&page, "<p class=\"sentence\"")[0];
-        let (found, reason) = sentence.split_once("although").expect(sentence);
-        assert!(found.contains("OLD") && reason.contains("NEW") && sentence.len() < 400, "{sentence}");
+        assert!(sentence.contains("OLD") && sentence.len() < 400, "{sentence}");
 
         let labels = texts(&page, "<text class=\"words\"");
         assert_eq!(labels.iter().take(3).filter(|label| label.contains("OLD")).count(), 2, "{labels:?}");
+        assert!(labels[1].contains("NEW"), "{labels:?}");
         assert!(terminal.contains("NEW") && terminal.len() < 2_000, "{terminal}");
     }
 }

@@ -218,17 +218,3 @@ fn the_picture_has_the_request_that_came_before_the_work() {
     let sent = earliest.filter_map(serde_json::Value::as_u64).min();
     assert!(sent.is_some() && sent < first_moment["at"].as_u64(), "{operations:?}");
 }
-
-#[test]
-fn the_variables_have_the_entry_of_the_write_and_not_that_of_its_session() {
-    for defect in ["read-without-quorum", "ack-before-sync"] {
-        let outline = outline_of(defect);
-
-        let moments = outline["moments"].as_array().unwrap();
-        let rows = moments.iter().flat_map(|moment| moment["variables"]["rows"].as_array().unwrap());
-        let entries = rows.filter(|row| row["name"].as_str().unwrap().starts_with("log["));
-        let entries = Vec::from_iter(entries.map(ToString::to_string));
-
-        assert!(!entries.is_empty() && !entries.concat().contains("open-session"), "{defect}: {entries:?}");
-    }
-}

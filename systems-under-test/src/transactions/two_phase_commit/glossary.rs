@@ -20,10 +20,10 @@ const EVENTS: &[(&str, &str)] = &[
 
 const HEADLINES: &[(&str, &str, &str)] = &[
     ("shard", "prepared", "prepared transaction {key}"),
+    ("backup", "polling", "took over {key} from its coordinator, and asked the other participants for their states"),
     ("coordinator", "commit", "decided to commit {key}"),
     ("coordinator", "abort", "decided to abort {key}"),
     ("shard", "pre-committed", "pre-committed its part of {key}"),
-    ("backup", "polling", "took over {key} from its coordinator, and asked the other participants for their states"),
     ("shard", "committed", "committed its part of {key}"),
     ("shard", "aborted", "aborted its part of {key}"),
     ("locks", "", ""),
