@@ -131,7 +131,7 @@ fn replicas_that_have_missed_views_keep_their_data() {
         .fault(300..2_700, on("kill", &["n4", "n5"]))
         .fault(400..1_500, on("remove", &["n1"]))
         .step(3_500, read(0, "n3"))
-        .assert_needs("missed-view-discards", &["linearizable", "writes-on-disks", "current-reads"]);
+        .assert_needs("missed-view-discards", &["linearizable", "durable-writes", "current-reads"]);
 }
 
 #[test]
@@ -140,7 +140,7 @@ fn hints_that_counted_as_copies_reach_the_next_ring() {
         .fault(100..1_000, apart(&["n1", "n3"], &["n2", "n4", "n5"]))
         .step(200, json!({"f": "add", "element": 1, "at": "n1"}))
         .fault(400..2_000, reconfigure(&["n1", "n3", "n5"]))
-        .assert_needs("hints-not-handed-over", &["writes-kept", "writes-on-disks"]);
+        .assert_needs("hints-not-handed-over", &["writes-kept", "durable-writes"]);
 }
 
 #[test]
@@ -182,7 +182,7 @@ fn the_replica_that_stays_in_a_shrinking_zone_gets_all_writes() {
     let regions = json!([{"name": "a", "nodes": ["n1", "n2", "n3"]}, {"name": "b", "nodes": ["n4", "n5", "n6", "n7"]}]);
     script.plan["parameters"]["shakedown:deployment"] = json!({"regions": regions, "rtt_ms": [["a", "b", 2]]});
     script.plan["parameters"]["shakedown:search"] = json!({"tuning": ["zones"]});
-    script.assert_needs("zone-shrinks-unfilled", &["read-your-writes", "writes-on-disks", "current-reads"]);
+    script.assert_needs("zone-shrinks-unfilled", &["read-your-writes", "durable-writes", "current-reads"]);
 }
 
 #[test]

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::Judge;
-use super::lemmas::{CURRENT_READS, WRITES_ON_DISKS};
+use super::lemmas::{CURRENT_READS, DURABLE_WRITES};
 use super::version::Version;
 use crate::consensus::node_set::NodeSet;
 use crate::runtime::Host;
@@ -213,7 +213,7 @@ impl Judge<'_, '_> {
             let fact = format_args!(
                 "{deed}; key {key} then had the replicas {replicas}, and an acknowledged write was {place}"
             );
-            self.step.breaks(&WRITES_ON_DISKS, fact);
+            self.step.breaks(&DURABLE_WRITES, fact);
         }
         fate != Fate::TakenByFault
     }

@@ -44,8 +44,8 @@ pub const CACHE_COHERENCE: Lemma = Lemma::new(
     "clients can keep getting the old value from this cache",
 );
 
-pub const WRITES_ON_DISKS: Lemma = Lemma::new(
-    "writes-on-disks",
+pub const DURABLE_WRITES: Lemma = Lemma::new(
+    "durable-writes",
     "each acknowledged write is on the disks of a write quorum of the members, unless a fault has taken a disk",
     "a read can miss the write, and fewer faults than the mode tolerates can lose it",
 )
@@ -66,7 +66,7 @@ pub const ALL: [Lemma; 11] = [
     TRANSFERS,
     DELETIONS,
     CACHE_COHERENCE,
-    WRITES_ON_DISKS,
+    DURABLE_WRITES,
     CURRENT_READS,
     PERSISTENT_STATE,
     DUTIES,
