@@ -1,4 +1,5 @@
-//! An order as one transaction over three keys and the stock of its item, so that sagas and atomic commitment can do the same work.
+//! An order as one transaction, so that sagas and atomic commitment can do the same work. It writes a key for each step,
+//! and the stock of its item.
 
 use super::{Effect, SagaAnswer, SagaOperation, Step};
 use crate::txn::{self, Found, Next, Program};

@@ -1,9 +1,11 @@
 //! The calls of a client as a pure state machine. All requests are idempotent, so an unanswered one is repeated.
 //!
 //! ```text
-//!   place:  Open ──► Opened ──► Place ──► accepted ──► ended      until Place, nothing is done: another node may
-//!   look:   Look ──► Effects, at the shards of all steps at once  take over, and a failure is definite
+//!   place:  Open ──► Opened ──► Place ──► accepted ──► ended
+//!   look:   Look ──► Effects, at the shards of all steps at once
 //! ```
+//!
+//! Nothing is done before `Place`. Until then, the client may switch to another node, and a failure is definite.
 
 use std::time::Duration;
 
@@ -95,7 +97,7 @@ impl Caller {
     /// Begins an operation.
     pub fn begin(&mut self, operation: &SagaOperation, now: Duration) -> Next {
         let request = match *operation {
-            // The item has chosen the order's shards. No lock outlasts a step, so it needs nothing else.
+            // No lock outlasts a step, so the item matters only through the order's number, which decides its shards.
             SagaOperation::Place { order, refused, .. } => {
                 self.question += 1;
                 Request::Open { order, refused }
