@@ -93,6 +93,8 @@ pub enum Needs {
     Nothing,
     /// The records are written, but not synced.
     Written,
+    /// The records without a key are durable.
+    Keyless,
     /// The records of this key are durable, and so are those without a key.
     Key(u64),
     /// Like [`Needs::Key`], for all keys up to this one.

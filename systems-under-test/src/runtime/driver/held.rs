@@ -37,6 +37,7 @@ impl<T> Held<T> {
     pub fn pass(&mut self, needs: Needs, output: T, durable: u64) -> Option<T> {
         let awaited = match needs {
             Needs::Nothing | Needs::Written => None,
+            Needs::Keyless => self.unsynced.get(&None),
             Needs::Key(key) => self.unsynced.get(&Some(key)).max(self.unsynced.get(&None)),
             Needs::KeysUpTo(key) => self.unsynced.range(..=Some(key)).map(|(_, write)| write).max(),
             Needs::Everything => Some(&self.forced),
@@ -80,7 +81,7 @@ impl<T> Held<T> {
 
 #[cfg(test)]
 mod tests {
-    use super::Needs::{Everything, Key, KeysUpTo, Nothing};
+    use super::Needs::{Everything, Key, Keyless, KeysUpTo, Nothing};
     use super::*;
 
     #[test]
@@ -91,10 +92,11 @@ mod tests {
             held.force(write);
         }
 
-        let passed = [Everything, KeysUpTo(8), Key(7), Key(8), Nothing].map(|needs| held.pass(needs, needs, 0));
-        assert_eq!(passed, [None, None, None, None, Some(Nothing)]);
+        let passed =
+            [Everything, KeysUpTo(8), Key(7), Key(8), Keyless, Nothing].map(|needs| held.pass(needs, needs, 0));
+        assert_eq!(passed, [None, None, None, None, None, Some(Nothing)]);
 
         let released = [0, 1, 2, 3].map(|durable| held.take_due(durable));
-        assert_eq!(released, [vec![], vec![Key(8)], vec![KeysUpTo(8), Key(7)], vec![Everything]]);
+        assert_eq!(released, [vec![], vec![Key(8), Keyless], vec![KeysUpTo(8), Key(7)], vec![Everything]]);
     }
 }

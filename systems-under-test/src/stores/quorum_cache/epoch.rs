@@ -82,6 +82,11 @@ impl Epochs {
         others.latest.iter().all(|(node, epoch)| *epoch <= self.of(*node))
     }
 
+    /// Returns true if `others`, which these epochs include, know of all the same lost disks.
+    pub fn has_same_disks(&self, others: &Epochs) -> bool {
+        self.latest.iter().all(|(node, epoch)| epoch.is_on_disk_of(others.of(*node)))
+    }
+
     /// Merges the knowledge of another node. Returns the nodes that are newly known to have lost their disks.
     pub fn join(&mut self, others: &Epochs) -> Vec<NodeId> {
         self.collect(others.collected);

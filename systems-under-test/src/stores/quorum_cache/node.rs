@@ -157,7 +157,8 @@ impl CacheNode {
                 Output::Write(record) => cx.write(record, Durability::Forced),
                 // Events for observers do not wait for the disk.
                 Output::Tell(_) => cx.output(Needs::Nothing, output),
-                _ if may_leave_before_sync(&output) => cx.output(Needs::Nothing, output),
+                // Each message carries the view and the epochs, which a restart must not take back.
+                _ if relies_on_no_key(&output) => cx.output(Needs::Keyless, output),
                 _ => cx.output(needs, output),
             }
         }
@@ -168,10 +169,10 @@ fn time_of(cx: &Context<CacheNode>) -> Time {
     Time { now: cx.time.now, wall: cx.time.wall }
 }
 
-/// Returns true for read requests and writes of registers. They leave at once, so that the replicas work while the
-/// coordinator syncs. A write of siblings, sets or counters must wait: its identifier comes from a counter, and would
+/// Returns true for read requests and writes of registers. They do not wait for the records of any key, so that the
+/// replicas work while the coordinator syncs. A write of siblings, sets or counters must wait: its identifier comes from a counter, and would
 /// be used twice if a crash lost that counter.
-fn may_leave_before_sync(output: &Output) -> bool {
+fn relies_on_no_key(output: &Output) -> bool {
     let Output::Send(_, envelope) = output else { return false };
     matches!(envelope.message, Message::Look { .. } | Message::Store { cell: Cell::Register(..), .. })
 }

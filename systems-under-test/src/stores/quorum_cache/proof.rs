@@ -123,8 +123,8 @@ pub(super) struct CacheProcess {
 #[derive(Clone)]
 enum Input {
     Recovery {
-        /// True if the process has started on a new, empty disk.
-        is_replaced: bool,
+        /// The records of the earlier disk, if the process has started on a new, empty one.
+        lost_disk: Option<Arc<Written>>,
     },
     Timer,
     /// A request, with the id that its operation would get.
@@ -195,10 +195,12 @@ impl Proof<CacheNode> for CacheProof {
     /// A new process knows only the records that it has `found` on its disk.
     fn start(&mut self, found: &Vec<Record>, step: &mut Step) -> CacheProcess {
         // They get the position 0, because they are durable before the process writes anything.
-        self.disks[usize::from(step.host.me)] = Arc::new(Written::of(found, 0, step.host.nodes()));
+        let written = Arc::new(Written::of(found, 0, step.host.nodes()));
+        let earlier = std::mem::replace(&mut self.disks[usize::from(step.host.me)], written);
+        let is_replaced = found.is_empty() && step.host.has_new_disk;
 
         CacheProcess {
-            input: Input::Recovery { is_replaced: found.is_empty() && step.host.has_new_disk },
+            input: Input::Recovery { lost_disk: is_replaced.then_some(earlier) },
             operations: LiteMap::new(),
             held_replies: VecDeque::new(),
             transfers: Transfers::default(),
@@ -352,6 +354,7 @@ impl<'a, 'h> Judge<'a, 'h> {
     fn judge_message(&mut self, to: NodeId, envelope: &Envelope, promise: &mut Promise, input: &Input) {
         let message = &envelope.message;
         self.note_message(to, message);
+        promise.relies_on(self.written.own_epoch, "its epoch");
 
         // Views and queries change no data, so they may follow even a message that must have no effect.
         if matches!(message, Message::View(_) | Message::Look { .. }) {
@@ -388,7 +391,7 @@ impl<'a, 'h> Judge<'a, 'h> {
     /// Judges the node's memory after all effects of the step.
     fn judge_state(&mut self, input: &Input) {
         match input {
-            Input::Recovery { is_replaced } => self.judge_recovery(*is_replaced),
+            Input::Recovery { lost_disk } => self.judge_recovery(lost_disk.is_some()),
             Input::Cells(cells, slot) => self.judge_merges(cells, *slot),
             Input::Invalidate(keys) => keys.iter().for_each(|key| self.judge_cached(*key)),
             _ => {}

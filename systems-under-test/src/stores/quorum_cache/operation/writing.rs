@@ -51,9 +51,11 @@ impl CoordinatedOperation {
         cx: &mut OperationContext<'_>,
         out: &mut Vec<Step>,
     ) -> Cell {
+        // A read shows no stamp of a collected tombstone, but other replicas may still hold that tombstone. Unless the
+        // clock alone decides, the new stamp must exceed it too, or the tombstone would delete this write.
         let time = match self.settings.stamps {
             Stamps::Clock => cx.wall,
-            Stamps::PastSeen => cx.wall.max(self.client_seen + 1),
+            Stamps::PastSeen => cx.wall.max(self.client_seen.max(cx.collected) + 1),
             Stamps::Quorum if self.bug == Some(Bug::StampFromClock) => {
                 // Planted defect: with a slow clock, this write loses against an earlier one.
                 out.push(Step::DefectBit);
@@ -61,8 +63,6 @@ impl CoordinatedOperation {
             }
             Stamps::Quorum => {
                 let newest = responses.newest_stamp().map_or(0, |stamp| stamp.time);
-                // The quorum may have collected a tombstone that other replicas still hold. The new stamp must exceed
-                // the stamp of that tombstone too, or the tombstone would delete this write.
                 newest.max(cx.collected) + 1
             }
         };

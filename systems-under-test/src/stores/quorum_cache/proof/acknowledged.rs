@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use super::Judge;
 use super::lemmas::{CURRENT_READS, DURABLE_WRITES};
 use super::version::Version;
+use super::written::Written;
 use crate::consensus::node_set::NodeSet;
 use crate::runtime::Host;
 use crate::runtime::proof::{Position, require};
@@ -126,8 +127,12 @@ impl Judge<'_, '_> {
         }
         writes.add(write);
 
-        // This keeps the list short, so that each later step has few writes to judge.
-        while let Some(write) = writes.spreading.pop_front_if(|write| self.is_synced_by_all(key, write, group)) {
+        // This keeps the list short, so that each later step has few writes to judge. In a next ring, the writes are
+        // still on different quorums.
+        let is_ring_stable = self.cluster.latest.view.next.is_none();
+        while is_ring_stable
+            && let Some(write) = writes.spreading.pop_front_if(|write| self.is_synced_by_all(key, write, group))
+        {
             writes.settle(write);
         }
         self.cluster.acknowledged.by_key.insert(key, writes);
@@ -139,8 +144,8 @@ impl Judge<'_, '_> {
         })
     }
 
-    /// Notes that a fault has taken this node's disk.
-    pub fn lose_disk(&mut self) {
+    /// Notes that a fault has taken this node's disk, which had these records.
+    pub fn lose_disk(&mut self, lost: &Written) {
         let is_sloppy = self.is_sloppy();
         let acknowledged = &mut self.cluster.acknowledged;
         acknowledged.lost.insert(self.step.host.me);
@@ -148,7 +153,9 @@ impl Judge<'_, '_> {
 
         // A refill returns a node's own copies, but not its hints.
         if is_sloppy {
-            acknowledged.by_key.values_mut().for_each(|writes| writes.spreading.clear());
+            for (key, writes) in &mut acknowledged.by_key {
+                writes.spreading.retain(|write| !lost.hints_of(*key).any(|hint| hint.version.covers(write)));
+            }
         }
     }
 
@@ -221,12 +228,11 @@ impl Judge<'_, '_> {
     fn fate_of(&self, key: u32, write: &Version, group: NodeSet) -> Fate {
         let lost = self.cluster.acknowledged.lost.among(group);
         let mut holders = self.copies_of(key, write, group).without(lost);
-        if holders.is_empty() && !lost.is_empty() {
-            return Fate::TakenByFault;
-        }
-
         if self.is_sloppy() {
             holders = self.with_hints(key, write, group, holders);
+        }
+        if holders.is_empty() && !lost.is_empty() {
+            return Fate::TakenByFault;
         }
 
         // A quorum may depend on the zone of the coordinator, which may have been any node.

@@ -262,10 +262,13 @@ impl<'a> Judge<'a, '_> {
     /// A write needs a later stamp than those that it must replace. The mode says which those are.
     fn judge_stamp_of_write(&mut self, operation: &Operation, stamp: Stamp) {
         let key = operation.key;
+        // Replicas may still hold a tombstone that others have collected, and that no read shows any more.
+        let collected = self.cluster.acknowledged.collected(key).map_or(0, |tombstone| tombstone.time);
+
         // The time that the new stamp must exceed.
         let floor = match self.cluster.system.settings.stamps {
             Stamps::Clock => return,
-            Stamps::PastSeen => operation.seen_by_client,
+            Stamps::PastSeen => operation.seen_by_client.max(collected),
             Stamps::Quorum => {
                 require!(
                     self.step,
@@ -274,9 +277,7 @@ impl<'a> Judge<'a, '_> {
                     "gave a write of key {key} version {} before a quorum had reported older ones",
                     stamp.time
                 );
-                // The quorum may have collected a tombstone that other replicas still hold, so the write must also
-                // follow the latest tombstone that any node has collected.
-                self.cluster.acknowledged.collected(key).map_or(0, |tombstone| tombstone.time)
+                collected
             }
         };
 

@@ -50,8 +50,8 @@ impl Judge<'_, '_> {
         let me = self.step.host.me;
         let is_refill = match message {
             Message::Refill(_) => true,
-            // Returned data counts only if it is meant for this node's present epoch.
-            Message::Refilled(..) => heard.of(me) == known.of(me),
+            // Returned data counts only if its sender knew of all lost disks.
+            Message::Refilled(..) => !(0..self.step.host.nodes()).any(|node| has_later_disk(known, heard, node)),
             _ => false,
         };
         if is_refill {

@@ -53,8 +53,8 @@ impl Judge<'_, '_> {
 
     /// Notes the start of a process on a disk that replaces a lost one.
     pub fn begin_process(&mut self, input: &Input) {
-        if matches!(input, Input::Recovery { is_replaced: true }) {
-            self.lose_disk();
+        if let Input::Recovery { lost_disk: Some(lost) } = input {
+            self.lose_disk(lost);
             self.process.transfers.needs_new_disk = true;
         }
     }
@@ -75,9 +75,14 @@ impl Judge<'_, '_> {
         self.discard_answers(|node| has_later_disk(heard, known, node));
         self.process.transfers.heard = Some(heard.clone());
 
+        // The lost disk may have held what the other nodes lacked when they returned their ranges.
+        if (0..self.step.host.nodes()).any(|node| has_later_disk(heard, known, node)) {
+            self.process.transfers.returned.clear();
+        }
+
         // The node has had a later disk than this one, so a fault has taken that.
         if has_later_disk(heard, known, self.step.host.me) {
-            self.lose_disk();
+            self.lose_disk(&self.written.clone());
             self.process.transfers.needs_new_disk = true;
         }
     }

@@ -28,6 +28,8 @@ pub struct Written {
     pub last: Position,
     /// The last position that was durable at the node's last step.
     pub synced: Position,
+    /// The last record of a new epoch of the node itself. A restart must not use that epoch again.
+    pub own_epoch: Position,
     /// The keys that this step has changed.
     pub changed: SmallVec<u32, 4>,
     /// True if this step has recorded a new epoch of the node itself.
@@ -82,6 +84,7 @@ impl Written {
             epochs: Epochs::default(),
             last: position,
             synced: 0,
+            own_epoch: 0,
             changed: SmallVec::new(),
             has_new_epoch: false,
         };
@@ -210,7 +213,10 @@ impl Judge<'_, '_> {
             Record::Epochs(epochs) => {
                 let me = self.step.host.me;
                 let written = &mut *self.written;
-                written.has_new_epoch |= epochs.of(me) > written.epochs.of(me);
+                if epochs.of(me) > written.epochs.of(me) {
+                    written.has_new_epoch = true;
+                    written.own_epoch = written.last + 1;
+                }
             }
             Record::Refilling(true) | Record::Given(..) | Record::All(_) => {}
         }

@@ -71,7 +71,7 @@ impl Server {
         self.move_operations(out);
     }
 
-    /// Begins the work of the current view. A restart repeats this, since a crash may have interrupted it.
+    /// Begins the work of the current view. It begins again after a restart, and when any node has lost its disk.
     pub(super) fn enter_view(&mut self, time: Time, out: &mut Vec<Output>) {
         let ring_of = |members| Ring::new(members, VIRTUAL_NODES).over_zones(self.zones.clone());
         self.rings = self.view.rings().map(ring_of).collect();

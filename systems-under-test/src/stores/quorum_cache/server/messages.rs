@@ -78,6 +78,9 @@ impl Server {
             self.on_disk_lost(node, time, out);
         }
         out.push(Output::Write(decide::write(Record::Epochs(self.epochs.clone()))));
+
+        // Other disks are another configuration, as other members are, so all that moves data begins again.
+        self.enter_view(time, out);
     }
 
     /// Stops relying on the data of a node that is now known to have lost its disk.
@@ -86,8 +89,8 @@ impl Server {
             // Others know of a later disk of this node than the one in use. That disk may have held acknowledged
             // writes, so this node starts again with a refill.
             self.discard_data(out);
-            self.enter_view(time, out);
         }
+        self.keep_hints_for_refill(node, time, out);
 
         if self.bug == Some(Bug::AckOfLostDisk) {
             // Planted defect: the node's acknowledgements still count, although its copies no longer exist.
@@ -103,11 +106,11 @@ impl Server {
         match message {
             Message::View(_) => true,
             // Two nodes that both need a refill would otherwise wait for each other. An incomplete answer is safe,
-            // because the sender also asks all other members.
+            // because the sender also asks all other members, and asks again if one of them loses its disk.
             Message::Refill(_) => true,
-            // A response counts only if its sender knew this node's current epoch, and thus of the lost disk. An
-            // earlier response may lack writes that the lost disk acknowledged.
-            Message::Refilled(..) => sender_epochs.of(self.me) == self.epochs.of(self.me),
+            // A response counts only if its sender knew of all lost disks. An earlier response may lack writes that
+            // such a disk held.
+            Message::Refilled(..) => self.epochs.has_same_disks(sender_epochs),
             _ => false,
         }
     }

@@ -1,5 +1,5 @@
 //! The refill of a node that has lost its disk. It is no replica until all other members of one view have returned
-//! what they hold of its keys. Then it has each write again that it had stored and that another replica has. The
+//! what they hold of its keys. Then it has each write again that it had stored and that another disk has. The
 //! [epochs](super::super::epoch) cover the writes that are still under way.
 
 use std::collections::BTreeSet;
@@ -29,7 +29,8 @@ impl Server {
         self.lacking.as_ref().is_some_and(|lacking| lacking.contains(&(node, range)))
     }
 
-    /// Begins to wait for each top-level range of keys from each source. It begins again in each view and each process.
+    /// Begins to wait for each top-level range of keys from each source. It begins again in each view, in each
+    /// process, and when another node loses its disk.
     pub(super) fn begin_refill(&mut self, out: &mut Vec<Output>) {
         let mut lacking = BTreeSet::new();
         for node in self.sources_of_refill() {
@@ -52,6 +53,17 @@ impl Server {
         // one that knows better: fewer than a quorum stay behind, and a quorum keeps its disks. A smaller ring may not.
         let has_small_ring = self.view.rings().any(|members| members.len() < self.copies);
         if has_small_ring { (0..self.nodes).collect() } else { self.view.rings().flatten().copied().collect() }
+    }
+
+    /// Copies the hints that belong to the refill of a node into hints for that node. Otherwise, one could move to a
+    /// replica that has answered already, and be gone when this node answers.
+    pub(super) fn keep_hints_for_refill(&mut self, node: NodeId, time: Time, out: &mut Vec<Output>) {
+        let needed = self.hints.all().filter(|(home, key, ..)| *home != node && self.replica_set(*key).contains(node));
+        let needed: Vec<(u32, Cell)> = needed.map(|(_, key, cell, _)| (key, cell.clone())).collect();
+
+        for (key, cell) in needed {
+            self.keep_for(node, key, cell, time, out);
+        }
     }
 
     /// Asks for the ranges that are still missing.

@@ -1,5 +1,5 @@
-//! Plans against the quorum cache in which nodes are down while the ring changes. Each passes, and each that has a
-//! planted defect harms a client with it.
+//! Plans against the quorum cache in which faults meet a handover, a refill or the collection of a tombstone.
+//! Each passes, and each that has a planted defect harms a client with it.
 
 use serde_json::{Value as Json, json};
 use shakedown::catalogue::JudgedRun;
@@ -59,9 +59,10 @@ impl Script {
         plan["defect"] = json!(defect);
 
         // The faults would end with the last operation.
+        let last_ms = plan["stop_ms"].as_u64().expect("it is a time") - 100;
         let read = if plan["workload"] == "set" { json!({"f": "read"}) } else { json!({"f": "read", "key": 0}) };
         let clients = plan["clients"].as_array_mut().expect("it is a list");
-        clients.push(json!({"operations": [{"after_ms": 3_900, "do": read}]}));
+        clients.push(json!({"operations": [{"after_ms": last_ms, "do": read}]}));
         let plan: shakedown::plan::Plan = serde_json::from_value(plan).expect("it is a plan");
 
         let pairings = pairings_with(&[&plan.mode]).expect("the mode is valid");
@@ -104,6 +105,18 @@ fn apart(some: &[&str], others: &[&str]) -> Json {
     json!({"kind": "partition", "sides": [some, others]})
 }
 
+fn late(kind: &str, by_ms: u64, from: &[&str], to: &[&str]) -> Json {
+    json!({"kind": "late-message", "message": kind, "by_ms": by_ms, "from": from, "to": to})
+}
+
+fn delete(key: u32, node: &str) -> Json {
+    json!({"f": "delete", "key": key, "at": node})
+}
+
+fn add(element: i64, node: &str) -> Json {
+    json!({"f": "add", "element": element, "at": node})
+}
+
 fn reconfigure(members: &[&str]) -> Json {
     json!({"kind": "reconfigure", "members": members})
 }
@@ -138,7 +151,7 @@ fn replicas_that_have_missed_views_keep_their_data() {
 fn hints_that_counted_as_copies_reach_the_next_ring() {
     Script::new("sloppy", "set", 5)
         .fault(100..1_000, apart(&["n1", "n3"], &["n2", "n4", "n5"]))
-        .step(200, json!({"f": "add", "element": 1, "at": "n1"}))
+        .step(200, add(1, "n1"))
         .fault(400..2_000, reconfigure(&["n1", "n3", "n5"]))
         .assert_needs("hints-not-handed-over", &["writes-kept", "durable-writes"]);
 }
@@ -148,7 +161,7 @@ fn a_removed_node_passes_on_the_last_copy() {
     // The write is on n2, and on a fallback node as a hint. That node loses its disk, and n2 is removed while it is down.
     let run = Script::new("sloppy", "set", 5)
         .fault(100..400, apart(&["n1", "n2"], &["n3", "n4", "n5"]))
-        .step(200, json!({"f": "add", "element": 1, "at": "n2"}))
+        .step(200, add(1, "n2"))
         .fault(300..310, on("wipe", &["n1"]))
         .fault(400..3_000, apart(&["n2"], &["n3", "n4", "n5"]))
         .fault(800..2_000, on("kill", &["n2"]))
@@ -220,7 +233,7 @@ fn a_write_in_a_new_ring_follows_a_tombstone_that_the_old_one_has_collected() {
     let run = Script::new("abd", "registers", 6)
         .step(100, write(0, 1, "n2"))
         .step(110, write(0, 2, "n2"))
-        .step(120, json!({"f": "delete", "key": 0, "at": "n2"}))
+        .step(120, delete(0, "n2"))
         .fault(2_060..2_800, apart(&["n2", "n5", "n6"], &["n1", "n3", "n4"]))
         .fault(2_060..2_800, on("kill", &["n6"]))
         .fault(2_200..3_900, reconfigure(&["n1", "n3", "n4"]))
@@ -238,7 +251,7 @@ fn a_refilled_node_ignores_messages_from_before_a_collection_after_its_restart()
     let run = Script::new("abd", "registers", 3)
         .fault(50..115, late_copy)
         .step(100, write(0, 1, "n1"))
-        .step(130, json!({"f": "delete", "key": 0, "at": "n1"}))
+        .step(130, delete(0, "n1"))
         .fault(2_400..2_410, on("wipe", &["n3"]))
         .fault(2_990..3_003, on("kill", &["n3"]))
         .step(3_330, read(0, "n1"))
@@ -261,6 +274,89 @@ fn a_cache_keeps_no_value_from_another_ring() {
 
     let mut hits = run.trace().into_iter().filter(|line| line.event == "cache-hit");
     assert!(hits.all(|hit| hit.time > 3_900_000_000));
+}
+
+#[test]
+fn a_message_waits_for_the_record_of_its_epoch() {
+    // n1 ends an epoch for key 0 and loses that record. Its late hint of key 1 must not pass for one of the next epoch.
+    let mut script = Script::new("abd", "registers", 3)
+        .step(100, write(0, 1, "n2"))
+        .step(200, delete(0, "n2"))
+        .fault(1_690..2_200, late("store", 3_300, &["n1"], &["n3"]))
+        .step(1_700, write(1, 7, "n1"))
+        .fault(2_000..2_205, json!({"kind": "slow-sync", "nodes": ["n1"], "by_ms": 500}))
+        .fault(2_200..2_400, on("power-loss", &["n1"]))
+        .step(2_250, write(0, 2, "n2"))
+        .step(2_500, delete(1, "n2"))
+        .step(6_000, read(1, "n3"));
+    script.plan["stop_ms"] = json!(7_000);
+    script.plan["parameters"]["shakedown:search"] = json!({"tuning": ["group-commit"]});
+    script.assert_passes();
+}
+
+#[test]
+fn a_stamp_from_a_slow_clock_follows_a_collected_tombstone() {
+    Script::new("read-repair-blocking", "registers", 3)
+        .fault(10..3_900, json!({"kind": "clock-jump", "nodes": ["n1"], "by_ms": 5_000}))
+        .fault(2_150..2_700, cut_off(&["n3"]))
+        .step(100, write(0, 1, "n2"))
+        .step(200, delete(0, "n1"))
+        .next_client()
+        .step(150, read(0, "n2"))
+        .step(2_300, read(0, "n2"))
+        .step(2_350, write(0, 2, "n2"))
+        .step(2_400, read(0, "n2"))
+        .step(3_200, read(0, "n2"))
+        .assert_passes();
+}
+
+#[test]
+fn a_refill_begins_again_when_another_node_loses_its_disk() {
+    // n1 hears from n2 before n2 has the write back from n3, and from n3 after n3 has lost it.
+    Script::new("abd-n5", "registers", 5)
+        .fault(50..300, apart(&["n1", "n2", "n3"], &["n4", "n5"]))
+        .fault(50..2_500, late("compare", 2_500, &[], &[]))
+        .step(100, write(0, 1, "n2"))
+        .fault(190..800, apart(&["n1"], &["n3"]))
+        .fault(190..255, apart(&["n1"], &["n2"]))
+        .fault(200..210, on("wipe", &["n1"]))
+        .fault(245..400, late("refilled", 150, &["n3"], &["n2"]))
+        .fault(250..260, on("wipe", &["n2"]))
+        .fault(690..1_000, apart(&["n2"], &["n3"]))
+        .fault(700..710, on("wipe", &["n3"]))
+        .fault(1_500..2_500, apart(&["n1", "n4", "n5"], &["n2", "n3"]))
+        .step(1_600, read(0, "n1"))
+        .assert_passes();
+}
+
+#[test]
+fn a_refill_finds_a_hint_that_is_delivered_meanwhile() {
+    // n2 hears from n5 before n1 delivers its hint there, and from n1 afterwards.
+    Script::new("sloppy", "set", 5)
+        .fault(50..300, apart(&["n1", "n2"], &["n3", "n4", "n5"]))
+        .fault(50..2_500, late("compare", 2_500, &[], &[]))
+        .step(100, add(1, "n2"))
+        .fault(290..500, apart(&["n1"], &["n4", "n5"]))
+        .fault(290..800, apart(&["n1"], &["n2"]))
+        .fault(320..330, on("wipe", &["n2"]))
+        .fault(1_000..1_010, on("wipe", &["n5"]))
+        .assert_passes();
+}
+
+#[test]
+fn writes_during_a_handover_may_be_on_different_quorums_of_the_next_ring() {
+    Script::new("crdt", "set", 6)
+        .fault(50..800, apart(&["n3"], &["clients-1"]))
+        .fault(100..3_000, reconfigure(&["n2", "n3", "n4"]))
+        .fault(190..1_000, late("compare", 1_000, &[], &[]))
+        .fault(195..280, apart(&["n4"], &["n2"]))
+        .fault(295..380, apart(&["n3"], &["n2"]))
+        .fault(395..600, late("stored", 100, &[], &[]))
+        .next_client()
+        .step(200, add(1, "n2"))
+        .step(300, add(2, "n2"))
+        .step(400, add(3, "n2"))
+        .assert_passes();
 }
 
 #[test]
