@@ -99,6 +99,7 @@ function keepLabelsInSight(box) {
 }
 const pictureBox = document.querySelector(".lanes-of-failure .scroll");
 pictureBox?.addEventListener("scroll", () => keepLabelsInSight(pictureBox));
+scrollToMoment();
 
 // The picture of the first screen repeats the numbers of its moments.
 for (const number of document.querySelectorAll(".course [data-moment]")) {
