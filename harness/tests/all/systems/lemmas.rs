@@ -28,6 +28,7 @@ fn wrong_steps_of_raft_break_their_lemmas() {
         ["match-from-heartbeat", "log", "log-matching"],
         ["commit-past-verified", "log", "commitment"],
         ["config-survives-truncation", "log", "membership"],
+        ["ack-before-sync", "log", "durable-commits"],
         ["sessions-not-in-snapshot", "log", "state-machine-safety"],
         ["maybe-reported-as-fail", "log", "replies"],
         ["stale-round-confirms", "read-index", "current-reads"],
@@ -58,6 +59,8 @@ fn wrong_steps_of_two_phase_commit_break_their_lemmas() {
         ["prepared-reaped", "presumed-abort", "binding-votes"],
         ["committed-reprepared", "presumed-abort", "persistent-state"],
         ["forgets-before-all-acks", "presumed-abort", "presumption"],
+        ["prepared-not-durable", "presumed-abort", "durable-outcomes"],
+        ["decision-sent-unlogged", "presumed-abort", "durable-outcomes"],
         ["resolver-races-commit", "raft-coordinator", "decisions"],
         ["terminates-at-once", "three-phase", "non-blocking"],
     ];

@@ -7,10 +7,12 @@ use std::time::Duration;
 use super::Judge;
 use crate::runtime::Host;
 use crate::runtime::proof::{DUTIES, Duty};
+use crate::transactions::two_phase_commit::Protocol;
 use crate::transactions::two_phase_commit::coordinator::AGAIN;
 use crate::transactions::two_phase_commit::message::{Body, NodeId, TransactionId};
 use crate::transactions::two_phase_commit::participant::DOUBT;
 use crate::transactions::two_phase_commit::participant::termination::ANSWERS;
+use crate::transactions::two_phase_commit::presumption::Presumption;
 use crate::transactions::two_phase_commit::server::Consensus;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,8 +67,7 @@ impl Judge<'_, '_> {
                 if is_prepared || commit.is_none() {
                     self.expect(Reaction::End(id));
                 }
-                // The coordinator keeps any other decision than the presumed one until it is acknowledged.
-                if from == id.coordinator && !self.is_presumed(commit.is_some()) {
+                if from == id.coordinator && self.awaits_acknowledgements(commit.is_some()) {
                     self.expect(Reaction::Acknowledge(id));
                 }
             }
@@ -75,6 +76,11 @@ impl Judge<'_, '_> {
             Body::Release => self.expect(Reaction::Release(id)),
             _ => {}
         }
+    }
+
+    /// A coordinator keeps a decision until it is acknowledged, unless it relies on presuming it.
+    fn awaits_acknowledgements(&self, is_commit: bool) -> bool {
+        !self.is_presumed(is_commit) || self.cluster.settings.protocol == Protocol::TwoPhase(Presumption::Nothing)
     }
 
     fn expect(&mut self, reaction: Reaction) {

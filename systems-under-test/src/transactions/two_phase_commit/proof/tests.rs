@@ -62,7 +62,7 @@ fn a_node_cannot_excuse_a_forgotten_commit_with_its_own_horizons() {
     commit(&mut bench);
 
     // No coordinator has reported this horizon.
-    let horizon = Horizon { epoch: 1, number: 99, settled: 0 };
+    let horizon = Horizon { epoch: 1, number: 50, settled: 0 };
     let steps = vec![Step::Read(1)];
     let execute = Body::Execute { epoch: 1, age: Age(1, 1), round: 0, steps, snapshot: 0, horizon, last: None };
     bench.send(Party::Node(0), 1, message(UNKNOWN, execute));
