@@ -4,7 +4,7 @@ pub mod message;
 
 use libc::*;
 use rustix::fs::{FileType, SeekFrom};
-use rustix::io::Errno;
+use rustix::io::{Errno, retry_on_intr};
 
 use super::disks::Source;
 use super::machine::{MOST_RANDOM_BYTES, proc_files, refuse};
@@ -131,7 +131,8 @@ fn send_to_terminal(call: &mut Call, terminal: Descriptor, message: &Message) ->
         let bytes = message.gather(call.progress.transferred, PIPE_BUF)?;
 
         rustix::io::ioctl_fionbio(&terminal.file, true)?;
-        let written = rustix::io::write(&terminal.file, &bytes);
+        // The watchdog's timer interrupts a write to a terminal, even one that would not wait.
+        let written = retry_on_intr(|| rustix::io::write(&terminal.file, &bytes));
         rustix::io::ioctl_fionbio(&terminal.file, false)?;
 
         match written {

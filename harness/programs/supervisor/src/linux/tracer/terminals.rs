@@ -11,9 +11,8 @@ impl Tracer {
     /// Returns when each terminal of the host has input to read, or none on its way.
     pub(super) fn await_terminals(&self, host: usize) {
         for terminal in self.terminals(host) {
-            // If there is no input, `poll` waits for the worker's present run. A run that has met a full buffer just
-            // before the reader emptied it moves nothing and queues another, for which the second `poll` waits.
-            _ = is_ready(&terminal, libc::POLLIN) || is_ready(&terminal, libc::POLLIN);
+            // If there is no input, `poll` waits for the worker.
+            is_ready(&terminal, libc::POLLIN);
         }
     }
 
