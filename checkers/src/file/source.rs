@@ -6,6 +6,7 @@ use std::time::Instant;
 use super::accounted::{Again, Check, Read};
 use super::{CheckError, CheckOptions, Checked, ErrorKind, Request, proposal};
 use crate::history::{Pipe, ReadError, ReadOptions, Reader};
+use crate::locks::LockEvent;
 use crate::locks::log::LockLog;
 use crate::requests::log::is_request_log;
 use crate::{History, Value};
@@ -119,12 +120,16 @@ fn has_whole_lines(Check { request, file, begun, .. }: Check<'_>) -> bool {
     read.is_ok_and(|(history, account)| !history.is_empty() && account.unreadable == 0)
 }
 
-/// True if `--model locks` understands every record.
+/// True if `--model locks` understands every record, and finds a lock that is taken. Writes alone are a history too.
 fn is_lock_log(Check { request, file, begun, .. }: Check<'_>) -> bool {
-    let is_understood = || {
-        LockLog::read(request.reader(), file, &request.reading(begun)).is_ok_and(|(_, account)| account.unreadable == 0)
-    };
-    is_repeatable(file) && !request.has_mapping() && is_understood()
+    if !is_repeatable(file) || request.has_mapping() {
+        return false;
+    }
+    let Ok((log, account)) = LockLog::read(request.reader(), file, &request.reading(begun)) else { return false };
+
+    let mut events = log.entries.iter().map(|entry| &entry.event);
+    account.unreadable == 0
+        && events.any(|event| matches!(event, LockEvent::Acquired { .. } | LockEvent::Granted { .. }))
 }
 
 fn has_requests(history: &History) -> bool {

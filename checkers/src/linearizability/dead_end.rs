@@ -100,10 +100,13 @@ fn explain(
     anomaly
 }
 
+/// The most characters of a value in a sentence. Reports shorten the values further, around their differences.
+pub(super) const MAX_QUOTED: usize = 4_000;
+
 /// `process 2 did increment 1 on key hits and got 2 at 0.060 s`.
 pub(super) fn did(operation: Operation<'_>) -> String {
     if let Some(words) = store_words(operation) {
-        return format!("process {} did `{words}` {}", operation.client(), operation.ended());
+        return format!("process {} did `{words:.MAX_QUOTED$}` {}", operation.client(), operation.ended());
     }
 
     let function = operation.function();
@@ -114,7 +117,7 @@ pub(super) fn did(operation: Operation<'_>) -> String {
 
     let mut words = format!("process {} did {function}", operation.client());
     if argument != Value::Nil {
-        words += &format!(" {argument}");
+        words += &format!(" {:.MAX_QUOTED$}", argument.to_string());
     }
     if let Some(key) = operation.key() {
         words += &format!(" on key {key}");
@@ -122,7 +125,7 @@ pub(super) fn did(operation: Operation<'_>) -> String {
     // Under the user's own model, only a flat record is both the input and the output.
     let is_echo = result == argument && (function != "call" || matches!(result, Value::Map(_)));
     if argument == Value::Nil || result != Value::Nil && !is_echo {
-        words += &format!(" and got {result}");
+        words += &format!(" and got {:.MAX_QUOTED$}", result.to_string());
     }
     format!("{words} {}", operation.ended())
 }

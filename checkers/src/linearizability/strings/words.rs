@@ -2,6 +2,7 @@
 
 use crate::history::{NEVER, Operation, OperationId, Outcome};
 use crate::linearizability::automaton::Effect;
+use crate::linearizability::dead_end::MAX_QUOTED;
 use crate::linearizability::registers::{Access, INITIAL};
 use crate::linearizability::sentence::{LISTED, of_zone};
 use crate::linearizability::zones::Clash;
@@ -35,9 +36,14 @@ pub(super) fn describe(
     Anomaly { name, proof, sources, sentence, why, ..Anomaly::default() }
 }
 
-/// Quotes a whole string. Only a report, which compares it with the others, knows which part of it matters.
+/// Quotes a string. A very long one is reduced to its end and its length.
 pub(super) fn quoted(text: &str) -> String {
-    format!("{text:?}")
+    let characters = text.chars().count();
+    if characters <= MAX_QUOTED {
+        return format!("{text:?}");
+    }
+    let end: String = text.chars().skip(characters - MAX_QUOTED).collect();
+    format!("{:?} ({characters} characters)", format!("…{end}"))
 }
 
 /// The number of characters that are shown of what nothing explains.
