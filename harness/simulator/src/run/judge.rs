@@ -40,8 +40,9 @@ const QUICK_BUDGET: Budget = Budget { bytes: BUDGET.bytes, ..Budget::of_configur
 
 /// Invariants of built-in systems that break before clients can notice. For example, a node has forgotten its vote, but
 /// no other candidate has asked for it yet. A later violation is more informative, so it is reported before these.
-const PRECURSORS: [&str; 8] = [
+const PRECURSORS: [&str; 9] = [
     "persistent-state",
+    "durable-writes",
     "durable-commits",
     "durable-outcomes",
     "current-reads",
@@ -319,12 +320,13 @@ impl Judgement {
         let eventual = Claim::Level(Level::Eventual);
         let has_diverged =
             mode.claims.contains(&eventual) && matches!(self.verdict(eventual, execution), Verdict::Invalid(_));
-        if !has_diverged || !catching_up::has_new_answer(&execution.history) {
+        if !has_diverged {
             return;
         }
 
         for (claim, verdict) in &mut self.claims {
-            if *claim == Claim::Rule(WRITES_KEPT) && matches!(verdict, Verdict::Invalid(_)) {
+            let is_loss = *claim == Claim::Rule(WRITES_KEPT) && matches!(verdict, Verdict::Invalid(_));
+            if is_loss && catching_up::may_explain(verdict.anomalies(), &execution.history) {
                 let reason = "the final reads were still changing, so a missing write may yet arrive".to_owned();
                 *verdict = Verdict::Unknown(Undecided { reason });
             }
