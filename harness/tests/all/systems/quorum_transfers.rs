@@ -4,7 +4,7 @@
 use serde_json::{Value as Json, json};
 use shakedown::catalogue::JudgedRun;
 use shakedown_built_in::pairings_with;
-use shakedown_results::VerdictWord;
+use shakedown_results::{TraceLine, VerdictWord};
 
 /// A plan whose faults and steps are at fixed times.
 struct Script {
@@ -272,8 +272,8 @@ fn a_cache_keeps_no_value_from_another_ring() {
         .step(2_500, read(0, "n1"))
         .assert_passes();
 
-    let mut hits = run.trace().into_iter().filter(|line| line.event == "cache-hit");
-    assert!(hits.all(|hit| hit.time > 3_900_000_000));
+    let is_miss_of_n1 = |line: &TraceLine| line.event == "cache-miss" && line.node == "n1" && line.time < 3_900_000_000;
+    assert_eq!(run.trace().iter().filter(|line| is_miss_of_n1(line)).count(), 2);
 }
 
 #[test]

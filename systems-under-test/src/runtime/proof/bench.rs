@@ -73,8 +73,13 @@ impl<P: Protocol> Bench<P> {
     /// All later effects pass through this function. No lemma may have been broken so far.
     #[track_caller]
     pub fn tamper(&mut self, tampering: impl FnMut(Made<P>) -> bool + 'static) {
-        assert_eq!(self.broken, []);
+        self.assert_intact();
         self.tampering = Box::new(tampering);
+    }
+
+    #[track_caller]
+    pub fn assert_intact(&self) {
+        assert_eq!(self.broken, []);
     }
 
     /// Makes the network lose some packets, by their receiver.

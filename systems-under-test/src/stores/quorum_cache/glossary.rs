@@ -13,6 +13,7 @@ const EVENTS: &[(&str, &str)] = &[
     ("invalidated-during-read", "was told that a value had changed while it read that value for its cache"),
     ("stored", "stored version {version} of key {key}"),
     ("tombstone-collected", "discarded its record of the delete of key {key}"),
+    ("view-changed", "installed view {version} of the ring"),
     ("hint-stored", "kept a write to deliver it to {home} later"),
     ("hint-replayed", "delivered a write that it had kept for {home}"),
     ("hint-expired", "gave up a write that it had kept for {home}"),

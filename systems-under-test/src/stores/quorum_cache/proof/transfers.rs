@@ -27,6 +27,8 @@ pub struct Transfers {
     heard: Option<Epochs>,
     /// True from the loss of the node's disk until it records a new one.
     needs_new_disk: bool,
+    /// True if the message of this step has shown a lost disk.
+    pub has_heard_of_loss: bool,
     /// True if this step has made some answers void.
     pub has_voided_answers: bool,
 }
@@ -78,6 +80,7 @@ impl Judge<'_, '_> {
         // The lost disk may have held what the other nodes lacked when they returned their ranges.
         if (0..self.step.host.nodes()).any(|node| has_later_disk(heard, known, node)) {
             self.process.transfers.returned.clear();
+            self.process.transfers.has_heard_of_loss = true;
         }
 
         // The node has had a later disk than this one, so a fault has taken that.
@@ -89,6 +92,7 @@ impl Judge<'_, '_> {
 
     /// Judges what a node has done about new epochs, at the end of a step.
     pub fn judge_transfers(&mut self) {
+        self.process.transfers.has_heard_of_loss = false;
         if let Some(heard) = self.process.transfers.heard.take() {
             self.judge_learnt_epochs(&heard);
         }

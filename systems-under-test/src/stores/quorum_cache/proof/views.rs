@@ -122,7 +122,7 @@ impl Judge<'_, '_> {
     pub fn judge_handover_is_complete(&mut self, deed: &str) {
         if let Some((key, node)) = self.missed_recipient() {
             let name = self.step.host.name(node);
-            self.step.breaks(&TRANSFERS, format_args!("{deed} before {name} had stored its version of key {key}"));
+            self.step.breaks(&TRANSFERS, format_args!("{deed}, although its data of key {key} had not reached {name}"));
         }
     }
 

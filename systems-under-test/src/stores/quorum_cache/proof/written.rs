@@ -168,7 +168,12 @@ impl Judge<'_, '_> {
             return;
         }
 
-        let changes_data = matches!(record, Record::Cell(..) | Record::Hint(..) | Record::HintGone(..));
+        let changes_data = match record {
+            Record::Cell(..) | Record::HintGone(..) => true,
+            // The epochs of a void message count, and a lost disk calls for hints.
+            Record::Hint(..) => !self.process.transfers.has_heard_of_loss,
+            _ => false,
+        };
         match *input {
             Input::Void(from, reason) if changes_data => self.report_forbidden_effect(from, reason),
             _ => self.judge_change(record, input),

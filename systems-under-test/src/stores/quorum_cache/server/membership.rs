@@ -61,7 +61,8 @@ impl Server {
         out.push(Output::Write(decide::write(Record::View(view.clone()))));
         self.view = view;
 
-        if self.bug == Some(Bug::MissedViewDiscards) && has_missed_a_view && !self.is_refilling() {
+        let holds_copies = self.view.members.contains(&self.me) && self.replica.cells().next().is_some();
+        if self.bug == Some(Bug::MissedViewDiscards) && has_missed_a_view && holds_copies && !self.is_refilling() {
             // Planted defect: the node takes its data for outdated, although it may hold one of the last copies.
             out.push(Output::Tell(CacheEvent::DefectBit));
             self.discard_data(out);

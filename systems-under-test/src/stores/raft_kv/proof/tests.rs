@@ -121,7 +121,7 @@ fn a_restart_must_not_leave_a_committed_entry_on_a_minority() {
     bench.lose(move |to, _| to == Party::Node(cut_off));
     bench.ask(leader, request(1 << 63, 0, StoreOperation::OpenSession), 20).unwrap();
     bench.restart(follower);
-    bench.tamper(|_| true);
+    bench.assert_intact();
 
     let log = &mut bench.disk(follower).log;
     log.truncate_from(log.last_index());
@@ -149,7 +149,7 @@ fn a_leader_is_not_blamed_for_entries_that_the_network_loses() {
     });
 
     assert_eq!(bench.ask(leader, request(1 << 63, 0, StoreOperation::OpenSession), 1_000), None);
-    bench.tamper(|_| true);
+    bench.assert_intact();
 }
 
 #[test]

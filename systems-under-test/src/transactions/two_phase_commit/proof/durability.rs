@@ -15,9 +15,6 @@ use crate::transactions::two_phase_commit::Protocol;
 use crate::transactions::two_phase_commit::message::{NodeId, Reply, TransactionAnswer, TransactionId};
 use crate::transactions::two_phase_commit::output::Record;
 
-/// The faults after which a restart may lack synced records. A shard has one copy of its data, and tolerates none.
-const LOSSES: [FaultName; 4] = [FaultName::LyingSync, FaultName::Rot, FaultName::LostEntry, FaultName::Misread];
-
 #[derive(Clone)]
 pub struct Durability {
     pub disks: Disks,
@@ -46,7 +43,8 @@ impl Durability {
     }
 
     pub fn start(&mut self, host: &Host, found: &[Record]) {
-        let may_have_lost_records = host.start > 1 && host.terms.faults.iter().any(|fault| LOSSES.contains(fault));
+        // A shard has one copy of its data, and tolerates no damage.
+        let may_have_lost_records = host.start > 1 && (host.damages() > 0 || host.may_lose_synced_records());
         self.is_excused |= host.has_new_disk || may_have_lost_records;
         self.disks.restart(host.me, found, &mut self.affected);
     }
