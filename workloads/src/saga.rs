@@ -92,7 +92,7 @@ pub enum SagaOperation {
         /// compensated.
         refused: Option<Step>,
         /// The item whose stock the first step changes, and for which orders compete. Items have numbers that no order
-        /// has. A shard has the items and the first steps whose numbers are equal modulo the number of nodes.
+        /// has. `item % nodes` must equal `order % nodes`, so that the stock is on the shard that reserves.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         item: Option<u32>,
     },

@@ -12,7 +12,7 @@ use crate::{Check, FinalRead, Invocation, Workload};
 /// The promise of every system that keeps acknowledged writes.
 pub const WRITES_KEPT: Rule = Rule {
     name: "writes-kept",
-    summary: "acknowledged writes are never lost; in a mode that applies retries twice, an older write can overwrite them",
+    summary: "acknowledged writes are never lost or replaced by other values, except by a retried write that a mode may apply twice",
 };
 
 /// Clients add elements to one set and read it. No element is added twice.

@@ -63,8 +63,8 @@ pub fn prefix(text: &str, limit: usize) -> &str {
     text.char_indices().nth(limit).map_or(text, |(end, _)| &text[..grapheme_start(text, end)])
 }
 
-/// Returns the first `limit` characters of [`visible`] text and its total length, unless the whole text is shorter than
-/// that.
+/// Returns the first `limit` characters of [`visible`] text and its total length, unless that would be longer than the
+/// whole text.
 pub fn shortened(text: &str, limit: usize) -> String {
     let total = text.chars().count();
     let note = format!("… ({} characters in all)", grouped(total as u64));
