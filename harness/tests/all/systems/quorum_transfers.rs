@@ -344,6 +344,33 @@ fn a_refill_finds_a_hint_that_is_delivered_meanwhile() {
 }
 
 #[test]
+fn the_acknowledgement_of_a_hint_does_not_outlive_the_disk_that_got_the_hint() {
+    // n6 acknowledges a hint for n2 late. By then it has delivered the hint, and n2 has lost it.
+    Script::new("sloppy", "set", 7)
+        .fault(50..1_500, late("compare", 1_500, &[], &[]))
+        .fault(190..600, apart(&["n1"], &["n3", "n4", "n7"]))
+        .fault(190..322, apart(&["n1"], &["n5"]))
+        .fault(190..312, apart(&["n1"], &["n2"]))
+        .step(200, add(1, "n1"))
+        .fault(260..270, late("stored", 66, &["n6"], &["n1"]))
+        .fault(270..330, apart(&["n1"], &["n6"]))
+        .fault(304..313, on("wipe", &["n2"]))
+        .fault(320..400, apart(&["n1"], &["n2"]))
+        .fault(650..660, on("wipe", &["n5"]))
+        .assert_passes();
+}
+
+#[test]
+fn a_message_from_an_old_view_still_announces_a_lost_disk() {
+    Script::new("abd", "registers", 6)
+        .fault(100..600, reconfigure(&["n1", "n2", "n3", "n4", "n5"]))
+        .fault(800..1_500, cut_off(&["n5"]))
+        .step(850, write(0, 1, "n1"))
+        .fault(1_000..1_010, on("wipe", &["n2"]))
+        .assert_passes();
+}
+
+#[test]
 fn writes_during_a_handover_may_be_on_different_quorums_of_the_next_ring() {
     Script::new("crdt", "set", 6)
         .fault(50..800, apart(&["n3"], &["clients-1"]))

@@ -15,8 +15,8 @@
 //!
 //! Acknowledgements remain safe. Suppose that `n3` and another replica store a write, and `n3` loses its disk. If the
 //! other replica stored the write before it restored the data of `n3`, then `n3` has the write again. If it stored the
-//! write later, its acknowledgement carries the new epoch of `n3`, and the coordinator discards the earlier
-//! acknowledgement of `n3`.
+//! write later, its acknowledgement carries the new epoch of `n3`. The coordinator then discards all responses that
+//! were given without knowledge of that loss, since a hint may also have moved to the lost disk.
 
 use litemap::LiteMap;
 use serde::{Deserialize, Serialize};

@@ -291,31 +291,13 @@ impl CoordinatedOperation {
         out.push(Step::Answer(answer));
     }
 
-    /// Discards the responses of a node that has lost its disk.
-    pub fn lost(&mut self, node: NodeId) {
-        match &mut self.phase {
-            Phase::Look(responses) => {
-                responses.asked_for_value.remove(node);
-                responses.answers.remove(&node);
-            }
-            Phase::Store { holders, stand_ins, .. } => {
-                holders.remove(node);
-                // A fallback node has also lost the hint that counted for a replica.
-                if let Some(home) = stand_ins.get(&node) {
-                    holders.remove(*home);
-                }
-            }
-        }
-    }
-
     /// Adopts the replicas of a changed ring. An operation without an answer now needs a quorum of these.
     pub fn moved(&mut self, replicas: Replicas) {
         self.replicas = replicas;
     }
 
-    /// Discards all responses after a change of the ring, so that the next retry asks all replicas again. The responses
-    /// are unreliable: a new replica may have responded before it received the key, and a former replica may have
-    /// deleted the copy that it acknowledged.
+    /// Discards all responses after a change of the ring or the loss of a disk, so that the next retry asks all replicas
+    /// again. A new replica may have responded before it received the key, and an acknowledged copy may be gone.
     pub(super) fn discard_responses(&mut self) {
         match &mut self.phase {
             Phase::Look(responses) => *responses = Responses::default(),

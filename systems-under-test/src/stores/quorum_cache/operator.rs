@@ -24,7 +24,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(25);
 /// The supported commands.
 pub const COMMANDS: &[&str] = &["remove", "add", "reconfigure"];
 
-/// Changes the members of the ring. Nodes that are removed may be dead, if they are fewer than any quorum.
+/// Changes the members of the ring. Nodes that are removed may be dead, if they are fewer than any quorum. A
+/// quorum that depends on zones may be a single node.
 pub(super) async fn operate(client: Client, command: Command, settings: Settings) -> Result<(), Failure> {
     let mut operator = Operator::new(client, settings);
     let current = operator.view.members.clone();

@@ -42,7 +42,7 @@ pub struct HeldReply {
     pub key: u32,
     pub version: Version,
     pub position: Position,
-    /// The number of lost disks when its operation began.
+    /// The number of lost disks that its answers account for.
     pub losses: u32,
 }
 
@@ -65,11 +65,6 @@ impl Acknowledged {
     pub fn latest_stamp(&self, key: u32) -> Option<Stamp> {
         let writes = self.by_key.get(&key)?;
         writes.settled.iter().chain(&writes.spreading).filter_map(Version::stamp).max()
-    }
-
-    /// The latest tombstone of a key that any replica has collected.
-    pub fn collected(&self, key: u32) -> Option<Stamp> {
-        self.by_key.get(&key)?.collected
     }
 
     /// Notes that a replica has collected the tombstone of a key.
@@ -261,6 +256,13 @@ impl Judge<'_, '_> {
     pub fn copies_of(&self, key: u32, write: &Version, nodes: NodeSet) -> NodeSet {
         let has_copy = |node| self.disk(node).cells.get(&key).is_some_and(|held| held.version.covers(write));
         nodes.iter().filter(|node| has_copy(*node)).collect()
+    }
+
+    /// The latest collected tombstone of a key, if a replica is without the key. A power failure may have put it back.
+    pub fn hidden_tombstone(&self, key: u32) -> Option<Stamp> {
+        let collected = self.cluster.acknowledged.by_key.get(&key)?.collected?;
+        let is_hidden = self.latest_replicas(key).iter().any(|node| !self.disk(node).cells.contains_key(&key));
+        is_hidden.then_some(collected)
     }
 
     fn latest_replicas(&self, key: u32) -> NodeSet {

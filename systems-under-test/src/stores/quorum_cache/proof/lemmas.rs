@@ -16,7 +16,7 @@ pub const VERSIONS: Lemma = Lemma::new(
 
 pub const CURRENT_ANSWERS: Lemma = Lemma::new(
     "current-answers",
-    "a message counts only for its own request, view and epoch, and only among nodes that have their data",
+    "a message counts only for its own request, view, disks and epoch, and only among nodes that have their data",
     "a quorum can include a copy that does not exist",
 );
 

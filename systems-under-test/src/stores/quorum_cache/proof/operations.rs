@@ -65,19 +65,12 @@ struct Acknowledgement {
 }
 
 impl Operation {
-    /// Discards the answers of the nodes for which `is_void` is true. `me` is the coordinator, whose own copy is an
-    /// answer too.
-    pub fn discard_answers(&mut self, is_void: impl Fn(NodeId) -> bool, me: NodeId) {
-        // A copy cannot be taken out of a merge again, so one void copy makes the whole merge unknown.
-        if is_void(me) || self.copies.iter().any(|copy| is_void(copy.from)) {
-            self.merged = None;
-        }
-
-        self.copies.retain(|copy| !is_void(copy.from));
-        self.acknowledgements.retain(|acknowledgement| !is_void(acknowledgement.from));
-        if is_void(me) {
-            self.own_stamp_at_start = None;
-        }
+    /// Discards all answers. The coordinator's own copy is one too.
+    pub fn discard_answers(&mut self) {
+        self.merged = None;
+        self.copies.clear();
+        self.acknowledgements.clear();
+        self.own_stamp_at_start = None;
     }
 
     /// The nodes that have answered the query.
@@ -263,7 +256,7 @@ impl<'a> Judge<'a, '_> {
     fn judge_stamp_of_write(&mut self, operation: &Operation, stamp: Stamp) {
         let key = operation.key;
         // Replicas may still hold a tombstone that others have collected, and that no read shows any more.
-        let collected = self.cluster.acknowledged.collected(key).map_or(0, |tombstone| tombstone.time);
+        let collected = self.hidden_tombstone(key).map_or(0, |tombstone| tombstone.time);
 
         // The time that the new stamp must exceed.
         let floor = match self.cluster.system.settings.stamps {

@@ -20,6 +20,7 @@ pub enum Void {
     /// The sender has ended an epoch since, by its last confirmation of a tombstone.
     EarlierEpoch,
     OtherView,
+    UnknownLoss,
     /// The recipient has lost its disk, and has not got its data back.
     Refilling,
 }
@@ -45,16 +46,13 @@ impl Judge<'_, '_> {
         if *view != self.server.view.version {
             return Some(Void::OtherView);
         }
+        if heard != known && (0..self.step.host.nodes()).any(|node| has_later_disk(known, heard, node)) {
+            return Some(Void::UnknownLoss);
+        }
 
         // A node that has lost its data takes part only in refills, by which the other nodes return that data.
         let me = self.step.host.me;
-        let is_refill = match message {
-            Message::Refill(_) => true,
-            // Returned data counts only if its sender knew of all lost disks.
-            Message::Refilled(..) => !(0..self.step.host.nodes()).any(|node| has_later_disk(known, heard, node)),
-            _ => false,
-        };
-        if is_refill {
+        if matches!(message, Message::Refill(_) | Message::Refilled(..)) {
             return None;
         }
 
@@ -83,6 +81,7 @@ impl Judge<'_, '_> {
             Void::LostDisk => (&CURRENT_ANSWERS, "its sender has lost its disk since"),
             Void::EarlierEpoch => (&DELETIONS, "its sender has agreed since to collect a tombstone"),
             Void::OtherView => (&CURRENT_ANSWERS, "it is from another view"),
+            Void::UnknownLoss => (&CURRENT_ANSWERS, "its sender did not know of a lost disk"),
             Void::Refilling => (&CURRENT_ANSWERS, "it has not got its own data back"),
         };
         let sender = self.step.host.name(from);

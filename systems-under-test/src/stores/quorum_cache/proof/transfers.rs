@@ -61,11 +61,10 @@ impl Judge<'_, '_> {
         }
     }
 
-    /// Discards, in all operations, the answers of the nodes for which `is_void` is true.
-    fn discard_answers(&mut self, is_void: impl Fn(NodeId) -> bool) {
-        let me = self.step.host.me;
+    /// Discards the answers of all operations.
+    fn discard_answers(&mut self) {
         for (_, operation) in self.process.operations.iter_mut() {
-            operation.discard_answers(&is_void, me);
+            operation.discard_answers();
         }
         self.process.transfers.has_voided_answers = true;
     }
@@ -73,14 +72,14 @@ impl Judge<'_, '_> {
     /// Notes the epochs in a received message. `judge_transfers` checks after the step that the node has adopted them.
     pub fn learn_epochs(&mut self, heard: &Epochs) {
         let known = &self.server.epochs;
-        // The copies that a node has reported are lost with its disk.
-        self.discard_answers(|node| has_later_disk(heard, known, node));
         self.process.transfers.heard = Some(heard.clone());
 
-        // The lost disk may have held what the other nodes lacked when they returned their ranges.
+        // Any answer may rest on the lost disk: data moves between the nodes.
         if (0..self.step.host.nodes()).any(|node| has_later_disk(heard, known, node)) {
             self.process.transfers.returned.clear();
             self.process.transfers.has_heard_of_loss = true;
+            self.process.handover = None;
+            self.discard_answers();
         }
 
         // The node has had a later disk than this one, so a fault has taken that.
@@ -176,7 +175,7 @@ impl Judge<'_, '_> {
         self.process.transfers.delivered.clear();
         self.process.spreading.clear();
         self.process.duties = Duties::default();
-        self.discard_answers(|_| true);
+        self.discard_answers();
     }
 
     // Lost disks. Any other member may hold the only remaining copy of a write.
@@ -189,11 +188,10 @@ impl Judge<'_, '_> {
         self.judge_all_keys("discarded its data");
 
         // All that depended on the data is gone with it.
-        let me = self.step.host.me;
         self.process.transfers.returned.clear();
         self.process.handover = None;
         self.process.duties = Duties::default();
-        self.discard_answers(|node| node == me);
+        self.discard_answers();
     }
 
     /// The ranges that the other members of the view have yet to return.
@@ -238,7 +236,8 @@ impl Judge<'_, '_> {
     /// Notes that a node has returned a range of this node's lost disk. The cells must be stored only if the node
     /// still asks for the range.
     pub fn receive_refill(&mut self, from: NodeId, range: Range, cells: &[(u32, Cell)]) -> Input {
-        let is_asked = self.server.is_asking_for(from, range);
+        let begins_again = self.written.is_refilling && self.process.transfers.has_heard_of_loss;
+        let is_asked = begins_again || self.server.is_asking_for(from, range);
         if !is_asked || !self.process.transfers.returned.insert((from, range)) {
             return Input::Other;
         }

@@ -9,8 +9,9 @@
 //!
 //! The claim: each acknowledged write is on a write quorum of the `members` of the latest view.
 //!
-//! 1. One operator numbers all views, so they form one sequence. Nodes cooperate only within one view, and a response
-//!    counts only in the view in which it was given. (scylladb#5251 shows what happens otherwise.)
+//! 1. One operator numbers all views, so they form one sequence. Nodes cooperate only within one *configuration*: a
+//!    view, and the disks that its nodes have. A response counts only in the configuration in which it was given.
+//!    (scylladb#5251 shows what happens otherwise.)
 //! 2. Each view needs quorums of its `members`. So the claim stays true while they are the same, however many `next`
 //!    rings the operator tries and abandons, and however many of these views a node misses.
 //! 3. In a view with a `next` ring, a node hands over all that it holds, copies and hints, to all next replicas. It is
@@ -69,7 +70,7 @@ impl Server {
         }
 
         self.enter_view(time, out);
-        self.move_operations(out);
+        self.move_operations(Bug::AnswerOfOldRing, out);
     }
 
     /// Begins the work of the current view. It begins again after a restart, and when any node has lost its disk.
@@ -128,8 +129,8 @@ impl Server {
         }
     }
 
-    /// Makes the open operations continue in the current view.
-    fn move_operations(&mut self, out: &mut Vec<Output>) {
+    /// Makes the open operations begin their phases again in the current configuration, unless this `defect` is planted.
+    pub(super) fn move_operations(&mut self, defect: Bug, out: &mut Vec<Output>) {
         let keys: Vec<(u64, u32)> = self.operations.iter().map(|(id, open)| (*id, open.operation.key())).collect();
 
         for (id, key) in keys {
@@ -140,8 +141,8 @@ impl Server {
                 continue;
             }
 
-            if self.bug == Some(Bug::AnswerOfOldRing) {
-                // Planted defect: responses from the old ring count towards a quorum of the new one.
+            if self.bug == Some(defect) {
+                // Planted defect: responses from the old ring, or from a lost disk, still count towards a quorum.
                 out.push(Output::Tell(CacheEvent::DefectBit));
             } else {
                 open.operation.discard_responses();

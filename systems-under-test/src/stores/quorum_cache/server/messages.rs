@@ -14,7 +14,7 @@ use crate::runtime::decide;
 
 impl Server {
     /// Handles a message from another node, unless the message is outdated, this node is still recovering its data, or
-    /// the two nodes have different views of the ring.
+    /// the two nodes differ in their views of the ring or in the lost disks that they know of.
     pub fn receive(&mut self, from: NodeId, envelope: Envelope, time: Time, out: &mut Vec<Output>) {
         let Envelope { epochs, view, message } = envelope;
 
@@ -33,14 +33,15 @@ impl Server {
         }
         self.merge_epochs(&epochs, time, out);
 
-        if self.is_refilling() && !self.accepts_while_refilling(&message, &epochs) {
+        if self.is_refilling() && !is_accepted_while_refilling(&message) {
             return;
         }
 
-        // Quorums of different rings may not intersect, so nodes cooperate only if they have the same view.
-        // Sending this node's view makes the node with the older view catch up.
-        let is_view_exchange = matches!(message, Message::View(_));
-        if view != self.view.version && !is_view_exchange {
+        // Quorums of different rings may not intersect, and a response may rest on a disk that is lost. So nodes cooperate
+        // only in the same configuration. Sending this node's view, with its epochs, makes the other one catch up.
+        let has_same_disks = self.epochs.has_same_disks(&epochs) || self.bug == Some(Bug::AckOfLostDisk);
+        let is_same_configuration = view == self.view.version && has_same_disks;
+        if !is_same_configuration && !matches!(message, Message::View(_)) {
             return self.send(from, Message::View(self.view.clone()), out);
         }
 
@@ -75,44 +76,18 @@ impl Server {
         }
 
         for node in nodes_with_lost_disk {
-            self.on_disk_lost(node, time, out);
+            if node == self.me {
+                // Others know of a later disk of this node than the one in use. That disk may have held acknowledged
+                // writes, so this node starts again with a refill.
+                self.discard_data(out);
+            }
+            self.keep_hints_for_refill(node, time, out);
         }
         out.push(Output::Write(decide::write(Record::Epochs(self.epochs.clone()))));
 
-        // Other disks are another configuration, as other members are, so all that moves data begins again.
+        // Other disks are another configuration, as other members are, so all that waits for responses begins again.
         self.enter_view(time, out);
-    }
-
-    /// Stops relying on the data of a node that is now known to have lost its disk.
-    fn on_disk_lost(&mut self, node: NodeId, time: Time, out: &mut Vec<Output>) {
-        if node == self.me {
-            // Others know of a later disk of this node than the one in use. That disk may have held acknowledged
-            // writes, so this node starts again with a refill.
-            self.discard_data(out);
-        }
-        self.keep_hints_for_refill(node, time, out);
-
-        if self.bug == Some(Bug::AckOfLostDisk) {
-            // Planted defect: the node's acknowledgements still count, although its copies no longer exist.
-            out.push(Output::Tell(CacheEvent::DefectBit));
-        } else {
-            self.discard_responses_of(node);
-        }
-    }
-
-    /// Returns true for the few messages that a node handles during a refill: while the other nodes return the data of
-    /// its lost disk.
-    fn accepts_while_refilling(&self, message: &Message, sender_epochs: &Epochs) -> bool {
-        match message {
-            Message::View(_) => true,
-            // Two nodes that both need a refill would otherwise wait for each other. An incomplete answer is safe,
-            // because the sender also asks all other members, and asks again if one of them loses its disk.
-            Message::Refill(_) => true,
-            // A response counts only if its sender knew of all lost disks. An earlier response may lack writes that
-            // such a disk held.
-            Message::Refilled(..) => self.epochs.has_same_disks(sender_epochs),
-            _ => false,
-        }
+        self.move_operations(Bug::AckOfLostDisk, out);
     }
 
     /// Handles a message that has passed the checks of [`Server::receive`], or that comes from this node itself.
@@ -350,4 +325,11 @@ impl Server {
             _ => None,
         }
     }
+}
+
+/// Returns true for the few messages that a node handles while the others return the data of its lost disk.
+fn is_accepted_while_refilling(message: &Message) -> bool {
+    // Two nodes that both need a refill would wait for each other if they did not answer. An incomplete answer is safe,
+    // because the sender also asks all other members, and asks again if one of them loses its disk.
+    matches!(message, Message::View(_) | Message::Refill(_) | Message::Refilled(..))
 }

@@ -14,7 +14,7 @@ use super::super::mint::Mint;
 use super::super::operation::id_base;
 use super::super::record::{Record, Remembered};
 use super::super::replica::Replica;
-use super::super::ring::{NodeId, View};
+use super::super::ring::View;
 use super::super::version::Actor;
 use super::{CacheEvent, Output, Server, Start, Time};
 use crate::runtime::decide;
@@ -114,7 +114,6 @@ impl Server {
     pub(super) fn discard_data(&mut self, out: &mut Vec<Output>) {
         self.replica = Replica::new(BTreeMap::new(), self.bug);
         self.hints.clear();
-        self.discard_responses_of(self.me);
         self.lacking = Some(BTreeSet::new());
 
         // The emptied disk counts as a new one. Its number is part of later write identifiers, so it must differ each
@@ -124,13 +123,6 @@ impl Server {
         self.replace_actor(out);
 
         out.push(Output::Write(decide::write(self.all())));
-    }
-
-    /// Makes the open operations discard the responses of a node that has lost its disk.
-    pub(super) fn discard_responses_of(&mut self, node: NodeId) {
-        for (_, open) in self.operations.iter_mut() {
-            open.operation.lost(node);
-        }
     }
 
     /// Switches to a new actor after a lost disk. A write identifier consists of an actor and a counter. The counters

@@ -137,7 +137,14 @@ impl Judge<'_, '_> {
 
     /// Passes a version to the theorems, once all records before its reply are synced. By then the reply has left.
     fn hold_reply(&mut self, operation: &Operation, version: Version) {
-        let Operation { key, losses, .. } = *operation;
+        let Operation { key, mut losses, .. } = *operation;
+
+        // The answers are all later than the losses that the node knows of.
+        let knows_disk = |node| self.server.epochs.of(node).is_on_disk_of(self.disk(node).epochs.of(node));
+        if losses != self.cluster.acknowledged.losses && (0..self.step.host.nodes()).all(knows_disk) {
+            losses = self.cluster.acknowledged.losses;
+        }
+
         self.process.held_replies.push_back(HeldReply { key, version, position: self.written.last, losses });
     }
 
