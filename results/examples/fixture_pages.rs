@@ -20,6 +20,7 @@ fn main() -> std::io::Result<()> {
         ("panic", fixtures::panicked()),
         ("empty", fixtures::empty()),
         ("hostile", fixtures::hostile()),
+        ("named", fixtures::named()),
         ("large", fixtures::large()),
     ];
     for (name, run) in runs.iter().chain(&fixtures::edges::all()) {

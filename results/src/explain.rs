@@ -2,6 +2,7 @@
 //! show the same explanation.
 
 pub mod cause;
+pub(crate) mod client_labels;
 pub(crate) mod cycle;
 #[doc(hidden)]
 pub mod diagram;

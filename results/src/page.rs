@@ -63,7 +63,7 @@ use shakedown_checkers::check::QuestionSpec;
 
 use crate::explain::diagram::{Diagram, steps};
 use crate::explain::explanation::Explanation;
-use crate::explain::long_values::with_short_values;
+use crate::explain::long_values::with_readable_sentences;
 use crate::explain::nearest::Nearest;
 use crate::record::trace::{MessageLine, TraceLine};
 use crate::record::{RunRecord, VerdictWord};
@@ -203,7 +203,7 @@ fn spaced(&RunPage { history, record, trace, .. }: &RunPage<'_>) -> Option<Histo
 fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, source: Source<'_>) -> Report {
     let spaced = spaced(page);
     let is_untimed = spaced.is_some();
-    let record = with_short_values(page.record, page.history);
+    let record = with_readable_sentences(page.record, page.history);
     let page = RunPage { record: &record, history: spaced.as_ref().unwrap_or(page.history), ..*page };
     let RunPage { record, history, trace, .. } = page;
 

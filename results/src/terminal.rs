@@ -4,6 +4,7 @@
 
 mod finding;
 mod overview;
+mod proof_rows;
 #[cfg(feature = "exports")]
 mod table;
 mod waterfall;
@@ -12,7 +13,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::OnceLock;
 
 use anstyle::{AnsiColor, Style};
-use shakedown_checkers::{Anomaly, Edge, History, Operation, OperationId, Outcome, Value};
+use shakedown_checkers::{Anomaly, Edge, History, Operation, OperationId};
 use terminal_size::terminal_size_of;
 
 use crate::explain::cause::seen_by_clients;
@@ -20,14 +21,14 @@ use crate::explain::diagram::Outline;
 use crate::explain::explanation::Explanation;
 use crate::explain::long_values::LongValues;
 use crate::explain::nearest::{Nearest, Row};
-use crate::explain::roles::Epoch;
-use crate::explain::witness::{client_words, letter as letter_of};
+use crate::explain::witness::letter as letter_of;
 use crate::record::replay::ReplayCommand;
 use crate::record::trace::TraceLine;
 use crate::record::{AnomalyRecord, FaultRecord, ONLY_MODE, RuledOut, RunRecord};
+use crate::text::anomaly_words;
 use crate::text::nouns::causal_noun;
-use crate::text::{anomaly_words, operation_words};
 use crate::{plural, visible};
+use proof_rows::ProofRow;
 
 #[doc(hidden)]
 pub use crate::text::wrap_words;
@@ -200,7 +201,7 @@ pub fn anomaly(history: &History, anomaly: &Anomaly) -> String {
 /// Like [`anomaly`], under its `names` in the literature, and with its common name.
 #[doc(hidden)]
 pub fn named_anomaly(history: &History, anomaly: &Anomaly, names: &str, common: Option<&str>) -> String {
-    let values = values_in(history, anomaly);
+    let values = long_values_of(history, anomaly);
     let clipped = |text: &str, limit| clipped(&values.apply(text), limit);
     let sentence = clipped(&anomaly.sentence, 600);
     let common = common.filter(|common| *common != anomaly_words(anomaly.name)).or_else(|| causal_noun(anomaly.name));
@@ -213,9 +214,10 @@ pub fn named_anomaly(history: &History, anomaly: &Anomaly, names: &str, common: 
         let at = shown.iter().position(|shown| shown == id);
         at.map_or_else(|| format!("#{}", history.operation(*id).index()), letter_of)
     };
-    lines.extend(shown.iter().take(OPERATIONS).map(|id| {
-        operation(&letter(id), history.operation(*id), &values, None, !anomaly.proof.contains(id) && !is_context)
-    }));
+    let rows = shown.iter().take(OPERATIONS).map(|id| {
+        ProofRow::new(&letter(id), history.operation(*id), &values, None, !anomaly.proof.contains(id) && !is_context)
+    });
+    lines.extend(proof_rows::aligned(history, &Vec::from_iter(rows)));
     if shown.len() > OPERATIONS {
         lines.push(format!("    and {}; --format json lists all", more(shown.len() - OPERATIONS, "operation")));
     }
@@ -251,11 +253,11 @@ pub fn named_anomaly(history: &History, anomaly: &Anomaly, names: &str, common: 
 }
 
 /// Shortens the long keys and values of an anomaly in a text about it.
-pub fn with_short_values(text: &str, history: &History, anomaly: &Anomaly) -> String {
-    values_in(history, anomaly).apply(text)
+pub fn shorten_values(text: &str, history: &History, anomaly: &Anomaly) -> String {
+    long_values_of(history, anomaly).apply(text)
 }
 
-fn values_in(history: &History, anomaly: &Anomaly) -> LongValues {
+fn long_values_of(history: &History, anomaly: &Anomaly) -> LongValues {
     LongValues::in_operations(history, anomaly.operations().into_iter().map(|id| history.operation(id)))
 }
 
@@ -272,72 +274,19 @@ fn witness(history: &History, trace: &[TraceLine], anomaly: &AnomalyRecord) -> V
     let wanted: HashSet<u64> = anomaly.operations.iter().copied().collect();
     let shown = history.operations().filter(|operation| wanted.contains(&operation.index()));
     let values = LongValues::in_operations(history, shown.clone());
-    let mut lines = Vec::new();
+    let mut rows = Vec::new();
     for (at, shown) in shown.take(OPERATIONS).enumerate() {
         let answered = trace.iter().rfind(|line| {
             line.event == "answered" && line.fields.get("operation").and_then(|o| o.as_u64()) == Some(shown.index())
         });
-        lines.push(operation(&letter_of(at), shown, &values, answered, anomaly.sources.contains(&shown.index())));
+        rows.push(ProofRow::new(&letter_of(at), shown, &values, answered, anomaly.sources.contains(&shown.index())));
     }
+
+    let mut lines = proof_rows::aligned(history, &rows);
     if wanted.len() > OPERATIONS {
         lines.push(format!("    and {}; the report shows all", more(wanted.len() - OPERATIONS, "operation")));
     }
     lines
-}
-
-fn operation(
-    letter: &str,
-    operation: Operation<'_>,
-    values: &LongValues,
-    answered: Option<&TraceLine>,
-    source: bool,
-) -> String {
-    let words = operation_words(operation);
-    let room = columns().map_or(40, |columns| columns.saturating_sub(48).clamp(18, 40));
-    // A transaction, a variant of the user's own type, or a request to a store is long, and its result comes last. It
-    // gets a line of its own.
-    let has_parts = [operation.argument(), operation.result()].iter().any(|value| matches!(value, Value::Map(_)));
-    let is_long = match operation.function() {
-        "read" | "transfer" => false,
-        function => {
-            has_parts || matches!(function, "txn" | "etcd" | "batch") || function.starts_with(char::is_uppercase)
-        }
-    };
-    let is_below = is_long && visible(&words).chars().count() > room;
-    let below = if is_below {
-        format!("\n{}", filled(&values.fitted(&words, 240), "     ", 6, columns().unwrap_or(LINE)))
-    } else {
-        String::new()
-    };
-    let what = if is_below { clipped(operation.function(), 18) } else { clipped(&values.fitted(&words, room), room) };
-    let when = operation.period();
-    let outcome = match operation.outcome() {
-        Outcome::Ok => "ok",
-        Outcome::Fail => "fail",
-        Outcome::Info => "info",
-    };
-    let by = answered.map(|line| {
-        let field = |name: &str| line.fields.get(name).map(|value| value.to_string().trim_matches('"').to_owned());
-        let role = field("role").map(|role| format!(", {role}")).unwrap_or_default();
-        let epoch = Epoch::of(line).map(|epoch| format!(" in {epoch}"));
-        format!("  by {}{role}{}", line.node, epoch.unwrap_or_default())
-    });
-    let by = by.or_else(|| operation.node().map(|node| format!("  by {}", clipped(node, 40))));
-    let note = match operation.function() {
-        _ if !source => "",
-        "write" | "put" | "cas" | "append" | "txn" => "  (wrote the value)",
-        _ => "  (context)",
-    };
-    let index = format!("#{}", operation.index());
-    let process = client_words(operation.history(), operation.process());
-    let line = format!("    {letter} {index:<6} {process:<10} {what:<18} {when:<18} {outcome:<4}");
-    beside(line, &visible(&format!("{}{note}", by.unwrap_or_default())), columns()) + &below
-}
-
-/// Appends `more` to the line, or puts it below if the terminal is too narrow.
-fn beside(line: String, more: &str, columns: Option<usize>) -> String {
-    let is_too_long = columns.is_some_and(|columns| line.chars().count() + more.chars().count() > columns);
-    if is_too_long && !more.is_empty() { format!("{}\n           {more}", line.trim_end()) } else { line + more }
 }
 
 /// Returns the faults that were active during the operations of the anomaly, or in the second before it if it has none,
@@ -431,15 +380,7 @@ fn filled(text: &str, begins: &str, indent: usize, columns: usize) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{beside, filled};
-
-    #[test]
-    fn the_answering_node_moves_to_its_own_line_on_narrow_terminals() {
-        let (line, more) = ("    A #1     process 0  write 1=931".to_owned(), "  by n1, leader in term 2");
-        assert_eq!(beside(line.clone(), more, None), format!("{line}{more}"));
-        assert_eq!(beside(line.clone(), more, Some(80)), format!("{line}{more}"));
-        assert_eq!(beside(line.clone(), more, Some(40)), format!("{line}\n             by n1, leader in term 2"));
-    }
+    use super::filled;
 
     #[test]
     fn wrapped_lines_fit_and_keep_all_words() {

@@ -374,7 +374,7 @@ class Drawing {
       kept -= 1
     ) {
       const start = Math.ceil(kept / 2);
-      const shown = `${letters.slice(0, start).join("")}…${letters.slice(start - kept).join("")}`;
+      const shown = `${letters.slice(0, start).join("")}…${letters.slice(start - kept).join("")}`.replace(/…+/g, "…");
       if (width(shown) <= room) return shown;
     }
     return "";

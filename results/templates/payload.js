@@ -84,9 +84,14 @@ async function readRun() {
   /** A long string has a short form, which keeps the places where it differs from similar ones. */
   const brief = (at) => p.labels[at] ?? p.strings[at];
   const client = (process) => p.names[process] ?? `process ${process}`;
-  const laneName = (processes, most, separator) => {
-    const names = processes.map((process, n) => (n === 0 || process in p.names ? client(process) : process));
-    return names.length > most ? `${names[0]}, …` : names.join(separator);
+  /** Several processes may have one name. @param {number[]} processes @param {Record<number, string>} names */
+  const clientsOf = (processes, names) => [
+    ...new Set(processes.map((process, n) => names[process] ?? (n === 0 ? client(process) : process))),
+  ];
+  /** There is room for one name or two numbers. @param {number[]} processes */
+  const laneName = (processes) => {
+    const clients = clientsOf(processes, p.short_names);
+    return clients.length > (processes[0] in p.names ? 1 : 2) ? `${clients[0]}, …` : clients.join(", ");
   };
 
   const values = new Map(
@@ -132,8 +137,8 @@ async function readRun() {
     outcome,
     rowsOf,
     rowOf,
-    laneNames: p.lanes.map((processes) => laneName(processes, 2, ", ")),
-    laneTitles: p.lanes.map((processes) => laneName(processes, Infinity, ", then ")),
+    laneNames: p.lanes.map(laneName),
+    laneTitles: p.lanes.map((processes) => clientsOf(processes, p.names).join(", then ")),
     faults: p.faults.map((fault) => ({ ...fault, from: seconds(fault.from), to: seconds(fault.to) })),
     nodes: p.nodes.map((node) => ({
       name: node.name,

@@ -13,6 +13,7 @@ use std::ops::Range;
 
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, Operation, Value};
+use unicode_width::UnicodeWidthStr;
 
 use crate::record::{AnomalyRecord, RunRecord};
 use crate::text::{clipped, grapheme_start};
@@ -34,6 +35,7 @@ const NEIGHBOURS: usize = 16;
 /// No output shows more operations of a proof. These limits keep the search for values in a text quick.
 const MAX_OPERATIONS: usize = 40;
 const MAX_STRINGS: usize = 64;
+const MAX_ELEMENTS: usize = 64;
 
 pub struct LongValue {
     pub text: String,
@@ -55,7 +57,24 @@ impl LongValue {
             let skipped = offsets.len().saturating_sub(DIFFERENCES);
             LongValue { text, differences: offsets.into_iter().skip(skipped).collect() }
         };
-        texts.into_iter().enumerate().map(value).collect()
+        let values = Vec::from_iter(texts.into_iter().enumerate().map(value));
+
+        with_differences_of_elements(values)
+    }
+
+    /// Returns the longest form that takes at most `columns`. Most characters of East Asian scripts take two.
+    pub fn within(&self, columns: usize) -> String {
+        let mut forms = (1..=CONTEXT).rev().map(|context| self.abbreviated(context));
+        if self.text.width() <= columns {
+            return self.text.clone();
+        }
+        if let Some(form) = forms.find(|form| form.width() <= columns) {
+            return form;
+        }
+
+        let shortest = self.abbreviated(1);
+        let mut cut = (1..=columns).rev().map(|limit| clipped(&shortest, limit).replace("……", "…"));
+        cut.find(|form| form.width() <= columns).unwrap_or_default()
     }
 
     /// Keeps the start, the end, and about `context` bytes on each side of a difference.
@@ -99,6 +118,48 @@ impl LongValue {
         let is_split = leading > 0 && trailing > 0 && leading + trailing <= LONGEST_NUMBER;
         is_split.then(|| offset - leading..offset + trailing)
     }
+}
+
+/// A list differs from a single value at its bracket, which says nothing. So its elements are compared with that value.
+fn with_differences_of_elements(mut values: Vec<LongValue>) -> Vec<LongValue> {
+    let is_list = |value: &LongValue| value.text.starts_with('[');
+    let singles = Vec::from_iter(values.iter().filter(|value| !is_list(value)));
+    if singles.is_empty() {
+        return values;
+    }
+    let lists = values.iter().filter(|value| is_list(value));
+    let differences = Vec::from_iter(lists.map(|list| differences_in_list(list, &singles)));
+
+    for (list, differences) in values.iter_mut().filter(|value| is_list(value)).zip(differences) {
+        list.differences = differences;
+    }
+    values
+}
+
+/// The differences from other lists come first. Those of the first elements take the remaining places.
+fn differences_in_list(list: &LongValue, singles: &[&LongValue]) -> Vec<usize> {
+    let mut offsets = BTreeSet::from_iter(list.differences.iter().copied().filter(|at| *at > 0));
+
+    for start in list.text.match_indices(['[', ' ']).take(MAX_ELEMENTS).map(|(at, _)| at + 1) {
+        if offsets.len() >= DIFFERENCES {
+            break;
+        }
+        offsets.extend(difference_from_nearest(&list.text[start..], singles).map(|at| start + at));
+    }
+    offsets.into_iter().collect()
+}
+
+/// Where the element at the start of `rest` differs from the most similar other one of the sorted values.
+fn difference_from_nearest(rest: &str, sorted: &[&LongValue]) -> Option<usize> {
+    let place = sorted.partition_point(|value| value.text.as_str() <= rest);
+    let neighbours = sorted.iter().take(place + 1).skip(place.saturating_sub(1));
+
+    let offsets = neighbours.filter_map(|value| match shared_prefix(rest, &value.text) {
+        shared if shared == value.text.len() => value.differences.last().copied(),
+        shared => Some(shared),
+    });
+    // The start of an element is too common to show that it resembles a value.
+    offsets.max().filter(|at| *at >= MIN_GAP)
 }
 
 fn shared_prefix(one: &str, other: &str) -> usize {
@@ -221,8 +282,17 @@ fn add_values(value: &Value, nesting: usize, texts: &mut Vec<String>) {
         Value::List(items) if nesting > 0 => items.iter().for_each(|item| add_values(item, nesting - 1, texts)),
         _ => {
             texts.push(value.to_string());
+            add_maps_of_list(value, texts);
             add_strings(value, texts.len() + MAX_STRINGS, texts);
         }
+    }
+}
+
+/// A map that was added to a set is told apart from those that a read returned.
+fn add_maps_of_list(value: &Value, texts: &mut Vec<String>) {
+    if let Value::List(items) = value {
+        let maps = items.iter().take(MAX_ELEMENTS).filter(|item| matches!(item, Value::Map(_)));
+        texts.extend(maps.map(Value::to_string));
     }
 }
 
@@ -236,7 +306,7 @@ fn add_strings(value: &Value, limit: usize, texts: &mut Vec<String>) {
 }
 
 /// Returns a copy of a record whose anomalies have readable values in all their sentences.
-pub fn with_short_values(record: &RunRecord, history: &History) -> RunRecord {
+pub fn with_readable_sentences(record: &RunRecord, history: &History) -> RunRecord {
     let mut record = record.clone();
     let of_anomalies = record.anomalies.iter().flat_map(|anomaly| &anomaly.operations);
     let wanted =
@@ -244,16 +314,16 @@ pub fn with_short_values(record: &RunRecord, history: &History) -> RunRecord {
 
     let found = history.operations().filter(|operation| wanted.contains(&operation.index()));
     let by_index = HashMap::<_, _>::from_iter(found.map(|operation| (operation.index(), operation)));
-    let values_in = |indices: &[u64]| {
+    let long_values_of = |indices: &[u64]| {
         LongValues::in_operations(history, indices.iter().filter_map(|index| by_index.get(index).copied()))
     };
 
     for anomaly in &mut record.anomalies {
-        let values = values_in(&anomaly.operations);
+        let values = long_values_of(&anomaly.operations);
         sentences(anomaly).for_each(|sentence| *sentence = values.apply(sentence));
     }
     for out in &mut record.ruled_out_by {
-        out.sentence = values_in(&out.operations).apply(&out.sentence);
+        out.sentence = long_values_of(&out.operations).apply(&out.sentence);
     }
     record
 }

@@ -6,6 +6,7 @@ use shakedown_checkers::history::NEVER;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, Operation, OperationId, Outcome, Value};
 
+use super::client_labels::{LANE, client_labels};
 use super::long_values::LongValues;
 use super::roles::Answer;
 use crate::record::trace::TraceLine;
@@ -30,10 +31,12 @@ pub struct Proof {
     pub process: u32,
     /// The name that the history has for the process, or `process 3`.
     pub client: String,
+    /// The short name on the client's lane.
+    pub client_label: String,
     /// Example: `write 7=5`.
     pub words: String,
-    /// The same for the chart, which shortens it to its room. A transaction has only its steps.
-    pub whole: String,
+    /// The text of the bar, before the chart shortens it. A transaction has only its steps.
+    pub bar_words: String,
     /// The time of the invocation.
     pub from: u64,
     /// The time of the completion, if there is one.
@@ -95,7 +98,8 @@ impl Witness {
             false => letter(n),
         };
         let long_values = LongValues::in_operations(history, found.iter().map(|(_, id)| history.operation(*id)));
-        let proof = |(n, (_, id))| proof(label(n, id), history.operation(id), answers, &long_values);
+        let clients = client_labels(history, LANE);
+        let proof = |(n, (_, id))| proof(label(n, id), history.operation(id), answers, &long_values, &clients);
         let proofs: Vec<Proof> = found.into_iter().enumerate().map(proof).collect();
         let missing = named.into_iter().filter(|index| proofs.iter().all(|proof| proof.index != *index)).collect();
         let (from, to) = match (proofs.iter().map(|proof| proof.from).min(), anomaly.at) {
@@ -157,15 +161,24 @@ fn named(anomaly: &AnomalyRecord) -> Vec<u64> {
     anomaly.operations.iter().copied().chain(edges).filter(|index| seen.insert(*index)).collect()
 }
 
-fn proof(letter: String, operation: Operation<'_>, answers: &HashMap<u64, Answer<'_>>, values: &LongValues) -> Proof {
+fn proof(
+    letter: String,
+    operation: Operation<'_>,
+    answers: &HashMap<u64, Answer<'_>>,
+    values: &LongValues,
+    client_labels: &HashMap<u32, String>,
+) -> Proof {
     let words = operation_words(operation);
+    let client = client_words(operation.history(), operation.process());
+
     Proof {
         letter,
         id: operation.id(),
         index: operation.index(),
         process: operation.process(),
-        client: client_words(operation.history(), operation.process()),
-        whole: inside(&words).to_owned(),
+        client_label: client_labels.get(&operation.process()).unwrap_or(&client).clone(),
+        client,
+        bar_words: inside(&words).to_owned(),
         words: values.fitted(&words, 160),
         from: operation.invoked_at().unwrap_or_default(),
         to: if operation.completed() == NEVER { None } else { operation.completed_at() },

@@ -27,6 +27,7 @@ use super::analysis::{Analysis, Witnesses};
 use super::lanes::lanes;
 use super::totals::Totals;
 use super::{RunPage, Source, states};
+use crate::explain::client_labels::{LANE, client_labels};
 use crate::explain::roles::Answer;
 use crate::explain::witness::{FaultRow, Witness, client_words};
 use crate::packed::packed;
@@ -50,6 +51,8 @@ struct Payload {
     lanes: Vec<Vec<u32>>,
     /// The processes that have names.
     names: BTreeMap<u32, String>,
+    /// Their labels on the lanes.
+    short_names: BTreeMap<u32, String>,
     faults: Vec<FaultBand>,
     nodes: Vec<NodeBands>,
     states: Vec<KeyValues>,
@@ -192,6 +195,7 @@ fn payload(analysis: &Analysis<'_>, witnesses: &Witnesses<'_>, states: &[KeyStat
         end: ticks(analysis.end),
         operations: Columns::of(history, &analysis.answers, unit, &mut strings),
         names: named.map(|process| (*process, client_words(history, *process))).collect(),
+        short_names: client_labels(history, LANE).into_iter().collect(),
         lanes,
         faults: faults(&record.applied_faults, analysis.end, unit),
         nodes: nodes(analysis, unit),

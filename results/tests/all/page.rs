@@ -48,6 +48,18 @@ fn all() -> Vec<(&'static str, Fixture)> {
 }
 
 #[test]
+fn the_timeline_and_the_picture_give_each_client_the_same_label() {
+    let html = fixtures::named().html();
+
+    let labels = &payload(&html)["short_names"];
+
+    for (process, zone) in [("101", "1a"), ("102", "1b"), ("103", "1c")] {
+        let label = labels[process].as_str().unwrap();
+        assert!(label.contains(zone) && first_screen(&html).contains(label), "{label}");
+    }
+}
+
+#[test]
 fn a_failure_during_a_rollout_shows_the_version_of_each_node() {
     let mut failure = fixtures::invalid();
     assert!(!failure.html().contains("band newer"));

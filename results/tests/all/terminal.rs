@@ -50,6 +50,23 @@ Replay  shakedown replay results/runs/raft-kv-leader-local-kv-4711";
 }
 
 #[test]
+fn each_half_of_the_clients_has_one_meaning_on_either_side_of_a_partition() {
+    for (sides, expected) in [
+        ("n1 clients-1 | n2 clients-2", "n1 clients-1 (the even half) from n2 clients-2 (the odd half)"),
+        ("n1 clients-2 | n2 clients-1", "n1 clients-2 (the odd half) from n2 clients-1 (the even half)"),
+    ] {
+        let mut fixture = fixtures::invalid();
+        for fault in fixture.record.applied_faults.iter_mut().filter(|fault| fault.kind == "partition") {
+            fault.description = sides.to_owned();
+        }
+
+        let text = plain(&finding(&fixture.record, Some((&fixture.history, &fixture.trace)), "shakedown"));
+
+        assert!(Vec::from_iter(text.split_whitespace()).join(" ").contains(expected), "{text}");
+    }
+}
+
+#[test]
 fn a_passing_campaign_ends_with_the_share_of_each_system() {
     let run = |system: &str, mode: &str, seed| RunRecord {
         system: system.to_owned(),

@@ -167,7 +167,7 @@ impl FileResult {
         if let (Some(counts), true) = (self.checked.counts.sentence(), verdict.anomalies().is_empty()) {
             lines.push(terminal::wrapped(&counts));
         }
-        lines.extend(self.hints.iter().map(|hint| terminal::wrapped(&self.with_short_values(hint))));
+        lines.extend(self.hints.iter().map(|hint| terminal::wrapped(&self.readable_hint(hint))));
         let reads = self.checked.answer.unrecorded_reads();
         if reads > 0 {
             let (returned, were) = match reads {
@@ -207,9 +207,9 @@ impl FileResult {
         lines.join("\n")
     }
 
-    fn with_short_values(&self, hint: &str) -> String {
+    fn readable_hint(&self, hint: &str) -> String {
         let shown = self.checked.verdict().anomalies().iter().take(SHOWN);
-        shown.fold(hint.to_owned(), |hint, anomaly| terminal::with_short_values(&hint, &self.checked.history, anomaly))
+        shown.fold(hint.to_owned(), |hint, anomaly| terminal::shorten_values(&hint, &self.checked.history, anomaly))
     }
 
     /// The proof of an anomaly, and the faults between its first and its last event.
@@ -252,7 +252,7 @@ impl FileResult {
         lines.extend(all.operations.iter().map(|one| {
             let operation = self.checked.history.operation(one.operation);
             let sentence =
-                visible(&terminal::with_short_values(&one.anomaly.sentence, &self.checked.history, &one.anomaly));
+                visible(&terminal::shorten_values(&one.anomaly.sentence, &self.checked.history, &one.anomaly));
             format!("    {} #{} {}: {sentence}", operation.end(), operation.index(), one.anomaly.name)
         }));
         if !all.is_complete {

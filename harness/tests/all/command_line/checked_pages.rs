@@ -127,6 +127,48 @@ fn long_keys_and_values_are_shortened_around_their_differences() {
     }
 }
 
+#[test]
+fn a_long_element_of_a_set_is_shortened_around_its_difference() {
+    let padding = "a".repeat(60);
+    let as_text = |mark: &str| json!(format!("{padding}-{mark}-{padding}"));
+    let as_map = |mark: &str| json!({"after": padding, "mark": mark, "more": padding});
+
+    for element in [&as_text as &dyn Fn(&str) -> Json, &as_map] {
+        let history = in_turn(&[
+            ("a", "add", "k", element("ONE"), element("ONE")),
+            ("b", "add", "k", element("TWO"), element("TWO")),
+            ("c", "read", "k", Json::Null, json!([element("TWO")])),
+        ]);
+
+        let (terminal, page) = checked(&history, &["--model", "set"]);
+
+        let row = terminal.lines().find(|line| line.starts_with("    B #")).unwrap();
+        let labels = texts(&page, "<text class=\"words\"");
+        assert!(labels[0].contains("ONE"), "{labels:?}");
+        for read in [row, labels[1]] {
+            assert!(read.contains("read") && read.contains("TWO") && read.contains('…'), "{read}");
+        }
+    }
+}
+
+#[test]
+fn the_rows_of_a_proof_keep_their_columns_with_long_and_wide_names() {
+    let [east, west] = ["east", "west"].map(|zone| format!("checkout-service-{zone}-7d9f8b6c5d-worker-01"));
+    let history = in_turn(&[
+        (&east, "write", "k", json!("a-first-longer-value"), json!("a-first-longer-value")),
+        (&west, "write", "k", json!(2), json!(2)),
+        ("東京", "read", "k", Json::Null, json!("a-first-longer-value")),
+    ]);
+
+    let (terminal, _) = checked(&history, &[]);
+
+    let rows =
+        ["    A #", "    B #", "    C #"].map(|start| terminal.lines().find(|line| line.starts_with(start)).unwrap());
+    let columns = rows.map(|row| row.replace("東京", "wide").split_once(" event ").unwrap().0.chars().count());
+    assert_eq!(columns, [columns[0]; 3], "{terminal}");
+    assert!(rows[0].contains("east") && rows[1].contains("west") && columns[0] < 70, "{terminal}");
+}
+
 const LOCKS: &str = r#"{"time":1.0,"event":"acquired","holder":"east","token":7}
 {"time":1.5,"event":"write","holder":"east","token":7}
 {"time":2.0,"event":"released","holder":"east","token":7}

@@ -155,7 +155,6 @@ fn the_first_page_states_conditions_and_tells_the_story_of_each_allowed_anomaly(
         let example = read(&format!("examples/raft-kv-{mode}-example-linearizable-shrunk/report.html"));
         let (first_screen, _) = example.split_once("class=\"viewer\"").unwrap();
         assert!(first_screen.contains(">log[") && !first_screen.contains("open-session"), "{mode}");
-        assert_eq!(first_screen.contains("clients-2"), first_screen.contains("half of the clients"), "{mode}");
     }
 
     let before_marks: Vec<&str> = page.split("● breaks").collect();

@@ -73,24 +73,24 @@ pub fn shows(text: &str, value: &str) -> bool {
 }
 
 /// The words of an argument or a result, without keys and initial values. Each step of a transaction begins with its key.
-fn values_in(operation: Operation<'_>, part: &impl ToString) -> Vec<String> {
+fn value_words(operation: Operation<'_>, part: &impl ToString) -> Vec<String> {
     let is_key = |word: &Word<'_>| word.field == "key" || word.is_first && operation.function() == "txn";
     words(&part.to_string()).filter(|word| !is_key(word) && word.text != "0").map(|word| word.text.to_owned()).collect()
 }
 
 /// The written values of an operation, and those of its result. Of a collection, only repeated elements stand out.
 fn values_of(operation: Operation<'_>) -> Vec<String> {
-    let mut result = values_in(operation, operation.result());
+    let mut result = value_words(operation, operation.result());
     if result.len() > 2 {
         let mut seen = HashSet::new();
         result.retain(|value| !seen.insert(value.clone()));
     }
-    [values_in(operation, operation.argument()), result].concat()
+    [value_words(operation, operation.argument()), result].concat()
 }
 
 fn to_follow(scene: &Scene<'_>) -> Vec<String> {
     let mut writers: HashMap<String, usize> = HashMap::new();
-    for value in scene.operations.values().flat_map(|one| values_in(*one, one.argument())) {
+    for value in scene.operations.values().flat_map(|one| value_words(*one, one.argument())) {
         *writers.entry(value).or_default() += 1;
     }
 

@@ -18,8 +18,6 @@ pub const WIDE_ROW: f64 = 62.0;
 /// The height of a bar, and its offset within the row.
 pub const BAR: f64 = 10.0;
 const BAR_TOP: f64 = 20.0;
-/// The characters that fit beside a lane.
-const NAME: usize = 12;
 /// The text of an operation is limited to `WORDS` characters, and to `FEW_WORDS` among more than `FEW` operations.
 const WORDS: usize = 64;
 const FEW: usize = 5;
@@ -81,13 +79,11 @@ impl Canvas {
         let height = if with_arrows { WIDE_ROW } else { ROW };
         let longest = if proofs.len() > FEW { FEW_WORDS } else { WORDS };
         let mut places = Vec::with_capacity(proofs.len());
-        let clients = clients(proofs);
-        let names = LongValues::new(clients.iter().map(|client| (*client).to_owned()).collect());
         if with_arrows {
             self.y += 8.0;
         }
-        for client in clients {
-            let mut own: Vec<&Proof> = proofs.iter().filter(|proof| proof.client == client).collect();
+        for client in clients(proofs) {
+            let mut own: Vec<&Proof> = proofs.iter().filter(|proof| proof.client_label == client).collect();
             own.shared_sort_by_key(|proof| proof.from);
             // The right edge of the last operation in each row.
             let mut rows: Vec<f64> = Vec::new();
@@ -100,7 +96,7 @@ impl Canvas {
                 places.push(place(proof, &text, (x, width), top));
                 self.picture.bars.push(bar(proof, text, (x, width), top));
             }
-            self.picture.lanes.push(Label { y: px(self.y + 29.0), text: names.fitted(client, NAME) });
+            self.picture.lanes.push(Label { y: px(self.y + 29.0), text: client.to_owned() });
             self.y += height * rows.len() as f64 + 2.0;
         }
         places
@@ -112,7 +108,7 @@ impl Canvas {
         let (right, room) = (self.axis.right, self.axis.right - LEFT - 2.0);
         let badge = 6.0 + CHARACTER * proof.letter.len() as f64 + 3.0;
         let fitting = ((room - badge - 5.0) / CHARACTER) as usize - " · info".len();
-        let words = format!("{} · {}", values.fitted(&proof.whole, longest.min(fitting)), proof.outcome());
+        let words = format!("{} · {}", values.fitted(&proof.bar_words, longest.min(fitting)), proof.outcome());
         let answered = clipped(&answer_words(proof), (room / SMALL_CHARACTER) as usize);
         let words_width = badge + 5.0 + CHARACTER * words.chars().count() as f64;
         let answered_width = SMALL_CHARACTER * answered.chars().count() as f64;
@@ -130,13 +126,13 @@ impl Canvas {
     }
 }
 
-/// The distinct clients in the order of their processes. Several processes may have one name.
+/// The labels of the distinct clients, in the order of their processes. Several processes may have one name.
 fn clients(proofs: &[Proof]) -> Vec<&str> {
     let mut sorted = Vec::from_iter(proofs);
     sorted.shared_sort_by_key(|proof| proof.process);
 
     let mut seen = BTreeSet::new();
-    sorted.into_iter().map(|proof| &*proof.client).filter(|client| seen.insert(*client)).collect()
+    sorted.into_iter().map(|proof| &*proof.client_label).filter(|client| seen.insert(*client)).collect()
 }
 
 /// Returns the first row that is free from `left` on, and fills it up to `right`.

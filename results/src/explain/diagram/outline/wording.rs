@@ -96,7 +96,7 @@ fn change_words(change: &Change, template: &str) -> String {
 fn fault_words(fault: &FaultRecord) -> String {
     let subject = a_fault(&fault.kind);
     let object = if fault.description == "all" { "all nodes" } else { &fault.description };
-    let object = with_halves_explained(object);
+    let object = Vec::from_iter(object.split(' ').map(explained_name)).join(" ");
     let mut words = match VERBS.iter().find(|(kind, _)| *kind == fault.kind) {
         Some((_, verb)) if object.matches('|').count() <= 1 => {
             format!("{subject} {verb} {}", object.replace('|', "from"))
@@ -113,14 +113,13 @@ fn fault_words(fault: &FaultRecord) -> String {
     words
 }
 
-/// A plan calls the halves of the clients `clients-1` and `clients-2`, which are on no lane of the picture.
-fn with_halves_explained(targets: &str) -> String {
-    let mut meanings = ["half of the clients", "the other half"].into_iter();
-    let explained = targets.split(' ').map(|target| {
-        let meaning = if matches!(target, "clients-1" | "clients-2") { meanings.next() } else { None };
-        meaning.map_or_else(|| target.to_owned(), |meaning| format!("{target} ({meaning})"))
-    });
-    Vec::from_iter(explained).join(" ")
+/// The halves of the clients are on no lane of the picture, so their names need a meaning.
+fn explained_name(name: &str) -> &str {
+    match name {
+        "clients-1" => "clients-1 (the even half)",
+        "clients-2" => "clients-2 (the odd half)",
+        other => other,
+    }
 }
 
 fn operation_sentence(scene: &Scene<'_>, proof: &Proof, item: &Item<'_>) -> String {
