@@ -12,6 +12,8 @@ const [executablePath, shakedown, directory] = process.argv.slice(2);
 
 const MODES = ["raft-kv/log", "raft-kv/lease", "quorum-cache/abd", "primary-replica/async", "multi-primary/lww"];
 const OPTIONS = ["--seeds", "1", "--time", "1s", "--lose", "leader"];
+/** Only one of these is linearizable, so no verdict takes the place of the trade-off. */
+const PAIR = ["raft-kv/log", "multi-primary/lww"];
 /** No mode offers these together, so the nearest ones are chosen. */
 const UNMET = ["linearizable", "one-primary"];
 
@@ -19,10 +21,11 @@ const UNMET = ["linearizable", "one-primary"];
  * Runs the comparison, and returns the lines of its output.
  * @param {string} out
  * @param {string[]} need
+ * @param {string[]} modes
  */
-function compare(out, need) {
+function compare(out, need, modes = MODES) {
   const flags = [...OPTIONS, "--out", `${directory}/${out}`, ...need.flatMap((name) => ["--need", name])];
-  return execFileSync(shakedown, ["compare", ...MODES, ...flags], { encoding: "utf8" }).split("\n");
+  return execFileSync(shakedown, ["compare", ...modes, ...flags], { encoding: "utf8" }).split("\n");
 }
 
 /**
@@ -66,8 +69,31 @@ async function assertSameAnswer(page, need, terminal) {
   const chosen = await visibleTexts(page, ".scorecard tbody tr:not(.unchosen) th b");
   assert.deepEqual(await visibleTexts(page, "#answer .strips tbody th"), chosen, `${need}: the charts`);
 
-  const sentences = await visibleTexts(page, "#answer .sentence");
-  assert.doesNotMatch(sentences.join(" "), /linearizability/, `${need}: a sentence about another guarantee`);
+  await assertSameTradeOff(page, need, terminal);
+}
+
+/**
+ * Returns true if both show the trade-off, and false if neither does.
+ * @param {Page} page
+ * @param {string[]} need
+ * @param {string[]} terminal
+ */
+async function assertSameTradeOff(page, need, terminal) {
+  const sentence = page.locator("[data-about]");
+  const text = ((await sentence.textContent()) ?? "").trim().replace(/\s+/g, " ");
+  const isShown = await sentence.isVisible();
+  assert.equal(isShown, terminal.join(" ").includes(text), `${need}: "${text}" and\n${terminal.join("\n")}`);
+  return isShown;
+}
+
+/** @param {Page} page */
+async function testTradeOff(page) {
+  compare("pair", ["eventual"], PAIR);
+  for (const need of [[], ["linearizable"], ["eventual"]]) {
+    await page.goto(`${pathToFileURL(`${directory}/pair/compare.html`).href}?need=${need}`);
+    const isShown = await assertSameTradeOff(page, need, compare("terminal", need, PAIR));
+    assert.equal(isShown, !need.includes("eventual"), `${need}: the trade-off`);
+  }
 }
 
 /** @param {Page} page */
@@ -95,6 +121,7 @@ async function testEachNeed(page) {
 async function main() {
   const browser = await chromium.launch({ executablePath });
   try {
+    await testTradeOff(await browser.newPage());
     await testEachNeed(await browser.newPage());
   } finally {
     await browser.close();

@@ -88,6 +88,11 @@
         line.textContent = !isInitial && need.length && qualified ? verdict(rows) : "";
         show(line, line.textContent);
       }
+
+      // As in the terminal, a verdict takes the place of the trade-off.
+      const hasVerdict = part.querySelector(":is(.ranking, .winner):not(.out)");
+      for (const sentence of all("[data-about]", part))
+        show(sentence, !hasVerdict && (!need.length || need.includes(sentence.dataset.about)));
     }
     byId("headline").textContent = isInitial ? document.title : headline(need, qualified);
   };

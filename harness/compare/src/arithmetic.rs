@@ -6,9 +6,10 @@ pub mod words;
 use shakedown_checkers::{Operation, Value};
 use shakedown_simulator::plan::Deployment;
 use shakedown_system::paths::{Leg, Path, Paths, Placement, Quorum};
-use shakedown_systems::stores::quorum_cache::ring::{Ring, VIRTUAL_NODES};
+use shakedown_systems::stores::quorum_cache::ring::Ring;
 use shakedown_systems::transactions::two_phase_commit::shard_of;
 
+use crate::copies;
 use crate::plans::LoadTest;
 
 /// The arithmetic of one run. Nodes are given by their positions, and times in steps of the simulation.
@@ -46,7 +47,7 @@ impl<'a> Arithmetic<'a> {
         let round_trips =
             all().map(|from| all().map(|to| placed.rtt(from, to).unwrap_or(local) as f64).collect()).collect();
 
-        let ring = Ring::new(&(0..nodes.len() as u8).collect(), VIRTUAL_NODES).over_zones(regions.clone());
+        let ring = copies::ring(test, placed, nodes)?;
         Some(Arithmetic { test, paths, regions, round_trips, nearest, leader, ring })
     }
 

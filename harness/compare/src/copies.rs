@@ -3,7 +3,7 @@
 use shakedown_engine::catalogue::JudgedRun;
 use shakedown_results::comparison::Copies;
 use shakedown_simulator::faults::FaultKind;
-use shakedown_simulator::plan::Plan;
+use shakedown_simulator::plan::{Deployment, Plan};
 use shakedown_system::Mechanism;
 use shakedown_system::paths::Placement;
 use shakedown_systems::stores::quorum_cache::ring::{Ring, VIRTUAL_NODES};
@@ -61,14 +61,19 @@ fn holders(judged: &JudgedRun, test: &LoadTest<'_>) -> Option<Vec<Vec<usize>>> {
     }
 }
 
-fn holders_on_ring(judged: &JudgedRun, test: &LoadTest<'_>, copies: usize) -> Option<Vec<Vec<usize>>> {
-    let nodes = &judged.plan.nodes;
-    let mut ring = Ring::new(&(0..nodes.len() as u8).collect(), VIRTUAL_NODES);
-    if test.setting.regions.is_some() {
-        let deployment = &judged.spec().deployment;
-        ring = ring.over_zones(nodes.iter().map(|node| deployment.region_of(node)).collect::<Option<_>>()?);
+/// The ring on which `quorum-cache` places its keys. Returns `None` if a node is in no region.
+pub fn ring(test: &LoadTest<'_>, deployment: &Deployment, nodes: &[String]) -> Option<Ring> {
+    let ring = Ring::new(&(0..nodes.len() as u8).collect(), VIRTUAL_NODES);
+    // Without `--regions`, the regions of a deployment are only the sides of a partition.
+    if test.setting.regions.is_none() {
+        return Some(ring);
     }
 
+    Some(ring.over_zones(nodes.iter().map(|node| deployment.region_of(node)).collect::<Option<_>>()?))
+}
+
+fn holders_on_ring(judged: &JudgedRun, test: &LoadTest<'_>, copies: usize) -> Option<Vec<Vec<usize>>> {
+    let ring = ring(test, &judged.spec().deployment, &judged.plan.nodes)?;
     let keys = 0..test.load.record.keys.unwrap_or(1).min(SAMPLED_KEYS);
     Some(keys.map(|key| ring.preference(key).into_iter().take(copies).map(usize::from).collect()).collect())
 }

@@ -8,6 +8,8 @@ use shakedown_results::comparison::OrderCounts;
 use shakedown_simulator::run::runner::{Execution, MILLISECOND};
 use shakedown_workloads::saga::{COMPENSATED, ORDER_ACCEPTED, shows_compensation, shows_half_done};
 
+use crate::sample::answered;
+
 pub fn is_order(operation: Operation<'_>) -> bool {
     operation.function() == "place"
 }
@@ -44,6 +46,10 @@ pub fn count(counts: &mut OrderCounts, history: &History, steps: &Range<u64>) {
         if is_order(operation) {
             counts.orders += 1;
             counts.compensated += u64::from(compensated.contains(&operation.key()));
+            if !is_declined(operation) {
+                counts.payable += 1;
+                counts.not_done += u64::from(answered(&operation).is_none());
+            }
         } else if operation.outcome() == Outcome::Ok {
             counts.reads += 1;
             counts.half_done += u64::from(shows_half_done(operation));

@@ -230,7 +230,8 @@ pub fn situation(samples: &[Sample], test: &LoadTest<'_>) -> Situation {
         stale_reads: reads.share(|read| read.staleness_us.map(|age| age > 0)),
         staleness_p99_ms: reads.percentile(|read| read.staleness_us, 99),
         blocked_ms: of_plans(&|sample| sample.blocked_ms),
-        copies: samples.iter().filter_map(|sample| sample.copies).collect(),
+        // `stopped_plans` indexes this list, so it has all plans or none.
+        copies: samples.iter().map(|sample| sample.copies).collect::<Option<_>>().unwrap_or_default(),
         leaders: samples.iter().filter_map(|sample| sample.leader.clone()).collect(),
         mean_latencies_ms: all.mean_latencies(),
         course: course(samples, test),

@@ -4,7 +4,7 @@
 use std::cmp::Reverse;
 
 use super::service::Kind;
-use super::{Figure, Group, MeasuredMode, ModeRecord, Study};
+use super::{Figure, Group, MeasuredMode, ModeRecord, Service, Study};
 use crate::text::{anomaly_words, counted, listed, visible};
 
 pub(super) const ORDER: &str =
@@ -100,20 +100,23 @@ impl ModeRecord {
 
 impl MeasuredMode {
     /// Returns the mean of the median latencies of reads and writes in each region without a failure, weighted by their
-    /// numbers. The median of all clients would hide a distant region, and serves only if a region has no figure.
+    /// numbers. The median of all clients would hide a distant region, so it ranks a mode only if a region has no figure.
     pub(super) fn latency(&self) -> Option<Figure> {
-        self.latency_of(&Kind::BOTH)
+        let calm = self.situations.first()?;
+        let services = Kind::BOTH.map(|kind| kind.of(&calm.all));
+        self.latency_of(&Kind::BOTH).or_else(|| mean_of_medians(&services))
     }
 
-    /// Like [`MeasuredMode::latency`], for these kinds of requests.
+    /// Like [`MeasuredMode::latency`], for these kinds of requests. Returns `None` if a region has no figure.
     pub(super) fn latency_of(&self, kinds: &[Kind]) -> Option<Figure> {
         let calm = self.situations.first()?;
         let services = |group: &Group| Vec::from_iter(kinds.iter().map(|kind| kind.of(group)));
-        let mut parts: Vec<_> = calm.regions.iter().flat_map(services).filter(|service| service.requests > 0).collect();
-        if parts.is_empty() || parts.iter().any(|service| service.p50_ms.is_none()) {
-            parts = services(&calm.all);
+        if calm.regions.is_empty() {
+            return mean_of_medians(&services(&calm.all));
         }
-        weighted(parts.iter().filter_map(|service| Some((service.p50_ms?, service.requests as f64))))
+
+        let parts: Vec<_> = calm.regions.iter().flat_map(services).filter(|service| service.requests > 0).collect();
+        if parts.iter().all(|service| service.p50_ms.is_some()) { mean_of_medians(&parts) } else { None }
     }
 
     pub(super) fn mean_latency(&self) -> f64 {
@@ -125,6 +128,10 @@ impl MeasuredMode {
         let services = self.failures().iter().flat_map(|failure| [failure.all.reads, failure.all.writes]);
         weighted(services.filter_map(|service| Some((service.availability?, 1.0))))
     }
+}
+
+fn mean_of_medians(services: &[Service]) -> Option<Figure> {
+    weighted(services.iter().filter_map(|service| Some((service.p50_ms?, service.requests as f64))))
 }
 
 fn weighted(figures: impl Iterator<Item = (Figure, f64)>) -> Option<Figure> {
@@ -161,6 +168,18 @@ impl Study {
             lacking => (lacking, Reverse(mode.offered().count())),
         };
         self.modes.iter().all(|other| distance(mode) <= distance(other))
+    }
+
+    /// Returns the subject of a sentence that denies something of the chosen modes. It is `No mode` only if the
+    /// sentence holds for the other modes too.
+    pub(super) fn no_mode(&self, holds_for: impl Fn(&MeasuredMode) -> bool) -> &'static str {
+        if self.modes.iter().all(holds_for) {
+            "No mode"
+        } else if self.qualified() > 0 {
+            "No mode that qualifies"
+        } else {
+            "None of the nearest modes"
+        }
     }
 
     /// Returns the chosen modes of one table. If guarantees are needed, the best comes first.

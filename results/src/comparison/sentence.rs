@@ -12,8 +12,9 @@ use super::{Figure, Group, MeasuredMode, Report, Situation};
 use crate::text::{listed, visible};
 
 /// Phrases with a space between them.
-#[derive(Default)]
 pub(super) struct Sentence {
+    /// The guarantee that the sentence is about.
+    pub guarantee: String,
     pub phrases: Vec<Phrase>,
 }
 
@@ -24,6 +25,11 @@ pub(super) struct Phrase {
 }
 
 impl Sentence {
+    /// Returns false if the user needs only other guarantees. `compare.js` has the same rule.
+    pub fn is_relevant(&self, need: &[String]) -> bool {
+        need.is_empty() || need.contains(&self.guarantee)
+    }
+
     fn say(&mut self, text: impl Into<String>) {
         self.phrases.push(Phrase { text: text.into(), is_name: false });
     }
@@ -209,19 +215,13 @@ fn noun(guarantee: &str) -> String {
 
 impl Report<'_> {
     /// Returns the trade-off between the modes of a table. Modes that broke a promise take no part in it.
-    /// Returns `None` if the user needs other guarantees than the one that it is about.
     pub(super) fn trade_off(&self, modes: &[&MeasuredMode]) -> Option<Sentence> {
         let guarantee = strongest_promise(modes)?;
-        let need = &self.scenario.need;
-        if !need.is_empty() && need.iter().all(|needed| needed != guarantee) {
-            return None;
-        }
-
         let sound = modes.iter().copied().filter(|mode| mode.failed == 0);
         let (strong, others): (Vec<&MeasuredMode>, Vec<&MeasuredMode>) =
             sound.partition(|mode| mode.lacks(guarantee).is_none());
 
-        let mut sentence = Sentence::default();
+        let mut sentence = Sentence { guarantee: guarantee.to_owned(), phrases: Vec::new() };
         if let Some(sweep) = &self.sweep {
             sentence.say(format!("{}:", sweep.scope()));
         }

@@ -208,10 +208,20 @@ impl Study {
         let (free, blocked): (Vec<&MeasuredMode>, Vec<&MeasuredMode>) =
             measured.partition(|mode| self.blocks(mode) == Some(false));
         let names = |modes: &[&MeasuredMode]| listed(&modes.iter().map(|mode| self.label(mode)).collect::<Vec<_>>());
-        let long = format!("for most of the {} that a coordinator is down", duration(self.scenario.failure_ms));
+
+        // Locks are taken before the coordinator dies and released after it returns, so they can outlast the failure.
+        let longest =
+            Figure::of(blocked.iter().filter_map(|mode| Some(mode.coordinator_blocks_ms?.most)).reduce(f64::max));
+        let long = format!(
+            "for up to {} s when a coordinator is down for {}",
+            Cell::seconds(longest).text,
+            duration(self.scenario.failure_ms)
+        );
+        let nobody = self.no_mode(|mode| self.is_chosen(mode) || self.blocks(mode) == Some(true));
+
         match (free.len(), blocked.len()) {
             (0, 0) => None,
-            (0, _) => Some(format!("No mode avoids blocking: prepared transactions hold their locks {long}")),
+            (0, _) => Some(format!("{nobody} avoids blocking: prepared transactions hold their locks {long}")),
             (_, 0) => Some(format!("Blocking is avoided by {}", names(&free))),
             (_, others) => {
                 let others = if others > 2 { counted(others as u64, "other mode") } else { names(&blocked) };

@@ -86,7 +86,7 @@ pub struct Situation {
     pub staleness_p99_ms: Option<Figure>,
     /// The longest time for which a prepared transaction held its locks and waited for the decision.
     pub blocked_ms: Option<Figure>,
-    /// For each plan, the copies that the failure takes. Empty if it takes no node, or if their places are unknown.
+    /// For each plan, the copies that the failure takes. Empty if a plan loses no node, or if their places are unknown.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub copies: Vec<Copies>,
     /// For each plan, the region of the first leader, or without regions its name. Empty for systems without a leader.

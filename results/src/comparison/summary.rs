@@ -39,9 +39,10 @@ impl Report<'_> {
         let scorecard = Scorecard::of(self, &workload.modes, &need);
         let conditions = Conditions::of(workload.modes.iter().map(|mode| &mode.record));
 
+        let trade_off = self.trade_off(&workload.modes).filter(|sentence| sentence.is_relevant(&self.scenario.need));
         let sentence = self
             .verdict(&self.chosen(&workload.modes))
-            .or_else(|| Some(self.trade_off(&workload.modes)?.to_string()))
+            .or_else(|| trade_off.map(|sentence| sentence.to_string()))
             .or_else(|| Some(self.sweep.as_ref()?.scope()));
         let above = lines(workload.apart.clone().into_iter().chain(sentence));
 

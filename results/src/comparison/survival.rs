@@ -26,6 +26,15 @@ enum Plans {
     All,
 }
 
+/// How a failure stops a mode.
+#[derive(Clone, PartialEq)]
+struct Stop {
+    /// The number of plans in which writes stop. `None` if the mode survives in no plan.
+    plans: Option<usize>,
+    /// The copies in these plans, in words.
+    copies: Option<String>,
+}
+
 impl Situation {
     /// The plans in which no write was acknowledged until the end. Answers that only miss their deadline leave no outage.
     fn plans_without_writes(&self) -> Plans {
@@ -59,6 +68,20 @@ impl Situation {
 
     fn is_fatal(&self) -> bool {
         self.plans_without_writes() == Plans::All || self.has_stopped_reads()
+    }
+
+    /// Returns `None` if the mode survives in every plan.
+    fn stop(&self) -> Option<Stop> {
+        let is_partition = !self.sides.is_empty();
+        if self.is_fatal() {
+            return Some(Stop { plans: None, copies: copies::in_words(&self.copies, is_partition) });
+        }
+        if !self.stops_in_some_plans() {
+            return None;
+        }
+
+        let copies: Vec<_> = self.stopped_plans.iter().filter_map(|plan| self.copies.get(*plan).copied()).collect();
+        Some(Stop { plans: Some(self.stopped_plans.len()), copies: copies::in_words(&copies, is_partition) })
     }
 
     /// The failure as an object, and the time at which it ends.
@@ -128,7 +151,7 @@ fn losses<'a>(failures: impl IntoIterator<Item = &'a Situation>) -> Option<Strin
 }
 
 impl MeasuredMode {
-    /// The failures that it does not survive in some plan. Example: `the loss of eu`.
+    /// The failures that stop it in at least one plan. Example: `the loss of eu`.
     #[doc(hidden)]
     pub fn fatal_failures(&self) -> Option<String> {
         losses(self.failures().iter().filter(|failure| failure.is_fatal() || failure.stops_in_some_plans()))
@@ -169,13 +192,7 @@ impl Report<'_> {
         let failures = situations(&candidates).into_iter().skip(1);
         let fatal: Vec<&Situation> = failures.filter(|one| candidates.iter().all(|mode| mode.fails_in(one))).collect();
 
-        let subject = if fatal.iter().all(|failure| self.modes.iter().all(|mode| mode.fails_in(failure))) {
-            "No mode"
-        } else if self.qualified() > 0 {
-            "No mode that qualifies"
-        } else {
-            "None of the nearest modes"
-        };
+        let subject = self.no_mode(|mode| fatal.iter().all(|failure| mode.fails_in(failure)));
         Some(format!("{subject} {} {}", self.verb("s"), losses(fatal)?))
     }
 
@@ -191,32 +208,17 @@ impl Report<'_> {
     /// Example: `does not survive the loss of eu: 2 of 4 copies are left; the witness has none`. Failures that differ
     /// only in their names share a sentence.
     pub(super) fn fatal_failures_of(&self, mode: &MeasuredMode) -> Vec<String> {
-        let fatal = || mode.failures().iter().filter_map(|failure| Some((failure, self.how_it_stops(failure)?)));
+        let fatal = || mode.failures().iter().filter_map(|failure| Some((failure, failure.stop()?)));
 
-        let sentence = |ending: String| {
-            let losses = losses(fatal().filter(|(_, other)| *other == ending).map(|(failure, _)| failure))?;
-            Some(format!("does not {} {losses}{ending}", self.verb("")))
+        let sentence = |stop: Stop| {
+            let losses = losses(fatal().filter(|(_, other)| *other == stop).map(|(failure, _)| failure))?;
+            let reason = stop.copies.map(|copies| format!(": {copies}")).unwrap_or_default();
+            Some(match stop.plans {
+                None => format!("does not {} {losses}{reason}", self.verb("")),
+                Some(plans) => format!("writes stop after {losses} in {plans} of {} plans{reason}", self.seeds),
+            })
         };
-        distinct(fatal().map(|(_, ending)| ending)).into_iter().filter_map(sentence).collect()
-    }
-
-    /// The end of such a sentence: the plans, unless it concerns all, and their copies. `None` if the mode survives.
-    fn how_it_stops(&self, failure: &Situation) -> Option<String> {
-        let mut ending = String::new();
-        let mut copies = failure.copies.clone();
-        if !failure.is_fatal() {
-            if !failure.stops_in_some_plans() {
-                return None;
-            }
-            ending = format!(" in {} of {} plans", failure.stopped_plans.len(), self.seeds);
-            copies = failure.stopped_plans.iter().filter_map(|plan| failure.copies.get(*plan).copied()).collect();
-        }
-
-        let is_partition = !failure.sides.is_empty();
-        Some(match copies::in_words(&copies, is_partition) {
-            Some(reason) => format!("{ending}: {reason}"),
-            None => ending,
-        })
+        distinct(fatal().map(|(_, stop)| stop)).into_iter().filter_map(sentence).collect()
     }
 
     /// Names the modes that do not survive a failure which others do.

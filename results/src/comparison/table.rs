@@ -50,10 +50,25 @@ pub(super) struct Column {
     topic: [String; 2],
     group: String,
     name: String,
+    /// True if the group is only the first line of the name, which the terminal breaks to save room.
+    is_wrapped: bool,
     cells: Vec<Cell>,
 }
 
 impl Column {
+    fn group_on_page(&self) -> &str {
+        if self.is_wrapped { "" } else { &self.group }
+    }
+
+    fn name_on_page(&self) -> String {
+        if !self.is_wrapped {
+            return self.name.clone();
+        }
+
+        let space = if self.group.ends_with('-') { "" } else { " " };
+        format!("{}{space}{}", self.group, self.name)
+    }
+
     /// Returns true for columns of numbers, which are aligned to the right.
     fn is_number(&self) -> bool {
         let is_number = |cell: &Cell| {
@@ -69,7 +84,8 @@ impl Column {
     }
 
     fn pixels(&self) -> usize {
-        let texts = self.cells.iter().flat_map(|cell| [&cell.text, &cell.range]).chain([&self.name]);
+        let name = self.name_on_page();
+        let texts = self.cells.iter().flat_map(|cell| [&cell.text, &cell.range]).chain([&name]);
         let characters = texts.map(|text| text.chars().count()).max().unwrap_or(0);
         characters.min(WRAPPED_CHARACTERS) * CHARACTER_PIXELS + PADDING_PIXELS
     }
@@ -94,8 +110,15 @@ impl<'a> Table<'a> {
             topic: topic.map(str::to_owned),
             group: group.to_owned(),
             name: name.to_owned(),
+            is_wrapped: false,
             cells: self.rows.iter().map(|row| cell(row.mode)).collect(),
         });
+    }
+
+    /// Adds a column whose name takes two lines in the terminal, and one on the page.
+    pub fn add_wrapped(&mut self, [above, below]: [&str; 2], cell: &dyn Fn(&MeasuredMode) -> Cell) {
+        self.add(NO_TOPIC, above, below, cell);
+        self.columns.last_mut().expect("a column was just added").is_wrapped = true;
     }
 
     /// Adds a column unless it has only dashes, and returns true if it did.
@@ -160,7 +183,7 @@ impl<'a> Table<'a> {
         let columns = &self.columns[block.clone()];
         let topics = columns.chunk_by(|one, other| one.topic == other.topic);
         let topics = topics.map(|columns| (columns[0].topic.join(" ").trim().to_owned(), columns.len())).collect();
-        let groups = columns.chunk_by(same_group).map(|columns| (columns[0].group.clone(), columns.len()));
+        let groups = columns.chunk_by(same_group).map(|columns| (columns[0].group_on_page().to_owned(), columns.len()));
         let rows: [Vec<(String, usize)>; 2] = [topics, groups.collect()];
         rows.into_iter().filter(|row| row.iter().any(|(text, _)| !text.is_empty())).collect()
     }
@@ -242,7 +265,7 @@ fn same_group(one: &Column, other: &Column) -> bool {
 /// The estimated width of columns on the page, with the headings of their groups.
 fn pixels(columns: &[Column]) -> usize {
     let of_group = |group: &[Column]| {
-        let heading = group[0].group.chars().count() * CHARACTER_PIXELS + PADDING_PIXELS;
+        let heading = group[0].group_on_page().chars().count() * CHARACTER_PIXELS + PADDING_PIXELS;
         heading.max(group.iter().map(Column::pixels).sum())
     };
     let of_topic = |topic: &[Column]| {

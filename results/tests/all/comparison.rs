@@ -179,6 +179,24 @@ fn a_faster_mode_that_blocks_or_loses_writes_comes_later_and_does_not_win() {
 }
 
 #[test]
+fn the_sentence_on_blocking_names_the_modes_that_it_covers_and_the_measured_time() {
+    let blocking = |mode| MeasuredMode { coordinator_blocks_ms: Figure::of([2_100.0, 2_300.0]), ..mode };
+    let beside = |other| words(&study(&["linearizable"], vec![blocking(mode("a", &[5.0], &[1.0])), other]));
+
+    let expected = ["No mode that qualifies avoids blocking", "for up to 2.3 s when a coordinator is down for 2 s"];
+    assert_in_order(&beside(weak("free")), &expected);
+    assert_in_order(&beside(blocking(weak("blocked"))), &["No mode avoids blocking"]);
+}
+
+#[test]
+fn the_mean_of_regions_is_missing_if_a_region_has_no_median() {
+    let mut sparse = mode("sparse", &[5.0], &[1.0]);
+    sparse.situations[0].regions[1].reads.p50_ms = None;
+
+    assert_in_order(&words(&study(&[], vec![sparse])), &["mean of regions", "sparse linearizable – 5 ms"]);
+}
+
+#[test]
 fn a_verdict_names_its_rivals() {
     let (fast, slow) = (|name| mode(name, &[5.0], &[1.0]), mode("slow", &[9.0], &[1.0]));
     let text = ranked(vec![fast("a"), slow.clone(), fast("b"), fast("c")]);

@@ -4,6 +4,7 @@
 use shakedown_compare::contestant::Contestant;
 use shakedown_compare::failure::Failure;
 use shakedown_compare::setting::Setting;
+use shakedown_system::Mechanism;
 
 use super::measurement::Measurement;
 use super::options::Options;
@@ -107,7 +108,30 @@ pub(super) fn check(points: &[&Options], measurements: &[Measurement<'_>]) -> Re
             return Err(CliError(format!("{flag} has no effect: {otherwise}; leave it out")));
         }
     }
-    Ok(())
+    check_contention(points, measurements)
+}
+
+/// For a saga, an item decides at most the node of the first step. Popular items would seem to cost nothing.
+fn check_contention(points: &[&Options], measurements: &[Measurement<'_>]) -> Result<(), CliError> {
+    let flag = if points.iter().any(|options| options.keys.is_some()) {
+        "--keys"
+    } else if points.iter().any(|options| options.skew.is_some()) {
+        "--skew"
+    } else {
+        return Ok(());
+    };
+
+    if measurements.iter().flat_map(|measurement| &measurement.contestants).any(stores_keys) {
+        return Ok(());
+    }
+    Err(CliError(format!(
+        "{flag} has no effect on contention: a saga takes no lock and stores no stock; leave it out, or add \
+         two-phase-commit"
+    )))
+}
+
+fn stores_keys(contestant: &Contestant<'_>) -> bool {
+    keys(contestant).is_some() && !matches!(contestant.design().mechanism, Some(Mechanism::Compensation))
 }
 
 fn keys(contestant: &Contestant<'_>) -> Option<u32> {

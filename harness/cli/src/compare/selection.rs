@@ -180,7 +180,7 @@ fn modes<'a>(options: &Options, pairings: &'a [Box<dyn Pairing>]) -> Result<Vec<
 
     match options.modes.iter().find(|name| !filtered.iter().any(|mode| is_listed(mode, name))) {
         Some(name) => Err(CliError(format!(
-            "--modes {name} has no effect: it is no mode of a system that is named without one; leave it out"
+            "--modes {name} has no effect: --modes selects only among systems that are named without a mode"
         ))),
         None => Ok(modes),
     }

@@ -280,6 +280,8 @@ fn a_flag_without_effect_is_an_error() {
         ("lock-service/lease", "--keys 5"),
         ("multi-primary/crdt --workload set", "--skew 1"),
         ("raft-kv/log --keys 1", "--skew 1"),
+        ("saga", "--keys 5"),
+        ("saga/backward saga/tcc", "--skew 1"),
         (&format!("quorum-cache/abd saga {regions}"), "--leader eu"),
         ("raft-kv/log --regions eu=3,us=0 --rtt eu-us=80ms", "--leader eu"),
         (&format!("raft-kv/log {regions}"), "--witness us"),

@@ -13,7 +13,7 @@ use crate::comparison::{Course, Interval, MeasuredMode, Situation, Study};
 const WIDTH: f64 = 400.0;
 const HEIGHT: f64 = 40.0;
 /// The ends of the axes. The margins leave room for the first and the last label.
-const ACROSS: [f64; 2] = [16.0, WIDTH - 24.0];
+const ACROSS: [f64; 2] = [16.0, WIDTH - 36.0];
 const UP: [f64; 2] = [HEIGHT - 2.0, 3.0];
 /// The least distance between labels. Those of a logarithmic axis come in larger steps, so they may be closer.
 const LABEL_GAP: f64 = 80.0;

@@ -1,7 +1,7 @@
 //! The table for systems that order writes by stamps: how often each clock is wrong, and what that loses.
 
 use super::{cell, median};
-use crate::comparison::table::{NO_TOPIC, Table};
+use crate::comparison::table::Table;
 use crate::comparison::{MeasuredMode, Study};
 use crate::text::{grouped, listed, visible};
 
@@ -15,8 +15,8 @@ const COLUMNS: [(&str, &str, &str); 5] = [
 
 pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> {
     let mut table = Table::new(study, "Clocks", modes);
-    for (group, name, figure) in COLUMNS {
-        table.add(NO_TOPIC, group, name, &|mode| cell(mode, figure));
+    for (above, below, figure) in COLUMNS {
+        table.add_wrapped([above, below], &|mode| cell(mode, figure));
     }
     Table {
         result: Some(losses(modes)),

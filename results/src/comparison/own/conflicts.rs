@@ -10,9 +10,11 @@ const RESOLVED: [(&str, &str); 3] =
 
 pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> {
     let mut table = Table::new(study, "Conflicts", modes);
-    table.add_measured("causal-", "convergence", &|mode| {
-        Cell::text(mode.guarantee("causal-convergence").map_or(DASH, GuaranteeRecord::state))
-    });
+    let convergence =
+        |mode: &MeasuredMode| Cell::text(mode.guarantee("causal-convergence").map_or(DASH, GuaranteeRecord::state));
+    if modes.iter().any(|mode| !convergence(mode).is_dash()) {
+        table.add_wrapped(["causal-", "convergence"], &convergence);
+    }
     table.add(NO_TOPIC, "", "conflicts", &|mode| {
         let resolved = RESOLVED.iter().find(|(figure, _)| mode.figures.contains_key(*figure));
         let cell = super::cell(mode, "conflicts");

@@ -2,12 +2,14 @@
 
 use super::median;
 use crate::comparison::cell::Cell;
-use crate::comparison::table::{NO_TOPIC, Table};
+use crate::comparison::table::Table;
 use crate::comparison::{Figure, MeasuredMode, ModeRecord, Study};
 use crate::text::listed;
 
 const ORDERS: &str = "calm-orders";
 const COMPENSATED: &str = "calm-orders-compensated";
+const PAYABLE: &str = "calm-orders-payable";
+const NOT_DONE: &str = "calm-orders-not-done";
 const READS: &str = "calm-reads";
 const HALF_DONE: &str = "calm-reads-half-done";
 
@@ -17,14 +19,24 @@ const HALF_DONE: &str = "calm-reads-half-done";
 pub struct OrderCounts {
     pub orders: u64,
     pub compensated: u64,
+    /// The orders whose card is not declined.
+    pub payable: u64,
+    /// Those of them that were given up, or whose outcome the client never learnt.
+    pub not_done: u64,
     pub reads: u64,
     pub half_done: u64,
 }
 
 impl OrderCounts {
     pub fn record_in(self, mode: &mut ModeRecord) {
-        let counts =
-            [(ORDERS, self.orders), (COMPENSATED, self.compensated), (READS, self.reads), (HALF_DONE, self.half_done)];
+        let counts = [
+            (ORDERS, self.orders),
+            (COMPENSATED, self.compensated),
+            (PAYABLE, self.payable),
+            (NOT_DONE, self.not_done),
+            (READS, self.reads),
+            (HALF_DONE, self.half_done),
+        ];
         mode.figures.extend(counts.map(|(name, count)| (name.to_owned(), count)));
     }
 }
@@ -43,17 +55,18 @@ fn share(mode: &ModeRecord, part: &str, whole: &str) -> Cell {
 
 pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> {
     let mut table = Table::new(study, "Orders", modes);
-    table.add(NO_TOPIC, "p99 until", "done, ms", &|mode| {
+    table.add_wrapped(["not", "done, %"], &|mode| share(mode, NOT_DONE, PAYABLE));
+    table.add_wrapped(["p99 if", "done, ms"], &|mode| {
         // The few popular items do not move the median.
         let tail = mode.situations.first().and_then(|calm| calm.all.writes.p99_ms);
         Cell { wide_range: None, ..Cell::latency(tail) }
     });
-    table.add(NO_TOPIC, "coordinator dies:", "locks held, s", &|mode| match study.blocks(mode) {
+    table.add_wrapped(["coordinator dies:", "locks held, s"], &|mode| match study.blocks(mode) {
         Some(false) if mode.coordinator_blocks_ms.is_none() => Cell::text("no locks"),
         _ => Cell::seconds(mode.coordinator_blocks_ms),
     });
-    table.add(NO_TOPIC, "compensated", "orders, %", &|mode| share(mode, COMPENSATED, ORDERS));
-    table.add(NO_TOPIC, "reads of half-", "done orders, %", &|mode| share(mode, HALF_DONE, READS));
+    table.add_wrapped(["compensated", "orders, %"], &|mode| share(mode, COMPENSATED, ORDERS));
+    table.add_wrapped(["reads of half-", "done orders, %"], &|mode| share(mode, HALF_DONE, READS));
 
     let exposed = modes.iter().filter(|mode| mode.shows_half_done_orders() == Some(true));
     let exposed: Vec<String> = exposed.map(|mode| study.label(mode)).collect();
@@ -62,9 +75,10 @@ pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> 
             .then(|| format!("No isolation in {}: clients saw half-done orders", listed(&exposed))),
         note: "Each order reserves, charges and ships on three shards, and every tenth card is declined. A saga then \
                compensates the reservation; a transaction aborts. Orders compete for items, which are the keys: a \
-               transaction locks the stock until it ends. A saga accepts an order once it is on the orchestrator's disk, \
-               and a transaction only when it is done. Each read asks for a recent order. The p99 and the shares are \
-               those without a failure.",
+               transaction locks the stock until it ends. A saga takes no lock, and its cost of contention is not \
+               modelled. It accepts an order once it is on the orchestrator's disk, and a transaction only when it is \
+               done. Not done are the orders with a valid card that were given up or got no answer; the p99 leaves \
+               them out. Each read asks for a recent order. The p99 and the shares are those without a failure.",
         ..table
     }
 }

@@ -11,6 +11,10 @@ fn median(service: Service) -> f64 {
     service.p50_ms.unwrap().mean
 }
 
+fn not_done(mode: &MeasuredMode) -> f64 {
+    mode.figures["calm-orders-not-done"] as f64 / mode.figures["calm-orders-payable"] as f64
+}
+
 #[test]
 fn a_saga_reads_in_parallel_and_accepts_an_order_before_it_is_done() {
     let study = study(&format!("saga/backward two-phase-commit/presumed-abort {THREE_SITES} --lose none --seeds 1"));
@@ -34,6 +38,10 @@ fn orders_for_few_items_stall_transactions_but_not_sagas() {
         let study = study(&format!("{question} {contention}"));
         let [commit, saga] = [0, 1].map(|mode| served(&study.modes[mode]));
         assert!(commit < 0.7 && saga == 1.0, "{contention}: {commit} and {saga}");
+
+        let [commit_not_done, saga_not_done] = [0, 1].map(|mode| not_done(&study.modes[mode]));
+        assert!(commit_not_done > 0.25 && commit_not_done < 1.001 - commit, "{contention}: {commit_not_done}");
+        assert_eq!(saga_not_done, 0.0, "a declined order does not count");
     }
 }
 

@@ -88,7 +88,8 @@ fn an_outage_is_endless_although_a_lease_served_first_and_other_plans_recover() 
     let answer = output("primary-replica/async --nodes 3 --lose leader,node --seeds 3 --time 200ms");
 
     assert!(answer.contains("longest outage: 0 s, or endless with a node down"), "{answer}");
-    assert!(answer.contains("in 1 of 3 plans: 2 of 2 copies are left; the witness is down"), "{answer}");
+    let row = "writes stop after the loss of a node in 1 of 3 plans: 2 of 2 copies are left; the witness is down";
+    assert!(answer.contains(row), "{answer}");
 }
 
 #[test]
