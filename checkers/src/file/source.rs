@@ -120,7 +120,8 @@ fn has_whole_lines(Check { request, file, begun, .. }: Check<'_>) -> bool {
     read.is_ok_and(|(history, account)| !history.is_empty() && account.unreadable == 0)
 }
 
-/// True if `--model locks` understands every record, and finds a lock that is taken. Writes alone are a history too.
+/// True if `--model locks` understands every record, and finds a grant or a token. Without those, any records with a
+/// client, a start and an end would pass for leases.
 fn is_lock_log(Check { request, file, begun, .. }: Check<'_>) -> bool {
     if !is_repeatable(file) || request.has_mapping() {
         return false;
@@ -129,7 +130,7 @@ fn is_lock_log(Check { request, file, begun, .. }: Check<'_>) -> bool {
 
     let mut events = log.entries.iter().map(|entry| &entry.event);
     account.unreadable == 0
-        && events.any(|event| matches!(event, LockEvent::Acquired { .. } | LockEvent::Granted { .. }))
+        && events.any(|event| matches!(event, LockEvent::Acquired { token: 1.., .. } | LockEvent::Granted { .. }))
 }
 
 fn has_requests(history: &History) -> bool {
