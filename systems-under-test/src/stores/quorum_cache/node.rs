@@ -67,11 +67,10 @@ impl Protocol for CacheNode {
         if is_disk_empty {
             // The initial state is saved atomically with the journal's first segment. Otherwise a node that has lost
             // its data could crash with an empty journal, and restart without knowing that data is missing.
-            let Some(Output::Write(initial)) = out.extract_if(.., |output| matches!(output, Output::Write(_))).next()
-            else {
+            let Some(Output::Write(initial)) = out.iter().find(|output| matches!(output, Output::Write(_))) else {
                 unreachable!("a node on an empty disk writes its initial state first")
             };
-            cx.save(vec![initial]);
+            cx.save(vec![initial.clone()]);
         } else {
             tracing::info!(event = "recovered-from-disk", records, missing_ranges = server.missing_ranges());
         }

@@ -198,10 +198,14 @@ impl Judge<'_, '_> {
         let version = self.version_being_stored(id);
 
         for group in self.replica_groups(key) {
-            let Confirmed { mut holders, homes } = self.confirmed_in(operation, group);
-            if self.holds_for_any(key, version.as_ref(), group.without(homes), promise) {
+            let Confirmed { mut holders, mut homes } = self.confirmed_in(operation, group);
+            if let Some(home) = self.own_home(key, version.as_ref(), group, homes, promise) {
                 holders.insert(self.step.host.me);
+                homes.insert(home);
             }
+
+            // A node counts once, even if it holds several hints. So does a replica for which several nodes hold the write.
+            let holders: NodeSet = holders.iter().take(homes.len()).collect();
 
             require!(
                 self.step,
@@ -227,8 +231,7 @@ impl Judge<'_, '_> {
         }
     }
 
-    /// The other nodes that have a write for a group. A node counts once, even if it holds several hints, and so does a
-    /// replica, even if several nodes hold the write for it.
+    /// The other nodes that have a write for a group.
     fn confirmed_in(&self, operation: &Operation, group: NodeSet) -> Confirmed {
         let mut holders = NodeSet::default();
         let mut homes = NodeSet::default();
@@ -248,23 +251,24 @@ impl Judge<'_, '_> {
                 }
             }
         }
-        Confirmed { holders: holders.iter().take(homes.len()).collect(), homes }
+        Confirmed { holders, homes }
     }
 
-    /// True if this node holds the version for one of these replicas: as its own copy, or as a hint that counts. If
-    /// the version is `None`, it is unknown and assumed to be held.
-    fn holds_for_any(&self, key: u32, version: Option<&Version>, homes: NodeSet, promise: &mut Promise) -> bool {
-        for home in homes.iter() {
-            if !self.may_hold_for(self.step.host.me, home) {
-                continue;
-            }
+    /// The replica of a group for which this node holds the version: itself, or the home of a hint that is not
+    /// `confirmed` by others. If the version is `None`, it is unknown and assumed to be held.
+    fn own_home(
+        &self,
+        key: u32,
+        version: Option<&Version>,
+        group: NodeSet,
+        confirmed: NodeSet,
+        promise: &mut Promise,
+    ) -> Option<NodeId> {
+        let me = self.step.host.me;
+        let homes = if group.contains(me) { NodeSet::from_iter([me]) } else { group.without(confirmed) };
 
-            let Some(version) = version else { return true };
-            if self.holds(key, version, self.slot_for(home), promise) {
-                return true;
-            }
-        }
-        false
+        let mut allowed = homes.iter().filter(|home| self.may_hold_for(me, *home));
+        allowed.find(|home| version.is_none_or(|version| self.holds(key, version, self.slot_for(*home), promise)))
     }
 
     /// True if a node's copy can count in place of the replica `home`.
