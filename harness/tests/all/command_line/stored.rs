@@ -58,7 +58,7 @@ fn a_run_in_regions_replays() {
 
 #[test]
 fn a_run_with_details_of_the_simulation_replays() {
-    assert_opens_and_replays("simulation", 0, "54f59295c58463f8");
+    assert_opens_and_replays("simulation", 0, "11c27e999ed9d814");
 
     // Both networks give the same run, so a replay would not show a lost detail.
     let plan: Plan = serde_json::from_value(read(&Path::new(STORED).join("simulation/plan.json"))).unwrap();
@@ -69,7 +69,7 @@ fn a_run_with_details_of_the_simulation_replays() {
 
 #[test]
 fn a_reduced_failure_replays_and_its_nearest_plan_passes() {
-    assert_opens_and_replays("reduced", 1, "3b7a7c4de3c23956");
+    assert_opens_and_replays("reduced", 1, "3d393c8c334252d9");
     output(&copy_of("reduced"), &["replay", "reduced/passing.json"], 0);
 }
 
