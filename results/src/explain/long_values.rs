@@ -165,7 +165,7 @@ fn difference_from_nearest(rest: &str, sorted: &[&LongValue]) -> Option<usize> {
 fn shared_prefix(one: &str, other: &str) -> usize {
     // Blocks are compared much faster than single bytes.
     const BLOCK: usize = 64;
-    let blocks = one.as_bytes().chunks_exact(BLOCK).zip(other.as_bytes().chunks_exact(BLOCK));
+    let blocks = one.as_bytes().as_chunks::<BLOCK>().0.iter().zip(other.as_bytes().as_chunks::<BLOCK>().0);
     let equal = BLOCK * blocks.take_while(|(one, other)| one == other).count();
 
     let rest = one.as_bytes()[equal..].iter().zip(&other.as_bytes()[equal..]);

@@ -195,7 +195,8 @@ fn the_moments_have_what_a_restart_has_lost() {
 }
 
 fn texts_of(outline: &serde_json::Value) -> Vec<&str> {
-    outline["moments"].as_array().unwrap().iter().map(|moment| moment["text"].as_str().unwrap()).collect()
+    let moments = outline["moments"].as_array().expect("it is a list");
+    moments.iter().map(|moment| moment["text"].as_str().expect("it is a text")).collect()
 }
 
 #[test]

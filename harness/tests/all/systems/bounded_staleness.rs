@@ -73,7 +73,8 @@ fn stale_reads_are_counted_where_there_are_some_and_only_there() {
         let pairing = serving("quorum-cache", workload);
         let scenario = Scenario { nodes: Some(3), faults: Some(Vec::new()), ..Scenario::new("quorum-cache", mode) };
         let mut plan = pairing.draw(&scenario, 3).expect("the plan is valid");
-        plan.latency_ms = LATENCY_MS;
+        // A read is stale only if it overtakes a write, which needs latencies that differ widely.
+        plan.latency_ms = [1, 25];
         let figures = pairing.run(plan).expect("the plan is valid").record.figures;
         assert!(figures["reads-measured"] > 100, "{mode}: {figures:?}");
         assert_eq!(figures["reads-behind"] > 0, is_stale, "{mode}, {workload}: {figures:?}");
