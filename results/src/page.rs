@@ -162,6 +162,7 @@ pub fn render_checked(page: &RunPage<'_>, reading: &[String], has_skipped: bool)
 
 /// What the operations of a page were read from.
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub enum Source<'a> {
     /// With the question whose model and initial value the page uses.
     History(Option<&'a QuestionSpec>),

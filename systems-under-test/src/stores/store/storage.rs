@@ -1,4 +1,4 @@
-//! Persistent storage of a node: its log in a [journal](crate::runtime::journal), and snapshots.
+//! Persistent storage of a node: its log in a journal, and snapshots.
 //!
 //! ```text
 //!   wal-00000001     hard state, entries and truncations, in the order of writing
