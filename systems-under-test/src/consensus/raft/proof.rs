@@ -456,7 +456,7 @@ impl<C: Command> Judge<'_, '_, C> {
     fn note_leader_heard(&mut self, term: Term) {
         self.process.leader_silent_since = self.step.now;
         self.own_machine().leader_heard = Some(self.step.now);
-        self.process.duties.fulfil(RaftDuty::Campaign(term));
+        self.fulfil_campaign(term);
     }
 
     /// The history of this node's machine, which outlives restarts.

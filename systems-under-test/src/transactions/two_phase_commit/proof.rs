@@ -66,6 +66,8 @@ pub(super) struct CommitProof {
     proposals: FxHashMap<(TransactionId, Ballot), BTreeMap<NodeId, Vote>>,
     /// The shards whose records leave a transaction in doubt.
     in_doubt: BTreeSet<(TransactionId, NodeId)>,
+    /// The shards that have found a transaction in doubt after a restart.
+    restarted_in_doubt: BTreeSet<(TransactionId, NodeId)>,
     /// The shards that have aborted on their own after a yes. A crash can remove the record of that.
     gave_up: BTreeSet<(TransactionId, NodeId)>,
     /// The last epoch of each node.
@@ -167,6 +169,7 @@ impl Proof<ShardNode> for CommitProof {
             ended_everywhere: EndedEverywhere::default(),
             proposals: FxHashMap::default(),
             in_doubt: BTreeSet::new(),
+            restarted_in_doubt: BTreeSet::new(),
             gave_up: BTreeSet::new(),
             epochs: vec![0; host.nodes().into()],
             log: if has_log { Some(DecisionLog::new(host.nodes())) } else { None },
@@ -182,6 +185,7 @@ impl Proof<ShardNode> for CommitProof {
         let me = step.host.me;
         self.in_doubt.retain(|(_, node)| *node != me);
         self.in_doubt.extend(written.prepared.keys().map(|id| (*id, me)));
+        self.restarted_in_doubt.extend(written.prepared.keys().map(|id| (*id, me)));
 
         CommitProcess {
             executions: Executions::after(&written),

@@ -12,7 +12,7 @@ use crate::consensus::raft::{Command, Configuration, Index, Life, Log, NodeId, P
 use crate::runtime::proof::Position;
 use crate::system::FaultName;
 
-/// What a node would find after a power loss.
+/// The state that a node would find after a power loss.
 #[derive(Clone)]
 pub(super) struct Disk {
     /// `None` until the machine has recorded its incarnation.

@@ -18,6 +18,8 @@ pub enum RaftDuty {
     ApplyEntryAfter(Index),
     /// Stand for election, unless a leader or a candidate of this term is heard.
     Campaign(Term),
+    /// Like `Campaign`, after a term that left no entry in this log. A node may then back off, but not for ever.
+    CampaignAgain(Term),
     /// Append an entry of this term, which commits those of earlier ones.
     AppendEntryOfTerm(Term),
     /// Send a heartbeat to a member of the configuration at this index.
@@ -33,7 +35,9 @@ impl RaftDuty {
     fn omission(self, host: &Host) -> String {
         match self {
             RaftDuty::ApplyEntryAfter(index) => format!("did not apply the committed entry at index {}", index + 1),
-            RaftDuty::Campaign(term) => format!("heard no leader in term {term}, but did not ask for votes"),
+            RaftDuty::Campaign(term) | RaftDuty::CampaignAgain(term) => {
+                format!("heard no leader in term {term}, but did not ask for votes")
+            }
             RaftDuty::AppendEntryOfTerm(term) => format!("led term {term} without an entry of that term"),
             RaftDuty::SendHeartbeat(term, _, peer) => {
                 format!("led term {term} without a heartbeat to {}", host.name(peer))
@@ -52,6 +56,7 @@ impl Duty for RaftDuty {
                 Duration::ZERO
             }
             RaftDuty::Campaign(_) => 2 * ELECTION_TIMEOUT,
+            RaftDuty::CampaignAgain(_) => 8 * ELECTION_TIMEOUT,
             RaftDuty::SendHeartbeat(..) => HEARTBEAT,
             RaftDuty::HearMajority(..) => QUORUM_TIMEOUT + HEARTBEAT,
         }
@@ -121,12 +126,18 @@ impl<C: Command> Judge<'_, '_, C> {
 
         // A machine that has replaced another has no vote until the configuration lists its own incarnation.
         let is_voter = configuration.voters.contains(&me) && life_of(me, configuration) == state.life;
+        if !is_voter {
+            return Vec::new();
+        }
 
-        // An earlier term that left no entry counts as a failed election. The node then lengthens its election timeout,
-        // so the usual deadline does not apply.
-        let has_longer_timeout = state.term > last_entry.term + 1;
+        let has_missed_term = state.term > last_entry.term + 1;
+        vec![if has_missed_term { RaftDuty::CampaignAgain(state.term) } else { RaftDuty::Campaign(state.term) }]
+    }
 
-        if is_voter && !has_longer_timeout { vec![RaftDuty::Campaign(state.term)] } else { Vec::new() }
+    /// Notes that the node has heard a leader or taken part in an election, so it need not campaign for now.
+    pub(super) fn fulfil_campaign(&mut self, term: Term) {
+        self.process.duties.fulfil(RaftDuty::Campaign(term));
+        self.process.duties.fulfil(RaftDuty::CampaignAgain(term));
     }
 
     /// Notes that a follower has answered this leader. Once a majority has answered, the leader has met its deadline

@@ -328,16 +328,16 @@ impl<C: Command> Judge<'_, '_, C> {
     /// Clears the deadline that a sent message meets, if any: that of a heartbeat, or that of taking part in an
     /// election.
     fn fulfil_duty(&mut self, to: NodeId, message: &Message<C>) {
-        let duty = match message.body {
+        match message.body {
             Body::Append { .. } | Body::InstallSnapshot { .. } => {
-                RaftDuty::SendHeartbeat(message.term, self.process.configuration.index, to)
+                let heartbeat = RaftDuty::SendHeartbeat(message.term, self.process.configuration.index, to);
+                self.process.duties.fulfil(heartbeat);
             }
             Body::AskPreVote { .. } | Body::RequestVote { .. } | Body::Vote { granted: true, .. } => {
-                RaftDuty::Campaign(message.term)
+                self.fulfil_campaign(message.term);
             }
-            _ => return,
-        };
-        self.process.duties.fulfil(duty);
+            _ => {}
+        }
     }
 
     /// Checks that a vote request tells the truth about the end of the candidate's log, and about being part of a

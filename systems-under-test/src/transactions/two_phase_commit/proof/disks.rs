@@ -1,4 +1,4 @@
-//! What each node would find about a transaction after a power loss.
+//! The records about transactions that each node would find after a power loss.
 
 use std::collections::VecDeque;
 
@@ -41,7 +41,7 @@ enum Update {
     Checkpoint(Box<Disk>),
 }
 
-/// What a record says about one transaction.
+/// The content of a record about one transaction.
 #[derive(Clone, Copy)]
 enum Fact {
     Prepared(InDoubt),

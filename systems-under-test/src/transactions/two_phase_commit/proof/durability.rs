@@ -152,7 +152,7 @@ impl Judge<'_, '_> {
         self.is_majority(votes.filter(|yes_votes| yes_votes.contains(voter)).count())
     }
 
-    fn disk(&self, node: NodeId) -> &Disk {
+    pub fn disk(&self, node: NodeId) -> &Disk {
         &self.cluster.durability.disks.synced[usize::from(node)]
     }
 }

@@ -1,13 +1,12 @@
-//! What a shard may say about a transaction, and when it may end a prepared one (Bernstein, Hadzilacos & Goodman 1987,
-//! §7.4 and §7.5).
+//! Judges the reports of a shard about a transaction, and the end of a prepared one (Bernstein, Hadzilacos & Goodman
+//! 1987, §7.4 and §7.5).
 
 use std::fmt;
-
-use litemap::LiteMap;
 
 use super::duties::Reaction;
 use super::lemmas::{BINDING_VOTES, DECISIONS, NON_BLOCKING, PRESUMPTION, SNAPSHOTS};
 use super::{Judge, outcome};
+use crate::consensus::node_set::NodeSet;
 use crate::runtime::proof::{Lemma, PERSISTENT_STATE, Promise, require};
 use crate::transactions::two_phase_commit::message::{Body, NodeId, Progress, Timestamp, TransactionId, Vote};
 use crate::transactions::two_phase_commit::{Isolation, Protocol};
@@ -18,17 +17,10 @@ pub struct Heard {
     commit: bool,
     abort: bool,
     pre_commit: bool,
-    /// The participants that it has asked in place of the coordinator.
-    states: LiteMap<NodeId, Answers>,
-}
-
-#[derive(Clone, Copy, Default)]
-struct Answers {
-    /// The answer to the last question.
-    latest: Option<Progress>,
-    was_uncertain: bool,
-    /// True if it was uncertain before the last question too.
-    is_confirmation: bool,
+    /// The participants that have answered its last question in place of the coordinator.
+    responders: NodeSet,
+    /// The participants whose disks had a pre-commit when it asked that question.
+    pre_committed_when_asked: NodeSet,
 }
 
 impl Judge<'_, '_> {
@@ -42,11 +34,8 @@ impl Judge<'_, '_> {
             Body::Decided { commit: None, .. } | Body::State { progress: Progress::Aborted, .. } => heard.abort = true,
             Body::PreCommit { .. } => heard.pre_commit = true,
             Body::State { progress, .. } => {
-                // In three-phase commit, a participant is uncertain while it is prepared but not pre-committed.
                 heard.pre_commit |= matches!(progress, Progress::PreCommitted(_));
-                let answers = heard.states.entry(from).or_default();
-                answers.was_uncertain |= progress == Progress::Prepared;
-                answers.latest = Some(progress);
+                heard.responders.insert(from);
             }
             _ => {}
         }
@@ -54,10 +43,13 @@ impl Judge<'_, '_> {
 
     /// Notes that the node has asked a participant for its state. That participant's earlier answer no longer counts.
     pub fn note_request_for_state(&mut self, to: NodeId, id: TransactionId) {
+        let is_pre_committed = self.disk(to).prepared.get(&id).is_some_and(|in_doubt| in_doubt.is_pre_committed);
+
         let heard = self.process.heard.entry(id).or_default();
-        let answers = heard.states.entry(to).or_default();
-        answers.latest = None;
-        answers.is_confirmation = answers.was_uncertain;
+        heard.responders.remove(to);
+        if is_pre_committed {
+            heard.pre_committed_when_asked.insert(to);
+        }
     }
 
     /// True if a message has told this process of this outcome of the transaction.
@@ -117,16 +109,15 @@ impl Judge<'_, '_> {
     }
 
     /// Judges a step in which another participant has asked about a transaction that this shard did not know. The shard
-    /// may conclude that it never voted, and abort, only if it cannot have forgotten a commit.
+    /// must not take a commit that it has forgotten for an abort.
     pub fn judge_unknown_inquiry(&mut self, id: TransactionId) {
-        let may_have_committed = self.presumes_commit() || self.cluster.commits.contains(&id);
         // The transaction was unknown before the step, so the shard has ended it because of the question.
         let took_for_aborted = self.server.participant.ended.contains_key(&id);
         require!(
             self.step,
             PRESUMPTION,
-            !(took_for_aborted && may_have_committed),
-            "took {id} for aborted, although it may have forgotten its commit"
+            !(took_for_aborted && self.cluster.commits.contains(&id)),
+            "took {id} for aborted, although it had only forgotten its commit"
         );
     }
 
@@ -210,13 +201,7 @@ impl Judge<'_, '_> {
     fn judge_ending_without_decision(&mut self, id: TransactionId, is_commit: bool) {
         let settings = self.cluster.settings;
         if settings.protocol == Protocol::ThreePhase {
-            require!(
-                self.step,
-                NON_BLOCKING,
-                self.may_terminate(id, is_commit),
-                "ended {id} with {}, which the states of the participants did not allow yet",
-                outcome(is_commit)
-            );
+            self.judge_termination(id, is_commit);
         } else {
             require!(
                 self.step,
@@ -244,56 +229,35 @@ impl Judge<'_, '_> {
         }
     }
 
-    /// True if the termination rule of three-phase commit lets this shard choose the outcome without the coordinator.
-    /// It assumes that no participant is known to have ended the transaction.
-    fn may_terminate(&self, id: TransactionId, is_commit: bool) -> bool {
-        let Some(own) = self.own_progress(id) else { return false };
+    /// Judges an outcome that a shard has chosen without the coordinator, by the disks and the restarts of the others.
+    fn judge_termination(&mut self, id: TransactionId, is_commit: bool) {
+        let Some((other, obstacle)) = self.obstacle_to_termination(id, is_commit) else { return };
 
-        if matches!(own, Progress::Recovered(_)) {
-            self.may_terminate_after_restart(id, own, is_commit)
-        } else if is_commit {
-            let is_any_uncertain = self.known_states(id, own).any(|state| state == Progress::Prepared);
-            !is_any_uncertain
+        let name = self.step.host.name(other);
+        let fact = format_args!("ended {id} with {}, although {name} {obstacle}", outcome(is_commit));
+        self.step.breaks(&NON_BLOCKING, fact);
+    }
+
+    /// A participant that may reach the other outcome after one more crash, and its state.
+    fn obstacle_to_termination(&self, id: TransactionId, is_commit: bool) -> Option<(NodeId, &'static str)> {
+        let has_restarted = |node: NodeId| self.cluster.restarted_in_doubt.contains(&(id, node));
+
+        // The others may have decided while this shard was down.
+        if has_restarted(self.step.host.me) {
+            let participants = &self.process.written.prepared.get(&id)?.value.participants;
+            let other = participants.iter().copied().find(|node| !has_restarted(*node))?;
+            return Some((other, "may have decided during its downtime"));
+        }
+
+        // The protocol takes silent participants for dead.
+        let heard = self.process.heard.get(&id)?;
+        let mut running = heard.responders.iter().filter(|node| !has_restarted(*node));
+        if is_commit {
+            let is_uncertain = |node| self.disk(node).prepared.get(&id).is_some_and(|doubt| !doubt.is_pre_committed);
+            Some((running.find(|node| is_uncertain(*node))?, "was still uncertain"))
         } else {
-            self.may_terminate_with_abort(id, own)
+            Some((running.find(|node| heard.pre_committed_when_asked.contains(*node))?, "had pre-committed"))
         }
-    }
-
-    /// The termination rule for a shard that has restarted since its vote. The others may have decided while it was
-    /// down, so all participants must have restarted and answered. They then commit if any had pre-committed, and else
-    /// abort.
-    fn may_terminate_after_restart(&self, id: TransactionId, own: Progress, is_commit: bool) -> bool {
-        let Some(prepared) = self.process.written.prepared.get(&id) else { return false };
-
-        let recovered = self.known_states(id, own).filter(|state| matches!(state, Progress::Recovered(_))).count();
-        if recovered != prepared.value.participants.len() {
-            return false;
-        }
-
-        let had_pre_committed = self.known_states(id, own).any(|state| matches!(state, Progress::Recovered(Some(_))));
-        is_commit == had_pre_committed
-    }
-
-    /// The termination rule for an abort: no participant is known to be pre-committed, and each uncertain one has
-    /// confirmed that it is still uncertain.
-    fn may_terminate_with_abort(&self, id: TransactionId, own: Progress) -> bool {
-        if self.known_states(id, own).any(|state| matches!(state, Progress::PreCommitted(_))) {
-            return false;
-        }
-
-        // A participant is uncertain while it is only prepared. The last pre-commit of a dead node may reach it just
-        // after its first answer, so it must have given that answer twice.
-        let mut uncertain = self.answers_on(id).filter(|answers| answers.latest == Some(Progress::Prepared));
-        uncertain.all(|answers| answers.is_confirmation)
-    }
-
-    /// The states of the participants that have answered the last question, and the shard's own state.
-    fn known_states(&self, id: TransactionId, own: Progress) -> impl Iterator<Item = Progress> {
-        self.answers_on(id).filter_map(|answers| answers.latest).chain([own])
-    }
-
-    fn answers_on(&self, id: TransactionId) -> impl Iterator<Item = &Answers> {
-        self.process.heard.get(&id).into_iter().flat_map(|heard| heard.states.values())
     }
 
     /// A shard may record a pre-commit only if it has received one, or has heard that another participant has
