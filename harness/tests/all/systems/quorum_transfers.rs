@@ -421,3 +421,32 @@ fn a_hint_keeps_its_age_over_a_restart() {
     let expired = run.trace().into_iter().find(|line| line.event == "hint-expired").expect("the hint expires");
     assert!((900..1_050).contains(&(expired.time / 1_000_000)), "{expired:?}");
 }
+
+#[test]
+fn a_write_that_brings_the_news_of_a_lost_disk_is_not_part_of_the_handover() {
+    Script::new("r2-w2", "registers", 5)
+        .fault(50..700, apart(&["n2"], &["clients-1"]))
+        .fault(100..3_900, reconfigure(&["n1", "n2", "n4"]))
+        .fault(390..499, apart(&["n2"], &["n4"]))
+        .fault(390..1_000, apart(&["n2"], &["n1", "n3", "n5"]))
+        .fault(400..410, on("wipe", &["n1"]))
+        .step(500, write(0, 1, "n4"))
+        .assert_passes();
+}
+
+#[test]
+fn a_node_may_be_refilled_in_an_earlier_view_after_the_operator_has_decided() {
+    let mut script = Script::new("abd", "registers", 3);
+    script.plan["stop_ms"] = json!(6_000);
+    script
+        .fault(100..5_900, on("remove", &["n3"]))
+        .fault(590..1_200, apart(&["n1"], &["n2", "n3"]))
+        .fault(590..1_700, apart(&["n2", "n3"], &["clients-1"]))
+        .fault(600..5_900, on("remove", &["n2"]))
+        .fault(665..1_500, apart(&["n1"], &["clients-1"]))
+        .fault(1_190..1_200, on("wipe", &["n1"]))
+        .step(50, write(0, 1, "n1"))
+        .next_client()
+        .step(2_500, read(0, "n1"))
+        .assert_passes();
+}

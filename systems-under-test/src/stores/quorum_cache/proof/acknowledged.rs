@@ -46,7 +46,7 @@ pub struct HeldReply {
     pub losses: u32,
 }
 
-/// What the disks hold of a write.
+/// The copies of a write on the disks.
 #[derive(PartialEq)]
 enum Fate {
     Kept,

@@ -78,8 +78,11 @@ impl Judge<'_, '_> {
         if (0..self.step.host.nodes()).any(|node| has_later_disk(heard, known, node)) {
             self.process.transfers.returned.clear();
             self.process.transfers.has_heard_of_loss = true;
-            self.process.handover = None;
             self.discard_answers();
+
+            // The handover begins again before the message is handled. A write in that message has a next quorum of its own.
+            self.process.handover = None;
+            self.note_handover();
         }
 
         // The node has had a later disk than this one, so a fault has taken that.

@@ -3,7 +3,6 @@
 use super::Judge;
 use super::lemmas::TRANSFERS;
 use super::version::Version;
-use super::written::Written;
 use crate::consensus::node_set::NodeSet;
 use crate::runtime::Host;
 use crate::runtime::proof::{Promise, require};
@@ -19,7 +18,7 @@ pub struct LatestView {
     ready: NodeSet,
 }
 
-/// What a process held when its handover began.
+/// The holdings of a process when its handover began.
 #[derive(Clone)]
 pub struct Handover {
     /// Its copies and hints, by key.
@@ -76,13 +75,9 @@ impl Judge<'_, '_> {
             return Some("no handover to it had begun");
         }
 
-        // A node that was ready may have lost its disk since, and been refilled in an earlier view.
-        let has_gone_back = |disk: &Written| disk.view.version < before.version && !disk.is_refilling;
-        let ready: NodeSet = ready.iter().filter(|node| !has_gone_back(self.disk(*node))).collect();
-
         // Some key, written or not, has any given members among its replicas.
         let members: NodeSet = before.members.iter().copied().collect();
-        let behind = members.without(ready);
+        let behind = members.without(*ready);
         if self.is_quorum_anywhere(behind, members) {
             return Some("a quorum of the old members had not handed over its data");
         }

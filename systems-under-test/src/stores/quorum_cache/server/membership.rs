@@ -19,7 +19,8 @@
 //!    same to hand over. Like an acknowledgement, readiness ends with the disk ([epochs](super::super::epoch)).
 //! 4. The `next` ring becomes the `members` only when the members that are not ready are fewer than any quorum. So a
 //!    write from an earlier view had a ready holder, and is on all next replicas. A write from this view has a quorum of
-//!    them already. And the members that stay behind in an old view can serve nobody there.
+//!    them already. And the members that stay behind in an old view can serve nobody there, as long as a quorum of that
+//!    view keeps its disks.
 //!
 //! A lost disk is one copy less until its `refill` is complete, and a lost hint does not return at all. So a node does not
 //! rely on the handover of others: what it holds for a former replica becomes hints for the present ones.
