@@ -97,7 +97,7 @@ pub(super) fn has_duplicates(indices: &[u64]) -> bool {
 
 fn write_invocation(operation: Operation<'_>, index: u64, out: &mut Vec<u8>) -> io::Result<()> {
     write_head(Some(index), operation.invoked_at(), out)?;
-    write_number(operation.process(), out)?;
+    write_process(operation, out)?;
     write_what(EventType::Invoke, operation.function(), out)?;
     write_key(operation.key(), out)?;
     out.extend_from_slice(b",\"value\":");
@@ -112,7 +112,7 @@ fn write_completion(operation: Operation<'_>, index: Option<u64>, out: &mut Vec<
         Outcome::Info => EventType::Info,
     };
     write_head(index, operation.completed_at(), out)?;
-    write_number(operation.process(), out)?;
+    write_process(operation, out)?;
     write_what(event_type, operation.function(), out)?;
     write_key(operation.key(), out)?;
     out.extend_from_slice(b",\"value\":");
@@ -122,6 +122,13 @@ fn write_completion(operation: Operation<'_>, index: Option<u64>, out: &mut Vec<
         write_value(error, out)?;
     }
     write_end(operation, out)
+}
+
+fn write_process(operation: Operation<'_>, out: &mut Vec<u8>) -> io::Result<()> {
+    match operation.history().client_name(operation.process()) {
+        Some(name) => write_text(name, out),
+        None => write_number(operation.process(), out),
+    }
 }
 
 fn write_end(operation: Operation<'_>, out: &mut Vec<u8>) -> io::Result<()> {

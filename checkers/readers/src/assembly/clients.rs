@@ -85,6 +85,18 @@ mod tests {
     use crate::read;
 
     #[test]
+    fn a_written_history_keeps_the_names_of_its_clients() {
+        let text = r#"{"index":0,"process":"worker-1","type":"invoke","f":"write","value":1}
+{"index":1,"process":4,"type":"invoke","f":"read","value":null}
+{"index":2,"process":"worker-1","type":"ok","f":"write","value":1}
+{"index":3,"process":4,"type":"ok","f":"read","value":1}
+"#;
+        let mut written = Vec::new();
+        shakedown_history::write_json_lines(&read("h", text.as_bytes()).unwrap(), &mut written).unwrap();
+        assert_eq!(String::from_utf8(written).unwrap(), text);
+    }
+
+    #[test]
     fn clients_may_have_numbers_names_or_a_mix() {
         let event = |process: &str, kind: &str| {
             format!("{{\"process\":{process},\"type\":\"{kind}\",\"f\":\"write\",\"value\":1}}\n")
