@@ -160,7 +160,7 @@ pub fn render_checked(page: &RunPage<'_>, reading: &[String], has_skipped: bool)
     render_answered(page, Source::History(None), reading, has_skipped)
 }
 
-/// What the operations of a page were read from.
+/// The origin of the operations of a page.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum Source<'a> {
@@ -249,7 +249,7 @@ fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, source: Source<
         aside: Aside::of(&analysis),
         drawn,
         drawn_left_out,
-        timeline: TimelineSection::of(&analysis, &witnesses, source),
+        timeline: TimelineSection::new(&analysis, &witnesses, source),
         turning: record.turning_point.as_ref().map(|turning| Turning::of(turning, trace, &analysis.transactions)),
         has_latency,
         paces: performance::rows(history, &record.applied_faults, analysis.end),

@@ -7,6 +7,7 @@ mod names;
 mod rows;
 mod timeline;
 
+use std::collections::BTreeMap;
 use std::io::Read;
 use std::ops::Range;
 use std::path::Path;
@@ -42,6 +43,17 @@ pub struct LockEvents {
     pub has_roles: bool,
     /// The number of reads without a token, which are no events.
     pub plain_reads: usize,
+    /// The last renewal of each released lease, by the line of its release.
+    pub renewals: BTreeMap<u32, Renewal>,
+}
+
+/// The renewal of a lease.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Renewal {
+    /// In nanoseconds.
+    pub at: u64,
+    /// From 1.
+    pub line: u32,
 }
 
 /// Details of a lock event that [`LockEntry`] has no field for.

@@ -177,7 +177,12 @@ impl Words<'_, '_> {
         let all = |function| {
             operations.iter().all(|operation| operation.function() == function && *operation.result() == Value::Nil)
         };
-        if all("acquire") || all("release") {
+        let is_about_lock = all("acquire") || all("release");
+        if operations.len() == 1 {
+            let name = if is_about_lock { "mutual-exclusion" } else { "nonlinearizable" };
+            return (name, format!("{last}, which no order of the other operations explains"));
+        }
+        if is_about_lock {
             let (times, other) = (operations.len(), if all("acquire") { "release" } else { "acquire" });
             let message = format!(
                 "{last}, the last of {times} {} operations with fewer than {} between them",
@@ -185,9 +190,6 @@ impl Words<'_, '_> {
                 counted(times - 1, &format!("{other} operation")),
             );
             return ("mutual-exclusion", message);
-        }
-        if operations.len() == 1 {
-            return ("nonlinearizable", format!("{last}, which no order of the other operations explains"));
         }
         let end = operations.iter().map(|operation| operation.completed()).max();
         let others = operations.iter().filter(|operation| Some(operation.completed()) != end);

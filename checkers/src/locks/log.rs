@@ -14,7 +14,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
-use shakedown_readers::locks::{self, LockEvents, Mark};
+use shakedown_readers::locks::{self, LockEvents, Mark, Renewal};
 
 use crate::history::{Account, OperationId, ReadError, ReadOptions, Reader};
 use crate::requests::Judgement;
@@ -43,6 +43,7 @@ pub struct LockLog {
     marks: Vec<Mark>,
     has_roles: bool,
     plain_reads: usize,
+    renewals: BTreeMap<u32, Renewal>,
 }
 
 /// Reads the log in a file; `-` is standard input. See [`read_lock_log`].
@@ -172,8 +173,9 @@ fn writes_under_lock(log: &[LockEntry], marks: &[Mark]) -> Option<Breach> {
 
 impl LockLog {
     fn of(events: LockEvents) -> LockLog {
-        let LockEvents { entries, lines, marks, other_lines, locks, lacks_tokens, has_roles, plain_reads } = events;
-        LockLog { entries, lines, other_lines, locks, lacks_tokens, marks, has_roles, plain_reads }
+        let LockEvents { entries, lines, marks, other_lines, locks, lacks_tokens, has_roles, plain_reads, renewals } =
+            events;
+        LockLog { entries, lines, other_lines, locks, lacks_tokens, marks, has_roles, plain_reads, renewals }
     }
 
     /// Like [`read_lock_log_file`], but accounts for lines that the reader does not understand.
@@ -197,6 +199,12 @@ impl LockLog {
     /// True if the entry at this index is a write without a token.
     pub fn is_plain_write(&self, index: usize) -> bool {
         self.marks.get(index) == Some(&Mark::Write)
+    }
+
+    /// The last renewal of the lease that the entry at this index releases.
+    pub fn renewal_before(&self, index: usize) -> Option<Renewal> {
+        let is_release = matches!(self.entries[index].event, LockEvent::Lost { .. });
+        if is_release { self.renewals.get(&self.lines[index]).copied() } else { None }
     }
 
     /// The number of reads without a token, which no rule judges.

@@ -161,8 +161,17 @@ impl Explainer<'_, '_> {
 
 /// Formats a list, or only its end if it is long.
 pub(super) fn listed(list: List<'_>) -> String {
-    let shown = list.iter().skip(list.len().saturating_sub(8));
-    let dots = if shown.len() < list.len() { "… " } else { "" };
-    let items: Vec<String> = shown.map(|item| item.to_string()).collect();
-    format!("[{dots}{}]", items.join(" "))
+    listed_up_to(list, list.len())
+}
+
+/// Formats a list. Of a long one, only the last elements before the position `end` are shown.
+pub(super) fn listed_up_to(list: List<'_>, end: usize) -> String {
+    const SHOWN: usize = 8;
+    let end = end.max(SHOWN).min(list.len());
+    let start = end.saturating_sub(SHOWN);
+
+    let items: Vec<String> = list.iter().take(end).skip(start).map(|item| item.to_string()).collect();
+    let before = if start > 0 { "… " } else { "" };
+    let after = if end < list.len() { " …" } else { "" };
+    format!("[{before}{}{after}]", items.join(" "))
 }

@@ -21,7 +21,7 @@ use crate::history::{Item, List, OperationId, Outcome};
 
 use super::allowance::{Allowance, Late};
 use super::dependencies::{Dependency, Kind};
-use super::explain::listed;
+use super::explain::listed_up_to;
 use super::fans::Fans;
 use super::micro::{self, MicroOperations};
 use super::{Found, Inferred, KnownOrder, NONE, Options, Unknown, guaranteed, took_effect};
@@ -158,10 +158,11 @@ impl<'h> Lists<'_, 'h> {
                 let name = self.micro.key_value(self.micro.key[at]);
                 let (one, two) = (index(self.history, row), index(self.history, other));
                 self.found.add("incompatible-order", &[row, other], || {
+                    let common = list.iter().zip(known).take_while(|(ours, theirs)| ours == theirs).count();
                     format!(
                         "transaction #{one} read {} from key {name}, and #{two} read {}: neither is a prefix of the other",
-                        listed(list),
-                        listed(known)
+                        listed_up_to(list, common + 1),
+                        listed_up_to(known, common + 1)
                     )
                 });
             }

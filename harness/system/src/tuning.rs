@@ -114,7 +114,7 @@ pub struct Terms {
     /// The kind of each planned fault. Only the judges of a system may know them.
     pub faults: Vec<FaultName>,
     pub judges: SharedValues,
-    /// What the operator remembers from one command to the next.
+    /// The state that the operator keeps from one command to the next.
     pub operator: SharedValues,
     /// True if nodes emit [`COPY_HELD`]. A comparison computes the writes at risk from these events.
     pub reports_copies: bool,

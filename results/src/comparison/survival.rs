@@ -26,7 +26,7 @@ enum Plans {
     All,
 }
 
-/// How a failure stops a mode.
+/// The extent to which a failure stops a mode.
 #[derive(Clone, PartialEq)]
 struct Stop {
     /// The number of plans in which writes stop. `None` if the mode survives in no plan.

@@ -143,7 +143,7 @@ pub struct TimelineSection {
 }
 
 impl TimelineSection {
-    pub fn of(analysis: &Analysis<'_>, witnesses: &Witnesses<'_>, source: Source<'_>) -> TimelineSection {
+    pub fn new(analysis: &Analysis<'_>, witnesses: &Witnesses<'_>, source: Source<'_>) -> TimelineSection {
         let RunPage { record, history, .. } = analysis.page;
         let states = match source {
             Source::History(question) => states::of(record, history, question, witnesses.first()),

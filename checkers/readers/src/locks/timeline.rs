@@ -8,7 +8,7 @@ use shakedown_history::locks::{LockEntry, LockEvent};
 
 use super::fields::Kind;
 use super::rows::Row;
-use super::{LockEvents, Mark};
+use super::{LockEvents, Mark, Renewal};
 use crate::records::Times;
 
 /// An event with its time and line.
@@ -54,6 +54,7 @@ struct Lock {
     leases: BTreeMap<Arc<str>, Option<Lease>>,
     asked: BTreeMap<Arc<str>, u64>,
     entries: Vec<(LockEntry, u32, Mark)>,
+    renewals: BTreeMap<u32, Renewal>,
     lacks_tokens: bool,
     plain_reads: usize,
     /// The greatest length of a lease.
@@ -78,6 +79,7 @@ pub(super) fn of(rows: Vec<Row>, times: &Times) -> LockEvents {
         let from = log.entries.len();
         log.lacks_tokens |= lock.lacks_tokens;
         log.plain_reads += lock.plain_reads;
+        log.renewals.extend(std::mem::take(&mut lock.renewals));
         for (entry, line, mark) in lock.finish() {
             log.entries.push(entry);
             log.lines.push(line);
@@ -207,6 +209,12 @@ impl Lock {
     /// may have crashed after its last renewal.
     fn end(&mut self, holder: &Arc<str>, released: Option<(u64, u32)>) {
         let Some(lease) = self.leases.get_mut(holder).and_then(Option::take) else { return };
+        if let (Some((_, line)), (at, true)) = (released, lease.since)
+            && line != lease.line
+        {
+            self.renewals.insert(line, Renewal { at, line: lease.line });
+        }
+
         let expired = lease.expires.map(|at| (at, lease.line));
         let lost = LockEvent::Lost { holder: Arc::clone(holder) };
         let maybe_end = lease.maybe_expires.map(|end| released.map_or(end, |(at, _)| at.min(end)));

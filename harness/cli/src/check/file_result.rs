@@ -167,7 +167,7 @@ impl FileResult {
         if let (Some(counts), true) = (self.checked.counts.sentence(), verdict.anomalies().is_empty()) {
             lines.push(terminal::wrapped(&counts));
         }
-        lines.extend(self.hints.iter().map(|hint| terminal::wrapped(&self.readable_hint(hint))));
+        lines.extend(self.readable_hints().map(|hint| terminal::wrapped(&hint)));
         let reads = self.checked.answer.unrecorded_reads();
         if reads > 0 {
             let (returned, were) = match reads {
@@ -207,9 +207,11 @@ impl FileResult {
         lines.join("\n")
     }
 
-    fn readable_hint(&self, hint: &str) -> String {
-        let shown = self.checked.verdict().anomalies().iter().take(SHOWN);
-        shown.fold(hint.to_owned(), |hint, anomaly| terminal::shorten_values(&hint, &self.checked.history, anomaly))
+    pub(super) fn readable_hints(&self) -> impl Iterator<Item = String> {
+        self.hints.iter().map(|hint| {
+            let shown = self.checked.verdict().anomalies().iter().take(SHOWN);
+            shown.fold(hint.clone(), |hint, anomaly| terminal::shorten_values(&hint, &self.checked.history, anomaly))
+        })
     }
 
     /// The proof of an anomaly, and the faults between its first and its last event.

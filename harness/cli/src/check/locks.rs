@@ -9,6 +9,7 @@ use shakedown_checkers::history::{Account, ReadError, ReadOptions, Reader};
 use shakedown_checkers::locks::log::LockLog;
 use shakedown_checkers::locks::{LockEvent, ONE_HOLDER, RULES, WRITES_UNDER_LOCK};
 use shakedown_checkers::requests::Judgement;
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{Anomaly, Rule};
 use shakedown_results::plural;
 
@@ -113,19 +114,32 @@ fn drawn(log: &LockLog, anomalies: &[&Anomaly]) -> DrawnLog {
 
 /// Describes the events of a proof, each with its line.
 fn proof(log: &LockLog, anomaly: &Anomaly, beginning: u64) -> Vec<(u32, String)> {
-    let describe = |row: usize| {
+    let mut steps = Vec::new();
+    for row in anomaly.proof.iter().map(|id| id.row()) {
         let entry = &log.entries[row];
-        let (who, what) = match &entry.event {
-            LockEvent::Granted { holder } => (holder, "was given the lock".to_owned()),
-            LockEvent::Acquired { holder, token: 0, .. } => (holder, "got the lock".to_owned()),
-            LockEvent::Acquired { holder, token, .. } => (holder, format!("got the lock with token {token}")),
-            LockEvent::Lost { holder } => (holder, "gave up the lock, or its lease expired".to_owned()),
-            LockEvent::Fenced { holder } => (holder, "was cut off from the resource".to_owned()),
-            LockEvent::Began { holder, .. } if log.is_plain_write(row) => (holder, "wrote without a token".to_owned()),
-            LockEvent::Began { holder, .. } => (holder, "began to work".to_owned()),
-            LockEvent::Accepted { holder, token } => (holder, format!("used the resource with token {token}")),
-        };
-        (log.lines[row], format!("{:.3} s  {who} {what}", (entry.at - beginning) as f64 / 1e9))
-    };
-    anomaly.proof.iter().map(|id| describe(id.row())).collect()
+        let holder = history::holder(&entry.event);
+        // Without its renewal, the lease may have expired earlier.
+        if let Some(renewal) = log.renewal_before(row) {
+            steps.push((renewal.at, renewal.line, format!("{holder} renewed its lease")));
+        }
+        steps.push((entry.at, log.lines[row], format!("{holder} {}", action(log, row))));
+    }
+
+    steps.shared_sort_by_key(|(at, ..)| *at);
+    let timed =
+        |(at, line, step): (u64, u32, String)| (line, format!("{:.3} s  {step}", (at - beginning) as f64 / 1e9));
+    steps.into_iter().map(timed).collect()
+}
+
+fn action(log: &LockLog, row: usize) -> String {
+    match &log.entries[row].event {
+        LockEvent::Granted { .. } => "was given the lock".to_owned(),
+        LockEvent::Acquired { token: 0, .. } => "got the lock".to_owned(),
+        LockEvent::Acquired { token, .. } => format!("got the lock with token {token}"),
+        LockEvent::Lost { .. } => "gave up the lock, or its lease expired".to_owned(),
+        LockEvent::Fenced { .. } => "was cut off from the resource".to_owned(),
+        LockEvent::Began { .. } if log.is_plain_write(row) => "wrote without a token".to_owned(),
+        LockEvent::Began { .. } => "began to work".to_owned(),
+        LockEvent::Accepted { token, .. } => format!("used the resource with token {token}"),
+    }
 }

@@ -22,7 +22,8 @@ use crate::output::{CliError, command};
 pub(super) fn write(result: &FileResult, out: &Path) -> Result<PathBuf, CliError> {
     let checked = &result.checked;
     let notes = checked.history.notes().iter().map(|note| format!("note: {note}"));
-    let reading: Vec<String> = reading::sentences(&checked.reading).chain(notes).collect();
+    let reading: Vec<String> =
+        reading::sentences(&checked.reading).chain(notes).chain(result.readable_hints()).collect();
 
     let source = Source::History(checked.question.as_ref());
     let html = render(&record(result), &checked.history, source, &reading, checked.reading.has_skipped);

@@ -179,7 +179,7 @@ pub(super) struct DrawnLog {
     pub history: History,
     /// Those of the judgements, in order, with the operations of `history` as their proofs.
     pub anomalies: Vec<Anomaly>,
-    /// How to read the operations.
+    /// The meaning of the operations.
     pub notes: Vec<String>,
 }
 

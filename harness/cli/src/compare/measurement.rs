@@ -88,7 +88,7 @@ impl Measurement<'_> {
             command: command(),
             seeds: question.plans(),
             nodes: question.setting.nodes as u32,
-            scenario: question.record(self.need.clone(), notes::of(question, &self.contestants, &outcomes)),
+            scenario: question.record(self.need.clone(), notes::collect(question, &self.contestants, &outcomes)),
             modes: outcomes.into_iter().map(|outcome| outcome.mode).collect(),
         }
     }

@@ -10,8 +10,10 @@ use shakedown_system::Mechanism;
 use super::question::Question;
 use super::runs::Outcome;
 
-pub(super) fn of(question: &Question, contestants: &[Contestant<'_>], outcomes: &[Outcome]) -> Vec<String> {
-    let (plans, nodes) = (question.plans(), question.setting.nodes);
+pub(super) fn collect(question: &Question, contestants: &[Contestant<'_>], outcomes: &[Outcome]) -> Vec<String> {
+    let plans = question.plans();
+    let nodes = question.setting.nodes;
+
     let mut notes = Vec::from_iter(provenance(outcomes));
     notes.extend(question.rounding.sentence());
     let situations = || outcomes.iter().flat_map(|outcome| &outcome.mode.situations);

@@ -203,3 +203,52 @@ fn a_log_of_locks_is_recognised_without_its_model() {
     assert_eq!(output.status.code(), Some(2));
     assert!(text(&output.stderr).contains("--model locks"), "{}", text(&output.stderr));
 }
+
+#[test]
+fn the_proof_of_two_holders_has_the_renewal_that_kept_the_lease() {
+    let log = "time_ms,event,holder,ttl\n0,acquired,a,10s\n4000,renewed,a,\n12000,acquired,b,10s\n13000,released,a,\n";
+
+    let (terminal, _) = checked(log, &["--model", "locks"]);
+
+    assert!(terminal.contains("line 3      4.000 s  a renewed its lease"), "{terminal}");
+}
+
+#[test]
+fn a_late_access_is_drawn_beside_the_hold_of_its_token() {
+    let log = "time_ms,event,holder,token\n0,acquired,a,1\n10,released,a,1\n20,acquired,b,2\n30,write,b,2\n\
+               40,released,b,2\n50,acquired,a,3\n60,write,a,1\n70,released,a,3\n";
+
+    let (_, page) = checked(log, &["--model", "locks"]);
+
+    let proof = page.split("</svg>").find(|picture| picture.contains("access 1")).unwrap();
+    assert!(proof.contains("a hold 1 ") && !proof.contains("a hold 3 "), "{proof}");
+}
+
+#[test]
+fn long_lists_are_shown_where_they_differ() {
+    let transaction = |steps: Json| {
+        let event = |kind| json!({"process": 0, "type": kind, "f": "txn", "value": steps}).to_string() + "\n";
+        event("invoke") + &event("ok")
+    };
+    let elements = Vec::from_iter(0..40);
+    let mut swapped = elements.clone();
+    swapped.swap(20, 21);
+    let appends = elements.iter().map(|element| json!(["append", "x", element])).collect();
+    let history = [appends, json!([["r", "x", elements]]), json!([["r", "x", swapped]])].map(transaction).concat();
+
+    let (_, page) = checked(&history, &[]);
+
+    assert!(page.contains("18 19 21 …]") && page.contains("18 19 20 …]"));
+}
+
+#[test]
+fn the_page_has_the_hints_of_the_terminal() {
+    let history = STALE.replace(r#""ok","f":"read","value":null"#, r#""ok","f":"read","value":1"#)
+        + r#"{"process":0,"type":"invoke","f":"write","value":2,"time":7000000000}
+{"process":0,"type":"ok","f":"write","value":2,"time":8000000000}"#;
+
+    let (terminal, page) = checked(&history, &[]);
+
+    let hint = "no read follows 1 acknowledged write";
+    assert!(terminal.contains(hint) && page.contains(hint), "{terminal}");
+}

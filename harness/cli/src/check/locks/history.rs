@@ -15,7 +15,7 @@ pub(super) struct LockHistory {
     pub has_line_numbers: bool,
     /// The operation of each entry of the log.
     operations: Vec<OperationId>,
-    /// For each entry, the last acquisition of its lock by its holder.
+    /// For each entry, its holder's acquisition of its token, or else its holder's last one.
     acquisitions: Vec<Option<usize>>,
 }
 
@@ -67,14 +67,21 @@ fn spans(log: &LockLog) -> (Vec<Span<'_>>, Vec<Option<usize>>) {
 
     for (lock, entries) in log.locks() {
         let mut last_holds: BTreeMap<&str, usize> = BTreeMap::new();
+        let mut by_token: BTreeMap<(&str, u64), usize> = BTreeMap::new();
         for entry in entries {
             let event = &log.entries[entry].event;
             let hold = last_holds.get(holder(event)).map(|hold| &mut spans[*hold]);
-            acquisitions[entry] = hold.as_ref().map(|hold| hold.first);
+            acquisitions[entry] = match event {
+                LockEvent::Accepted { holder, token } | LockEvent::Began { holder, token: token @ 1.. } => {
+                    by_token.get(&(&**holder, *token)).copied()
+                }
+                _ => hold.as_ref().map(|hold| hold.first),
+            };
 
             match (event, hold) {
                 (LockEvent::Lost { .. }, Some(hold)) if hold.last == hold.first => hold.last = entry,
-                (LockEvent::Acquired { holder, .. }, _) => {
+                (LockEvent::Acquired { holder, token, .. }, _) => {
+                    by_token.insert((holder, *token), entry);
                     acquisitions[entry] = None;
                     last_holds.insert(holder, spans.len());
                     spans.push(Span { lock, first: entry, last: entry });
@@ -112,7 +119,7 @@ impl<'a> Processes<'a> {
     }
 }
 
-fn holder(event: &LockEvent) -> &str {
+pub(super) fn holder(event: &LockEvent) -> &str {
     match event {
         LockEvent::Granted { holder }
         | LockEvent::Acquired { holder, .. }
