@@ -107,9 +107,8 @@ impl Sufficiency {
 
         let of_erasure = match erasure {
             Some(Erasure::Unnoticed) => Some(
-                "These tests cannot see lost data: they still passed after all nodes were erased. So restarts and \
-                 recovery were judged, but no data. Write some in a test with when = \"first\", and read it in one \
-                 with when = \"finally\".",
+                "These tests still passed after all nodes were erased, so no start checks the data of an earlier one. \
+                 Write some in a test with when = \"first\", and read it in one with when = \"finally\".",
             ),
             Some(Erasure::Untried) => {
                 Some("These tests may not see lost data: the trial that erases all nodes under them proved nothing.")

@@ -285,7 +285,7 @@ impl Tally {
         if self.weaknesses().is_empty() {
             None
         } else if self.sufficiency.values().any(Sufficiency::is_blind) {
-            Some("the tests passed, but cannot see lost data")
+            Some("the tests passed, but lost data was not judged")
         } else {
             Some("the tests passed, but may hide failures")
         }
