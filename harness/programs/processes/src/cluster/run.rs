@@ -23,6 +23,7 @@ use crate::definition::terms::Terms;
 use crate::driver::{Downtimes, Driver, Recorder, doubts, on_own_thread, rigour};
 use crate::error::Error;
 use crate::protocol::session::Clients;
+use crate::protocol::values::KEY_VALUE_WORKLOADS;
 use crate::verdict::{ALLOWED_CRASHES, REFUSALS, RESTARTS, Ran};
 use crate::workloads::further_load::FurtherLoad;
 use crate::workloads::served::OWN;
@@ -41,6 +42,8 @@ pub fn execute(
         if spec.workload == OWN {
             // The protocol demands that this type changes nothing.
             shared = shared.with_repeats(Repeatable::Reads("read"));
+        } else if KEY_VALUE_WORKLOADS.contains(&spec.workload.as_str()) {
+            shared = shared.with_repeats(Repeatable::FailedWrites);
         }
         if spec.timeline.is_some() {
             shared = shared.with_pace(Pace::Timeline);

@@ -9,6 +9,7 @@ use shakedown_checkers::Outcome;
 use shakedown_workloads::{FINAL_READ_ATTEMPTS, FinalRead, Invocation, Reader};
 use tokio::time::sleep;
 
+use super::repeats::Repeat;
 use super::rounds::Progress;
 use super::{ClientRun, Connect, Phase, Shared, pace};
 use crate::run::untyped::Planned;
@@ -219,13 +220,13 @@ impl Inspector {
     }
 
     /// Repeats the workload's probe until it succeeds. Followers may refuse writes, so each attempt asks the next node.
-    /// The unanswered operations are reads, so every node must then answer them.
+    /// Then it repeats the unanswered operations.
     pub async fn probe_in_turn(&mut self) {
         let number = self.client.seat.number;
         let nodes = Arc::clone(&self.nodes);
         let in_turn = nodes.iter().map(String::as_str).cycle().skip(number as usize % nodes.len());
 
-        for (attempt, node) in (0..).zip(in_turn) {
+        for (attempt, node) in (0..).zip(in_turn.clone()) {
             let probe = self.client.system_client.probe(number, attempt);
             if self.session_at(Some(node)).perform_with_pause(&probe, Some(node)).await {
                 break;
@@ -233,8 +234,20 @@ impl Inspector {
         }
 
         for repeat in self.client.take_repeats() {
+            if self.client.seat.shared.repeats.need_one_node() {
+                self.repeat_in_turn(&repeat, in_turn.clone()).await;
+                continue;
+            }
             for node in nodes.iter() {
-                while !self.session_at(Some(node)).repeat(&repeat, Some(node)).await {}
+                self.repeat_in_turn(&repeat, std::iter::repeat(node.as_str())).await;
+            }
+        }
+    }
+
+    async fn repeat_in_turn(&mut self, repeat: &Repeat, nodes: impl Iterator<Item = &str>) {
+        for node in nodes {
+            if self.session_at(Some(node)).repeat(repeat, Some(node)).await {
+                return;
             }
         }
     }

@@ -66,9 +66,7 @@ pub(super) async fn after_answers(client: &mut ClientRun, steps: Vec<Step>) {
 
         let has_succeeded = invoke(client, &step, client.seat.number, position, None).await;
         failures = if has_succeeded { 0 } else { failures + 1 };
-        if !client.was_answered && shared.repeats.are_possible() {
-            client.unanswered.push(step.operation);
-        }
+        client.keep_if_unanswered(step.operation);
     }
 }
 
@@ -110,6 +108,7 @@ pub(super) async fn on_timeline(client: &mut ClientRun, steps: Vec<Step>) {
     let mut due = seat.shared.agenda.join(seat.number, steps);
     while let Some(DueStep { slot, step }) = due.recv().await {
         invoke(client, &step, slot.client, slot.position, Some(slot.due_ms)).await;
+        client.keep_if_unanswered(step.operation);
         seat.shared.agenda.release(seat.number);
     }
 }

@@ -3,6 +3,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 use shakedown_checkers::history::EventPosition;
 use shakedown_checkers::{History, Operation, Outcome, Value, read_rounds};
@@ -14,6 +15,8 @@ use crate::run::runner::SHORTEST_HANG;
 use crate::run::untyped::Planned;
 use crate::simulation::host::host_context;
 
+const READ: &str = "read";
+
 /// The operations that may be repeated.
 #[derive(Default)]
 pub enum Repeatable {
@@ -23,6 +26,8 @@ pub enum Repeatable {
     Duplicates(Vec<String>),
     /// All of this function. It changes nothing by a protocol, whose client also [reports refusals](Repeats::note_refusal).
     Reads(&'static str),
+    /// By such a protocol, the writes that have certainly failed, until their key has taken one.
+    FailedWrites,
 }
 
 /// The repetitions of all clients of a run.
@@ -56,28 +61,45 @@ impl Repeats {
         self.answered.get()
     }
 
-    pub(super) fn are_possible(&self) -> bool {
+    fn are_possible(&self) -> bool {
         !matches!(self.repeatable, Repeatable::None)
+    }
+
+    /// True if one node is enough to answer a repetition. Followers may refuse writes, but no reads.
+    pub(super) fn need_one_node(&self) -> bool {
+        matches!(self.repeatable, Repeatable::FailedWrites)
     }
 
     /// True if a certain failure was a refusal. Without a protocol, only its time tells it from a timeout.
     pub(super) fn is_refusal(&self, index: u64, took: u64, success_took: u64) -> bool {
         let was_reported = self.refused.borrow_mut().remove(&index);
         match self.repeatable {
-            Repeatable::Reads(_) => was_reported,
+            Repeatable::Reads(_) | Repeatable::FailedWrites => was_reported,
             _ => took < SHORTEST_HANG.max(2 * success_took),
         }
     }
 
     fn allow(&self, invocation: &Invocation, history: &History) -> bool {
         let Invocation { function, key, value } = invocation;
+        let is_equal = |sent: &Operation<'_>| {
+            sent.function() == *function && sent.key() == key.as_ref() && sent.argument() == value
+        };
+
         match &self.repeatable {
             Repeatable::None => false,
             Repeatable::Reads(reads) => function == reads,
+            Repeatable::FailedWrites if key.is_none() || *function == READ => false,
+            Repeatable::FailedWrites => {
+                let writes = history.operations().filter(|sent| sent.key() == key.as_ref() && sent.function() != READ);
+                let mut since_first = writes.skip_while(|sent| !is_equal(sent));
+                // The checkers need each value to be written at most once, so one that may have been is not sent again.
+                since_first.all(|sent| match sent.outcome() {
+                    Outcome::Fail => true,
+                    Outcome::Info => !is_equal(&sent),
+                    Outcome::Ok => false,
+                })
+            }
             Repeatable::Duplicates(functions) => {
-                let is_equal = |sent: &Operation<'_>| {
-                    sent.function() == *function && sent.key() == key.as_ref() && sent.argument() == value
-                };
                 functions.iter().any(|known| known == function) && load_of(history).filter(is_equal).nth(1).is_some()
             }
         }
@@ -132,6 +154,13 @@ impl Repeat {
 }
 
 impl ClientRun {
+    /// Keeps the operation that it has just performed for the ending, if that got no answer.
+    pub(super) fn keep_if_unanswered(&mut self, operation: Planned) {
+        if !self.was_answered && self.seat.shared.repeats.are_possible() {
+            self.unanswered.push(operation);
+        }
+    }
+
     /// The distinct operations of this client that got no answer, and that may be repeated.
     pub(super) fn take_repeats(&mut self) -> Vec<Repeat> {
         let shared = &self.seat.shared;
@@ -146,17 +175,23 @@ impl ClientRun {
         repeats
     }
 
-    /// Makes one attempt, and returns true if it got an answer.
+    /// Makes one attempt. Returns true if it got an answer, or needs none any more.
     pub(super) async fn repeat(&mut self, repeat: &Repeat, at: Option<&str>) -> bool {
-        self.seat.shared.repeats.present.borrow_mut().insert(self.seat.number, repeat.words(at));
-        self.perform_with_pause(std::slice::from_ref(&repeat.operation), at).await;
+        let shared = Rc::clone(&self.seat.shared);
+        let repeats = &shared.repeats;
 
-        if self.was_answered {
-            let repeats = &self.seat.shared.repeats;
-            repeats.present.borrow_mut().remove(&self.seat.number);
+        let is_needed = repeats.allow(&repeat.invocation, shared.history.borrow().so_far());
+        if is_needed {
+            repeats.present.borrow_mut().insert(self.seat.number, repeat.words(at));
+            self.perform_with_pause(std::slice::from_ref(&repeat.operation), at).await;
+            if !self.was_answered {
+                return false;
+            }
             repeats.answered.update(|answered| answered + 1);
         }
-        self.was_answered
+
+        repeats.present.borrow_mut().remove(&self.seat.number);
+        true
     }
 
     /// Continues until all have an answer, or the runner gives up.
