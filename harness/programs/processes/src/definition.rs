@@ -190,6 +190,7 @@ pub struct Mode {
     claims: Vec<String>,
     variables: Table,
     pub may_block: bool,
+    pub may_lose_writes: bool,
     pub nodes: Option<usize>,
     pub faults: Option<Vec<String>>,
     overlap: Option<bool>,

@@ -121,6 +121,9 @@ impl Definition {
             if had_others && !has_others(&claims) {
                 claims.clear();
             }
+            if !claims.is_empty() && !mode.may_lose_writes && !self.is_included() {
+                claims.extend(missing_claim_of_kept_writes(&claims, checks));
+            }
             ModeInfo { name: name.to_owned(), summary: mode.summary.clone(), claims, ..usual.clone() }
         });
         let modes = modes.filter(|mode| !mode.claims.is_empty()).collect();
@@ -147,6 +150,13 @@ impl Definition {
     fn invalid(&self, problem: impl Display) -> PlanError {
         PlanError::Nonsense { place: self.file(), problem: problem.to_string() }
     }
+}
+
+/// Any claim is worthless if acknowledged writes vanish, but a weak one does not say so.
+fn missing_claim_of_kept_writes(claims: &[Claim], checks: &[Check]) -> Option<Claim> {
+    let kept = Claim::Rule(WRITES_KEPT);
+    let is_judged = |claims: &[Claim]| judged_claims(claims, checks, &[]).contains(&kept);
+    (is_judged(&[kept]) && !is_judged(claims)).then_some(kept)
 }
 
 impl SystemFile for Definition {
