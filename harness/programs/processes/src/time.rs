@@ -149,6 +149,9 @@ pub trait Time: Sync {
 
     // The ending
 
+    /// The default time to converge, once messages flow again.
+    fn convergence_ms(&self) -> u64;
+
     /// The time before the healing in which TCP may have lost packets. `lost` counts those that the router has dropped.
     fn lossy_ms(&self, healed_ms: u64, lost: u64) -> u64;
 

@@ -28,8 +28,6 @@ use crate::workloads::served::OWN;
 const FOR_OUTAGE: &str = "Check the client, allow more `ready_ms`, or make this a failure with --claim recovers";
 const FOR_NO_SUCCESS: &str = "No request of this run succeeded, so check the client's command and address";
 
-/// The default time to converge, once messages flow again.
-const CONVERGENCE_MS: u64 = 10_000;
 /// The default time for which the job of a killed worker may rest. Queues usually free it within a minute.
 const RESTING_JOB_MS: u64 = 120_000;
 /// The turns of simulated hosts that the shortest wait for a late round may cost.
@@ -72,7 +70,8 @@ impl Driver<'_> {
 
         let Terms { ref state, convergence_ms, .. } = *self.terms;
         let longest_rest_ms = if convergence_ms.is_some() { recovery_ms } else { recovery_ms.max(RESTING_JOB_MS) };
-        let convergence_ms = convergence_ms.unwrap_or_else(|| CONVERGENCE_MS + self.retransmission_ms());
+        let convergence_ms =
+            convergence_ms.unwrap_or_else(|| self.recorder.time.convergence_ms() + self.retransmission_ms());
         let mut steps = HealedNodes { driver: self, nodes, clients, problem: None, has_idled: false };
         let open_work_ms = (self.spec.workload == OWN && !state.is_immediate()).then_some(longest_rest_ms);
         let ending = Ending {

@@ -190,6 +190,10 @@ impl Time for RealTime {
     }
 
     /// All packets pass through the router.
+    fn convergence_ms(&self) -> u64 {
+        10_000
+    }
+
     fn lossy_ms(&self, healed_ms: u64, lost: u64) -> u64 {
         if lost == 0 { 0 } else { healed_ms }
     }
