@@ -1,6 +1,7 @@
 //! Chooses the nodes, the duration and the kinds of faults for the plans of a system file.
 
-use shakedown_simulator::faults::Kind;
+use shakedown_results::plural;
+use shakedown_simulator::faults::{Group, Kind};
 use shakedown_simulator::plan::ClientPlan;
 use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::search::Scenario;
@@ -87,7 +88,10 @@ pub fn choices<'a>(definition: &'a Definition, scenario: &Scenario) -> Result<Ve
     choices.retain(|choice| choice.kind.is_felt_by(nodes) && cluster::check_fault(time, choice.kind).is_ok());
     if choices.is_empty() {
         cluster::check_fault(time, first)?;
-        return Err(DefinitionError::Invalid(format!("{first} needs more than {nodes} nodes")).into());
+        let problem = format!("{first} needs more than {}", plural(nodes, "node"));
+        let advice =
+            if first.group() == Group::Network { "; `loss` and `pause` cut one off from its clients" } else { "" };
+        return Err(DefinitionError::Invalid(problem + advice).into());
     }
     Ok(choices)
 }
