@@ -61,6 +61,8 @@ pub struct Programs {
     pub load: Load,
     /// True if a power loss was not asked for. It is then only for nodes that sync.
     pub spares_unsynced: bool,
+    /// See [`Timeline::with_data`].
+    pub with_data: Vec<String>,
     /// True for a key-value workload, whose values may be texts of any size.
     pub has_sizes: bool,
     /// True if the claims can be judged with deletes.
@@ -135,6 +137,7 @@ impl Programs {
             budget: Some(budget),
             leader_ms,
             spares_unsynced: self.spares_unsynced,
+            with_data: self.with_data.clone(),
             plain_tracebacks: self.load != Load::Requests,
             gives_up_after: None,
         });

@@ -39,6 +39,7 @@ impl JudgedRun {
             timeline.windows.clear();
             timeline.budget = None;
             timeline.spares_unsynced = false;
+            timeline.with_data.clear();
         }
 
         plan.search.triggers.clear();

@@ -226,6 +226,11 @@ impl Role {
     fn is_job(&self) -> bool {
         self.service.as_ref().is_some_and(|service| service.awaited == Awaited::Completion)
     }
+
+    pub(crate) fn has_named_volume(&self) -> bool {
+        let mut volumes = self.service.iter().flat_map(|service| &service.volumes);
+        volumes.any(|volume| matches!(volume.backing, Backing::Named { .. }))
+    }
 }
 
 impl Definition {
@@ -274,6 +279,11 @@ impl Definition {
         let mut roles = self.servers();
         roles.retain(|role| role.service.as_ref().is_none_or(|service| service.is_built));
         roles
+    }
+
+    /// True for a role that is only there for the one under test.
+    pub(crate) fn is_dependency(&self, role: &Role) -> bool {
+        role.name != self.serving_role().name && role.service.as_ref().is_none_or(|service| !service.is_built)
     }
 
     /// The roles that a kind of fault aims at. `None` for all.

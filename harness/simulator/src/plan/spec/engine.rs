@@ -41,6 +41,9 @@ pub struct Harsh {
     /// Earlier releases stored no such key. Their disks wrote nothing back, and left no zeros in an append.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub disk: Option<DiskSpec>,
+    /// The nodes on whose disks a power loss leaves no zeros, whatever `disk` says.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub without_zeros: Vec<String>,
     /// Present if the threads of programs also switch between system calls.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub switches: Option<SwitchSpec>,
@@ -72,6 +75,14 @@ pub struct DiskSpec {
 
 fn leaves_zeros_by_default() -> bool {
     DiskSpec::USUAL.leaves_zeros
+}
+
+impl Harsh {
+    pub(crate) fn disk_of(&self, host: &str) -> Option<DiskSpec> {
+        let mut disk = self.disk?;
+        disk.leaves_zeros &= self.without_zeros.iter().all(|node| node != host);
+        Some(disk)
+    }
 }
 
 impl DiskSpec {

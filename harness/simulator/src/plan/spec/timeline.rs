@@ -33,6 +33,9 @@ pub struct Timeline {
     /// True if a power loss is only a kill for nodes that have synced no file during the load.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub spares_unsynced: bool,
+    /// The nodes that are meant to keep their data. They are spared only if they have changed no file on their disk.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub with_data: Vec<String>,
     /// True if pytest prints plain tracebacks for the failures that faults excuse. Its own reports cost as much as a start.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub plain_tracebacks: bool,

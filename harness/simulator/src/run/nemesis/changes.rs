@@ -50,6 +50,10 @@ impl Changes {
         self.rare().next().is_some()
     }
 
+    pub fn has_any(&self) -> bool {
+        !self.known.is_empty()
+    }
+
     pub fn has_synced(&self) -> bool {
         self.known.keys().any(|change| change.verb == Verb::Sync)
     }

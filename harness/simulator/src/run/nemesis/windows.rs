@@ -267,16 +267,19 @@ impl Nemesis {
         Some(Strike { faults, node: host, trigger })
     }
 
-    /// True if the timeline spares the disks of this fault's nodes, because one of them has never synced.
+    /// True if the timeline spares the disks of this fault's nodes, because one of them has no data to lose.
     fn is_spared(&self, fault: &FaultSpec) -> bool {
         let Some(windows) = self.windows.as_ref().filter(|windows| windows.timeline.spares_unsynced) else {
             return false;
         };
-        let has_synced = |host| windows.calls.changes_of(host).is_some_and(Changes::has_synced);
+        let has_data = |host: Host| {
+            let is_meant_to = windows.timeline.with_data.iter().any(|node| *node == self.cluster.nodes[host]);
+            windows.calls.changes_of(host).is_some_and(if is_meant_to { Changes::has_any } else { Changes::has_synced })
+        };
 
         // Syncs hang before some power losses.
         matches!(fault.kind(), Kind::PowerLoss | Kind::SlowSync)
-            && !fault.fault.targets(&self.cluster).into_iter().all(has_synced)
+            && !fault.fault.targets(&self.cluster).into_iter().all(has_data)
     }
 
     /// Turns a power loss into a kill, if its nodes are spared.

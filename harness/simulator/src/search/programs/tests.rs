@@ -28,6 +28,7 @@ fn programs(kinds: &[Kind]) -> Programs {
         clients: None,
         disk: DiskSpec::USUAL,
         spares_unsynced: false,
+        with_data: Vec::new(),
         has_sizes: false,
         may_delete: false,
     }

@@ -12,8 +12,8 @@ use crate::protocol::values::KEY_VALUE_WORKLOADS;
 use crate::time::Draft;
 use crate::workloads::served::OWN;
 
-/// One in this many seeds has zeros after a power loss, since a server that refuses them shows nothing else. The number is
-/// prime, so that these seeds meet all themes and templates.
+/// The last of this many seeds has zeros after a power loss. They are rare on real disks, and a server that refuses them shows
+/// nothing else, so a default campaign ends before. The number is prime, so that these seeds meet all themes and templates.
 const SEEDS_PER_ZEROS: u64 = 7;
 /// The idle time after which the user's rules are judged again. Most leases of jobs have expired then.
 const LATE_MS: u64 = 120_000;
@@ -28,6 +28,14 @@ pub fn draw(plan: &mut RunSpec, draft: &Draft<'_>) {
         plan.values.variables.extend(drawn.map(|value| (name.clone(), value)));
     }
     draft.workload.fill_by_search(&describe(draft, plan), plan, draft.scenario);
+
+    let definition = draft.definition;
+    let has_zeros = plan.without_zeros().is_some();
+    if has_zeros && definition.zeros_after_power_loss.is_none() {
+        let dependencies = definition.roles.iter().filter(|role| definition.is_dependency(role));
+        let nodes = Vec::from_iter(dependencies.flat_map(|role| plan.nodes[role.among(plan.nodes.len())].to_vec()));
+        plan.edit_harsh(|harsh| harsh.without_zeros = nodes);
+    }
 }
 
 /// A campaign has few seeds, so the values take turns. Each round has its own order, so that they meet all themes and the
@@ -64,6 +72,12 @@ fn describe<'a>(draft: &Draft<'a>, plan: &RunSpec) -> Programs {
         faults: choices.iter().map(candidate).collect(),
         are_listed,
         spares_unsynced: !are_listed,
+        with_data: definition
+            .own_servers()
+            .into_iter()
+            .filter(|role| role.has_named_volume())
+            .flat_map(members)
+            .collect(),
         has_sizes: KEY_VALUE_WORKLOADS.contains(&plan.workload.as_str()),
         // The checkers of weaker levels must know which write a read has seen, and all deletes look alike.
         may_delete: draft.mode.claims.iter().any(|claim| claim.covers(Claim::Level(Level::Linearizable))),
@@ -78,7 +92,9 @@ fn describe<'a>(draft: &Draft<'a>, plan: &RunSpec) -> Programs {
         clients: starts.clients,
         disk: DiskSpec {
             sync_keeps_name: definition.sync_keeps_name.unwrap_or(true),
-            leaves_zeros: definition.zeros_after_power_loss.unwrap_or(plan.seed.is_multiple_of(SEEDS_PER_ZEROS)),
+            leaves_zeros: definition
+                .zeros_after_power_loss
+                .unwrap_or(plan.seed % SEEDS_PER_ZEROS == SEEDS_PER_ZEROS - 1),
         },
     }
 }

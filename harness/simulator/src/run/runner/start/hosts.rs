@@ -39,7 +39,7 @@ pub(crate) fn disks(spec: &RunSpec, hosts: &[Arc<str>]) -> Vec<Arc<SimulatedDisk
     for (host, name) in hosts.iter().enumerate() {
         let mut disk = SimulatedDisk::new(spec.sync_ms, Seed(spec.seed).below(&format!("disk/{name}")));
         disk.is_of_clients = host >= spec.nodes.len();
-        disk.spec = spec.harsh().and_then(|harsh| harsh.disk);
+        disk.spec = spec.harsh().and_then(|harsh| harsh.disk_of(name));
         disks.push(Arc::new(disk));
     }
     disks
