@@ -1,23 +1,25 @@
 //! Gives a host the files of an image, and shows other files at any of its paths.
 #![allow(missing_docs, reason = "the names describe the fields")]
 
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 
+/// The name server of each host with an image, as in Docker.
+pub const NAME_SERVER: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(127, 0, 0, 11), 53);
+
 /// Linux has the same limit for one path.
 const MOST_LINKS: usize = 40;
 
-/// The files and the names of a host, where they differ from the real machine's.
+/// The files of a host, where they differ from the real machine's.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Container {
     /// Without one, the host has the real files.
     pub root: Option<Root>,
     /// Each one follows those above its target.
     pub mounts: Vec<Mount>,
-    /// Further names under which all hosts find it.
-    pub aliases: Vec<String>,
 }
 
 impl Container {
@@ -60,10 +62,12 @@ pub enum Source {
     Shared(PathBuf),
     /// A real directory within [`Setup::overlays`](crate::Setup::overlays), or any real file. No change reaches it.
     Real(PathBuf),
-    /// A directory that is empty after each boot.
+    /// The files of the image at the target, which an earlier mount hides.
+    Image,
+    /// A directory that is empty after each kill.
     Memory,
     /// A file with this content.
-    Text(String),
+    Text { text: String, mode: u32 },
 }
 
 /// The place of an absolute path in a tree that stands for the root.

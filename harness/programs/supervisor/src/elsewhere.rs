@@ -57,6 +57,10 @@ impl Supervisor {
         match self.0 {}
     }
 
+    pub fn spawn_with(&mut self, _: usize, _: &Command, _: Option<i32>) -> ProgramId {
+        match self.0 {}
+    }
+
     pub fn write_input(&mut self, _: ProgramId, _: &[u8]) {
         match self.0 {}
     }

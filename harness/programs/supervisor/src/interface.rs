@@ -45,6 +45,8 @@ pub struct Machines {
     pub cpus: Vec<usize>,
     /// For each host. Further hosts are plain, and at least one must be.
     pub containers: Vec<Container>,
+    /// For each host, the further entries of its `/etc/hosts`.
+    pub aliases: Vec<Vec<(String, Ipv4Addr)>>,
     /// The changes of the real files with which all hosts begin.
     pub layer: Layer,
     /// Directories whose changes are real.
@@ -190,6 +192,8 @@ pub struct Gap {
 pub enum GapKind {
     /// The program got an error.
     Refused,
+    /// The program got the error of a kernel without this call, which it has to expect.
+    Missing,
     /// The call succeeded without its effect, or with made-up values.
     Stubbed,
 }

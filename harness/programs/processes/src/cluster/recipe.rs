@@ -28,12 +28,14 @@ const PROXIES: [&str; 4] = ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "GRPC_PROX
 /// The beginnings of the variables that configure the included servers and their tools.
 const SETTINGS: [&str; 5] = ["ETCD", "PG", "PSQL", "MYSQL_", "MARIADB_"];
 
-/// The time after which a service that declares no port and has no healthcheck counts as one that needs none.
+/// The time after which a service that can be no job, declares no port and has no healthcheck counts as one that needs none.
 const START_OF_WORKER: Duration = Duration::from_secs(5);
 
 pub struct Recipe {
     /// Empty if the file has no roles.
     pub role: String,
+    /// Its position among the nodes of its role.
+    pub replica: usize,
     pub service: Option<Arc<Service>>,
     /// Each one follows those above its target.
     pub volumes: Vec<Volume>,
@@ -169,7 +171,8 @@ impl Recipe {
         let Placeholders { definition, nodes, own, .. } = values;
         let address = &nodes[own];
         let role = values.role();
-        let keys = role.keys(own - role.among(nodes.len()).start);
+        let replica = own - role.among(nodes.len()).start;
+        let keys = role.keys(replica);
         let definition::Node { setup, files, start, sidecars, ready, leader, env, .. } = keys;
 
         let env = env.unwrap_or_default();
@@ -231,6 +234,7 @@ impl Recipe {
             prepare: keys.prepare.into_iter().flatten().map(on_node).collect::<Result<_, _>>()?,
             repair: keys.repair.into_iter().flatten().map(on_node).collect::<Result<_, _>>()?,
             role: role.name.clone(),
+            replica,
             service: role.service.clone(),
             secrets: Arc::clone(secrets),
             volumes: volumes(values, &keys.volumes.unwrap_or_default())?,
@@ -264,7 +268,8 @@ fn probe_of_service(values: Placeholders<'_>, service: &Service, env: &Table) ->
     let longest = Duration::from_millis(values.definition.ready_ms / 2);
     let patience = match (&service.ports[..], &service.healthcheck) {
         ([], Some(_)) => Duration::ZERO,
-        ([], None) => START_OF_WORKER.min(longest),
+        ([], None) if service.restart == Restart::Always => START_OF_WORKER.min(longest),
+        // It may be slow to listen, or be a job that nobody waits for.
         _ => longest,
     };
     let healthcheck = service.healthcheck.clone().map(|words| in_container(values, service, words, env)).transpose()?;

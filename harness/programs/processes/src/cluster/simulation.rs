@@ -11,6 +11,7 @@ mod environment;
 mod file_uses;
 mod gaps;
 mod host;
+mod names;
 mod pipes;
 mod shims;
 mod stops;
@@ -31,6 +32,7 @@ use shakedown_results::record::traffic::FileChange;
 use shakedown_simulator::faults::Kind;
 use shakedown_simulator::plan::spec::{RunSpec, SwitchSpec};
 use shakedown_simulator::run::runner::{ProgramHosts, host_names};
+use shakedown_supervisor::containers::NAME_SERVER;
 use shakedown_supervisor::files::Layer;
 use shakedown_supervisor::{Clocks, Event, Limit, Machines, REPORTS, Setup, Supervisor, Switches};
 
@@ -64,6 +66,10 @@ pub fn check() -> Result<(), MachineError> {
 /// The parent of the hosts' directories. It exists only for the programs.
 pub fn directory() -> &'static Path {
     Path::new(shakedown_supervisor::DIRECTORY)
+}
+
+fn hosts_of(spec: &RunSpec) -> Vec<names::Entry> {
+    host_names(spec).iter().map(|name| name.to_string()).zip((0..).map(ProgramHosts::address)).collect()
 }
 
 pub struct Simulation {
@@ -125,10 +131,9 @@ impl Simulation {
             surroundings;
         let harsh = spec.harsh().expect("the plan asks for the simulation");
 
-        let names: Vec<String> = host_names(spec).iter().map(|name| name.to_string()).collect();
         let setup = Setup {
             seed: spec.seed,
-            hosts: names.iter().cloned().zip((0..).map(ProgramHosts::address)).collect(),
+            hosts: hosts_of(spec),
             overlays: [&shared[..], &containers.bound].concat(),
             mirrors_files: spec.faults.iter().any(|fault| fault.kind() == Kind::PowerLoss),
         };
@@ -145,6 +150,7 @@ impl Simulation {
         let machines = Machines {
             cpus,
             containers: containers.all.clone(),
+            aliases: containers.aliases.clone(),
             layer,
             real,
             kept,
@@ -161,6 +167,9 @@ impl Simulation {
         let mut hosts = ProgramHosts::new(spec);
         if let Some(published) = &containers.published {
             hosts.publish(published.clone().into_iter());
+
+            let known = Vec::from_iter(containers.aliases.iter().map(|aliases| [&setup.hosts[..], aliases].concat()));
+            hosts.serve_names(NAME_SERVER.into(), move |host, question| names::answer(question, &known[host]));
         }
         let moved_date = (earliest_date > hosts.start_date).then_some(earliest_date);
         hosts.start_date = moved_date.unwrap_or(hosts.start_date);
@@ -170,7 +179,7 @@ impl Simulation {
             supervisor: RefCell::new(supervisor),
             disks: RefCell::new(Disks::new(&spec.nodes, &hosts.disks)),
             hosts: RefCell::new(hosts),
-            slots: names.into_iter().map(|name| Slot { name, ..Slot::default() }).collect(),
+            slots: setup.hosts.into_iter().map(|(name, _)| Slot { name, ..Slot::default() }).collect(),
             pipes: RefCell::default(),
             environment: RefCell::default(),
             files: RefCell::default(),

@@ -11,6 +11,7 @@ pub mod files;
 pub mod futex;
 pub mod machine;
 pub mod network;
+pub mod own_proc;
 pub mod polling;
 pub mod processes;
 pub mod signals;
@@ -186,6 +187,11 @@ impl Call {
         self.kernel_result
             .filter(|result| (-4095..0).contains(result))
             .map(|result| Errno::from_raw_os_error(-result as i32))
+    }
+
+    /// Ends a performed call with the result of the kernel, and with its own arguments.
+    pub fn keep_kernel_result(&self) -> Result<(), Errno> {
+        self.set_result(self.kernel_result.expect("the kernel has performed the call"))
     }
 
     /// Overrules the result of the kernel, or skips the call if it was not performed.

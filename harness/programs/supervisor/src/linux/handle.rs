@@ -92,10 +92,15 @@ impl Supervisor {
 
     /// Starts a program in a process group of its own. It first runs in the host's next turn.
     pub fn spawn(&mut self, host: usize, command: &Command) -> ProgramId {
+        self.spawn_with(host, command, None)
+    }
+
+    /// With `streams_of`, the program gets the standard streams of that process, which may be on another host.
+    pub fn spawn_with(&mut self, host: usize, command: &Command, streams_of: Option<i32>) -> ProgramId {
         let program = ProgramId(self.programs);
         self.programs += 1;
 
-        self.orders.push(Order::Spawn { program, host, command: command.clone() });
+        self.orders.push(Order::Spawn { program, host, command: command.clone(), streams_of });
         program
     }
 

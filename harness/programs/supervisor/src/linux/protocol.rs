@@ -42,7 +42,7 @@ pub struct Start {
 
 #[derive(Serialize, Deserialize)]
 pub enum Order {
-    Spawn { program: ProgramId, host: usize, command: Command },
+    Spawn { program: ProgramId, host: usize, command: Command, streams_of: Option<i32> },
     WriteInput(ProgramId, #[serde(with = "bytes")] Vec<u8>),
     CloseInput(ProgramId),
     BeginPreemptions,

@@ -10,7 +10,8 @@ use super::calls::arguments::typed;
 use super::calls::disks::syncs;
 use super::calls::network::{connections, options};
 use super::calls::{
-    Handler, aio, blocking, clocks, files, futex, machine, polling, processes, signals, status, timers, transfer,
+    Handler, aio, blocking, clocks, files, futex, machine, own_proc, polling, processes, signals, status, timers,
+    transfer,
 };
 use Class::{Fixed, Free, Handled, HandledIf, Kernel, Preemptible, Unsupported};
 use Test::{HasBit, IsOneOf, LacksBit};
@@ -55,13 +56,9 @@ macro_rules! table {
 /// The kernel performs these, but they can take long, since they wait for all CPUs to forget a mapping.
 pub const OF_MAPPINGS: [i64; 2] = [SYS_munmap, SYS_mremap];
 
-/// The entrypoint of an image may hand its files to a user, and become that user. A host has only one, so these calls
-/// succeed there without an effect.
-#[rustfmt::skip]
-pub const OF_OWNERS: [i64; 11] = [
-    SYS_chown, SYS_fchown, SYS_lchown, SYS_fchownat,
-    SYS_setuid, SYS_setreuid, SYS_setresuid, SYS_setgid, SYS_setregid, SYS_setresgid, SYS_setgroups,
-];
+/// The entrypoint of an image may become another user. A host has only one, so these calls succeed there without an effect.
+pub const OF_USERS: [i64; 7] =
+    [SYS_setuid, SYS_setreuid, SYS_setresuid, SYS_setgid, SYS_setregid, SYS_setresgid, SYS_setgroups];
 
 const LOCK_COMMANDS: &[i32] = &[F_SETLK, F_SETLKW, F_OFD_SETLK, F_OFD_SETLKW];
 const SOCKET_REQUESTS: &[i32] =
@@ -84,9 +81,8 @@ pub static TABLE: &[Row] = table! {
     Handled(polling::wait) => SYS_poll SYS_ppoll SYS_select SYS_pselect6 SYS_epoll_wait SYS_epoll_pwait;
 
     // Files
-    Kernel => SYS_access SYS_faccessat SYS_faccessat2 SYS_getcwd SYS_chdir SYS_fchdir SYS_getdents SYS_getdents64
-        SYS_readlink SYS_readlinkat SYS_umask SYS_chown SYS_fchown SYS_lchown
-        SYS_fchownat SYS_readahead SYS_fadvise64 SYS_setxattr SYS_lsetxattr SYS_fsetxattr SYS_getxattr SYS_lgetxattr
+    Kernel => SYS_access SYS_faccessat SYS_faccessat2 SYS_getcwd SYS_chdir SYS_fchdir SYS_getdents SYS_readlink
+        SYS_readlinkat SYS_umask SYS_readahead SYS_fadvise64 SYS_setxattr SYS_lsetxattr SYS_fsetxattr SYS_getxattr SYS_lgetxattr
         SYS_fgetxattr SYS_listxattr SYS_llistxattr SYS_flistxattr SYS_removexattr SYS_lremovexattr SYS_fremovexattr
         SYS_inotify_init SYS_inotify_init1 SYS_inotify_rm_watch;
     Preemptible(files::open) => SYS_open SYS_openat SYS_creat;
@@ -102,6 +98,8 @@ pub static TABLE: &[Row] = table! {
     Handled(machine::ignore) => SYS_sync_file_range;
     Handled(files::set_times) => SYS_utime SYS_utimes SYS_futimesat SYS_utimensat;
     Free(files::change_mode) => SYS_chmod SYS_fchmod SYS_fchmodat;
+    Free(files::change_owner) => SYS_chown SYS_fchown SYS_lchown SYS_fchownat;
+    Free(own_proc::list) => SYS_getdents64;
     Handled(files::watch) => SYS_inotify_add_watch;
     Handled(status::stat) => SYS_stat SYS_lstat SYS_fstat SYS_newfstatat;
     Handled(status::statx) => SYS_statx;

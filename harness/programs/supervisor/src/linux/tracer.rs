@@ -120,7 +120,7 @@ impl Tracer {
         let Machines { takes_partial_writes, is_steady, notes_files, stop_at, .. } = start.machines;
         let switcher = start.machines.switches.clone().map(Switcher::new);
         let filter = table::filter(start.machines.switches.as_ref(), &[]);
-        let filter_in_images = table::filter(start.machines.switches.as_ref(), &table::OF_OWNERS);
+        let filter_in_images = table::filter(start.machines.switches.as_ref(), &table::OF_USERS);
         let views = sandbox::enter(start)?;
 
         let hosts = setup.hosts.iter().enumerate().map(|(host, (name, address))| {
@@ -198,12 +198,17 @@ impl Tracer {
         }
 
         match order {
-            Order::Spawn { program, host, command } => self.spawn(program, host, command)?,
+            Order::Spawn { program, host, command, streams_of } => {
+                self.spawn(program, host, command, streams_of.map(Tid))?
+            }
             Order::WriteInput(program, bytes) => self.write_input(program, &bytes),
             Order::CloseInput(program) => self.close_input(program),
             Order::BeginPreemptions => self.preempts = true,
             Order::Kill(program) => self.kill_program(program)?,
-            Order::KillHost(host) => self.kill_host(host)?,
+            Order::KillHost(host) => {
+                self.kill_host(host)?;
+                self.views.empty_memory(host).context("emptying the tmpfs of a container")?;
+            }
             Order::WatchOrphans(host, harmless) => self.watch_orphans(host, &harmless),
             Order::TerminateHost(host) => {
                 for process in self.processes_of(host) {

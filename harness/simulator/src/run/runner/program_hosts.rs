@@ -28,9 +28,9 @@ use crate::simulation::host::machine::START_DATE;
 use crate::simulation::host::{Host, NOBODY, current};
 use crate::simulation::network::boundaries::{self, Boundary, Detail};
 use crate::simulation::network::fabric::Fabric;
-use crate::simulation::network::kernel::{self, Descriptor, Exchanges, Kernel, Network};
+use crate::simulation::network::kernel::{self, Descriptor, Exchanges, Kernel, NameServer, Network};
 use crate::simulation::scheduling::choices::{ChoiceKind, Chooser, Decision, Point};
-use crate::simulation::trace::tap::{Cut, Tap};
+use crate::simulation::trace::tap::{Content, Cut, Tap};
 use watches::Watch;
 
 /// Some programs subtract their timeouts from the uptime.
@@ -88,6 +88,18 @@ pub struct Wiretap {
     pub passages: Vec<Passage>,
     /// The step in which the load began.
     pub began: u64,
+}
+
+impl Wiretap {
+    /// The bytes of each message, and of each change of a file.
+    pub fn contents_mut(&mut self) -> impl Iterator<Item = &mut [u8]> {
+        let Tap { messages, files, .. } = &mut *self.tap;
+        let of_messages = messages.iter_mut().filter_map(|message| match &mut message.content {
+            Content::Datagram(bytes) | Content::Described(_, bytes) | Content::Data(_, bytes) => Some(bytes),
+            Content::Connect(_) | Content::Close | Content::Reset | Content::Omitted(_) => None,
+        });
+        of_messages.chain(files.iter_mut().map(|(.., change)| &mut change.bytes)).map(Vec::as_mut_slice)
+    }
 }
 
 impl ProgramHosts {
@@ -191,6 +203,11 @@ impl ProgramHosts {
     pub fn publish(&self, ports: impl Iterator<Item = (u16, (Host, u16))>) {
         let published = ports.map(|(port, (node, target))| (port, (ProgramHosts::address(node), target).into()));
         kernel::with(|kernel| kernel.published = Some(published.collect()));
+    }
+
+    /// Lets a function answer the questions that any host sends to this address of its loopback interface.
+    pub fn serve_names(&self, address: SocketAddr, answer: impl Fn(Host, &[u8]) -> Option<Vec<u8>> + 'static) {
+        kernel::with(|kernel| kernel.name_server = Some(NameServer { address, answer: Box::new(answer) }));
     }
 
     pub fn has_carried_messages(&self) -> bool {

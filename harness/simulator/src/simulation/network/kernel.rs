@@ -35,7 +35,7 @@ use socket::{Datagrams, Owner, Role, Socket};
 use tcp::Connection;
 
 pub use calls::Descriptor;
-pub use localhost::Exchanges;
+pub use localhost::{Exchanges, NameServer};
 pub use network::Network;
 pub use tcp::LONGEST_TIMEOUT_MS;
 pub use wire::first_address_of;
@@ -78,6 +78,8 @@ pub struct Kernel {
     pub homes: BTreeMap<u32, Host>,
     /// If set, these are the only ports of the clients' [`localhost`] that lead to a node.
     pub published: Option<BTreeMap<u16, SocketAddr>>,
+    /// It answers on each host, without the network.
+    pub name_server: Option<NameServer>,
     /// The writes and the reads of the tests that run on a node, since they were last taken.
     pub exchanges_on_nodes: Exchanges,
 }
@@ -124,6 +126,7 @@ impl Kernel {
             operations: BTreeMap::new(),
             homes: BTreeMap::new(),
             published: None,
+            name_server: None,
             exchanges_on_nodes: Exchanges::default(),
         }
     }

@@ -3,8 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_supervisor::containers::{Container, Mount, Source, below};
 
+use super::hosts_of;
+use super::names::{self, Entry};
 use crate::cluster::recipe::Recipe;
 use crate::definition::compose::{Awaited, Backing, Volume};
 
@@ -14,6 +17,8 @@ pub struct Containers {
     pub all: Vec<Container>,
     /// The nodes whose images have the user's code.
     pub built: Vec<usize>,
+    /// For each host, the names that it knows beside those of the hosts.
+    pub aliases: Vec<Vec<Entry>>,
     /// The real directories that they bind.
     pub bound: Vec<PathBuf>,
     /// Each port of the tests' `localhost`, with its node and the port there. `None` without services.
@@ -25,8 +30,12 @@ pub struct Containers {
 }
 
 impl Containers {
-    pub fn of(nodes: &[String], recipes: &[Recipe], project: &Path) -> Containers {
-        let mut containers = Containers::default();
+    pub fn new(spec: &RunSpec, recipes: &[Recipe], project: &Path) -> Containers {
+        let nodes = &spec.nodes;
+        let hosts = hosts_of(spec);
+        let aliases = (0..hosts.len()).map(|host| names::aliases_for(host, &hosts, recipes, spec.seed));
+
+        let mut containers = Containers { aliases: aliases.collect(), ..Containers::default() };
         let storage = Storage { nodes, recipes, project };
 
         for (node, recipe) in recipes.iter().enumerate() {
@@ -41,15 +50,12 @@ impl Containers {
 
             let mut container = Container { mounts, ..Container::default() };
             if let Some(service) = &recipe.service {
-                let replica = recipes[..node].iter().filter(|other| other.role == recipe.role).count();
                 container.root = Some(service.root.clone());
-                container.aliases = service.names(replica);
-                container.aliases.retain(|alias| !nodes.contains(alias));
                 if service.is_built {
                     containers.built.push(node);
                 }
 
-                let published = service.published_by(replica).map(|(port, target)| (port, (node, target)));
+                let published = service.published_by(recipe.replica).map(|(port, target)| (port, (node, target)));
                 containers.published.get_or_insert_default().extend(published);
                 containers.images +=
                     &format!("{} the image {} of {}\n", service.image.digest, service.image.name, nodes[node]);
@@ -83,7 +89,8 @@ impl Storage<'_> {
             Backing::Real(path) if !path.exists() && !path.starts_with(self.project) => Source::Shared(path.clone()),
             Backing::Real(path) => Source::Real(path.clone()),
             Backing::Memory => Source::Memory,
-            Backing::Text(text) => Source::Text(text.clone()),
+            Backing::Image => Source::Image,
+            Backing::Text { text, mode } => Source::Text { text: text.clone(), mode: *mode },
         };
         Mount { target: volume.target.clone(), source, is_read_only: volume.is_read_only }
     }

@@ -36,20 +36,26 @@ impl Gaps {
 
     /// The latest refusal for which the host has not yet shown a fallback.
     pub fn suspect(&self, symptom: Symptom, now: Option<Duration>) -> Option<String> {
-        let latest = self.0.iter().rfind(|met| met.gap.kind == GapKind::Refused)?;
-        let is_suspect = match (latest.at, now) {
-            (_, None) => true,
+        let is_suspect = |met: &&Met| match (met.gap.kind, met.at, now) {
+            (GapKind::Stubbed, ..) => false,
+            (_, _, None) => true,
             // The host has become ready since.
-            (None, Some(_)) => false,
-            (Some(at), Some(now)) => symptom == Symptom::Hang || now < at + SUSPECT,
+            (_, None, Some(_)) => false,
+            (GapKind::Refused, ..) if symptom == Symptom::Hang => true,
+            (_, Some(at), Some(now)) => now < at + SUSPECT,
         };
-        is_suspect.then(|| words(&latest.gap))
+        self.0.iter().rfind(is_suspect).map(|met| words(&met.gap))
     }
 
-    /// Names the latest gaps of each kind.
-    pub fn summary(&self) -> Option<String> {
+    /// Names the latest gaps of each kind on which a failure may depend. A program that has outlived the lack of a call
+    /// has done without it.
+    pub fn summary(&self, now: Option<Duration>) -> Option<String> {
+        let is_outlived = |met: &Met| {
+            met.gap.kind == GapKind::Missing && now.is_some_and(|now| met.at.is_none_or(|at| now >= at + SUSPECT))
+        };
         let list = |kind| {
-            let all: Vec<&Gap> = self.0.iter().rev().map(|met| &met.gap).filter(|gap| gap.kind == kind).collect();
+            let of_kind = self.0.iter().rev().filter(|met| verb(met.gap.kind) == verb(kind) && !is_outlived(met));
+            let all: Vec<&Gap> = of_kind.map(|met| &met.gap).collect();
             let mut shown: Vec<String> = all.iter().take(SHOWN).map(|gap| words(gap)).collect();
             if all.len() > SHOWN {
                 shown.push(format!("{} more in {FILE}", all.len() - SHOWN));
@@ -74,7 +80,7 @@ impl Gaps {
 
 fn verb(kind: GapKind) -> &'static str {
     match kind {
-        GapKind::Refused => "refused",
+        GapKind::Refused | GapKind::Missing => "refused",
         GapKind::Stubbed => "stubbed",
     }
 }
@@ -111,14 +117,24 @@ mod tests {
     }
 
     #[test]
+    fn a_call_that_kernels_may_lack_explains_only_a_prompt_end() {
+        let mut gaps = Gaps::default();
+        gaps.note(gap("io_uring_setup", GapKind::Missing), at(200));
+
+        assert!(gaps.suspect(Symptom::Exit, at(300)).is_some() && gaps.summary(at(300)).is_some());
+        assert_eq!(gaps.suspect(Symptom::Hang, at(60_000)), None);
+        assert_eq!(gaps.summary(at(60_000)), None);
+    }
+
+    #[test]
     fn a_summary_has_the_latest_gaps_of_each_kind() {
         let mut gaps = Gaps::default();
-        assert_eq!(gaps.summary(), None);
+        assert_eq!(gaps.summary(None), None);
 
         gaps.note(gap("a", GapKind::Stubbed), None);
         ["b", "c", "d", "e", "f"].into_iter().for_each(|what| gaps.note(gap(what, GapKind::Refused), None));
         assert_eq!(
-            gaps.summary().unwrap().replace(" for `node`", ""),
+            gaps.summary(None).unwrap().replace(" for `node`", ""),
             "refused f, e, d, c, 1 more in gaps.txt; it stubbed a"
         );
     }

@@ -177,7 +177,7 @@ impl Host for SimulatedHost {
 
     fn gaps(&self) -> Option<String> {
         let slot = &self.simulation.slots[self.position];
-        let summary = slot.gaps.borrow().summary();
+        let summary = slot.gaps.borrow().summary(self.simulation.time_under_load());
         summary.map(|summary| format!("On {}, the simulation {summary}", slot.name))
     }
 }

@@ -39,7 +39,7 @@ pub fn start_hosts(ServerRun { definition, spec, recorder, stop, .. }: ServerRun
     }
 
     let surroundings = Surroundings {
-        containers: Containers::of(&spec.nodes, &recipes, &definition.here.canonicalize()?),
+        containers: Containers::new(spec, &recipes, &definition.here.canonicalize()?),
         kept,
         layer: setups.layer.clone(),
         files_of_setups: setups.archives.clone(),

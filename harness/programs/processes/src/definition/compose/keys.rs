@@ -9,7 +9,7 @@ const NO_DEVICES: &str = "a simulated node has no devices";
 const NO_ENGINE: &str = "no container engine takes part in a run";
 
 /// Each key with the reason.
-const IMPOSSIBLE: [(&str, &str); 8] = [
+const IMPOSSIBLE: [(&str, &str); 9] = [
     ("devices", NO_DEVICES),
     ("device_cgroup_rules", NO_DEVICES),
     ("gpus", NO_DEVICES),
@@ -17,6 +17,7 @@ const IMPOSSIBLE: [(&str, &str); 8] = [
     ("provider", NO_ENGINE),
     ("models", NO_ENGINE),
     ("volumes_from", "name the volumes in `volumes` instead"),
+    ("pre_start", "put its command into the entrypoint, or into a service that this one waits for"),
     ("post_start", "put its command into the entrypoint, or into `prepare` of a system file"),
 ];
 /// With these keys, a service may join a namespace of another container.
@@ -60,8 +61,11 @@ impl Keys {
         for attachment in self.networks.values().flatten() {
             add("networks.", &attachment.others);
         }
+        self.secrets.iter().for_each(|grant| add("secrets.", &grant.others));
+        self.configs.iter().for_each(|grant| add("configs.", &grant.others));
         for mount in &self.volumes {
             add("volumes.", &mount.volume.others);
+            add("volumes.tmpfs.", &mount.tmpfs);
             if let Some(Some(declared)) = mount.source.as_ref().and_then(|name| project.volumes.get(name)) {
                 add("volumes.", declared);
             }
@@ -73,8 +77,8 @@ impl Keys {
         if self.ports.iter().any(|port| !port.is_tcp() || port.published.is_none()) {
             keys.push("ports of UDP or without a fixed number".to_owned());
         }
-        if self.restart.as_ref().is_some_and(|policy| policy.contains(':')) {
-            keys.push("the limit of restart".to_owned());
+        if self.tmpfs.iter().any(|entry| entry.contains(':')) {
+            keys.push("the options of tmpfs".to_owned());
         }
 
         // Compose gives each volume a name.

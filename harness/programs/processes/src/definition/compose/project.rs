@@ -2,11 +2,13 @@
 //! its long form. See the "Compose Specification".
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use serde::Deserialize;
-use serde_json::Value as Json;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value as Json, json};
 
 use crate::definition::Words;
 use crate::error::DefinitionError::{self, Invalid};
@@ -87,6 +89,7 @@ pub struct Deploy {
 #[derive(Deserialize)]
 pub struct RestartPolicy {
     pub condition: Option<String>,
+    pub max_attempts: Option<u32>,
     #[serde(flatten)]
     pub others: Others,
 }
@@ -116,6 +119,7 @@ pub struct Mount {
     pub target: PathBuf,
     pub read_only: bool,
     pub volume: VolumeOptions,
+    pub tmpfs: Others,
 }
 
 #[derive(Default, Deserialize)]
@@ -131,6 +135,17 @@ pub struct VolumeOptions {
 pub struct Grant {
     pub source: String,
     pub target: Option<String>,
+    pub mode: Option<Mode>,
+    #[serde(flatten)]
+    pub others: Others,
+}
+
+/// Newer versions of Compose write the permissions of a file in octal.
+#[derive(Deserialize)]
+#[serde(untagged)]
+pub enum Mode {
+    Number(u32),
+    Octal(String),
 }
 
 #[derive(Deserialize)]
@@ -140,26 +155,46 @@ pub struct Content {
     pub environment: Option<String>,
 }
 
+/// The values that Compose gives to variables, from its environment and from `.env`.
+#[derive(Serialize, Deserialize)]
+struct Variables {
+    #[serde(rename = "x-variables")]
+    values: BTreeMap<String, String>,
+}
+
 impl Project {
     pub fn read(files: &[PathBuf]) -> Result<Project, DefinitionError> {
         for file in files {
             file.metadata().map_err(|error| DefinitionError::unreadable(file.display(), error))?;
         }
 
-        let mut command = compose()?;
-        for file in files {
-            command.arg("--file").arg(file);
-        }
-        let output = ask(command.args(["config", "--format", "json"]));
-        Project::parse(&output.map_err(|error| Invalid(format!("Compose can't read it: {error}")))?)
+        let mut project: Project = parse(&configuration(files)?)?;
+        project.services.retain(|_, keys| keys.replicas() > 0);
+        project.read_variables(files)?;
+        Ok(project)
     }
 
-    pub fn parse(output: &str) -> Result<Project, DefinitionError> {
-        // The output is a Compose file again, so each dollar sign is doubled.
-        let mut project: Project = serde_json::from_str(&output.replace("$$", "$"))
-            .map_err(|error| Invalid(format!("the output of `docker compose config` was not understood: {error}")))?;
-        project.services.retain(|_, keys| keys.replicas() > 0);
-        Ok(project)
+    /// Gives each secret and config that names a variable its value. Compose prints that only if a file asks for it.
+    fn read_variables(&mut self, files: &[PathBuf]) -> Result<(), DefinitionError> {
+        let contents = Vec::from_iter(self.secrets.values_mut().chain(self.configs.values_mut()));
+        let names = contents.iter().filter_map(|content| content.environment.as_ref());
+        let values =
+            BTreeMap::from_iter(names.map(|name| (name.clone(), format!("${{{name}?a secret or config needs it}}"))));
+        if values.is_empty() {
+            return Ok(());
+        }
+
+        let unwritable = |error| Invalid(format!("a temporary file can't be written: {error}"));
+        let question = tempfile::Builder::new().suffix(".yaml").tempfile().map_err(unwritable)?;
+        fs::write(&question, json!(Variables { values }).to_string()).map_err(unwritable)?;
+        let Variables { values } = parse(&configuration(&[files, &[question.path().to_owned()]].concat())?)?;
+
+        for content in contents {
+            if let Some(name) = &content.environment {
+                content.content = values.get(name).cloned();
+            }
+        }
+        Ok(())
     }
 
     /// The names that the image of a service may have. Compose 1 and podman-compose join them with an underscore.
@@ -181,6 +216,21 @@ impl Port {
     pub fn is_tcp(&self) -> bool {
         self.protocol.as_ref().is_none_or(|protocol| protocol == "tcp")
     }
+}
+
+fn configuration(files: &[PathBuf]) -> Result<String, DefinitionError> {
+    let mut command = compose()?;
+    for file in files {
+        command.arg("--file").arg(file);
+    }
+    ask(command.args(["config", "--format", "json"]))
+        .map_err(|error| Invalid(format!("Compose can't read it: {error}")))
+}
+
+pub fn parse<T: DeserializeOwned>(output: &str) -> Result<T, DefinitionError> {
+    // The output is a Compose file again, so each dollar sign is doubled.
+    serde_json::from_str(&output.replace("$$", "$"))
+        .map_err(|error| Invalid(format!("the output of `docker compose config` was not understood: {error}")))
 }
 
 /// The first installed Compose that can write JSON.

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
-use std::{env, fs};
+use std::fs;
 
 use super::project::{Content, Project};
 
@@ -64,7 +64,6 @@ impl Secrets {
 fn text_of(content: &Content) -> Option<String> {
     match content {
         Content { file: Some(file), .. } if file.is_file() => fs::read_to_string(file).ok(),
-        Content { environment: Some(variable), .. } => env::var(variable).ok(),
         _ => content.content.clone(),
     }
 }
@@ -80,7 +79,7 @@ mod tests {
             "DATA": "/var/lib/postgresql",
         });
         let output = serde_json::json!({"services": {"db": {"image": "postgres:16", "environment": environment}}});
-        let secrets = Secrets::of(&Project::parse(&output.to_string()).unwrap());
+        let secrets = Secrets::of(&super::super::project::parse(&output.to_string()).unwrap());
 
         assert_eq!(secrets.mask("db://u:/k3$y+@db with /k3$y+"), "$URL with $API_KEY");
         assert_eq!(secrets.mask("production in /var/lib/postgresql"), "production in /var/lib/postgresql");

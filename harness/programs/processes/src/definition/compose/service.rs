@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use shakedown_simulator::faults::{THERE, is_of_clients};
 use shakedown_supervisor::containers::{Account, Root, inside};
 
-use super::project::{Keys, Port, Project};
+use super::project::{Attachment, Keys, Port, Project};
 use super::storage::{self, Backing, Volume};
 use crate::definition::{Restart, Table, Words};
 use crate::error::DefinitionError::{self, Invalid};
@@ -35,6 +35,8 @@ pub struct Service {
     pub env: Table,
     pub healthcheck: Option<Words>,
     pub restart: Restart,
+    /// The number of exits after which `restart` gives up.
+    pub max_restarts: Option<u32>,
 
     /// The roles on which it depends.
     pub after: Vec<String>,
@@ -42,8 +44,12 @@ pub struct Service {
     /// True if no service depends on it, and it declares no port of its own.
     pub may_be_client: bool,
 
-    /// The names that all replicas have.
-    aliases: BTreeSet<String>,
+    /// The names that all replicas have for everybody.
+    names: BTreeSet<String>,
+    /// Its networks, each with the further names that it has there.
+    aliases: BTreeMap<String, Vec<String>>,
+    /// The names that it has for other services, each with that service.
+    links: BTreeMap<String, String>,
     /// A replica's number follows it in the name of its container.
     prefix_of_containers: String,
     /// The ports of TCP that it declares, the published ones first.
@@ -97,20 +103,37 @@ impl Service {
             root,
             healthcheck: healthcheck(keys, image),
             restart: restart(keys),
+            max_restarts: max_restarts(keys),
             after: dependencies.map(|other| role_name(other)).collect(),
             awaited: awaited.unwrap_or(Awaited::Start),
             may_be_client: awaited.is_none() && !has_own_port,
-            aliases: aliases(name, project),
+            names: keys.container_name.iter().chain(&keys.hostname).cloned().chain([name.to_owned()]).collect(),
+            aliases: aliases(keys),
+            links: links(keys),
             prefix_of_containers: format!("{}-{name}-", project.name),
             ports,
             published: published(keys),
         })
     }
 
-    /// The names of a replica, from 0.
-    pub fn names(&self, replica: usize) -> Vec<String> {
-        let container = format!("{}{}", self.prefix_of_containers, replica + 1);
-        self.aliases.iter().cloned().chain([container]).collect()
+    /// The name of the container of a replica, from 0.
+    fn container(&self, replica: usize) -> String {
+        format!("{}{}", self.prefix_of_containers, replica + 1)
+    }
+
+    /// The names under which a service finds a replica. A host without a service is in all networks.
+    pub fn names_for(&self, asker: Option<&Service>, replica: usize) -> BTreeSet<String> {
+        let mut names = self.names.clone();
+        names.insert(self.container(replica));
+
+        for (network, aliases) in &self.aliases {
+            if asker.is_none_or(|asker| asker.aliases.contains_key(network)) {
+                names.extend(aliases.iter().cloned());
+            }
+        }
+        let links = asker.into_iter().flat_map(|asker| &asker.links);
+        names.extend(links.filter(|(_, service)| **service == self.name).map(|(alias, _)| alias.clone()));
+        names
     }
 
     /// The ports of `localhost` that lead to a replica, each with its own port.
@@ -175,9 +198,10 @@ fn account(user: &str, root: &Path) -> Account {
     Account { name: INSTEAD_OF_ROOT.to_owned(), home: "/".to_owned() }
 }
 
-/// An `entrypoint` also drops the command of the image.
+/// An `entrypoint` also drops the command of the image. Docker's engine keeps that after an empty list.
 fn start(keys: &Keys, image: &Image) -> Result<Words, DefinitionError> {
     let parts = match &keys.entrypoint {
+        Some(entrypoint) if entrypoint.is_empty() => [None, keys.command.as_ref().or(image.settings.cmd.as_ref())],
         Some(entrypoint) => [Some(entrypoint), keys.command.as_ref()],
         None => [image.settings.entrypoint.as_ref(), keys.command.as_ref().or(image.settings.cmd.as_ref())],
     };
@@ -223,15 +247,24 @@ fn restart(keys: &Keys) -> Restart {
     }
 }
 
-fn aliases(name: &str, project: &Project) -> BTreeSet<String> {
-    let keys = &project.services[name];
-    let mut aliases = BTreeSet::from([name.to_owned()]);
-    aliases.extend(keys.container_name.iter().chain(&keys.hostname).cloned());
-    aliases.extend(keys.networks.values().flatten().flat_map(|attachment| attachment.aliases.clone()));
+/// As in Docker, 0 means no limit.
+fn max_restarts(keys: &Keys) -> Option<u32> {
+    let limit = match &keys.deploy.restart_policy {
+        Some(policy) => policy.max_attempts,
+        None => keys.restart.as_ref()?.strip_prefix("on-failure:")?.parse().ok(),
+    };
+    limit.filter(|limit| *limit > 0)
+}
 
-    let links = project.services.values().flat_map(|other| &other.links).filter_map(|link| link.split_once(':'));
-    aliases.extend(links.filter(|(service, _)| *service == name).map(|(_, alias)| alias.to_owned()));
-    aliases
+fn aliases(keys: &Keys) -> BTreeMap<String, Vec<String>> {
+    let names =
+        |attachment: &Option<Attachment>| attachment.as_ref().map(|own| own.aliases.clone()).unwrap_or_default();
+    keys.networks.iter().map(|(network, attachment)| (network.clone(), names(attachment))).collect()
+}
+
+fn links(keys: &Keys) -> BTreeMap<String, String> {
+    let links = keys.links.iter().filter_map(|link| link.split_once(':'));
+    links.map(|(service, alias)| (alias.to_owned(), service.to_owned())).collect()
 }
 
 fn ports(keys: &Keys, image: &Image) -> Vec<u16> {

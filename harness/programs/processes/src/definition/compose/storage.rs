@@ -1,16 +1,21 @@
 //! The volumes, bind mounts, secrets and configs of a service.
 
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::{env, fs};
 
-use shakedown_supervisor::containers::resolve;
+use shakedown_supervisor::containers::{inside, resolve};
+use walkdir::WalkDir;
 
-use super::project::{Content, Grant, Keys, Mount, Project};
+use super::project::{Content, Grant, Keys, Mode, Mount, Project};
 use crate::error::DefinitionError::{self, Invalid};
 use crate::images::Image;
 
 /// The directories in which Linux shows the real machine.
 const OF_MACHINE: [&str; 3] = ["/dev", "/proc", "/sys"];
+/// That of a secret or a config.
+const USUAL_MODE: u32 = 0o444;
+/// Copying this many files of an image would take a noticeable part of each run.
+const MANY_FILES: usize = 1_000;
 
 #[derive(Clone, Debug)]
 pub struct Volume {
@@ -29,8 +34,13 @@ pub enum Backing {
     },
     /// A real path without links. It may be missing.
     Real(PathBuf),
+    /// The files of the image, which a bind mount above would hide.
+    Image,
     Memory,
-    Text(String),
+    Text {
+        text: String,
+        mode: u32,
+    },
 }
 
 impl Volume {
@@ -70,7 +80,30 @@ pub fn volumes(keys: &Keys, project: &Project, image: &Image) -> Result<Vec<Volu
     // The file takes precedence over the image.
     all.sort_by(|one, other| one.target.cmp(&other.target));
     all.dedup_by(|later, first| later.target == first.target);
+
+    for nth in 0..all.len() {
+        if only_uncovers_image(&all[nth], &all[..nth], project, image) {
+            all[nth].backing = Backing::Image;
+        }
+    }
     Ok(all)
+}
+
+/// True for a volume such as `/app/node_modules` below a bind mount of `/app`: it keeps installed files in sight.
+fn only_uncovers_image(volume: &Volume, above: &[Volume], project: &Project, image: &Image) -> bool {
+    let has_one_service = match &volume.backing {
+        Backing::Own => true,
+        Backing::Named { name, .. } => {
+            let mounts = project.services.values().flat_map(|keys| &keys.volumes);
+            mounts.filter(|mount| mount.source.as_ref() == Some(name)).count() == 1
+        }
+        _ => false,
+    };
+    let is_bound =
+        |other: &Volume| matches!(other.backing, Backing::Real(_)) && volume.target.starts_with(&other.target);
+    let has_many_files = |folder| WalkDir::new(folder).into_iter().nth(MANY_FILES).is_some();
+
+    has_one_service && above.iter().any(is_bound) && inside(&image.root, &volume.target).is_ok_and(has_many_files)
 }
 
 fn backing(mount: &Mount) -> Result<Backing, DefinitionError> {
@@ -79,7 +112,7 @@ fn backing(mount: &Mount) -> Result<Backing, DefinitionError> {
         ("volume", Some(name)) => Ok(Backing::Named { name: name.clone(), subpath: mount.volume.subpath.clone() }),
         ("bind", Some(source)) if source == "/dev/shm" => Ok(Backing::Memory),
         // It hides a file of the image.
-        ("bind", Some(source)) if source == "/dev/null" => Ok(Backing::Text(String::new())),
+        ("bind", Some(source)) if source == "/dev/null" => Ok(Backing::Text { text: String::new(), mode: USUAL_MODE }),
         ("bind", Some(source)) => real(Path::new(source)),
         ("tmpfs", _) => Ok(Backing::Memory),
         (kind, _) => {
@@ -110,11 +143,19 @@ fn granted(grant: &Grant, content: Option<&Content>, folder: &str) -> Result<Vol
             file.metadata().map_err(|error| DefinitionError::unreadable(file.display(), error))?;
             real(file)?
         }
-        Some(Content { content: Some(text), .. }) => Backing::Text(text.clone()),
-        Some(Content { environment: Some(variable), .. }) => Backing::Text(
-            env::var(variable).map_err(|_| Invalid(format!("{name} needs the variable {variable}: export it")))?,
-        ),
+        Some(Content { content: Some(text), .. }) => Backing::Text { text: text.clone(), mode: mode_of(grant)? },
         _ => return Err(Invalid(format!("{name} is external, and can't be read: give it a `file`"))),
     };
     Ok(Volume { target: Path::new(folder).join(grant.target.as_ref().unwrap_or(name)), backing, is_read_only: true })
+}
+
+fn mode_of(grant: &Grant) -> Result<u32, DefinitionError> {
+    let mode = match &grant.mode {
+        None => USUAL_MODE,
+        Some(Mode::Number(mode)) => *mode,
+        Some(Mode::Octal(digits)) => u32::from_str_radix(digits, 8)
+            .map_err(|_| Invalid(format!("the mode {digits:?} of {} is no octal number", grant.source)))?,
+    };
+    // The one user of a container stands for root, who can read any file, and start one that anybody may start.
+    Ok(mode & 0o777 | if mode & 0o111 == 0 { 0o400 } else { 0o500 })
 }

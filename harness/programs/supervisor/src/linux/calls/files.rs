@@ -9,7 +9,7 @@ use rustix::io::Errno;
 use super::arguments::Address;
 use super::disks::Use;
 use super::status::Inode;
-use super::{Call, Descriptor, Handled, Outcome, Restart, disks};
+use super::{Call, Descriptor, Handled, Outcome, Restart, disks, own_proc};
 use crate::linux::tracer::Tracer;
 use crate::linux::tracer::clock::{MICROSECOND, NANOSECOND, Nanos, SECOND};
 use crate::linux::tracer::thread::{Reason, Wait};
@@ -64,6 +64,10 @@ pub fn open(tracer: &mut Tracer, call: &mut Call) -> Handled {
     }
 
     let path = if call.number == SYS_openat { call.path_at(0)? } else { call.path(0)? };
+    if let Some(stream) = own_proc::stream_of_first_process(tracer, call, &path) {
+        return own_proc::open_instead(tracer, call, &stream);
+    }
+
     let is_new = match rustix::fs::stat(&path) {
         Ok(status) if status.st_mode & S_IFMT == S_IFIFO => return open_fifo(tracer, call, &path, Inode::of(&status)),
         Ok(_) => false,
@@ -133,7 +137,12 @@ pub fn change_names(tracer: &mut Tracer, call: &mut Call) -> Handled {
         SYS_rename => vec![call.path(0)?, call.path(1)?],
         _ => vec![call.path_at(0)?, call.path_at(2)?],
     };
+    // The file may have other names, or stay open.
+    let named_before = rustix::fs::lstat(&paths[0]);
     disks::change_names(tracer, call, &paths)?;
+    if let Ok(status) = named_before.or_else(|_| rustix::fs::lstat(&paths[0])) {
+        tracer.inodes.change_status(&status, call.clock.date());
+    }
 
     for path in paths {
         modify_parent(tracer, call, &path);
@@ -232,6 +241,31 @@ pub fn change_mode(tracer: &mut Tracer, call: &mut Call) -> Handled {
         _ => call.thread.descriptor_path(call.int(0)),
     };
     if let Ok(status) = rustix::fs::stat(&path) {
+        tracer.inodes.change_status(&status, call.clock.date());
+    }
+    Ok(Outcome::Return(0))
+}
+
+/// The entrypoint of an image may hand its files to a user. A host has only one, so their owner stays.
+pub fn change_owner(tracer: &mut Tracer, call: &mut Call) -> Handled {
+    const UNCHANGED: u64 = u32::MAX as u64;
+
+    if tracer.views.root_of(call.host).is_some() {
+        let owner = if call.number == SYS_fchownat { 2 } else { 1 };
+        let mut arguments = call.arguments;
+        arguments[owner..][..2].fill(UNCHANGED);
+        call.replace(call.number, &arguments);
+    }
+    tracer.perform(call)?;
+
+    let status = match call.number {
+        SYS_chown => rustix::fs::stat(call.path(0)?),
+        SYS_lchown => rustix::fs::lstat(call.path(0)?),
+        SYS_fchownat if call.int(4) & AT_SYMLINK_NOFOLLOW != 0 => rustix::fs::lstat(call.path_at(0)?),
+        SYS_fchownat => rustix::fs::stat(call.path_at(0)?),
+        _ => rustix::fs::stat(call.thread.descriptor_path(call.int(0))),
+    };
+    if let Ok(status) = status {
         tracer.inodes.change_status(&status, call.clock.date());
     }
     Ok(Outcome::Return(0))

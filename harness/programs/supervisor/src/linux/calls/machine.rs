@@ -8,6 +8,7 @@ use rustix::io::Errno;
 
 use super::arguments::Address;
 use super::{Call, Handled, Outcome};
+use crate::GapKind;
 use crate::linux::protocol::Notice;
 use crate::linux::table;
 use crate::linux::tracer::Tracer;
@@ -78,7 +79,10 @@ fn cpu_mask(cpus: usize) -> u64 {
 pub fn refuse<const ERROR: i32>(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let program = tracer.program_name(call.thread).to_owned();
     tracer.hosts[call.host].notices.push(Notice::Refused { program, call: call.number });
-    Err(tracer.refuse(call, format!("the system call {}", table::name(call.number)), Errno::from_raw_os_error(ERROR)))
+
+    let kind = if ERROR == libc::ENOSYS { GapKind::Missing } else { GapKind::Refused };
+    tracer.note_gap(call, format!("the system call {}", table::name(call.number)), kind, None);
+    Err(Errno::from_raw_os_error(ERROR).into())
 }
 
 /// Lets a call succeed without its effect.

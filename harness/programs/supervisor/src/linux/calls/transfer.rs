@@ -7,7 +7,7 @@ use rustix::fs::{FileType, SeekFrom};
 use rustix::io::{Errno, retry_on_intr};
 
 use super::disks::Source;
-use super::machine::{MOST_RANDOM_BYTES, proc_files, refuse};
+use super::machine::{MOST_RANDOM_BYTES, proc_files};
 use super::network::{traffic, unix};
 use super::{Call, Descriptor, Failure, Handled, Outcome, Restart, blocking, disks, timers};
 use crate::linux::protocol::Notice;
@@ -183,15 +183,76 @@ pub fn send_file(tracer: &mut Tracer, call: &mut Call) -> Handled {
         return Err(Errno::INVAL.into());
     }
 
-    match tracer.network.socket_of(&target) {
-        Some(_) => {
-            let outcome = traffic::send_file(tracer, call, target, &source);
-            keep_partial_result(call, outcome)
-        }
-        None if target.kind() == FileType::RegularFile && target.status.st_dev != tracer.inodes.reports_device => {
-            disks::write(tracer, call, &target, Source::File { count: call.arguments[3] as usize })
-        }
-        // An attempt would give up before its first byte. Programs fall back to `write`.
-        None => refuse::<EINVAL>(tracer, call),
+    let is_report = target.status.st_dev == tracer.inodes.reports_device;
+    if target.kind() == FileType::RegularFile && !is_report {
+        return disks::write(tracer, call, &target, Source::File { count: call.arguments[3] as usize });
     }
+
+    let outcome = send_pieces(tracer, call, target, &source);
+    keep_partial_result(call, outcome)
+}
+
+/// An attempt of the kernel would give up before its first byte, so the supervisor copies in the place of the thread.
+fn send_pieces(tracer: &mut Tracer, call: &mut Call, target: Descriptor, source: &Descriptor) -> Handled {
+    loop {
+        match send_piece(tracer, call, &target, source) {
+            Ok(0) => return Ok(Outcome::Return(call.progress.transferred as i64)),
+            Ok(length) => call.progress.transferred += length,
+            Err(Failure::Errno(Errno::AGAIN)) if target.is_blocking() => {
+                return blocking::wait_for(call, target, POLLOUT);
+            }
+            Err(Failure::Errno(Errno::PIPE)) => return traffic::raise_sigpipe(tracer, call),
+            Err(failure) => return Err(failure),
+        }
+    }
+}
+
+fn send_piece(
+    tracer: &mut Tracer,
+    call: &mut Call,
+    target: &Descriptor,
+    source: &Descriptor,
+) -> Result<usize, Failure> {
+    let [_, _, offset_address, count, ..] = call.arguments;
+    let [offset] =
+        if offset_address == 0 { [rustix::fs::tell(&source.file)?] } else { call.thread.read_words(offset_address)? };
+
+    // Any real descriptor that is ready takes `PIPE_BUF` bytes without waiting.
+    let is_simulated = tracer.network.socket_of(target).is_some();
+    let room = if is_simulated { traffic::PIECE } else { PIPE_BUF };
+    let mut bytes = vec![0; room.min(count as usize - call.progress.transferred)];
+    let length = rustix::io::pread(&source.file, &mut bytes[..], offset)?;
+    if length == 0 {
+        return Ok(0);
+    }
+
+    bytes.truncate(length);
+    let sent = if is_simulated {
+        traffic::offer(tracer, call, target, bytes, None)?
+    } else {
+        write_real(tracer, call, target, bytes)?
+    };
+
+    let end = offset + sent as u64;
+    if offset_address == 0 {
+        rustix::fs::seek(&source.file, SeekFrom::Start(end))?;
+    } else {
+        call.thread.write_words(offset_address, [end as i64])?;
+    }
+    Ok(sent)
+}
+
+fn write_real(tracer: &mut Tracer, call: &mut Call, target: &Descriptor, bytes: Vec<u8>) -> Result<usize, Errno> {
+    if !is_ready(&target.file, POLLOUT) {
+        return Err(Errno::AGAIN);
+    }
+    call.note_written(&bytes);
+    tracer.hosts[call.host].has_used_terminal |= is_terminal(target);
+
+    if target.status.st_dev == tracer.inodes.reports_device {
+        let length = bytes.len();
+        tracer.hosts[call.host].notices.push(Notice::Reported(call.process.0, bytes));
+        return Ok(length);
+    }
+    retry_on_intr(|| rustix::io::write(&target.file, &bytes))
 }

@@ -89,22 +89,32 @@ pub fn create_shm(shm: &Path) -> io::Result<()> {
 /// The files through which programs find hosts and users.
 pub const NAME_FILES: [&str; 3] = ["/etc/hosts", "/etc/nsswitch.conf", "/etc/resolv.conf"];
 
-pub fn write_name_files(layer: &Path, hosts: &[(String, Ipv4Addr)]) -> io::Result<()> {
+pub fn write_name_files(layer: &Path, hosts: &[(String, Ipv4Addr)], name_server: Ipv4Addr) -> io::Result<()> {
     if !create_directory(layer, Path::new("/etc"))? {
         return Ok(());
     }
 
     let lines: String = hosts.iter().map(|(name, address)| format!("{address} {name}\n")).collect();
     let hosts = format!("127.0.0.1 localhost\n{lines}");
-    let texts = [&hosts, "passwd: files\ngroup: files\nhosts: files\n", "nameserver 127.0.0.1\n"];
+    let texts = [&hosts, "passwd: files\ngroup: files\nhosts: files\n", &format!("nameserver {name_server}\n")];
 
-    for (file, text) in NAME_FILES.into_iter().zip(texts) {
-        let own = below(layer, Path::new(file));
-        // It may be a link.
-        _ = fs::remove_file(&own);
-        fs::write(own, text)?;
+    NAME_FILES.into_iter().zip(texts).try_for_each(|(file, text)| replace(layer, file, text))
+}
+
+/// An engine writes this file into each container.
+pub fn write_hostname(root: &Path, name: &str) -> io::Result<()> {
+    if create_directory(root, Path::new("/etc"))? {
+        replace(root, "/etc/hostname", &format!("{name}\n"))
+    } else {
+        Ok(())
     }
-    Ok(())
+}
+
+fn replace(layer: &Path, file: &str, text: &str) -> io::Result<()> {
+    let own = below(layer, Path::new(file));
+    // It may be a link.
+    _ = fs::remove_file(&own);
+    fs::write(own, text)
 }
 
 /// Names the user of this process in an image. Programs such as `initdb` refuse to run without that.

@@ -31,7 +31,7 @@ pub use super::mounts::{open_path, path_of, slow_points};
 pub use super::system::cpu_list;
 use super::volumes::{Mounter, Volumes};
 use super::{current, system};
-use crate::containers::{Container, Root, Source, below, inside, resolve};
+use crate::containers::{Container, NAME_SERVER, Root, Source, below, inside, resolve};
 use crate::files::{Layer, Name, create_numbered};
 use crate::linux::protocol::Start;
 use crate::linux::sys::process;
@@ -71,7 +71,6 @@ pub struct Views {
     /// The namespace that has the real files and the parts.
     outside: OwnedFd,
     hosts: Vec<(String, Ipv4Addr)>,
-    seed: u64,
     /// It has a container for each host.
     machines: Machines,
     /// None of them is within another.
@@ -114,7 +113,6 @@ impl Views {
             mounts,
             outside,
             hosts: setup.hosts,
-            seed: setup.seed,
             machines,
             shared,
             adopted,
@@ -233,7 +231,8 @@ impl Views {
         self.mounts.overlay(&image.files, layer, work, root)?;
 
         if saved.is_none() {
-            system::write_name_files(root, &self.names_for(host))?;
+            system::write_name_files(root, &self.names_for(host), *NAME_SERVER.ip())?;
+            system::write_hostname(root, image.hostname.as_ref().unwrap_or(&self.hosts[host].0))?;
             system::write_account(root, &image.account)?;
         }
         Ok(())
@@ -242,7 +241,7 @@ impl Views {
     fn add_private_files(&self, host: usize, root: &Path, layer: &Path, changes: &Layer) -> io::Result<()> {
         let is_private = |name: &Name| !self.shared.iter().any(|top| name.path.starts_with(top));
         changes.write(layer, is_private)?;
-        system::write_name_files(layer, &self.names_for(host))?;
+        system::write_name_files(layer, &self.names_for(host), Ipv4Addr::LOCALHOST)?;
         // The real parent of a target may belong to another user.
         for mount in &self.machines.containers[host].mounts {
             create_directory(layer, &resolve(Path::new("/"), &mount.target)?)?;
@@ -254,18 +253,9 @@ impl Views {
         Cover { mounts: &self.mounts, layer, root, left_out, adopted: &self.adopted }.apply(Path::new("/"))
     }
 
-    /// The entries of a host's `/etc/hosts`. Replicas share an alias, and which comes first depends on the host and the seed.
+    /// The entries of a host's `/etc/hosts`.
     fn names_for(&self, host: usize) -> Vec<(String, Ipv4Addr)> {
-        let mut aliases = Vec::new();
-        for (container, (_, address)) in self.machines.containers.iter().zip(&self.hosts) {
-            aliases.extend(container.aliases.iter().map(|alias| (alias.clone(), *address)));
-        }
-
-        aliases.sort();
-        for replicas in aliases.chunk_by_mut(|one, other| one.0 == other.0) {
-            replicas.rotate_left((self.seed as usize).wrapping_add(host) % replicas.len());
-        }
-        [self.hosts.clone(), aliases].concat()
+        self.hosts.iter().chain(self.machines.aliases.get(host).into_iter().flatten()).cloned().collect()
     }
 
     fn add_system(&self, root: &Path, memory: &Path, cpus: usize) -> io::Result<()> {
@@ -319,6 +309,16 @@ impl Views {
         Ok(process::enter_namespace(&self.outside)?)
     }
 
+    /// Each start of a container has a new `/dev/shm` and new mounts of tmpfs. A machine keeps them until it boots.
+    pub fn empty_memory(&mut self, host: usize) -> io::Result<()> {
+        if self.root_of(host).is_none() {
+            return Ok(());
+        }
+
+        self.enter(host)?;
+        self.views[host].volumes.empty_memory()
+    }
+
     /// Leaves the supervisor in the view of this host.
     pub fn read_layer(&mut self, host: usize) -> io::Result<Layer> {
         self.leave()?;
@@ -363,8 +363,8 @@ impl Views {
 
         match self.mount_of(path) {
             Some((Source::Real(_) | Source::Shared(_), _)) => Storage::Shared,
-            Some((Source::Memory | Source::Text(_), _)) => Storage::Memory,
-            Some((Source::Disk(_), _)) => Storage::Private,
+            Some((Source::Memory | Source::Text { .. }, _)) => Storage::Memory,
+            Some((Source::Disk(_) | Source::Image, _)) => Storage::Private,
             None if self.is_in_image() && MEMORY.iter().all(|top| !path.starts_with(top)) => Storage::Private,
             None if is_within(&self.machines.kept) => Storage::Kept,
             None if is_within(&self.shared) => Storage::Shared,

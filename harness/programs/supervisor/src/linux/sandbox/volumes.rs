@@ -3,14 +3,18 @@
 //! Images and programs decide where links lead, and the real files are in reach here. So each path is resolved within its
 //! own tree.
 
-use std::fs::{self, File};
+use std::collections::BTreeMap;
+use std::fs::{self, File, Permissions};
 use std::io;
+use std::os::fd::OwnedFd;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-use super::mounts::Mounts;
+use super::mounts::{Mounts, open_path, path_of};
 use super::views::{DISKS, SHARED, SHARED_VOLUMES};
 use crate::containers::{Mount, Source, below, inside, resolve};
 use crate::files::Layer;
+use crate::{DIRECTORY, REPORTS};
 
 pub struct Mounter<'a> {
     pub mounts: &'a Mounts,
@@ -30,9 +34,15 @@ pub struct Volumes(Vec<Mount>);
 
 impl Mounter<'_> {
     pub fn apply(&self, all: &[Mount]) -> io::Result<Volumes> {
+        // These must be opened before any mount hides them.
+        let mut of_image = BTreeMap::new();
+        for (number, mount) in all.iter().enumerate().filter(|(_, mount)| mount.source == Source::Image) {
+            of_image.insert(number, open_path(&created(inside(self.root, &mount.target)?)?)?);
+        }
+
         let mut volumes = Volumes::default();
-        for mount in all {
-            let target = self.mount(mount, volumes.0.len()).map_err(|error| {
+        for (number, mount) in all.iter().enumerate() {
+            let target = self.mount(mount, number, &of_image).map_err(|error| {
                 io::Error::new(error.kind(), format!("can't mount {}: {error}", mount.target.display()))
             })?;
             volumes.0.push(Mount { target, ..mount.clone() });
@@ -41,7 +51,7 @@ impl Mounter<'_> {
     }
 
     /// Returns the resolved target.
-    fn mount(&self, mount: &Mount, number: usize) -> io::Result<PathBuf> {
+    fn mount(&self, mount: &Mount, number: usize, of_image: &BTreeMap<usize, OwnedFd>) -> io::Result<PathBuf> {
         let target = resolve(self.root, &mount.target)?;
         let own = self.memory.join(format!("mount-{number}"));
 
@@ -49,7 +59,12 @@ impl Mounter<'_> {
             Source::Disk(path) => self.volume(inside(Path::new(DISKS), path)?, &target)?,
             Source::Shared(path) => self.volume(inside(Path::new(SHARED_VOLUMES), path)?, &target)?,
             Source::Memory => created(own)?,
-            Source::Text(text) => fs::write(&own, text).map(|()| own)?,
+            Source::Image => path_of(&of_image[&number]).into(),
+            Source::Text { text, mode } => {
+                fs::write(&own, text)?;
+                fs::set_permissions(&own, Permissions::from_mode(*mode))?;
+                own
+            }
             Source::Real(path) if self.shared.iter().any(|top| path.starts_with(top)) => {
                 created(inside(Path::new(SHARED), path)?)?
             }
@@ -101,6 +116,34 @@ fn create_point(point: &Path, is_directory: bool) -> io::Result<()> {
 }
 
 impl Volumes {
+    /// Empties `/dev/shm` and each [`Source::Memory`] of the entered view.
+    pub fn empty_memory(&self) -> io::Result<()> {
+        let of_mounts = self.0.iter().filter(|mount| mount.source == Source::Memory && !mount.is_read_only);
+        let mut all = of_mounts.map(|mount| mount.target.as_path()).chain([Path::new("/dev/shm")]);
+        all.try_for_each(|directory| self.empty_around_mounts(directory))
+    }
+
+    fn empty_around_mounts(&self, directory: &Path) -> io::Result<()> {
+        let points = || self.0.iter().map(|mount| mount.target.as_path()).chain([DIRECTORY, REPORTS].map(Path::new));
+
+        for entry in fs::read_dir(directory)? {
+            let entry = entry?;
+            let path = entry.path();
+            if points().any(|point| point == path) {
+                continue;
+            }
+
+            if !entry.file_type()?.is_dir() {
+                fs::remove_file(path)?;
+            } else if points().any(|point| point.starts_with(&path)) {
+                self.empty_around_mounts(&path)?;
+            } else {
+                fs::remove_dir_all(path)?;
+            }
+        }
+        Ok(())
+    }
+
     /// The source of the mount that has a path, and the rest of the path.
     pub fn find<'a>(&self, path: &'a Path) -> Option<(&Source, &'a Path)> {
         self.0.iter().rev().find_map(|mount| Some((&mount.source, path.strip_prefix(&mount.target).ok()?)))

@@ -100,6 +100,8 @@ pub struct Launch<'a> {
     pub words: Vec<CString>,
     pub variables: Vec<CString>,
     pub directory: CString,
+    /// The child waits for one byte on it.
+    pub gate: OwnedFd,
     pub stdio: [OwnedFd; 3],
     pub namespaces: [&'a OwnedFd; 3],
     pub limits: &'a [(u32, u64)],
@@ -107,7 +109,7 @@ pub struct Launch<'a> {
 }
 
 impl Launch<'_> {
-    /// Forks a child that first waits for one byte on its input. If a step fails, its exit status is the error number.
+    /// Forks the child. If a step fails, its exit status is the error number.
     pub fn fork(self) -> Result<Tid> {
         let words = pointers(&self.words);
         let variables = pointers(&self.variables);
@@ -126,7 +128,7 @@ impl Launch<'_> {
     /// # Safety
     /// It closes all other descriptors, so the process must not use any afterwards.
     unsafe fn enter(&self) -> Result<()> {
-        rustix::io::read(&self.stdio[0], &mut [0])?;
+        rustix::io::read(&self.gate, &mut [0])?;
         rustix::process::setpgid(None, None)?;
         self.namespaces.into_iter().try_for_each(enter_namespace)?;
 

@@ -72,9 +72,7 @@ impl Tracer {
         self.steps -= 1;
         self.hosts[call.host].free_calls += 1;
         match handler(self, call) {
-            Ok(_) | Err(Failure::Errno(_)) => {
-                assert!(call.was_performed(), "the kernel sets the result of a free call")
-            }
+            Ok(_) | Err(Failure::Errno(_)) => call.keep_kernel_result()?,
             Err(failure) => return Err(failure),
         }
         Ok(true)
@@ -235,7 +233,7 @@ impl Tracer {
 
     fn finish(&mut self, call: &Call, result: i64) {
         self.thread(call.thread).finish_call(call.number);
-        self.hosts[call.host].busy_period.fruitless_stops = 0;
+        self.hosts[call.host].busy_period.add_call(call.number, result);
         self.add_to_journal(call, result);
 
         if self.notes_files

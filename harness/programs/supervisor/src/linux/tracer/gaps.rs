@@ -50,7 +50,7 @@ impl Tracer {
         self.note_gap(call, what, GapKind::Stubbed, None);
     }
 
-    fn note_gap(&mut self, call: &Call, what: String, kind: GapKind, example: Option<&Path>) {
+    pub fn note_gap(&mut self, call: &Call, what: String, kind: GapKind, example: Option<&Path>) {
         let gap = Gap { program: self.program_name(call.thread).to_owned(), what, kind };
         self.hosts[call.host].gaps.note(gap, example);
     }

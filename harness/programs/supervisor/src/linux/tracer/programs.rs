@@ -55,12 +55,20 @@ enum Stage {
 }
 
 impl Tracer {
-    pub(super) fn spawn(&mut self, id: ProgramId, host: usize, mut command: Command) -> Result<(), Error> {
+    /// With `streams_of`, the program gets the standard streams of that process, which may be on another host.
+    pub(super) fn spawn(
+        &mut self,
+        id: ProgramId,
+        host: usize,
+        mut command: Command,
+        streams_of: Option<Tid>,
+    ) -> Result<(), Error> {
+        self.hosts_interact |= streams_of.is_some();
         if !self.cpu.traps_cpuid {
             command.env.entry("OPENSSL_ia32cap".to_owned()).or_insert_with(|| OPENSSL_MASK.to_owned());
         }
 
-        let program = match self.fork(id, host, &command) {
+        let program = match self.fork(id, host, &command, streams_of) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Err(self.out_of_processes()),
             forked => forked.context("starting a program")?,
         };
@@ -85,7 +93,7 @@ impl Tracer {
         Ok(())
     }
 
-    fn fork(&self, id: ProgramId, host: usize, command: &Command) -> io::Result<Program> {
+    fn fork(&self, id: ProgramId, host: usize, command: &Command, streams_of: Option<Tid>) -> io::Result<Program> {
         let (their_input, input) = io::pipe()?;
         let (output, their_output) = io::pipe()?;
         let (errors, their_errors) = io::pipe()?;
@@ -96,6 +104,9 @@ impl Tracer {
             self.hosts[host].epoll.add(pipe, EPOLLIN | EPOLLOUT, Source::Pipes(id).token())?;
         }
 
+        let lender = streams_of.and_then(|process| self.processes.get(&process));
+        let stream = |number, own: OwnedFd| lender.and_then(|lender| lender.duplicate(number).ok()).unwrap_or(own);
+
         let variables = command.env.iter().map(|(name, value)| CString::new(format!("{name}={value}")));
         let has_image = self.views.root_of(host).is_some();
         let path = command.words.first().cloned().unwrap_or_default();
@@ -105,7 +116,8 @@ impl Tracer {
             words: command.words.iter().map(|word| CString::new(word.as_str())).collect::<Result<_, _>>()?,
             variables: variables.collect::<Result<_, _>>()?,
             directory: CString::new(command.directory.as_os_str().as_bytes())?,
-            stdio: [their_input.into(), their_output.into(), their_errors.into()],
+            gate: their_input.try_clone()?.into(),
+            stdio: [stream(0, their_input.into()), stream(1, their_output.into()), stream(2, their_errors.into())],
             namespaces: self.hosts[host].namespaces.files(),
             limits: LIMITS,
             filter: if has_image { &self.filter_in_images } else { &self.filter },

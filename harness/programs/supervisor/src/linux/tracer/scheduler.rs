@@ -142,9 +142,8 @@ impl Tracer {
             self.ends_turn |= self.is_at_stop();
         }
 
-        let cpu_time = clock.now() - start;
-        self.process(process).cpu_time += cpu_time;
-        self.extend_busy_period(host, thread, cpu_time)?;
+        self.process(process).cpu_time += clock.now() - start;
+        self.check_busy_period(host, thread)?;
         Ok(step)
     }
 

@@ -3,17 +3,18 @@
 //! | checked | a run ends if |
 //! | --- | --- |
 //! | at each stop | a host stops again and again without completing a call |
-//! | after each slice | a host never rests |
+//! | after each slice | a host never rests, and mostly polls |
 //! | at each new thread | there are too many |
 //! | after each turn | the files are too large |
 //! | ten times in a real second | a thread computes or sleeps without a stop, or its host uses too much memory |
 
 use std::collections::BTreeMap;
 
+use libc::*;
 use rustix::process::{Resource, getrlimit};
 
 use super::Tracer;
-use super::clock::{MILLISECOND, Nanos, SECOND};
+use super::clock::{MILLISECOND, Nanos};
 use crate::linux::calls::machine::TOTAL_MEMORY;
 use crate::linux::sandbox::views::MOST_BYTES;
 use crate::linux::sys::descriptors::is_ready;
@@ -25,8 +26,15 @@ pub const TICK_MICROS: u64 = 10_000;
 /// The checks that read several files of `/proc` are made only at one in this many ticks.
 const TICKS_PER_CHECK: u32 = 10;
 
-/// A loop of calls costs a million stops for each simulated second.
-const LONGEST_BUSY_SECONDS: i64 = 2;
+/// Time passes in any loop, so the deadlines of a run would end it. But it costs a million stops for each simulated second.
+const MAX_BUSY_CALLS: u64 = 20_000_000;
+/// A call that only waits or fails counts as this many, since finite work has few of them.
+const WEIGHT_OF_POLL: u64 = 10;
+#[rustfmt::skip]
+const POLLS: [i64; 16] = [
+    SYS_clock_gettime, SYS_gettimeofday, SYS_time, SYS_sched_yield, SYS_nanosleep, SYS_clock_nanosleep, SYS_futex, SYS_wait4,
+    SYS_waitid, SYS_poll, SYS_ppoll, SYS_select, SYS_pselect6, SYS_epoll_wait, SYS_epoll_pwait, SYS_getrusage,
+];
 /// A host with this many signals or retried calls, and no completed call, is in an endless loop.
 const MOST_FRUITLESS_STOPS: u32 = 100_000;
 
@@ -40,11 +48,19 @@ const LONGEST_SLEEP_TICKS: u32 = 100;
 /// A period in which a host always had a ready thread.
 #[derive(Default)]
 pub struct BusyPeriod {
-    cpu_time: Nanos,
+    /// See [`WEIGHT_OF_POLL`].
+    weighted_calls: u64,
     /// An index of the journal's entries.
     first_entry: Option<usize>,
     /// The stops since the host last completed a call.
-    pub fruitless_stops: u32,
+    fruitless_stops: u32,
+}
+
+impl BusyPeriod {
+    pub fn add_call(&mut self, number: i64, result: i64) {
+        self.fruitless_stops = 0;
+        self.weighted_calls += if result < 0 || POLLS.contains(&number) { WEIGHT_OF_POLL } else { 1 };
+    }
 }
 
 /// A stop after which a thread is where it was before.
@@ -106,19 +122,18 @@ impl Tracer {
         Error::Unsupported(format!("a thread of `{}` that {activity}", self.program_name(thread)))
     }
 
-    /// Adds a slice of a thread to the busy period of its host.
-    pub(super) fn extend_busy_period(&mut self, host: usize, thread: Tid, cpu_time: Nanos) -> Result<(), Error> {
+    /// Called after each slice of a thread.
+    pub(super) fn check_busy_period(&mut self, host: usize, thread: Tid) -> Result<(), Error> {
         let period = &mut self.hosts[host].busy_period;
         let first_entry = *period.first_entry.get_or_insert(self.journal.entries.len());
-        period.cpu_time += cpu_time;
-        if period.cpu_time < LONGEST_BUSY_SECONDS * SECOND {
+        if period.weighted_calls < MAX_BUSY_CALLS {
             return Ok(());
         }
 
         let activity = self
             .describe_commonest_call(host, first_entry)
             .unwrap_or_else(|| format!("`{}` made no system call", self.program_name(thread)));
-        Err(Error::Unsupported(format!("a busy loop of {LONGEST_BUSY_SECONDS} simulated seconds, in which {activity}")))
+        Err(Error::Unsupported(format!("a busy loop of millions of system calls, in which {activity}")))
     }
 
     fn describe_commonest_call(&self, host: usize, first_entry: usize) -> Option<String> {

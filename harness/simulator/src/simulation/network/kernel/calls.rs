@@ -270,6 +270,10 @@ impl shakedown_machine::Socket for Descriptor {
 
             boundaries::datagram(Boundary::Send, bytes);
             let route = kernel.route(self.0, socket, to.or(peer).ok_or(ErrorKind::NotConnected)?)?;
+            if kernel.ask_name_server(route, bytes) {
+                return Poll::Ready(Ok(bytes.len()));
+            }
+
             let operation = socket.program.and_then(|program| kernel.operations.get(&program).copied());
             let question = question.filter(|(sender, _)| *sender == route.to.address).map(|(_, cause)| cause);
             kernel.outbox.push(Packet {

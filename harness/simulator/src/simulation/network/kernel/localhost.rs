@@ -4,7 +4,7 @@
 use std::net::SocketAddr;
 
 use super::Kernel;
-use super::packet::Route;
+use super::packet::{Kind, Packet, Route};
 use super::socket::Socket;
 use crate::simulation::host::Host;
 
@@ -15,7 +15,28 @@ pub struct Exchanges {
     pub answers: u64,
 }
 
+/// Answers the datagrams for one address of the loopback interface.
+pub struct NameServer {
+    pub address: SocketAddr,
+    pub answer: Box<Answer>,
+}
+
+/// Takes the host that asks and its question. Returns `None` for a question that gets no answer.
+type Answer = dyn Fn(Host, &[u8]) -> Option<Vec<u8>>;
+
 impl Kernel {
+    /// Returns false if the datagram is not for the name server.
+    pub(super) fn ask_name_server(&mut self, route: Route, question: &[u8]) -> bool {
+        let Some(server) = self.name_server.as_ref().filter(|server| server.address == route.to.address) else {
+            return false;
+        };
+
+        if let Some(bytes) = (server.answer)(route.from.host, question) {
+            self.outbox.push(Packet { bytes, ..Packet::new(route.reversed(), Kind::Datagram) });
+        }
+        true
+    }
+
     /// The address at which a node has published this port of a client's `localhost`.
     pub(super) fn published_address(&self, socket: &Socket, to: SocketAddr) -> Option<SocketAddr> {
         let address = *self.published.as_ref()?.get(&to.port())?;

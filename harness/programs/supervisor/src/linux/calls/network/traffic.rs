@@ -3,12 +3,11 @@
 use std::net::SocketAddr;
 
 use libc::*;
-use rustix::fs::SeekFrom;
 use rustix::io::Errno;
 
 use super::{Role, addresses, ask, destinations};
 use crate::linux::calls::transfer::message::Message;
-use crate::linux::calls::{Call, Descriptor, Failure, Handled, Outcome, blocking};
+use crate::linux::calls::{Call, Descriptor, Failure, Handled, blocking};
 use crate::linux::protocol::{SocketCall, SocketId};
 use crate::linux::tracer::Tracer;
 
@@ -16,7 +15,7 @@ use crate::linux::tracer::Tracer;
 const LARGEST_DATAGRAM: usize = 65_507;
 
 /// The most bytes that are offered to the simulation at once.
-const PIECE: usize = 128 << 10;
+pub const PIECE: usize = 128 << 10;
 
 pub fn receive(
     tracer: &mut Tracer,
@@ -136,7 +135,7 @@ fn send_stream(
     }
 }
 
-fn offer(
+pub fn offer(
     tracer: &mut Tracer,
     call: &mut Call,
     descriptor: &Descriptor,
@@ -147,52 +146,10 @@ fn offer(
     Ok(ask(tracer, call, descriptor, SocketCall::Send { bytes, to })?.number)
 }
 
-fn raise_sigpipe(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub fn raise_sigpipe(tracer: &mut Tracer, call: &mut Call) -> Handled {
     if call.progress.transferred == 0 {
         call.replace(SYS_tkill, &[call.thread.0 as u64, SIGPIPE as u64]);
         tracer.perform(call)?;
     }
     Err(Errno::PIPE.into())
-}
-
-pub fn send_file(tracer: &mut Tracer, call: &mut Call, target: Descriptor, source: &Descriptor) -> Handled {
-    loop {
-        match send_piece_of_file(tracer, call, &target, source) {
-            Ok(0) => return Ok(Outcome::Return(call.progress.transferred as i64)),
-            Ok(length) => call.progress.transferred += length,
-            Err(Failure::Errno(Errno::AGAIN)) if target.is_blocking() => {
-                return blocking::wait_for(call, target, POLLOUT);
-            }
-            Err(Failure::Errno(Errno::PIPE)) => return raise_sigpipe(tracer, call),
-            Err(failure) => return Err(failure),
-        }
-    }
-}
-
-fn send_piece_of_file(
-    tracer: &mut Tracer,
-    call: &mut Call,
-    target: &Descriptor,
-    source: &Descriptor,
-) -> Result<usize, Failure> {
-    let [_, _, offset_address, count, ..] = call.arguments;
-    let [offset] =
-        if offset_address == 0 { [rustix::fs::tell(&source.file)?] } else { call.thread.read_words(offset_address)? };
-
-    let mut bytes = vec![0; PIECE.min(count as usize - call.progress.transferred)];
-    let length = rustix::io::pread(&source.file, &mut bytes[..], offset)?;
-    if length == 0 {
-        return Ok(0);
-    }
-
-    bytes.truncate(length);
-    let sent = offer(tracer, call, target, bytes, None)?;
-
-    let end = offset + sent as u64;
-    if offset_address == 0 {
-        rustix::fs::seek(&source.file, SeekFrom::Start(end))?;
-    } else {
-        call.thread.write_words(offset_address, [end as i64])?;
-    }
-    Ok(sent)
 }
