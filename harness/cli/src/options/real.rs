@@ -9,13 +9,13 @@ use shakedown_checkers::Claim;
 use shakedown_engine::campaign;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_processes::{
-    ALLOWED_CRASHES, ComposeName, Definition, INCLUDED, OUT_OF_REACH, Origin, Programs, REFUSALS, RESTARTS, file_of,
-    keep_open_logs, missing_namespaces,
+    ALLOWED_CRASHES, ComposeName, DEAD_THREAD, Definition, EXCUSED, INCLUDED, OUT_OF_REACH, Origin, Programs, REFUSALS,
+    RESTARTS, file_of, keep_open_logs, missing_namespaces,
 };
 use shakedown_results::record::worth::Worth;
 use shakedown_results::store::directory;
 use shakedown_results::terminal::wrapped;
-use shakedown_results::{Outcomes, RunRecord, Tally, VerdictWord, plural, visible};
+use shakedown_results::{Outcomes, RunRecord, Tally, VerdictWord, plural, prefix, visible};
 use shakedown_simulator::plan::Plan;
 use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::search::Scenario;
@@ -199,6 +199,8 @@ pub(crate) fn notes(runs: &Tally) -> Vec<String> {
         lines.extend(reasons_for_undecided(runs));
         lines.extend(final_state(runs));
         lines.extend(exits(runs));
+        lines.extend(by_message(runs, DEAD_THREAD, "Threads these died of a panic or an uncaught exception:"));
+        lines.extend(by_message(runs, EXCUSED, "Excused these starts failed under faults, which `may_fail` allows:"));
         lines.extend(out_of_reach(runs));
         lines.extend(repetition(runs.iter().map(|(run, _)| *run)));
         let worst = runs.iter().rev().map(|(run, _)| *run).max_by_key(|run| run.verdict);
@@ -281,6 +283,36 @@ fn exits(runs: &[(&RunRecord, usize)]) -> impl Iterator<Item = String> {
     let crashes =
         most(ALLOWED_CRASHES, "time").map(|times| format!("a child process crashed {times}, which is allowed"));
     restarts.into_iter().chain(refusals).chain(crashes).map(|text| format!("Exits   {text}, in the worst run"))
+}
+
+/// A heading, and a line for each message that the figures of this kind count. Rare messages come first, because the
+/// common ones are the usual errors of an outage.
+fn by_message(runs: &[(&RunRecord, usize)], kind: &str, heading: &str) -> Vec<String> {
+    const SHOWN: usize = 8;
+    const LONGEST: usize = 100;
+
+    let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
+    for (figure, count) in runs.iter().flat_map(|(run, _)| &run.figures) {
+        if let Some(message) = figure.strip_prefix(kind) {
+            *counts.entry(message).or_default() += count;
+        }
+    }
+    if counts.is_empty() {
+        return Vec::new();
+    }
+
+    let sorted = BTreeSet::from_iter(counts.into_iter().map(|(message, count)| (count, message)));
+    let mut lines = vec![heading.to_owned()];
+    lines.extend(
+        sorted.iter().take(SHOWN).map(|(count, message)| format!("{count:>7} {}", visible(prefix(message, LONGEST)))),
+    );
+    if sorted.len() > SHOWN {
+        lines.push(format!(
+            "        and {} in the figures of the runs",
+            plural(sorted.len() - SHOWN, "further message")
+        ));
+    }
+    lines
 }
 
 /// Real runs are few, and each may have another reason.

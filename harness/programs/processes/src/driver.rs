@@ -103,6 +103,11 @@ pub trait Nodes {
         Box::pin(async { Ok(()) })
     }
 
+    /// Waits until no node exits any more.
+    fn stay_up(&self, _patience: Duration) -> Local<'_, Result<(), Error>> {
+        Box::pin(async { Ok(()) })
+    }
+
     /// Waits until all nodes are ready after the faults.
     fn await_ready(&self, deadline: Instant) -> Local<'_, Result<(), Error>>;
 

@@ -92,4 +92,4 @@ pub use protocol::dialogue::Dialogue;
 pub use protocol::own_model::own_model;
 pub use reduce::repeat::{Repeated, repeat, shrink};
 #[doc(hidden)]
-pub use verdict::{ALLOWED_CRASHES, OUT_OF_REACH, REFUSALS, RESTARTS};
+pub use verdict::{ALLOWED_CRASHES, DEAD_THREAD, EXCUSED, OUT_OF_REACH, REFUSALS, RESTARTS};

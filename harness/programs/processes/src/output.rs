@@ -66,22 +66,47 @@ pub fn shortened(line: &str) -> String {
     visible(start) + if start.len() < line.len() { "…" } else { "" }
 }
 
-/// The words of some lines that stay the same from run to run: without numbers, dates and folders.
+/// The words of some lines that stay the same from run to run: without dates and folders, and without numbers other than statuses.
 pub fn gist<'a>(lines: impl IntoIterator<Item = &'a str>) -> String {
-    const DATES: &str = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec Mon Tue Wed Thu Fri Sat Sun AM PM";
-    let is_steady = |word: &&str| word.chars().all(char::is_alphabetic) && DATES.split(' ').all(|date| date != *word);
-
     let mut gists: Vec<String> = Vec::new();
     for line in lines {
         let plain = anstream::adapter::strip_str(line).to_string();
         let words =
             plain.split_whitespace().map(without_folders).flat_map(|part| part.split(|c: char| !c.is_alphanumeric()));
-        let gist = Vec::from_iter(words.filter(|word| !word.is_empty()).filter(is_steady)).join(" ");
+        let words = Vec::from_iter(words.filter(|word| !word.is_empty()));
+
+        let steady = (0..words.len()).filter(|at| is_steady(words[*at]) || is_status(&words, *at));
+        let gist = Vec::from_iter(steady.map(|at| words[at])).join(" ");
         if !gist.is_empty() && !gists.contains(&gist) {
             gists.push(gist);
         }
     }
     gists.iter().map(|gist| shortened(gist)).collect::<Vec<_>>().join("; ")
+}
+
+fn is_steady(word: &str) -> bool {
+    const DATES: &str = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec Mon Tue Wed Thu Fri Sat Sun AM PM";
+    word.chars().all(char::is_alphabetic) && DATES.split(' ').all(|date| date != word)
+}
+
+/// True for a number that is called a status, and for a status of HTTP in a line about a response.
+fn is_status(words: &[&str], at: usize) -> bool {
+    const LABELS: &str = "status statuscode code error errno signal sqlstate";
+    const OF_RESPONSES: &str = "assert assertionerror expected got gave returned http httperror response status want";
+    const OF_OTHER_NUMBERS: &str = "line pid id port py js ts go rb java ms s bytes";
+
+    let is_in = |list: &str, word: &str| list.split(' ').any(|known| known.eq_ignore_ascii_case(word));
+    let before = at.checked_sub(1).map_or("", |before| words[before]);
+    let after = words.get(at + 1).copied().unwrap_or_default();
+    let Ok(number) = words[at].parse::<u32>() else { return false };
+
+    let is_of_http = matches!(number, 200..=206 | 301..=308 | 400..=431 | 500..=511)
+        && words.iter().any(|word| is_in(OF_RESPONSES, word))
+        && !is_in(OF_OTHER_NUMBERS, before)
+        && !is_in(OF_OTHER_NUMBERS, after);
+    // A date may follow the level `ERROR` of a log.
+    let begins_date = after.starts_with(|first: char| first.is_ascii_digit()) && before.eq_ignore_ascii_case("error");
+    is_of_http || is_in(LABELS, before) && !begins_date
 }
 
 /// Folders differ between machines and runs. The path of a request stays.

@@ -35,6 +35,12 @@ pub const REFUSALS: &str = "real-refusals";
 /// The prefix of a figure that names a file which a node has changed, and which its power loss could not reach.
 pub const OUT_OF_REACH: &str = "real-out-of-reach:";
 
+/// The prefix of a figure that counts the lines with which a server has reported the death of a thread.
+pub const DEAD_THREAD: &str = "real-dead-thread:";
+
+/// The prefix of a figure that counts the failed starts with one message, which `may_fail` has excused.
+pub const EXCUSED: &str = "real-excused:";
+
 /// The recording of a real run.
 pub struct Ran {
     pub execution: Execution,

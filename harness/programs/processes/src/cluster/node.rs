@@ -2,6 +2,7 @@
 
 mod crashes;
 mod exits;
+mod restarts;
 mod service;
 mod steps;
 
@@ -23,8 +24,10 @@ use super::recipe::{Probe, Recipe};
 use super::testbed::Testbed;
 use crate::driver::{Recorder, followed_by, until};
 use crate::error::Error;
-use crate::output::{Tail, shortened};
+use crate::output::{Tail, gist, shortened};
+use crate::verdict::DEAD_THREAD;
 use exits::{Exit, Symptoms};
+use restarts::Restarts;
 pub use service::Container;
 pub use steps::Step;
 use steps::Steps;
@@ -43,6 +46,9 @@ pub struct Node {
     state: RefCell<State>,
     log: RefCell<Log>,
     steps: Steps,
+    restarts: Restarts,
+    /// The lines before its last exit under load.
+    last_words: RefCell<Tail>,
     /// The command that has replaced the server's.
     upgrade: RefCell<Option<Program>>,
     set_up_at: Cell<SystemTime>,
@@ -96,6 +102,8 @@ impl Node {
             state: RefCell::default(),
             log: RefCell::new(log),
             steps: Steps::default(),
+            restarts: Restarts::default(),
+            last_words: RefCell::default(),
             upgrade: RefCell::default(),
             set_up_at: Cell::new(SystemTime::now()),
             is_damaged: Cell::new(false),
@@ -343,6 +351,9 @@ impl Node {
 
     fn log(&self, line: &str) {
         self.log.borrow_mut().push(line);
+        if exits::reports_dead_thread(line) {
+            self.recorder.count_message(DEAD_THREAD, &format!("{}: {}", self.role(), gist([line])));
+        }
 
         let mut state = self.state.borrow_mut();
         state.has_logged_ready |= matches!(&self.recipe.ready, Probe::Log(text) if line.contains(text));

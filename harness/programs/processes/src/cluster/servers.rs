@@ -233,7 +233,9 @@ impl<'a> Servers<'a> {
             }
         }
 
-        self.recorder.await_start(format!("`prepare` on {}", all[0].name()));
+        if needs_preparation {
+            self.recorder.await_start(format!("`prepare` on {}", all[0].name()));
+        }
         all[0].prepare(&role.migrations, deadline).await
     }
 
@@ -414,6 +416,15 @@ impl Nodes for Servers<'_> {
                 self.unready.set(readiness.is_err().then_some(node.position));
                 readiness.map_err(|problem| Error::Program(format!("after the faults, {problem}")))?;
                 self.recorder.refusals.update(|count| count + u64::from(node.has_refused()));
+            }
+            Ok(())
+        })
+    }
+
+    fn stay_up(&self, patience: Duration) -> Local<'_, Result<(), Error>> {
+        Box::pin(async move {
+            for node in &self.nodes {
+                node.stay_up(patience).await.inspect_err(|_| self.unready.set(Some(node.position)))?;
             }
             Ok(())
         })

@@ -40,6 +40,7 @@ use crate::definition::test_commands::{FAILED, HANGING, TESTS_PASS, TestCommand,
 use crate::driver::Recorder;
 use crate::error::Error;
 use crate::protocol::starts::Start;
+use crate::verdict::EXCUSED;
 use crate::workloads::served::draw_start;
 use attempt::{Attempt, End, Stakes};
 pub use ending::Aftermath;
@@ -232,7 +233,10 @@ impl Tester {
         match attempt.end {
             End::Interrupted => {}
             _ if self.is_calm() => self.report(test, &attempt, &self.circumstance_in_calm(test)),
-            _ if test.command.may_fail => {}
+            _ if test.command.may_fail => {
+                let message = attempt.message.headline().map_or_else(|| attempt.end.to_string(), str::to_owned);
+                self.recorder.count_message(EXCUSED, &format!("{}: {message}", test.name()));
+            }
             // A test without timeouts waits for ever on a connection that a fault has broken.
             End::TimedOut(_) => {
                 let remedy = if is_once { "" } else { ", or set `may_fail = true`" };

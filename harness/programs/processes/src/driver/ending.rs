@@ -41,7 +41,6 @@ impl Driver<'_> {
         self.recorder.heal(|action| self.nodes.perform(action));
         self.recorder.clients.enter(Phase::Healed);
 
-        // A node that exits from now on is not started again.
         let findings = &self.recorder.findings;
         let earlier = findings.borrow().len();
         tokio::select! {
@@ -51,7 +50,11 @@ impl Driver<'_> {
                 return Err(Error::Inconclusive("a failure has cut the ending short".to_owned()));
             }
         }
-        self.nodes.finish_tests(Duration::from_millis(self.recovery_ms())).await
+
+        let recovery = Duration::from_millis(self.recovery_ms());
+        let tested = self.nodes.finish_tests(recovery).await;
+        self.nodes.stay_up(recovery).await.map_err(|problem| self.outage(problem.to_string()))?;
+        tested
     }
 
     async fn read_and_probe(&self, clients: Vec<JoinHandle<Inspector>>) -> Result<(), Error> {

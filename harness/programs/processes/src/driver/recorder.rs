@@ -23,6 +23,7 @@ use shakedown_simulator::run::nemesis::{Action, Nemesis};
 use shakedown_simulator::run::runner::{Exchanges, Execution, Finding, MILLISECOND, TraceEvent};
 use shakedown_simulator::simulation::host::host_context::{self, FieldValue, Recording};
 use shakedown_supervisor::{MOST_PROCESSES, MOST_THREADS};
+use shakedown_workloads::interned;
 use tokio::task::LocalSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
@@ -37,6 +38,8 @@ use crate::verdict::overload::{AssumedLoad, Load};
 
 /// Later failures mostly follow from the first ones.
 const MOST_LISTINGS: usize = 2;
+/// The different messages of one kind that a run counts.
+const MAX_MESSAGES: usize = 20;
 
 pub struct Recorder {
     pub time: &'static dyn Time,
@@ -100,6 +103,10 @@ pub struct Recorder {
     pub restarts: Cell<u64>,
     /// The crashes of child processes that the system file or a fault allows.
     pub allowed_crashes: Cell<u64>,
+    /// The counts of messages, by the prefix of their figure.
+    messages_by_kind: RefCell<BTreeMap<&'static str, BTreeMap<String, u64>>>,
+    /// The time at which a test has last stopped a service.
+    pub stopped_by_test_at: Cell<Option<Instant>>,
     /// The nodes that have refused their damaged files.
     pub refusals: Cell<u64>,
     pub downtimes: RefCell<Downtimes>,
@@ -161,6 +168,8 @@ impl Recorder {
             spoiled: RefCell::default(),
             restarts: Cell::new(0),
             allowed_crashes: Cell::new(0),
+            messages_by_kind: RefCell::default(),
+            stopped_by_test_at: Cell::new(None),
             refusals: Cell::new(0),
             downtimes: RefCell::default(),
             hang_before_power_loss: time.hang_before_power_loss(spec),
@@ -215,6 +224,14 @@ impl Recorder {
     pub fn charge(&self, steps: u64) {
         self.charged_steps.update(|charged| charged + steps);
         self.steps_of_load.update(|of_load| of_load + steps);
+    }
+
+    /// Counts a message that fails no run, but that the summary shows.
+    pub fn count_message(&self, prefix: &'static str, message: &str) {
+        let mut by_kind = self.messages_by_kind.borrow_mut();
+        let counts = by_kind.entry(prefix).or_default();
+        let has_room = counts.len() < MAX_MESSAGES || counts.contains_key(message);
+        *counts.entry(if has_room { message } else { "other messages" }.to_owned()).or_default() += 1;
     }
 
     pub fn add_listing(&self, listing: Listing) {
@@ -413,6 +430,11 @@ impl Recorder {
         execution.programs.stop_ms = self.end_of_load_ms();
         execution.programs.may_blame_load = self.may_blame_load.get();
         execution.programs.reasons = self.reasons.take();
+        for (prefix, counts) in self.messages_by_kind.take() {
+            execution
+                .figures
+                .extend(counts.into_iter().map(|(message, count)| (interned(&format!("{prefix}{message}")), count)));
+        }
         execution.invoked_steps = self.clients.take_steps();
         execution.invoked_steps.shared_sort_by_key(|step| step.index);
 

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::{Node, State};
 use crate::cluster::host::{Ended, Failed, SIGNALLED, Symptom};
 use crate::cluster::keeper::protocol::Program;
-use crate::definition::Restart;
+use crate::driver::followed_by;
 use crate::output::{Tail, gist, shortened};
 use crate::verdict::EXIT;
 
@@ -24,6 +24,14 @@ const PANIC_STATUSES: [i32; 3] = [2, 101, SIGNALLED + Signal::ABORT.as_raw()];
 const DISK_ERRORS: [&str; 5] = ["o space left", "nput/output error", "I/O error", "disk is full", "ENOSPC"];
 /// The parts of a line that reports an error, in lower case.
 const ERRORS: [&str; 7] = ["error", "fatal", "panic", "assert", "exception", "fail", "abort"];
+/// The parts of the lines with which Python and Java, Rust, Ruby, Go's HTTP server and asyncio report the death of a thread.
+const DEAD_THREADS: [&str; 5] = [
+    "Exception in thread ",
+    " panicked at ",
+    " terminated with exception",
+    "http: panic serving ",
+    "Task exception was never retrieved",
+];
 /// The message of an exit is in the last errors of this time.
 const LAST_WORDS: Duration = Duration::from_secs(1);
 const MOST_ERRORS: usize = 2;
@@ -48,18 +56,18 @@ impl Exit {
         self.status == Some(0)
     }
 
+    /// True for a death by a signal that reports a bug. A panic may end with SIGABRT, but has its own message.
+    pub fn is_crash(&self) -> bool {
+        let has_aborted = self.status == Some(SIGNALLED + Signal::ABORT.as_raw()) && self.panic.is_none();
+        has_aborted || matches!(self.death, Death::Crash | Death::BusError)
+    }
+
+    pub fn is_panic(&self) -> bool {
+        self.death == Death::Panic
+    }
+
     pub fn has_run(&self) -> bool {
         self.status.is_some()
-    }
-}
-
-impl Restart {
-    pub(super) fn follows(self, exit: &Exit) -> bool {
-        match self {
-            Restart::Never => false,
-            Restart::OnFailure => !exit.is_success(),
-            Restart::Always => true,
-        }
     }
 }
 
@@ -113,6 +121,10 @@ impl Symptoms {
             _ => Death::PossibleDiskError,
         }
     }
+}
+
+pub(super) fn reports_dead_thread(line: &str) -> bool {
+    DEAD_THREADS.iter().any(|part| line.contains(part))
 }
 
 fn status_of(ended: &Ended) -> Option<i32> {
@@ -203,16 +215,19 @@ impl Node {
 
         let tail = std::mem::take(&mut self.state.borrow_mut().tail);
         if recorder.began.get().is_none() {
+            let objection = self.objection_to_restart(exit);
             self.kill(false);
             let problem = match self.recipe.service {
                 Some(_) => "exited before the tests began".to_owned(),
                 None => format!("did not start{}, or did not stay in the foreground", self.as_user()),
             };
-            return recorder.abort(self.with_remarks(format!("{} {problem}: {end}{tail}", self.name()), &tail));
+            let message = followed_by(format!("{} {problem}: {end}{tail}", self.name()), objection);
+            return recorder.abort(self.with_remarks(message, &tail));
         }
 
         let State { is_terminating, is_losing_power, .. } = *self.state.borrow();
         let is_kill_due = is_losing_power || is_terminating && !recorder.nemesis.borrow().is_in_grace(self.position);
+        let objection = self.objection_to_restart(exit);
         let is_allowed = if is_kill_due {
             // The nemesis already counts the node as stopped.
             self.excuse_for(exit).is_some() || self.policy_allows(exit)
@@ -221,8 +236,9 @@ impl Node {
         };
 
         if !is_allowed && recorder.error.get().is_none() {
-            self.report(exit, &tail, is_terminating);
+            self.report(exit, &tail, is_terminating, objection);
         }
+        self.last_words.replace(tail);
     }
 
     /// The effect of a fault on this incarnation that explains an exit.
@@ -237,18 +253,14 @@ impl Node {
         excuses.into_iter().find(|(excuse, applies)| *applies && excuse.covers(exit.death)).map(|(excuse, _)| excuse)
     }
 
-    fn policy_allows(&self, exit: &Exit) -> bool {
-        let restarts = self.recipe.restart.follows(exit);
-        let is_bug = matches!(exit.death, Death::Panic | Death::BusError | Death::Crash);
-        let breaks_on_sigterm = is_bug && self.state.borrow().is_terminating;
-        restarts && !breaks_on_sigterm && self.host.suspect_gap(Symptom::Exit).is_none()
-    }
-
     /// Stops the node, and arranges its next start. Returns true if a fault or the policy for restarts allows the exit.
     fn record_exit(&self, exit: &Exit) -> bool {
         let recorder = &self.recorder;
         let excuse = self.excuse_for(exit);
         let is_allowed = self.policy_allows(exit);
+        if is_allowed && excuse.is_none() {
+            self.count_restart(exit);
+        }
         self.kill(false);
         recorder.emit_text(self.position, "stopped", "message", &exit.description);
 
@@ -274,7 +286,7 @@ impl Node {
     }
 
     /// Fails the run, unless a limit of Shakedown may have caused the exit.
-    fn report(&self, exit: &Exit, tail: &Tail, got_sigterm: bool) {
+    fn report(&self, exit: &Exit, tail: &Tail, got_sigterm: bool, objection: Option<String>) {
         let recorder = &self.recorder;
         let when = if got_sigterm { " after SIGTERM" } else { "" };
         let reason = exit.panic.clone().unwrap_or_else(|| tail.last());
@@ -297,14 +309,15 @@ impl Node {
             sentence +=
                 &format!(". If that is a clean shutdown, set `exits_after_sigterm = [{status}]` beside its `start`");
         }
-        if !got_sigterm && self.recipe.service.is_some() {
-            sentence = format!("{}{}", sentence.trim_end_matches('.'), self.advice_on_exit(exit));
+        if !got_sigterm && let Some(advice) = objection.or_else(|| self.advice_on_exit(exit)) {
+            sentence = format!("{}. {advice}", sentence.trim_end_matches('.'));
         }
         self.fail(exit, tail, sentence);
     }
 
     fn fail(&self, exit: &Exit, tail: &Tail, sentence: String) {
-        let title = format!("The last lines of {} before its exit", self.name());
+        let seconds = self.recorder.now() as f64 / 1e9;
+        let title = format!("The last lines of {} before its exit at {seconds:.3} s", self.name());
         self.recorder.add_listing(tail.listing(title, |_| false));
 
         let reason = format!("{}: {}: {}", self.role(), exit.description, exit.message);

@@ -1,17 +1,21 @@
 //! The rules for a node that is a service of Compose: it may need no port, may end once its work is done, and may run tests.
 
+use std::os::unix::fs::MetadataExt;
 use std::rc::Rc;
 use std::time::Duration;
 
+use shakedown_results::visible;
 use shakedown_simulator::run::nemesis::excuses::RESTART_MS;
 use tokio::task::{self, spawn_local};
 use tokio::time::{Instant, sleep};
+use walkdir::WalkDir;
 
 use super::exits::Exit;
 use super::{Node, probe_interval};
 use crate::cluster::keeper::protocol::Order;
 use crate::cluster::recipe::{Listening, Probe};
 use crate::definition::Restart;
+use crate::definition::compose::Backing;
 use crate::driver::followed_by;
 use crate::error::Error;
 use crate::output::Tail;
@@ -65,22 +69,24 @@ impl Node {
         is_worker && self.recipe.restart != Restart::Always
     }
 
-    /// Further sentences on a service's exit that no fault has asked for.
-    pub(super) fn advice_on_exit(&self, exit: &Exit) -> &'static str {
+    /// A further sentence on a service's exit that no fault has asked for.
+    pub(super) fn advice_on_exit(&self, exit: &Exit) -> Option<String> {
+        self.recipe.service.as_ref()?;
         if exit.is_success() && self.may_be_job() {
-            ". If it is a job, let a service wait for it with `service_completed_successfully`"
+            Some("If it is a job, let a service wait for it with `service_completed_successfully`".to_owned())
         } else if self.recipe.restart == Restart::Never {
-            ". It has no `restart`, so it would stay down"
+            Some("It has no `restart`, so it would stay down".to_owned())
         } else {
-            ""
+            None
         }
     }
 
     /// Before the load, a service with `restart` may exit until the others are ready for it. Returns false for any other node.
     pub(super) fn restart_before_load(self: &Rc<Node>, exit: &Exit) -> bool {
-        if self.recipe.service.is_none() || !exit.has_run() || !self.recipe.restart.follows(exit) {
+        if self.recipe.service.is_none() || !exit.has_run() || !self.may_restart(exit) {
             return false;
         }
+        self.count_restart(exit);
 
         // If it never gets ready, these lines say why.
         let tail = std::mem::take(&mut self.state.borrow_mut().tail);
@@ -122,7 +128,30 @@ impl Node {
             None => return None,
         };
         let lines = tail.to_string().to_lowercase();
+        if lines.contains("permission denied")
+            && let Some(sentence) = self.remark_on_bound_files()
+        {
+            return Some(sentence);
+        }
         parts.iter().any(|part| lines.contains(part)).then(|| remark.to_owned())
+    }
+
+    /// A container that ran as root leaves such files.
+    fn remark_on_bound_files(&self) -> Option<String> {
+        let bound = self.recipe.volumes.iter().filter_map(|volume| match &volume.backing {
+            Backing::Real(path) if !volume.is_read_only => Some(path),
+            _ => None,
+        });
+        let mut entries = bound.flat_map(|path| WalkDir::new(path).sort_by_file_name()).flatten();
+
+        let user = rustix::process::geteuid().as_raw();
+        entries.find_map(|entry| {
+            let owner = entry.metadata().ok()?.uid();
+            let file = visible(&entry.path().to_string_lossy());
+            (owner != user).then(|| {
+                format!("The bound file {file} belongs to the user {owner}, but a service has only your rights")
+            })
+        })
     }
 
     fn remark_on_image(&self) -> Option<String> {

@@ -73,6 +73,7 @@ impl Node {
 
     async fn act(self: &Rc<Node>, action: &Action) {
         if matches!(action, Action::Stop { .. } | Action::Terminate { .. }) {
+            self.restarts.clear();
             self.recorder.downtimes.borrow_mut().begin(self.position, self.recorder.now());
             self.recorder.stops_in_recovery.update(|stops| stops + u64::from(self.state.borrow().is_recovering));
         }

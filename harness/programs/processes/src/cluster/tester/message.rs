@@ -14,12 +14,16 @@ const SHOWN: usize = 500;
 const ERRORS: [&str; 13] =
     ["fail", "error", "assert", "panic", "exception", "expect", "want", "not ok", "_test.go:", "✖", "✕", "×", "●"];
 
+/// Those of them that a line with the cause has, unlike the count of failures at the end of a suite.
+const CAUSES: [&str; 6] = ["error", "assert", "panic", "exception", "not ok", "_test.go:"];
+
 /// The gists of the lines of one start.
 #[derive(Default)]
 pub struct Message {
     all: BTreeSet<String>,
     errors: BTreeSet<String>,
     last: String,
+    last_cause: Option<String>,
 }
 
 impl Message {
@@ -35,10 +39,18 @@ impl Message {
         {
             self.errors.insert(words.clone());
         }
+        if CAUSES.iter().any(|part| lower.contains(part)) {
+            self.last_cause = Some(words.clone());
+        }
         if self.all.len() <= SHORT {
             self.all.insert(words.clone());
         }
         self.last = words;
+    }
+
+    /// The one line that tells most. `None` without any output.
+    pub fn headline(&self) -> Option<&str> {
+        Some(self.last_cause.as_ref().unwrap_or(&self.last).as_str()).filter(|line| !line.is_empty())
     }
 
     /// The lines are sorted, since tests may end in any order.
@@ -67,6 +79,26 @@ mod tests {
     #[test]
     fn numbers_and_folders_do_not_change_a_message() {
         assert_eq!(text_of("/a/test.py:3: got 7 at 10:15"), text_of("/b/c/test.py:4: got 8 at 11:00"));
+    }
+
+    #[test]
+    fn a_status_changes_a_message() {
+        for line in
+            ["curl: (22) The requested URL returned error: N", "E  assert N == 200", "<Response [N]>", "exit code N"]
+        {
+            assert_ne!(text_of(&line.replace('N', "404")), text_of(&line.replace('N', "500")), "{line}");
+        }
+        assert_eq!(text_of("[404] FATAL: no space"), text_of("[500] FATAL: no space"));
+        assert_eq!(text_of("http request took 404 ms"), text_of("http request took 500 ms"));
+    }
+
+    #[test]
+    fn the_headline_is_the_cause_and_not_the_count() {
+        let mut message = Message::default();
+        "collected 4 items\nFAILED test_pay - AssertionError: lost\n1 failed in 0.3s"
+            .lines()
+            .for_each(|line| message.push(line));
+        assert_eq!(message.headline(), Some("FAILED test pay AssertionError lost"));
     }
 
     #[test]

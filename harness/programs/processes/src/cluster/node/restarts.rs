@@ -1,0 +1,127 @@
+//! The exits that `restart` excuses. A policy hides a bug as well as it bridges an outage, so each exit needs a cause, and
+//! the server must stay up once the faults have ended.
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use shakedown_simulator::run::clients::Phase;
+use tokio::time::{Instant, sleep};
+
+use super::Node;
+use super::exits::Exit;
+use crate::cluster::host::Symptom;
+use crate::definition::Restart;
+use crate::error::Error;
+
+/// Docker counts a start as successful after this time.
+const STEADY: Duration = Duration::from_secs(10);
+/// The time after a fault in which the other nodes may not serve yet.
+const AFTERMATH: Duration = Duration::from_secs(60);
+const INTERVAL: Duration = Duration::from_millis(100);
+
+/// The exits of a server since a fault last stopped it.
+#[derive(Default)]
+pub struct Restarts {
+    count: Cell<u32>,
+    /// The longest life that has ended with an error.
+    longest_life: Cell<Duration>,
+    was_last_clean: Cell<bool>,
+}
+
+impl Restarts {
+    pub fn clear(&self) {
+        self.count.take();
+        self.was_last_clean.take();
+    }
+}
+
+impl Restart {
+    fn follows(self, exit: &Exit) -> bool {
+        match self {
+            Restart::Never => false,
+            Restart::OnFailure => !exit.is_success(),
+            Restart::Always => true,
+        }
+    }
+}
+
+impl Node {
+    /// True if the policy starts the server again, and the exit shows no bug.
+    pub(super) fn may_restart(&self, exit: &Exit) -> bool {
+        self.recipe.restart.follows(exit) && self.objection_to_restart(exit).is_none()
+    }
+
+    /// The same, unless a limit of the simulation may have caused the exit.
+    pub(super) fn policy_allows(&self, exit: &Exit) -> bool {
+        self.may_restart(exit) && self.host.suspect_gap(Symptom::Exit).is_none()
+    }
+
+    /// A sentence on why the policy does not excuse an exit that it covers.
+    pub(super) fn objection_to_restart(&self, exit: &Exit) -> Option<String> {
+        let limit = self.recipe.service.as_ref().and_then(|service| service.max_restarts);
+        let is_at_start = self.recorder.began.get().is_none();
+
+        if !self.recipe.restart.follows(exit) {
+            None
+        } else if exit.is_crash() {
+            Some("`restart` excuses no crash".to_owned())
+        } else if exit.is_panic() && self.state.borrow().is_terminating {
+            Some("`restart` excuses no panic in a shutdown".to_owned())
+        } else if let Some(limit) = limit.filter(|limit| self.restarts.count.get() >= *limit) {
+            Some(format!("It has reached the limit of `restart`, which is {limit}, so it would stay down"))
+        } else if !exit.is_clean() && !is_at_start && !self.may_have_met_fault() {
+            Some("`restart` excuses an error only under or after a fault".to_owned())
+        } else {
+            None
+        }
+    }
+
+    /// After the healing, [`Node::stay_up`] decides how long exits may continue.
+    fn may_have_met_fault(&self) -> bool {
+        let is_healed = self.recorder.clients.phase.get() > Phase::Faults;
+        let is_recent = |since: Duration| is_healed || since < self.life() + AFTERMATH;
+
+        let since_command = self.recorder.stopped_by_test_at.get().map(|at| at.elapsed());
+        self.recorder.time_since_fault().is_some_and(is_recent) || since_command.is_some_and(is_recent)
+    }
+
+    /// The time since the start of the present process.
+    fn life(&self) -> Duration {
+        self.state.borrow().started_at.map(|at| at.elapsed()).unwrap_or_default()
+    }
+
+    /// Must be called before the node is killed.
+    pub(super) fn count_restart(&self, exit: &Exit) {
+        let Restarts { count, longest_life, was_last_clean } = &self.restarts;
+        count.update(|count| count + 1);
+        was_last_clean.set(exit.is_clean());
+        if !exit.is_clean() {
+            longest_life.update(|longest| longest.max(self.life()));
+        }
+    }
+
+    /// Waits until a server that was started under load has lived for longer than it did between its errors. A worker has no
+    /// port that would show whether it works.
+    pub async fn stay_up(&self, patience: Duration) -> Result<(), Error> {
+        let is_watched = self.recipe.service.is_some() || self.recipe.restart != Restart::Never;
+        let needed = STEADY.max(2 * self.restarts.longest_life.get()).min(patience.max(STEADY));
+        let deadline = Instant::now() + patience + needed;
+
+        while is_watched && !self.is_steady(needed) && !self.recorder.has_failed() {
+            if Instant::now() > deadline {
+                let exits = self.restarts.count.get();
+                let problem =
+                    format!("after the faults, {} does not stay up: it has exited {exits} times", self.name());
+                return Err(Error::Program(format!("{problem}{}", self.last_words.borrow())));
+            }
+            sleep(INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    fn is_steady(&self, needed: Duration) -> bool {
+        let time_under_load = Duration::from_nanos(self.recorder.now());
+        let has_lasted = self.life() >= needed.min(time_under_load);
+        has_lasted || self.restarts.was_last_clean.get() || self.has_completed.get() || self.has_refused()
+    }
+}
