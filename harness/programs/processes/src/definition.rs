@@ -6,6 +6,7 @@ mod faults;
 pub mod included;
 mod placeholders;
 mod roles;
+mod secrets;
 pub mod starter;
 pub mod terms;
 pub mod test_commands;
@@ -27,6 +28,7 @@ use crate::definition::included::INCLUDED;
 use crate::definition::terms::RECOVERS;
 use crate::definition::test_commands::{TESTS_PASS, TestCommand, TestTable};
 use crate::error::DefinitionError::{self, Invalid};
+use crate::secrets::Secrets;
 use crate::workloads::checks::RULES;
 use crate::workloads::served::{self, Rules};
 pub use faults::{Choice, OwnCommand, meets_programs};
@@ -80,6 +82,8 @@ pub struct Definition {
     images: Option<Paths>,
     #[serde(skip)]
     pub(crate) services: Arc<Services>,
+    #[serde(skip)]
+    pub(crate) secrets: Arc<Secrets>,
     /// The words after the name of a Compose file.
     #[serde(skip)]
     command: Words,
@@ -144,6 +148,7 @@ impl Default for Definition {
             compose: None,
             images: None,
             services: Arc::default(),
+            secrets: Arc::default(),
             command: Words::new(),
             node: None,
             follower: None,
@@ -313,6 +318,7 @@ impl Definition {
         self.resolve_tests().map_err(located)?;
         self.resolve_serving_role().map_err(located)?;
         self.add_defaults();
+        self.collect_secrets();
         self.validate().map_err(located)?;
         Ok(self)
     }

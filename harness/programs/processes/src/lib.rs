@@ -26,6 +26,7 @@
 //! | `error` | the errors of definitions, of the machine, of programs and of hosts |
 //! | `cache` | the folder in the user's cache |
 //! | `process_tree` | finds and signals the descendants of a process |
+//! | `secrets` | masks them in all that a run records |
 //! | `output` | reads the output of programs |
 //! | `protocol` | requests and replies as JSON lines |
 //! | `workloads` | Maelstrom's workloads, and those that only servers have |
@@ -60,6 +61,7 @@ mod pairing;
 mod process_tree;
 mod protocol;
 mod reduce;
+mod secrets;
 mod stacks;
 mod time;
 mod verdict;

@@ -3,6 +3,7 @@
 pub mod overload;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use shakedown_engine::catalogue::JudgedRun;
 use shakedown_engine::failure::capture::wiretap;
@@ -18,6 +19,7 @@ use shakedown_simulator::run::runner::{Execution, Wiretap};
 
 use self::overload::Load;
 use crate::protocol::values::Supports;
+use crate::secrets::Secrets;
 use crate::time;
 
 /// The name of the finding that a server has ended without an excuse.
@@ -54,6 +56,7 @@ pub struct Ran {
     pub load: Load,
     /// `None` if no client has answered `init`.
     pub supports: Option<Supports>,
+    pub secrets: Arc<Secrets>,
     pub traffic: Traffic,
     /// The reason why the run can't count as a pass.
     pub doubt: Option<String>,
@@ -69,7 +72,8 @@ pub struct Observations {
 }
 
 impl Observations {
-    pub fn add_to(self, traffic: &mut Traffic, spec: &RunSpec) {
+    pub fn add_to(mut self, traffic: &mut Traffic, spec: &RunSpec, secrets: &Secrets) {
+        secrets.mask_bytes(self.wiretap.contents_mut());
         traffic.messages = wiretap::messages(&self.wiretap, &spec.nodes);
         if self.files.is_empty() && spec.faults.iter().all(|fault| fault.kind().group() != Group::Disk) {
             return;

@@ -4,6 +4,7 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
@@ -32,6 +33,7 @@ use crate::protocol::bodies;
 use crate::protocol::session::{Accept, NoReply, Transport};
 use crate::protocol::starts::Start;
 use crate::protocol::values::{Supports, Texts};
+use crate::secrets::Secrets;
 use crate::workloads::served::OWN;
 
 /// A program that is silent for this time beyond its own timeout hangs.
@@ -155,13 +157,15 @@ impl ClientPool {
             output,
             ended,
             tail: Rc::clone(&tail),
+            secrets: Arc::clone(&self.recorder.secrets),
             last_id: 0,
             texts: None,
             started: Instant::now(),
             pauses: Rc::clone(&self.pauses[host]),
             recorder: self.has_timeline.then(|| Rc::clone(&self.recorder)),
         };
-        tokio::task::spawn_local(errors.for_each(move |line| tail.borrow_mut().push(line)));
+        let recorder = Rc::clone(&self.recorder);
+        tokio::task::spawn_local(errors.for_each(move |line| tail.borrow_mut().push(&recorder.readable(line))));
         let (nodes, timeout_ms) = (&self.recorder.nodes, self.timeout.as_millis() as u64);
         let serving: Vec<&String> = self.programs.keys().map(|at| &nodes[*at]).collect();
         let init = json!({"type": "init", "node_id": nodes[node], "node_ids": serving, "timeout_ms": timeout_ms});
@@ -361,6 +365,7 @@ struct ClientProcess {
     output: Lines,
     ended: Local<'static, Ended>,
     tail: Rc<RefCell<Tail>>,
+    secrets: Arc<Secrets>,
     last_id: u64,
     /// Present if the program supports texts.
     texts: Option<Texts>,
@@ -409,7 +414,11 @@ impl ClientProcess {
             Some(Ok(line)) => match self.parse(&line).and_then(|reply| accept(&reply).map(|()| reply)) {
                 Ok(reply) => return Ok(reply),
                 Err(problem) => problem.reworded(|problem| {
-                    format!("answered {request} with `{}`: {}", shortened(&line), shortened(&problem))
+                    format!(
+                        "answered {request} with `{}`: {}",
+                        shortened(&self.secrets.mask(&line)),
+                        shortened(&self.secrets.mask(&problem))
+                    )
                 }),
             },
             Some(Err(how)) => ProtocolError::NoAnswer(format!("ended ({how}) instead of answering {request}")),
@@ -430,6 +439,10 @@ impl ClientProcess {
                 }
                 _ => ProtocolError::NotJson,
             })?;
+        // Any other field is judged, and must stay as it is.
+        if let Some(Json::String(text)) = reply.get_mut("text") {
+            *text = self.secrets.mask(text).into_owned();
+        }
         bodies::check_supported(&reply)?;
         if let Some(texts) = self.texts {
             texts.decode(&mut reply);

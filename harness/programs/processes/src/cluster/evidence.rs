@@ -1,7 +1,7 @@
 //! The files that a report to the makers of a server needs. They become the folder `servers` of a kept run.
 
 use std::fs::{self, File};
-use std::io::{self, BufWriter, Write};
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -12,12 +12,14 @@ use shakedown_supervisor::files::create_numbered;
 use super::keeper::protocol::Program;
 use super::recipe::Recipe;
 use crate::definition::Definition;
+use crate::secrets::Secrets;
 
 /// A server that floods its output must not fill the disk.
 const MOST_LOG_BYTES: usize = 256 << 20;
 
 pub struct Evidence {
     pub folder: Arc<Scratch>,
+    secrets: Arc<Secrets>,
     _open: Open,
 }
 
@@ -59,15 +61,15 @@ pub fn keep_open_logs(out: &Path) -> io::Result<Vec<PathBuf>> {
 impl Evidence {
     pub fn empty() -> io::Result<Evidence> {
         let folder = Arc::new(Scratch::new(None)?);
-        Ok(Evidence { _open: Open(folder.path().to_owned()), folder })
+        Ok(Evidence { _open: Open(folder.path().to_owned()), secrets: Arc::default(), folder })
     }
 
     pub fn new(definition: &Definition, run: &str) -> io::Result<Evidence> {
-        let evidence = Evidence::empty()?;
+        let evidence = Evidence { secrets: Arc::clone(&definition.secrets), ..Evidence::empty()? };
         open_runs().push((run.to_owned(), evidence.folder.path().to_owned()));
 
         // With the ending .toml, a plan could name this copy as its system file.
-        fs::write(evidence.folder.path().join("system-file.txt"), &definition.text)?;
+        fs::write(evidence.folder.path().join("system-file.txt"), &*evidence.secrets.mask(&definition.text))?;
 
         let machine = rustix::system::uname();
         let machine = [machine.sysname(), machine.release(), machine.machine()].map(|part| part.to_string_lossy());
@@ -92,7 +94,7 @@ impl Evidence {
 
     /// Writes the configuration of a node, and opens its log.
     pub fn add_node(&self, name: &str, recipe: &Recipe) -> io::Result<Log> {
-        let mut out = BufWriter::new(self.file(&format!("{name}.configuration.txt"))?);
+        let mut text = String::new();
         let steps = [
             ("setup", &recipe.setup[..]),
             ("first start", recipe.first_start.as_slice()),
@@ -101,10 +103,14 @@ impl Evidence {
             ("test", &recipe.tests),
         ];
         for (step, programs) in steps {
-            programs.iter().try_for_each(|program| writeln!(out, "# {step}\n{}\n", command_line(program)))?;
+            text.extend(
+                programs.iter().map(|program| format!("# {step}\n{}\n\n", command_line(program, &self.secrets))),
+            );
         }
-        recipe.files.iter().try_for_each(|(file, content)| writeln!(out, "# file {file}\n{content}"))?;
-        out.flush()?;
+        text.extend(
+            recipe.files.iter().map(|(file, content)| format!("# file {file}\n{}\n", self.secrets.mask(content))),
+        );
+        self.file(&format!("{name}.configuration.txt"))?.write_all(text.as_bytes())?;
 
         self.log(name)
     }
@@ -114,15 +120,16 @@ impl Evidence {
     }
 }
 
-fn command_line(program: &Program) -> String {
+fn command_line(program: &Program, secrets: &Secrets) -> String {
     // Compose may have put the value of a variable into any argument.
     if program.is_in_image {
         let names = Vec::from_iter(program.env.keys().map(String::as_str)).join(" ");
         return format!("{} in its image, with the variables {names}", quoted(&program.words[0]));
     }
 
-    let variables = program.env.iter().map(|(name, value)| format!("{name}={}", quoted(value)));
-    variables.chain(program.words.iter().map(|word| quoted(word).to_string())).collect::<Vec<_>>().join(" ")
+    let shown = |text: &String| quoted(&secrets.mask(text)).to_string();
+    let variables = program.env.iter().map(|(name, value)| format!("{name}={}", shown(value)));
+    variables.chain(program.words.iter().map(shown)).collect::<Vec<_>>().join(" ")
 }
 
 /// The output of a node, across its restarts.

@@ -320,7 +320,7 @@ impl Node {
             .map_err(|error| format!("`{}` can't be started: {error}", program.name()));
         let Running { input, output, errors, ended, crashes } =
             started.inspect_err(|error| self.recorder.abort(error.clone())).map_err(Failed::Other)?;
-        let take = |line: &str| take(&self.recipe.secrets.mask(line));
+        let take = |line: &str| take(&self.recorder.readable(line));
         let _input = is_server.then_some(input);
         if self.state.borrow().is_paused {
             self.host.tell(&Order::Pause);

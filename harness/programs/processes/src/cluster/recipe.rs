@@ -15,7 +15,7 @@ use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::stand_ins::installed::{find_program, is_open_to_all};
 
 use super::keeper::protocol::Program;
-use crate::definition::compose::{Awaited, Backing, Secrets, Service, Volume};
+use crate::definition::compose::{Awaited, Backing, Service, Volume};
 use crate::definition::test_commands::TestCommand;
 use crate::definition::{self, Address, Circumstances, Definition, Placeholders, Restart, Table, Words, included};
 use crate::error::DefinitionError::{self, Invalid};
@@ -39,7 +39,6 @@ pub struct Recipe {
     pub service: Option<Arc<Service>>,
     /// Each one follows those above its target.
     pub volumes: Vec<Volume>,
-    pub secrets: Arc<Secrets>,
     pub setup: Vec<Program>,
     /// An archive of the setup's result, if that is the same for all runs.
     pub files_of_setup: Option<Arc<[u8]>>,
@@ -180,8 +179,7 @@ impl Recipe {
             Some(service) => in_container(values, service, expanded(values, &words)?, &env),
             None => within_reach(values, program(values, &words, &env, &address.directory)?),
         };
-        let secrets = &definition.services.secrets;
-        let as_printed = |text: &str| values.expand(text).map(|text| secrets.mask(&text).into_owned());
+        let as_printed = |text: &str| values.expand(text).map(|text| definition.secrets.mask(&text).into_owned());
         let probe = |probe| match probe {
             definition::Probe { log: Some(text), command: None, output: None } => Ok(Probe::Log(as_printed(&text)?)),
             definition::Probe { log: None, command: Some(words), output } => {
@@ -236,7 +234,6 @@ impl Recipe {
             role: role.name.clone(),
             replica,
             service: role.service.clone(),
-            secrets: Arc::clone(secrets),
             volumes: volumes(values, &keys.volumes.unwrap_or_default())?,
             files_of_setup: None,
             files,

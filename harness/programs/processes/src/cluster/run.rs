@@ -54,7 +54,7 @@ pub fn execute(
             }));
         }
 
-        let recorder = Rc::new(Recorder::new(spec, shared));
+        let recorder = Rc::new(Recorder::new(spec, shared).with_secrets(&definition.secrets));
         let driven = drive(definition, spec, clients, terms, &recorder, stop)
             .inspect_err(|error| recorder.abort(error.to_string()));
 
@@ -102,7 +102,7 @@ pub fn execute(
 /// Tries whether the tests of a plan that has passed notice that all nodes have lost their data.
 pub fn erase_under_tests(definition: &Definition, spec: &RunSpec, passed: &Exercise) -> Erasure {
     let try_out = || -> Result<Erasure, Error> {
-        let recorder = &Rc::new(Recorder::new(spec, Shared::new(0, 0)));
+        let recorder = &Rc::new(Recorder::new(spec, Shared::new(0, 0)).with_secrets(&definition.secrets));
         let evidence = Evidence::new(definition, &spec.name)?;
         let hosts =
             recorder.time.start_hosts(ServerRun { definition, spec, recorder, has_faketime: false, stop: None })?;

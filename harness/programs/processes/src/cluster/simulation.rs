@@ -28,13 +28,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Wake, Waker};
 use std::time::Duration;
 
-use shakedown_results::record::traffic::FileChange;
 use shakedown_simulator::faults::Kind;
 use shakedown_simulator::plan::spec::{RunSpec, SwitchSpec};
 use shakedown_simulator::run::runner::{ProgramHosts, host_names};
 use shakedown_supervisor::containers::NAME_SERVER;
 use shakedown_supervisor::files::Layer;
-use shakedown_supervisor::{Clocks, Event, Limit, Machines, REPORTS, Setup, Supervisor, Switches};
+use shakedown_supervisor::{Clocks, Event, FileNote, Limit, Machines, REPORTS, Setup, Supervisor, Switches};
 
 use super::host::{Failed, Host};
 use super::testbed::Testbed;
@@ -81,7 +80,8 @@ pub struct Simulation {
     slots: Vec<Slot>,
     pipes: RefCell<Pipes>,
     environment: RefCell<Environment>,
-    files: RefCell<Vec<FileChange>>,
+    /// Each use of a file, with its node and its time.
+    files: RefCell<Vec<(String, u64, FileNote)>>,
     project: PathBuf,
     containers: Containers,
     /// See [`Surroundings::files_of_setups`].

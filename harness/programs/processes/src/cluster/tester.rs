@@ -17,7 +17,6 @@ mod skips;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::time::Duration;
 
 use shakedown_checkers::Value;
@@ -35,7 +34,6 @@ use super::keeper::protocol::Program;
 use super::node::Node;
 use super::testbed::Testbed;
 use crate::definition::Definition;
-use crate::definition::compose::Secrets;
 use crate::definition::test_commands::{FAILED, HANGING, TESTS_PASS, TestCommand, When};
 use crate::driver::Recorder;
 use crate::error::Error;
@@ -69,7 +67,6 @@ pub struct Tester {
     /// A serial command has it alone, and parallel ones share it.
     turn: RwLock<()>,
     log: RefCell<Log>,
-    secrets: Arc<Secrets>,
     starts: Cell<u32>,
     /// The starts that have not ended.
     running: Cell<u32>,
@@ -150,7 +147,6 @@ impl Tester {
             ready: Duration::from_millis(definition.ready_ms),
             turn: RwLock::new(()),
             log: RefCell::new(log),
-            secrets: Arc::clone(&definition.services.secrets),
             starts: Cell::new(0),
             running: Cell::new(0),
             unreached: RefCell::new(Some(String::new())),

@@ -27,8 +27,8 @@ use super::faults::AIMED;
 use super::{Definition, Role, Words};
 use crate::error::DefinitionError::{self, Invalid};
 use crate::images::{Image, Search, Sources};
+use crate::secrets::Secrets;
 use project::Project;
-pub use secrets::Secrets;
 pub use service::{Awaited, Service, role_name};
 pub use storage::{Backing, Volume};
 
@@ -122,7 +122,7 @@ pub struct Services {
     pub all: Vec<Arc<Service>>,
     /// Each key without an effect, with the services that have it.
     pub unused_keys: BTreeMap<String, Vec<String>>,
-    pub secrets: Arc<Secrets>,
+    pub secrets: Secrets,
 }
 
 impl Services {
@@ -145,7 +145,7 @@ impl Services {
             return Err(Invalid("it has no service. Those of a profile need COMPOSE_PROFILES".to_owned()));
         }
 
-        let mut services = Services { secrets: Arc::new(Secrets::of(&project)), ..Services::default() };
+        let mut services = Services { secrets: secrets::collect(&project), ..Services::default() };
         for (name, keys) in &project.services {
             keys.refuse_impossible().map_err(of_service(name))?;
             storage::check(keys).map_err(of_service(name))?;

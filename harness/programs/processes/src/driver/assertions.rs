@@ -13,6 +13,7 @@ use shakedown_simulator::run::runner::Finding;
 use shakedown_workloads::interned;
 
 use crate::output::shortened;
+use crate::secrets::Secrets;
 
 /// The variable that names the file for those lines.
 const VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
@@ -114,13 +115,13 @@ impl Assertion {
         self.hit && (self.condition || !matches!(self.assert_type, Kind::Sometimes))
     }
 
-    fn sentence(&self, host: &str) -> String {
+    fn sentence(&self, host: &str, secrets: &Secrets) -> String {
         let mut sentence = format!("on {host}, the assertion failed");
         if let Some(Location { file, begin_line }) = self.location.as_ref().filter(|place| !place.file.is_empty()) {
             sentence += &format!(" at {}:{begin_line}", shortened(file));
         }
         if let Some(details) = self.details.as_ref().filter(|details| details.get() != "{}") {
-            sentence += &format!(", with {}", shortened(details.get()));
+            sentence += &format!(", with {}", shortened(&secrets.mask(details.get())));
         }
         sentence
     }
@@ -148,7 +149,14 @@ pub struct Malformed {
 
 impl Assertions {
     /// Takes the bytes of one write. Returns the first violation of each assertion.
-    pub fn read(&mut self, process: i32, bytes: &[u8], host: &str, at: u64) -> Result<Vec<Finding>, Malformed> {
+    pub fn read(
+        &mut self,
+        process: i32,
+        bytes: &[u8],
+        host: &str,
+        at: u64,
+        secrets: &Secrets,
+    ) -> Result<Vec<Finding>, Malformed> {
         let mut violations = Vec::new();
         for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
             let mut line = self.unfinished.remove(&process).unwrap_or_default();
@@ -157,7 +165,7 @@ impl Assertions {
             let text = String::from_utf8_lossy(&line);
             match serde_json::from_str(&text) {
                 Ok(Line { antithesis_assert: Some(assertion), .. }) => {
-                    violations.extend(self.judge(&assertion, host, at))
+                    violations.extend(self.judge(&assertion, host, at, secrets))
                 }
                 Ok(Line { shakedown_stop_faults: Some(seconds), .. }) => {
                     self.calm_ms = self.calm_ms.max(Some((seconds * 1e3) as u64));
@@ -166,20 +174,25 @@ impl Assertions {
                 Ok(_) => {}
                 Err(error) if error.is_eof() && !text.ends_with('\n') => _ = self.unfinished.insert(process, line),
                 Err(_) if !KEYS.iter().any(|key| text.contains(key)) => {}
-                Err(cause) => return Err(Malformed { cause, line: shortened(text.trim()) }),
+                Err(cause) => return Err(Malformed { cause, line: shortened(&secrets.mask(text.trim())) }),
             }
         }
         Ok(violations)
     }
 
-    fn judge(&mut self, assertion: &Assertion, host: &str, at: u64) -> Option<Finding> {
-        let message = shortened(&assertion.message);
+    fn judge(&mut self, assertion: &Assertion, host: &str, at: u64, secrets: &Secrets) -> Option<Finding> {
+        let message = shortened(&secrets.mask(&assertion.message));
         if assertion.must_hit {
             *self.reach.entry(message.clone()).or_default() += u64::from(assertion.is_reached());
         }
 
         let name = interned(&format!("{}: {message}", assertion.violation()?));
-        self.broken.insert(message).then(|| Finding { name, claim: None, sentence: assertion.sentence(host), at })
+        self.broken.insert(message).then(|| Finding {
+            name,
+            claim: None,
+            sentence: assertion.sentence(host, secrets),
+            at,
+        })
     }
 }
 
@@ -211,8 +224,9 @@ mod tests {
             ("reachability", [false, true, true], Some("unreachable: m"), None),
         ] {
             let mut assertions = Assertions::default();
-            let finding =
-                line(kind, flags).iter().find_map(|byte| assertions.read(1, &[*byte], "n1", 0).unwrap().pop());
+            let finding = line(kind, flags)
+                .iter()
+                .find_map(|byte| assertions.read(1, &[*byte], "n1", 0, &Secrets::default()).unwrap().pop());
             assert_eq!(finding.map(|finding| finding.name), failure, "{kind} {flags:?}");
             assert_eq!(assertions.reach.get("m").copied(), reached, "{kind} {flags:?}");
         }
@@ -226,7 +240,11 @@ mod tests {
             let at = chance.random_range(r#"{"antithesis_assert""#.len()..damaged.len());
             damaged[at] = chance.random();
             damaged.push(b'\n');
-            assert!(!Assertions::default().read(1, &damaged, "n1", 0).is_ok_and(|found| found.is_empty()));
+            assert!(
+                !Assertions::default()
+                    .read(1, &damaged, "n1", 0, &Secrets::default())
+                    .is_ok_and(|found| found.is_empty())
+            );
         }
     }
 }

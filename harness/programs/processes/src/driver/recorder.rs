@@ -6,6 +6,7 @@ use std::future::poll_fn;
 use std::io;
 use std::pin::pin;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use shakedown_checkers::sorting::SharedSort;
@@ -32,6 +33,7 @@ use super::downtimes::Downtimes;
 use super::monitor::Monitor;
 use super::notes::{Notes, Stage};
 use crate::protocol::values::Supports;
+use crate::secrets::Secrets;
 use crate::time::{self, Time};
 use crate::verdict::Ran;
 use crate::verdict::overload::{AssumedLoad, Load};
@@ -44,6 +46,7 @@ const MAX_MESSAGES: usize = 20;
 pub struct Recorder {
     pub time: &'static dyn Time,
     pub nodes: Vec<String>,
+    pub secrets: Arc<Secrets>,
     pub clients: Rc<Shared>,
     pub nemesis: RefCell<Nemesis>,
     /// The time from the launch until all nodes and clients were ready. Everything before it has the time 0.
@@ -134,6 +137,7 @@ impl Recorder {
         Recorder {
             time,
             nodes: spec.nodes.clone(),
+            secrets: Arc::default(),
             clients: Rc::new(clients.recording_steps()),
             nemesis: RefCell::new(Nemesis::of(spec)),
             began: OnceCell::new(),
@@ -183,6 +187,15 @@ impl Recorder {
             monitor: RefCell::new(time.start_monitor(launched)),
             notes: RefCell::new(Notes::new(spec)),
         }
+    }
+
+    pub fn with_secrets(self, secrets: &Arc<Secrets>) -> Recorder {
+        Recorder { secrets: Arc::clone(secrets), ..self }
+    }
+
+    /// A line of a program without its colours and secrets.
+    pub fn readable(&self, line: &str) -> String {
+        self.secrets.mask(&anstream::adapter::strip_str(line).to_string()).into_owned()
     }
 
     fn since_launch(&self) -> Duration {
@@ -244,7 +257,7 @@ impl Recorder {
     /// Judges the bytes that a process has written for its assertions.
     pub fn read_assertions(&self, process: i32, bytes: &[u8], host: &str) {
         let mut assertions = self.assertions.borrow_mut();
-        match assertions.read(process, bytes, host, self.now()) {
+        match assertions.read(process, bytes, host, self.now(), &self.secrets) {
             Ok(violations) => self.findings.borrow_mut().extend(violations),
             Err(error) => self.give_up(format!("on {host}, {error}")),
         }
@@ -453,6 +466,7 @@ impl Recorder {
             listings: self.listings.take(),
             execution,
             load: Load { samples, startup_ns, assumed: self.assumed_load.get() },
+            secrets: Arc::clone(&self.secrets),
             traffic: Traffic { messages, ..Traffic::default() },
             doubt: self.error.get().cloned().or(self.unfinished.take()),
         }

@@ -219,7 +219,7 @@ impl Time for SimulatedTime {
 
         record.set_environment(observations.environment);
         if record.verdict == VerdictWord::Invalid && !ran.execution.passages.is_empty() {
-            observations.add_to(&mut ran.traffic, spec);
+            observations.add_to(&mut ran.traffic, spec, &ran.secrets);
         }
     }
 

@@ -5,10 +5,21 @@ use shakedown_results::record::traffic::{FileChange, READ_FILE};
 use shakedown_results::{plural, visible};
 use shakedown_supervisor::{FileNote, FileUse};
 
+use crate::secrets::Secrets;
+
 /// The number of uses that a run keeps.
 pub const MOST: usize = 50_000;
 
-pub fn describe(node: &str, at: u64, FileNote { position, file, what }: FileNote) -> FileChange {
+/// Describes the uses, each with its node and its time.
+pub fn describe_all(mut uses: Vec<(String, u64, FileNote)>, secrets: &Secrets) -> Vec<FileChange> {
+    secrets.mask_bytes(uses.iter_mut().filter_map(|(.., note)| match &mut note.what {
+        FileUse::Read { start, .. } | FileUse::Wrote { start, .. } => Some(&mut start[..]),
+        _ => None,
+    }));
+    uses.into_iter().map(|(node, at, note)| describe(&node, at, note, secrets)).collect()
+}
+
+fn describe(node: &str, at: u64, FileNote { position, file, what }: FileNote, secrets: &Secrets) -> FileChange {
     let data = |length, place, start: &[u8]| {
         format!("{} {place} {file}{}", plural(length, "byte"), excerpt_of_file(&file, start))
     };
@@ -24,6 +35,6 @@ pub fn describe(node: &str, at: u64, FileNote { position, file, what }: FileNote
         FileUse::Missed => ("opened", format!("{file}, which did not exist"), Vec::new()),
     };
 
-    let words = visible(&format!("{action} {object}"));
+    let words = visible(&secrets.mask(&format!("{action} {object}")));
     FileChange { node: node.to_owned(), at, action, words, bytes, is_loss: false, order: position }
 }

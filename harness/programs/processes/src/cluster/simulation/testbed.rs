@@ -14,7 +14,7 @@ use shakedown_supervisor::containers::Container;
 use shakedown_system::Local;
 use shakedown_workloads::interned;
 
-use super::{Containers, Simulation, Surroundings, directory, gaps};
+use super::{Containers, Simulation, Surroundings, directory, file_uses, gaps};
 use crate::cluster::addresses::{simulated_addresses, simulated_circumstances};
 use crate::cluster::evidence::TextFile;
 use crate::cluster::recipe::Recipe;
@@ -134,7 +134,8 @@ impl Testbed for Simulation {
         ran.execution.programs.steps_since_start = self.recorder.steps_of_load.get();
         ran.execution.programs.has_reached_limit = self.has_reached_limit.get();
         ran.execution.programs.switches = self.switches.take();
-        ran.observations = Some(Observations { environment, wiretap, files: self.files.take() });
+        let files = file_uses::describe_all(self.files.take(), &self.recorder.secrets);
+        ran.observations = Some(Observations { environment, wiretap, files });
         ran.execution.system_calls = Some(Arc::new(Calls(journal)));
 
         vec![TextFile { name: "environment.txt", text: description }, TextFile { name: gaps::FILE, text: gaps }]

@@ -135,7 +135,7 @@ impl World for OfHost<'_> {
         if let Some(node) = recorder.nodes.get(self.host)
             && files.len() < file_uses::MOST
         {
-            files.push(file_uses::describe(node, recorder.now(), note));
+            files.push((node.clone(), recorder.now(), note));
         }
     }
 
@@ -144,6 +144,7 @@ impl World for OfHost<'_> {
     }
 
     fn note_gap(&self, gap: Gap) {
+        let gap = Gap { what: self.simulation.recorder.secrets.mask(&gap.what).into_owned(), ..gap };
         let at = self.simulation.time_under_load();
         // A program that ignores the error may break a guarantee, so the story needs the refusal.
         if gap.kind == GapKind::Refused && at.is_some() {

@@ -166,7 +166,7 @@ impl Tester {
         let message = RefCell::<Message>::default();
         let skips = Cell::new(0_u64);
         let take = |line: &str| {
-            let line = &*self.secrets.mask(line);
+            let line = &self.recorder.readable(line);
             self.log.borrow_mut().push(&format!("{number}| {line}"));
             output.borrow_mut().push(line);
             message.borrow_mut().push(line);

@@ -1,0 +1,246 @@
+//! Keeps secrets out of all that a run saves or prints. Whatever a run takes from its programs passes through
+//! [`Secrets`] first: their output, their messages, the excerpts of their files, and their assertions.
+
+use std::borrow::Cow;
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use base64::Engine;
+use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
+use memchr::memmem;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+
+/// Shorter values are also words of ordinary messages.
+const MIN_SECRET: usize = 6;
+const MIN_SETTING: usize = 12;
+/// A message or an excerpt may end within a secret. A shorter piece stays.
+const MIN_PIECE: usize = 4;
+
+/// The parts of the name of a variable or an option that has a secret, and the endings of one that only says where it is.
+const OF_SECRETS: [&str; 6] = ["PASS", "PWD", "SECRET", "TOKEN", "KEY", "CREDENTIAL"];
+const OF_PLACES: [&str; 3] = ["FILE", "PATH", "DIR"];
+/// The characters that RFC 3986 does not leave alone.
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
+#[derive(Clone, Debug, Default)]
+pub struct Secrets {
+    /// The longest comes first, since it may contain another.
+    values: BTreeSet<Value>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Value {
+    length: Reverse<usize>,
+    text: String,
+    /// True for a value that only may be a secret. Messages and files keep it.
+    is_setting: bool,
+    name: String,
+}
+
+impl Secrets {
+    /// Adds each line of a secret, in each form that a request may give it.
+    pub fn add(&mut self, name: &str, secret: &str) {
+        for line in secret.lines().filter(|line| line.len() >= MIN_SECRET) {
+            encodings(line).into_iter().for_each(|text| self.insert(name, text, false));
+        }
+    }
+
+    /// Adds the value if the name says that it is a secret, and the password of any URL in it.
+    pub fn add_variable(&mut self, name: &str, value: &str) {
+        if is_name_of_secret(name) {
+            self.add(name, value);
+        }
+        for password in passwords_in(value) {
+            self.add("PASSWORD", password);
+            self.add("PASSWORD", &percent_decode_str(password).decode_utf8_lossy());
+        }
+    }
+
+    /// Like [`Secrets::add_variable`], for a variable that the user may have filled with a secret under any name.
+    pub fn add_setting(&mut self, name: &str, value: &str) {
+        self.add_variable(name, value);
+        if !value.starts_with('/') {
+            let lines = value.lines().filter(|line| line.len() >= MIN_SETTING);
+            lines.for_each(|line| self.insert(name, line.to_owned(), true));
+        }
+    }
+
+    /// Adds those of `--password VALUE`, `--password=VALUE` and `PASSWORD=VALUE`, also within a script.
+    pub fn add_command(&mut self, command: &[String]) {
+        let split =
+            |word: &String| shlex::split(word).filter(|words| words.len() > 1).unwrap_or_else(|| vec![word.clone()]);
+        let words = Vec::from_iter(command.iter().flat_map(split));
+
+        for (at, word) in words.iter().enumerate() {
+            self.add_variable("", word);
+            let (name, value) = match (word.split_once('='), words.get(at + 1)) {
+                (Some(pair), _) => pair,
+                (None, Some(next)) if word.starts_with('-') => (word.as_str(), next.as_str()),
+                (None, _) => continue,
+            };
+            // A script names its variables, and another option may follow a flag.
+            if !value.starts_with(['$', '-', '/']) {
+                self.add_variable(name.trim_start_matches('-'), value);
+            }
+        }
+    }
+
+    fn insert(&mut self, name: &str, text: String, is_setting: bool) {
+        self.values.insert(Value { length: Reverse(text.len()), text, is_setting, name: name.to_owned() });
+    }
+
+    /// Forgets the values that are part of a text which everybody knows.
+    pub fn forget_parts_of(&mut self, public: &str) {
+        self.values.retain(|value| !public.contains(&value.text));
+    }
+
+    /// Replaces each value by `$NAME`.
+    pub fn mask<'a>(&self, text: &'a str) -> Cow<'a, str> {
+        let mut text = Cow::Borrowed(text);
+        for value in &self.values {
+            if text.contains(&value.text) {
+                text = text.replace(&value.text, &format!("${}", value.name)).into();
+            }
+        }
+        text
+    }
+
+    /// Overwrites each secret with stars, so that the lengths within a protocol stay right.
+    pub fn mask_bytes<'a>(&self, all: impl Iterator<Item = &'a mut [u8]>) {
+        let secrets =
+            Vec::from_iter(self.values.iter().filter(|value| !value.is_setting).map(|value| value.text.as_bytes()));
+        let finders = Vec::from_iter(secrets.iter().map(memmem::Finder::new));
+        let pieces = BTreeSet::from_iter(secrets.iter().flat_map(|secret| secret.windows(MIN_PIECE)));
+
+        for bytes in all {
+            for finder in &finders {
+                for start in Vec::from_iter(finder.find_iter(bytes)) {
+                    bytes[start..][..finder.needle().len()].fill(b'*');
+                }
+            }
+
+            let mut edges = bytes.windows(MIN_PIECE);
+            if [edges.next(), edges.next_back()].into_iter().flatten().any(|edge| pieces.contains(edge)) {
+                secrets.iter().for_each(|secret| mask_edges(bytes, secret));
+            }
+        }
+    }
+}
+
+/// Overwrites the beginning of a secret at the end of the bytes, and its end at their beginning.
+fn mask_edges(bytes: &mut [u8], secret: &[u8]) {
+    for length in (MIN_PIECE..secret.len().min(bytes.len() + 1)).rev() {
+        if bytes.ends_with(&secret[..length]) {
+            let start = bytes.len() - length;
+            bytes[start..].fill(b'*');
+        }
+        if bytes.starts_with(&secret[secret.len() - length..]) {
+            bytes[..length].fill(b'*');
+        }
+    }
+}
+
+fn is_name_of_secret(name: &str) -> bool {
+    let name = name.to_uppercase();
+    let is_of_place = OF_PLACES.iter().any(|ending| name.ends_with(ending)) || matches!(&*name, "PWD" | "OLDPWD");
+    !is_of_place && OF_SECRETS.iter().any(|part| name.contains(part))
+}
+
+/// Those of `scheme://user:password@host`, and of parameters such as `password=…` in a URL or a connection string.
+fn passwords_in(text: &str) -> impl Iterator<Item = &str> {
+    let of_users = text.split("://").skip(1).filter_map(|rest| {
+        let url = rest.split(char::is_whitespace).next()?;
+        Some(url.rsplit_once('@')?.0.split_once(':')?.1)
+    });
+    let parameters = text.split(['?', '&', ';', ' ']).skip(1).filter_map(|parameter| parameter.split_once('='));
+    let of_parameters = parameters.filter(|(name, _)| is_name_of_secret(name)).map(|(_, value)| value);
+
+    of_users.chain(of_parameters).filter(|password| !password.starts_with('$'))
+}
+
+fn encodings(secret: &str) -> Vec<String> {
+    let in_url = utf8_percent_encode(secret, RESERVED).to_string();
+    let in_json = serde_json::json!(secret).to_string();
+
+    let mut all = vec![secret.to_owned(), in_json[1..in_json.len() - 1].to_owned()];
+    all.extend([in_url.replace("%20", "+"), in_url.replace("%2F", "/"), in_url]);
+    all.extend(in_base64(secret));
+    all
+}
+
+/// A secret may begin at any byte of a group of three, as after the user in a header `Authorization`. The digits that it
+/// shares with its neighbours are left out.
+fn in_base64(secret: &str) -> Vec<String> {
+    let mut all = Vec::new();
+    for before in 0..3_usize {
+        let bytes = [&[0; 2][..before], secret.as_bytes()].concat();
+        let own_digits = (8 * before).div_ceil(6)..8 * bytes.len() / 6;
+        all.extend(
+            [STANDARD_NO_PAD, URL_SAFE_NO_PAD].map(|alphabet| alphabet.encode(&bytes)[own_digits.clone()].to_owned()),
+        );
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn masked(secrets: &Secrets, text: &str) -> String {
+        let mut bytes = text.as_bytes().to_vec();
+        secrets.mask_bytes([&mut bytes[..]].into_iter());
+        String::from_utf8(bytes).unwrap()
+    }
+
+    #[test]
+    fn secrets_are_masked_and_ordinary_words_stay() {
+        let mut secrets = Secrets::default();
+        let variables = [
+            ("POSTGRES_PASSWORD", "postgres"),
+            ("API_KEY", "/k3$y+"),
+            ("URL", "db://u:p%40ssw0rd@db"),
+            ("DSN", "host=db password=in-a-dsn"),
+            ("MODE", "production"),
+            ("DATA", "/var/lib/postgresql"),
+            ("TOKEN_FILE", "/run/secrets/token"),
+        ];
+        variables.into_iter().for_each(|(name, value)| secrets.add_setting(name, value));
+        secrets.forget_parts_of("postgres:16");
+
+        assert_eq!(secrets.mask("db://u:p%40ssw0rd@db with /k3$y+"), "$URL with $API_KEY");
+        assert_eq!(secrets.mask("p@ssw0rd or in-a-dsn"), "$PASSWORD or $PASSWORD");
+        let ordinary = "production in /var/lib/postgresql, with /run/secrets/token";
+        assert_eq!(secrets.mask(ordinary), ordinary);
+    }
+
+    #[test]
+    fn arguments_are_secrets_by_their_names() {
+        let mut secrets = Secrets::default();
+        let command = ["sh", "-c", "serve --requirepass 'first one' --keyspace-hits --verbose", "--token=second"];
+        secrets.add_command(&command.map(str::to_owned));
+
+        assert_eq!(secrets.mask("first one, second, --verbose"), "$requirepass, $token, --verbose");
+    }
+
+    #[test]
+    fn a_request_shows_no_encoding_of_a_secret() {
+        let mut secrets = Secrets::default();
+        secrets.add("S", "a \"b\"/c&d");
+
+        assert_eq!(masked(&secrets, "?s=a+%22b%22%2Fc%26d "), "?s=***************** ");
+        assert_eq!(masked(&secrets, r#"{"s":"a \"b\"/c&d"}"#), r#"{"s":"***********"}"#);
+        for user in ["u:", "us:", "use:"] {
+            let header = STANDARD_NO_PAD.encode(format!("{user}a \"b\"/c&d"));
+            assert!(masked(&secrets, &header).contains("***********"), "{header}");
+        }
+    }
+
+    #[test]
+    fn a_secret_that_is_cut_stays_hidden() {
+        let mut secrets = Secrets::default();
+        secrets.add("S", "correct-horse");
+
+        assert_eq!(masked(&secrets, "token=correct-"), "token=********");
+        assert_eq!(masked(&secrets, "horse&more"), "*****&more");
+    }
+}
