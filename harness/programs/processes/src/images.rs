@@ -1,36 +1,48 @@
 //! Finds container images, and unpacks each one once into the user's cache. Nothing here needs root, or starts an image.
 //!
 //! ```text
-//!   an archive of the user ────────┐                  CACHE/images/DIGEST/config.json
-//!                                  ├─► its layers ──►
-//!   `docker save`, `podman save` ──┘                  CACHE/images/DIGEST/root/
+//!   an archive of the user ────────┐
+//!                                  ├─► its layers ──► its tree of files
+//!   `docker save`, `podman save` ──┘
 //! ```
 
 mod archive;
 mod layers;
+mod store;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
 
+use chrono::DateTime;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use shakedown_results::visible;
 
 use crate::cache::cache;
 use archive::{Archive, Manifest};
+use layers::{Layer, Size, Tree};
+use store::{CONFIGURATION, Store};
 
 const ENGINES: [&str; 2] = ["docker", "podman"];
+/// The start of 2013, in which Docker appeared, in seconds since 1970.
+const FIRST_BUILD: u64 = 1_356_998_400;
 
 #[derive(Clone, Debug)]
 pub struct Image {
     pub name: String,
-    /// Its id, as `docker images --no-trunc` shows it.
+    /// That of its configuration, which is its id in most engines.
     pub digest: String,
     pub root: PathBuf,
     pub settings: Settings,
+    /// `None` if its build has left that out, or has fixed it for the sake of reproducibility.
+    pub created: Option<SystemTime>,
+    /// See [`Store::hold`].
+    _hold: Arc<File>,
 }
 
 /// See "Image Configuration" in the image specification of OCI. `Healthcheck` is an addition of Docker.
@@ -57,6 +69,7 @@ pub struct Healthcheck {
 struct Configuration {
     os: String,
     architecture: String,
+    created: Option<String>,
     config: Option<Settings>,
     rootfs: Layers,
 }
@@ -76,32 +89,26 @@ pub enum Search {
 /// The places in which images are looked for.
 pub struct Sources {
     archives: Vec<Archive>,
-    cache: PathBuf,
+    store: Store,
 }
 
 impl Sources {
     pub fn open(archives: &[PathBuf]) -> io::Result<Sources> {
-        let cache = cache()?.join("images");
-        let mut builder = fs::DirBuilder::new();
-        // Images may have secrets.
-        #[cfg(unix)]
-        std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-        builder.recursive(true).create(&cache).map_err(at(&cache))?;
-
-        let archives = archives.iter().map(|path| Archive::open(path, &cache).map_err(at(path)));
-        Ok(Sources { archives: archives.collect::<io::Result<_>>()?, cache })
+        let store = Store::open(cache()?.join("images"))?;
+        let archives = archives.iter().map(|path| Archive::open(path, &store.folder).map_err(at(path)));
+        Ok(Sources { archives: archives.collect::<io::Result<_>>()?, store })
     }
 
     /// Takes the first of these names that an archive has, or else an engine.
     pub fn find(&self, names: &[String]) -> io::Result<Search> {
+        let _lock = self.store.lock()?;
         let mut searched = Vec::new();
 
         for archive in &self.archives {
             for name in names {
                 if let Some(manifest) = archive.find(name) {
-                    let digest = digest_of(&archive.read(&manifest.config)?);
-                    let image = self.cached(name, digest, |folder| unpack(archive, manifest, folder));
-                    return image.map_err(at(&archive.path));
+                    let digest = self.unpack(name, archive, manifest).map_err(at(&archive.path))?;
+                    return self.found(name, digest);
                 }
             }
             searched.push(format!("{} has {}", archive.path.display(), archive.names()));
@@ -110,7 +117,7 @@ impl Sources {
         for engine in ENGINES {
             for (nth, name) in names.iter().enumerate() {
                 match ask(Command::new(engine).args(["image", "inspect", "--format", "{{.Id}}", "--", name])) {
-                    Ok(id) => return self.cached(name, id.clone(), |folder| save(engine, &id, folder)),
+                    Ok(id) => return self.found(name, self.take_from(engine, name, &id)?),
                     Err(error) if nth == 0 => searched.push(format!("{engine}: {error}")),
                     Err(_) => {}
                 }
@@ -119,70 +126,108 @@ impl Sources {
         Ok(Search::Missing(searched))
     }
 
-    /// Calls `fill` with an empty folder, unless the cache has the image.
-    fn cached(&self, name: &str, digest: String, fill: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<Search> {
-        let digits = digest.trim_start_matches("sha256:");
-        if digits.len() != 64 || !digits.bytes().all(|digit| digit.is_ascii_hexdigit()) {
-            return Err(io::Error::other(format!("expected a SHA-256 as the id of the image, but got {digest:?}")));
-        }
+    /// Keeps the cache within its bound. The images that were found, here or by another campaign, stay.
+    pub fn trim(&self) -> io::Result<()> {
+        let _lock = self.store.lock()?;
+        self.store.trim()
+    }
 
-        let folder = self.cache.join(digits);
-        if !folder.exists() {
-            // Another campaign may be unpacking the same image.
-            let lock = File::create(self.cache.join("lock"))?;
-            lock.lock()?;
-            if !folder.exists() {
-                _ = writeln!(io::stderr(), "note: unpacking {} once, into {}", visible(name), self.cache.display());
-                self.fill_whole(&folder, fill)?;
-            }
-        }
+    fn found(&self, name: &str, digest: String) -> io::Result<Search> {
+        let folder = self.store.image(&digest)?;
+        let configuration: Configuration = serde_json::from_slice(&fs::read(folder.join(CONFIGURATION))?)?;
 
-        let configuration: Configuration = serde_json::from_slice(&fs::read(folder.join("config.json"))?)?;
         Ok(Search::Found(Box::new(Image {
             name: name.to_owned(),
-            digest: format!("sha256:{digits}"),
+            digest,
             root: folder.join("root"),
+            created: configuration.created(),
             settings: configuration.config.unwrap_or_default(),
+            _hold: Arc::new(self.store.hold(&folder)?),
         })))
     }
 
-    /// The folder appears only once it is complete.
-    fn fill_whole(&self, folder: &Path, fill: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
-        let partial = self.cache.join("partial");
-        _ = fs::remove_dir_all(&partial);
-        fs::create_dir(&partial)?;
+    /// Returns the digest of the image.
+    fn take_from(&self, engine: &str, name: &str, id: &str) -> io::Result<String> {
+        let known = self.store.id(id)?;
+        if let Ok(digest) = fs::read_to_string(&known)
+            && self.store.image(&digest)?.exists()
+        {
+            return Ok(digest);
+        }
 
-        let filled = fill(&partial).and_then(|()| fs::rename(&partial, folder));
-        filled.inspect_err(|_| _ = fs::remove_dir_all(&partial))
+        // The next command removes it, should this one be interrupted.
+        let folder = self.store.folder.join("saved");
+        layers::remove(&folder)?;
+        fs::create_dir(&folder)?;
+        let digest = self.save(engine, name, id, &folder);
+        layers::remove(&folder)?;
+
+        let digest = digest?;
+        fs::create_dir_all(known.parent().expect("it is in the cache"))?;
+        fs::write(known, &digest)?;
+        Ok(digest)
+    }
+
+    fn save(&self, engine: &str, name: &str, id: &str, folder: &Path) -> io::Result<String> {
+        let file = folder.join("image.tar");
+        let saved = ask(Command::new(engine).args(["save", "--output"]).arg(&file).arg(id));
+        saved.map_err(|error| io::Error::other(format!("`{engine} save` failed: {error}")))?;
+
+        let archive = Archive::open(&file, folder)?;
+        let manifest = archive.manifests.first().ok_or_else(|| io::Error::other(format!("{engine} saved no image")))?;
+        self.unpack(name, &archive, manifest)
+    }
+
+    /// Unpacks those parts of an image that the cache lacks. Returns its digest.
+    fn unpack(&self, name: &str, archive: &Archive, manifest: &Manifest) -> io::Result<String> {
+        let text = archive.read(&manifest.config)?;
+        let digest = digest_of(&text);
+
+        self.store.fill(&self.store.image(&digest)?, |folder| {
+            _ = writeln!(io::stderr(), "note: unpacking {} once, into {}", visible(name), self.store.folder.display());
+            self.build_tree(archive, manifest, &serde_json::from_slice(&text)?, folder.join("root"))?;
+            fs::write(folder.join(CONFIGURATION), &text)
+        })?;
+        Ok(digest)
+    }
+
+    fn build_tree(
+        &self,
+        archive: &Archive,
+        manifest: &Manifest,
+        configuration: &Configuration,
+        root: PathBuf,
+    ) -> io::Result<()> {
+        let Configuration { os, architecture, rootfs, .. } = configuration;
+        if os != "linux" || architecture != "amd64" {
+            return Err(io::Error::other(format!("it is for {os}/{architecture}, and only linux/amd64 is simulated")));
+        }
+        if rootfs.diff_ids.len() != manifest.layers.len() {
+            return Err(io::Error::other("its manifest and its configuration list different layers"));
+        }
+
+        let mut tree = Tree::create(root)?;
+        let mut size = Size::default();
+        for (member, digest) in manifest.layers.iter().zip(&rootfs.diff_ids) {
+            let folder = self.store.layer(digest)?;
+            self.store
+                .fill(&folder, |empty| Layer::unpack(archive.member(member)?, digest, empty, size))
+                .map_err(at(member))?;
+
+            let layer = Layer::open(folder)?;
+            size = size.with(layer.size)?;
+            tree.apply(&layer).map_err(at(member))?;
+        }
+        Ok(())
     }
 }
 
-fn save(engine: &str, id: &str, folder: &Path) -> io::Result<()> {
-    let file = folder.join("saved.tar");
-    let saved = ask(Command::new(engine).args(["save", "--output"]).arg(&file).arg(id));
-    saved.map_err(|error| io::Error::other(format!("`{engine} save` failed: {error}")))?;
-
-    let archive = Archive::open(&file, folder)?;
-    let manifest = archive.manifests.first().ok_or_else(|| io::Error::other(format!("{engine} saved no image")))?;
-    unpack(&archive, manifest, folder)?;
-    fs::remove_file(file)
-}
-
-fn unpack(archive: &Archive, manifest: &Manifest, folder: &Path) -> io::Result<()> {
-    let text = archive.read(&manifest.config)?;
-    let Configuration { os, architecture, rootfs, .. } = serde_json::from_slice(&text)?;
-    if os != "linux" || architecture != "amd64" {
-        return Err(io::Error::other(format!("it is for {os}/{architecture}, and only linux/amd64 is simulated")));
+impl Configuration {
+    fn created(&self) -> Option<SystemTime> {
+        let date = DateTime::parse_from_rfc3339(self.created.as_ref()?).ok()?;
+        let seconds = u64::try_from(date.timestamp()).ok().filter(|seconds| *seconds >= FIRST_BUILD)?;
+        Some(SystemTime::UNIX_EPOCH + Duration::new(seconds, date.timestamp_subsec_nanos()))
     }
-    if rootfs.diff_ids.len() != manifest.layers.len() {
-        return Err(io::Error::other("its manifest and its configuration list different layers"));
-    }
-
-    let mut tree = layers::Tree::create(folder.join("root"))?;
-    for (layer, digest) in manifest.layers.iter().zip(&rootfs.diff_ids) {
-        tree.apply(archive.member(layer)?, digest).map_err(at(layer))?;
-    }
-    fs::write(folder.join("config.json"), text)
 }
 
 /// The output of a tool. An error has its last words.

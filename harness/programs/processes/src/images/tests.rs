@@ -1,4 +1,4 @@
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 
 use rand::RngExt;
 use serde_json::json;
@@ -75,12 +75,16 @@ impl Folder {
         self.0.path().join(name)
     }
 
+    fn store(&self) -> Store {
+        Store::open(self.path("cache")).unwrap()
+    }
+
     fn open(&self, archive: &[u8]) -> io::Result<Image> {
         fs::write(self.path("images.tar"), archive)?;
         let archive = Archive::open(&self.path("images.tar"), &self.path("cache"))?;
         archive.find("app").ok_or(io::ErrorKind::NotFound)?;
 
-        match (Sources { archives: vec![archive], cache: self.path("cache") }).find(&["app".to_owned()])? {
+        match (Sources { archives: vec![archive], store: self.store() }).find(&["app".to_owned()])? {
             Search::Found(image) => Ok(*image),
             Search::Missing(_) => unreachable!("the archive has it"),
         }
@@ -209,11 +213,32 @@ fn a_damaged_archive_is_refused_or_gives_the_same_files() {
         damaged[used[chance.random_range(0..used.len())]] = chance.random();
 
         let folder = Folder::new();
-        fs::write(folder.path("images.tar"), damaged).unwrap();
-        if let Ok(archive) = Archive::open(&folder.path("images.tar"), &folder.path("cache"))
-            && unpack(&archive, &archive.manifests[0], &folder.path("cache")).is_ok()
-        {
-            assert_eq!(files(&folder.path("cache/root")), ["link", "new"]);
+        if let Ok(image) = folder.open(&damaged) {
+            assert_eq!(files(&image.root), ["link", "new"]);
         }
     }
+}
+
+#[test]
+fn images_share_the_files_of_their_layers() {
+    let folder = Folder::new();
+    let one = folder.unpack(&[&["base"], &["one"]]).unwrap();
+    let other = folder.unpack(&[&["base"], &["other"]]).unwrap();
+
+    let inode = |image: &Image| image.root.join("base").metadata().unwrap().ino();
+    assert_eq!(inode(&one), inode(&other));
+    assert_eq!(files(&other.root), ["base", "other"]);
+}
+
+#[test]
+fn a_full_cache_loses_the_oldest_image_that_is_not_in_use() {
+    let folder = Folder::new();
+    let in_use = folder.unpack(&[&["base"], &["in-use"]]).unwrap();
+    let [old, new] = ["old-01", "new-01"].map(|name| folder.unpack(&[&["base"], &[name]]).unwrap().root);
+
+    let max_bytes = ("base".len() + "in-use".len() + "new-01".len()) as u64;
+    Store { max_bytes, ..folder.store() }.trim().unwrap();
+
+    assert_eq!([&in_use.root, &old, &new].map(|root| root.exists()), [true, false, true]);
+    assert_eq!(fs::read_dir(folder.path("cache/layers")).unwrap().count(), 3);
 }
