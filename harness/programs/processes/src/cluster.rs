@@ -16,6 +16,7 @@ mod archive;
 mod certificates;
 mod clients;
 mod clock;
+mod docker;
 mod evidence;
 mod host;
 mod keeper;

@@ -25,6 +25,11 @@ pub trait Host {
     /// Starts a program.
     fn run(self: Rc<Self>, program: &Program) -> io::Result<Running>;
 
+    /// Starts a program with the standard streams of a process on another host. Only the simulation can do that.
+    fn run_with_streams_of(self: Rc<Self>, _program: &Program, _process: i32) -> io::Result<Running> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
     /// Something that the simulation has refused, and that may explain a symptom of this host's programs.
     fn suspect_gap(&self, _symptom: Symptom) -> Option<String> {
         None

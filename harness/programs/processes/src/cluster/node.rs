@@ -1,5 +1,6 @@
 //! The life of a real node: its setup, its processes and their output, and the probes for readiness and leadership.
 
+mod commands;
 mod crashes;
 mod exits;
 mod restarts;
@@ -26,6 +27,7 @@ use crate::driver::{Recorder, followed_by, until};
 use crate::error::Error;
 use crate::output::{Tail, gist, shortened};
 use crate::verdict::DEAD_THREAD;
+use commands::Stopper;
 use exits::{Exit, Symptoms};
 use restarts::Restarts;
 pub use service::Container;
@@ -56,6 +58,7 @@ pub struct Node {
     is_damaged: Cell<bool>,
     /// True after a power loss or an allowed exit. It is then a failure if the node does not get ready.
     pub must_come_back: Cell<bool>,
+    stopped_by: Cell<Option<Stopper>>,
     /// True once the run is over.
     is_dismissed: Cell<bool>,
     /// True once a service was seen to listen.
@@ -108,6 +111,7 @@ impl Node {
             set_up_at: Cell::new(SystemTime::now()),
             is_damaged: Cell::new(false),
             must_come_back: Cell::new(false),
+            stopped_by: Cell::new(None),
             is_dismissed: Cell::new(false),
             has_listened: Cell::new(false),
             has_completed: Cell::new(false),
@@ -136,13 +140,21 @@ impl Node {
     }
 
     pub fn start(self: &Rc<Node>) {
+        if self.incarnation().is_some() {
+            return;
+        }
         if self.has_completed.get() && self.recorder.began.get().is_some() {
             let mut nemesis = self.recorder.nemesis.borrow_mut();
             nemesis.observe_ready(self.position);
             return self.recorder.downtimes.borrow_mut().end(self.position, self.recorder.now());
         }
 
-        self.has_completed.set(false);
+        self.has_completed.set(self.recipe.is_suite);
+        if self.recipe.is_suite {
+            return;
+        }
+
+        self.stopped_by.set(None);
         self.mark("the node starts");
         let node = Rc::clone(self);
         let incarnation = spawn_local(async move {

@@ -59,6 +59,8 @@ pub struct Recipe {
     pub has_sync_filter: bool,
     pub runs_as_nobody: bool,
     pub commands: BTreeMap<String, OwnCommand>,
+    /// True for a service whose command is a test. Its container has no process of its own.
+    pub is_suite: bool,
     /// True if clients and tests talk to this node.
     pub serves: bool,
     pub client: Option<Program>,
@@ -248,6 +250,7 @@ impl Recipe {
             has_sync_filter: values.run.has_sync_faults,
             runs_as_nobody: role.refuses_root && values.run.shared_with_nobody.is_some(),
             commands,
+            is_suite: definition.is_suite(role),
             serves,
             tests: if serves { tests(values)? } else { Vec::new() },
             client: (serves && !definition.has_only_tests())
@@ -334,7 +337,7 @@ fn test_program(values: Placeholders<'_>, test: &TestCommand) -> Result<Program,
             in_container(Placeholders { own: home, ..values }, service, words, &role.keys(0).env.unwrap_or_default())?;
         let flags = without_cache_of_go(program.env.get(GOFLAGS).cloned());
         program.env.insert(GOFLAGS.to_owned(), flags);
-        program.env.extend(table(values, &test.env)?);
+        program.env.extend(if test.is_literal { test.env.clone() } else { table(values, &test.env)? });
         return Ok(Program { home: Some(home), ..program });
     }
 

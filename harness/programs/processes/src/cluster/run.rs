@@ -58,6 +58,16 @@ pub fn execute(
         let driven = drive(definition, spec, clients, terms, &recorder, stop)
             .inspect_err(|error| recorder.abort(error.to_string()));
 
+        // The plans of a reduction have no windows, and come from a failure that has stood this trial.
+        if (spec.timeline.is_none() || spec.has_windows())
+            && let Some(test) = recorder.doubtful_test.take()
+            && let Some(mistake) =
+                without_faults(definition, spec, async |servers| servers.find_mistake_in(&test).await)
+        {
+            recorder.findings.take();
+            recorder.abort(mistake);
+        }
+
         let mut ran = recorder.finish();
         ran.facts.waited = recorder.nemesis.borrow().waited();
         if let Ok(Driven { evidence, testbed }) = driven {
@@ -101,7 +111,17 @@ pub fn execute(
 
 /// Tries whether the tests of a plan that has passed notice that all nodes have lost their data.
 pub fn erase_under_tests(definition: &Definition, spec: &RunSpec, passed: &Exercise) -> Erasure {
-    let try_out = || -> Result<Erasure, Error> {
+    let erasure = without_faults(definition, spec, async |servers| servers.erase_under_tests(passed).await.ok());
+    erasure.unwrap_or(Erasure::Untried)
+}
+
+/// Gives a trial new servers. Returns `None` if it does not get to its end.
+fn without_faults<T: Send>(
+    definition: &Definition,
+    spec: &RunSpec,
+    trial: impl AsyncFnOnce(&Servers<'_>) -> Option<T> + Send,
+) -> Option<T> {
+    let try_out = || -> Result<Option<T>, Error> {
         let recorder = &Rc::new(Recorder::new(spec, Shared::new(0, 0)).with_secrets(&definition.secrets));
         let evidence = Evidence::new(definition, &spec.name)?;
         let hosts =
@@ -111,13 +131,13 @@ pub fn erase_under_tests(definition: &Definition, spec: &RunSpec, passed: &Exerc
             let servers = Servers::new(definition, spec, recorder, &hosts, &evidence)?;
             tokio::select! {
                 biased;
-                () = recorder.tick_until_aborted(drop, || {}) => Ok(Erasure::Untried),
-                erasure = servers.erase_under_tests(passed) => erasure,
+                () = recorder.tick_until_aborted(drop, || {}) => Ok(None),
+                result = trial(&servers) => Ok(result),
             }
         };
         hosts.testbed.block_on(main)?
     };
-    on_own_thread(|| try_out().unwrap_or(Erasure::Untried))
+    on_own_thread(|| try_out().ok().flatten())
 }
 
 /// Counts the faults after the last one that began. Those of a timeline are in the order of their times.

@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::archive;
 use super::clients::ClientPool;
+use super::docker;
 use super::evidence::Evidence;
 use super::host::{Host, Symptom};
 use super::keeper::protocol::{Order, SyncFault};
@@ -105,6 +106,10 @@ impl<'a> Servers<'a> {
             ));
         }
 
+        if let Some(requests) = hosts.testbed.take_docker_requests() {
+            spawn_local(docker::serve(requests, nodes.clone()));
+        }
+
         Ok(Servers {
             definition,
             spec,
@@ -149,6 +154,12 @@ impl<'a> Servers<'a> {
             self.pool.tester.as_ref().ok_or_else(|| Error::Inconclusive("the file has no tests".to_owned()))?;
         self.start_servers().await?;
         tester.try_erasure(passed, &async || self.erase().await).await
+    }
+
+    /// See [`Tester::find_mistake`].
+    pub async fn find_mistake_in(&self, test: &str) -> Option<String> {
+        self.start_servers().await.ok()?;
+        self.pool.tester.as_ref()?.find_mistake(test).await
     }
 
     /// Replaces all nodes by new ones. A service that only runs tests restarts with its files, which may list what they wrote.

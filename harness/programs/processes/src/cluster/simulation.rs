@@ -7,6 +7,7 @@
 
 mod containers;
 mod disks;
+mod docker_shim;
 mod environment;
 mod file_uses;
 mod gaps;
@@ -41,6 +42,7 @@ use crate::driver::{Recorder, assertions};
 use crate::error::{Error, MachineError};
 use containers::Containers;
 use disks::Disks;
+use docker_shim::DockerShim;
 use environment::Environment;
 use gaps::Gaps;
 use host::SimulatedHost;
@@ -80,6 +82,8 @@ pub struct Simulation {
     slots: Vec<Slot>,
     pipes: RefCell<Pipes>,
     environment: RefCell<Environment>,
+    /// `None` without services.
+    docker: Option<RefCell<DockerShim>>,
     /// Each use of a file, with its node and its time.
     files: RefCell<Vec<(String, u64, FileNote)>>,
     project: PathBuf,
@@ -164,6 +168,8 @@ impl Simulation {
         let script = assertions::script_to_stop_faults(Path::new(REPORTS));
         supervisor.write_script(&directory().join(assertions::STOP_FAULTS), &script)?;
 
+        let docker = containers.published.as_ref().map(|_| DockerShim::install(&mut supervisor)).transpose()?;
+
         let mut hosts = ProgramHosts::new(spec);
         if let Some(published) = &containers.published {
             hosts.publish(published.clone().into_iter());
@@ -182,6 +188,7 @@ impl Simulation {
             slots: setup.hosts.into_iter().map(|(name, _)| Slot { name, ..Slot::default() }).collect(),
             pipes: RefCell::default(),
             environment: RefCell::default(),
+            docker: docker.map(RefCell::new),
             files: RefCell::default(),
             project,
             containers,
@@ -280,7 +287,7 @@ impl Simulation {
             disks.write_back(supervisor)?;
         }
         disks.begin_step();
-        Ok(())
+        self.docker.iter().try_for_each(|docker| docker.borrow_mut().send_replies(supervisor))
     }
 
     fn has_work(&self, host: usize) -> bool {
@@ -309,7 +316,11 @@ impl Simulation {
                     let status = self.supervisor.borrow_mut().take_status(program);
                     pipes.end(program, status.map_or(result.map_err(Failed::Other), Failed::unless_success));
                 }
-                Event::Reported { process, bytes } => self.recorder.read_assertions(process, &bytes, &slot.name),
+                Event::Reported { process, bytes } => {
+                    if !self.docker.as_ref().is_some_and(|docker| docker.borrow_mut().read(process, &bytes)) {
+                        self.recorder.read_assertions(process, &bytes, &slot.name);
+                    }
+                }
                 // The world has got these as a gap, and as a note.
                 Event::Refused { .. } | Event::Preempted { .. } => {}
             }

@@ -7,7 +7,9 @@ use std::rc::Rc;
 use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::run::nemesis::Action;
 use shakedown_system::Local;
+use tokio::sync::mpsc;
 
+use super::docker;
 use super::evidence::TextFile;
 use super::host::Host;
 use super::keeper::protocol::Program;
@@ -85,6 +87,11 @@ pub trait Testbed {
 
     /// Leads the `localhost` of a test's host to the node `home`, unless the network does that by [`Program::home`].
     fn lead_localhost(&self, _host: &dyn Host, _home: usize) {}
+
+    /// The calls of `docker` by the tests, if the nodes are services. Only the first call returns them.
+    fn take_docker_requests(&self) -> Option<mpsc::UnboundedReceiver<docker::Request>> {
+        None
+    }
 
     /// Saves the files of `keep_folders`, unless programs write them to the real disk anyway. Awaiting `shut_down` ends the
     /// servers.

@@ -8,6 +8,7 @@
 
 mod attempt;
 mod company;
+mod control;
 mod ending;
 mod erasure;
 mod first_success;
@@ -52,6 +53,7 @@ pub struct Tester {
     recorder: Rc<Recorder>,
     seed: Seed,
     tests: Vec<Test>,
+    nodes: Vec<Rc<Node>>,
     /// The hosts of the clients.
     hosts: Vec<Rc<dyn Host>>,
     testbed: Rc<dyn Testbed>,
@@ -138,6 +140,7 @@ impl Tester {
             recorder: Rc::clone(recorder),
             seed: Seed(spec.seed),
             tests: tests.collect(),
+            nodes: nodes.to_vec(),
             hosts: hosts.to_vec(),
             testbed,
             is_whole_load: definition.has_only_tests(),
@@ -228,7 +231,7 @@ impl Tester {
         let is_once = test.command.when == When::Once;
         match attempt.end {
             End::Interrupted => {}
-            _ if self.is_calm() => self.report(test, &attempt, &self.circumstance_in_calm(test)),
+            _ if self.is_calm() => self.report(test, &attempt, " before any fault"),
             _ if test.command.may_fail => {
                 let message = attempt.message.headline().map_or_else(|| attempt.end.to_string(), str::to_owned);
                 self.recorder.count_message(EXCUSED, &format!("{}: {message}", test.name()));
@@ -258,12 +261,6 @@ impl Tester {
         if self.is_whole_load && !holds_first_fault {
             nemesis.observe_write(began_ms);
         }
-    }
-
-    fn circumstance_in_calm(&self, test: &Test) -> String {
-        let is_second = self.count(test, |used| used.starts == 2 && used.failures == 1);
-        let hint = ". Its first start passed, so it may be flaky, or need to clean up its data";
-        format!(" before any fault{}", if is_second { hint } else { "" })
     }
 
     /// Fails the run, unless the simulation or a short timeout may be to blame.
@@ -301,6 +298,9 @@ impl Tester {
             return;
         }
 
+        if self.may_be_mistaken(test, attempt) {
+            self.recorder.doubtful_test.set(Some(test.command.name.clone()));
+        }
         self.recorder.may_blame_load.set(test.command.when == When::Finally);
 
         let title = format!("The output of {} with seed {}", test.name(), attempt.seed);

@@ -6,10 +6,12 @@
 //!                                      images ───┴──► a service for each role
 //! ```
 
+pub mod call;
 mod keys;
 mod project;
 mod secrets;
 mod service;
+mod sources;
 mod storage;
 
 use std::collections::BTreeMap;
@@ -122,6 +124,8 @@ pub struct Services {
     pub all: Vec<Arc<Service>>,
     /// Each key without an effect, with the services that have it.
     pub unused_keys: BTreeMap<String, Vec<String>>,
+    /// Each service whose image is older than its sources, with one of those.
+    pub outdated: BTreeMap<String, PathBuf>,
     pub secrets: Secrets,
 }
 
@@ -155,11 +159,12 @@ impl Services {
         }
 
         let images = find_images(&project, files, archives)?;
-        for name in project.services.keys() {
+        for (name, keys) in &project.services {
             let service = Service::of(name, &project, &images).map_err(of_service(name))?;
             if let Some(other) = services.all.iter().find(|other| other.role == service.role) {
                 return Err(Invalid(format!("{} and {name} would both be the node {}", other.name, other.role)));
             }
+            services.outdated.extend(sources::newer_than_image(&service, keys).map(|file| (name.clone(), file)));
             services.all.push(Arc::new(service));
         }
         Ok(services)
@@ -200,6 +205,7 @@ fn find_images(
     }
 
     if missing.is_empty() {
+        sources.trim().map_err(|error| DefinitionError::unreadable("the cache of images", error))?;
         return Ok(images);
     }
     Err(Invalid(format!(
@@ -262,6 +268,12 @@ impl Definition {
     pub(crate) fn is_tester(&self, role: &Role) -> bool {
         let has_tests = self.tests.iter().any(|test| test.role.as_ref() == Some(&role.name));
         has_tests && role.service.as_ref().is_some_and(|service| service.may_be_client)
+    }
+
+    /// True for a service whose command is a test, so that it has no process of its own.
+    pub(crate) fn is_suite(&self, role: &Role) -> bool {
+        let is_run = self.tests.iter().any(|test| test.replaces_service && test.role.as_ref() == Some(&role.name));
+        is_run && self.is_tester(role)
     }
 
     /// Like [`Definition::is_tester`], but false if all servers of the project are testers.

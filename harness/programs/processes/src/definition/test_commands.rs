@@ -8,6 +8,7 @@ use serde::Deserialize;
 pub use shakedown_results::TESTS_PASS;
 use shakedown_simulator::plan::spec::{RunSpec, Template};
 
+use super::compose::call::Call;
 use super::{Definition, Role, Table, Words, check_name};
 use crate::error::DefinitionError::{self, Invalid};
 use crate::protocol::starts::TESTS;
@@ -15,6 +16,9 @@ use crate::protocol::starts::TESTS;
 /// The name of the test follows in the names of findings.
 pub const FAILED: &str = "failed test: ";
 pub const HANGING: &str = "hanging test: ";
+
+/// It separates the commands after `--`.
+const THEN: &str = "--then";
 
 const USUAL_TIMEOUT_MS: u64 = 30_000;
 /// For tests that no system file describes, so that nobody has chosen their limit.
@@ -68,6 +72,8 @@ pub struct TestCommand {
     pub is_literal: bool,
     /// The role of the service in whose first container it runs. `None` for the host of the clients.
     pub role: Option<String>,
+    /// True if it comes from `docker compose run`, which does not need the service's own process.
+    pub replaces_service: bool,
     pub when: When,
     pub may_fail: bool,
     pub env: Table,
@@ -87,6 +93,7 @@ impl TestTable {
             run,
             is_literal: false,
             role: None,
+            replaces_service: false,
             when,
             may_fail: self.may_fail,
             env: self.env.clone(),
@@ -170,9 +177,8 @@ impl Definition {
     fn tests_of_services(&self) -> Result<Vec<TestCommand>, DefinitionError> {
         let table = TestTable { timeout_ms: Some(GENEROUS_TIMEOUT_MS), ..TestTable::default() };
 
-        if let Some(program) = self.command.first() {
-            let command = table.command(name_of_test(program), self.command.clone(), When::Serial);
-            return Ok(vec![TestCommand { is_literal: true, may_fail: true, ..command }]);
+        if !self.command.is_empty() {
+            return self.tests_of_command(&table);
         }
 
         // Of several services with the same command, one that only has tests runs it.
@@ -181,12 +187,65 @@ impl Definition {
         let commands = antithesis::read_in_images(&roles, &table)?;
         if commands.is_empty() {
             return Err(Invalid(format!(
-                "nothing would test it: add the command of your tests, as in `-- pytest`, or [tests] in a system file, \
-                 whose `service` runs them in a container. No image has templates of Antithesis in {}",
+                "nothing would test it: add the command of your tests, as in `-- pytest` or `-- docker compose run {}`. \
+                 No image has templates of Antithesis in {}",
+                self.likely_suite().unwrap_or("SERVICE"),
                 antithesis::IN_IMAGES
             )));
         }
         Ok(commands)
+    }
+
+    fn likely_suite(&self) -> Option<&str> {
+        let clients = self.services.all.iter().filter(|service| service.may_be_client && !service.after.is_empty());
+        clients.max_by_key(|service| service.name.contains("test")).map(|service| service.name.as_str())
+    }
+
+    /// The last command is repeated under the faults. Those before it prepare the data.
+    fn tests_of_command(&self, table: &TestTable) -> Result<Vec<TestCommand>, DefinitionError> {
+        let commands = Vec::from_iter(self.command.split(|word| word == THEN));
+        let mut tests = Vec::new();
+        for (nth, words) in (1..).zip(&commands) {
+            let test = self.test_of_words(words, table)?;
+            tests.push(if nth == commands.len() {
+                TestCommand { may_fail: true, ..test }
+            } else {
+                TestCommand { name: format!("{nth}-{}", test.name), when: When::First, ..test }
+            });
+        }
+        Ok(tests)
+    }
+
+    fn test_of_words(&self, words: &[String], table: &TestTable) -> Result<TestCommand, DefinitionError> {
+        let program = words.first().ok_or_else(|| Invalid(format!("{THEN} needs a command on each side")))?;
+        let test =
+            TestCommand { is_literal: true, ..table.command(name_of_test(program), words.to_vec(), When::Serial) };
+
+        let (launch, replaces_service) = match Call::parse(words).transpose().map_err(Invalid)? {
+            Some(Call::Run(launch)) => (launch, true),
+            Some(Call::Exec(launch)) => (launch, false),
+            Some(_) => return Err(Invalid("of `docker compose`, only `run` and `exec` are tests".to_owned())),
+            None => return Ok(test),
+        };
+
+        let role = self
+            .role_named(launch.service())
+            .map_err(|problem| Invalid(format!("{problem}. A service of a profile needs COMPOSE_PROFILES")))?;
+        let service = role.service.as_ref().expect("a Compose file has only services");
+        let run = if replaces_service { launch.command_in(service) } else { launch.command().to_vec() };
+        if run.is_empty() || launch.workdir.is_some() || launch.index != 1 {
+            return Err(Invalid(
+                "as the test, `docker compose` needs a command, and takes neither --workdir nor --index".to_owned(),
+            ));
+        }
+        Ok(TestCommand {
+            name: role.name.clone(),
+            run,
+            role: Some(role.name.clone()),
+            replaces_service,
+            env: launch.variables(),
+            ..test
+        })
     }
 
     pub(crate) fn has_only_tests(&self) -> bool {

@@ -72,6 +72,8 @@ pub struct Recorder {
     pub kills: Vec<Cell<u32>>,
     /// True if a `finally` test has failed. Such a test may also fail because too few operations came before it.
     pub may_blame_load: Cell<bool>,
+    /// The name of a test whose failure may be its own mistake.
+    pub doubtful_test: Cell<Option<String>>,
     /// From the first reply to `init`.
     pub supports: OnceCell<Supports>,
     /// The requests and replies of the clients.
@@ -154,6 +156,7 @@ impl Recorder {
             was_asked_for_calm: Cell::new(false),
             kills: vec![Cell::new(0); spec.nodes.len()],
             may_blame_load: Cell::new(false),
+            doubtful_test: Cell::new(None),
             supports: OnceCell::new(),
             messages: RefCell::default(),
             error: OnceCell::new(),

@@ -59,8 +59,15 @@ fn on_services(definition: &Definition) -> Vec<String> {
         notes.push(visible(&format!("these settings of Compose have no effect: {}", keys.join(", "))));
     }
 
+    for (service, file) in &definition.services.outdated {
+        let file = file.display();
+        notes.push(visible(&format!(
+            "the image of {service} is older than its source {file}: build it again, or the old code is tested"
+        )));
+    }
+
     let servers = definition.servers();
-    for role in definition.roles.iter().filter(|role| definition.is_tester(role)) {
+    for role in definition.roles.iter().filter(|role| definition.is_tester(role) && !definition.is_suite(role)) {
         if servers.iter().all(|server| server.name != role.name) {
             notes.push(format!(
                 "{0} only runs tests, so no fault stops it unless you name one, such as kill:{0}",

@@ -201,7 +201,7 @@ impl Node {
         let recorder = &self.recorder;
         let end = &exit.description;
         self.mark(end);
-        if self.is_dismissed.get() {
+        if self.is_dismissed.get() || self.is_stopped_by_test() {
             return;
         }
 

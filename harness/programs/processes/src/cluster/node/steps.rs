@@ -11,7 +11,7 @@ use shakedown_simulator::run::nemesis::Action;
 use tokio::task::{self, JoinHandle, spawn_local};
 use tokio::time::{Instant, sleep};
 
-use super::{Node, State};
+use super::{Node, State, Stopper};
 use crate::cluster::keeper::protocol::{Damage, Order, PowerCut};
 use crate::driver::doubts::SET_BACK;
 use crate::error::HostError;
@@ -74,6 +74,7 @@ impl Node {
     async fn act(self: &Rc<Node>, action: &Action) {
         if matches!(action, Action::Stop { .. } | Action::Terminate { .. }) {
             self.restarts.clear();
+            self.stopped_by.set(Some(Stopper::Fault));
             self.recorder.downtimes.borrow_mut().begin(self.position, self.recorder.now());
             self.recorder.stops_in_recovery.update(|stops| stops + u64::from(self.state.borrow().is_recovering));
         }

@@ -11,8 +11,8 @@ use shakedown_supervisor::{Boot, ProgramId, Supervisor};
 use shakedown_system::Local;
 use tokio::io::AsyncWrite;
 
-use super::Simulation;
 use super::pipes::Receivers;
+use super::{Simulation, docker_shim};
 use crate::cluster::host::{Failed, Host, Refusal, Running, Symptom};
 use crate::cluster::keeper::protocol::{Answer, Order, PowerCut, Program};
 use crate::error::HostError;
@@ -94,6 +94,34 @@ impl SimulatedHost {
         Ok(String::new())
     }
 
+    fn spawn(self: Rc<Self>, program: &Program, streams_of: Option<i32>) -> Running {
+        self.simulation.hosts.borrow().set_power(self.position, true);
+        let mut command = self.simulation.environment.borrow_mut().command(program);
+        if self.simulation.docker.is_some()
+            && !program.is_in_image
+            && let Some(path) = command.env.get_mut("PATH")
+        {
+            *path = format!("{}:{path}", docker_shim::folder().display());
+        }
+
+        let home = program.home;
+        let program = self.order(|supervisor| supervisor.spawn_with(self.position, &command, streams_of));
+
+        self.attribute(program);
+        if let Some(node) = home {
+            self.simulation.hosts.borrow().set_home(program.number(), node);
+        }
+        let Receivers { output, errors, exit, crashes } =
+            self.simulation.pipes.borrow_mut().open(self.position, program);
+
+        let guard = Guard { host: Rc::clone(&self), program };
+        let ended = Box::pin(async move {
+            let _guard = guard;
+            exit.await.unwrap_or(Err(Failed::Signal(Signal::KILL.as_raw())))
+        });
+        Running { input: Box::new(Input { host: self, program }), output, errors, ended, crashes }
+    }
+
     fn cut_power(&self) -> Result<String, HostError> {
         self.simulation.hosts.borrow().set_power(self.position, false);
         self.obey(&Order::Kill)?;
@@ -123,24 +151,11 @@ impl Host for SimulatedHost {
     }
 
     fn run(self: Rc<Self>, program: &Program) -> io::Result<Running> {
-        self.simulation.hosts.borrow().set_power(self.position, true);
-        let command = self.simulation.environment.borrow_mut().command(program);
-        let home = program.home;
-        let program = self.order(|supervisor| supervisor.spawn(self.position, &command));
+        Ok(self.spawn(program, None))
+    }
 
-        self.attribute(program);
-        if let Some(node) = home {
-            self.simulation.hosts.borrow().set_home(program.number(), node);
-        }
-        let Receivers { output, errors, exit, crashes } =
-            self.simulation.pipes.borrow_mut().open(self.position, program);
-
-        let guard = Guard { host: Rc::clone(&self), program };
-        let ended = Box::pin(async move {
-            let _guard = guard;
-            exit.await.unwrap_or(Err(Failed::Signal(Signal::KILL.as_raw())))
-        });
-        Ok(Running { input: Box::new(Input { host: self, program }), output, errors, ended, crashes })
+    fn run_with_streams_of(self: Rc<Self>, program: &Program, process: i32) -> io::Result<Running> {
+        Ok(self.spawn(program, Some(process)))
     }
 
     fn suspect_gap(&self, symptom: Symptom) -> Option<String> {

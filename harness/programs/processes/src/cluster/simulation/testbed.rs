@@ -13,13 +13,14 @@ use shakedown_supervisor::Journal;
 use shakedown_supervisor::containers::Container;
 use shakedown_system::Local;
 use shakedown_workloads::interned;
+use tokio::sync::mpsc;
 
 use super::{Containers, Simulation, Surroundings, directory, file_uses, gaps};
 use crate::cluster::addresses::{simulated_addresses, simulated_circumstances};
 use crate::cluster::evidence::TextFile;
 use crate::cluster::recipe::Recipe;
 use crate::cluster::testbed::{Hosts, NodeRun, PlainHost, PlainHosts, ServerRun, Testbed};
-use crate::cluster::{certificates, setups};
+use crate::cluster::{certificates, docker, setups};
 use crate::error::Error;
 use crate::verdict::{OUT_OF_REACH, Observations, Ran};
 
@@ -92,6 +93,10 @@ impl Testbed for Simulation {
             self.slots[node].signal.wake_by_ref();
         }
         self.hosts.borrow_mut().perform(action, &mut self.recorder.nemesis.borrow_mut())
+    }
+
+    fn take_docker_requests(&self) -> Option<mpsc::UnboundedReceiver<docker::Request>> {
+        self.docker.as_ref()?.borrow_mut().receiver.take()
     }
 
     /// Copies the files of each kept directory into a new folder of the real one.

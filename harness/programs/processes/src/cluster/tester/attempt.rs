@@ -16,7 +16,7 @@ use super::message::Message;
 use super::{Test, Tester, skips};
 use crate::cluster::host::{Failed, LAST_LINES, Refusal, Running, read_until_end};
 use crate::cluster::keeper::protocol::Program;
-use crate::cluster::node::Container;
+use crate::cluster::node::{Container, Node};
 use crate::definition::test_commands::When;
 use crate::driver::{followed_by, until};
 use crate::output::Tail;
@@ -121,6 +121,10 @@ impl Tester {
         let number = self.starts.get();
         let attempt = self.observe(test, seed, host, stakes).await;
         self.running.update(|running| running - 1);
+        // A test that fails may not get to starting what it has stopped.
+        if self.running.get() == 0 {
+            self.nodes.iter().for_each(Node::start_for_test);
+        }
 
         self.count(test, |used| {
             used.starts += 1;

@@ -100,7 +100,7 @@ impl Tester {
     }
 
     /// A broken assertion counts as a failure.
-    async fn passes(&self, test: &Test, patience: Duration) -> bool {
+    pub(super) async fn passes(&self, test: &Test, patience: Duration) -> bool {
         let attempt = self.attempt(test, self.seed_for(test, 0), 0, Stakes::Low).await;
         self.retry(test, attempt, patience).await.end == End::Passed && !self.recorder.has_failed()
     }

@@ -31,7 +31,9 @@ pub struct Service {
 
     pub root: Root,
     pub volumes: Vec<Volume>,
+    /// The entrypoint, and then the command.
     pub start: Words,
+    pub entrypoint: Words,
     pub env: Table,
     pub healthcheck: Option<Words>,
     pub restart: Restart,
@@ -99,6 +101,7 @@ impl Service {
             is_built,
             volumes: storage::volumes(keys, project, image)?,
             start: start(keys, image)?,
+            entrypoint: entrypoint(keys, image),
             env: environment(keys, image, &root),
             root,
             healthcheck: healthcheck(keys, image),
@@ -200,15 +203,18 @@ fn account(user: &str, root: &Path) -> Account {
 
 /// An `entrypoint` also drops the command of the image. Docker's engine keeps that after an empty list.
 fn start(keys: &Keys, image: &Image) -> Result<Words, DefinitionError> {
-    let parts = match &keys.entrypoint {
-        Some(entrypoint) if entrypoint.is_empty() => [None, keys.command.as_ref().or(image.settings.cmd.as_ref())],
-        Some(entrypoint) => [Some(entrypoint), keys.command.as_ref()],
-        None => [image.settings.entrypoint.as_ref(), keys.command.as_ref().or(image.settings.cmd.as_ref())],
-    };
+    let keeps_command = keys.entrypoint.as_ref().is_none_or(Vec::is_empty);
+    let of_image = if keeps_command { image.settings.cmd.as_ref() } else { None };
 
-    // An entrypoint of one empty word stands for none.
-    let words = Vec::from_iter(parts.into_iter().flatten().flatten().skip_while(|word| word.is_empty()).cloned());
+    let mut words = entrypoint(keys, image);
+    words.extend(keys.command.as_ref().or(of_image).into_iter().flatten().cloned());
     if words.is_empty() { Err(Invalid("neither it nor its image has a command".to_owned())) } else { Ok(words) }
+}
+
+/// One empty word stands for none.
+fn entrypoint(keys: &Keys, image: &Image) -> Words {
+    let words = keys.entrypoint.as_ref().or(image.settings.entrypoint.as_ref());
+    words.into_iter().flatten().skip_while(|word| word.is_empty()).cloned().collect()
 }
 
 fn environment(keys: &Keys, image: &Image, root: &Root) -> Table {
