@@ -252,7 +252,7 @@ impl Caller {
     /// Chooses a node and sends an attempt, unless the policies forbid it at every node.
     fn attempt(&mut self, mut call: Call, now: Duration, out: &mut Vec<CallerOutput>) {
         let (count, request) = (self.callees.len(), call.request);
-        let preferred = (request.id as usize).wrapping_add(call.number as usize) % count;
+        let preferred = preferred_callee(request.id as usize, call.number as usize, count);
         let mut order: Vec<usize> = (0..count).map(|next| (preferred + next) % count).collect();
         order.sort_by_key(|callee| !self.callees[*callee].is_ready);
         self.spare_idle(&mut order);
@@ -376,6 +376,13 @@ impl Caller {
         state.table("withdrawn", "", callees().map(|(name, callee)| (name, callee.health.is_withdrawn)));
         state.field("calls", &self.calls.len());
     }
+}
+
+/// Requests go to the nodes in turn, and the retries of one node's requests to all others. If they all went to its
+/// neighbour, even a budget would allow enough of them to overload that, and the overload would circle for ever.
+fn preferred_callee(request: usize, attempt: usize, callees: usize) -> usize {
+    let stride = 1 + request / callees % (callees - 1).max(1);
+    (request % callees + 1 + (attempt - 1) * stride) % callees
 }
 
 #[cfg(test)]
@@ -505,5 +512,13 @@ mod tests {
             caller.answer(attempt, Reply::Refused, START + PATIENCE, &mut out);
         }
         assert!(matches!(out.last(), Some(CallerOutput::Done(_, _, Reply::Failed))));
+    }
+
+    #[test]
+    fn the_retries_of_one_node_go_to_all_others() {
+        let of_first_node = (0..20).filter(|request| preferred_callee(*request, 1, 5) == 0);
+        let retried_at = BTreeSet::from_iter(of_first_node.map(|request| preferred_callee(request, 2, 5)));
+
+        assert_eq!(retried_at, BTreeSet::from([1, 2, 3, 4]));
     }
 }
