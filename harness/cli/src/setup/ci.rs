@@ -51,6 +51,8 @@ pub(crate) struct CiArguments {
 
 /// The arguments of `shakedown run` if none are given.
 const CAMPAIGN: [&str; 2] = ["--for", "10m"];
+/// The few seeds that a campaign has by default would leave the machines of a night idle.
+const NIGHT: &str = " --for 30m";
 
 /// The lines that let a pod, its container and a runner of GitLab create namespaces and mount `/proc` in them.
 const RIGHTS_TO_SIMULATE: [&str; 3] = [
@@ -134,7 +136,8 @@ pub(crate) fn ci(arguments: &CiArguments, parser: Command) -> Result<Status, Cli
         &[
             ("@RUN@", &words(&run)),
             ("@INSTALL@", &install_script(arguments)),
-            ("@INSTALL_STEP@", &install_step(arguments)),
+            ("@INSTALL_STEPS@", &install_steps(arguments)),
+            ("@NIGHT@", if campaign.is_some_and(|campaign| campaign.has_usual_seeds()) { NIGHT } else { "" }),
             ("@IMAGES_STEP@", &images_step(&projects)),
             ("@POD_RIGHTS@", pod),
             ("@CONTAINER_RIGHTS@", container),
@@ -147,12 +150,25 @@ pub(crate) fn ci(arguments: &CiArguments, parser: Command) -> Result<Status, Cli
     Ok(Status::Held)
 }
 
-/// Returns the keys of GitHub's step that fills `shakedown-ci/bin`.
-fn install_step(arguments: &CiArguments) -> String {
+/// Returns GitHub's steps that fill `shakedown-ci/bin`.
+fn install_steps(arguments: &CiArguments) -> String {
     match &arguments.action {
-        Some(action) => format!("uses: {action}\nwith:\n  directory: shakedown-ci/bin"),
-        None => fill("run: |\n  @INSTALL@", &[("@INSTALL@", &install_script(arguments))]),
+        Some(action) => {
+            format!("- name: Install Shakedown\n  uses: {action}\n  with:\n    directory: shakedown-ci/bin")
+        }
+        None => {
+            let scripts = [("@COMMIT@", &*commit_script(arguments)), ("@INSTALL@", &install_script(arguments))];
+            fill(include_str!("ci/github-build.yml"), &scripts)
+        }
     }
+}
+
+/// Returns a command whose output changes with the source of Shakedown. A repository lists no commit by its hash, and one that
+/// can't be asked is built again.
+fn commit_script(arguments: &CiArguments) -> String {
+    let Some(git) = &arguments.git else { return "git rev-parse HEAD".to_owned() };
+    let source = words(&[git, arguments.rev.as_deref().unwrap_or("HEAD")]);
+    format!("{{ echo {source}; git ls-remote {source} || date +%s%N; }}")
 }
 
 /// Returns GitHub's step that gets the images of these Compose projects, with a line break before it.

@@ -160,6 +160,11 @@ impl RunArguments {
         }
     }
 
+    /// True if nothing says how long the campaign is.
+    pub fn has_usual_seeds(&self) -> bool {
+        self.suite.is_none() && self.seed.is_none() && self.seeds.is_none() && self.at_most.is_none()
+    }
+
     pub fn is_default_suite(&self) -> bool {
         self.suite.is_none() && is_default_suite(&self.what)
     }

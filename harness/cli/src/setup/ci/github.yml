@@ -14,8 +14,7 @@ jobs:
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v6
-      - name: Install Shakedown
-        @INSTALL_STEP@
+      @INSTALL_STEPS@
       - uses: actions/upload-artifact@v6
         with:
           name: shakedown
@@ -40,9 +39,9 @@ jobs:
             sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
           fi
       - run: |
-          offset=0
-          if [ "$GITHUB_EVENT_NAME" = schedule ]; then offset=$((GITHUB_RUN_NUMBER * 1000000)); fi
-          shakedown-ci/bin/shakedown run --seed-offset "$offset" --shard ${{ matrix.part }}/@PARTS@ --out shakedown-ci/runs/${{ matrix.part }} @RUN@
+          night=()
+          if [ "$GITHUB_EVENT_NAME" = schedule ]; then night=(--seed-offset $((GITHUB_RUN_NUMBER * 1000000))@NIGHT@); fi
+          shakedown-ci/bin/shakedown run "${night[@]}" --shard ${{ matrix.part }}/@PARTS@ --out shakedown-ci/runs/${{ matrix.part }} @RUN@
       - uses: actions/upload-artifact@v6
         if: always()
         with:
