@@ -16,7 +16,7 @@ fn after_restart(project: Project, line: &str) -> Project {
 #[ignore = "needs Python and namespaces"]
 fn tests_that_cannot_see_lost_data_are_named() {
     let project = suite("may_fail = true", WRITES);
-    expect_in_both_times(&project, 0, "the tests passed, but cannot see lost data");
+    expect_in_both_times(&project, 0, "the tests passed, but lost data was not judged");
 
     let tables = "[tests.suite]\nrun = ['./suite']\nmay_fail = true
 [tests.fill]\nrun = ['./fill']\nwhen = 'first'

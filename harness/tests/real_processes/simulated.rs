@@ -3,10 +3,12 @@
 #![cfg(target_arch = "x86_64")]
 
 mod compose;
+mod containers;
 mod debugging;
 mod disks;
 mod machines;
 mod search;
+mod suites;
 
 use std::fs;
 use std::process::Command;

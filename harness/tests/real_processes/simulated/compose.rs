@@ -33,10 +33,10 @@ const BANK: &str = "
 ";
 const TEST_OF_BANK: &str = "-- python3 -m unittest discover -s code";
 
-struct Compose(Project);
+pub struct Compose(pub Project);
 
 impl Compose {
-    fn new(services: &str) -> Compose {
+    pub fn new(services: &str) -> Compose {
         let project = Project::empty();
         project.expect("new code --tests", 0, "code/code.toml");
         fs::write(project.path("compose.yaml"), format!("{PRELUDE}{services}")).unwrap();
@@ -59,13 +59,13 @@ impl Compose {
         let rootfs = json!({"diff_ids": [format!("sha256:{}", str::from_utf8(&hash[..64]).unwrap())]});
         let config = json!({"Env": ["OF_IMAGE=1", "PATH=/usr/bin"], "Cmd": ["sleep", "infinity"]});
 
-        let configuration = json!({"os": "linux", "architecture": "amd64", "config": config, "rootfs": rootfs});
+        let configuration = json!({"created": "2020-01-01T00:00:00Z", "os": "linux", "architecture": "amd64", "config": config, "rootfs": rootfs});
         fs::write(path("c.json"), configuration.to_string()).unwrap();
         let manifest = json!([{"Config": "c.json", "RepoTags": ["shell:latest"], "Layers": ["layer.tar"]}]);
         fs::write(path("manifest.json"), manifest.to_string()).unwrap();
     }
 
-    fn write_script(&self, name: &str, text: &str) {
+    pub fn write_script(&self, name: &str, text: &str) {
         let file = self.0.path(name);
         fs::create_dir_all(file.parent().unwrap()).unwrap();
         fs::write(&file, text).unwrap();
@@ -74,7 +74,7 @@ impl Compose {
 
     /// Like [`Project::expect`], with a cache of its own.
     #[track_caller]
-    fn expect(&self, arguments: &str, status: i32, part: &str) -> String {
+    pub fn expect(&self, arguments: &str, status: i32, part: &str) -> String {
         let mut command = self.0.command(arguments);
         command.env("SHAKEDOWN_IMAGES", "image").env("XDG_CACHE_HOME", self.0.path("cache"));
         // An image that the archive lacks must not be looked for in an engine of this machine.
@@ -86,7 +86,7 @@ impl Compose {
         line
     }
 
-    fn has_in_runs(&self, text: &str) -> bool {
+    pub fn has_in_runs(&self, text: &str) -> bool {
         Command::new("grep").args(["-rqF", text]).arg(self.0.path("results")).status().unwrap().success()
     }
 }
@@ -185,14 +185,14 @@ fn an_erasure_spares_the_service_that_only_runs_tests() {
     fs::write(project.0.path("system.toml"), system).unwrap();
 
     let output = project.expect("run --system system.toml --seed 0 --faults kill --time 1s", 0, "PASSED");
-    assert!(!output.contains("see lost data"), "{output}");
+    assert!(!output.contains("lost data"), "{output}");
 
     // What the client itself prepares at its start is no data that the test has missed.
     let prepares = "services: {client: {command: sh -c 'rm -f /first; exec sleep infinity'}}";
     fs::write(project.0.path("prepares.yaml"), prepares).unwrap();
     fs::write(project.0.path("system.toml"), system.replace("'compose.yaml'", "['compose.yaml', 'prepares.yaml']"))
         .unwrap();
-    project.expect("run --system system.toml --seed 0 --faults kill --time 1s", 0, "cannot see lost data");
+    project.expect("run --system system.toml --seed 0 --faults kill --time 1s", 0, "lost data was not judged");
 }
 
 #[test]
@@ -303,6 +303,7 @@ fn what_cannot_work_is_refused_with_its_reason() {
         ("image: shell, devices: [/dev/fuse]", "the service a: `devices` can't work"),
         ("image: shell, volumes: ['/var/run/docker.sock:/s']", "no container engine takes part"),
         ("image: shell, network_mode: host", "each service is a machine of its own"),
+        ("image: shell, post_start: [{command: date}]", "`post_start` can't work"),
         ("image: 'other:1'", "docker compose -f compose.yaml pull a # other:1"),
         ("build: .", "docker compose -f compose.yaml build a"),
         ("image: shell, imag: 1", "Compose can't read it"),
