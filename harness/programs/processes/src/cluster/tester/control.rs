@@ -10,13 +10,13 @@ use crate::definition::test_commands::When;
 const SETTLING: Duration = Duration::from_secs(5);
 
 impl Tester {
-    /// True if the failure of a test calls for [`Tester::find_mistake`]. It has passed only on new data, or is a final one
-    /// that may not even start.
+    /// True if the failure of a test calls for [`Tester::find_mistake`]. It may pass only on new data, which a power
+    /// loss also brings, or is a final one that may not even start.
     pub(super) fn may_be_mistaken(&self, test: &Test, attempt: &Attempt) -> bool {
         let successes = self.count(test, |used| used.starts - used.failures);
         let is_doubtful = match test.command.when {
             When::Finally => successes == 0 && !attempt.has_reached,
-            when => when.is_repeated() && successes == 1,
+            when => when.is_repeated() && successes > 0,
         };
         is_doubtful && self.is_whole_load && matches!(attempt.end, End::Failed(_))
     }
