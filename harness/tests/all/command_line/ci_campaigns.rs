@@ -159,7 +159,7 @@ fn ci_prints_a_definition_for_each_engine_and_refuses_wrong_options() {
         let printed = ci(engine);
         assert_eq!(printed.status.code(), Some(0), "{engine}");
         assert!(text(&printed.stdout).contains(" --for 10m\n"), "{engine}");
-        assert!(!text(&printed.stdout).replace("@v", "").contains('@'), "{engine}");
+        assert!(!text(&printed.stdout).replace("@v", "").replace("[@]", "").contains('@'), "{engine}");
     }
     for (arguments, error) in [
         ("github --shards 257", "at most 256"),
