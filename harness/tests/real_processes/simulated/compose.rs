@@ -114,7 +114,16 @@ fn a_failure_of_a_project_shrinks_stops_and_is_kept() {
     project.expect(&format!("replay {shrunk} --system compose.yaml {TEST_OF_BANK}"), 1, "byte for byte");
 
     fs::remove_file(project.0.path(".env")).unwrap();
+    with_syncs(&project);
     project.expect(&format!("run --system compose.yaml --seed 0 --time 1s {TEST_OF_BANK}"), 0, "PASSED");
+}
+
+/// The last step of the tutorial.
+fn with_syncs(project: &Compose) {
+    let rename = "Path(\"next.json\").replace(FILE)";
+    let code = project.0.read("code/bank.py").replace("import json", "import json, os");
+    fs::write(project.0.path("code/bank.py"), code.replace(rename, &format!("os.sync(); {rename}; os.sync()")))
+        .unwrap();
 }
 
 /// It syncs a file of its own, so that it meets power losses, but not the accounts.
@@ -199,6 +208,7 @@ fn an_erasure_spares_the_service_that_only_runs_tests() {
 #[ignore = "needs Python, Compose and namespaces"]
 fn only_built_services_lose_power_by_default() {
     let project = Compose::new(&format!("{BANK}\n  stock: {{image: shell, volumes: [*usr]}}"));
+    with_syncs(&project);
     let power_losses = || {
         project.expect(&format!("run --system compose.yaml --seed 4 --time 1s --keep all {TEST_OF_BANK}"), 0, "PASSED");
         let plan: serde_json::Value =
