@@ -159,13 +159,21 @@ fn passwords_in(text: &str) -> impl Iterator<Item = &str> {
 }
 
 fn encodings(secret: &str) -> Vec<String> {
-    let in_url = utf8_percent_encode(secret, RESERVED).to_string();
     let in_json = serde_json::json!(secret).to_string();
 
     let mut all = vec![secret.to_owned(), in_json[1..in_json.len() - 1].to_owned()];
-    all.extend([in_url.replace("%20", "+"), in_url.replace("%2F", "/"), in_url]);
+    for in_url in in_urls(secret) {
+        all.extend([in_url.replace("%20", "+"), in_url.replace("%2F", "/").replace("%2f", "/"), in_url]);
+    }
     all.extend(in_base64(secret));
     all
+}
+
+/// With hexadecimal digits in upper case, and in the lower case of curl and .NET.
+fn in_urls(secret: &str) -> [String; 2] {
+    let pieces = utf8_percent_encode(secret, RESERVED);
+    let in_lower_case = |piece: &str| if piece.starts_with('%') { piece.to_lowercase() } else { piece.to_owned() };
+    [pieces.clone().collect(), pieces.map(in_lower_case).collect()]
 }
 
 /// A secret may begin at any byte of a group of three, as after the user in a header `Authorization`. The digits that it
