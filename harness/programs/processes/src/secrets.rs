@@ -161,9 +161,10 @@ fn passwords_in(text: &str) -> impl Iterator<Item = &str> {
 fn encodings(secret: &str) -> Vec<String> {
     let in_json = serde_json::json!(secret).to_string();
 
-    let mut all = vec![secret.to_owned(), in_json[1..in_json.len() - 1].to_owned()];
+    let mut all = vec![secret.to_owned(), secret.replace(' ', "+"), in_json[1..in_json.len() - 1].to_owned()];
     for in_url in in_urls(secret) {
-        all.extend([in_url.replace("%20", "+"), in_url.replace("%2F", "/").replace("%2f", "/"), in_url]);
+        let with_slashes = in_url.replace("%2F", "/").replace("%2f", "/");
+        all.extend([in_url.replace("%20", "+"), with_slashes.replace("%20", "+"), in_url, with_slashes]);
     }
     all.extend(in_base64(secret));
     all
