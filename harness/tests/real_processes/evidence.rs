@@ -140,8 +140,9 @@ fn an_error_does_not_hide_a_failure() {
 #[test]
 #[ignore = "needs Python and namespaces"]
 fn the_output_of_a_test_stays_text() {
-    let script =
-        "ask GET 1; [ $answer = null ] && ask PUT 1 1 && exit; printf 'error \\357\\277\\277 ##[group]'; false";
+    // A test that passes only once would be an error.
+    let script = "for key in 1 2; do ask GET $key; [ $answer = null ] && ask PUT $key 1 && exit; done
+printf 'error \\357\\277\\277 ##[group]'; false";
     let project = suite("", script);
     let output = project.expect(&RUN.replace("kill --keep none", "none --time 1s"), 1, "error");
 
