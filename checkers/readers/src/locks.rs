@@ -49,6 +49,7 @@ pub struct LockEvents {
 
 /// The renewal of a lease.
 #[derive(Clone, Copy, Debug, PartialEq)]
+#[non_exhaustive]
 pub struct Renewal {
     /// In nanoseconds.
     pub at: u64,
