@@ -116,7 +116,8 @@ fn a_command_can_ask_for_a_time_without_faults() {
 #[ignore = "needs Python and namespaces"]
 fn finally_does_not_follow_a_killed_command() {
     let template = |last: &str| {
-        let scripts = [("v1/serial_driver_a", "(ask GET 1; sleep 0.05; ask GET 1) || sleep 1000"), (last, "false")];
+        let scripts =
+            [("v1/serial_driver_a", "(ask GET 1; sleep 0.05; ask GET 1) || sleep 1000"), (last, "ask GET 1; false")];
         store("[tests.all]\nfolder = 'v1'\nmay_fail = true\ntimeout_ms = 2000", &scripts)
     };
     expect_simulated(&template("v1/finally_b"), 3, "No run started the final command finally_b");
