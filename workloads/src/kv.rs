@@ -202,6 +202,16 @@ impl Workload for Kv {
         vec![Planned::Write { key: probed_key(client, self.keys()), value }]
     }
 
+    fn overwrite(&self, planned: &Planned, value: i64) -> Option<Planned> {
+        let value = self.values.map_or(value, |values| value % values);
+        match *planned {
+            Planned::Read { .. } => None,
+            Planned::Write { key, .. } | Planned::Cas { key, .. } | Planned::CasLast { key, .. } => {
+                Some(Planned::Write { key, value })
+            }
+        }
+    }
+
     /// Each client reads every key, and all clients together read them at every node.
     fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Planned>> {
         let nodes = nodes_read_last(client, clients, nodes);

@@ -128,6 +128,15 @@ impl Workload for Registers {
         vec![RegistersOperation::Write { key, value: unique_for_probe(client, attempt) }]
     }
 
+    fn overwrite(&self, planned: &RegistersOperation, value: i64) -> Option<RegistersOperation> {
+        match *planned {
+            RegistersOperation::Read { .. } => None,
+            RegistersOperation::Write { key, .. } | RegistersOperation::Delete { key } => {
+                Some(RegistersOperation::Write { key, value })
+            }
+        }
+    }
+
     /// There can be many keys, so only one client reads each of them at a node.
     fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<RegistersOperation>> {
         let all = final_reads_at_each(client, clients, nodes, self.keys());

@@ -184,6 +184,11 @@ pub trait Workload: Clone + Send + Sync + 'static {
     /// if a checker could confuse equal ones.
     fn probe(&self, client: u32, attempt: u32) -> Vec<Self::Planned>;
 
+    /// A write of this value to the key of an operation. It shows whether that key has recovered.
+    fn overwrite(&self, _planned: &Self::Planned, _value: i64) -> Option<Self::Planned> {
+        None
+    }
+
     /// The final reads of one client, which must not change the state. The clients together should read every object
     /// at every node. They do so when all faults are healed, and again after the [probes](Workload::probe).
     fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Self::Planned>> {

@@ -98,6 +98,8 @@ pub trait AnyClient {
     fn setup(&self) -> Vec<Planned>;
     /// See [`Workload::probe`].
     fn probe(&self, client: u32, attempt: u32) -> Vec<Planned>;
+    /// See [`Workload::overwrite`].
+    fn overwrite(&self, planned: &Planned, value: i64) -> Option<Planned>;
     /// See [`Workload::last_look`].
     fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Planned>>;
     /// See [`Workload::reads_of_round`].
@@ -162,6 +164,10 @@ impl<C: Invoke<W>, W: Workload> AnyClient for TypedClient<C, W> {
 
     fn probe(&self, client: u32, attempt: u32) -> Vec<Planned> {
         untyped(self.workload.probe(client, attempt))
+    }
+
+    fn overwrite(&self, planned: &Planned, value: i64) -> Option<Planned> {
+        Some(Box::new(self.workload.overwrite(planned.downcast_ref()?, value)?))
     }
 
     fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Planned>> {

@@ -94,6 +94,10 @@ impl AnyClient for Starting {
         self.client.probe(client, attempt)
     }
 
+    fn overwrite(&self, planned: &Planned, value: i64) -> Option<Planned> {
+        self.client.overwrite(planned, value)
+    }
+
     fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Planned>> {
         self.client.last_look(client, clients, nodes)
     }

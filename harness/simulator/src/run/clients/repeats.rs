@@ -9,6 +9,7 @@ use shakedown_checkers::history::EventPosition;
 use shakedown_checkers::{History, Operation, Outcome, Value, read_rounds};
 use shakedown_record::text::visible;
 use shakedown_workloads::Invocation;
+use shakedown_workloads::workload::unique_for_probe;
 
 use super::{ClientRun, Phase, pace};
 use crate::run::runner::SHORTEST_HANG;
@@ -26,7 +27,7 @@ pub enum Repeatable {
     Duplicates(Vec<String>),
     /// All of this function. It changes nothing by a protocol, whose client also [reports refusals](Repeats::note_refusal).
     Reads(&'static str),
-    /// By such a protocol, the writes that have certainly failed, until their key has taken one.
+    /// By such a protocol, the writes, until their key has taken one. Each attempt has a new value.
     FailedWrites,
 }
 
@@ -39,6 +40,7 @@ pub struct Repeats {
     /// The operation that each client repeats at present, in words.
     present: RefCell<BTreeMap<u32, String>>,
     answered: Cell<u64>,
+    new_values: Cell<u32>,
 }
 
 impl Repeats {
@@ -91,13 +93,7 @@ impl Repeats {
             Repeatable::FailedWrites if key.is_none() || *function == READ => false,
             Repeatable::FailedWrites => {
                 let writes = history.operations().filter(|sent| sent.key() == key.as_ref() && sent.function() != READ);
-                let mut since_first = writes.skip_while(|sent| !is_equal(sent));
-                // The checkers need each value to be written at most once, so one that may have been is not sent again.
-                since_first.all(|sent| match sent.outcome() {
-                    Outcome::Fail => true,
-                    Outcome::Info => !is_equal(&sent),
-                    Outcome::Ok => false,
-                })
+                writes.skip_while(|sent| !is_equal(sent)).all(|sent| sent.outcome() != Outcome::Ok)
             }
             Repeatable::Duplicates(functions) => {
                 functions.iter().any(|known| known == function) && load_of(history).filter(is_equal).nth(1).is_some()
@@ -183,7 +179,8 @@ impl ClientRun {
         let is_needed = repeats.allow(&repeat.invocation, shared.history.borrow().so_far());
         if is_needed {
             repeats.present.borrow_mut().insert(self.seat.number, repeat.words(at));
-            self.perform_with_pause(std::slice::from_ref(&repeat.operation), at).await;
+            let fresh = self.with_new_value(&repeat.operation);
+            self.perform_with_pause(std::slice::from_ref(fresh.as_ref().unwrap_or(&repeat.operation)), at).await;
             if !self.was_answered {
                 return false;
             }
@@ -192,6 +189,19 @@ impl ClientRun {
 
         repeats.present.borrow_mut().remove(&self.seat.number);
         true
+    }
+
+    /// An earlier attempt may have taken effect, and the checkers need each value to be written at most once.
+    fn with_new_value(&self, write: &Planned) -> Option<Planned> {
+        let shared = &self.seat.shared;
+        if !matches!(shared.repeats.repeatable, Repeatable::FailedWrites) {
+            return None;
+        }
+
+        // No client has this number, so no probe has these values.
+        let value = unique_for_probe(shared.clients, shared.repeats.new_values.get());
+        shared.repeats.new_values.update(|count| count + 1);
+        self.system_client.overwrite(write, value)
     }
 
     /// Continues until all have an answer, or the runner gives up.

@@ -93,6 +93,15 @@ impl Workload for Deleting {
         self.0.probe(client, attempt).into_iter().map(OrDelete::Other).collect()
     }
 
+    fn overwrite(&self, planned: &Self::Planned, value: i64) -> Option<Self::Planned> {
+        let write = match planned {
+            OrDelete::Other(planned) => *planned,
+            OrDelete::Delete(RegistersOperation::Delete { key }) => Planned::Write { key: *key, value },
+            OrDelete::Delete(_) => return None,
+        };
+        self.0.overwrite(&write, value).map(OrDelete::Other)
+    }
+
     fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Self::Planned>> {
         wrapped(self.0.last_look(client, clients, nodes))
     }
