@@ -87,7 +87,7 @@ fn broken(record: &RunRecord, subject: &str) -> String {
     let words = anomaly_words(&anomaly.name);
     match anomaly.name.as_str() {
         "panic" => format!("{subject}: a node panicked"),
-        "failure" => format!("{subject}: a node exited by itself"),
+        "failure" => format!("{subject}: a node exited unexpectedly"),
         "no-recovery" => format!("{subject} {}", no_recovery(record)),
         crate::record::STUCK_ADMINISTRATION => format!("{subject} {FAILED_COMMAND}"),
         _ if record.claims.iter().any(|claim| claim.claim == anomaly.name) => {

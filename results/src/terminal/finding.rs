@@ -149,8 +149,8 @@ fn failure_words(record: &RunRecord, anomaly: &AnomalyRecord, subject: &str, pla
     let is_claim = record.claims.iter().any(|claim| claim.claim == anomaly.name);
     match &*anomaly.name {
         "panic" => format!("panic: a node of {subject} panicked{planted}"),
-        "failure" if record.has_programs() => format!("exit: a server of {subject} ended by itself"),
-        "failure" => format!("exit: a node of {subject} ended by itself{planted}"),
+        "failure" if record.has_programs() => format!("exit: a server of {subject} exited unexpectedly"),
+        "failure" => format!("exit: a node of {subject} exited unexpectedly{planted}"),
         "no-recovery" => format!("no recovery: {subject} {}{planted}", no_recovery(record)),
         STUCK_ADMINISTRATION => format!("{words}: {subject} {FAILED_COMMAND}{planted}"),
         _ if anomaly.breaks == TESTS_PASS.name => format!("{}, against {subject}", visible(&anomaly.name)),

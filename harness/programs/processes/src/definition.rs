@@ -318,7 +318,7 @@ impl Definition {
         self.resolve_tests().map_err(located)?;
         self.resolve_serving_role().map_err(located)?;
         self.add_defaults();
-        self.collect_secrets();
+        self.collect_secrets().map_err(located)?;
         self.validate().map_err(located)?;
         Ok(self)
     }

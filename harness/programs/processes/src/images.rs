@@ -57,6 +57,7 @@ pub struct Settings {
     pub volumes: Option<BTreeMap<PathBuf, IgnoredAny>>,
     pub exposed_ports: Option<BTreeMap<String, IgnoredAny>>,
     pub healthcheck: Option<Healthcheck>,
+    pub stop_signal: Option<String>,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -150,7 +151,7 @@ impl Sources {
     fn take_from(&self, engine: &str, name: &str, id: &str) -> io::Result<String> {
         let known = self.store.id(id)?;
         if let Ok(digest) = fs::read_to_string(&known)
-            && self.store.image(&digest)?.exists()
+            && self.store.image(&digest).is_ok_and(|image| image.exists())
         {
             return Ok(digest);
         }

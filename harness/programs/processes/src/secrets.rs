@@ -4,11 +4,12 @@
 use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use memchr::memmem;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use percent_encoding::percent_decode_str;
 
 /// Shorter values are also words of ordinary messages.
 const MIN_SECRET: usize = 6;
@@ -19,8 +20,6 @@ const MIN_PIECE: usize = 4;
 /// The parts of the name of a variable or an option that has a secret, and the endings of one that only says where it is.
 const OF_SECRETS: [&str; 6] = ["PASS", "PWD", "SECRET", "TOKEN", "KEY", "CREDENTIAL"];
 const OF_PLACES: [&str; 3] = ["FILE", "PATH", "DIR"];
-/// The characters that RFC 3986 does not leave alone.
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 #[derive(Clone, Debug, Default)]
 pub struct Secrets {
@@ -37,11 +36,53 @@ struct Value {
     name: String,
 }
 
+impl Value {
+    /// Its places in some bytes. A URL or a string of JSON may have escaped any of its characters.
+    fn find_in(&self, bytes: &[u8]) -> Vec<Range<usize>> {
+        let plain_parts = self.text.split(|letter: char| !letter.is_ascii_alphanumeric());
+        let longest = plain_parts.max_by_key(|part| part.len()).unwrap_or_default();
+        let mut found = Vec::new();
+        if memmem::find(bytes, longest.as_bytes()).is_none() {
+            return found;
+        }
+
+        let mut start = 0;
+        while start < bytes.len() {
+            let end = self.text.chars().try_fold(start, |at, letter| Some(at + spelled_length(letter, &bytes[at..])?));
+            found.extend(end.map(|end| start..end));
+            start = end.unwrap_or(start + 1);
+        }
+        found
+    }
+}
+
+/// The length of a character at the beginning of the bytes, as it is or with an escape.
+fn spelled_length(letter: char, bytes: &[u8]) -> Option<usize> {
+    let mut buffer = [0; 4];
+    let plain = letter.encode_utf8(&mut buffer).as_bytes();
+
+    let escape = match bytes {
+        _ if letter.is_ascii_alphanumeric() => String::new(),
+        [b'%', ..] => plain.iter().map(|byte| format!("%{byte:02x}")).collect(),
+        [b'\\', b'u', ..] => letter.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04x}")).collect(),
+        [b'\\', ..] => format!("\\{letter}"),
+        [b'+', ..] if letter == ' ' => "+".to_owned(),
+        _ => String::new(),
+    };
+    if !escape.is_empty()
+        && bytes.get(..escape.len()).is_some_and(|start| start.eq_ignore_ascii_case(escape.as_bytes()))
+    {
+        return Some(escape.len());
+    }
+    bytes.starts_with(plain).then_some(plain.len())
+}
+
 impl Secrets {
-    /// Adds each line of a secret, in each form that a request may give it.
+    /// Adds each line of a secret, as it is and in Base64.
     pub fn add(&mut self, name: &str, secret: &str) {
         for line in secret.lines().filter(|line| line.len() >= MIN_SECRET) {
-            encodings(line).into_iter().for_each(|text| self.insert(name, text, false));
+            self.insert(name, line.to_owned(), false);
+            in_base64(line).into_iter().for_each(|text| self.insert(name, text, false));
         }
     }
 
@@ -79,7 +120,7 @@ impl Secrets {
                 (None, _) => continue,
             };
             // A script names its variables, and another option may follow a flag.
-            if !value.starts_with(['$', '-', '/']) {
+            if !value.starts_with(['$', '-', '/', '{']) {
                 self.add_variable(name.trim_start_matches('-'), value);
             }
         }
@@ -98,25 +139,46 @@ impl Secrets {
     pub fn mask<'a>(&self, text: &'a str) -> Cow<'a, str> {
         let mut text = Cow::Borrowed(text);
         for value in &self.values {
-            if text.contains(&value.text) {
-                text = text.replace(&value.text, &format!("${}", value.name)).into();
+            for place in value.find_in(text.as_bytes()).into_iter().rev() {
+                text.to_mut().replace_range(place, &format!("${}", value.name));
             }
         }
         text
     }
 
+    /// The name of a secret that a command has after `=`, after `:`, or as the value of an option for secrets.
+    pub fn given_in(&self, command: &[String]) -> Option<&str> {
+        let line = command.join(" ");
+        let is_given = |place: &Range<usize>| {
+            let before = &line[..place.start];
+            let option = before.split_whitespace().next_back().unwrap_or_default();
+            before.ends_with(['=', ':']) || option == "-p" || option.starts_with('-') && is_name_of_secret(option)
+        };
+        let value = self.certain().find(|value| value.find_in(line.as_bytes()).iter().any(is_given))?;
+        Some(&value.name)
+    }
+
+    fn certain(&self) -> impl Iterator<Item = &Value> {
+        self.values.iter().filter(|value| !value.is_setting)
+    }
+
+    /// Masks a text that a decoder has made of masked bytes. It may have undone a compression.
+    pub fn mask_decoded(&self, text: &mut String) {
+        for value in self.certain() {
+            for place in value.find_in(text.as_bytes()) {
+                text.replace_range(place.clone(), &"*".repeat(place.len()));
+            }
+        }
+    }
+
     /// Overwrites each secret with stars, so that the lengths within a protocol stay right.
     pub fn mask_bytes<'a>(&self, all: impl Iterator<Item = &'a mut [u8]>) {
-        let secrets =
-            Vec::from_iter(self.values.iter().filter(|value| !value.is_setting).map(|value| value.text.as_bytes()));
-        let finders = Vec::from_iter(secrets.iter().map(memmem::Finder::new));
+        let secrets = Vec::from_iter(self.certain().map(|value| value.text.as_bytes()));
         let pieces = BTreeSet::from_iter(secrets.iter().flat_map(|secret| secret.windows(MIN_PIECE)));
 
         for bytes in all {
-            for finder in &finders {
-                for start in Vec::from_iter(finder.find_iter(bytes)) {
-                    bytes[start..][..finder.needle().len()].fill(b'*');
-                }
+            for value in self.certain() {
+                value.find_in(bytes).into_iter().for_each(|place| bytes[place].fill(b'*'));
             }
 
             let mut edges = bytes.windows(MIN_PIECE);
@@ -146,35 +208,18 @@ fn is_name_of_secret(name: &str) -> bool {
     !is_of_place && OF_SECRETS.iter().any(|part| name.contains(part))
 }
 
-/// Those of `scheme://user:password@host`, and of parameters such as `password=…` in a URL or a connection string.
+/// Those of `scheme://user:password@host`, of Go's `user:password@tcp(host)`, and of parameters such as `password=…` in a URL or a connection string.
 fn passwords_in(text: &str) -> impl Iterator<Item = &str> {
-    let of_users = text.split("://").skip(1).filter_map(|rest| {
+    let of_mysql = text.contains("@tcp(").then_some(text);
+    let of_users = text.split("://").skip(1).chain(of_mysql).filter_map(|rest| {
         let url = rest.split(char::is_whitespace).next()?;
         Some(url.rsplit_once('@')?.0.split_once(':')?.1)
     });
-    let parameters = text.split(['?', '&', ';', ' ']).skip(1).filter_map(|parameter| parameter.split_once('='));
-    let of_parameters = parameters.filter(|(name, _)| is_name_of_secret(name)).map(|(_, value)| value);
+    let parameters = text.split(['?', '&', ';', ' ']).filter_map(|parameter| parameter.split_once('='));
+    let of_parameters =
+        parameters.filter(|(name, _)| !name.starts_with('-') && is_name_of_secret(name)).map(|(_, value)| value);
 
-    of_users.chain(of_parameters).filter(|password| !password.starts_with('$'))
-}
-
-fn encodings(secret: &str) -> Vec<String> {
-    let in_json = serde_json::json!(secret).to_string();
-
-    let mut all = vec![secret.to_owned(), secret.replace(' ', "+"), in_json[1..in_json.len() - 1].to_owned()];
-    for in_url in in_urls(secret) {
-        let with_slashes = in_url.replace("%2F", "/").replace("%2f", "/");
-        all.extend([in_url.replace("%20", "+"), with_slashes.replace("%20", "+"), in_url, with_slashes]);
-    }
-    all.extend(in_base64(secret));
-    all
-}
-
-/// With hexadecimal digits in upper case, and in the lower case of curl and .NET.
-fn in_urls(secret: &str) -> [String; 2] {
-    let pieces = utf8_percent_encode(secret, RESERVED);
-    let in_lower_case = |piece: &str| if piece.starts_with('%') { piece.to_lowercase() } else { piece.to_owned() };
-    [pieces.clone().collect(), pieces.map(in_lower_case).collect()]
+    of_users.chain(of_parameters).filter(|password| !password.starts_with(['$', '{', '/']))
 }
 
 /// A secret may begin at any byte of a group of three, as after the user in a header `Authorization`. The digits that it
@@ -209,6 +254,8 @@ mod tests {
             ("API_KEY", "/k3$y+"),
             ("URL", "db://u:p%40ssw0rd@db"),
             ("DSN", "host=db password=in-a-dsn"),
+            ("CONNECTION", "Password=comes-first;Server=db"),
+            ("MYSQL", "app:of-go-driver@tcp(db:3306)/app"),
             ("MODE", "production"),
             ("DATA", "/var/lib/postgresql"),
             ("TOKEN_FILE", "/run/secrets/token"),
@@ -218,6 +265,7 @@ mod tests {
 
         assert_eq!(secrets.mask("db://u:p%40ssw0rd@db with /k3$y+"), "$URL with $API_KEY");
         assert_eq!(secrets.mask("p@ssw0rd or in-a-dsn"), "$PASSWORD or $PASSWORD");
+        assert_eq!(secrets.mask("comes-first or of-go-driver"), "$PASSWORD or $PASSWORD");
         let ordinary = "production in /var/lib/postgresql, with /run/secrets/token";
         assert_eq!(secrets.mask(ordinary), ordinary);
     }
@@ -238,10 +286,25 @@ mod tests {
 
         assert_eq!(masked(&secrets, "?s=a+%22b%22%2Fc%26d "), "?s=***************** ");
         assert_eq!(masked(&secrets, r#"{"s":"a \"b\"/c&d"}"#), r#"{"s":"***********"}"#);
+        for escaped in ["a%20%22b%22%2fc%26d", "a+\"b\"/c&d", r#"a \"b\"\/c\u0026d"#] {
+            assert_eq!(masked(&secrets, escaped), "*".repeat(escaped.len()));
+        }
         for user in ["u:", "us:", "use:"] {
             let header = STANDARD_NO_PAD.encode(format!("{user}a \"b\"/c&d"));
             assert!(masked(&secrets, &header).contains("***********"), "{header}");
         }
+    }
+
+    #[test]
+    fn a_command_gives_a_secret_only_as_a_value() {
+        let mut secrets = Secrets::default();
+        secrets.add("S", "example");
+        let given_in = |line: &str| secrets.given_in(&shlex::split(line).unwrap());
+
+        for line in ["curl -u app:example", "run --password example", "mysql -pexample", "env PASS=example pytest"] {
+            assert_eq!(given_in(line), Some("S"), "{line}");
+        }
+        assert_eq!(given_in("pytest tests/example -k example"), None);
     }
 
     #[test]

@@ -75,6 +75,12 @@ impl Observations {
     pub fn add_to(mut self, traffic: &mut Traffic, spec: &RunSpec, secrets: &Secrets) {
         secrets.mask_bytes(self.wiretap.contents_mut());
         traffic.messages = wiretap::messages(&self.wiretap, &spec.nodes);
+        for label in traffic.messages.iter_mut().map(|message| &mut message.label) {
+            [&mut label.kind, &mut label.detail, &mut label.whole]
+                .into_iter()
+                .for_each(|text| secrets.mask_decoded(text));
+        }
+
         if self.files.is_empty() && spec.faults.iter().all(|fault| fault.kind().group() != Group::Disk) {
             return;
         }

@@ -1,5 +1,6 @@
 //! Carries out the `docker compose` of a test on the nodes. The simulation passes each call on, and its [`Reply`] back.
 
+use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use super::keeper::protocol::Program;
 use super::node::{Container, Node};
 use crate::definition::Words;
 use crate::definition::compose::call::{Call, Launch, Logs, Targets};
-use crate::driver::until;
+use crate::driver::{Recorder, until};
 
 /// The statuses of Docker if it fails itself, and if it can't find a command.
 const ERROR: i32 = 1;
@@ -38,9 +39,15 @@ impl Reply {
     }
 }
 
-pub async fn serve(mut requests: mpsc::UnboundedReceiver<Request>, nodes: Vec<Rc<Node>>) {
+/// `files` are those of the Compose project.
+pub async fn serve(
+    mut requests: mpsc::UnboundedReceiver<Request>,
+    nodes: Vec<Rc<Node>>,
+    recorder: Rc<Recorder>,
+    files: Vec<PathBuf>,
+) {
     while let Some(Request { command, caller, reply }) = requests.recv().await {
-        let project = Project { nodes: nodes.clone(), caller };
+        let project = Project { nodes: nodes.clone(), recorder: Rc::clone(&recorder), files: files.clone(), caller };
         spawn_local(async move {
             let result = project.obey(&command).await;
             _ = reply.send(result.unwrap_or_else(|problem| Reply::failure(ERROR, &problem)));
@@ -50,12 +57,14 @@ pub async fn serve(mut requests: mpsc::UnboundedReceiver<Request>, nodes: Vec<Rc
 
 struct Project {
     nodes: Vec<Rc<Node>>,
+    recorder: Rc<Recorder>,
+    files: Vec<PathBuf>,
     caller: i32,
 }
 
 impl Project {
     async fn obey(&self, command: &[String]) -> Result<Reply, String> {
-        match Call::parse(command).ok_or("this is no command of Docker")?? {
+        match Call::parse(command, &self.files).ok_or("this is no command of Docker")?? {
             Call::Exec(launch) => return self.exec(&launch).await,
             Call::Run(launch) => return self.run(&launch).await,
             Call::Logs(logs) => return self.logs(&logs),
@@ -109,6 +118,10 @@ impl Project {
         if words.is_empty() {
             return Err("the command is missing".to_owned());
         }
+        if let Some(name) = launch.inherited().next() {
+            return Err(format!("in a run, --env needs a value: write {name}=\"${name}\""));
+        }
+        self.recorder.launches.update(|launches| launches + 1);
 
         let mut program = Program { words, home: Some(node.position), ..node.recipe.servers[0].clone() };
         program.env.extend(launch.variables());
@@ -134,21 +147,27 @@ impl Project {
                 format!("{}-{}  | ", service.name, node.recipe.replica + 1)
             };
 
-            let lines = node.output().map_err(|error| error.to_string())?;
-            let last = &lines[lines.len().saturating_sub(logs.tail())..];
-            output.extend(last.iter().map(|line| format!("{prefix}{line}\n")));
+            let lines = node.raw_output.borrow();
+            let last = lines.iter().skip(lines.len().saturating_sub(logs.tail()));
+            output.extend(last.map(|line| format!("{prefix}{line}\n")));
         }
         Ok(Reply { output, ..Reply::default() })
     }
 
     async fn stop(&self, targets: &Targets) -> Result<(), String> {
-        let grace = Duration::from_secs(targets.timeout);
+        let grace = targets.timeout.map(Duration::from_secs);
         join_all(self.nodes_of(&targets.services)?.into_iter().map(|node| node.stop_for_test(grace))).await;
         Ok(())
     }
 
     fn start(&self, targets: &Targets) -> Result<(), String> {
-        self.nodes_of(&targets.services)?.into_iter().for_each(Node::start_for_test);
+        let nodes = self.nodes_of(&targets.services)?;
+        if !targets.services.is_empty()
+            && let Some(job) = nodes.iter().find(|node| node.container() == Container::Completed)
+        {
+            return Err(format!("in a run, only `docker compose run` repeats the job {}", job.name()));
+        }
+        nodes.into_iter().for_each(Node::start_for_test);
         Ok(())
     }
 }

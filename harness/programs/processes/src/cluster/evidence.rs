@@ -117,7 +117,7 @@ impl Evidence {
 
     pub fn log(&self, name: &str) -> io::Result<Log> {
         let name = format!("{name}.log");
-        Ok(Log { file: self.file(&name)?, path: self.folder.path().join(name), bytes: 0 })
+        Ok(Log { file: self.file(&name)?, bytes: 0 })
     }
 }
 
@@ -137,15 +137,10 @@ fn command_line(program: &Program, secrets: &Secrets) -> String {
 pub struct Log {
     /// It has no buffer, so that an interrupt finds all lines.
     file: File,
-    path: PathBuf,
     bytes: usize,
 }
 
 impl Log {
-    pub fn read(&self) -> io::Result<String> {
-        fs::read_to_string(&self.path)
-    }
-
     pub fn push(&mut self, line: &str) {
         if self.bytes > MOST_LOG_BYTES {
             return;

@@ -174,6 +174,7 @@ impl Keeper {
                 self.programs.expect_sigterm(&harmless);
                 any(self.signal_all(Signal::TERM))
             }
+            Order::SignalFirst { .. } => Err(io::Error::other("only the simulation has containers")),
             Order::Kill => any(self.kill_all()),
             Order::Wipe | Order::Erase => empty(&self.site.directory),
             // Without namespaces, all hosts have the same `localhost`.

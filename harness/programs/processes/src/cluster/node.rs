@@ -8,6 +8,7 @@ mod service;
 mod steps;
 
 use std::cell::{Cell, RefCell};
+use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::rc::Rc;
 use std::time::{Duration, SystemTime};
@@ -47,6 +48,8 @@ pub struct Node {
     testbed: Rc<dyn Testbed>,
     state: RefCell<State>,
     log: RefCell<Log>,
+    /// The last lines of a service, with their secrets. Only its tests get them.
+    pub raw_output: RefCell<VecDeque<String>>,
     steps: Steps,
     restarts: Restarts,
     /// The lines before its last exit under load.
@@ -104,6 +107,7 @@ impl Node {
             testbed,
             state: RefCell::default(),
             log: RefCell::new(log),
+            raw_output: RefCell::default(),
             steps: Steps::default(),
             restarts: Restarts::default(),
             last_words: RefCell::default(),
@@ -191,6 +195,7 @@ impl Node {
 
     /// With `wipes`, the next start finds an empty directory.
     pub fn kill(&self, wipes: bool) {
+        self.note_first_life();
         self.host.tell(&Order::Kill);
         self.mark("the node is down");
         self.recorder.nemesis.borrow_mut().observe_start(self.position, false);
@@ -209,7 +214,11 @@ impl Node {
     }
 
     pub fn terminate(&self) {
-        self.host.tell(&Order::Terminate(self.statuses_after_sigterm()));
+        let harmless = self.statuses_after_sigterm();
+        self.host.tell(&match self.stop_signal() {
+            Some(signal) => Order::SignalFirst { signal, harmless },
+            None => Order::Terminate(harmless),
+        });
 
         let mut state = self.state.borrow_mut();
         state.is_terminating = state.incarnation.is_some();
@@ -332,7 +341,12 @@ impl Node {
             .map_err(|error| format!("`{}` can't be started: {error}", program.name()));
         let Running { input, output, errors, ended, crashes } =
             started.inspect_err(|error| self.recorder.abort(error.clone())).map_err(Failed::Other)?;
-        let take = |line: &str| take(&self.recorder.readable(line));
+        let take = |line: &str| {
+            if is_server && self.recipe.service.is_some() {
+                self.keep_for_logs(line);
+            }
+            take(&self.recorder.readable(line));
+        };
         let _input = is_server.then_some(input);
         if self.state.borrow().is_paused {
             self.host.tell(&Order::Pause);

@@ -60,9 +60,10 @@ pub fn execute(
 
         // The plans of a reduction have no windows, and come from a failure that has stood this trial.
         if (spec.timeline.is_none() || spec.has_windows())
-            && let Some(test) = recorder.doubtful_test.take()
+            && recorder.findings.borrow().len() == 1
+            && let Some(suspect) = recorder.suspect.take()
             && let Some(mistake) =
-                without_faults(definition, spec, async |servers| servers.find_mistake_in(&test).await)
+                without_faults(definition, spec, async |servers| servers.find_mistake_in(suspect).await)
         {
             recorder.findings.take();
             recorder.abort(mistake);

@@ -21,14 +21,14 @@ use super::docker;
 use super::evidence::Evidence;
 use super::host::{Host, Symptom};
 use super::keeper::protocol::{Order, SyncFault};
-use super::node::{Node, Step};
+use super::node::{Container, Node, Step};
 use super::recipe::Recipe;
 use super::simulation;
 use super::testbed::{Hosts, Testbed};
 use super::tester::{Aftermath, Tester};
 use crate::definition::compose::Awaited;
 use crate::definition::{Definition, Role};
-use crate::driver::{Nodes, Recorder, until};
+use crate::driver::{Nodes, Recorder, Suspect, until};
 use crate::error::Error;
 use crate::protocol::session::Transport;
 
@@ -107,7 +107,7 @@ impl<'a> Servers<'a> {
         }
 
         if let Some(requests) = hosts.testbed.take_docker_requests() {
-            spawn_local(docker::serve(requests, nodes.clone()));
+            spawn_local(docker::serve(requests, nodes.clone(), Rc::clone(recorder), definition.compose_files()));
         }
 
         Ok(Servers {
@@ -156,10 +156,21 @@ impl<'a> Servers<'a> {
         tester.try_erasure(passed, &async || self.erase().await).await
     }
 
-    /// See [`Tester::find_mistake`].
-    pub async fn find_mistake_in(&self, test: &str) -> Option<String> {
+    /// Describes the mistake, if it also shows without faults.
+    pub async fn find_mistake_in(&self, suspect: Suspect) -> Option<String> {
         self.start_servers().await.ok()?;
-        self.pool.tester.as_ref()?.find_mistake(test).await
+        match suspect {
+            Suspect::Test(test) => self.pool.tester.as_ref()?.find_mistake(&test).await,
+            Suspect::Job { node, life } => {
+                let node = &self.nodes[node];
+                tokio::time::timeout(life, until(|| node.container() == Container::Completed)).await.ok()?;
+                Some(format!(
+                    "{} is a job that outlasts half of `ready_ms`, so it meets the faults. Let a service wait for it with \
+                     `service_completed_successfully`, or raise `ready_ms`",
+                    node.name()
+                ))
+            }
+        }
     }
 
     /// Replaces all nodes by new ones. A service that only runs tests restarts with its files, which may list what they wrote.

@@ -36,7 +36,7 @@ use super::node::Node;
 use super::testbed::Testbed;
 use crate::definition::Definition;
 use crate::definition::test_commands::{FAILED, HANGING, TESTS_PASS, TestCommand, When};
-use crate::driver::Recorder;
+use crate::driver::{Recorder, Suspect};
 use crate::error::Error;
 use crate::protocol::starts::Start;
 use crate::verdict::EXCUSED;
@@ -182,7 +182,8 @@ impl Tester {
     }
 
     fn exchanges(&self) -> Option<Exchanges> {
-        self.recorder.exchanges.get()
+        let of_network = self.recorder.exchanges.get()?;
+        Some(Exchanges { requests: of_network.requests + self.recorder.launches.get(), ..of_network })
     }
 
     /// Changes the counts of a test in this run.
@@ -299,7 +300,7 @@ impl Tester {
         }
 
         if self.may_be_mistaken(test, attempt) {
-            self.recorder.doubtful_test.set(Some(test.command.name.clone()));
+            self.recorder.note_suspect(Some(Suspect::Test(test.command.name.clone())));
         }
         self.recorder.may_blame_load.set(test.command.when == When::Finally);
 

@@ -26,6 +26,7 @@ use shakedown_results::visible;
 use shakedown_simulator::faults::{Group, Kind};
 
 use super::faults::AIMED;
+use super::test_commands::When;
 use super::{Definition, Role, Words};
 use crate::error::DefinitionError::{self, Invalid};
 use crate::images::{Image, Search, Sources};
@@ -241,7 +242,7 @@ impl Role {
 
 impl Definition {
     /// Its Compose files, in their order.
-    pub(super) fn compose_files(&self) -> Vec<PathBuf> {
+    pub(crate) fn compose_files(&self) -> Vec<PathBuf> {
         self.compose.iter().flat_map(Paths::all).map(|file| self.path_of(file)).collect()
     }
 
@@ -266,7 +267,9 @@ impl Definition {
 
     /// True for a service that is only there to run tests.
     pub(crate) fn is_tester(&self, role: &Role) -> bool {
-        let has_tests = self.tests.iter().any(|test| test.role.as_ref() == Some(&role.name));
+        // A migration may borrow the container of a worker.
+        let mut tests = self.tests.iter().filter(|test| !(test.is_literal && test.when == When::First));
+        let has_tests = tests.any(|test| test.role.as_ref() == Some(&role.name));
         has_tests && role.service.as_ref().is_some_and(|service| service.may_be_client)
     }
 

@@ -45,7 +45,7 @@ pub struct Node {
     after: Option<Vec<String>>,
     include: Option<String>,
     migrations: Option<String>,
-    variables: Option<Table>,
+    pub variables: Option<Table>,
 }
 
 #[derive(Clone, Debug, Deserialize)]

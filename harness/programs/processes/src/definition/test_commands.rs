@@ -72,8 +72,10 @@ pub struct TestCommand {
     pub is_literal: bool,
     /// The role of the service in whose first container it runs. `None` for the host of the clients.
     pub role: Option<String>,
-    /// True if it comes from `docker compose run`, which does not need the service's own process.
+    /// True if it is the service's own command, so that the service needs no other process.
     pub replaces_service: bool,
+    /// True if it comes from `docker compose exec`, so that it may reach its server without the network.
+    pub is_exec: bool,
     pub when: When,
     pub may_fail: bool,
     pub env: Table,
@@ -94,6 +96,7 @@ impl TestTable {
             is_literal: false,
             role: None,
             replaces_service: false,
+            is_exec: false,
             when,
             may_fail: self.may_fail,
             env: self.env.clone(),
@@ -221,9 +224,9 @@ impl Definition {
         let test =
             TestCommand { is_literal: true, ..table.command(name_of_test(program), words.to_vec(), When::Serial) };
 
-        let (launch, replaces_service) = match Call::parse(words).transpose().map_err(Invalid)? {
-            Some(Call::Run(launch)) => (launch, true),
-            Some(Call::Exec(launch)) => (launch, false),
+        let (launch, is_exec) = match Call::parse(words, &self.compose_files()).transpose().map_err(Invalid)? {
+            Some(Call::Run(launch)) => (launch, false),
+            Some(Call::Exec(launch)) => (launch, true),
             Some(_) => return Err(Invalid("of `docker compose`, only `run` and `exec` are tests".to_owned())),
             None => return Ok(test),
         };
@@ -232,7 +235,7 @@ impl Definition {
             .role_named(launch.service())
             .map_err(|problem| Invalid(format!("{problem}. A service of a profile needs COMPOSE_PROFILES")))?;
         let service = role.service.as_ref().expect("a Compose file has only services");
-        let run = if replaces_service { launch.command_in(service) } else { launch.command().to_vec() };
+        let run = if is_exec { launch.command().to_vec() } else { launch.command_in(service) };
         if run.is_empty() || launch.workdir.is_some() || launch.index != 1 {
             return Err(Invalid(
                 "as the test, `docker compose` needs a command, and takes neither --workdir nor --index".to_owned(),
@@ -242,7 +245,8 @@ impl Definition {
             name: role.name.clone(),
             run,
             role: Some(role.name.clone()),
-            replaces_service,
+            replaces_service: !is_exec && launch.command().is_empty(),
+            is_exec,
             env: launch.variables(),
             ..test
         })

@@ -43,6 +43,14 @@ const MOST_LISTINGS: usize = 2;
 /// The different messages of one kind that a run counts.
 const MAX_MESSAGES: usize = 20;
 
+/// The cause of a failure, if that is a mistake of the setup. A run without faults shows whether it is.
+pub enum Suspect {
+    /// The name of a test.
+    Test(String),
+    /// A service that has exited with 0 after this time.
+    Job { node: usize, life: Duration },
+}
+
 pub struct Recorder {
     pub time: &'static dyn Time,
     pub nodes: Vec<String>,
@@ -72,8 +80,7 @@ pub struct Recorder {
     pub kills: Vec<Cell<u32>>,
     /// True if a `finally` test has failed. Such a test may also fail because too few operations came before it.
     pub may_blame_load: Cell<bool>,
-    /// The name of a test whose failure may be its own mistake.
-    pub doubtful_test: Cell<Option<String>>,
+    pub suspect: Cell<Option<Suspect>>,
     /// From the first reply to `init`.
     pub supports: OnceCell<Supports>,
     /// The requests and replies of the clients.
@@ -110,6 +117,8 @@ pub struct Recorder {
     pub allowed_crashes: Cell<u64>,
     /// The counts of messages, by the prefix of their figure.
     messages_by_kind: RefCell<BTreeMap<&'static str, BTreeMap<String, u64>>>,
+    /// The programs that tests have started in containers.
+    pub launches: Cell<u64>,
     /// The time at which a test has last stopped a service.
     pub stopped_by_test_at: Cell<Option<Instant>>,
     /// The nodes that have refused their damaged files.
@@ -156,7 +165,7 @@ impl Recorder {
             was_asked_for_calm: Cell::new(false),
             kills: vec![Cell::new(0); spec.nodes.len()],
             may_blame_load: Cell::new(false),
-            doubtful_test: Cell::new(None),
+            suspect: Cell::new(None),
             supports: OnceCell::new(),
             messages: RefCell::default(),
             error: OnceCell::new(),
@@ -176,6 +185,7 @@ impl Recorder {
             restarts: Cell::new(0),
             allowed_crashes: Cell::new(0),
             messages_by_kind: RefCell::default(),
+            launches: Cell::new(0),
             stopped_by_test_at: Cell::new(None),
             refusals: Cell::new(0),
             downtimes: RefCell::default(),
@@ -213,6 +223,11 @@ impl Recorder {
     pub fn time_since_fault(&self) -> Option<Duration> {
         let since = if self.nemesis.borrow().has_active_fault() { self.now() } else { self.disturbed_at.get()? };
         Some(Duration::from_nanos(self.now() - since))
+    }
+
+    /// Keeps the first one.
+    pub fn note_suspect(&self, suspect: Option<Suspect>) {
+        self.suspect.set(self.suspect.take().or(suspect));
     }
 
     /// In nanoseconds.

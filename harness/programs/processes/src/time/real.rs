@@ -189,11 +189,11 @@ impl Time for RealTime {
         was_interrupted.then_some("Faults of syncs need a server that repeats a sync after EINTR")
     }
 
-    /// All packets pass through the router.
     fn convergence_ms(&self) -> u64 {
         10_000
     }
 
+    /// All packets pass through the router.
     fn lossy_ms(&self, healed_ms: u64, lost: u64) -> u64 {
         if lost == 0 { 0 } else { healed_ms }
     }

@@ -161,12 +161,12 @@ impl Time for SimulatedTime {
         None
     }
 
-    /// The network counts its losses only at the end of the run.
     /// Waiting is cheap here. Go's keepalive finds a dead peer after 150 s, and few backoffs and leases are longer.
     fn convergence_ms(&self) -> u64 {
         180_000
     }
 
+    /// The network counts its losses only at the end of the run.
     fn lossy_ms(&self, healed_ms: u64, _lost: u64) -> u64 {
         healed_ms
     }

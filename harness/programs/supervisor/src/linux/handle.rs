@@ -137,6 +137,11 @@ impl Supervisor {
         self.orders.push(Order::TerminateHost(host));
     }
 
+    /// Sends a signal to the oldest process of a host.
+    pub fn signal_first(&mut self, host: usize, signal: i32) {
+        self.orders.push(Order::SignalFirst { host, signal });
+    }
+
     /// Starts to count preemption points. Until then, no thread is preempted.
     pub fn begin_preemptions(&mut self) {
         self.orders.push(Order::BeginPreemptions);

@@ -50,6 +50,7 @@ pub enum Order {
     KillHost(usize),
     WatchOrphans(usize, Vec<i32>),
     TerminateHost(usize),
+    SignalFirst { host: usize, signal: i32 },
     FillDisk { host: usize, is_full: bool },
     Reboot { host: usize, boot: Boot, lost_uptime: Duration },
 

@@ -215,6 +215,11 @@ impl Tracer {
                     self.signal_process(process, libc::SIGTERM)?;
                 }
             }
+            Order::SignalFirst { host, signal } => {
+                if let Some(first) = self.processes_of(host).first() {
+                    self.signal_process(*first, signal)?;
+                }
+            }
             Order::WriteFile(path, bytes) => {
                 trees::write_file(&path, &bytes).context(&format!("writing {}", path.display()))?
             }

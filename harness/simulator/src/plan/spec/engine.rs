@@ -43,7 +43,7 @@ pub struct Harsh {
     pub disk: Option<DiskSpec>,
     /// The nodes on whose disks a power loss leaves no zeros, whatever `disk` says.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub without_zeros: Vec<String>,
+    pub nodes_without_zeros: Vec<String>,
     /// Present if the threads of programs also switch between system calls.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub switches: Option<SwitchSpec>,
@@ -80,7 +80,7 @@ fn leaves_zeros_by_default() -> bool {
 impl Harsh {
     pub(crate) fn disk_of(&self, host: &str) -> Option<DiskSpec> {
         let mut disk = self.disk?;
-        disk.leaves_zeros &= self.without_zeros.iter().all(|node| node != host);
+        disk.leaves_zeros &= self.nodes_without_zeros.iter().all(|node| node != host);
         Some(disk)
     }
 }

@@ -8,8 +8,7 @@ use std::rc::Rc;
 use shakedown_checkers::history::EventPosition;
 use shakedown_checkers::{History, Operation, Outcome, Value, read_rounds};
 use shakedown_record::text::visible;
-use shakedown_workloads::Invocation;
-use shakedown_workloads::workload::unique_for_probe;
+use shakedown_workloads::{Invocation, unique_for_probe};
 
 use super::{ClientRun, Phase, pace};
 use crate::run::runner::SHORTEST_HANG;

@@ -82,6 +82,11 @@ pub enum Order {
     Resume,
     /// Sends SIGTERM to all processes. Holds the statuses, as a shell reports them, with which they may end.
     Terminate(Vec<i32>),
+    /// Like [`Order::Terminate`] with another signal, which only the oldest process of a container gets.
+    SignalFirst {
+        signal: i32,
+        harmless: Vec<i32>,
+    },
     /// Kills all processes, and waits until they are gone.
     Kill,
     /// Empties the directory.

@@ -1,6 +1,5 @@
 //! The work of a test's `docker compose` on one node. A fault takes precedence: no test starts a node that it has stopped.
 
-use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -9,6 +8,8 @@ use tokio::time::{Instant, timeout};
 
 use super::Node;
 use crate::driver::until;
+
+const MAX_RAW_LINES: usize = 10_000;
 
 #[derive(Clone, Copy, PartialEq)]
 pub enum Stopper {
@@ -21,8 +22,9 @@ impl Node {
         self.stopped_by.get() == Some(Stopper::Test)
     }
 
-    /// Sends SIGTERM, and SIGKILL after `grace`.
-    pub async fn stop_for_test(&self, grace: Duration) {
+    /// Asks the service to stop, and kills it after `grace` or its own period.
+    pub async fn stop_for_test(&self, grace: Option<Duration>) {
+        let grace = grace.or(self.recipe.service.as_ref().map(|service| service.stop_grace)).unwrap_or_default();
         if self.incarnation().is_none() || self.stopped_by.get().is_some() {
             return;
         }
@@ -54,9 +56,11 @@ impl Node {
         self.start();
     }
 
-    /// The output of all its starts.
-    pub fn output(&self) -> io::Result<Vec<String>> {
-        let text = self.log.borrow().read()?;
-        Ok(text.lines().filter(|line| !line.starts_with("[shakedown")).map(str::to_owned).collect())
+    pub(super) fn keep_for_logs(&self, line: &str) {
+        let mut lines = self.raw_output.borrow_mut();
+        if lines.len() == MAX_RAW_LINES {
+            lines.pop_front();
+        }
+        lines.push_back(line.to_owned());
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 use shakedown_results::visible;
-use shakedown_simulator::run::nemesis::excuses::{CLEAN_STATUSES, Death, Excuse, RESTART_MS};
+use shakedown_simulator::run::nemesis::excuses::{CLEAN_STATUSES, Death, Excuse};
 use shakedown_supervisor::Crash;
 use tokio::time::Instant;
 
@@ -58,8 +58,9 @@ impl Exit {
 
     /// True for a death by a signal that reports a bug. A panic may end with SIGABRT, but has its own message.
     pub fn is_crash(&self) -> bool {
-        let has_aborted = self.status == Some(SIGNALLED + Signal::ABORT.as_raw()) && self.panic.is_none();
-        has_aborted || matches!(self.death, Death::Crash | Death::BusError)
+        let signal = self.status.and_then(|status| Signal::from_named_raw(status - SIGNALLED));
+        let is_fatal = matches!(signal, Some(Signal::ABORT | Signal::TRAP | Signal::SYS)) && self.panic.is_none();
+        is_fatal || matches!(self.death, Death::Crash | Death::BusError)
     }
 
     pub fn is_panic(&self) -> bool {
@@ -76,6 +77,8 @@ impl Exit {
 pub struct Symptoms {
     last_panic: Option<String>,
     has_disk_error: bool,
+    /// True if Go has turned SIGSEGV into a panic.
+    has_caught_crash: bool,
     last_errors: VecDeque<(Instant, String)>,
     last_line: Option<(Instant, String)>,
 }
@@ -95,6 +98,7 @@ impl Symptoms {
         if line.starts_with("panic: ") || line.starts_with("fatal error: ") || line.contains(" panicked at ") {
             self.last_panic = Some(shortened(line.trim_end_matches(':')));
         }
+        self.has_caught_crash |= line.starts_with("[signal SIGSEGV");
         self.has_disk_error |= DISK_ERRORS.iter().any(|error| line.contains(error));
     }
 
@@ -117,6 +121,7 @@ impl Symptoms {
         match status.and_then(|status| Signal::from_named_raw(status - SIGNALLED)) {
             Some(Signal::SEGV | Signal::ILL | Signal::FPE) => Death::Crash,
             Some(Signal::BUS) => Death::BusError,
+            _ if self.has_caught_crash && status == Some(2) => Death::Crash,
             _ if self.fatal_panic(status).is_some() && !self.has_disk_error => Death::Panic,
             _ => Death::PossibleDiskError,
         }
@@ -139,7 +144,13 @@ fn status_of(ended: &Ended) -> Option<i32> {
 impl Node {
     /// SIGPIPE follows from SIGTERM too, if that has ended the `tee` behind a server.
     pub(super) fn statuses_after_sigterm(&self) -> Vec<i32> {
-        [&CLEAN_STATUSES[..], &[SIGNALLED + Signal::PIPE.as_raw()], &self.recipe.exits_after_sigterm].concat()
+        let signals = self.stop_signal().into_iter().chain([Signal::PIPE.as_raw()]);
+        let of_signals = Vec::from_iter(signals.map(|signal| SIGNALLED + signal));
+        [&CLEAN_STATUSES[..], &of_signals, &self.recipe.exits_after_sigterm].concat()
+    }
+
+    pub(super) fn stop_signal(&self) -> Option<i32> {
+        self.recipe.service.as_ref()?.stop_signal
     }
 
     pub(super) fn is_clean(&self, ended: &Ended) -> bool {
@@ -201,7 +212,14 @@ impl Node {
         let recorder = &self.recorder;
         let end = &exit.description;
         self.mark(end);
-        if self.is_dismissed.get() || self.is_stopped_by_test() {
+        if self.is_dismissed.get() {
+            return;
+        }
+        if self.is_stopped_by_test() {
+            if exit.is_crash() || exit.is_panic() {
+                let tail = std::mem::take(&mut self.state.borrow_mut().tail);
+                self.report(exit, &tail, true, None);
+            }
             return;
         }
 
@@ -228,6 +246,7 @@ impl Node {
         let State { is_terminating, is_losing_power, .. } = *self.state.borrow();
         let is_kill_due = is_losing_power || is_terminating && !recorder.nemesis.borrow().is_in_grace(self.position);
         let objection = self.objection_to_restart(exit);
+        let suspect = self.suspect_job(exit);
         let is_allowed = if is_kill_due {
             // The nemesis already counts the node as stopped.
             self.excuse_for(exit).is_some() || self.policy_allows(exit)
@@ -237,6 +256,7 @@ impl Node {
 
         if !is_allowed && recorder.error.get().is_none() {
             self.report(exit, &tail, is_terminating, objection);
+            recorder.note_suspect(suspect);
         }
         self.last_words.replace(tail);
     }
@@ -279,7 +299,7 @@ impl Node {
         };
 
         if needs_restart && !was_asked {
-            nemesis.restart_after(self.position, RESTART_MS);
+            nemesis.restart_after(self.position, self.backoff().as_millis() as u64);
         }
         recorder.downtimes.borrow_mut().begin(self.position, recorder.now());
         true
@@ -345,6 +365,7 @@ mod tests {
             (2, "panic: write wal: no space left on device", Death::PossibleDiskError),
             (1, "thread 'worker' panicked at src/main.rs:2:5:", Death::PossibleDiskError),
             (134, "cannot continue", Death::PossibleDiskError),
+            (2, "[signal SIGSEGV: segmentation violation code=0x1 addr=0x0]", Death::Crash),
             (139, "No space left on device", Death::Crash),
         ] {
             let mut symptoms = Symptoms::default();

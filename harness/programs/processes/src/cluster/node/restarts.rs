@@ -5,6 +5,7 @@ use std::cell::Cell;
 use std::time::Duration;
 
 use shakedown_simulator::run::clients::Phase;
+use shakedown_simulator::run::nemesis::excuses::RESTART_MS;
 use tokio::time::{Instant, sleep};
 
 use super::Node;
@@ -17,6 +18,8 @@ use crate::error::Error;
 const STEADY: Duration = Duration::from_secs(10);
 /// The time after a fault in which the other nodes may not serve yet.
 const AFTERMATH: Duration = Duration::from_secs(60);
+/// Docker's is a minute, which would outlast the usual time to recover.
+const MAX_BACKOFF: Duration = Duration::from_secs(30);
 const INTERVAL: Duration = Duration::from_millis(100);
 
 /// The exits of a server since a fault last stopped it.
@@ -25,13 +28,19 @@ pub struct Restarts {
     count: Cell<u32>,
     /// The longest life that has ended with an error.
     longest_life: Cell<Duration>,
-    was_last_clean: Cell<bool>,
+    /// The exits since the last steady life.
+    in_a_row: Cell<u32>,
+    /// The length of the last life, if that has ended cleanly.
+    clean_life: Cell<Option<Duration>>,
+    /// The length of the first life, up to the beginning of the load. It outlasts the faults.
+    calm_life: Cell<Option<Duration>>,
 }
 
 impl Restarts {
     pub fn clear(&self) {
         self.count.take();
-        self.was_last_clean.take();
+        self.in_a_row.take();
+        self.clean_life.take();
     }
 }
 
@@ -58,7 +67,6 @@ impl Node {
 
     /// A sentence on why the policy does not excuse an exit that it covers.
     pub(super) fn objection_to_restart(&self, exit: &Exit) -> Option<String> {
-        let limit = self.recipe.service.as_ref().and_then(|service| service.max_restarts);
         let is_at_start = self.recorder.began.get().is_none();
 
         if !self.recipe.restart.follows(exit) {
@@ -67,7 +75,9 @@ impl Node {
             Some("`restart` excuses no crash".to_owned())
         } else if exit.is_panic() && self.state.borrow().is_terminating {
             Some("`restart` excuses no panic in a shutdown".to_owned())
-        } else if let Some(limit) = limit.filter(|limit| self.restarts.count.get() >= *limit) {
+        } else if let Some(limit) = self.max_restarts()
+            && self.restarts.count.get() >= limit
+        {
             Some(format!("It has reached the limit of `restart`, which is {limit}, so it would stay down"))
         } else if !exit.is_clean() && !is_at_start && !self.may_have_met_fault() {
             Some("`restart` excuses an error only under or after a fault".to_owned())
@@ -86,18 +96,35 @@ impl Node {
     }
 
     /// The time since the start of the present process.
-    fn life(&self) -> Duration {
+    pub(super) fn life(&self) -> Duration {
         self.state.borrow().started_at.map(|at| at.elapsed()).unwrap_or_default()
     }
 
     /// Must be called before the node is killed.
     pub(super) fn count_restart(&self, exit: &Exit) {
-        let Restarts { count, longest_life, was_last_clean } = &self.restarts;
+        let Restarts { count, longest_life, in_a_row, clean_life, .. } = &self.restarts;
         count.update(|count| count + 1);
-        was_last_clean.set(exit.is_clean());
+        in_a_row.update(|before| if self.life() < STEADY { before + 1 } else { 1 });
+        clean_life.set(exit.is_clean().then(|| self.life()));
         if !exit.is_clean() {
             longest_life.update(|longest| longest.max(self.life()));
         }
+    }
+
+    /// Must be called before the node is killed.
+    pub(super) fn note_first_life(&self) {
+        let time_under_load = Duration::from_nanos(self.recorder.now());
+        self.restarts.calm_life.update(|first| first.or(Some(self.life().saturating_sub(time_under_load))));
+    }
+
+    /// The pause before the next start. Where a limit counts the starts, it doubles as in Docker.
+    pub(super) fn backoff(&self) -> Duration {
+        let doublings = if self.max_restarts().is_some() { self.restarts.in_a_row.get().saturating_sub(1) } else { 0 };
+        Duration::from_millis(RESTART_MS).saturating_mul(2_u32.saturating_pow(doublings)).min(MAX_BACKOFF)
+    }
+
+    fn max_restarts(&self) -> Option<u32> {
+        self.recipe.service.as_ref()?.max_restarts
     }
 
     /// Waits until a server that was started under load has lived for longer than it did between its errors. A worker has no
@@ -122,6 +149,13 @@ impl Node {
     fn is_steady(&self, needed: Duration) -> bool {
         let time_under_load = Duration::from_nanos(self.recorder.now());
         let has_lasted = self.life() >= needed.min(time_under_load);
-        has_lasted || self.restarts.was_last_clean.get() || self.has_completed.get() || self.has_refused()
+        has_lasted || self.works_in_rounds() || self.has_completed.get() || self.has_refused()
+    }
+
+    /// True for a server that exits cleanly after each round of work. One that only finds a stale lock exits much sooner
+    /// than it did without faults.
+    fn works_in_rounds(&self) -> bool {
+        let calm_life = self.restarts.calm_life.get().unwrap_or_default();
+        self.restarts.clean_life.get().is_some_and(|life| 2 * life >= calm_life)
     }
 }

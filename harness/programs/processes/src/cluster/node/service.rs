@@ -16,7 +16,7 @@ use crate::cluster::keeper::protocol::Order;
 use crate::cluster::recipe::{Listening, Probe};
 use crate::definition::Restart;
 use crate::definition::compose::Backing;
-use crate::driver::followed_by;
+use crate::driver::{Suspect, followed_by};
 use crate::error::Error;
 use crate::output::Tail;
 
@@ -69,6 +69,12 @@ impl Node {
         is_worker && self.recipe.restart != Restart::Always
     }
 
+    /// A job that nobody waits for may run into the faults.
+    pub(super) fn suspect_job(&self, exit: &Exit) -> Option<Suspect> {
+        let is_suspect = exit.is_success() && self.may_be_job() && !self.state.borrow().is_terminating;
+        is_suspect.then(|| Suspect::Job { node: self.position, life: self.life() })
+    }
+
     /// A further sentence on a service's exit that no fault has asked for.
     pub(super) fn advice_on_exit(&self, exit: &Exit) -> Option<String> {
         self.recipe.service.as_ref()?;
@@ -95,7 +101,7 @@ impl Node {
 
         let node = Rc::clone(self);
         spawn_local(async move {
-            sleep(Duration::from_millis(10 * RESTART_MS)).await;
+            sleep(node.backoff().max(Duration::from_millis(10 * RESTART_MS))).await;
             if node.incarnation().is_none() {
                 node.start();
             }

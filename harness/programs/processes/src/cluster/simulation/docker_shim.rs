@@ -81,5 +81,6 @@ fn words_of(report: &[u8]) -> Option<Vec<String>> {
     let mut words = text.strip_suffix('\0')?.split('\0').skip(1);
 
     let count: usize = words.next()?.parse().ok()?;
-    Some(Vec::from_iter(words.map(str::to_owned))).filter(|words| words.len() == count)
+    let words = Vec::from_iter(words.map(str::to_owned));
+    (words.len() == count).then_some(words)
 }

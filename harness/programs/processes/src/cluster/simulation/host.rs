@@ -56,6 +56,10 @@ impl SimulatedHost {
                 supervisor.watch_orphans(position, harmless.clone());
                 supervisor.terminate_host(position);
             }),
+            Order::SignalFirst { signal, harmless } => self.order(|supervisor| {
+                supervisor.watch_orphans(position, harmless.clone());
+                supervisor.signal_first(position, *signal);
+            }),
             Order::Kill => {
                 simulation.hosts.borrow_mut().stop(position);
                 self.order(|supervisor| supervisor.kill_host(position));

@@ -186,7 +186,9 @@ impl Tester {
             output: output.take(),
             message: message.take(),
             has_met_fault: self.recorder.time_since_fault().is_some_and(|time| time < began.elapsed()),
-            has_reached: requests.is_none() || self.exchanges().map(|all| all.requests) > requests,
+            has_reached: requests.is_none()
+                || test.command.is_exec
+                || self.exchanges().map(|all| all.requests) > requests,
             is_slow,
             refusal: self.host_of(test, host).take_refusal(),
             skips: skips.get(),

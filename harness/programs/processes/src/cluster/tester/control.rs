@@ -42,8 +42,8 @@ impl Tester {
             When::Finally if last.has_reached => return None,
             When::Finally => "also without faults. It sent nothing to a node",
             _ => {
-                "in each start but the first, also without faults. All starts share one state, so a test must clean up its \
-                 data, or take new names from SHAKEDOWN_SEED"
+                "in each start but the first, also without faults. Either it needs a new database, or one start breaks the \
+                 service. All starts share one state, so a test must clean up its data, or take new names from SHAKEDOWN_SEED"
             }
         };
         Some(last.explained(format!("the test {} {} {problem}", test.name(), last.end)))

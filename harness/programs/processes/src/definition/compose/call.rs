@@ -1,5 +1,7 @@
 //! The command lines of `docker compose` that act on the nodes of a run.
 
+use std::path::PathBuf;
+
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Args, Parser, Subcommand};
 
@@ -8,12 +10,14 @@ use crate::definition::{Table, Words};
 
 const SUPPORTED: &str = "in a run, Docker has only `compose` with exec, run, logs, restart, stop and start";
 
-/// The options that choose a project have no effect, since a run has one.
+/// The options that choose the services have no effect, since those run already.
 #[derive(Parser)]
 #[command(name = "docker compose", no_binary_name = true, disable_help_flag = true)]
 struct CommandLine {
-    #[arg(short = 'f', long = "file", aliases = ["env-file", "profile", "project-directory", "ansi", "progress"])]
-    _files: Vec<String>,
+    #[arg(short, long = "file")]
+    files: Vec<PathBuf>,
+    #[arg(long = "profile", aliases = ["env-file", "project-directory", "ansi", "progress"])]
+    _settings: Vec<String>,
     #[arg(short = 'p', long = "project-name")]
     _project: Option<String>,
     #[command(subcommand)]
@@ -68,15 +72,16 @@ pub struct Logs {
 #[derive(Args)]
 pub struct Targets {
     /// The seconds between SIGTERM and SIGKILL.
-    #[arg(short, long, default_value_t = 10)]
-    pub timeout: u64,
+    #[arg(short, long)]
+    pub timeout: Option<u64>,
     /// None stands for all.
     pub services: Vec<String>,
 }
 
 impl Call {
-    /// Returns `None` for a command that is not Docker's. An error is a sentence for the user.
-    pub fn parse(command: &[String]) -> Option<Result<Call, String>> {
+    /// Returns `None` for a command that is not Docker's. An error is a sentence for the user. `files` are those of
+    /// the run's project.
+    pub fn parse(command: &[String], files: &[PathBuf]) -> Option<Result<Call, String>> {
         let (program, words) = command.split_first()?;
         let words = match (program.rsplit('/').next()?, words) {
             ("docker-compose", words) => words,
@@ -84,7 +89,18 @@ impl Call {
             ("docker", _) => return Some(Err(SUPPORTED.to_owned())),
             _ => return None,
         };
-        Some(CommandLine::try_parse_from(words).map(|line| line.call).map_err(|error| problem_of(&error)))
+        let line = CommandLine::try_parse_from(words).map_err(|error| problem_of(&error));
+        Some(line.and_then(|line| line.call_in(files)))
+    }
+}
+
+impl CommandLine {
+    /// The caller's directory is unknown, so only the names of the files count.
+    fn call_in(self, files: &[PathBuf]) -> Result<Call, String> {
+        match self.files.iter().find(|named| files.iter().all(|file| file.file_name() != named.file_name())) {
+            Some(other) => Err(format!("{} is no file of the project that runs", other.display())),
+            None => Ok(self.call),
+        }
     }
 }
 
@@ -116,6 +132,11 @@ impl Launch {
         }
     }
 
+    /// The names of `--env` without a value.
+    pub fn inherited(&self) -> impl Iterator<Item = &String> {
+        self.env.iter().filter(|entry| !entry.contains('='))
+    }
+
     /// The variables of `--env`. One without a value has that of this process.
     pub fn variables(&self) -> Table {
         let variable = |entry: &String| match entry.split_once('=') {
@@ -138,7 +159,7 @@ mod tests {
     use super::*;
 
     fn parse(line: &str) -> Option<Result<Call, String>> {
-        Call::parse(&shlex::split(line).unwrap())
+        Call::parse(&shlex::split(line).unwrap(), &["/project/a.yaml".into()])
     }
 
     #[test]
@@ -154,11 +175,14 @@ mod tests {
     }
 
     #[test]
-    fn all_that_would_be_ignored_is_refused() {
+    fn other_commands_options_and_projects_are_refused() {
         assert!(parse("pytest docker").is_none());
-        for (line, part) in
-            [("docker ps", "only"), ("docker-compose down -v", "only"), ("docker compose logs --follow", "--follow")]
-        {
+        for (line, part) in [
+            ("docker ps", "only"),
+            ("docker compose -f b.yaml stop", "b.yaml"),
+            ("docker-compose down -v", "only"),
+            ("docker compose logs --follow", "--follow"),
+        ] {
             assert!(matches!(parse(line), Some(Err(problem)) if problem.contains(part)), "{line}");
         }
     }

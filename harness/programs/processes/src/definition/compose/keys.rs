@@ -9,7 +9,7 @@ const NO_DEVICES: &str = "a simulated node has no devices";
 const NO_ENGINE: &str = "no container engine takes part in a run";
 
 /// Each key with the reason.
-const IMPOSSIBLE: [(&str, &str); 9] = [
+const IMPOSSIBLE: [(&str, &str); 10] = [
     ("devices", NO_DEVICES),
     ("device_cgroup_rules", NO_DEVICES),
     ("gpus", NO_DEVICES),
@@ -19,11 +19,20 @@ const IMPOSSIBLE: [(&str, &str); 9] = [
     ("volumes_from", "name the volumes in `volumes` instead"),
     ("pre_start", "put its command into the entrypoint, or into a service that this one waits for"),
     ("post_start", "put its command into the entrypoint, or into `prepare` of a system file"),
+    ("pre_stop", "let the service run its command when it gets its `stop_signal`"),
 ];
 /// With these keys, a service may join a namespace of another container.
 const OF_NAMESPACES: [&str; 3] = ["network_mode", "pid", "ipc"];
-/// Compose has applied these.
-const RESOLVED: [&str; 3] = ["profiles", "env_file", "extends"];
+/// Compose has applied these, or adds them by itself.
+const RESOLVED: [&str; 7] = [
+    "profiles",
+    "env_file",
+    "extends",
+    "depends_on.required",
+    "volumes.bind.create_host_path",
+    "volumes.name",
+    "networks.name",
+];
 
 impl Keys {
     pub fn refuse_impossible(&self) -> Result<(), DefinitionError> {
@@ -58,14 +67,17 @@ impl Keys {
         for policy in self.deploy.restart_policy.iter() {
             add("deploy.restart_policy.", &policy.others);
         }
-        for attachment in self.networks.values().flatten() {
-            add("networks.", &attachment.others);
+        self.depends_on.values().for_each(|dependency| add("depends_on.", &dependency.others));
+        for (name, attachment) in &self.networks {
+            attachment.iter().for_each(|attachment| add("networks.", &attachment.others));
+            project.networks.get(name).into_iter().flatten().for_each(|declared| add("networks.", declared));
         }
         self.secrets.iter().for_each(|grant| add("secrets.", &grant.others));
         self.configs.iter().for_each(|grant| add("configs.", &grant.others));
         for mount in &self.volumes {
             add("volumes.", &mount.volume.others);
             add("volumes.tmpfs.", &mount.tmpfs);
+            add("volumes.bind.", &mount.bind);
             if let Some(Some(declared)) = mount.source.as_ref().and_then(|name| project.volumes.get(name)) {
                 add("volumes.", declared);
             }
@@ -81,8 +93,7 @@ impl Keys {
             keys.push("the options of tmpfs".to_owned());
         }
 
-        // Compose gives each volume a name.
-        keys.retain(|key| !RESOLVED.contains(&key.as_str()) && key != "volumes.name");
+        keys.retain(|key| !RESOLVED.contains(&key.as_str()));
         keys.sort();
         keys.dedup();
         keys

@@ -25,6 +25,7 @@ pub struct Project {
     pub name: String,
     pub services: BTreeMap<String, Keys>,
     pub volumes: BTreeMap<String, Option<Others>>,
+    pub networks: BTreeMap<String, Option<Others>>,
     pub secrets: BTreeMap<String, Content>,
     pub configs: BTreeMap<String, Content>,
 }
@@ -44,6 +45,8 @@ pub struct Keys {
     pub healthcheck: Healthcheck,
     pub depends_on: BTreeMap<String, Dependency>,
     pub restart: Option<String>,
+    pub stop_signal: Option<String>,
+    pub stop_grace_period: Option<String>,
     scale: Option<usize>,
     pub deploy: Deploy,
 
@@ -75,6 +78,8 @@ pub struct Healthcheck {
 #[derive(Deserialize)]
 pub struct Dependency {
     pub condition: String,
+    #[serde(flatten)]
+    pub others: Others,
 }
 
 #[derive(Default, Deserialize)]
@@ -120,6 +125,7 @@ pub struct Mount {
     pub read_only: bool,
     pub volume: VolumeOptions,
     pub tmpfs: Others,
+    pub bind: Others,
 }
 
 #[derive(Default, Deserialize)]

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use shakedown_simulator::faults::{THERE, is_of_clients};
 use shakedown_supervisor::containers::{Account, Root, inside};
@@ -18,6 +19,20 @@ const USUAL_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbi
 /// The name of the user where the image would have root. A script that finds itself to be `root` would change its user, and
 /// start over, without end.
 const INSTEAD_OF_ROOT: &str = "shakedown";
+const USUAL_STOP_GRACE: Duration = Duration::from_secs(10);
+/// The signals with which programs are asked to stop, with their numbers on Linux.
+const STOP_SIGNALS: [(&str, i32); 9] = [
+    ("HUP", 1),
+    ("INT", 2),
+    ("QUIT", 3),
+    ("KILL", 9),
+    ("USR1", 10),
+    ("USR2", 12),
+    ("TERM", SIGTERM),
+    ("WINCH", 28),
+    ("PWR", 30),
+];
+const SIGTERM: i32 = 15;
 
 #[derive(Debug)]
 pub struct Service {
@@ -39,6 +54,9 @@ pub struct Service {
     pub restart: Restart,
     /// The number of exits after which `restart` gives up.
     pub max_restarts: Option<u32>,
+    /// `None` for SIGTERM.
+    pub stop_signal: Option<i32>,
+    pub stop_grace: Duration,
 
     /// The roles on which it depends.
     pub after: Vec<String>,
@@ -107,6 +125,8 @@ impl Service {
             healthcheck: healthcheck(keys, image),
             restart: restart(keys),
             max_restarts: max_restarts(keys),
+            stop_signal: stop_signal(keys, image)?,
+            stop_grace: stop_grace(keys)?,
             after: dependencies.map(|other| role_name(other)).collect(),
             awaited: awaited.unwrap_or(Awaited::Start),
             may_be_client: awaited.is_none() && !has_own_port,
@@ -260,6 +280,25 @@ fn max_restarts(keys: &Keys) -> Option<u32> {
         None => keys.restart.as_ref()?.strip_prefix("on-failure:")?.parse().ok(),
     };
     limit.filter(|limit| *limit > 0)
+}
+
+fn stop_signal(keys: &Keys, image: &Image) -> Result<Option<i32>, DefinitionError> {
+    let Some(text) = keys.stop_signal.as_ref().or(image.settings.stop_signal.as_ref()) else { return Ok(None) };
+    let name = text.to_uppercase();
+    let named = STOP_SIGNALS.iter().find(|(known, _)| *known == name.trim_start_matches("SIG"));
+
+    match named.map(|(_, number)| *number).or(text.parse().ok()) {
+        Some(SIGTERM) => Ok(None),
+        Some(signal) => Ok(Some(signal)),
+        None => Err(Invalid(format!("the signal {text} is unknown: give `stop_signal` its number"))),
+    }
+}
+
+fn stop_grace(keys: &Keys) -> Result<Duration, DefinitionError> {
+    let Some(text) = &keys.stop_grace_period else { return Ok(USUAL_STOP_GRACE) };
+    let period =
+        text.parse::<jiff::SignedDuration>().map_err(|error| Invalid(format!("`stop_grace_period`: {error}")))?;
+    Ok(period.unsigned_abs())
 }
 
 fn aliases(keys: &Keys) -> BTreeMap<String, Vec<String>> {

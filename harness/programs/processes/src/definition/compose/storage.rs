@@ -91,10 +91,11 @@ pub fn volumes(keys: &Keys, project: &Project, image: &Image) -> Result<Vec<Volu
 
 /// True for a volume such as `/app/node_modules` below a bind mount of `/app`: it keeps installed files in sight.
 fn only_uncovers_image(volume: &Volume, above: &[Volume], project: &Project, image: &Image) -> bool {
-    let has_one_service = match &volume.backing {
+    let has_one_node = match &volume.backing {
         Backing::Own => true,
         Backing::Named { name, .. } => {
-            let mounts = project.services.values().flat_map(|keys| &keys.volumes);
+            let nodes = project.services.values().flat_map(|keys| std::iter::repeat_n(keys, keys.replicas()));
+            let mounts = nodes.flat_map(|keys| &keys.volumes);
             mounts.filter(|mount| mount.source.as_ref() == Some(name)).count() == 1
         }
         _ => false,
@@ -103,7 +104,7 @@ fn only_uncovers_image(volume: &Volume, above: &[Volume], project: &Project, ima
         |other: &Volume| matches!(other.backing, Backing::Real(_)) && volume.target.starts_with(&other.target);
     let has_many_files = |folder| WalkDir::new(folder).into_iter().nth(MANY_FILES).is_some();
 
-    has_one_service && above.iter().any(is_bound) && inside(&image.root, &volume.target).is_ok_and(has_many_files)
+    has_one_node && above.iter().any(is_bound) && inside(&image.root, &volume.target).is_ok_and(has_many_files)
 }
 
 fn backing(mount: &Mount) -> Result<Backing, DefinitionError> {

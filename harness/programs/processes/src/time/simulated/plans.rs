@@ -34,7 +34,7 @@ pub fn draw(plan: &mut RunSpec, draft: &Draft<'_>) {
     if has_zeros && definition.zeros_after_power_loss.is_none() {
         let dependencies = definition.roles.iter().filter(|role| definition.is_dependency(role));
         let nodes = Vec::from_iter(dependencies.flat_map(|role| plan.nodes[role.among(plan.nodes.len())].to_vec()));
-        plan.edit_harsh(|harsh| harsh.without_zeros = nodes);
+        plan.edit_harsh(|harsh| harsh.nodes_without_zeros = nodes);
     }
 }
 

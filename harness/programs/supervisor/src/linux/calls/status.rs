@@ -102,14 +102,21 @@ impl Inodes {
     }
 
     fn shown_times(&self, inode: Inode, mode: u32, really_modified: Nanos) -> Times {
-        // Caches, such as Python's, compare the real time of an old file with a stored one.
-        let is_old_file = mode & libc::S_IFMT == libc::S_IFREG && really_modified < self.real_start;
-
         match self.times.get(&inode) {
             Some(times) => *times,
-            None if is_old_file => Times::all(really_modified),
+            // Caches, such as Python's, compare the real time of an old file with a stored one.
+            None if self.is_old_file(mode, really_modified) => Times::all(really_modified),
             None => Times::all(self.first_date.unwrap_or(0)),
         }
+    }
+
+    /// The links of a file that the run has not touched depend on the machine, as in the cache of images.
+    fn hides_links(&self, inode: Inode, mode: u32, really_modified: Nanos) -> bool {
+        self.is_old_file(mode, really_modified) && !self.times.contains_key(&inode)
+    }
+
+    fn is_old_file(&self, mode: u32, really_modified: Nanos) -> bool {
+        mode & libc::S_IFMT == libc::S_IFREG && really_modified < self.real_start
     }
 
     /// Only the numbers of the disks are independent of the real machine.
@@ -159,7 +166,12 @@ pub fn stat(tracer: &mut Tracer, call: &mut Call) -> Handled {
     fields.set(offset_of!(Layout, st_dev), shown.device);
     fields.set(offset_of!(Layout, st_ino), shown.number);
 
-    let times = tracer.inodes.shown_times(real, mode, fields.time(offset_of!(Layout, st_mtime)));
+    let really_modified = fields.time(offset_of!(Layout, st_mtime));
+    if tracer.inodes.hides_links(real, mode, really_modified) {
+        fields.set(offset_of!(Layout, st_nlink), 1);
+    }
+
+    let times = tracer.inodes.shown_times(real, mode, really_modified);
     fields.set_time(offset_of!(Layout, st_atime), times.accessed);
     fields.set_time(offset_of!(Layout, st_mtime), times.modified);
     fields.set_time(offset_of!(Layout, st_ctime), times.changed);
@@ -184,7 +196,12 @@ pub fn statx(tracer: &mut Tracer, call: &mut Call) -> Handled {
     fields.set(offset_of!(Layout, stx_ino), shown.number);
     fields.set(offset_of!(Layout, stx_mnt_id), 1);
 
-    let times = tracer.inodes.shown_times(real, mode, fields.time(offset_of!(Layout, stx_mtime)));
+    let really_modified = fields.time(offset_of!(Layout, stx_mtime));
+    if tracer.inodes.hides_links(real, mode, really_modified) {
+        fields.0[offset_of!(Layout, stx_nlink)..][..size_of::<u32>()].copy_from_slice(&1_u32.to_ne_bytes());
+    }
+
+    let times = tracer.inodes.shown_times(real, mode, really_modified);
     fields.set_time(offset_of!(Layout, stx_atime), times.accessed);
     fields.set_time(offset_of!(Layout, stx_mtime), times.modified);
     fields.set_time(offset_of!(Layout, stx_ctime), times.changed);

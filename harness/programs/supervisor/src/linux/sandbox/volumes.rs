@@ -119,7 +119,9 @@ impl Volumes {
     /// Empties `/dev/shm` and each [`Source::Memory`] of the entered view.
     pub fn empty_memory(&self) -> io::Result<()> {
         let of_mounts = self.0.iter().filter(|mount| mount.source == Source::Memory && !mount.is_read_only);
-        let mut all = of_mounts.map(|mount| mount.target.as_path()).chain([Path::new("/dev/shm")]);
+        let shm = Path::new("/dev/shm");
+        let own_shm = self.0.iter().all(|mount| mount.target != shm).then_some(shm);
+        let mut all = of_mounts.map(|mount| mount.target.as_path()).chain(own_shm);
         all.try_for_each(|directory| self.empty_around_mounts(directory))
     }
 
