@@ -22,10 +22,13 @@
 //!
 //! *Cost:* near-linear if few operations overlap. A transfer of unknown outcome may take effect at any later time. With
 //! more than 36 pending transfers, only subsets of one or two transfers are considered, and the result may be
-//! undecided. Narrow searches then look only for an order in which few such transfers take effect, or in which they do so
-//! soon or never.
+//! undecided. Narrow searches then look only for an order in which few such transfers take effect, in which they do so
+//! soon or never, or in which only some of a sample do. Many transfers have many subsets with one sum, so a sample often
+//! has one too.
 
-use rustc_hash::{FxHashMap, FxHashSet};
+use std::hash::BuildHasher;
+
+use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 
 use crate::history::{EventPosition, NEVER, Operation, Outcome, Value};
 use crate::sorting::SharedSort;
@@ -46,6 +49,8 @@ const MANY_PENDING: usize = MOST_AMOUNTS / 2;
 /// for almost any difference of two reads, so a search that may use all of them follows many wrong leads.
 const FEW_UNKNOWN: [usize; 5] = [0, 1, 2, 4, usize::MAX];
 
+const SAMPLES: usize = 8;
+
 /// Number of earlier reads that are tried as the second half of a proof.
 const WITNESSES: usize = 64;
 /// Proofs with more steps are not reduced; they contain only the steps close to the read.
@@ -55,25 +60,21 @@ const REDUCED: usize = 36;
 pub(super) fn judge(object: &Object<'_>) -> Result<Option<Anomaly>, String> {
     let ledger = Ledger::of(object)?;
 
-    let has_order = |most| {
-        let result = Search::new(&ledger.steps, Breadth::FewUnknown(most)).run(ledger.opening);
-        matches!(result, SearchResult::Order)
-    };
-    if most_pending(&ledger.steps) > MANY_PENDING && FEW_UNKNOWN.into_iter().any(has_order) {
+    let has_order = |breadth| matches!(Search::new(&ledger.steps, breadth).run(ledger.opening), SearchResult::Order);
+    if most_pending(&ledger.steps) > MANY_PENDING && FEW_UNKNOWN.into_iter().map(Breadth::FewUnknown).any(has_order) {
         return Ok(None);
     }
 
     match search(&ledger.steps, ledger.opening) {
         SearchResult::Order => Ok(None),
         SearchResult::NoOrder(read) => Ok(Some(ledger.explain(read, &object.name()))),
-        SearchResult::GaveUp => match Search::new(&ledger.steps, Breadth::NewestUnknown).run(ledger.opening) {
-            SearchResult::Order => Ok(None),
-            _ => Err(format!(
-                "too many transfers{} of unknown outcome may explain the reads. Let the client report those that it never \
-                 sent, as after a refused connection, as certain failures",
-                object.name()
-            )),
-        },
+        SearchResult::GaveUp if has_order(Breadth::NewestUnknown) => Ok(None),
+        SearchResult::GaveUp if (0..SAMPLES).map(Breadth::Sample).any(has_order) => Ok(None),
+        SearchResult::GaveUp => Err(format!(
+            "too many transfers{} of unknown outcome may explain the reads. Let the client report those that it never \
+             sent, as after a refused connection, as certain failures",
+            object.name()
+        )),
     }
 }
 
@@ -321,6 +322,8 @@ enum Breadth {
     /// One of them with any others, and at most this many in the whole history.
     FewUnknown(usize),
     NewestUnknown,
+    /// An arbitrary part of them, which this number chooses.
+    Sample(usize),
 }
 
 /// Searches for an order of the steps that starts with the given balances.
@@ -375,9 +378,13 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// The searches with few transfers of unknown outcome share one budget.
+    /// The searches of one kind share a budget.
     fn has_spent_budget(&self, configurations: usize) -> bool {
-        let shares = if let Breadth::FewUnknown(_) = self.breadth { FEW_UNKNOWN.len() } else { 1 };
+        let shares = match self.breadth {
+            Breadth::FewUnknown(_) => FEW_UNKNOWN.len(),
+            Breadth::Sample(_) => SAMPLES,
+            Breadth::All | Breadth::NewestUnknown => 1,
+        };
         configurations > MOST_CONFIGURATIONS / shares || self.listed > MOST_SUMS / shares as u64
     }
 
@@ -432,7 +439,7 @@ impl<'a> Search<'a> {
                 Breadth::All => {}
                 Breadth::FewUnknown(most) if with_all && state.applied_unknown < most => {}
                 Breadth::FewUnknown(_) => self.narrow(&mut open, state, false),
-                Breadth::NewestUnknown => self.narrow(&mut open, state, with_all),
+                Breadth::NewestUnknown | Breadth::Sample(_) => self.narrow(&mut open, state, with_all),
             }
             let transfers = Vec::from_iter(open.iter().map(|at| self.steps[state.transfers[*at].0 as usize]));
             let found = self.subsets(&transfers, sum.wrapping_sub(held), with_all);
@@ -463,11 +470,15 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Keeps the pending transfers that will succeed. With `has_unknown`, the newest others fill the remaining room.
+    /// Keeps the pending transfers that will succeed. With `has_unknown`, others fill the remaining room.
     fn narrow(&self, open: &mut Vec<usize>, state: &State, has_unknown: bool) {
         let is_unknown = |at: &usize| self.steps[state.transfers[*at].0 as usize].completed == NEVER;
         open.retain(|at| has_unknown || !is_unknown(at));
-        open.shared_sort_by_key(|at| (is_unknown(at), std::cmp::Reverse(*at)));
+        let rank = |at: usize| match self.breadth {
+            Breadth::Sample(sample) => FxBuildHasher.hash_one((state.transfers[at].0, sample)),
+            _ => at as u64,
+        };
+        open.shared_sort_by_key(|at| (is_unknown(at), std::cmp::Reverse(rank(*at))));
         open.truncate(MOST_AMOUNTS);
         open.sort_unstable();
     }

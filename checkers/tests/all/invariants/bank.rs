@@ -276,3 +276,27 @@ fn many_transfers_that_were_never_sent_leave_a_history_decided() {
     let options = Options { linearizable: true, ..Options::default() };
     assert_eq!(invariants::check(&history(&ops), Invariant::Bank, &options).expect("it is a bank").word(), "valid");
 }
+
+#[test]
+fn a_read_may_need_several_old_transfers_among_many_of_unknown_outcome() {
+    let op = |process, outcome, function, value: Value| {
+        let argument = if function == "read" { Value::Nil } else { value.clone() };
+        Op {
+            key: None,
+            process,
+            invoked: 2 * process,
+            completed: 2 * process + 1,
+            outcome,
+            function,
+            argument,
+            result: value,
+        }
+    };
+    let mut ops = vec![op(0, Outcome::Ok, "open", list([9, 9, 9].map(Value::Int)))];
+    ops.extend((1..=20).map(|nth| op(nth, Outcome::Info, "transfer", transfer(0, 1, 1))));
+    ops.extend((21..=60).map(|nth| op(nth, Outcome::Info, "transfer", transfer(1, 2, nth as usize))));
+    ops.push(op(61, Outcome::Ok, "read", list([3, 15, 9].map(Value::Int))));
+
+    let options = Options { linearizable: true, ..Options::default() };
+    assert_eq!(invariants::check(&history(&ops), Invariant::Bank, &options).expect("it is a bank").word(), "valid");
+}
