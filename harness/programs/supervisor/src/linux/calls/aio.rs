@@ -126,6 +126,8 @@ pub fn destroy(tracer: &mut Tracer, call: &mut Call, id: Address) -> Handled {
         return Ok(Outcome::Block(Wait::because(Reason::Completion), Restart::IfRequested));
     }
     contexts.0.remove(&(call.process, id));
+    // MariaDB ends its thread for events in this way.
+    tracer.wake_where(call.host, |wait| wait.reason == Reason::Completion);
 
     call.replace(SYS_munmap, &[id, RING_BYTES]);
     Ok(Outcome::Return(tracer.perform(call)?))

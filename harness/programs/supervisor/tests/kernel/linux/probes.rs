@@ -389,7 +389,12 @@ unsafe fn asynchronous_io() {
     }
 
     show!(syscall(SYS_io_getevents, context, 1, 1, [0_i64; 4].as_mut_ptr(), &MOMENT_SPEC));
+
+    // The end of a context wakes a thread that waits for its events.
+    let waiter = std::thread::spawn(move || syscall(SYS_io_getevents, context, 1, 1, [0_i64; 4].as_mut_ptr(), 0));
+    std::thread::sleep(std::time::Duration::from_millis(20));
     show!(syscall(SYS_io_destroy, context));
+    println!("{}", waiter.join().unwrap());
     show!(syscall(SYS_io_destroy, context));
 }
 
