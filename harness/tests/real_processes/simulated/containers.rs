@@ -178,4 +178,35 @@ secrets: {file: {file: ./secret.txt}}";
     assert!(project.has_in_runs("token=****") && project.has_in_runs("$requirepass"));
     // The second is a part of `app:LEAK-pwd` in base64.
     assert!(!project.has_in_runs("LEAK") && !project.has_in_runs("xFQUstcHd"));
+
+    project.expect(&format!("{RUN} {GET} -u app:LEAK-pwd"), 2, "has the secret DB_PWD");
+}
+
+#[test]
+#[ignore = "needs Python, Compose and namespaces"]
+fn a_worker_may_exit_cleanly_after_its_rounds_but_not_over_a_stale_lock() {
+    let worker =
+        |script: &str| web("true", &format!("  worker: {{<<: *base, restart: always, command: sh -c '{script}'}}"));
+    let run = format!("{RUN} --faults kill:worker --keep none {GET}");
+
+    worker("sleep 2").expect(&run, 0, "PASSED");
+    worker("sleep 1; mkdir /lock || exit 0; exec sleep infinity").expect(&run, 1, "worker does not stay up");
+}
+
+#[test]
+#[ignore = "needs Python, Compose and namespaces"]
+fn a_job_that_runs_into_the_faults_is_a_mistake_of_the_setup() {
+    let project = web("true", "  seed: {<<: *base, command: sleep 32}");
+    project.expect(&format!("{RUN} --faults kill:web {GET}"), 2, "seed is a job that outlasts half of `ready_ms`");
+}
+
+#[test]
+#[ignore = "needs Python, Compose and namespaces"]
+fn a_service_gets_its_stop_signal() {
+    let keys = "  worker: {<<: *base, restart: always, stop_signal: SIGUSR1, command: [sh, -c, \
+        'trap \"echo stopped-by-usr1; exit\" USR1; trap \"kill -SEGV $$$$\" TERM; sleep infinity & wait']}";
+    let project = web("true", keys);
+
+    project.expect(&format!("{RUN} --faults graceful-stop:worker --keep all {GET}"), 0, "PASSED");
+    assert!(project.has_in_runs("stopped-by-usr1"));
 }

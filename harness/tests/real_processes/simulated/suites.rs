@@ -73,3 +73,13 @@ fn an_image_that_is_older_than_its_sources_is_named() {
     project.write_script("sources/main.go", "package main");
     project.expect(&run, 0, "the image of web is older than its source main.go");
 }
+
+#[test]
+#[ignore = "needs Python, Compose and namespaces"]
+fn a_crash_under_the_stop_of_a_test_fails_the_run() {
+    let keys = "  worker: {<<: *base, restart: always, command: [sh, -c, 'trap \"kill -SEGV $$$$\" TERM; sleep infinity & wait']}";
+    let project = web("true", keys);
+    project.write_script("test", "#!/bin/sh -e\ndocker compose exec web true\ndocker compose restart worker");
+
+    project.expect(&format!("{RUN} --faults none --keep none -- ./test"), 1, "worker exited after SIGTERM");
+}

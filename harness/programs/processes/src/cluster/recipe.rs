@@ -273,7 +273,7 @@ fn probe_of_service(values: Placeholders<'_>, service: &Service, env: &Table) ->
         _ => longest,
     };
     let healthcheck = service.healthcheck.clone().map(|words| in_container(values, service, words, env)).transpose()?;
-    Ok(Probe::Service { listening: Listening { ports: service.ports.clone(), patience }, healthcheck })
+    Ok(Probe::Service { listening: Listening { ports: service.awaited_ports.clone(), patience }, healthcheck })
 }
 
 /// Those of the node's service, and these directories.

@@ -23,6 +23,7 @@ pub struct Containers {
     pub bound: Vec<PathBuf>,
     /// Each port of the tests' `localhost`, with its node and the port there. `None` without services.
     pub published: Option<BTreeMap<u16, (usize, u16)>>,
+    pub declared_ports: Vec<u16>,
     /// A line on the image of each node that has one.
     pub images: String,
     /// The commands and the variables of the services, which may be secrets.
@@ -57,6 +58,7 @@ impl Containers {
 
                 let published = service.published_by(recipe.replica).map(|(port, target)| (port, (node, target)));
                 containers.published.get_or_insert_default().extend(published);
+                containers.declared_ports.extend(&service.ports);
                 containers.images +=
                     &format!("{} the image {} of {}\n", service.image.digest, service.image.name, nodes[node]);
                 containers.settings += &format!("{:?} {:?}", service.start, service.env);

@@ -182,7 +182,7 @@ impl Host for SimulatedHost {
         }
 
         let mut served = Vec::new();
-        let mut is_misaddressed = true;
+        let mut is_misaddressed = !self.simulation.containers.declared_ports.contains(&address.port());
         for (node, name) in nodes.iter().enumerate() {
             let ports = hosts.served_ports(node);
             served.extend(ports.iter().map(|port| format!("{name}:{port}")));

@@ -58,7 +58,9 @@ impl Tester {
         let mut pause = FIRST_PAUSE;
 
         while matches!(last.end, End::Failed(_)) && !self.recorder.has_failed() {
-            let deadline = began + if last.has_reached { patience } else { patience.min(UNREACHED) };
+            // A server may listen on one of its ports long before the others.
+            let is_aimed = last.has_reached || last.refusal.as_ref().is_some_and(|refusal| !refusal.is_misaddressed);
+            let deadline = began + if is_aimed { patience } else { patience.min(UNREACHED) };
             if Instant::now() >= deadline {
                 break;
             }

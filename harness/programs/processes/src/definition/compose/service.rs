@@ -74,6 +74,8 @@ pub struct Service {
     prefix_of_containers: String,
     /// The ports of TCP that it declares, the published ones first.
     pub ports: Vec<u16>,
+    /// Those that show that it is ready. An image may also expose those of its helpers, as RabbitMQ does with `epmd`.
+    pub awaited_ports: Vec<u16>,
     published: Vec<Published>,
 }
 
@@ -103,7 +105,8 @@ impl Service {
 
         // A client may be built from the image of its server.
         let has_own_image = images.values().filter(|other| other.digest == image.digest).count() == 1;
-        let ports = ports(keys, image);
+        let own_ports = ports(keys, []);
+        let ports = ports(keys, image.settings.exposed_ports.iter().flat_map(BTreeMap::keys));
         let has_own_port = !keys.ports.is_empty() || !keys.expose.is_empty() || has_own_image && !ports.is_empty();
 
         // Compose keeps an optional dependency on a service that does not run.
@@ -134,6 +137,7 @@ impl Service {
             aliases: aliases(keys),
             links: links(keys),
             prefix_of_containers: format!("{}-{name}-", project.name),
+            awaited_ports: if own_ports.is_empty() { ports.clone() } else { own_ports },
             ports,
             published: published(keys),
         })
@@ -312,9 +316,9 @@ fn links(keys: &Keys) -> BTreeMap<String, String> {
     links.map(|(service, alias)| (alias.to_owned(), service.to_owned())).collect()
 }
 
-fn ports(keys: &Keys, image: &Image) -> Vec<u16> {
+fn ports<'a>(keys: &'a Keys, of_image: impl IntoIterator<Item = &'a String>) -> Vec<u16> {
     let mut ports = Vec::from_iter(keys.ports.iter().filter(|port| port.is_tcp()).map(|port| port.target));
-    for exposed in keys.expose.iter().chain(image.settings.exposed_ports.iter().flat_map(BTreeMap::keys)) {
+    for exposed in keys.expose.iter().chain(of_image) {
         // Of a range, the first port stands for all.
         let first = range(exposed.trim_end_matches("/tcp")).map(|range| *range.start());
         ports.extend(first.filter(|port| !ports.contains(port)));
