@@ -63,6 +63,8 @@ pub struct Programs {
     pub spares_unsynced: bool,
     /// See [`Timeline::with_data`].
     pub with_data: Vec<String>,
+    /// See [`Timeline::stock`].
+    pub stock: Vec<String>,
     /// True for a key-value workload, whose values may be texts of any size.
     pub has_sizes: bool,
     /// True if the claims can be judged with deletes.
@@ -138,6 +140,7 @@ impl Programs {
             leader_ms,
             spares_unsynced: self.spares_unsynced,
             with_data: self.with_data.clone(),
+            stock: self.stock.clone(),
             plain_tracebacks: self.load != Load::Requests,
             gives_up_after: None,
         });

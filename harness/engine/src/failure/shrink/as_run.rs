@@ -40,6 +40,7 @@ impl JudgedRun {
             timeline.budget = None;
             timeline.spares_unsynced = false;
             timeline.with_data.clear();
+            timeline.stock.clear();
         }
 
         plan.search.triggers.clear();

@@ -234,6 +234,11 @@ impl Role {
         self.service.as_ref().is_some_and(|service| service.awaited == Awaited::Completion)
     }
 
+    /// True for a service whose image no `build` makes.
+    pub(crate) fn is_stock(&self) -> bool {
+        self.service.as_ref().is_some_and(|service| !service.is_built)
+    }
+
     pub(crate) fn has_named_volume(&self) -> bool {
         let mut volumes = self.service.iter().flat_map(|service| &service.volumes);
         volumes.any(|volume| matches!(volume.backing, Backing::Named { .. }))
@@ -292,7 +297,7 @@ impl Definition {
     /// Those of them that run the user's code.
     pub(crate) fn own_servers(&self) -> Vec<&Role> {
         let mut roles = self.servers();
-        roles.retain(|role| role.service.as_ref().is_none_or(|service| service.is_built));
+        roles.retain(|role| !role.is_stock());
         roles
     }
 

@@ -36,6 +36,9 @@ pub struct Timeline {
     /// The nodes that are meant to keep their data. They are spared only if they have changed no file on their disk.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub with_data: Vec<String>,
+    /// The nodes with other people's programs. No fault aims at a call of their start, whose flaws the user can't mend.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stock: Vec<String>,
     /// True if pytest prints plain tracebacks for the failures that faults excuse. Its own reports cost as much as a start.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub plain_tracebacks: bool,

@@ -253,7 +253,7 @@ impl Nemesis {
         let (boundary, hash) = call;
         let kind = change.cloned().map_or(CallKind::Hash(hash), CallKind::Change);
         open.calls.push((boundary, kind.clone()));
-        if !is_awaited {
+        if !is_awaited || calls.is_starting(host) && timeline.stock.contains(&self.cluster.nodes[host]) {
             return None;
         }
         open.has_come = true;
@@ -368,6 +368,7 @@ impl Nemesis {
                 let is_halted = |host| self.faults.iter().any(|fault| fault.is_active() && fault.halts(host));
                 let hosts = self.cluster.hosts(std::slice::from_ref(node));
                 open.has_come
+                    || windows.timeline.stock.contains(node)
                     || hosts
                         .into_iter()
                         .all(|host| is_halted(host) || self.down[host] == 0 && !windows.calls.is_starting(host))

@@ -29,6 +29,7 @@ fn programs(kinds: &[Kind]) -> Programs {
         disk: DiskSpec::USUAL,
         spares_unsynced: false,
         with_data: Vec::new(),
+        stock: Vec::new(),
         has_sizes: false,
         may_delete: false,
     }

@@ -78,6 +78,7 @@ fn describe<'a>(draft: &Draft<'a>, plan: &RunSpec) -> Programs {
             .filter(|role| role.has_named_volume())
             .flat_map(members)
             .collect(),
+        stock: definition.roles.iter().filter(|role| role.is_stock() && !are_listed).flat_map(members).collect(),
         has_sizes: KEY_VALUE_WORKLOADS.contains(&plan.workload.as_str()),
         // The checkers of weaker levels must know which write a read has seen, and all deletes look alike.
         may_delete: draft.mode.claims.iter().any(|claim| claim.covers(Claim::Level(Level::Linearizable))),
