@@ -121,7 +121,7 @@ fn the_summary_names_dead_threads_and_excused_failures() {
     let project = web("python3 -S -c 'import threading; threading.Thread(target=lambda: 1 / 0).start()'", "");
 
     let output = project.expect(&format!("{RUN} --faults kill {GET}"), 0, "web: Exception in thread");
-    assert!(output.contains("which `may_fail` allows") && output.contains("curl: curl"), "{output}");
+    assert!(output.contains("which `may_fail` allows") && output.contains("curl failed (exit status"), "{output}");
 }
 
 #[test]

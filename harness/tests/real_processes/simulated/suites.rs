@@ -46,7 +46,11 @@ fn a_suite_may_be_a_service_and_follow_a_migration() {
     project.expect(&format!("{RUN} -- docker compose run tests"), 2, "never succeeded");
 
     let migration = "docker compose exec web mkdir /www/migrated";
-    project.expect(&format!("{RUN} --faults kill -- {migration} --then docker compose run --rm tests"), 0, "PASSED");
+    let command = format!("-- {migration} --then docker compose run --rm tests");
+    project.expect(&format!("{RUN} --faults kill {command}"), 0, "PASSED");
+
+    project.expect(&format!("new --compose compose.yaml {command}"), 0, "shakedown.toml");
+    project.expect("run --system shakedown.toml --seed 0 --time 1s --faults kill", 0, "PASSED");
 }
 
 #[test]

@@ -99,7 +99,8 @@ pub(crate) struct RunArguments {
     /// Print each failure as it is found, with its steps, and a table of all modes
     #[arg(long, short)]
     pub(crate) verbose: bool,
-    /// The command that tests the services of a Compose file, after `--`: pytest tests/integration
+    /// The command that tests the services of a Compose file, after `--`: pytest tests/integration. To prepare
+    /// the data before it: ./migrate --then pytest
     #[arg(last = true, conflicts_with = "suite")]
     command: Vec<String>,
 }

@@ -234,8 +234,8 @@ impl Tester {
             End::Interrupted => {}
             _ if self.is_calm() => self.report(test, &attempt, " before any fault"),
             _ if test.command.may_fail => {
-                let message = attempt.message.headline().map_or_else(|| attempt.end.to_string(), str::to_owned);
-                self.recorder.count_message(EXCUSED, &format!("{}: {message}", test.name()));
+                let message = attempt.message.headline().map(|line| format!(": {line}")).unwrap_or_default();
+                self.recorder.count_message(EXCUSED, &format!("{} {}{message}", test.name(), attempt.end));
             }
             // A test without timeouts waits for ever on a connection that a fault has broken.
             End::TimedOut(_) => {

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use crate::definition::placeholders::without_placeholders;
-use crate::definition::test_commands::name_of_test;
+use crate::definition::test_commands::{THEN, name_of_test};
 use crate::definition::{check_name, position};
 use crate::error::DefinitionError;
 
@@ -105,18 +105,21 @@ pub fn starter_tests(name: &str) -> Result<[File; 3], DefinitionError> {
 pub fn starter_compose(compose: &[PathBuf], command: &[String]) -> File {
     // A string of JSON is also one of TOML.
     let text = |word: &str| serde_json::json!(word).to_string();
-    let tests = |words: &[String]| {
+    let table = |name: &str, words: &[String], keys: &str| {
         let run = Vec::from_iter(words.iter().map(|word| text(&without_placeholders(word)))).join(", ");
-        let name = name_of_test(&words[0]);
         let key = if name.contains('.') { text(name) } else { name.to_owned() };
-        format!("[tests.{key}]\nrun = [{run}]\nmay_fail = true\ntimeout_ms = 300000")
+        format!("[tests.{key}]\nrun = [{run}]\n{keys}\ntimeout_ms = 300000")
     };
 
     let files = Vec::from_iter(compose.iter().map(|file| text(&file.to_string_lossy()))).join(", ");
-    let tests = match command {
-        [] => format!("# {}", tests(&["pytest".to_owned()]).replace('\n', "\n# ")),
-        words => tests(words),
+    let mut commands = Vec::from_iter(command.split(|word| word == THEN).filter(|words| !words.is_empty()));
+    let repeated = match commands.pop() {
+        Some(words) => table(name_of_test(&words[0]), words, "may_fail = true"),
+        None => format!("# {}", table("pytest", &["pytest".to_owned()], "may_fail = true").replace('\n', "\n# ")),
     };
+    let first = (1..).zip(commands).map(|(nth, words)| table(&format!("first-{nth}"), words, "when = \"first\""));
+    let tests = Vec::from_iter(first.chain([repeated])).join("\n\n");
+
     let (start, end) = include_str!("../../templates/compose.toml").split_once("@TESTS@").expect("it has the mark");
     ("shakedown.toml".to_owned(), format!("{}{tests}{end}", start.replace("@COMPOSE@", &format!("[{files}]"))))
 }

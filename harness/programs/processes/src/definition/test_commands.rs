@@ -18,7 +18,7 @@ pub const FAILED: &str = "failed test: ";
 pub const HANGING: &str = "hanging test: ";
 
 /// It separates the commands after `--`.
-const THEN: &str = "--then";
+pub(super) const THEN: &str = "--then";
 
 const USUAL_TIMEOUT_MS: u64 = 30_000;
 /// For tests that no system file describes, so that nobody has chosen their limit.
@@ -135,7 +135,11 @@ impl TestTable {
             )),
             (None, when) => {
                 let command = self.command(name, self.run.clone(), when.unwrap_or_default());
-                Ok(vec![TestCommand { role: role.map(|role| role.name.clone()), ..command }])
+                Ok(vec![match role {
+                    Some(role) => TestCommand { role: Some(role.name.clone()), ..command },
+                    None if definition.has_services() => definition.in_its_service(command)?,
+                    None => command,
+                }])
             }
         }
     }
@@ -224,17 +228,22 @@ impl Definition {
         let test =
             TestCommand { is_literal: true, ..table.command(name_of_test(program), words.to_vec(), When::Serial) };
 
-        let (launch, is_exec) = match Call::parse(words, &self.compose_files()).transpose().map_err(Invalid)? {
+        let test = self.in_its_service(test)?;
+        Ok(TestCommand { name: test.role.clone().unwrap_or_else(|| test.name.clone()), ..test })
+    }
+
+    /// Moves a test that is a `docker compose run` or `exec` into the container. Any other one stays as it is.
+    fn in_its_service(&self, test: TestCommand) -> Result<TestCommand, DefinitionError> {
+        let (launch, is_exec) = match Call::parse(&test.run, &self.compose_files()).transpose().map_err(Invalid)? {
             Some(Call::Run(launch)) => (launch, false),
             Some(Call::Exec(launch)) => (launch, true),
             Some(_) => return Err(Invalid("of `docker compose`, only `run` and `exec` are tests".to_owned())),
             None => return Ok(test),
         };
 
-        let role = self
-            .role_named(launch.service())
-            .map_err(|problem| Invalid(format!("{problem}. A service of a profile needs COMPOSE_PROFILES")))?;
-        let service = role.service.as_ref().expect("a Compose file has only services");
+        let unknown =
+            || Invalid(format!("there is no service {}. One of a profile needs COMPOSE_PROFILES", launch.service()));
+        let service = self.services.all.iter().find(|service| service.name == launch.service()).ok_or_else(unknown)?;
         let run = if is_exec { launch.command().to_vec() } else { launch.command_in(service) };
         if run.is_empty() || launch.workdir.is_some() || launch.index != 1 {
             return Err(Invalid(
@@ -242,12 +251,12 @@ impl Definition {
             ));
         }
         Ok(TestCommand {
-            name: role.name.clone(),
             run,
-            role: Some(role.name.clone()),
+            role: Some(service.role.clone()),
+            is_literal: test.is_literal || launch.command().is_empty(),
             replaces_service: !is_exec && launch.command().is_empty(),
             is_exec,
-            env: launch.variables(),
+            env: test.env.clone().into_iter().chain(launch.variables()).collect(),
             ..test
         })
     }

@@ -62,7 +62,7 @@ fn on_services(definition: &Definition) -> Vec<String> {
     for (service, file) in &definition.services.outdated {
         let file = file.display();
         notes.push(visible(&format!(
-            "the image of {service} is older than its source {file}: build it again, or the old code is tested"
+            "the image of {service} is older than its source {file}: unless a build has just reused its cache, the old code is tested"
         )));
     }
 

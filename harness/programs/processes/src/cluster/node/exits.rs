@@ -233,7 +233,7 @@ impl Node {
 
         let tail = std::mem::take(&mut self.state.borrow_mut().tail);
         if recorder.began.get().is_none() {
-            let objection = self.objection_to_restart(exit);
+            let objection = self.objection_to_restart(exit).or_else(|| self.advice_on_suite());
             self.kill(false);
             let problem = match self.recipe.service {
                 Some(_) => "exited before the tests began".to_owned(),

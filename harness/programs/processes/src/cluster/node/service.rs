@@ -87,6 +87,13 @@ impl Node {
         }
     }
 
+    /// A service that only depends on others, and exits before the load, may be the tests of the project.
+    pub(super) fn advice_on_suite(&self) -> Option<String> {
+        let service = self.recipe.service.as_ref()?;
+        let may_be_suite = service.may_be_client && !service.after.is_empty();
+        may_be_suite.then(|| format!("If this service is your suite, use `-- docker compose run {}`", service.name))
+    }
+
     /// Before the load, a service with `restart` may exit until the others are ready for it. Returns false for any other node.
     pub(super) fn restart_before_load(self: &Rc<Node>, exit: &Exit) -> bool {
         if self.recipe.service.is_none() || !exit.has_run() || !self.may_restart(exit) {
