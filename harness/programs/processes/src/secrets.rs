@@ -1,6 +1,8 @@
 //! Keeps secrets out of all that a run saves or prints. Whatever a run takes from its programs passes through
 //! [`Secrets`] first: their output, their messages, the excerpts of their files, and their assertions.
 
+mod finding;
+
 use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -11,15 +13,13 @@ use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use memchr::memmem;
 use percent_encoding::percent_decode_str;
 
+use finding::is_name_of_secret;
+
 /// Shorter values are also words of ordinary messages.
 const MIN_SECRET: usize = 6;
 const MIN_SETTING: usize = 12;
 /// A message or an excerpt may end within a secret. A shorter piece stays.
 const MIN_PIECE: usize = 4;
-
-/// The parts of the name of a variable or an option that has a secret, and the endings of one that only says where it is.
-const OF_SECRETS: [&str; 6] = ["PASS", "PWD", "SECRET", "TOKEN", "KEY", "CREDENTIAL"];
-const OF_PLACES: [&str; 3] = ["FILE", "PATH", "DIR"];
 
 #[derive(Clone, Debug, Default)]
 pub struct Secrets {
@@ -86,14 +86,19 @@ impl Secrets {
         }
     }
 
-    /// Adds the value if the name says that it is a secret, and the password of any URL in it.
+    /// Adds the value if the name says that it is a secret, and any secret within it.
     pub fn add_variable(&mut self, name: &str, value: &str) {
         if is_name_of_secret(name) {
             self.add(name, value);
         }
-        for password in passwords_in(value) {
-            self.add("PASSWORD", password);
-            self.add("PASSWORD", &percent_decode_str(password).decode_utf8_lossy());
+        self.add_within(value);
+    }
+
+    /// Adds the secrets within any text: a command line, a script, a file of settings, a URL or a connection string.
+    pub fn add_within(&mut self, text: &str) {
+        for (name, value) in finding::secrets_in(text) {
+            self.add(name, value);
+            self.add(name, &percent_decode_str(value).decode_utf8_lossy());
         }
     }
 
@@ -106,22 +111,12 @@ impl Secrets {
         }
     }
 
-    /// Adds those of `--password VALUE`, `--password=VALUE` and `PASSWORD=VALUE`, also within a script.
     pub fn add_command(&mut self, command: &[String]) {
-        let split =
-            |word: &String| shlex::split(word).filter(|words| words.len() > 1).unwrap_or_else(|| vec![word.clone()]);
-        let words = Vec::from_iter(command.iter().flat_map(split));
-
-        for (at, word) in words.iter().enumerate() {
-            self.add_variable("", word);
-            let (name, value) = match (word.split_once('='), words.get(at + 1)) {
-                (Some(pair), _) => pair,
-                (None, Some(next)) if word.starts_with('-') => (word.as_str(), next.as_str()),
-                (None, _) => continue,
-            };
-            // A script names its variables, and another option may follow a flag.
-            if !value.starts_with(['$', '-', '/', '{']) {
-                self.add_variable(name.trim_start_matches('-'), value);
+        command.iter().for_each(|word| self.add_within(word));
+        for [option, value] in command.array_windows() {
+            if option.starts_with('-') && is_name_of_secret(option) && finding::is_value(value) && !option.contains('=')
+            {
+                self.add(option.trim_start_matches('-'), value);
             }
         }
     }
@@ -146,13 +141,13 @@ impl Secrets {
         text
     }
 
-    /// The name of a secret that a command has after `=`, after `:`, or as the value of an option for secrets.
+    /// The name of a secret that a command has after `=`, after `:`, or after an option.
     pub fn given_in(&self, command: &[String]) -> Option<&str> {
         let line = command.join(" ");
         let is_given = |place: &Range<usize>| {
             let before = &line[..place.start];
             let option = before.split_whitespace().next_back().unwrap_or_default();
-            before.ends_with(['=', ':']) || option == "-p" || option.starts_with('-') && is_name_of_secret(option)
+            before.ends_with(['=', ':']) || option.starts_with('-') && (before.ends_with(' ') || option == "-p")
         };
         let value = self.certain().find(|value| value.find_in(line.as_bytes()).iter().any(is_given))?;
         Some(&value.name)
@@ -202,26 +197,6 @@ fn mask_edges(bytes: &mut [u8], secret: &[u8]) {
     }
 }
 
-fn is_name_of_secret(name: &str) -> bool {
-    let name = name.to_uppercase();
-    let is_of_place = OF_PLACES.iter().any(|ending| name.ends_with(ending)) || matches!(&*name, "PWD" | "OLDPWD");
-    !is_of_place && OF_SECRETS.iter().any(|part| name.contains(part))
-}
-
-/// Those of `scheme://user:password@host`, of Go's `user:password@tcp(host)`, and of parameters such as `password=…` in a URL or a connection string.
-fn passwords_in(text: &str) -> impl Iterator<Item = &str> {
-    let of_mysql = text.contains("@tcp(").then_some(text);
-    let of_users = text.split("://").skip(1).chain(of_mysql).filter_map(|rest| {
-        let url = rest.split(char::is_whitespace).next()?;
-        Some(url.rsplit_once('@')?.0.split_once(':')?.1)
-    });
-    let parameters = text.split(['?', '&', ';', ' ']).filter_map(|parameter| parameter.split_once('='));
-    let of_parameters =
-        parameters.filter(|(name, _)| !name.starts_with('-') && is_name_of_secret(name)).map(|(_, value)| value);
-
-    of_users.chain(of_parameters).filter(|password| !password.starts_with(['$', '{', '/']))
-}
-
 /// A secret may begin at any byte of a group of three, as after the user in a header `Authorization`. The digits that it
 /// shares with its neighbours are left out.
 fn in_base64(secret: &str) -> Vec<String> {
@@ -264,8 +239,8 @@ mod tests {
         secrets.forget_parts_of("postgres:16");
 
         assert_eq!(secrets.mask("db://u:p%40ssw0rd@db with /k3$y+"), "$URL with $API_KEY");
-        assert_eq!(secrets.mask("p@ssw0rd or in-a-dsn"), "$PASSWORD or $PASSWORD");
-        assert_eq!(secrets.mask("comes-first or of-go-driver"), "$PASSWORD or $PASSWORD");
+        assert_eq!(secrets.mask("p@ssw0rd or in-a-dsn"), "$PASSWORD or $password");
+        assert_eq!(secrets.mask("comes-first or of-go-driver"), "$Password or $PASSWORD");
         let ordinary = "production in /var/lib/postgresql, with /run/secrets/token";
         assert_eq!(secrets.mask(ordinary), ordinary);
     }
@@ -301,10 +276,10 @@ mod tests {
         secrets.add("S", "example");
         let given_in = |line: &str| secrets.given_in(&shlex::split(line).unwrap());
 
-        for line in ["curl -u app:example", "run --password example", "mysql -pexample", "env PASS=example pytest"] {
+        for line in ["curl -u app:example", "redis-cli -a example", "mysql -pexample", "env PASS=example pytest"] {
             assert_eq!(given_in(line), Some("S"), "{line}");
         }
-        assert_eq!(given_in("pytest tests/example -k example"), None);
+        assert_eq!(given_in("pytest -q tests/example example"), None);
     }
 
     #[test]

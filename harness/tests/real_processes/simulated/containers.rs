@@ -35,6 +35,7 @@ fn a_container_has_its_own_names_and_processes() {
     let keys = "    entrypoint: []
     configs: [{source: check, target: /check, mode: 0755}]
     networks: [front]
+    extra_hosts: ['app.test:127.0.0.1']
     depends_on: [near, far]
   near: {<<: *base, restart: always, networks: {front: {aliases: [db]}}}
   far: {<<: *base, restart: always, networks: {back: {aliases: [db]}}}
@@ -46,6 +47,7 @@ configs: {check: {content: \"#!/bin/sh\\nexec python3 /code/check.py\"}}";
         r#"import glob, os, socket
 near = socket.gethostbyname("near")
 assert socket.gethostbyname_ex("db")[2] == [near]
+assert socket.gethostbyname("app.test") == "127.0.0.1"
 assert open("/etc/hostname").read() == "web\n"
 assert not any("sleep" in open(file).read() for file in glob.glob("/proc/[0-9]*/comm"))
 assert str(os.getpid()) in os.listdir("/proc")
@@ -191,6 +193,7 @@ fn a_worker_may_exit_cleanly_after_its_rounds_but_not_over_a_stale_lock() {
 
     worker("sleep 2").expect(&run, 0, "PASSED");
     worker("sleep 1; mkdir /lock || exit 0; exec sleep infinity").expect(&run, 1, "worker does not stay up");
+    worker("mkdir /lock || { sleep 120; exit 1; }; exec sleep infinity").expect(&run, 1, "worker does not stay up");
 }
 
 #[test]

@@ -413,7 +413,8 @@ impl Node {
             Probe::Service { listening, healthcheck } => {
                 self.probe_ports(listening).await?;
                 let Some(program) = healthcheck else { return Ok(()) };
-                self.probe_by_command(program, "").await
+                let checked = self.probe_by_command(program, "").await;
+                checked.map_err(|problem| Error::Program(format!("its healthcheck {problem}")))
             }
             Probe::Completion => Err(Error::Program("another service waits for it to complete".to_owned())),
         }
@@ -446,8 +447,12 @@ impl Node {
         while !self.has_refused() {
             let Err(reason) = self.probe(&self.recipe.ready).await else { return Ok(()) };
             if Instant::now() > deadline {
-                let problem =
-                    format!("{} is not ready within `ready_ms`: {reason}{}", self.name(), self.state.borrow().tail);
+                let problem = format!(
+                    "{} is not ready within `ready_ms`: {}{reason}{}",
+                    self.name(),
+                    self.remark_on_exits(),
+                    self.state.borrow().tail
+                );
                 return Err(Error::Program(self.with_remarks(problem, &self.state.borrow().tail)));
             }
             sleep(probe_interval(began)).await;

@@ -40,6 +40,8 @@ const ARCHIVES: &str = "SHAKEDOWN_IMAGES";
 const ENDINGS: [&str; 2] = [".yaml", ".yml"];
 /// The names under which Compose looks for its file, without their endings.
 const USUAL_STEMS: [&str; 2] = ["compose", "docker-compose"];
+/// The limit of `ready_ms`.
+const MAX_READY_MS: u64 = 600_000;
 const SEPARATOR: &str = " -- ";
 
 /// A Compose file with the command that tests it. As the name of a system, it reads `compose.yaml -- pytest -q`.
@@ -150,7 +152,7 @@ impl Services {
             return Err(Invalid("it has no service. Those of a profile need COMPOSE_PROFILES".to_owned()));
         }
 
-        let mut services = Services { secrets: secrets::collect(&project), ..Services::default() };
+        let mut services = Services::default();
         for (name, keys) in &project.services {
             keys.refuse_impossible().map_err(of_service(name))?;
             storage::check(keys).map_err(of_service(name))?;
@@ -160,6 +162,7 @@ impl Services {
         }
 
         let images = find_images(&project, files, archives)?;
+        services.secrets = secrets::collect(&project, &images);
         for (name, keys) in &project.services {
             let service = Service::of(name, &project, &images).map_err(of_service(name))?;
             if let Some(other) = services.all.iter().find(|other| other.role == service.role) {
@@ -263,6 +266,9 @@ impl Definition {
 
         self.services = Services::cached(files, archives)?;
         self.simulate = true;
+
+        let start_period = self.services.all.iter().map(|service| service.start_period).max().unwrap_or_default();
+        self.ready_ms = self.ready_ms.max((start_period.as_millis() as u64).saturating_mul(2).min(MAX_READY_MS));
         Ok(())
     }
 

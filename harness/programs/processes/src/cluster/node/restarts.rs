@@ -16,6 +16,8 @@ use crate::error::Error;
 
 /// Docker counts a start as successful after this time.
 const STEADY: Duration = Duration::from_secs(10);
+/// A worker may wait this long for a lock or a peer before it gives up. Only the simulation has workers, and waits cheaply.
+const WORKER_TIMEOUTS: Duration = Duration::from_secs(180);
 /// The time after a fault in which the other nodes may not serve yet.
 const AFTERMATH: Duration = Duration::from_secs(60);
 /// Docker's is a minute, which would outlast the usual time to recover.
@@ -132,7 +134,9 @@ impl Node {
     pub async fn stay_up(&self, patience: Duration) -> Result<(), Error> {
         let is_watched = self.recipe.service.is_some() || self.recipe.restart != Restart::Never;
         let needed = STEADY.max(2 * self.restarts.longest_life.get()).min(patience.max(STEADY));
-        let deadline = Instant::now() + patience + needed;
+        let needed = if self.is_restarted_worker() { needed.max(WORKER_TIMEOUTS) } else { needed };
+        // It may notice a broken connection only at the end of that time, and then exit once.
+        let deadline = Instant::now() + patience + 2 * needed;
 
         while is_watched && !self.is_steady(needed) && !self.recorder.has_failed() {
             if Instant::now() > deadline {
@@ -148,8 +152,22 @@ impl Node {
 
     fn is_steady(&self, needed: Duration) -> bool {
         let time_under_load = Duration::from_nanos(self.recorder.now());
-        let has_lasted = self.life() >= needed.min(time_under_load);
+        let has_lasted = self.life() >= needed || self.life() >= time_under_load && !self.is_restarted_worker();
         has_lasted || self.works_in_rounds() || self.has_completed.get() || self.has_refused()
+    }
+
+    /// Nothing but its exits shows whether such a service works.
+    fn is_restarted_worker(&self) -> bool {
+        self.recipe.service.is_some() && self.recipe.restart != Restart::Never && !self.has_listened.get()
+    }
+
+    /// For a message about a node that is not ready.
+    pub(super) fn remark_on_exits(&self) -> String {
+        match self.restarts.count.get() {
+            0 => String::new(),
+            1 => "it has exited once, and ".to_owned(),
+            count => format!("it has exited {count} times, and "),
+        }
     }
 
     /// True for a server that exits cleanly after each round of work. One that only finds a stale lock exits much sooner

@@ -29,6 +29,7 @@ pub fn aliases_for(host: usize, hosts: &[Entry], recipes: &[Recipe], seed: u64) 
     for replicas in aliases.chunk_by_mut(|one, other| one.0 == other.0) {
         replicas.rotate_left((seed as usize).wrapping_add(host) % replicas.len());
     }
+    aliases.extend(asker.into_iter().flat_map(|service| service.extra_hosts.clone()));
     aliases
 }
 

@@ -8,7 +8,7 @@ use clap::{Args, Parser, Subcommand};
 use super::Service;
 use crate::definition::{Table, Words};
 
-const SUPPORTED: &str = "in a run, Docker has only `compose` with exec, run, logs, restart, stop and start";
+const SUPPORTED: &str = "in a run, Docker has only `compose` with exec, run, logs, restart, stop and start. In place of `up`, use `run SERVICE`";
 
 /// The options that choose the services have no effect, since those run already.
 #[derive(Parser)]

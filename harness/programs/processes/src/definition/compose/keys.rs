@@ -89,6 +89,9 @@ impl Keys {
         if self.ports.iter().any(|port| !port.is_tcp() || port.published.is_none()) {
             keys.push("ports of UDP or without a fixed number".to_owned());
         }
+        if self.extra_hosts.entries().iter().any(|(_, address)| address.is_none()) {
+            keys.push("extra_hosts without an address of IPv4".to_owned());
+        }
         if self.tmpfs.iter().any(|entry| entry.contains(':')) {
             keys.push("the options of tmpfs".to_owned());
         }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -28,6 +29,9 @@ pub struct Project {
     pub networks: BTreeMap<String, Option<Others>>,
     pub secrets: BTreeMap<String, Content>,
     pub configs: BTreeMap<String, Content>,
+    /// The variables that Compose knows, also those of `.env`, as lines of `NAME=VALUE`.
+    #[serde(skip)]
+    pub environment: String,
 }
 
 /// The keys of a service.
@@ -53,6 +57,7 @@ pub struct Keys {
     pub container_name: Option<String>,
     pub hostname: Option<String>,
     pub links: Vec<String>,
+    pub extra_hosts: ExtraHosts,
     pub networks: BTreeMap<String, Option<Attachment>>,
     pub ports: Vec<Port>,
     pub expose: Vec<String>,
@@ -71,8 +76,34 @@ pub struct Keys {
 pub struct Healthcheck {
     pub test: Option<Words>,
     pub disable: bool,
+    pub start_period: Option<String>,
     #[serde(flatten)]
     pub others: Others,
+}
+
+/// Older versions of Compose write a table.
+#[derive(Deserialize)]
+#[serde(untagged)]
+pub enum ExtraHosts {
+    List(Vec<String>),
+    Table(BTreeMap<String, String>),
+}
+
+impl Default for ExtraHosts {
+    fn default() -> ExtraHosts {
+        ExtraHosts::List(Vec::new())
+    }
+}
+
+impl ExtraHosts {
+    /// Each name with its address, unless that is `host-gateway` or one of IPv6.
+    pub fn entries(&self) -> Vec<(String, Option<Ipv4Addr>)> {
+        let entry = |(name, address): (&str, &str)| (name.to_owned(), address.parse().ok());
+        match self {
+            ExtraHosts::List(all) => all.iter().filter_map(|both| both.split_once(['=', ':'])).map(entry).collect(),
+            ExtraHosts::Table(all) => all.iter().map(|(name, address)| entry((name, address))).collect(),
+        }
+    }
 }
 
 #[derive(Deserialize)]
@@ -177,6 +208,8 @@ impl Project {
         let mut project: Project = parse(&configuration(files)?)?;
         project.services.retain(|_, keys| keys.replicas() > 0);
         project.read_variables(files)?;
+        // Compose has had this option since 2.28.
+        project.environment = ask(with_files(files)?.args(["config", "--environment"])).unwrap_or_default();
         Ok(project)
     }
 
@@ -224,12 +257,16 @@ impl Port {
     }
 }
 
-fn configuration(files: &[PathBuf]) -> Result<String, DefinitionError> {
+fn with_files(files: &[PathBuf]) -> Result<Command, DefinitionError> {
     let mut command = compose()?;
     for file in files {
         command.arg("--file").arg(file);
     }
-    ask(command.args(["config", "--format", "json"]))
+    Ok(command)
+}
+
+fn configuration(files: &[PathBuf]) -> Result<String, DefinitionError> {
+    ask(with_files(files)?.args(["config", "--format", "json"]))
         .map_err(|error| Invalid(format!("Compose can't read it: {error}")))
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::net::Ipv4Addr;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -51,6 +52,7 @@ pub struct Service {
     pub entrypoint: Words,
     pub env: Table,
     pub healthcheck: Option<Words>,
+    pub start_period: Duration,
     pub restart: Restart,
     /// The number of exits after which `restart` gives up.
     pub max_restarts: Option<u32>,
@@ -70,6 +72,7 @@ pub struct Service {
     aliases: BTreeMap<String, Vec<String>>,
     /// The names that it has for other services, each with that service.
     links: BTreeMap<String, String>,
+    pub extra_hosts: Vec<(String, Ipv4Addr)>,
     /// A replica's number follows it in the name of its container.
     prefix_of_containers: String,
     /// The ports of TCP that it declares, the published ones first.
@@ -126,16 +129,23 @@ impl Service {
             env: environment(keys, image, &root),
             root,
             healthcheck: healthcheck(keys, image),
+            start_period: duration(keys.healthcheck.start_period.as_deref())?.unwrap_or_default(),
             restart: restart(keys),
             max_restarts: max_restarts(keys),
             stop_signal: stop_signal(keys, image)?,
-            stop_grace: stop_grace(keys)?,
+            stop_grace: duration(keys.stop_grace_period.as_deref())?.unwrap_or(USUAL_STOP_GRACE),
             after: dependencies.map(|other| role_name(other)).collect(),
             awaited: awaited.unwrap_or(Awaited::Start),
             may_be_client: awaited.is_none() && !has_own_port,
             names: keys.container_name.iter().chain(&keys.hostname).cloned().chain([name.to_owned()]).collect(),
             aliases: aliases(keys),
             links: links(keys),
+            extra_hosts: keys
+                .extra_hosts
+                .entries()
+                .into_iter()
+                .filter_map(|(name, address)| Some((name, address?)))
+                .collect(),
             prefix_of_containers: format!("{}-{name}-", project.name),
             awaited_ports: if own_ports.is_empty() { ports.clone() } else { own_ports },
             ports,
@@ -298,11 +308,10 @@ fn stop_signal(keys: &Keys, image: &Image) -> Result<Option<i32>, DefinitionErro
     }
 }
 
-fn stop_grace(keys: &Keys) -> Result<Duration, DefinitionError> {
-    let Some(text) = &keys.stop_grace_period else { return Ok(USUAL_STOP_GRACE) };
-    let period =
-        text.parse::<jiff::SignedDuration>().map_err(|error| Invalid(format!("`stop_grace_period`: {error}")))?;
-    Ok(period.unsigned_abs())
+fn duration(text: Option<&str>) -> Result<Option<Duration>, DefinitionError> {
+    let Some(text) = text else { return Ok(None) };
+    let period = text.parse::<jiff::SignedDuration>().map_err(|error| Invalid(format!("the time {text}: {error}")))?;
+    Ok(Some(period.unsigned_abs()))
 }
 
 fn aliases(keys: &Keys) -> BTreeMap<String, Vec<String>> {
