@@ -85,5 +85,5 @@ fn a_crash_under_the_stop_of_a_test_fails_the_run() {
     let project = web("true", keys);
     project.write_script("test", "#!/bin/sh -e\ndocker compose exec web true\ndocker compose restart worker");
 
-    project.expect(&format!("{RUN} --faults none --keep none -- ./test"), 1, "worker exited after SIGTERM");
+    project.expect(&format!("{RUN} --faults none -- ./test"), 1, "worker exited after SIGTERM");
 }

@@ -394,7 +394,7 @@ impl Node {
     }
 
     async fn probe(&self, probe: &Probe) -> Result<(), Error> {
-        if self.has_completed.get() {
+        if self.has_completed.get() || self.has_ended_round() {
             return Ok(());
         }
         if !self.state.borrow().is_running {

@@ -12,6 +12,7 @@ use super::Node;
 use super::exits::Exit;
 use crate::cluster::host::Symptom;
 use crate::definition::Restart;
+use crate::definition::compose::Service;
 use crate::error::Error;
 
 /// Docker counts a start as successful after this time.
@@ -168,6 +169,13 @@ impl Node {
             1 => "it has exited once, and ".to_owned(),
             count => format!("it has exited {count} times, and "),
         }
+    }
+
+    /// A worker with short rounds may never live long enough to count as ready otherwise.
+    pub(super) fn has_ended_round(&self) -> bool {
+        let declares_nothing = |service: &Service| service.ports.is_empty() && service.healthcheck.is_none();
+        let is_worker = self.recipe.service.as_deref().is_some_and(declares_nothing) && !self.has_listened.get();
+        is_worker && self.restarts.clean_life.get().is_some()
     }
 
     /// True for a server that exits cleanly after each round of work. One that only finds a stale lock exits much sooner

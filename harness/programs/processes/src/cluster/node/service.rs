@@ -51,7 +51,11 @@ impl Node {
         let Probe::Service { listening, .. } = &self.recipe.ready else { return self.ready(deadline).await };
 
         let began = Instant::now();
-        while !self.has_completed.get() && self.probe_ports(listening).await.is_err() && Instant::now() < deadline {
+        while !self.has_completed.get()
+            && !self.has_ended_round()
+            && self.probe_ports(listening).await.is_err()
+            && Instant::now() < deadline
+        {
             sleep(probe_interval(began)).await;
         }
         Ok(())
