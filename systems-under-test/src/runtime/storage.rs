@@ -6,7 +6,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::runtime::journal::{self, Corruption, Flaw, Journal, Opened};
 use crate::runtime::packet;
-use crate::system::Disk;
+use crate::system::{Disk, Node};
 
 pub(crate) trait Storage {
     type Record: Clone + Send + Serialize + DeserializeOwned;
@@ -93,16 +93,18 @@ pub async fn open<R: Serialize + DeserializeOwned>(disk: &Disk, flaw: Option<Fla
     Ok(opened)
 }
 
-/// Opens a storage. If synced data is damaged, it discards the whole disk and opens the empty one.
-pub async fn open_or_discard<T, F>(disk: &Disk, open: impl Fn() -> F) -> Result<T, Corruption>
+/// Opens a storage. If synced data is damaged, it discards the whole disk and opens the empty one, which counts as new.
+pub async fn open_or_discard<T, F>(node: &mut Node, open: impl Fn(Disk) -> F) -> Result<T, Corruption>
 where
     F: Future<Output = Result<T, Corruption>>,
 {
-    match open().await {
+    match open(node.disk.clone()).await {
         Err(corruption @ Corruption::Hole { .. }) => {
             tracing::warn!(event = "corruption-found", why = %corruption);
-            journal::give_up(disk).await?;
-            open().await
+            journal::give_up(&node.disk).await?;
+            // The disk may lose the marker of that before it is opened again.
+            node.has_new_disk = true;
+            open(node.disk.clone()).await
         }
         opened => opened,
     }

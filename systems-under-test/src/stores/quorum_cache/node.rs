@@ -23,7 +23,7 @@ const COMPACT_AFTER: usize = 200;
 /// Runs a node until its process dies.
 pub(super) async fn serve(mut node: Node, system: QuorumCache) -> Result<(), Failure> {
     let link = Link::new(node.bind(PORT)?);
-    let opened = storage::open_or_discard(&node.disk, || Journal::open(node.disk.clone(), None)).await?;
+    let opened = storage::open_or_discard(&mut node, |disk| Journal::open(disk, None)).await?;
 
     // A disk that was discarded because of damage counts as a replaced one: the other nodes must return its data.
     node.has_new_disk |= opened.journal.has_given_up();

@@ -31,14 +31,14 @@ pub async fn serve(node: Node, settings: Settings, bug: Option<Bug>) -> Result<(
 }
 
 /// Opens the node's socket and storage, and runs the node until its process dies.
-pub(super) async fn serve_with(node: Node, config: Config) -> Result<(), Failure> {
+pub(super) async fn serve_with(mut node: Node, config: Config) -> Result<(), Failure> {
     let socket = Bounded(node.bind(PORT)?);
     if config.settings.version == 1 && needs_version_2(&node) {
         return Err("this disk needs version 2".into());
     }
 
-    let open = || Storage::open(node.disk.clone(), config.bug.and_then(Bug::in_store));
-    let (mut storage, found) = storage::open_or_discard(&node.disk, open).await?;
+    let open = |disk| Storage::open(disk, config.bug.and_then(Bug::in_store));
+    let (mut storage, found) = storage::open_or_discard(&mut node, open).await?;
 
     // A new disk gets a hard state at once, so that a later loss of data is not mistaken for a new disk.
     if Startup::is_founder(&found, node.has_new_disk, config.bug) {

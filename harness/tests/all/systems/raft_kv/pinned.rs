@@ -1,7 +1,7 @@
 //! Plans written by hand, for what drawn plans seldom show.
 
 use super::NAME;
-use crate::defect_search::{Pinned, at, find_pinned, names, on, run, serving};
+use crate::defect_search::{Pinned, at, documented, find_pinned, names, on, run, serving};
 use serde_json::json;
 use shakedown::catalogue::pair;
 use shakedown::faults::{
@@ -436,4 +436,10 @@ fn duplicated_answers_do_not_mislead_the_operator() {
     for seed in 0..4 {
         assert_eq!(attempts_to_add(vec![duplicate.clone(), at(1, 590, 900, isolated())], seed), [true], "seed {seed}");
     }
+}
+
+#[test]
+fn a_node_that_has_discarded_its_log_is_no_founder_even_if_the_marker_is_lost() {
+    let record = documented("marker-lost-while-discarding").record;
+    assert_eq!(record.verdict, VerdictWord::Valid, "{:?}", record.anomalies.first());
 }
