@@ -45,6 +45,7 @@ fn a_suite_may_be_a_service_and_follow_a_migration() {
     project.expect(RUN, 2, "-- docker compose run tests");
     project.expect(&format!("{RUN} -- docker compose run tests"), 2, "never succeeded");
 
+    fs::write(project.0.path("compose.override.yaml"), "services: {tests: {profiles: [testing]}}").unwrap();
     let migration = "docker compose exec web mkdir /www/migrated";
     let command = format!("-- {migration} --then docker compose run --rm tests");
     project.expect(&format!("{RUN} --faults kill {command}"), 0, "PASSED");

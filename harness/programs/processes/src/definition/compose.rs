@@ -132,22 +132,28 @@ pub struct Services {
     pub secrets: Secrets,
 }
 
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Request {
+    files: Vec<PathBuf>,
+    archives: Vec<PathBuf>,
+    /// The services that tests start with `docker compose run`.
+    run: Vec<String>,
+}
+
 impl Services {
     /// A command reads its system several times, but asks Compose and the engine only once.
-    fn cached(files: Vec<PathBuf>, archives: Vec<PathBuf>) -> Result<Arc<Services>, DefinitionError> {
-        static KNOWN: Mutex<BTreeMap<[Vec<PathBuf>; 2], Arc<Services>>> = Mutex::new(BTreeMap::new());
+    fn cached(request: Request) -> Result<Arc<Services>, DefinitionError> {
+        static KNOWN: Mutex<BTreeMap<Request, Arc<Services>>> = Mutex::new(BTreeMap::new());
 
         let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-        let key = [files, archives];
-        if !known.contains_key(&key) {
-            let [files, archives] = &key;
-            known.insert(key.clone(), Arc::new(Services::read(files, archives)?));
+        if !known.contains_key(&request) {
+            known.insert(request.clone(), Arc::new(Services::read(&request)?));
         }
-        Ok(Arc::clone(&known[&key]))
+        Ok(Arc::clone(&known[&request]))
     }
 
-    fn read(files: &[PathBuf], archives: &[PathBuf]) -> Result<Services, DefinitionError> {
-        let project = Project::read(files)?;
+    fn read(Request { files, archives, run }: &Request) -> Result<Services, DefinitionError> {
+        let project = Project::read(files, run)?;
         if project.services.is_empty() {
             return Err(Invalid("it has no service. Those of a profile need COMPOSE_PROFILES".to_owned()));
         }
@@ -264,7 +270,7 @@ impl Definition {
         archives.extend(env::split_paths(&env::var_os(ARCHIVES).unwrap_or_default()));
         archives.retain(|path| !path.as_os_str().is_empty());
 
-        self.services = Services::cached(files, archives)?;
+        self.services = Services::cached(Request { files, archives, run: self.services_run_by_tests() })?;
         self.simulate = true;
 
         let start_period = self.services.all.iter().map(|service| service.start_period).max().unwrap_or_default();

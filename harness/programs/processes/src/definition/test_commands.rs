@@ -203,6 +203,15 @@ impl Definition {
         Ok(commands)
     }
 
+    pub(super) fn services_run_by_tests(&self) -> Vec<String> {
+        let of_tables = self.test_tables.values().map(|table| &table.run[..]);
+        let service = |words| match Call::parse(words, &self.compose_files())? {
+            Ok(Call::Run(launch)) => Some(launch.service().to_owned()),
+            _ => None,
+        };
+        self.command.split(|word| word == THEN).chain(of_tables).filter_map(service).collect()
+    }
+
     fn likely_suite(&self) -> Option<&str> {
         let clients = self.services.all.iter().filter(|service| service.may_be_client && !service.after.is_empty());
         clients.max_by_key(|service| service.name.contains("test")).map(|service| service.name.as_str())
@@ -241,8 +250,7 @@ impl Definition {
             None => return Ok(test),
         };
 
-        let unknown =
-            || Invalid(format!("there is no service {}. One of a profile needs COMPOSE_PROFILES", launch.service()));
+        let unknown = || Invalid(format!("no service {} takes part in the project", launch.service()));
         let service = self.services.all.iter().find(|service| service.name == launch.service()).ok_or_else(unknown)?;
         let run = if is_exec { launch.command().to_vec() } else { launch.command_in(service) };
         if run.is_empty() || launch.workdir.is_some() || launch.index != 1 {

@@ -2,6 +2,7 @@
 //! its long form. See the "Compose Specification".
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::fs;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
@@ -200,17 +201,34 @@ struct Variables {
 }
 
 impl Project {
-    pub fn read(files: &[PathBuf]) -> Result<Project, DefinitionError> {
+    /// The services in `run` take part even if their profiles are off, as with `docker compose run`.
+    pub fn read(files: &[PathBuf], run: &[String]) -> Result<Project, DefinitionError> {
         for file in files {
             file.metadata().map_err(|error| DefinitionError::unreadable(file.display(), error))?;
         }
 
         let mut project: Project = parse(&configuration(files)?)?;
+        if run.iter().any(|name| !project.services.contains_key(name)) {
+            let every_profile = ask(with_files(files)?.args(["--profile", "*", "config", "--format", "json"]));
+            project.take_from(parse(&every_profile.map_err(unreadable)?)?, run);
+        }
         project.services.retain(|_, keys| keys.replicas() > 0);
         project.read_variables(files)?;
         // Compose has had this option since 2.28.
         project.environment = ask(with_files(files)?.args(["config", "--environment"])).unwrap_or_default();
         Ok(project)
+    }
+
+    /// Adds some services of a larger project, and those on which they depend.
+    fn take_from(&mut self, mut whole: Project, names: &[String]) {
+        let mut wanted = names.to_vec();
+        while let Some(name) = wanted.pop() {
+            let Some(keys) = whole.services.remove(&name) else { continue };
+            wanted.extend(keys.depends_on.keys().cloned());
+            self.services.insert(name, keys);
+        }
+        // Compose leaves out what no service uses.
+        *self = Project { services: std::mem::take(&mut self.services), ..whole };
     }
 
     /// Gives each secret and config that names a variable its value. Compose prints that only if a file asks for it.
@@ -266,8 +284,11 @@ fn with_files(files: &[PathBuf]) -> Result<Command, DefinitionError> {
 }
 
 fn configuration(files: &[PathBuf]) -> Result<String, DefinitionError> {
-    ask(with_files(files)?.args(["config", "--format", "json"]))
-        .map_err(|error| Invalid(format!("Compose can't read it: {error}")))
+    ask(with_files(files)?.args(["config", "--format", "json"])).map_err(unreadable)
+}
+
+fn unreadable(error: impl Display) -> DefinitionError {
+    Invalid(format!("Compose can't read it: {error}"))
 }
 
 pub fn parse<T: DeserializeOwned>(output: &str) -> Result<T, DefinitionError> {
