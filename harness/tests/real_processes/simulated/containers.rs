@@ -188,7 +188,7 @@ secrets: {file: {file: ./secret.txt}}";
 #[ignore = "needs Python, Compose and namespaces"]
 fn a_worker_may_exit_cleanly_after_its_rounds_but_not_over_a_stale_lock() {
     let worker =
-        |script: &str| web("true", &format!("  worker: {{<<: *base, restart: always, command: sh -c '{script}'}}"));
+        |script: &str| web("true", &format!("  worker: {{<<: *base, restart: always, command: [sh, -c, '{script}']}}"));
     let run = format!("{RUN} --faults kill:worker --keep none {GET}");
 
     worker("sleep 2").expect(&run, 0, "PASSED");
