@@ -37,6 +37,8 @@ pub struct Root {
     /// It is created if the image lacks it.
     pub working_directory: PathBuf,
     pub account: Account,
+    /// True if its programs can write only to its mounts.
+    pub is_read_only: bool,
 }
 
 /// The entry of `/etc/passwd` for the one user of a host.

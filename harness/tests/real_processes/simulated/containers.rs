@@ -213,3 +213,12 @@ fn a_service_gets_its_stop_signal() {
     project.expect(&format!("{RUN} --faults graceful-stop:worker --keep all {GET}"), 0, "PASSED");
     assert!(project.has_in_runs("stopped-by-usr1"));
 }
+
+#[test]
+#[ignore = "needs Python, Compose and namespaces"]
+fn a_read_only_service_writes_only_to_its_mounts() {
+    let run = format!("{RUN} --faults kill --keep none {GET}");
+
+    web("true", "    read_only: true").expect(&run, 2, "Read-only file system");
+    web("touch /www/page", "    read_only: true\n    tmpfs: [/www]").expect(&run, 0, "PASSED");
+}

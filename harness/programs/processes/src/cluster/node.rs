@@ -413,8 +413,7 @@ impl Node {
             Probe::Service { listening, healthcheck } => {
                 self.probe_ports(listening).await?;
                 let Some(program) = healthcheck else { return Ok(()) };
-                let checked = self.probe_by_command(program, "").await;
-                checked.map_err(|problem| Error::Program(format!("its healthcheck {problem}")))
+                self.check_health(program).await
             }
             Probe::Completion => Err(Error::Program("another service waits for it to complete".to_owned())),
         }

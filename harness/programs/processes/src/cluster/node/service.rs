@@ -12,7 +12,7 @@ use walkdir::WalkDir;
 
 use super::exits::Exit;
 use super::{Node, probe_interval};
-use crate::cluster::keeper::protocol::Order;
+use crate::cluster::keeper::protocol::{Order, Program};
 use crate::cluster::recipe::{Listening, Probe};
 use crate::definition::Restart;
 use crate::definition::compose::Backing;
@@ -44,6 +44,18 @@ impl Node {
         } else {
             Err(Error::Program("it does not listen on its port".to_owned()))
         }
+    }
+
+    /// A healthcheck may cost as much as its server, as that of RabbitMQ does. So it keeps its interval, as in Docker.
+    pub(super) async fn check_health(&self, program: &Program) -> Result<(), Error> {
+        let interval = self.recipe.service.as_ref().map(|service| service.interval).unwrap_or_default();
+        if self.life() < interval {
+            return Err(Error::Program("its first healthcheck is not due yet".to_owned()));
+        }
+
+        let Err(problem) = self.probe_by_command(program, "").await else { return Ok(()) };
+        sleep(interval).await;
+        Err(Error::Program(format!("its healthcheck {problem}")))
     }
 
     /// Waits until a service listens, but not for its healthcheck, which may need the services that start later.

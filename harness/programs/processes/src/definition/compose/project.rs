@@ -47,6 +47,7 @@ pub struct Keys {
     pub environment: BTreeMap<String, Option<String>>,
     pub working_dir: Option<String>,
     pub user: Option<String>,
+    pub read_only: bool,
     pub healthcheck: Healthcheck,
     pub depends_on: BTreeMap<String, Dependency>,
     pub restart: Option<String>,
@@ -77,6 +78,7 @@ pub struct Keys {
 pub struct Healthcheck {
     pub test: Option<Words>,
     pub disable: bool,
+    pub interval: Option<String>,
     pub start_period: Option<String>,
     #[serde(flatten)]
     pub others: Others,

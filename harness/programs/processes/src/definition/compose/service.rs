@@ -20,6 +20,8 @@ const USUAL_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbi
 /// The name of the user where the image would have root. A script that finds itself to be `root` would change its user, and
 /// start over, without end.
 const INSTEAD_OF_ROOT: &str = "shakedown";
+/// A longer interval would only delay the load.
+const MAX_INTERVAL: Duration = Duration::from_secs(3);
 const USUAL_STOP_GRACE: Duration = Duration::from_secs(10);
 /// The signals with which programs are asked to stop, with their numbers on Linux.
 const STOP_SIGNALS: [(&str, i32); 9] = [
@@ -52,6 +54,8 @@ pub struct Service {
     pub entrypoint: Words,
     pub env: Table,
     pub healthcheck: Option<Words>,
+    /// The time between two healthchecks.
+    pub interval: Duration,
     pub start_period: Duration,
     pub restart: Restart,
     /// The number of exits after which `restart` gives up.
@@ -129,6 +133,7 @@ impl Service {
             env: environment(keys, image, &root),
             root,
             healthcheck: healthcheck(keys, image),
+            interval: duration(keys.healthcheck.interval.as_deref())?.unwrap_or_default().min(MAX_INTERVAL),
             start_period: duration(keys.healthcheck.start_period.as_deref())?.unwrap_or_default(),
             restart: restart(keys),
             max_restarts: max_restarts(keys),
@@ -217,6 +222,7 @@ fn root(keys: &Keys, image: &Image) -> Root {
         hostname: keys.hostname.clone(),
         working_directory: Path::new("/").join(directory.map_or("", String::as_str)),
         account: account(user.map_or("", String::as_str), &image.root),
+        is_read_only: keys.read_only,
     }
 }
 

@@ -104,6 +104,7 @@ pub struct Launch<'a> {
     pub gate: OwnedFd,
     pub stdio: [OwnedFd; 3],
     pub namespaces: [&'a OwnedFd; 3],
+    pub has_read_only_root: bool,
     pub limits: &'a [(u32, u64)],
     pub filter: &'a [sock_filter],
 }
@@ -131,6 +132,9 @@ impl Launch<'_> {
         rustix::io::read(&self.gate, &mut [0])?;
         rustix::process::setpgid(None, None)?;
         self.namespaces.into_iter().try_for_each(enter_namespace)?;
+        if self.has_read_only_root {
+            make_root_read_only()?;
+        }
 
         // SAFETY: the directory is a C string, and each limit has the layout of an `rlimit`.
         unsafe {
@@ -169,6 +173,14 @@ impl Launch<'_> {
         }
         Err(Errno::NOEXEC)
     }
+}
+
+/// The process gets a copy of its mounts, since the supervisor still has to write to the root.
+fn make_root_read_only() -> Result<()> {
+    unshare(CLONE_NEWNS)?;
+    let flags = MS_REMOUNT | MS_BIND | MS_RDONLY | MS_NOSUID | MS_NODEV;
+    // SAFETY: the target is a C string, and a remount ignores the other pointers.
+    unsafe { syscall(SYS_mount, [0, c"/".as_ptr() as usize, 0, flags as usize, 0]) }.map(drop)
 }
 
 fn pointers(texts: &[CString]) -> Vec<usize> {

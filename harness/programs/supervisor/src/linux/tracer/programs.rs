@@ -119,6 +119,7 @@ impl Tracer {
             gate: their_input.try_clone()?.into(),
             stdio: [stream(0, their_input.into()), stream(1, their_output.into()), stream(2, their_errors.into())],
             namespaces: self.hosts[host].namespaces.files(),
+            has_read_only_root: self.views.root_of(host).is_some_and(|root| root.is_read_only),
             limits: LIMITS,
             filter: if has_image { &self.filter_in_images } else { &self.filter },
         };
