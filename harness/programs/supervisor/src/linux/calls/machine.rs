@@ -22,6 +22,8 @@ pub const MOST_RANDOM_BYTES: usize = 32 << 20;
 
 /// The unit of `times`.
 const TICK: Nanos = 10 * MILLISECOND;
+/// In a loop around `times`.
+const CALLS_PER_TICK: u32 = 100;
 
 pub fn getrandom(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let length = MOST_RANDOM_BYTES.min(call.arguments[1] as usize);
@@ -40,6 +42,11 @@ pub fn getrusage(tracer: &mut Tracer, call: &mut Call) -> Handled {
 }
 
 pub fn times(tracer: &mut Tracer, call: &mut Call) -> Handled {
+    // A thread that does nothing else waits for the next tick, which would otherwise take ten thousand calls.
+    if tracer.thread(call.thread).repetitions_of(call.number) >= CALLS_PER_TICK {
+        call.clock.advance_to(call.clock.now() + TICK / Nanos::from(CALLS_PER_TICK));
+    }
+
     call.thread.write_words(call.arguments[0], [tracer.process(call.process).cpu_time / TICK, 0, 0, 0])?;
     Ok(Outcome::Return(call.clock.now() / TICK))
 }

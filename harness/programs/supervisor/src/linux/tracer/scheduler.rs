@@ -134,15 +134,17 @@ impl Tracer {
         let start = clock.now();
         let mut step = Step::Continues;
         while matches!(step, Step::Continues) && !self.ends_turn {
+            let step_start = clock.now();
             step = match self.thread(thread).call.take() {
                 Some(call) => self.handle(call)?,
                 None => self.resume(thread, start + SLICE)?,
             };
             clock.step();
+            // As on Linux, two readings of the CPU time always differ. Programs wait for that to calibrate their timers.
+            self.process(process).cpu_time += clock.now() - step_start;
             self.ends_turn |= self.is_at_stop();
         }
 
-        self.process(process).cpu_time += clock.now() - start;
         self.check_busy_period(host, thread)?;
         Ok(step)
     }

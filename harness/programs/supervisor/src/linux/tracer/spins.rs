@@ -88,7 +88,7 @@ impl Tracer {
                 continue;
             }
 
-            match self.park_in_cycle(thread, pauses) {
+            match self.park_in_cycle(thread) {
                 Ok(()) => break,
                 Err(NoCycle::Computes)
                     if (self.has_parked_by_force || watch.centis >= PATIENCE_CENTIS) && !is_in_call(thread)? =>
@@ -106,11 +106,12 @@ impl Tracer {
         }
 
         self.thread(thread).spin_pauses = pauses + 1;
+        self.thread(thread).all_spin_pauses += 1;
         let clock = self.hosts[self.threads[&thread].host].clock;
         Ok(Halt::Parked(Wait::pause(clock, self.blame_park(thread).max(MILLISECOND << pauses))))
     }
 
-    fn park_in_cycle(&mut self, thread: Tid, earlier_pauses: u32) -> Result<(), NoCycle> {
+    fn park_in_cycle(&mut self, thread: Tid) -> Result<(), NoCycle> {
         if is_in_call(thread)? {
             return Err(NoCycle::Computes);
         }
@@ -124,10 +125,11 @@ impl Tracer {
             }
         }
 
-        // Each pause has another point, because the thread may hold a lock at some of them.
+        // Each pause has another point, because the thread may hold a lock at some of them. The count outlasts system
+        // calls, since waking a thread that waits for that lock is one.
         let mut points: Vec<usize> = (0..cycle.len()).collect();
         points.sort_by_key(|point| cycle[*point]);
-        let steps = cycle.len() + points[earlier_pauses as usize % cycle.len()];
+        let steps = cycle.len() + points[self.thread(thread).all_spin_pauses % cycle.len()];
 
         for expected in cycle.iter().cycle().skip(1).take(steps) {
             if self.step(thread)? != *expected {

@@ -88,6 +88,8 @@ pub struct Thread {
     pub ending: Option<Ending>,
     /// The number of times that the thread was paused in a loop since its last stop.
     pub spin_pauses: u32,
+    /// The same since its start.
+    pub all_spin_pauses: usize,
     /// The blocked signals, if they are known. Only a process with breakpoints needs them.
     pub mask: Option<u64>,
     last_call: i64,
@@ -105,6 +107,7 @@ impl Thread {
             is_signalled: false,
             ending: None,
             spin_pauses: 0,
+            all_spin_pauses: 0,
             mask: None,
             last_call: 0,
             repetitions: 0,

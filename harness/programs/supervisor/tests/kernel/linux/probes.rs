@@ -11,6 +11,7 @@ use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 use std::ptr::{null, null_mut};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicI32, Ordering::SeqCst};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
@@ -20,7 +21,7 @@ use libc::*;
 pub const COMPARED: &[(&str, unsafe fn())] = named! {
     timeouts interrupted_calls signal_masks timers futexes robust_mutex large_transfers children exec_from_thread
     main_thread_exits_first locks_and_fifos spin_wait asynchronous_io terminal zeroed_range clock_state changed_mode
-    terminal_in_epoll
+    terminal_in_epoll cpu_time spin_with_lock
 };
 
 const OTHERS: &[(&str, unsafe fn())] = named! {
@@ -279,6 +280,22 @@ unsafe fn locks_and_fifos() {
     show!(status_of(child));
 }
 
+fn spin_with_lock() {
+    static IS_STOPPED: Mutex<bool> = Mutex::new(false);
+
+    thread::spawn(|| {
+        thread::sleep(MOMENT);
+        *IS_STOPPED.lock().unwrap() = true;
+    });
+    // Most of the loop holds the lock.
+    while let Ok(is_stopped) = IS_STOPPED.lock()
+        && !*is_stopped
+    {
+        (0..10).for_each(|_| std::hint::spin_loop());
+    }
+    println!("stopped");
+}
+
 fn spin_wait() {
     static VALUE: AtomicI32 = AtomicI32::new(0);
     thread::spawn(|| VALUE.store(1, SeqCst));
@@ -437,6 +454,17 @@ unsafe fn zeroed_range() {
     show!(fallocate(file.as_raw_fd(), FALLOC_FL_ZERO_RANGE | FALLOC_FL_KEEP_SIZE, 1, 2));
     show!(fallocate(file.as_raw_fd(), FALLOC_FL_ZERO_RANGE, 5, 3));
     println!("{:?}", fs::read("zeroed").unwrap());
+}
+
+unsafe fn cpu_time() {
+    let read = || {
+        let mut time: timespec = zeroed();
+        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &mut time);
+        (time.tv_sec, time.tv_nsec)
+    };
+
+    let advances = (0..100).filter(|_| read() < read()).count();
+    println!("most pairs of readings differ: {}", advances > 50);
 }
 
 unsafe fn clock_state() {
