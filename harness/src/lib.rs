@@ -36,13 +36,12 @@ pub mod engine {
 ///
 /// | feature | adds |
 /// | --- | --- |
-/// | `cache`, `database`, `object-store` | the imitations `Cache`, `Database` and `ObjectStore` |
+/// | `cache`, `object-store` | the imitations `Cache` and `ObjectStore` |
 /// | `postgres`, `redis` | the installed servers, as `Postgres` and `Redis` |
 pub mod stand_ins {
     pub use shakedown_engine::stand_ins::{StandIn, unsupported};
     #[cfg(any(
         feature = "cache",
-        feature = "database",
         feature = "object-store",
         feature = "postgres",
         feature = "redis"

@@ -4,8 +4,6 @@
 
 #[cfg(feature = "cache")]
 mod cache;
-#[cfg(feature = "database")]
-mod database;
 #[cfg(feature = "object-store")]
 mod object_store;
 #[cfg(all(unix, any(feature = "postgres", feature = "redis")))]
@@ -13,8 +11,6 @@ mod servers;
 
 #[cfg(feature = "cache")]
 pub use cache::Cache;
-#[cfg(feature = "database")]
-pub use database::Database;
 #[cfg(feature = "object-store")]
 pub use object_store::ObjectStore;
 #[cfg(all(unix, any(feature = "postgres", feature = "redis")))]

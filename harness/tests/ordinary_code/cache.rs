@@ -130,3 +130,20 @@ fn a_torn_log_loses_a_whole_transaction() {
     });
     test.run();
 }
+
+#[test]
+fn an_unknown_command_fails_the_test_unless_it_is_a_probe_or_allowed() {
+    let sends = |command: &'static str| {
+        let test = completing(move |_| async move {
+            let reply = send(&mut TcpStream::connect("cache:6379").await?, command).await?;
+            assert!(reply.starts_with('-'), "{reply}");
+            Ok(())
+        });
+        test.with(Cache::named("cache"))
+    };
+
+    sends("HELLO").run();
+    sends("LPUSH").allow("LPUSH").run();
+    let report = report(sends("LPUSH").allow("RPUSH").check());
+    assert!(report.contains("the simulated cache does not know LPUSH") && report.contains(".allow("), "{report}");
+}

@@ -5,14 +5,12 @@
 
 #[cfg(feature = "cache")]
 mod cache;
-#[cfg(feature = "database")]
-mod database;
-#[cfg(feature = "database")]
-mod database_clauses;
 // The test that `shakedown init` writes.
 mod first_test;
 mod harsh;
 mod kept;
+#[cfg(all(feature = "postgres", feature = "redis"))]
+mod manual;
 mod network;
 #[cfg(feature = "object-store")]
 mod object_store;
@@ -23,8 +21,6 @@ mod real_calls;
 mod real_sockets;
 mod reporter;
 mod starter;
-#[cfg(all(feature = "database", feature = "postgres"))]
-mod ticket_shop;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;

@@ -305,7 +305,7 @@ fn a_static_that_outlives_its_run_is_named() {
     assert!(report(starting(count).check()).contains("likely cause a `static`"));
 }
 
-#[cfg(feature = "database")]
+#[cfg(feature = "cache")]
 #[test]
 #[ignore = "long"]
 fn a_service_that_never_starts_is_reported_with_its_own_error() {
@@ -327,7 +327,7 @@ fn a_service_that_never_starts_is_reported_with_its_own_error() {
             Outcome::Info(format!("{} is silent", self.0.home()))
         }
     }
-    let test = shakedown::test(Stuck).with(shakedown::stand_ins::Database::named("db")).workload(Kv::default());
+    let test = shakedown::test(Stuck).with(shakedown::stand_ins::Cache::named("cache")).workload(Kv::default());
     let report = report(test.time(Duration::from_secs(1)).check());
     assert!(report.contains("no-recovery") && report.contains("was: the migration failed"), "{report}");
 }

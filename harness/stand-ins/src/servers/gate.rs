@@ -23,7 +23,7 @@ pub fn library() -> io::Result<String> {
             let mut file = File::from(rustix::fs::memfd_create("gate", rustix::fs::MemfdFlags::empty())?);
             return file.write_all(LIBRARY).map(|()| file);
         }
-        Err(io::Error::other("a real server needs 64-bit Linux with glibc; `Database` and `Cache` work everywhere"))
+        Err(io::Error::other("a real server needs 64-bit Linux with glibc; `Cache` works everywhere"))
     });
     let file = FILE.as_ref().map_err(|error| io::Error::other(error.to_string()))?;
     Ok(format!("/proc/self/fd/{}", file.as_raw_fd()))

@@ -8,7 +8,7 @@ use shakedown::kv::Operation;
 use shakedown::net::TcpStream;
 use shakedown::prelude::*;
 use shakedown::results::record::traffic::Traffic;
-use shakedown::stand_ins::{Cache, Database, ObjectStore, StandIn};
+use shakedown::stand_ins::{Cache, ObjectStore, StandIn};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::examples::tcp_store::TcpStore;
@@ -79,7 +79,7 @@ fn a_service_with_json_lines_needs_no_description() {
     assert!(traffic.syncs.iter().any(|sync| sync.file.as_deref() == Some("log") && sync.ended.is_some()));
 }
 
-/// A database, a cache and an object store, all of which each operation uses.
+/// A cache and an object store, both of which each operation uses.
 struct Shop {
     logs_with_side_effect: bool,
 }
@@ -89,9 +89,8 @@ impl System for Shop {
 
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
         let stand_in: Box<dyn StandIn> = match &*node.name {
-            "n1" => Box::new(Database::named("n1")),
-            "n2" => Box::new(Cache::named("n2")),
-            _ => Box::new(ObjectStore::named("n3")),
+            "n1" => Box::new(Cache::named("n1")),
+            _ => Box::new(ObjectStore::named("n2")),
         };
         tracing::debug!(target: "shakedown::state", seats = ?[7, 8], api_key = "hunter2");
         stand_in.node(node)
@@ -113,15 +112,8 @@ async fn ask(host: &str, port: u16, request: &str) -> Result<usize, Failure> {
 }
 
 async fn buy() -> Result<(), Failure> {
-    let stream = TcpStream::connect(("n1", 5432)).await?;
-    let (database, connection) =
-        tokio_postgres::Config::new().user("me").connect_raw(stream, tokio_postgres::NoTls).await?;
-    tokio::spawn(connection);
-    database.batch_execute("CREATE TABLE IF NOT EXISTS seats (id INT PRIMARY KEY, buyer TEXT)").await?;
-    database.execute("INSERT INTO seats VALUES ($1, $2) ON CONFLICT DO NOTHING", &[&7_i32, &"ann"]).await?;
-    database.query("SELECT id, buyer FROM seats WHERE id = $1", &[&7_i32]).await?;
-    ask("n2", 6379, "*3\r\n$3\r\nSET\r\n$4\r\nseat\r\n$1\r\n7\r\n").await?;
-    ask("n3", 80, "PUT /seats/7 HTTP/1.1\r\nHost: n3\r\nContent-Length: 3\r\n\r\nann").await?;
+    ask("n1", 6379, "*3\r\n$3\r\nSET\r\n$4\r\nseat\r\n$1\r\n7\r\n").await?;
+    ask("n2", 80, "PUT /seats/7 HTTP/1.1\r\nHost: n2\r\nContent-Length: 3\r\n\r\nann").await?;
     Ok(())
 }
 
@@ -138,7 +130,7 @@ impl Invoke<Kv> for Buyer {
 
 fn shop_traffic(logs_with_side_effect: bool) -> Traffic {
     let pairing = pair_of(Shop { logs_with_side_effect }, &[Linearizable.into()], Kv::default());
-    let scenario = Scenario { nodes: Some(3), clients: 1, operations: Some(4), ..scenario(&*pairing, &["delay"]) };
+    let scenario = Scenario { nodes: Some(2), clients: 1, operations: Some(4), ..scenario(&*pairing, &["delay"]) };
     record(&*pairing, &scenario).1
 }
 
@@ -146,8 +138,7 @@ fn shop_traffic(logs_with_side_effect: bool) -> Traffic {
 fn requests_to_stand_ins_and_log_lines_are_recorded() {
     let traffic = shop_traffic(false);
     let labels = labels(&traffic);
-    let insert = "INSERT INTO seats VALUES (7, 'ann')";
-    for expected in [insert, "INSERT 1", "1 row id=7 buyer='ann'", "SET seat 7", "PUT /seats/7 ann", "200 OK"] {
+    for expected in ["SET seat 7", "PUT /seats/7 ann", "200 OK"] {
         assert!(has(&labels, expected), "{expected} is not among {labels:#?}");
     }
     let state = traffic.states[0].fields.iter().map(|[name, _, value]| format!("{name} {value}"));
