@@ -152,7 +152,7 @@ fn traced(criterion: &mut Criterion) {
             bencher.iter(|| black_box(atomic_commitment::check(&trace)));
         });
     }
-    let done = |step| saga::Entry { at: step as u64, saga: 0, event: saga::Event::Done(step) };
+    let done = |step| saga::Entry { at: step as u64, saga: 0, event: saga::SagaEvent::Done(step) };
     let steps: Vec<_> = (0..OPERATIONS).map(done).collect();
     group.bench_function("saga", |bencher| bencher.iter(|| black_box(saga::check(&steps))));
     group.finish();

@@ -121,9 +121,6 @@ pub struct InvariantMismatch {
     pub problem: String,
 }
 
-#[doc(hidden)]
-pub use self::InvariantMismatch as DoesNotFit;
-
 /// Checks whether an invariant holds.
 ///
 /// # Errors

@@ -223,9 +223,6 @@ pub struct ModelMismatch {
     pub problem: String,
 }
 
-#[doc(hidden)]
-pub use self::ModelMismatch as DoesNotFit;
-
 /// The name of a model as users know it: `fifo-queue` for `Keyed<FifoQueue>`.
 fn name_of<M>() -> String {
     let name = std::any::type_name::<M>().rsplit("::").next().unwrap_or_default();

@@ -70,9 +70,6 @@ use found::Found;
 use level_results::LevelResults;
 use polygraph::versions::KnownOrder;
 
-#[doc(hidden)]
-pub use self::TransactionMismatch as DoesNotFit;
-
 /// The results for a history of transactions.
 #[derive(Clone, Debug, Default)]
 #[doc(hidden)]

@@ -4,13 +4,14 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use criterion::{Criterion, criterion_group, criterion_main};
-use shakedown::catalogue::pairings;
-use shakedown::plan::{Network, Plan};
-use shakedown::runner;
-use shakedown::scenario::Scenario;
-use shakedown::{Kv, SystemWithModes, Workload};
+use shakedown_built_in::pairings;
+use shakedown_simulator::plan::{Network, Plan};
+use shakedown_simulator::run::runner;
+use shakedown_simulator::search::Scenario;
+use shakedown_system::SystemWithModes;
 use shakedown_systems::RaftKv;
 use shakedown_systems::stores::raft_kv::{Reads, Settings};
+use shakedown_workloads::{Kv, Workload};
 
 /// Takes ten seeds in turn, so that no single schedule dominates.
 const SEEDS: u64 = 10;

@@ -14,7 +14,6 @@
 //! | `export` | the formats of CI systems and of other tools |
 //! | `kept_junit` | the report on the kept failures of a Rust test |
 //! | `comparison` | the results of `compare`, as data, text and a page |
-//! | `compat` | the paths of earlier releases |
 //!
 //! Start with [`record`], which defines the result of a run.
 
@@ -22,7 +21,6 @@
 
 #[cfg(feature = "exports")]
 pub mod comparison;
-mod compat;
 pub mod explain;
 #[cfg(feature = "exports")]
 pub mod export;
@@ -35,8 +33,6 @@ pub mod terminal;
 
 use shakedown_record::text;
 
-#[doc(hidden)]
-pub use compat::*;
 #[doc(hidden)]
 pub use explain::events::{describe_events, event_words};
 #[doc(hidden)]

@@ -40,9 +40,6 @@ pub enum AppendOperation {
     },
 }
 
-#[doc(hidden)]
-pub use self::AppendOperation as Operation;
-
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Parameters {

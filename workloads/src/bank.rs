@@ -68,9 +68,6 @@ pub enum BankOperation {
     },
 }
 
-#[doc(hidden)]
-pub use self::BankOperation as Operation;
-
 /// The error of a transfer that exceeds the balance.
 pub const NOT_ENOUGH: &str = "there is not enough money";
 

@@ -52,9 +52,6 @@ pub enum CartOperation {
     },
 }
 
-#[doc(hidden)]
-pub use self::CartOperation as Operation;
-
 /// A planned operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "f", rename_all = "kebab-case", deny_unknown_fields)]

@@ -42,9 +42,6 @@ pub enum CounterOperation {
     },
 }
 
-#[doc(hidden)]
-pub use self::CounterOperation as Operation;
-
 impl Workload for Counter {
     type Planned = CounterOperation;
     type Operation = CounterOperation;

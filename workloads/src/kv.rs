@@ -91,7 +91,7 @@ pub enum KvOperation {
     },
 }
 
-#[doc(hidden)]
+#[doc(no_inline)]
 pub use self::KvOperation as Operation;
 
 /// A planned operation.

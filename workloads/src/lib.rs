@@ -62,9 +62,6 @@ pub use requests::{RequestOperation, Requests};
 pub use saga::{Saga, SagaAnswer, SagaOperation};
 pub use set::{Set, SetOperation};
 pub use transactional::{ListAppend, RwRegister};
-/// The earlier name of [`FinalRead`].
-#[doc(hidden)]
-pub use workload::FinalRead as Look;
 pub use workload::{FINAL_READ_ATTEMPTS, FinalRead, Invocation, Invoke, OpenLoad, Outcome, Workload};
 #[doc(hidden)]
 pub use workload::{final_reads_at_each, nodes_read_last, unique, unique_for_probe};

@@ -56,9 +56,6 @@ pub enum RegistersOperation {
     },
 }
 
-#[doc(hidden)]
-pub use self::RegistersOperation as Operation;
-
 impl Workload for Registers {
     type Planned = RegistersOperation;
     type Operation = RegistersOperation;

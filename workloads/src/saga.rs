@@ -105,9 +105,6 @@ pub enum SagaOperation {
     },
 }
 
-#[doc(hidden)]
-pub use self::SagaOperation as Operation;
-
 /// The result of an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SagaAnswer {
@@ -118,9 +115,6 @@ pub enum SagaAnswer {
     /// The effects that a read returned, in order.
     Effects(Vec<Effect>),
 }
-
-#[doc(hidden)]
-pub use self::SagaAnswer as Answer;
 
 impl Workload for Saga {
     type Planned = SagaOperation;

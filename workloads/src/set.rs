@@ -32,9 +32,6 @@ pub enum SetOperation {
     },
 }
 
-#[doc(hidden)]
-pub use self::SetOperation as Operation;
-
 impl Workload for Set {
     type Planned = SetOperation;
     type Operation = SetOperation;

@@ -31,8 +31,7 @@ pub struct Invocation {
     pub value: Value,
 }
 
-/// A final read, and the node at which it is performed. `Look` is another name for it.
-#[doc(alias = "Look")]
+/// A final read, and the node at which it is performed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FinalRead<P> {
     /// The operation.

@@ -57,9 +57,6 @@ pub enum WriteSkewOperation {
     },
 }
 
-#[doc(hidden)]
-pub use self::WriteSkewOperation as Operation;
-
 impl WriteSkewOperation {
     /// Returns the pair to read and the possible write.
     fn parts(self) -> (u32, Option<Step>) {

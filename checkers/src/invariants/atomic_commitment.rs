@@ -72,9 +72,6 @@ pub enum CommitmentEvent {
     Healed,
 }
 
-#[doc(hidden)]
-pub use self::CommitmentEvent as Event;
-
 /// A violation of a rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Breach {

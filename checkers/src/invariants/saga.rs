@@ -45,9 +45,6 @@ pub enum SagaEvent {
     Aborted,
 }
 
-#[doc(hidden)]
-pub use self::SagaEvent as Event;
-
 /// The result of checking a trace.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sagas {

@@ -12,14 +12,11 @@
 //! | `check`, `compare`, `learn` | one subcommand each |
 //! | `setup` | `init`, `new` and `ci` |
 //! | `commands` | the list of subcommands, and [`main`] |
-//! | `compat` | the paths of earlier releases |
 
 mod campaign;
 mod check;
 mod commands;
 mod compare;
-#[doc(hidden)]
-pub mod compat;
 mod failure;
 mod learn;
 mod options;

@@ -18,24 +18,11 @@
 //! | `failure` | reduces, explains and keeps a failing run |
 //! | `test` | [`Test`], which does all this for your own system |
 
+pub mod campaign;
 pub mod catalogue;
-mod compat;
+pub mod failure;
+pub mod reproduce;
 mod test;
 
-// For the other packages of Shakedown.
-#[doc(hidden)]
-pub mod campaign;
-#[doc(hidden)]
-pub mod failure;
-#[doc(hidden)]
-pub mod reproduce;
-
-pub use compat::*;
-#[doc(inline)]
-pub use shakedown_simulator::simulation::{scheduling::schedules::Schedules, trace::spans::traceparent};
-#[doc(inline)]
-pub use shakedown_simulator::{faults, plan, stand_ins};
-#[doc(hidden)]
 pub use test::parse_shard;
-#[doc(inline)]
 pub use test::{ClaimFor, FailureKind, Recovers, Summary, Test, TestFailure, test};

@@ -37,7 +37,6 @@ pub mod kernel;
 )]
 mod namespaces;
 mod process;
-mod quick_start;
 #[doc(hidden)]
 #[allow(missing_docs, reason = "only the packages of Shakedown use it")]
 pub mod rights;
@@ -75,8 +74,6 @@ pub use linux::{OptionPolicy, StoredOptions, error_number};
 #[doc(hidden)]
 pub use namespaces::Namespaces;
 pub use process::Process;
-#[allow(deprecated)]
-pub use quick_start::QuickStart;
 pub use sockets::{Network, Socket};
 
 /// True if this platform supports the interception.

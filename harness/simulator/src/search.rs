@@ -68,7 +68,7 @@ impl Scenario {
     ///
     /// ```
     /// # mod shakedown { pub use shakedown_simulator::search as scenario; }
-    /// use shakedown::scenario::Scenario;
+    /// use shakedown_simulator::search::Scenario;
     ///
     /// let faults = Some(vec!["kill", "partition"]);
     /// let scenario = Scenario { nodes: Some(3), faults, ..Scenario::new("raft-kv", "log") };

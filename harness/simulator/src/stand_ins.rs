@@ -112,6 +112,10 @@ impl<S: System> System for Surrounded<S> {
         }
     }
 
+    fn excludes(&self) -> &'static [&'static str] {
+        self.system.excludes()
+    }
+
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         self.system.message_kind(datagram)
     }

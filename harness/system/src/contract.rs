@@ -3,9 +3,8 @@
 use std::error::Error;
 use std::future::Future;
 use std::sync::Arc;
-use std::time::Duration;
 
-use super::{Client, Command, Design, FaultName, Glossary, Invariant, MessageSummary, Node, Properties};
+use super::{Client, Command, Design, Glossary, Invariant, MessageSummary, Node, Properties};
 
 /// The error with which a node's process ended.
 pub type Failure = Box<dyn Error>;
@@ -93,24 +92,13 @@ pub trait System: 'static {
     /// Optional facts about the system: its roles, the events that should trigger faults, the faults it tolerates, and
     /// more.
     fn properties(&self) -> Properties {
-        // Systems written before `Properties` override the methods below.
-        let faults = |names: &[&str]| names.iter().filter_map(|name| FaultName::named(name)).collect();
-        Properties {
-            roles: self.roles(),
-            moments: self.moments(),
-            frequent_moments: self.frequent_moments(),
-            marks: self.marks(),
-            least_nodes: self.least_nodes(),
-            recovery: self.recovery(),
-            timeouts: self.timeouts(),
-            endures: faults(self.endures()),
-            never_meets: faults(self.never_meets()),
-            excludes: faults(self.excludes()),
-            drift_bound: self.drift_bound(),
-            repeats: self.repeats(),
-            operator: self.operator(),
-            ..Properties::default()
-        }
+        Properties::default()
+    }
+
+    /// The faults under which the system claims nothing, by their names on the command line. They add to
+    /// [`Properties::excludes`], and an unknown name fails the test.
+    fn excludes(&self) -> &'static [&'static str] {
+        &[]
     }
 
     /// Returns the kind of a datagram, if it is one of [`Properties::message_kinds`].
@@ -157,84 +145,6 @@ pub trait System: 'static {
     #[doc(hidden)]
     fn compared_as(&self) -> Design {
         Design::default()
-    }
-
-    /// Use [`Properties::roles`].
-    #[doc(hidden)]
-    fn roles(&self) -> &'static [&'static str] {
-        &[]
-    }
-
-    /// Use [`Properties::moments`].
-    #[doc(hidden)]
-    fn moments(&self) -> &'static [&'static str] {
-        &[]
-    }
-
-    /// Use [`Properties::frequent_moments`].
-    #[doc(hidden)]
-    fn frequent_moments(&self) -> &'static [&'static str] {
-        &[]
-    }
-
-    /// Use [`Properties::marks`].
-    #[doc(hidden)]
-    fn marks(&self) -> &'static [(&'static str, &'static str)] {
-        &[]
-    }
-
-    /// Use [`Properties::least_nodes`].
-    #[doc(hidden)]
-    fn least_nodes(&self) -> usize {
-        1
-    }
-
-    /// Use [`Properties::recovery`].
-    #[doc(hidden)]
-    fn recovery(&self) -> Recovery {
-        Recovery::All
-    }
-
-    /// Use [`Properties::timeouts`].
-    #[doc(hidden)]
-    fn timeouts(&self) -> &'static [Duration] {
-        &[]
-    }
-
-    /// Use [`Properties::endures`].
-    #[doc(hidden)]
-    fn endures(&self) -> &'static [&'static str] {
-        &[]
-    }
-
-    /// Use [`Properties::never_meets`].
-    #[doc(hidden)]
-    fn never_meets(&self) -> &'static [&'static str] {
-        &[]
-    }
-
-    /// Use [`Properties::excludes`].
-    #[doc(hidden)]
-    fn excludes(&self) -> &'static [&'static str] {
-        &[]
-    }
-
-    /// Use [`Properties::drift_bound`].
-    #[doc(hidden)]
-    fn drift_bound(&self) -> Option<f64> {
-        None
-    }
-
-    /// Use [`Properties::repeats`].
-    #[doc(hidden)]
-    fn repeats(&self) -> bool {
-        false
-    }
-
-    /// Use [`Properties::operator`].
-    #[doc(hidden)]
-    fn operator(&self) -> &'static [&'static str] {
-        &[]
     }
 }
 
@@ -306,19 +216,7 @@ impl<S: System> System for Arc<S> {
         invariants: Vec<Box<dyn Invariant>>,
         glossary: Glossary,
         compared_as: Design,
-        roles: &'static [&'static str],
-        moments: &'static [&'static str],
-        frequent_moments: &'static [&'static str],
-        marks: &'static [(&'static str, &'static str)],
-        least_nodes: usize,
-        recovery: Recovery,
-        timeouts: &'static [Duration],
-        endures: &'static [&'static str],
-        never_meets: &'static [&'static str],
         excludes: &'static [&'static str],
-        drift_bound: Option<f64>,
-        repeats: bool,
-        operator: &'static [&'static str],
     }
 }
 

@@ -59,10 +59,6 @@ pub use operator::Command;
 pub use properties::{ComparedUnder, FaultName, Properties};
 pub use rng::SeededRng;
 
-// Earlier names.
-#[doc(hidden)]
-pub use {SeededRng as Chance, SystemWithModes as Family};
-
 /// A future that stays on its thread.
 pub type Local<'a, T> = Pin<Box<dyn Future<Output = T> + 'a>>;
 

@@ -7,8 +7,7 @@ use shakedown_checkers::Claim;
 use super::{ComparedUnder, Defect, DefectInfo, FaultName, Properties, Recovery, System};
 
 /// A system with modes and planted defects, as listed on the command line. Each entry of [`Self::MODES`] and
-/// [`Self::DEFECTS`] contains the value that the system's code matches on. `Family` is another name for this trait.
-#[doc(alias = "Family")]
+/// [`Self::DEFECTS`] contains the value that the system's code matches on.
 pub trait SystemWithModes: System + Sized {
     /// The type that selects a mode.
     type Mode: Copy + 'static;
@@ -154,10 +153,13 @@ impl SystemInfo {
 
     /// Describes a system with a single mode and these claims.
     pub fn of_system<S: System>(system: &S, claims: &[Claim]) -> SystemInfo {
+        let mut properties = system.properties();
+        properties.excludes.extend(system.excludes().iter().filter_map(|name| FaultName::named(name)));
+
         SystemInfo {
             name: system.name(),
             summary: String::new(),
-            modes: vec![ModeInfo::new(system.properties(), "only", "the only mode", claims)],
+            modes: vec![ModeInfo::new(properties, "only", "the only mode", claims)],
             defects: Vec::new(),
         }
     }

@@ -7,8 +7,6 @@ use rand::{Rng, TryRng};
 use rand_xoshiro::Xoshiro256PlusPlus;
 
 /// A random number generator seeded from the run's seed. Clones share one stream. Works with the `rand` crate.
-/// `Chance` is another name for it.
-#[doc(alias = "Chance")]
 #[derive(Clone, Debug)]
 pub struct SeededRng(Arc<Mutex<Xoshiro256PlusPlus>>);
 

@@ -5,12 +5,13 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
-use shakedown::campaign::{self, Campaign, Job};
-use shakedown::catalogue::{JudgedRun, Pairing, pairings};
-use shakedown::faults::FaultKind;
-use shakedown::plan::{Fault, Moment, Plan};
-use shakedown::scenario::{Rollout, Scenario};
+use shakedown_built_in::pairings;
+use shakedown_engine::campaign::{self, Campaign, Job};
+use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_results::{RunRecord, VerdictWord};
+use shakedown_simulator::faults::FaultKind;
+use shakedown_simulator::plan::{Fault, Moment, Plan};
+use shakedown_simulator::search::{Rollout, Scenario};
 
 /// Returns a built-in system with one of its workloads.
 pub fn serving(system: &str, workload: &str) -> Box<dyn Pairing> {

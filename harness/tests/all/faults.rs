@@ -6,12 +6,14 @@ use std::collections::BTreeMap;
 
 use rand::SeedableRng;
 use rand_xoshiro::Xoshiro256PlusPlus;
-use shakedown::catalogue::{JudgedRun, Pairing, pair_of, pairings};
-use shakedown::faults::{ClockDrift, ClockFreeze, ClockJump, Draw, FaultKind, Focus};
 use shakedown::kv::KvOperation;
-use shakedown::plan::{Fault, Moment, Plan};
 use shakedown::prelude::*;
+use shakedown_built_in::pairings;
+use shakedown_engine::catalogue::{JudgedRun, Pairing, pair_of};
 use shakedown_results::{FaultRecord, VerdictWord};
+use shakedown_simulator::faults::{ClockDrift, ClockFreeze, ClockJump, Draw, FaultKind, Focus};
+use shakedown_simulator::plan::{Fault, Moment, Plan};
+use shakedown_simulator::search::Scenario;
 
 use crate::examples::tcp_store::TcpStore;
 
@@ -172,8 +174,11 @@ impl System for Diary {
         DiaryClient(client)
     }
 
-    fn operator(&self) -> &'static [&'static str] {
-        &["compact"]
+    fn properties(&self) -> Properties {
+        use FaultName::{LostEntry, LyingSync, Misread, Rot, Wipe};
+
+        Properties { operator: &["compact"], ..Properties::default() }
+            .tolerates([LyingSync, Misread, Rot, LostEntry, Wipe])
     }
 
     #[expect(clippy::manual_async_fn, reason = "an async function would borrow the system")]
@@ -187,10 +192,6 @@ impl System for Diary {
             socket.receive().await;
             Ok(())
         }
-    }
-
-    fn endures(&self) -> &'static [&'static str] {
-        &["lying-sync", "misread", "rot", "lost-entry", "wipe"]
     }
 }
 

@@ -11,11 +11,14 @@ mod traces;
 use std::collections::BTreeMap;
 
 use rand::Rng;
-use shakedown::catalogue::{JudgedRun, pair_of};
-use shakedown::checkers::{Subject, Undecided, Value, Verdict};
 use shakedown::kv::{KvOperation, Planned};
 use shakedown::prelude::*;
+use shakedown::workloads::Workload;
+use shakedown_checkers::{Subject, Undecided, Value, Verdict};
+use shakedown_engine::catalogue::{JudgedRun, pair_of};
 use shakedown_results::VerdictWord;
+use shakedown_simulator::search::Scenario;
+use shakedown_workloads::{Check, FinalRead, Invocation};
 
 /// Registers that are written during the setup.
 #[derive(Clone)]
@@ -42,7 +45,7 @@ impl Workload for Prepared {
     fn probe(&self, client: u32, attempt: u32) -> Vec<Planned> {
         self.kv.probe(client, attempt)
     }
-    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<Look<Planned>> {
+    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Planned>> {
         self.kv.last_look(client, clients, nodes)
     }
     fn resolve(planned: &Planned, memory: &Self::Memory) -> KvOperation {
@@ -57,7 +60,7 @@ impl Workload for Prepared {
     fn checks(&self) -> Vec<Check> {
         self.checks.clone()
     }
-    fn figures(&self, history: &shakedown::checkers::History) -> Vec<(&'static str, u64)> {
+    fn figures(&self, history: &shakedown_checkers::History) -> Vec<(&'static str, u64)> {
         vec![("events", history.len() as u64)]
     }
 }
@@ -129,7 +132,7 @@ fn judged(deaf: bool, claims: &[Claim], checks: Vec<Check>) -> JudgedRun {
 }
 
 fn levels() -> Check {
-    Check::Levels(Subject::Objects(shakedown::checkers::ModelName::Kv))
+    Check::Levels(Subject::Objects(shakedown_checkers::ModelName::Kv))
 }
 
 #[test]
@@ -173,7 +176,7 @@ fn the_worst_verdict_on_a_claim_counts() {
 
 #[test]
 fn a_history_that_does_not_match_its_checker_is_undecided() {
-    let subject = Subject::Transactions(shakedown::checkers::transactions::Workload::ListAppend);
+    let subject = Subject::Transactions(shakedown_checkers::transactions::Workload::ListAppend);
     let record = judged(false, &[Claim::Level(StrictSerializable)], vec![Check::Levels(subject)]).record;
     assert_eq!(record.verdict, VerdictWord::Unknown);
     assert!(record.undecided.as_ref().is_some_and(|reason| reason.contains("write")), "{:?}", record.undecided);

@@ -13,11 +13,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use shakedown::catalogue::{JudgedRun, Pairing, pair_of};
-use shakedown::kv::KvOperation;
-use shakedown::scenario::Scenario;
-use shakedown::{Claim, Client, Invoke, Kv, Level, Node, Outcome, System};
+use shakedown::kv::{Kv, KvOperation};
+use shakedown::system::{Client, Node, System};
+use shakedown::workloads::{Invoke, Outcome};
+use shakedown::{Claim, Level};
+use shakedown_engine::catalogue::{JudgedRun, Pairing, pair_of};
 use shakedown_results::VerdictWord;
+use shakedown_simulator::search::Scenario;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use turmoil::net::{TcpListener, TcpStream};
 

@@ -134,7 +134,7 @@ pub fn run_in_turn(command: &mut Command) -> Output {
     static RUNNING: Mutex<usize> = Mutex::new(0);
     static ENDED: Condvar = Condvar::new();
 
-    let limit = RUNS_PER_CORE * shakedown::checkers::parallel::cores();
+    let limit = RUNS_PER_CORE * shakedown_checkers::parallel::cores();
     *ENDED.wait_while(RUNNING.lock().unwrap(), |running| *running >= limit).unwrap() += 1;
     let output = command.output();
 

@@ -39,7 +39,7 @@ fn a_lost_write_reduces_to_its_kill() {
     project.expect(&format!("{RUN} --seed 2 --faults crash"), 1, "is not linearizable");
 
     let reduced = format!("{}-shrunk", project.run());
-    let plan = shakedown::plan::Plan::read(&project.path(&reduced).join("plan.json")).unwrap();
+    let plan = shakedown_simulator::plan::Plan::read(&project.path(&reduced).join("plan.json")).unwrap();
     assert!(plan.faults.len() == 1 && plan.operations() <= 4, "{plan:?}");
     project.expect(&format!("replay {reduced}"), 1, "byte for byte");
 }

@@ -177,7 +177,7 @@ impl System for Counting {
         std::future::pending()
     }
 
-    fn client(&self, _: shakedown::Client) -> Counter {
+    fn client(&self, _: shakedown::system::Client) -> Counter {
         Counter { retries: self.retries, connection: None }
     }
 }

@@ -93,7 +93,7 @@ pub(super) struct Options {
     pub deadline: Option<String>,
     /// The time for which the clients of all modes wait for one node [default: 120ms, or a multiple that covers
     /// eight round trips]
-    #[arg(long, value_name = "D", alias = "client-timeout")]
+    #[arg(long, value_name = "D")]
     #[serde(deserialize_with = "text", alias = "client-timeout")]
     pub timeout: Option<String>,
     /// The number of further timeouts after which a client gives up [default: 6]

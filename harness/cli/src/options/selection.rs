@@ -32,7 +32,7 @@ pub(crate) struct ScenarioArguments {
     #[arg(long, visible_aliases = ["consistency", "need"], value_delimiter = ',', value_name = "LIST")]
     pub(crate) claim: Vec<String>,
     /// The mode of the system [default: all modes]
-    #[arg(long, alias = "modes")]
+    #[arg(long)]
     pub(crate) mode: Option<String>,
     /// The operations that clients invoke [default: all workloads of the system; with --defect the first one; for real processes the first ones that can judge all claims]
     #[arg(long, short)]
@@ -75,7 +75,7 @@ pub(crate) struct ScenarioArguments {
     #[arg(long)]
     pub(crate) heal_all: bool,
     /// Plant a defect; the run is expected to fail
-    #[arg(long, alias = "defects", value_name = "NAME", value_parser = StringValueParser::new().map(without_system))]
+    #[arg(long, value_name = "NAME", value_parser = StringValueParser::new().map(without_system))]
     pub(crate) defect: Option<String>,
 }
 

@@ -22,6 +22,10 @@ impl<S: System, W: Workload> Test<S, W> {
                 format!("each rule needs words of its own, but {:?} is empty or repeats another", rule.summary),
             ));
         }
+        if let Some(name) = self.system.excludes().iter().find(|name| Kind::named(name).is_none()) {
+            return Err(invalid_at("excludes", unknown_fault(name)));
+        }
+
         let mut names = self.service.supervisor.variables.iter().map(|(name, _)| name);
         match names.find(|name| name.is_empty() || name.contains(['=', '\0'])) {
             Some(name) => Err(invalid_at("env", format!("{name:?} is not the name of a variable"))),
@@ -85,11 +89,13 @@ pub fn known_kinds(names: &[String]) -> Result<Vec<&'static str>, PlanError> {
     names.iter().map(|name| known_kind(name).map_err(|problem| invalid_at("faults", problem))).collect()
 }
 
+fn unknown_fault(name: &str) -> String {
+    format!("there is no fault {name:?}; {}", offered(name, &Kind::names(&Kind::of(Runner::Simulation))))
+}
+
 fn known_kind(name: &str) -> Result<&'static str, String> {
     match Kind::named(name) {
-        None => {
-            Err(format!("there is no fault {name:?}; {}", offered(name, &Kind::names(&Kind::of(Runner::Simulation)))))
-        }
+        None => Err(unknown_fault(name)),
         Some(Kind::GracefulStop) => Err(format!("{name} needs a grace period: use .graceful_stop(…)")),
         Some(kind) if !kind.runs_in(Runner::Simulation) => Err(format!("the simulation does not support {name}")),
         Some(kind) => Ok(kind.name()),

@@ -20,8 +20,7 @@ use shakedown_workloads::OpenLoad;
 use super::kinds::choose_mostly_first;
 use super::{Generator, Scenario};
 use crate::faults::{AnyFault, Draw, Focus, Kill, Kind, OneWay, Partition, Tag, largest_minority, one_of};
-use crate::plan::spec::FaultSpec;
-use crate::plan::spec::RunSpec;
+use crate::plan::spec::{FaultSpec, RunSpec};
 use crate::plan::{LASTING_MS, Moment};
 use crate::simulation::chance::Seed;
 use script::Script;
@@ -39,13 +38,6 @@ pub enum FaultSchedule {
     Uniform,
     /// One fault at a time, each for half a second, with pauses of half a second.
     OnAndOff,
-}
-
-impl FaultSchedule {
-    /// The former name of [`FaultSchedule::Bursts`].
-    #[doc(hidden)]
-    #[expect(non_upper_case_globals, reason = "it was a variant")]
-    pub const Stormy: FaultSchedule = FaultSchedule::Bursts;
 }
 
 /// The duration of each fault, and of each pause, in milliseconds.

@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use serde_json::Value as Json;
-use shakedown::checkers::file::ErrorKind;
-use shakedown::checkers::history::Reader;
-use shakedown::checkers::{CheckOptions, Consistency, Level, Value, check_file};
+use shakedown_checkers::file::ErrorKind;
+use shakedown_checkers::history::Reader;
+use shakedown_checkers::{CheckOptions, Consistency, Level, Value, check_file};
 
 use super::{folder, shakedown};
 

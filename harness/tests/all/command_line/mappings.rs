@@ -6,9 +6,9 @@ mod ties;
 
 use std::path::Path;
 
-use shakedown::checkers::history::{Mapping, read};
-use shakedown::checkers::model::ModelName;
-use shakedown::checkers::{Budget, CheckOptions, Consistency, Level, Question, Subject, check, check_file};
+use shakedown_checkers::history::{Mapping, read};
+use shakedown_checkers::model::ModelName;
+use shakedown_checkers::{Budget, CheckOptions, Consistency, Level, Question, Subject, check, check_file};
 
 use super::{folder, shakedown, text, trouble};
 use layouts::{LAYOUTS, Layout, Operation, operations};

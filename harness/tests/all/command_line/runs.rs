@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use shakedown::plan::{Network, Plan};
 use shakedown_results::{RunRecord, VerdictWord};
+use shakedown_simulator::plan::{Network, Plan};
 
 use super::{folder, shakedown, text, trouble};
 
@@ -428,7 +428,7 @@ fn a_defect_that_needs_a_larger_cluster_gets_one() {
 fn the_nearest_passing_plan_replays_as_a_run_of_its_own() {
     let folder = folder();
     let plan = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/docs/gallery/half-committed/plan.json");
-    let mut plan = shakedown::plan::Plan::read(plan.as_ref()).unwrap();
+    let mut plan = shakedown_simulator::plan::Plan::read(plan.as_ref()).unwrap();
     plan.name = "mine".to_owned();
     std::fs::write(folder.path().join("mine.json"), serde_json::to_string(&plan.sealed()).unwrap()).unwrap();
     assert_eq!(shakedown(folder.path(), &["replay", "mine.json"]).status.code(), Some(1));

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use serde_json::Value;
-use shakedown::plan::{Network, Plan};
+use shakedown_simulator::plan::{Network, Plan};
 use tempfile::TempDir;
 
 use super::{folder, shakedown, text};

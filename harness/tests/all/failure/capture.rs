@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use shakedown::capture;
-use shakedown::catalogue::{JudgedRun, Pairing, pair_of, pairings};
 use shakedown::kv::Operation;
 use shakedown::net::TcpStream;
 use shakedown::prelude::*;
-use shakedown::results::record::traffic::Traffic;
 use shakedown::stand_ins::{Cache, ObjectStore, StandIn};
+use shakedown_built_in::pairings;
+use shakedown_engine::catalogue::{JudgedRun, Pairing, pair_of};
+use shakedown_engine::failure::capture;
+use shakedown_results::record::traffic::Traffic;
+use shakedown_simulator::search::Scenario;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::examples::tcp_store::TcpStore;

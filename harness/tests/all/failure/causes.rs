@@ -4,10 +4,10 @@
 
 use std::path::Path;
 
-use shakedown::catalogue::JudgedRun;
-use shakedown::explain::investigate;
-use shakedown::plan::Plan;
-use shakedown::prelude::Scenario;
+use shakedown_engine::catalogue::JudgedRun;
+use shakedown_engine::failure::explain::investigate;
+use shakedown_simulator::plan::Plan;
+use shakedown_simulator::search::Scenario;
 
 use crate::defect_search::serving;
 

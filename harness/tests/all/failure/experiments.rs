@@ -3,16 +3,15 @@
 mod first_screen;
 mod kept;
 
-use shakedown::catalogue::{JudgedRun, Pairing, pairings};
-use shakedown::checkers::parallel;
-use shakedown::plan::{Plan, Step};
-use shakedown::shrink::{Effort, Failure, shrink};
-use shakedown::{experiments, explain};
-use shakedown_built_in::{modes_of_defects, pairings_with};
+use shakedown_built_in::{modes_of_defects, pairings, pairings_with};
 use shakedown_checkers::transactions::{self, NO_DEPENDENCY, Options, Workload};
-use shakedown_checkers::{Budget, Level};
+use shakedown_checkers::{Budget, Level, parallel};
+use shakedown_engine::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::failure::shrink::{Effort, Failure, shrink};
+use shakedown_engine::failure::{experiments, explain};
 use shakedown_results::VerdictWord;
 use shakedown_results::explain::explanation::{Change, Experiment, Explanation, Trial};
+use shakedown_simulator::plan::{Plan, Step};
 
 use crate::defect_search::{at, names, serving};
 use kept::Kept;
@@ -136,7 +135,7 @@ fn a_power_loss_is_blamed_only_if_a_kill_passes() {
     let mut kills = plan.faults.iter_mut().filter(|fault| fault.fault.name() == "kill");
     let fault = kills.next().expect("the plan has a kill");
     let nodes = fault.fault.groups().concat();
-    fault.fault = shakedown::faults::FaultKind::PowerLoss(shakedown::faults::PowerLoss { nodes });
+    fault.fault = shakedown_simulator::faults::FaultKind::PowerLoss(shakedown_simulator::faults::PowerLoss { nodes });
     let (failing, explanation) = investigated(&*pairing, plan, 1);
     assert!(explanation.experiments.iter().any(|one| is_kill(&one.change) && one.result == Trial::Failed));
     let shrunk = shrink(&*pairing, failing, Effort { runs: 200, threads: 2, interrupted: None }).expect("it fails");
@@ -145,9 +144,9 @@ fn a_power_loss_is_blamed_only_if_a_kill_passes() {
 
 #[test]
 fn a_later_fault_begins_although_the_change_lets_the_clients_finish_sooner() {
-    use shakedown::faults::{FaultKind, Pause};
+    use shakedown_simulator::faults::{FaultKind, Pause};
 
-    let (pairing, plan) = (serving("raft-kv", "kv"), shakedown::scenario::Scenario::new("raft-kv", "log"));
+    let (pairing, plan) = (serving("raft-kv", "kv"), shakedown_simulator::search::Scenario::new("raft-kv", "log"));
     let mut plan = pairing.draw(&plan, 0).expect("the plan is valid");
     let pause = |nodes: &[String]| FaultKind::Pause(Pause { nodes: nodes.to_vec() });
     plan.faults = vec![at(0, 590, 300, pause(&plan.nodes)), at(1, 800, 10, pause(&names(&["n1"])))];

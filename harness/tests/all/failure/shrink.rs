@@ -1,7 +1,7 @@
 //! Tests of shrinking failing plans.
 
-use shakedown::scenario::Scenario;
-use shakedown::shrink::{Effort, shrink};
+use shakedown_engine::failure::shrink::{Effort, shrink};
+use shakedown_simulator::search::Scenario;
 
 use crate::defect_search::serving;
 

@@ -3,12 +3,12 @@
 use std::collections::HashSet;
 
 use serde_json::json;
-use shakedown::capture;
-use shakedown::faults::{FaultKind, Upgrade};
-use shakedown::scenario::Scenario;
+use shakedown_engine::failure::capture;
 use shakedown_results::explain::diagram::Diagram;
 use shakedown_results::explain::explanation::Timings;
 use shakedown_results::record::step::Input;
+use shakedown_simulator::faults::{FaultKind, Upgrade};
+use shakedown_simulator::search::Scenario;
 
 use super::experiments::{investigated, plan_of};
 use crate::defect_search::{at, serving};

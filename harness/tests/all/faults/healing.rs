@@ -1,13 +1,14 @@
 //! The healing ends every effect of every fault, and then the operator's commands must succeed.
 
 use serde_json::json;
-use shakedown::catalogue::{JudgedRun, Pairing, pair_of};
-use shakedown::faults::{FaultKind, Remove, Transfer};
-use shakedown::plan::{Fault, Moment, Plan};
 use shakedown::prelude::*;
-use shakedown::system::SystemWithModes;
+use shakedown_engine::catalogue::{JudgedRun, Pairing, pair_of};
 use shakedown_results::VerdictWord;
 use shakedown_results::terminal::what_failed;
+use shakedown_simulator::faults::{FaultKind, Remove, Transfer};
+use shakedown_simulator::plan::{Fault, Moment, Plan};
+use shakedown_simulator::search::Scenario;
+use shakedown_system::SystemWithModes;
 use shakedown_systems::stores::raft_kv::{RaftKv, RaftKvClient, Reads, Settings};
 
 use super::{fault, kinds, quiet, raft_kv, run};

@@ -2,11 +2,13 @@
 
 use std::sync::atomic::AtomicBool;
 
-use shakedown::campaign::{self, Campaign, Job};
-use shakedown::catalogue::{Pairing, pair_of, pairings};
 use shakedown::kv::KvOperation;
 use shakedown::prelude::*;
+use shakedown_built_in::pairings;
+use shakedown_engine::campaign::{self, Campaign, Job};
+use shakedown_engine::catalogue::{Pairing, pair_of};
 use shakedown_results::{RunRecord, VerdictWord};
+use shakedown_simulator::search::Scenario;
 
 /// A node that exits after a number of requests that depends on the seed.
 struct Mortal;

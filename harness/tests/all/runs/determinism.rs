@@ -2,18 +2,25 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
-use shakedown::catalogue::{JudgedRun, Pairing, pairings, plan_text};
-use shakedown::checkers::history::write_json_lines;
-use shakedown::plan::{Fault, Moment, Plan};
-use shakedown::scenario::Scenario;
+use shakedown::Set;
+use shakedown::kv::Kv;
+use shakedown::requests::Requests;
 use shakedown::system::{Client, Command, Failure, Invariant, Node, Properties, System};
-use shakedown::{Family, Invoke, Kv, ListAppend, Registers, Requests, Saga, Set, Workload, runner};
+use shakedown::workloads::{Invoke, Workload};
+use shakedown_built_in::pairings;
+use shakedown_checkers::history::write_json_lines;
+use shakedown_engine::catalogue::{JudgedRun, Pairing, plan_text};
 use shakedown_results::VerdictWord;
 use shakedown_results::store::directory::write_lines;
+use shakedown_simulator::plan::{Fault, Moment, Plan};
+use shakedown_simulator::run::runner;
+use shakedown_simulator::search::Scenario;
+use shakedown_system::SystemWithModes;
 use shakedown_systems::{
     BftKv, Clocks, LockService, MultiPrimary, PaxosKv, PrimaryReplica, QuorumCache, RaftKv, Sagas, ServiceTiers,
     TwoPhaseCommit,
 };
+use shakedown_workloads::{ListAppend, Registers, Saga};
 
 fn scenario(pairing: &dyn Pairing, mode: &str) -> Scenario {
     Scenario { clients: 6, operations: Some(60), stop_ms: 5_000, ..Scenario::new(&pairing.system().name, mode) }
@@ -78,7 +85,7 @@ impl<S: System> System for Apart<S> {
 /// Runs the first modes with a runtime that all nodes share, and with one for each node.
 fn compare_runtimes<F, W>(workload: &W)
 where
-    F: Family,
+    F: SystemWithModes,
     W: Workload,
     F::Client: Invoke<W>,
 {

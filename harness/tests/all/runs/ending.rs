@@ -8,12 +8,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::json;
-use shakedown::catalogue::{JudgedRun, Pairing, pair_of};
-use shakedown::plan::{Plan, Step};
-use shakedown::scenario::Scenario;
 use shakedown_checkers::Claim;
 use shakedown_checkers::Level::{Eventual, Linearizable, StrictSerializable};
+use shakedown_engine::catalogue::{JudgedRun, Pairing, pair_of};
 use shakedown_results::VerdictWord::{Invalid, Valid};
+use shakedown_simulator::plan::{Plan, Step};
+use shakedown_simulator::search::Scenario;
 use shakedown_workloads::requests::CHARGED_ONCE;
 use shakedown_workloads::saga::SAGAS_WHOLE;
 use shakedown_workloads::set::WRITES_KEPT;

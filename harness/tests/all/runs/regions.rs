@@ -7,15 +7,17 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::{Arc, Mutex};
 
-use shakedown::catalogue::{Deployed, Pairing, pairings};
 use shakedown::kv::KvOperation;
 use shakedown::net::{TcpListener, TcpStream};
-use shakedown::plan::{FaultKind, LASTING_MS, Plan};
 use shakedown::prelude::*;
-use shakedown::shrink::{Effort, shrink};
 use shakedown::stand_ins::StandIn;
 use shakedown::system::Local;
+use shakedown_built_in::pairings;
+use shakedown_engine::catalogue::{Deployed, Pairing};
+use shakedown_engine::failure::shrink::{Effort, shrink};
 use shakedown_results::VerdictWord;
+use shakedown_simulator::plan::{FaultKind, LASTING_MS, Plan};
+use shakedown_simulator::search::Scenario;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 const PORT: u16 = 7000;
@@ -208,7 +210,7 @@ impl Invoke<Kv> for HomeClient {
 
 #[test]
 fn a_plan_with_an_open_load_is_reduced() {
-    let pairing = shakedown::catalogue::pair_of(Unreplicated, &[Claim::Level(Linearizable)], Kv::default());
+    let pairing = shakedown_engine::catalogue::pair_of(Unreplicated, &[Claim::Level(Linearizable)], Kv::default());
     let deployed = Deployed::new(&*pairing, Some(three_regions()));
     let scenario = Scenario { faults: Some(Vec::new()), stop_ms: 500, ..Scenario::new(&pairing.system().name, "only") };
     let plan = deployed.draw(&scenario, 0).unwrap();
@@ -252,7 +254,7 @@ fn commands_names_and_journals_carry_the_regions() {
     let first_run = |arguments: &str| {
         let (status, printed) = shakedown(folder.path(), &format!("{arguments} --format json"));
         assert_eq!(status, 0, "{printed}");
-        serde_json::from_str::<shakedown::RunRecord>(printed.lines().next().unwrap()).unwrap()
+        serde_json::from_str::<shakedown_results::RunRecord>(printed.lines().next().unwrap()).unwrap()
     };
     let campaign = "run raft-kv/log --workload kv --time 1s --seeds 1";
     let run = first_run(&format!("{campaign} {TWO_REGIONS} --keep none"));

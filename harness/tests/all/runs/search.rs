@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value as Json, json};
-use shakedown::catalogue::JudgedRun;
-use shakedown::faults::{FaultKind, PowerLoss};
-use shakedown::plan::{Fault, Plan};
-use shakedown::scenario::Scenario;
-use shakedown::shrink::{Effort, shrink};
+use shakedown_engine::catalogue::JudgedRun;
+use shakedown_engine::failure::shrink::{Effort, shrink};
 use shakedown_results::VerdictWord;
+use shakedown_simulator::faults::{FaultKind, PowerLoss};
+use shakedown_simulator::plan::{Fault, Plan};
+use shakedown_simulator::search::Scenario;
 
 use crate::defect_search::{at, names, on, served, serving};
 

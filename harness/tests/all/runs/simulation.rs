@@ -3,12 +3,15 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value as Json, json};
-use shakedown::catalogue::{JudgedRun, Pairing, pairings};
-use shakedown::faults::{FaultKind, Kill};
-use shakedown::plan::{Network, Plan, Simulation};
-use shakedown::scenario::Scenario;
-use shakedown::{Check, Invocation, Kv, Workload};
+use shakedown::kv::Kv;
+use shakedown::workloads::Workload;
+use shakedown_built_in::pairings;
+use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_results::VerdictWord;
+use shakedown_simulator::faults::{FaultKind, Kill};
+use shakedown_simulator::plan::{Network, Plan, Simulation};
+use shakedown_simulator::search::Scenario;
+use shakedown_workloads::{Check, Invocation};
 
 use crate::defect_search::{names, on, serving};
 
@@ -117,7 +120,7 @@ impl Workload for Strict {
         Kv::invocation(operation)
     }
 
-    fn completion(operation: &Self::Operation, value: &Self::Value) -> shakedown::checkers::Value {
+    fn completion(operation: &Self::Operation, value: &Self::Value) -> shakedown_checkers::Value {
         Kv::completion(operation, value)
     }
 

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use shakedown::catalogue::{JudgedRun, pair_of};
-use shakedown::checkers::Outcome as Ended;
 use shakedown::kv::KvOperation;
 use shakedown::prelude::*;
+use shakedown_checkers::Outcome as Ended;
+use shakedown_engine::catalogue::{JudgedRun, pair_of};
 use shakedown_results::record::spans::{SpanContext, SpanId, SpanKind, SpanLine};
+use shakedown_simulator::search::Scenario;
 
 use crate::defect_search::serving;
 

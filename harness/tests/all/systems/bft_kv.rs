@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use shakedown::faults::{Crash, FaultKind, LateMessage, Partition, Twin};
-use shakedown::plan::Fault;
-use shakedown::scenario::Scenario;
 use shakedown_results::VerdictWord;
+use shakedown_simulator::faults::{Crash, FaultKind, LateMessage, Partition, Twin};
+use shakedown_simulator::plan::Fault;
+use shakedown_simulator::search::Scenario;
 
 use crate::defect_search::{Pinned, at, documented, find_pinned, names, run, serving};
 

@@ -1,9 +1,9 @@
 //! Tests of clocks: the claims of each mode, the planted defects, and what wrong clocks lose.
 
-use shakedown::faults::{ClockFreeze, ClockJump, FaultKind, Kill};
-use shakedown::plan::Fault;
-use shakedown::scenario::Scenario;
 use shakedown_results::VerdictWord;
+use shakedown_simulator::faults::{ClockFreeze, ClockJump, FaultKind, Kill};
+use shakedown_simulator::plan::Fault;
+use shakedown_simulator::search::Scenario;
 
 use crate::defect_search::{Pinned, at, find_pinned, names, run, serving};
 

@@ -1,6 +1,6 @@
 //! Recovery tells a torn write from corruption. The plan is a reduced failure of the search.
 
-use shakedown::plan::Plan;
+use shakedown_simulator::plan::Plan;
 
 use crate::defect_search::serving;
 

@@ -1,7 +1,7 @@
 //! A wrong step fails its run at once, by the lemma that forbids it.
 
-use shakedown::scenario::Scenario;
 use shakedown_results::VerdictWord;
+use shakedown_simulator::search::Scenario;
 
 use crate::defect_search::{documented, run, serving};
 

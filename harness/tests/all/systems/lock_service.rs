@@ -3,11 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use shakedown::faults::{Bridge, ClockDrift, ClockJump, FaultKind, Kill, LateMessage, Partition, Pause};
-use shakedown::plan::{Fault, Plan};
-use shakedown::scenario::Scenario;
 use shakedown_built_in::LOCK_SERVER;
 use shakedown_results::VerdictWord;
+use shakedown_simulator::faults::{Bridge, ClockDrift, ClockJump, FaultKind, Kill, LateMessage, Partition, Pause};
+use shakedown_simulator::plan::{Fault, Plan};
+use shakedown_simulator::search::Scenario;
 
 use crate::defect_search::{Pinned, Planted, at, find_all, find_pinned, names, on, served, serving};
 

@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use shakedown::catalogue::{Pairing, pair};
-use shakedown::faults::{ClockJump, CrashLoop, Delay, FaultKind, Partition};
-use shakedown::plan::{ClientPlan, Fault, Step};
-use shakedown::scenario::Scenario;
 use shakedown_checkers::{Outcome, Value};
+use shakedown_engine::catalogue::{Pairing, pair};
 use shakedown_results::VerdictWord;
+use shakedown_simulator::faults::{ClockJump, CrashLoop, Delay, FaultKind, Partition};
+use shakedown_simulator::plan::{ClientPlan, Fault, Step};
+use shakedown_simulator::search::Scenario;
 use shakedown_systems::MultiPrimary;
 use shakedown_workloads::{Registers, Workload};
 

@@ -1,8 +1,9 @@
 //! Tests of the list of built-in systems and workloads.
 
-use shakedown::catalogue::{pairings, plan_text};
-use shakedown::plan::Plan;
-use shakedown::scenario::Scenario;
+use shakedown_built_in::pairings;
+use shakedown_engine::catalogue::plan_text;
+use shakedown_simulator::plan::Plan;
+use shakedown_simulator::search::Scenario;
 
 #[test]
 #[ignore = "long"]

@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use shakedown::catalogue::JudgedRun;
-use shakedown::faults::{Bridge, FaultKind, HALVES, Kill, Loss, Partition, PowerLoss, Reconfigure};
-use shakedown::plan::Fault;
-use shakedown::scenario::Scenario;
 use shakedown_checkers::Outcome;
+use shakedown_engine::catalogue::JudgedRun;
 use shakedown_results::VerdictWord;
+use shakedown_simulator::faults::{Bridge, FaultKind, HALVES, Kill, Loss, Partition, PowerLoss, Reconfigure};
+use shakedown_simulator::plan::Fault;
+use shakedown_simulator::search::Scenario;
 
 use crate::defect_search::{Pinned, at, documented, find_pinned, names, on, run, serving};
 

@@ -5,12 +5,13 @@
 
 use std::collections::BTreeMap;
 
-use shakedown::catalogue::{JudgedRun, Pairing, pairings};
-use shakedown::runner::{Execution, TraceEvent};
-use shakedown::scenario::Scenario;
-use shakedown::simulation::host_context::FieldValue;
+use shakedown_built_in::pairings;
 use shakedown_checkers::Value;
+use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_results::VerdictWord;
+use shakedown_simulator::run::runner::{Execution, TraceEvent};
+use shakedown_simulator::search::Scenario;
+use shakedown_simulator::simulation::host::host_context::FieldValue;
 
 mod changes;
 use changes::*;

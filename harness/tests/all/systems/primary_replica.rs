@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use shakedown::catalogue::pair;
-use shakedown::faults::{FaultKind, HALVES, Kill, Partition, PowerLoss};
-use shakedown::plan::Fault;
-use shakedown::scenario::Scenario;
+use shakedown_engine::catalogue::pair;
 use shakedown_results::VerdictWord;
+use shakedown_simulator::faults::{FaultKind, HALVES, Kill, Partition, PowerLoss};
+use shakedown_simulator::plan::Fault;
+use shakedown_simulator::search::Scenario;
 use shakedown_systems::PrimaryReplica;
 use shakedown_workloads::{Kv, Set};
 

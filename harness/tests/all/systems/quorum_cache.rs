@@ -4,13 +4,13 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
-use shakedown::catalogue::{Pairing, pair};
-use shakedown::faults::{
+use shakedown_engine::catalogue::{Pairing, pair};
+use shakedown_results::VerdictWord;
+use shakedown_simulator::faults::{
     ClockJump, Crash, Delay, FaultKind, Kill, OneWay, Partition, PowerLoss, Reconfigure, Remove, SlowLink, Way, Wipe,
 };
-use shakedown::plan::{ClientPlan, Fault, Step};
-use shakedown::scenario::Scenario;
-use shakedown_results::VerdictWord;
+use shakedown_simulator::plan::{ClientPlan, Fault, Step};
+use shakedown_simulator::search::Scenario;
 use shakedown_systems::QuorumCache;
 use shakedown_workloads::{Counter, Registers, Set, Workload};
 

@@ -2,8 +2,8 @@
 //! Each passes, and each that has a planted defect harms a client with it.
 
 use serde_json::{Value as Json, json};
-use shakedown::catalogue::JudgedRun;
 use shakedown_built_in::pairings_with;
+use shakedown_engine::catalogue::JudgedRun;
 use shakedown_results::{TraceLine, VerdictWord};
 
 /// A plan whose faults and steps are at fixed times.
@@ -63,7 +63,7 @@ impl Script {
         let read = if plan["workload"] == "set" { json!({"f": "read"}) } else { json!({"f": "read", "key": 0}) };
         let clients = plan["clients"].as_array_mut().expect("it is a list");
         clients.push(json!({"operations": [{"after_ms": last_ms, "do": read}]}));
-        let plan: shakedown::plan::Plan = serde_json::from_value(plan).expect("it is a plan");
+        let plan: shakedown_simulator::plan::Plan = serde_json::from_value(plan).expect("it is a plan");
 
         let pairings = pairings_with(&[&plan.mode]).expect("the mode is valid");
         let pairing = pairings.iter().find(|pairing| {

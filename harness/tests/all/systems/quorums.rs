@@ -1,10 +1,10 @@
 //! Tests of the modes of quorum-cache that are named by their numbers, such as `n5-r2-w4`.
 
-use shakedown::catalogue::Pairing;
-use shakedown::faults::{FaultKind, Kill};
-use shakedown::scenario::Scenario;
 use shakedown_built_in::{pairings, pairings_with};
+use shakedown_engine::catalogue::Pairing;
 use shakedown_results::VerdictWord;
+use shakedown_simulator::faults::{FaultKind, Kill};
+use shakedown_simulator::search::Scenario;
 
 use crate::defect_search::{Pinned, at, names, run, served};
 

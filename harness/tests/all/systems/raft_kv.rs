@@ -4,8 +4,8 @@
 mod pinned;
 
 use crate::defect_search::{ALL, Planted, assert_claims_hold, find_all, run, serving};
-use shakedown::scenario::Scenario;
 use shakedown_results::VerdictWord;
+use shakedown_simulator::search::Scenario;
 use std::collections::BTreeMap;
 use std::ops::Range;
 

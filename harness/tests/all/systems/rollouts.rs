@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use shakedown::catalogue::Pairing;
-use shakedown::compare::{Measured, SamePlans};
-use shakedown::faults::{FaultKind, Flag, Rollback, Upgrade, Wipe};
-use shakedown::runner::TraceEvent;
-use shakedown::scenario::{Rollout, Scenario};
+use shakedown_compare::{Measured, SamePlans};
+use shakedown_engine::catalogue::Pairing;
 use shakedown_results::VerdictWord;
+use shakedown_simulator::faults::{FaultKind, Flag, Rollback, Upgrade, Wipe};
+use shakedown_simulator::run::runner::TraceEvent;
+use shakedown_simulator::search::{Rollout, Scenario};
 
 use crate::defect_search::{ALL, Pinned, Planted, at, find_all, names, run, serving};
 

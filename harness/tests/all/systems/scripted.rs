@@ -2,11 +2,11 @@
 //! defect that needs five events in a row.
 
 use serde_json::{Value as Json, json};
-use shakedown::catalogue::{JudgedRun, Pairing, pair};
-use shakedown::faults::{FaultKind, OneWay};
-use shakedown::plan::{ClientPlan, Fault, Step};
-use shakedown::scenario::Scenario;
+use shakedown_engine::catalogue::{JudgedRun, Pairing, pair};
 use shakedown_results::VerdictWord;
+use shakedown_simulator::faults::{FaultKind, OneWay};
+use shakedown_simulator::plan::{ClientPlan, Fault, Step};
+use shakedown_simulator::search::Scenario;
 use shakedown_systems::QuorumCache;
 use shakedown_systems::stores::quorum_cache::ring::{Ring, VIRTUAL_NODES};
 use shakedown_workloads::{Cart, Registers, Set, Workload};

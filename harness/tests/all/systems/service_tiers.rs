@@ -1,9 +1,9 @@
 //! Tests of the service under a constant load: which modes recover from a fault, and the planted defects.
 
-use shakedown::faults::{Burst, EmptyCache, FaultKind, Kill, Pause, SlowNode};
-use shakedown::plan::Fault;
-use shakedown::scenario::Scenario;
 use shakedown_results::VerdictWord;
+use shakedown_simulator::faults::{Burst, EmptyCache, FaultKind, Kill, Pause, SlowNode};
+use shakedown_simulator::plan::Fault;
+use shakedown_simulator::search::Scenario;
 
 use crate::defect_search::{Pinned, at, find_pinned, names, serving};
 

@@ -1,8 +1,8 @@
 //! Links and disks that stay slower than a protocol's first time limit cause no livelock.
 
-use shakedown::catalogue::JudgedRun;
-use shakedown::faults::{FaultKind, Remove};
-use shakedown::scenario::Scenario;
+use shakedown_engine::catalogue::JudgedRun;
+use shakedown_simulator::faults::{FaultKind, Remove};
+use shakedown_simulator::search::Scenario;
 
 use crate::defect_search::{at, names, serving};
 

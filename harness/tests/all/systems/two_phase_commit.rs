@@ -4,10 +4,12 @@
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use shakedown::faults::{Delay, DiskFull, FaultKind, Kill, LateMessage, Loss, OneWay, Partition, PowerLoss, SlowSync};
-use shakedown::plan::{ClientPlan, Fault, Step};
-use shakedown::scenario::Scenario;
 use shakedown_results::VerdictWord;
+use shakedown_simulator::faults::{
+    Delay, DiskFull, FaultKind, Kill, LateMessage, Loss, OneWay, Partition, PowerLoss, SlowSync,
+};
+use shakedown_simulator::plan::{ClientPlan, Fault, Step};
+use shakedown_simulator::search::Scenario;
 
 use crate::defect_search::{
     Pinned, Planted, assert_claims_hold, at, find_all, find_documented, find_pinned, names, on, run, serving,

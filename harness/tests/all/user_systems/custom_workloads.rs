@@ -6,12 +6,14 @@ use std::sync::Arc;
 
 use rand::{Rng, RngExt};
 use serde::{Deserialize, Serialize};
-use shakedown::checkers::model::{Call, Model};
-use shakedown::checkers::transactions::Workload as Transactions;
-use shakedown::checkers::{Subject, Value};
 use shakedown::prelude::*;
 use shakedown::system::Socket;
+use shakedown::workloads::Workload;
+use shakedown_checkers::model::{Call, Model};
+use shakedown_checkers::transactions::Workload as Transactions;
+use shakedown_checkers::{Subject, Value};
 use shakedown_results::VerdictWord;
+use shakedown_workloads::{Check, FinalRead, Invocation};
 
 // ---- Two shards, list-append
 // ------------------------------------------------------------------------------------------------
@@ -61,8 +63,8 @@ impl Workload for Lists {
         (0..2).map(|list| vec![(list, Some(value))]).collect()
     }
 
-    fn last_look(&self, _: u32, _: u32, _: &[String]) -> Vec<Look<Vec<Step>>> {
-        let all_of = |shard| Look { operation: vec![(shard, None), (shard + 2, None)], at: None };
+    fn last_look(&self, _: u32, _: u32, _: &[String]) -> Vec<FinalRead<Vec<Step>>> {
+        let all_of = |shard| FinalRead { operation: vec![(shard, None), (shard + 2, None)], at: None };
         vec![all_of(0), all_of(1)]
     }
 
@@ -83,7 +85,7 @@ impl Workload for Lists {
         vec![Check::Levels(Subject::Transactions(Transactions::ListAppend)), Check::model(ONLY_GROWS, Growing)]
     }
 
-    fn figures(&self, history: &shakedown::checkers::History) -> Vec<(&'static str, u64)> {
+    fn figures(&self, history: &shakedown_checkers::History) -> Vec<(&'static str, u64)> {
         vec![("transactions", history.len() as u64)]
     }
 }
@@ -260,7 +262,7 @@ enum Planned {
 enum Wish {
     Acquire,
     Release,
-    Look,
+    FinalRead,
 }
 
 /// At most one holder at a time. Reading the state is always allowed.
@@ -309,7 +311,7 @@ impl Workload for Locking {
         match (planned, holds) {
             (_, true) => Wish::Release,
             (Planned::Turn, false) => Wish::Acquire,
-            (Planned::Rest, false) => Wish::Look,
+            (Planned::Rest, false) => Wish::FinalRead,
         }
     }
 
@@ -325,7 +327,7 @@ impl Workload for Locking {
         let function = match wish {
             Wish::Acquire => "acquire",
             Wish::Release => "release",
-            Wish::Look => "look",
+            Wish::FinalRead => "look",
         };
         Invocation { function, key: None, value: Value::Nil }
     }
@@ -355,7 +357,7 @@ impl System for LockService {
                 let (wish, number, hold): (Wish, u64, (u32, u64)) = serde_json::from_slice(&bytes)?;
                 let granted = match wish {
                     Wish::Acquire => holder.is_none_or(|held| held == hold),
-                    Wish::Release | Wish::Look => true,
+                    Wish::Release | Wish::FinalRead => true,
                 };
                 match wish {
                     Wish::Acquire if granted => holder = Some(hold),

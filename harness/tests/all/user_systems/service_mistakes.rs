@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
+use shakedown::FailureKind;
 use shakedown::kv::KvOperation;
 use shakedown::prelude::*;
 use shakedown::system::Socket;
-use shakedown::{Counter, FailureKind, catalogue::JudgedRun, catalogue::pair_of};
+use shakedown_engine::catalogue::{JudgedRun, pair_of};
+use shakedown_simulator::search::Scenario;
 
 /// A node that answers every request, and what it does first.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -18,6 +20,7 @@ enum First {
     Waits,
     /// It counts its requests in a file.
     CountsInAFile,
+    MisspellsAFault,
 }
 
 struct Responder(First);
@@ -33,7 +36,7 @@ impl System for Responder {
             loop {
                 let (from, _) = socket.receive().await;
                 match first {
-                    First::Nothing => {}
+                    First::Nothing | First::MisspellsAFault => {}
                     First::UnwrapsAWrite => node.disk.append("log", b"request").expect("the disk has room"),
                     First::ConnectsInAThread => {
                         let connected = std::thread::spawn(|| std::net::TcpStream::connect("n1:9").map(|_| ())).join();
@@ -55,6 +58,10 @@ impl System for Responder {
 
     fn client(&self, client: Client) -> Asker {
         Asker(client)
+    }
+
+    fn excludes(&self) -> &'static [&'static str] {
+        if self.0 == First::MisspellsAFault { &["powerloss"] } else { &[] }
     }
 }
 
@@ -91,7 +98,12 @@ fn a_claim_that_the_workload_cannot_judge_is_refused_by_name() {
     let refused = refused.to_string();
     assert!(refused.starts_with("claim: the workload `kv` can't judge `serializable`; it judges "), "{refused}");
     assert!(refused.contains("linearizable") && refused.contains("writes-kept"), "{refused}");
-    assert_eq!(Counter::default().name(), "counter");
+}
+
+#[test]
+fn an_unknown_fault_among_the_excluded_ones_is_refused_by_name() {
+    let refused = test_of(First::MisspellsAFault).check().expect_err("the name is wrong").to_string();
+    assert!(refused.starts_with("excludes: there is no fault \"powerloss\"; did you mean power-loss"), "{refused}");
 }
 
 #[test]

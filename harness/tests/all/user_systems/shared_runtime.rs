@@ -2,11 +2,11 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
-use shakedown::catalogue::{JudgedRun, pair_of};
 use shakedown::kv::KvOperation;
 use shakedown::prelude::*;
-use shakedown::system::Properties;
-use shakedown::{Invariant, Observation, Violation};
+use shakedown::system::{Invariant, Observation, Properties, Violation};
+use shakedown_engine::catalogue::{JudgedRun, pair_of};
+use shakedown_simulator::search::Scenario;
 
 /// A system whose node sleeps for 250 ms at a time. The variant is its action after each sleep.
 #[derive(Clone, Copy, PartialEq)]

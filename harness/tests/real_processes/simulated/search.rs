@@ -3,7 +3,7 @@
 use std::fs;
 
 use serde_json::{Value, json};
-use shakedown::plan::Plan;
+use shakedown_simulator::plan::Plan;
 
 use crate::project::Project;
 

@@ -2,7 +2,7 @@
 //! does not see that mark.
 
 use serde_json::{Value as Json, json};
-use shakedown::catalogue::JudgedRun;
+use shakedown_engine::catalogue::JudgedRun;
 use shakedown_results::record::traffic::DEFECT_MARK;
 
 const ROWS: u64 = 20;

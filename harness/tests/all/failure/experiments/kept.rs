@@ -6,12 +6,12 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use shakedown::catalogue::Pairing;
-use shakedown::plan::Plan;
-use shakedown::scenario::{Rollout, Scenario};
-use shakedown::shrink::{Effort, shrink};
+use shakedown_engine::catalogue::Pairing;
+use shakedown_engine::failure::shrink::{Effort, shrink};
 use shakedown_results::VerdictWord;
 use shakedown_results::explain::explanation::{Change, Experiment};
+use shakedown_simulator::plan::Plan;
+use shakedown_simulator::search::{Rollout, Scenario};
 
 /// Relative to the package, where tests run.
 const FILE: &str = "tests/all/failure/experiments/kept.jsonl";
@@ -79,7 +79,7 @@ impl Kept {
         plan.name = plan.name.trim_end_matches("-shrunk").to_owned();
         let mut run = pairing.run(plan.sealed()).ok().filter(|run| run.record.verdict == VerdictWord::Invalid)?;
         let source = if pairing.has_open_load() {
-            shakedown::explain::investigate(pairing, &mut run, 1);
+            shakedown_engine::failure::explain::investigate(pairing, &mut run, 1);
             Source::Drawn { workload: run.plan.workload.clone(), seed: run.plan.seed }
         } else {
             run = shrink(pairing, run, Effort { runs: 1_500, threads: 1, interrupted: None })?;

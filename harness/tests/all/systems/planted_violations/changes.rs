@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use shakedown::runner::{Execution, TraceEvent};
-use shakedown::simulation::host_context::FieldValue;
 use shakedown_checkers::history::{Event, EventPosition, EventType, HistoryBuilder, NEVER, Process};
 use shakedown_checkers::{History, Operation, OperationId, Outcome, Value};
+use shakedown_simulator::run::runner::{Execution, TraceEvent};
+use shakedown_simulator::simulation::host::host_context::FieldValue;
 use shakedown_workloads::LAST_LOOK;
 
 /// Returns the history with other results. The positions of all events stay the same.

@@ -3,14 +3,14 @@
 use super::NAME;
 use crate::defect_search::{Pinned, at, documented, find_pinned, names, on, run, serving};
 use serde_json::json;
-use shakedown::catalogue::pair;
-use shakedown::faults::{
+use shakedown_engine::catalogue::pair;
+use shakedown_results::VerdictWord;
+use shakedown_simulator::faults::{
     ClockDrift, ClockFreeze, ClockJump, Crash, Delay, Duplicate, FailingSync, FaultKind, Kill, OneWay, Partition,
     Pause, PowerLoss, Remove, Rot, SlowLink, SlowSync, Snapshot, Transfer, Way, Wipe,
 };
-use shakedown::plan::{ClientPlan, Fault, LASTING_MS, Step};
-use shakedown::scenario::Scenario;
-use shakedown_results::VerdictWord;
+use shakedown_simulator::plan::{ClientPlan, Fault, LASTING_MS, Step};
+use shakedown_simulator::search::Scenario;
 use shakedown_systems::RaftKv;
 use shakedown_workloads::{Kv, Set};
 

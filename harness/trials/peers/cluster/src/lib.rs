@@ -16,7 +16,8 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_systems::RaftKv;
 use shakedown_systems::stores::raft_kv::{Reads, Settings};
 use shakedown_systems::system::{
-    Address, Backend, Chance, Client, Clock, Datagrams, Disk, Failure, Family, Files, Local, Node, Sent, Socket, System,
+    Address, Backend, Client, Clock, Datagrams, Disk, Failure, Files, Local, Node, SeededRng, Sent, Socket, System,
+    SystemWithModes,
 };
 use shakedown_workloads::{Invoke, Kv, Outcome, Workload};
 use tokio::sync::Notify;
@@ -184,9 +185,9 @@ fn system() -> RaftKv {
     RaftKv::new(Settings::reading(Reads::Log), None)
 }
 
-fn chance(seed: u64, of: &str) -> Chance {
+fn chance(seed: u64, of: &str) -> SeededRng {
     let name = of.bytes().fold(seed, |sum, byte| sum.wrapping_mul(31).wrapping_add(u64::from(byte)));
-    Chance::new(Xoshiro256PlusPlus::seed_from_u64(name))
+    SeededRng::new(Xoshiro256PlusPlus::seed_from_u64(name))
 }
 
 pub async fn serve(socket: Arc<SocketQueue>, seed: u64, time: Time) -> Result<(), Failure> {

@@ -2,12 +2,13 @@
 
 use cluster::{CLIENTS, NODES, OPERATIONS, report, seeds};
 use cpu_time::ProcessTime;
-use shakedown::catalogue::pairings;
-use shakedown::runner;
-use shakedown::scenario::Scenario;
-use shakedown::{Family, Kv, Workload};
+use shakedown_built_in::pairings;
+use shakedown_simulator::run::runner;
+use shakedown_simulator::search::Scenario;
+use shakedown_system::SystemWithModes;
 use shakedown_systems::RaftKv;
 use shakedown_systems::stores::raft_kv::{Reads, Settings};
+use shakedown_workloads::{Kv, Workload};
 
 fn main() {
     let pairings = pairings();

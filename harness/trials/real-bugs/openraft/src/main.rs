@@ -97,16 +97,13 @@ impl System for Store {
         StoreClient { leader: client.number as usize % client.cluster.len(), client, writes_until }
     }
 
-    fn roles(&self) -> &'static [&'static str] {
-        &["leader"]
-    }
-
-    fn marks(&self) -> &'static [(&'static str, &'static str)] {
-        &[("snapshot-installed", "a node got a snapshot from its leader"), ("truncated", "a log lost its end")]
-    }
-
-    fn operator(&self) -> &'static [&'static str] {
-        &["transfer", "snapshot", "remove", "add", "reconfigure"]
+    fn properties(&self) -> Properties {
+        Properties {
+            roles: &["leader"],
+            marks: &[("snapshot-installed", "a node got a snapshot from its leader"), ("truncated", "a log lost its end")],
+            operator: &["transfer", "snapshot", "remove", "add", "reconfigure"],
+            ..Properties::default()
+        }
     }
 
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {

@@ -8,6 +8,7 @@ mod mnemara;
 mod redb;
 
 use shakedown::prelude::*;
+use shakedown::workloads::Workload;
 
 /// Runs this many seeds twice. All of them must pass, and the same must happen both times.
 ///
