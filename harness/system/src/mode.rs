@@ -32,27 +32,10 @@ pub trait SystemWithModes: System + Sized {
     /// Creates the system in a mode, optionally with a defect.
     fn new(mode: Self::Mode, bug: Option<Self::Bug>) -> Self;
 
-    /// The planted defects without a value of [`Self::Bug`]: a released enum gains no variant.
-    #[doc(hidden)]
-    fn added_defects() -> Vec<DefectInfo> {
-        Vec::new()
-    }
-
-    /// Plants one of [`Self::added_defects`].
-    #[doc(hidden)]
-    fn with_added_defect(self, _name: &str) -> Self {
-        self
-    }
-
     /// Creates the system in a mode, optionally with the defect of this name.
-    #[doc(hidden)]
     fn with_defect_named(mode: Self::Mode, name: Option<&str>) -> Self {
-        let Some(name) = name else { return Self::new(mode, None) };
-
-        match Self::DEFECTS.iter().find(|defect| defect.info.name == name) {
-            Some(defect) => Self::new(mode, Some(defect.bug)),
-            None => Self::new(mode, None).with_added_defect(name),
-        }
+        let defect = Self::DEFECTS.iter().find(|defect| Some(defect.info.name) == name);
+        Self::new(mode, defect.map(|defect| defect.bug))
     }
 }
 
@@ -147,7 +130,7 @@ impl SystemInfo {
             name: F::NAME.to_owned(),
             summary: F::SUMMARY.to_owned(),
             modes: F::MODES.iter().map(mode).collect(),
-            defects: F::DEFECTS.iter().map(|defect| defect.info).chain(F::added_defects()).collect(),
+            defects: F::DEFECTS.iter().map(|defect| defect.info).collect(),
         }
     }
 

@@ -59,7 +59,6 @@ mod snapshot;
 mod term;
 mod transfer;
 
-pub(crate) use bug::AddedBug;
 pub use bug::Bug;
 pub use configuration::{Change, Configuration, Refusal};
 pub use log::{Log, Place};
@@ -198,7 +197,6 @@ pub struct Raft<C> {
     time: Time,
     chance: Unhashed<Chance>,
     bug: Option<Bug>,
-    added_bug: Option<AddedBug>,
     pub(crate) tuning: Tuning,
 }
 
@@ -252,16 +250,10 @@ impl<C: Command> Raft<C> {
             time,
             chance: Unhashed(Chance::from_seed(seed)),
             bug,
-            added_bug: None,
             tuning: Tuning::default(),
         };
         raft.reset_election_timer();
         raft
-    }
-
-    /// Plants one of the defects that the public [`Bug`] enum has no variant for.
-    pub(crate) fn with_added_bug(self, added_bug: Option<AddedBug>) -> Raft<C> {
-        Raft { added_bug, ..self }
     }
 
     /// The current term.

@@ -23,7 +23,7 @@ use super::protocol::{Found, Protocol, Record, Save};
 use crate::system::Address;
 
 pub(crate) use duties::{Duties, Duty};
-pub(crate) use lemma::{Broken, DUTIES, Lemma, PERSISTENT_STATE, meanings, released_invariant};
+pub(crate) use lemma::{Broken, DUTIES, Lemma, PERSISTENT_STATE, meanings};
 
 /// The number of a record or a save among those of its process, from 1. What the process found on its disk has 0.
 pub(crate) type Position = u64;

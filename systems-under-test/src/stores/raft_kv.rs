@@ -43,14 +43,15 @@ use strum::VariantNames;
 
 use crate::description::descriptions;
 use crate::invariants::catch_up::CatchUp;
+use crate::invariants::log::{PREFIX_READS, WRITES_KEPT};
 use crate::runtime::driver::boxed::boxed;
 use crate::runtime::tuning::Switch;
 use crate::system::{
-    Client, Command, Consensus, Defect, DefectInfo, Design, Failure, FaultName, Invariant, Mode, Node, Properties,
-    Recovery, System, SystemWithModes,
+    Client, Command, Consensus, Defect, Design, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery,
+    System, SystemWithModes,
 };
 
-use crate::consensus::raft::{self, AddedBug, Body, NodeId};
+use crate::consensus::raft::{self, Body, NodeId};
 use crate::runtime::proof::Lemma;
 use crate::runtime::{self, packet};
 
@@ -142,20 +143,18 @@ impl Settings {
 pub struct RaftKv {
     settings: Settings,
     bug: Option<Bug>,
-    added_bug: Option<AddedBug>,
 }
 
-const LINEARIZABLE: &[Claim] = &[Claim::Level(Level::Linearizable), Claim::Rule(invariants::WRITES_KEPT)];
+const LINEARIZABLE: &[Claim] = &[Claim::Level(Level::Linearizable), Claim::Rule(WRITES_KEPT)];
 const LINEARIZABLE_ONLY: &[Claim] = &[Claim::Level(Level::Linearizable)];
-const LOCAL_READS: &[Claim] =
-    &[Claim::Rule(invariants::PREFIX_READS), Claim::Level(Level::Eventual), Claim::Rule(invariants::WRITES_KEPT)];
+const LOCAL_READS: &[Claim] = &[Claim::Rule(PREFIX_READS), Claim::Level(Level::Eventual), Claim::Rule(WRITES_KEPT)];
 const SEQUENTIAL: &[Claim] = &[
     Claim::Level(Level::Sequential),
-    Claim::Rule(invariants::PREFIX_READS),
+    Claim::Rule(PREFIX_READS),
     Claim::Level(Level::Eventual),
-    Claim::Rule(invariants::WRITES_KEPT),
+    Claim::Rule(WRITES_KEPT),
 ];
-const KEPT: &[Claim] = &[Claim::Rule(invariants::WRITES_KEPT)];
+const KEPT: &[Claim] = &[Claim::Rule(WRITES_KEPT)];
 
 impl SystemWithModes for RaftKv {
     type Mode = Settings;
@@ -226,16 +225,7 @@ impl SystemWithModes for RaftKv {
     const ROLLOUT_DEFECTS: &'static [&'static str] = defects::OF_ROLLOUTS;
 
     fn new(mode: Settings, bug: Option<Bug>) -> RaftKv {
-        RaftKv { settings: mode, bug, added_bug: None }
-    }
-
-    fn added_defects() -> Vec<DefectInfo> {
-        defects::ADDED.iter().map(|defect| defect.info).collect()
-    }
-
-    fn with_added_defect(self, name: &str) -> RaftKv {
-        let defect = defects::ADDED.iter().find(|defect| defect.info.name == name);
-        RaftKv { added_bug: defect.map(|defect| defect.bug), ..self }
+        RaftKv { settings: mode, bug }
     }
 }
 
@@ -244,7 +234,7 @@ impl System for RaftKv {
 
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
         let settings = Settings { version: node.version, ..self.settings };
-        boxed(node::serve_with(node, node::Config { settings, bug: self.bug, added_bug: self.added_bug }))
+        boxed(node::serve(node, node::Config { settings, bug: self.bug }))
     }
 
     fn client(&self, client: Client) -> RaftKvClient {

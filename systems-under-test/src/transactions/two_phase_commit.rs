@@ -67,8 +67,8 @@ use crate::runtime::proof::Lemma;
 use crate::runtime::tuning::Switch;
 use crate::runtime::{self, packet};
 use crate::system::{
-    Client, Defect, DefectInfo, Design, Failure, FaultName, Invariant, Mechanism, Mode, Node, Properties, Recovery,
-    System, SystemWithModes,
+    Client, Defect, Design, Failure, FaultName, Invariant, Mechanism, Mode, Node, Properties, Recovery, System,
+    SystemWithModes,
 };
 
 use client::TwoPhaseCommitClient;
@@ -89,8 +89,6 @@ pub fn shard_of(key: u32, nodes: NodeId) -> NodeId {
 pub struct TwoPhaseCommit {
     settings: Settings,
     bug: Option<Bug>,
-    /// Plants [`defects::DUELLING_BALLOTS`].
-    has_fixed_ballot_limit: bool,
 }
 
 impl SystemWithModes for TwoPhaseCommit {
@@ -103,15 +101,7 @@ impl SystemWithModes for TwoPhaseCommit {
     const DEFECTS: &'static [Defect<Bug>] = defects::LIST;
 
     fn new(mode: Settings, bug: Option<Bug>) -> TwoPhaseCommit {
-        TwoPhaseCommit { settings: mode, bug, has_fixed_ballot_limit: false }
-    }
-
-    fn added_defects() -> Vec<DefectInfo> {
-        vec![defects::DUELLING_BALLOTS]
-    }
-
-    fn with_added_defect(self, name: &str) -> TwoPhaseCommit {
-        TwoPhaseCommit { has_fixed_ballot_limit: name == defects::DUELLING_BALLOTS.name, ..self }
+        TwoPhaseCommit { settings: mode, bug }
     }
 }
 
@@ -119,7 +109,7 @@ impl System for TwoPhaseCommit {
     type Client = TwoPhaseCommitClient;
 
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
-        boxed(node::serve_system(node, *self))
+        boxed(node::serve(node, *self))
     }
 
     fn client(&self, client: Client) -> TwoPhaseCommitClient {

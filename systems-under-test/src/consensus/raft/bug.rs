@@ -53,11 +53,6 @@ pub enum Bug {
     LeaseSurvivesTransfer,
     /// A lease is checked at the time of the last message or tick instead of the time of the read.
     LeaseOnOldTime,
-}
-
-/// A planted defect that is newer than [`Bug`], which is released and gains no variant.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum AddedBug {
     /// A new machine obeys a `TimeoutNow` for the one that it replaced.
     LateTimeoutNow,
     /// A `Join` of an earlier incarnation displaces the current one.

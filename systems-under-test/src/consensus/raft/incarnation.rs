@@ -12,7 +12,7 @@
 //!   AskReadIndex, ReadIndex                 carry an id that no other process uses
 //! ```
 
-use super::{AddedBug, Body, Command, Life, NodeId, Output, Progress, Raft, RaftEvent, Role};
+use super::{Body, Bug, Command, Life, NodeId, Output, Progress, Raft, RaftEvent, Role};
 
 impl<C: Command> Raft<C> {
     /// Filters a message by incarnation (`life`), which tells a machine from earlier ones of the same name whose disks
@@ -78,7 +78,7 @@ impl<C: Command> Raft<C> {
             return true;
         }
 
-        if self.added_bug == Some(AddedBug::LateTimeoutNow) {
+        if self.has_bug(Bug::LateTimeoutNow) {
             self.report_defect(out);
             return true;
         }
@@ -110,7 +110,7 @@ impl<C: Command> Raft<C> {
 
         // A delayed request of an earlier machine must not displace the current one.
         if life < current.life(node) {
-            if self.added_bug == Some(AddedBug::LateJoin) {
+            if self.has_bug(Bug::LateJoin) {
                 self.report_defect(out);
             } else {
                 return;
@@ -167,8 +167,8 @@ mod tests {
 
     #[test]
     fn a_new_machine_does_not_take_over_for_its_predecessor() {
-        for (bug, term) in [(None, 5), (Some(AddedBug::LateTimeoutNow), 6)] {
-            let mut raft = admitted().with_added_bug(bug);
+        for (bug, term) in [(None, 5), (Some(Bug::LateTimeoutNow), 6)] {
+            let mut raft = Raft { bug, ..admitted() };
             deliver(&mut raft, 1, 5, Body::TimeoutNow);
             assert_eq!(raft.term(), term, "{bug:?}");
         }
@@ -176,8 +176,8 @@ mod tests {
 
     #[test]
     fn only_a_later_incarnation_replaces_the_listed_one() {
-        for (bug, life, listed) in [(None, 76, 77), (None, 0, 77), (None, 78, 78), (Some(AddedBug::LateJoin), 76, 76)] {
-            let mut raft = leader().with_added_bug(bug);
+        for (bug, life, listed) in [(None, 76, 77), (None, 0, 77), (None, 78, 78), (Some(Bug::LateJoin), 76, 76)] {
+            let mut raft = Raft { bug, ..leader() };
             deliver(&mut raft, 2, 0, Body::Join { life });
             assert_eq!(raft.configuration().life(2), listed, "{bug:?}");
         }

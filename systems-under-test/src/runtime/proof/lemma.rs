@@ -113,35 +113,3 @@ impl Invariant for Reported {
         if self.is_broken { vec![("broken-lemma", 1)] } else { Vec::new() }
     }
 }
-
-/// Defines a released type of invariant that a lemma has replaced.
-macro_rules! released_invariant {
-    ($name:ident = $lemma:expr) => {
-        /// Reports the lemma of this name, which the built-in nodes check at each step.
-        #[derive(Default)]
-        pub struct $name {
-            occasions: u64,
-        }
-
-        impl $crate::system::Invariant for $name {
-            fn name(&self) -> &'static str {
-                $lemma.name()
-            }
-
-            fn claim(&self) -> Option<shakedown_checkers::Claim> {
-                $lemma.claim()
-            }
-
-            fn judged(&self) -> u64 {
-                self.occasions
-            }
-
-            fn observe(&mut self, seen: &dyn $crate::system::Observation) -> Result<(), $crate::system::Violation> {
-                self.occasions += u64::from($lemma.is_occasion(seen));
-                $lemma.check(seen)
-            }
-        }
-    };
-}
-
-pub(crate) use released_invariant;

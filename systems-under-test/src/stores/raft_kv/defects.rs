@@ -1,10 +1,9 @@
 //! The planted defects of the store.
 
-use crate::consensus::raft::{self, AddedBug};
+use crate::consensus::raft;
 use crate::description::defects::defects;
 use crate::runtime::journal;
 use crate::stores::store;
-use crate::system::{Defect, DefectInfo};
 
 /// Declares the defects, and maps those of the protocol, the store or the journal to their names there.
 macro_rules! defects_of_parts {
@@ -129,31 +128,11 @@ defects_of_parts! {
         "the new version reads the members from a place that the old one did not update, so that promoted members are learners again" ("etcd#19557");
     OldSnapshotTrusted, "old-snapshot-trusted" in "log", 4:
         "the new version does not correct a received snapshot of the old format, which lists promoted members as learners" ("etcd#20793");
+    LateTimeoutNow = raft::LateTimeoutNow, "late-timeout-now" in "log", 5:
+        "a machine with an empty disk obeys a late order to take over, meant for the one that it replaced" ("found in this system");
+    LateJoin = raft::LateJoin, "late-join" in "log", 5:
+        "a leader accepts a request for admission from an older incarnation than the listed one" ("found in this system");
 }
-
-/// The defects that are newer than [`Bug`], which is released and gains no variant.
-pub(super) const ADDED: &[Defect<AddedBug>] = &[
-    Defect {
-        bug: AddedBug::LateTimeoutNow,
-        info: DefectInfo {
-            name: "late-timeout-now",
-            wrong: "a machine with an empty disk obeys a late order to take over, meant for the one that it replaced",
-            source: "found in this system",
-            mode: "log",
-            difficulty: 5,
-        },
-    },
-    Defect {
-        bug: AddedBug::LateJoin,
-        info: DefectInfo {
-            name: "late-join",
-            wrong: "a leader accepts a request for admission from an older incarnation than the listed one",
-            source: "found in this system",
-            mode: "log",
-            difficulty: 5,
-        },
-    },
-];
 
 /// The defects that show only while the version changes.
 pub const OF_ROLLOUTS: &[&str] = &[

@@ -37,7 +37,7 @@ impl Explored for RaftKv {
 
     store_clients!();
 
-    stepped_nodes!(|system, _| Config { settings: system.settings, bug: system.bug, added_bug: system.added_bug });
+    stepped_nodes!(|system, _| Config { settings: system.settings, bug: system.bug });
 
     fn client(&self, client: u8, nodes: u8) -> Client {
         // The clients spread their first requests over the nodes.

@@ -5,7 +5,7 @@ mod rounds;
 use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
-use crate::consensus::raft::{self, AddedBug, Body, HardState, Index, Life, Message, NodeId, Term};
+use crate::consensus::raft::{self, Body, HardState, Index, Life, Message, NodeId, Term};
 use crate::description::state::{ShowState, ShownState};
 use crate::runtime::storage::Recovered;
 use crate::runtime::transport::Bounded;
@@ -25,13 +25,8 @@ use rounds::SentAcks;
 /// The files that tell version 1 not to use the disk. Disks may lose one.
 const NEEDS_VERSION_2: [&str; 2] = ["needs-version-2", "needs-version-2-copy"];
 
-/// Runs a node until its process dies.
-pub async fn serve(node: Node, settings: Settings, bug: Option<Bug>) -> Result<(), Failure> {
-    serve_with(node, Config { settings, bug, added_bug: None }).await
-}
-
 /// Opens the node's socket and storage, and runs the node until its process dies.
-pub(super) async fn serve_with(mut node: Node, config: Config) -> Result<(), Failure> {
+pub(super) async fn serve(mut node: Node, config: Config) -> Result<(), Failure> {
     let socket = Bounded(node.bind(PORT)?);
     if config.settings.version == 1 && needs_version_2(&node) {
         return Err("this disk needs version 2".into());
@@ -61,7 +56,6 @@ fn hard_state_record(state: HardState) -> Record {
 pub(super) struct Config {
     pub settings: Settings,
     pub bug: Option<Bug>,
-    pub added_bug: Option<AddedBug>,
 }
 
 #[derive(Clone)]
@@ -103,7 +97,7 @@ impl Protocol for RaftNode {
     type Proof = StoreProof;
 
     fn recover(boot: Boot<Self>, cx: &mut Context<Self>) -> RaftNode {
-        let Boot { config: Config { settings, bug, added_bug }, found, chance } = boot;
+        let Boot { config: Config { settings, bug }, found, chance } = boot;
         let host = cx.host;
         let process = Process { me: host.me, nodes: host.nodes(), is_replacement: host.has_new_disk };
         let startup = Startup::new(found, process, settings, bug, || chance.next_u64()).numbered(host.start);
@@ -111,7 +105,7 @@ impl Protocol for RaftNode {
 
         let life = startup.start.state.life;
         let mut out = Vec::new();
-        let mut server = Server::new(startup.start, settings, bug, cx.time, &mut out).with_added_bug(added_bug);
+        let mut server = Server::new(startup.start, settings, bug, cx.time, &mut out);
         server.tune(host.terms.tuning);
 
         let log_durability = match bug {

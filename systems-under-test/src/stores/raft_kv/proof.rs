@@ -9,7 +9,6 @@ mod tests;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use self::model::Model;
-use super::invariants::{PREFIX_READS as PREFIX_READS_RULE, WRITES_KEPT};
 use super::message::{Command, Packet};
 use super::node::{Config, RaftNode};
 use super::server::{Output, Server};
@@ -17,6 +16,7 @@ use super::{Reads, Settings};
 use crate::consensus::raft::proof::lemmas::{self, CURRENT_READS, LEASES};
 use crate::consensus::raft::proof::{Arrival, Change, Judge, Promises, RaftProcess, RaftProof};
 use crate::consensus::raft::{self, HardState, Index, NodeId};
+use crate::invariants::log::{PREFIX_READS as PREFIX_READS_RULE, WRITES_KEPT};
 use crate::runtime::Host;
 use crate::runtime::proof::{Act, Acts, DUTIES, Lemma, PERSISTENT_STATE, Proof, Step, require};
 use crate::stores::store::storage::{Found, Record, Save};

@@ -9,7 +9,7 @@ mod versions;
 
 use std::collections::BTreeMap;
 
-use crate::consensus::raft::{self, AddedBug, Body, Index, NodeId, Payload, Raft, Start, Term, Time};
+use crate::consensus::raft::{self, Body, Index, NodeId, Payload, Raft, Start, Term, Time};
 use crate::description::state::{ShowState, ShownState};
 use crate::runtime::decide;
 use crate::runtime::tuning::Tuning;
@@ -147,10 +147,6 @@ impl Server {
     pub(crate) fn tune(&mut self, tuning: Tuning) {
         self.raft.tuning = tuning;
         self.machine.tuning = tuning;
-    }
-
-    pub(super) fn with_added_bug(self, bug: Option<AddedBug>) -> Server {
-        Server { raft: self.raft.with_added_bug(bug), ..self }
     }
 
     /// The consensus module.

@@ -1,7 +1,6 @@
 //! The defects that can be planted. Each one is a flag that changes a single branch.
 
 use crate::description::defects::defects;
-use crate::system::DefectInfo;
 
 defects! {
     AbortAfterYes, "abort-after-yes" in "presumed-abort", 1:
@@ -36,13 +35,6 @@ defects! {
         "a checkpoint lists a committed transaction as prepared" ("greenplum-db/gpdb#10987; SERVER-103717");
     TerminatesAtOnce, "terminates-at-once" in "three-phase", 5:
         "a participant that replaces the coordinator commits without first bringing the others to pre-commit" ("rule of Skeen 1981; found in this system");
+    DuellingBallots, "duelling-ballots" in "paxos-commit", 5:
+        "a ballot's time limit never grows, so that with slow disks or links each ballot ends the one before" ("found in this system");
 }
-
-/// Not a [`Bug`], because that released enum gains no variant.
-pub(super) const DUELLING_BALLOTS: DefectInfo = DefectInfo {
-    name: "duelling-ballots",
-    wrong: "a ballot's time limit never grows, so that with slow disks or links each ballot ends the one before",
-    source: "found in this system",
-    mode: "paxos-commit",
-    difficulty: 5,
-};

@@ -11,7 +11,7 @@ use crate::system::{Invariant, Observation, Violation};
 
 use super::ATOMIC_COMMITMENT;
 use super::message::Reason;
-use super::proof::lemmas::{AGREEMENT, LOCKS};
+use super::proof::lemmas::AGREEMENT;
 
 /// The time in doubt, in nanoseconds, after which a decision is overdue once all faults have ended.
 const OVERDUE: u64 = 700_000_000;
@@ -342,18 +342,4 @@ impl Invariant for AtomicCommitment {
 
 fn is_commit(decision: &dyn Observation) -> bool {
     decision.text("outcome") == Some("commit")
-}
-
-/// Reports the lemma of this name, which the nodes check at each step.
-#[derive(Default)]
-pub struct LocksKept;
-
-impl Invariant for LocksKept {
-    fn name(&self) -> &'static str {
-        LOCKS.name()
-    }
-
-    fn observe(&mut self, observation: &dyn Observation) -> Result<(), Violation> {
-        LOCKS.check(observation)
-    }
 }

@@ -10,12 +10,11 @@ use crate::runtime::tuning::Retries;
 use crate::runtime::{Boot, Context, Durability, Host, Needs, Protocol, driver, epoch, storage};
 use crate::system::{Address, Failure, Node, limit};
 
-use super::defects::Bug;
 use super::message::{Body, Decision, Packet, Reply, TransactionAnswer, Vote};
 use super::output::{Output, Record, TransactionEvent};
 use super::proof::CommitProof;
 use super::server::{Found, Identity, Server};
-use super::{PORT, Settings, TwoPhaseCommit};
+use super::{PORT, TwoPhaseCommit};
 
 /// The number of records after which a checkpoint replaces them.
 const CHECKPOINT: usize = 160;
@@ -25,12 +24,7 @@ const REPORT_INTERVAL: Duration = Duration::from_millis(200);
 const MESSAGES_PER_APPEND: u64 = 2;
 
 /// Runs a node until its process ends.
-pub async fn serve(node: Node, settings: Settings, bug: Option<Bug>) -> Result<(), Failure> {
-    serve_system(node, TwoPhaseCommit { settings, bug, has_fixed_ballot_limit: false }).await
-}
-
-/// Like [`serve`], but also for the defect that is not a variant of [`Bug`].
-pub(super) async fn serve_system(node: Node, system: TwoPhaseCommit) -> Result<(), Failure> {
+pub(super) async fn serve(node: Node, system: TwoPhaseCommit) -> Result<(), Failure> {
     let socket = node.bind(PORT)?;
     let opened = storage::open(&node.disk, None).await?;
     if system.settings.protocol == super::Protocol::ThreePhase
@@ -70,8 +64,7 @@ impl Protocol for ShardNode {
         }
 
         let identity = Identity { me: cx.host.me, nodes: cx.host.nodes(), epoch, seed: boot.chance.next_u64() };
-        let mut server =
-            Server::new(identity, system.settings, system.bug, found, cx.time.now).with_added_defect(&system);
+        let mut server = Server::new(identity, system.settings, system.bug, found, cx.time.now);
         server.tune(cx.host.terms.tuning);
         ShardNode { server, counts: Unhashed(Counts::since(cx.time.now)), out: Vec::new() }
     }

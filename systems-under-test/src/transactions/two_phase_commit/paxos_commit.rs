@@ -18,6 +18,7 @@ use crate::consensus::backoff;
 use crate::consensus::node_set::NodeSet;
 use crate::description::state::{ShowState, ShownState};
 
+use super::Bug;
 use super::message::{Ballot, Body, Horizon, Horizons, NodeId, Paxos, Timestamp, TransactionId, Vote};
 use super::output::{Accepted, Context, Record, TransactionEvent};
 
@@ -37,8 +38,7 @@ pub struct Acceptor {
     accepted: LiteMap<TransactionId, Accepted>,
     horizons: Horizons,
     rounds: BTreeMap<TransactionId, Round>,
-    /// Plants the defect `duelling-ballots`: the time limit of a ballot never grows.
-    pub(super) has_fixed_limit: bool,
+    bug: Option<Bug>,
 }
 
 /// The newest vote that an acceptor has accepted for each participant, with its ballot.
@@ -96,15 +96,9 @@ impl Acceptor {
         (me, nodes): (NodeId, NodeId),
         accepted: BTreeMap<TransactionId, Accepted>,
         horizons: Horizons,
+        bug: Option<Bug>,
     ) -> Acceptor {
-        Acceptor {
-            me,
-            nodes,
-            accepted: accepted.into_iter().collect(),
-            horizons,
-            rounds: BTreeMap::new(),
-            has_fixed_limit: false,
-        }
+        Acceptor { me, nodes, accepted: accepted.into_iter().collect(), horizons, rounds: BTreeMap::new(), bug }
     }
 
     /// Returns the records for a checkpoint.
@@ -158,7 +152,7 @@ impl Acceptor {
     /// Returns the time that a new ballot has before this node starts a higher one.
     fn time_limit(&self, backoff: Backoff, context: &mut Context) -> Duration {
         let mut factor = backoff::factor(backoff.failures, MAX_DOUBLINGS);
-        if self.has_fixed_limit && factor > 1 {
+        if self.bug == Some(Bug::DuellingBallots) && factor > 1 {
             // Planted defect: with slow disks or links, each ballot ends the one before.
             context.tell(TransactionEvent::DefectBit);
             factor = 1;
@@ -385,7 +379,7 @@ mod tests {
     }
 
     fn nodes() -> Vec<Acceptor> {
-        (0..3).map(|me| Acceptor::new((me, 3), BTreeMap::new(), Horizons::default())).collect()
+        (0..3).map(|me| Acceptor::new((me, 3), BTreeMap::new(), Horizons::default(), None)).collect()
     }
 
     fn yes_of(participant: NodeId, acceptors: &[NodeId]) -> Vec<(NodeId, NodeId, Paxos)> {

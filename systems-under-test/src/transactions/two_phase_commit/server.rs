@@ -17,7 +17,7 @@ use super::output::{Accepted, Context, CoordinatorState, Output, Record, ShardSt
 use super::participant::Participant;
 use super::paxos_commit::{Acceptor, FIRST};
 use super::replicated::Replicated;
-use super::{Protocol, Settings, TwoPhaseCommit};
+use super::{Protocol, Settings};
 
 /// The identity of a node's process.
 #[derive(Clone, Copy, Debug, Hash)]
@@ -96,7 +96,7 @@ impl Server {
             Protocol::ReplicatedLog => {
                 Consensus::Log(Box::new(Replicated::new((me, nodes), found.log, seed, &mut context)))
             }
-            Protocol::PaxosCommit => Consensus::Votes(Acceptor::new((me, nodes), found.accepted, horizons)),
+            Protocol::PaxosCommit => Consensus::Votes(Acceptor::new((me, nodes), found.accepted, horizons, bug)),
             Protocol::TwoPhase(_) | Protocol::ThreePhase => Consensus::None,
         };
         Server { me, context, own: VecDeque::new(), participant, coordinator, consensus }
@@ -112,14 +112,6 @@ impl Server {
     /// Sets the clients' retry policy, so that the coordinator gives up on steps before their client does.
     pub(super) fn expect_retries(&mut self, retries: Retries) {
         self.context.retries = retries;
-    }
-
-    /// Plants `duelling-ballots` if the system has that defect, which is not a variant of [`Bug`].
-    pub(super) fn with_added_defect(mut self, system: &TwoPhaseCommit) -> Server {
-        if let Consensus::Votes(acceptor) = &mut self.consensus {
-            acceptor.has_fixed_limit = system.has_fixed_ballot_limit;
-        }
-        self
     }
 
     /// Returns records that replace all earlier ones.

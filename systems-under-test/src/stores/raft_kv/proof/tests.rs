@@ -11,8 +11,7 @@ use crate::system::explored::Party;
 
 /// A cluster with its leader.
 fn elected() -> (Bench<RaftNode>, NodeId) {
-    let mut bench =
-        Bench::<RaftNode>::new(|_| Config { settings: Settings::reading(Reads::Log), bug: None, added_bug: None });
+    let mut bench = Bench::<RaftNode>::new(|_| Config { settings: Settings::reading(Reads::Log), bug: None });
     bench.run(1_000);
     let leader = (0..3).find(|node| bench.node(*node).server.raft().leads()).unwrap();
     (bench, leader)
