@@ -26,8 +26,8 @@ mod first;
 mod initial_by_key;
 mod last_reads;
 mod lists;
+mod question;
 mod refused;
-mod spec;
 mod stale_reads;
 mod subject;
 mod subset;
@@ -36,10 +36,10 @@ mod unconfirmed;
 
 use thiserror::Error;
 
-use crate::history::{EventPosition, Value};
+use crate::history::Value;
 use crate::invariants;
 use crate::levels::Level;
-use crate::model::{self, ModelSpec};
+use crate::model::{self, ModelName};
 use crate::transactions::{self, Workload};
 use crate::verdict::{Anomaly, Budget, Undecided, Verdict};
 use crate::{Fingerprint, History, causal, convergence};
@@ -47,37 +47,13 @@ use crate::{Fingerprint, History, causal, convergence};
 pub use crate::linearizability::settled;
 #[doc(hidden)]
 pub use admission::values_exceed;
-#[doc(hidden)]
-pub use first::wrong_operations;
 pub use first::{AllWrong, Wrong, all_wrong};
 pub use initial_by_key::InitialByKey;
 pub use last_reads::with_last_reads_only;
+pub use question::{Question, check, check_by_commits};
 pub(crate) use refused::RegisterWithResults;
-#[doc(hidden)]
-pub use spec::{Misfit, QuestionSpec};
-#[doc(hidden)]
-pub use subject::SubjectSpec;
 pub use subject::{Consistency, Subject, Unclear};
 pub use unconfirmed::Unconfirmed;
-
-/// A guarantee to check, and the options for checking it.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Question {
-    /// The kind of data that the history operates on.
-    pub subject: Subject,
-    /// The guarantee to check.
-    pub consistency: Consistency,
-    /// The initial value of registers and counters, by default nil and 0. A map may give each key its own: see
-    /// [`InitialByKey`].
-    pub initial: Option<Value>,
-    /// Assumptions about the version order of transactions.
-    pub transactions: transactions::Options,
-    /// Parameters of invariants.
-    pub invariants: invariants::Options,
-    /// For `eventual`: the event after which all replicas had time to converge. By default, the last reads of each key
-    /// are compared, and a fingerprint has `eventual` only if they are marked `final?`, or if nothing else holds.
-    pub quiet: Option<EventPosition>,
-}
 
 /// The verdict on a [`Question`], and everything decided along the way.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -111,35 +87,18 @@ pub enum DoesNotFit {
     Initial(Workload),
 }
 
-/// Checks a history. Levels that could not be decided within the budget are `unknown`.
-///
-/// # Errors
-/// If the history does not match the subject, or the guarantee cannot be checked for it.
-pub fn check(history: &History, question: &Question, budget: &Budget) -> Result<Answer, DoesNotFit> {
-    QuestionSpec::from(question).answer(history, budget).map_err(|misfit| misfit.about(question))
-}
-
-/// Checks transactions whose commit order is known: they committed in the order in which they completed, and each read
-/// from a snapshot taken at its start.
-///
-/// # Errors
-/// If the history does not match the subject, or the question does not name a transactional level.
-pub fn check_by_commits(history: &History, question: &Question) -> Result<Answer, DoesNotFit> {
-    QuestionSpec::from(question).answer_by_commits(history).map_err(|misfit| misfit.about(question))
-}
-
 impl Fingerprint {
     fn add_level(
         &mut self,
         history: &History,
-        subject: SubjectSpec,
+        subject: Subject,
         level: Level,
-        question: &QuestionSpec,
+        question: &Question,
         budget: &Budget,
     ) -> Result<(), DoesNotFit> {
         let initial = question.initial.as_ref();
         match subject {
-            SubjectSpec::Transactions(workload) if level.is_transactional() => {
+            Subject::Transactions(workload) if level.is_transactional() => {
                 let analysis = question.analysed(history, workload, Some(level), budget)?;
                 self.add_analysis(history, &analysis);
                 // Without real-time order, a real-time level reduces to its session level.
@@ -147,7 +106,7 @@ impl Fingerprint {
                     self.add(level, analysis.verdict(level));
                 }
             }
-            SubjectSpec::Objects(model) if level == Level::Linearizable => {
+            Subject::Objects(model) if level == Level::Linearizable => {
                 self.add(level, refused::linearizable(history, model, initial, budget)?);
             }
             _ if level == Level::Eventual => {
@@ -157,7 +116,7 @@ impl Fingerprint {
                 };
                 self.add(level, verdict);
             }
-            SubjectSpec::Transactions(Workload::ListAppend) => {
+            Subject::Transactions(Workload::ListAppend) => {
                 let near = Some(lists::near(level));
                 let analysis = question.analysed(history, Workload::ListAppend, near, budget)?;
                 self.add(level, lists::judge(history, level, &analysis, budget, &mut lists::Elements::default())?);
@@ -175,8 +134,8 @@ impl Fingerprint {
     fn add_objects(
         &mut self,
         history: &History,
-        model: &ModelSpec,
-        question: &QuestionSpec,
+        model: ModelName,
+        question: &Question,
         budget: &Budget,
     ) -> Result<(), DoesNotFit> {
         let initial = question.initial.as_ref();
@@ -211,8 +170,8 @@ impl Fingerprint {
     fn add_versioned(
         &mut self,
         history: &History,
-        model: &ModelSpec,
-        question: &QuestionSpec,
+        model: ModelName,
+        question: &Question,
         budget: &Budget,
     ) -> Result<(), DoesNotFit> {
         self.add(Level::Linearizable, refused::linearizable(history, model, question.initial.as_ref(), budget)?);
@@ -228,7 +187,7 @@ impl Fingerprint {
         &mut self,
         history: &History,
         workload: Workload,
-        question: &QuestionSpec,
+        question: &Question,
         budget: &Budget,
     ) -> Result<(), DoesNotFit> {
         let analysis = question.analysed(history, workload, None, budget)?;
@@ -286,33 +245,6 @@ impl Fingerprint {
             }
             None => Verdict::Valid,
         }
-    }
-}
-
-impl Question {
-    /// Creates a question with default options.
-    pub fn new(subject: Subject, consistency: Consistency) -> Question {
-        Question {
-            subject,
-            consistency,
-            initial: None,
-            transactions: transactions::Options::default(),
-            invariants: invariants::Options::default(),
-            quiet: None,
-        }
-    }
-
-    /// True if the history is judged as one of registers with versions, which its operations show.
-    pub fn has_versions(&self, history: &History) -> bool {
-        QuestionSpec::from(self).has_versions(history)
-    }
-
-    /// Checks the question itself, independently of any history.
-    ///
-    /// # Errors
-    /// If the guarantee cannot be checked for the subject, or the subject does not allow this initial value.
-    pub fn check(&self) -> Result<(), DoesNotFit> {
-        QuestionSpec::from(self).validate().map_err(|misfit| misfit.about(self))
     }
 }
 

@@ -101,7 +101,7 @@ pub fn check(
     initial: Option<&Value>,
     budget: Budget,
 ) -> Result<Verdict, ModelMismatch> {
-    (model.spec().check)(history, initial, budget)
+    (model.row().check)(history, initial, budget)
 }
 
 /// Checks registers, or a mutex as a register with two values.
@@ -387,7 +387,7 @@ fn threads_for(history: &History, budget: &Budget) -> usize {
 
 /// Given the anomalies `known` of one object, looks among the `others` for a violation that ends earlier, and returns
 /// the anomalies of the earliest. A long history is not searched again here:
-/// [`Answer::from_the_first`](crate::Answer::from_the_first) does that, with a budget of its own.
+/// [`Answer::earliest_first`](crate::Answer::earliest_first) does that, with a budget of its own.
 fn earliest_violation(
     history: &History,
     mut known: Vec<Anomaly>,

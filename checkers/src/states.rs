@@ -15,8 +15,8 @@ mod store;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use crate::check::{InitialByKey, QuestionSpec, SubjectSpec};
-use crate::model::{self, Among, Fit, ModelSpec, VersionedRegister};
+use crate::check::{InitialByKey, Question, Subject};
+use crate::model::{self, Fit, ModelName, VersionedRegister};
 use crate::sorting::SharedSort;
 use crate::{History, Operation, OperationId, Outcome, Value, ValueId};
 
@@ -61,14 +61,14 @@ pub(crate) enum Start<'a> {
 }
 
 impl<'a> Start<'a> {
-    fn of(history: &History, question: Option<&'a QuestionSpec>) -> Start<'a> {
+    fn of(history: &History, question: Option<&'a Question>) -> Start<'a> {
         let Some(question) = question else { return Start::Unknown };
         // The default of a model that was not checked says nothing about this history.
         if question.initial.is_none() && question.subject.model_kind().is_none() {
             return Start::Unknown;
         }
 
-        question.initial_by_key(history).map_or(Start::Same(question.initial.as_ref()), Start::ByKey)
+        InitialByKey::of(history, question).map_or(Start::Same(question.initial.as_ref()), Start::ByKey)
     }
 
     /// The value that was given for all keys.
@@ -85,7 +85,7 @@ impl<'a> Start<'a> {
 /// The model and the initial value are those of the question. If it names no model, the model is detected.
 pub fn key_states(
     history: &History,
-    question: Option<&QuestionSpec>,
+    question: Option<&Question>,
     proof: &[OperationId],
     limit: usize,
 ) -> Vec<KeyStates> {
@@ -94,11 +94,11 @@ pub fn key_states(
     }
 
     let start = Start::of(history, question);
-    if let Some(SubjectSpec::Objects(model)) = question.map(|question| question.subject) {
+    if let Some(Subject::Objects(model)) = question.map(|question| question.subject) {
         return under_model(history, model, start, proof, limit);
     }
 
-    let Ok(model) = model::fit(history, Among::All) else { return Vec::new() };
+    let Ok(model) = model::fit(history) else { return Vec::new() };
     let states = under_model(history, model, start, proof, limit);
     if is_ambiguous(model) && !states.iter().all(KeyStates::is_legal) {
         return Vec::new();
@@ -107,18 +107,18 @@ pub fn key_states(
 }
 
 /// True if detection cannot distinguish the model from another one, which may allow other results.
-fn is_ambiguous(model: &ModelSpec) -> bool {
-    ModelSpec::all().any(|other| matches!(other.fit, Fit::Never) && other.functions == model.functions)
+fn is_ambiguous(model: ModelName) -> bool {
+    ModelName::all().any(|other| matches!(other.row().fit, Fit::Never) && other.functions() == model.functions())
 }
 
 fn under_model(
     history: &History,
-    model: &ModelSpec,
+    model: ModelName,
     start: Start<'_>,
     proof: &[OperationId],
     limit: usize,
 ) -> Vec<KeyStates> {
-    let Some(new_machine) = model.states else { return Vec::new() };
+    let Some(new_machine) = model.row().states else { return Vec::new() };
     // The arguments and results of such registers are not their values.
     if model.is_register() && VersionedRegister::of(history, None).is_some() {
         return Vec::new();
@@ -178,14 +178,14 @@ mod tests {
 
     /// The same for a checked model, and operations one after the other: function, argument and result.
     fn checked(model: &str, initial: Option<Value>, operations: &[[&str; 3]]) -> Vec<String> {
-        let subject = SubjectSpec::Objects(ModelSpec::named(model).expect("the model exists"));
-        let question = QuestionSpec { initial, ..QuestionSpec::new(subject, Consistency::Level(Level::Linearizable)) };
+        let subject = Subject::Objects(ModelName::from_name(model).expect("the model exists"));
+        let question = Question { initial, ..Question::new(subject, Consistency::Level(Level::Linearizable)) };
         let timed =
             operations.iter().zip(0..).map(|(&[f, argument, result], n)| (0, 2 * n, 2 * n + 1, f, argument, result));
         states_for(Some(&question), &timed.collect::<Vec<_>>())
     }
 
-    fn states_for(question: Option<&QuestionSpec>, operations: &[(u32, u32, u32, &str, &str, &str)]) -> Vec<String> {
+    fn states_for(question: Option<&Question>, operations: &[(u32, u32, u32, &str, &str, &str)]) -> Vec<String> {
         let mut events = Vec::new();
         for (process, from, to, function, argument, result) in operations {
             let event = |kind: &str, value: &str| {
@@ -269,8 +269,7 @@ mod tests {
 
     #[test]
     fn an_invariant_implies_no_initial_value() {
-        let bank =
-            QuestionSpec::new(SubjectSpec::Invariant(crate::invariants::Invariant::Bank), Consistency::Invariant);
+        let bank = Question::new(Subject::Invariant(crate::invariants::Invariant::Bank), Consistency::Invariant);
         assert_eq!(states_for(Some(&bank), &[(0, 1, 2, "read", "null", "[5,5]")]), ["[5 5]"]);
     }
 

@@ -59,7 +59,7 @@ mod turning;
 
 use askama::Template;
 use shakedown_checkers::History;
-use shakedown_checkers::check::QuestionSpec;
+use shakedown_checkers::check::Question;
 
 use crate::explain::diagram::{Diagram, steps};
 use crate::explain::explanation::Explanation;
@@ -165,7 +165,7 @@ pub fn render_checked(page: &RunPage<'_>, reading: &[String], has_skipped: bool)
 #[non_exhaustive]
 pub enum Source<'a> {
     /// With the question whose model and initial value the page uses.
-    History(Option<&'a QuestionSpec>),
+    History(Option<&'a Question>),
     /// A log of events, which has neither latencies nor a model.
     Log,
 }

@@ -8,24 +8,24 @@ use crate::invariants::Invariant;
 use crate::model::ModelKind;
 use crate::verdict::Budget;
 
-use super::{QuestionSpec, SubjectSpec};
+use super::{Question, Subject};
 
 /// Returns the reason if the budget does not allow the check.
-pub(super) fn refusal(history: &History, question: &QuestionSpec, budget: &Budget) -> Option<String> {
+pub(super) fn refusal(history: &History, question: &Question, budget: &Budget) -> Option<String> {
     // Bytes for each operation, and the size of the tables of elements relative to the values. Both are rounded from
     // measurements of the peak memory.
     let (each, tables) = match question.subject {
-        SubjectSpec::Transactions(_) => return None,
-        SubjectSpec::Objects(model) if model.kind == ModelKind::Mutex => (0, 0),
-        SubjectSpec::Objects(model) if model.is_register() && !question.has_versions(history) => (0, 0),
-        SubjectSpec::Invariant(Invariant::Bank) if !question.invariants.linearizable => (32, 0),
-        SubjectSpec::Invariant(Invariant::Counter | Invariant::Monotonic | Invariant::Staleness) => (96, 0),
-        SubjectSpec::Invariant(Invariant::Kafka) => (128, 1),
-        SubjectSpec::Objects(model) if model.kind == ModelKind::Store => (1_024, 1),
-        SubjectSpec::Objects(_) | SubjectSpec::Invariant(_) => (288, 0),
+        Subject::Transactions(_) => return None,
+        Subject::Objects(model) if model.kind() == ModelKind::Mutex => (0, 0),
+        Subject::Objects(model) if model.is_register() && !question.has_versions(history) => (0, 0),
+        Subject::Invariant(Invariant::Bank) if !question.invariants.linearizable => (32, 0),
+        Subject::Invariant(Invariant::Counter | Invariant::Monotonic | Invariant::Staleness) => (96, 0),
+        Subject::Invariant(Invariant::Kafka) => (128, 1),
+        Subject::Objects(model) if model.kind() == ModelKind::Store => (1_024, 1),
+        Subject::Objects(_) | Subject::Invariant(_) => (288, 0),
     };
     let is_late = budget.deadline.is_some_and(|deadline| Instant::now() > deadline);
-    if is_late && matches!(question.subject, SubjectSpec::Invariant(_)) {
+    if is_late && matches!(question.subject, Subject::Invariant(_)) {
         return Some("the time limit was reached before the check began: allow more time (--max-seconds)".to_owned());
     }
     exceeds(history, history.len() * each, 1 + tables, budget)

@@ -6,7 +6,7 @@
 use crate::history::StoreFunction;
 use crate::{Anomaly, Budget, Consistency, History, Level, Operation, OperationId, Outcome, Value, Verdict};
 
-use super::{QuestionSpec, refused};
+use super::{Question, check, refused};
 
 /// The number of failed operations that are tried, of those whose argument the answer shows, and of the others.
 const TRIED: usize = 4;
@@ -14,7 +14,7 @@ const TRIED: usize = 4;
 /// The longest history in which the others are tried, such as the increments of a counter.
 const SHORT: usize = 10_000;
 
-pub(super) fn add(anomaly: &mut Anomaly, wrong: Operation<'_>, question: &QuestionSpec, budget: &Budget) {
+pub(super) fn add(anomaly: &mut Anomaly, wrong: Operation<'_>, question: &Question, budget: &Budget) {
     let history = wrong.history();
     if wrong.outcome() != Outcome::Ok
         || anomaly.operations().iter().any(|id| history.operation(*id).outcome() == Outcome::Fail)
@@ -37,7 +37,7 @@ pub(super) fn add(anomaly: &mut Anomaly, wrong: Operation<'_>, question: &Questi
     anomaly.sources.dedup();
 }
 
-fn observed_by(wrong: Operation<'_>, anomaly: &Anomaly, question: &QuestionSpec, budget: &Budget) -> Vec<OperationId> {
+fn observed_by(wrong: Operation<'_>, anomaly: &Anomaly, question: &Question, budget: &Budget) -> Vec<OperationId> {
     let history = wrong.history();
     let earlier = history.operations().take_while(|one| one.invoked() < wrong.completed());
     let failed = earlier.filter(|one| {
@@ -87,7 +87,7 @@ fn with_unknown_outcomes(
     history: &History,
     writes: &[OperationId],
     anomaly: &Anomaly,
-    question: &QuestionSpec,
+    question: &Question,
     budget: &Budget,
 ) -> Option<Verdict> {
     let known = match question.consistency {
@@ -95,7 +95,7 @@ fn with_unknown_outcomes(
         _ => history.clone(),
     };
     let short = Budget { configurations: budget.configurations.min(10_000 + 4 * known.len() as u64), ..*budget };
-    Some(question.answer(&known.forgetting(|id| writes.contains(&id)), &short).ok()?.verdict)
+    Some(check(&known.forgetting(|id| writes.contains(&id)), question, &short).ok()?.verdict)
 }
 
 /// True if the answer has a part of a value, and does not only repeat it from its request.

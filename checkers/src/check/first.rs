@@ -18,14 +18,12 @@ use crate::history::{EventPosition, Operation, OperationId, Outcome, ValueId};
 use crate::invariants::{self, Invariant};
 use crate::levels::Level;
 use crate::model::set::elements;
-use crate::model::{ModelKind, ModelName, ModelSpec};
+use crate::model::{ModelKind, ModelName};
 use crate::sorting::SharedSort;
 use crate::verdict::{Anomaly, Budget, Verdict};
 
 use super::subset::Subset;
-use super::{
-    Answer, Consistency, Question, QuestionSpec, SubjectSpec, failed_writes, initial_by_key, refused, stale_reads,
-};
+use super::{Answer, Consistency, Question, Subject, check, failed_writes, initial_by_key, refused, stale_reads};
 
 /// An operation that no legal order explains.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,14 +47,7 @@ impl Answer {
     /// Searches for the earliest violation and puts it first. For a fingerprint, does so for each of the weakest levels
     /// that are violated.
     #[must_use]
-    pub fn from_the_first(self, history: &History, question: &Question, budget: &Budget) -> Answer {
-        self.earliest_first(history, &question.into(), budget)
-    }
-
-    /// Like [`Answer::from_the_first`], for a decoded question.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn earliest_first(mut self, history: &History, question: &QuestionSpec, budget: &Budget) -> Answer {
+    pub fn earliest_first(mut self, history: &History, question: &Question, budget: &Budget) -> Answer {
         if self.verdict.anomalies().is_empty() {
             return self;
         }
@@ -65,7 +56,7 @@ impl Answer {
         if question.consistency == Consistency::Fingerprint && !self.fingerprint.just_above().is_empty() {
             let levels: Vec<Level> = self.fingerprint.just_above().into_iter().map(|(level, _)| level).collect();
             for level in levels {
-                let question = QuestionSpec { consistency: Consistency::Level(level), ..question.clone() };
+                let question = Question { consistency: Consistency::Level(level), ..question.clone() };
                 put_earliest_first(self.fingerprint.verdict_mut(level), history, &question, budget);
             }
             self.verdict = self.fingerprint.overall();
@@ -75,7 +66,7 @@ impl Answer {
     }
 }
 
-fn put_earliest_first(verdict: Option<&mut Verdict>, history: &History, question: &QuestionSpec, budget: &Budget) {
+fn put_earliest_first(verdict: Option<&mut Verdict>, history: &History, question: &Question, budget: &Budget) {
     let Some(Verdict::Invalid(anomalies)) = verdict else { return };
     if let Some(search) = PrefixSearch::of(question, history) {
         *anomalies = search.first(history, std::mem::take(anomalies), &for_prefixes(budget, history, question));
@@ -86,9 +77,9 @@ fn put_earliest_first(verdict: Option<&mut Verdict>, history: &History, question
     // For plain registers and transactions, an aborted read is an anomaly with a name of its own.
     let names_aborted_reads = match question.subject {
         _ if question.external.is_some() => false,
-        SubjectSpec::Objects(model) => model.is_register() && !question.has_versions(history),
-        SubjectSpec::Transactions(_) => true,
-        SubjectSpec::Invariant(_) => false,
+        Subject::Objects(model) => model.is_register() && !question.has_versions(history),
+        Subject::Transactions(_) => true,
+        Subject::Invariant(_) => false,
     };
     if !names_aborted_reads
         && let Some(first) = anomalies.first_mut()
@@ -100,9 +91,9 @@ fn put_earliest_first(verdict: Option<&mut Verdict>, history: &History, question
 }
 
 /// A stale answer of a store is found without a search, so a hard prefix must not delay the verdict.
-fn for_prefixes(budget: &Budget, history: &History, question: &QuestionSpec) -> Budget {
+fn for_prefixes(budget: &Budget, history: &History, question: &Question) -> Budget {
     match question.subject {
-        SubjectSpec::Objects(model) if model.kind == ModelKind::Store || model.variant == Some(ModelName::Etcd) => {
+        Subject::Objects(model) if model.kind() == ModelKind::Store || model == ModelName::Etcd => {
             Budget { configurations: budget.configurations.min(10_000 + 16 * history.len() as u64), ..*budget }
         }
         _ => *budget,
@@ -112,18 +103,13 @@ fn for_prefixes(budget: &Budget, history: &History, question: &QuestionSpec) -> 
 /// Finds the wrong operations, one for each violation. If the subject does not allow this search, returns one for each
 /// anomaly of the answer instead.
 pub fn all_wrong(history: &History, question: &Question, answer: &Answer, budget: &Budget) -> AllWrong {
-    wrong_operations(history, &question.into(), answer, budget)
-}
-
-/// Like [`all_wrong`], for a decoded question.
-pub fn wrong_operations(history: &History, question: &QuestionSpec, answer: &Answer, budget: &Budget) -> AllWrong {
     let found = answer.verdict.anomalies();
     let translated = initial_by_key::translated(history, question);
     let (history, question) = translated.as_ref().map_or((history, question), |both| (&both.0, &both.1));
     let search = PrefixSearch { question };
     let mut all = match question.subject {
         _ if found.is_empty() => AllWrong { operations: Vec::new(), is_complete: true },
-        SubjectSpec::Objects(model)
+        Subject::Objects(model)
             if (model.is_register() || is_queue(model)) && search.are_linearizable() && history.has_real_time() =>
         {
             let is_plain = model.is_register() && !question.has_versions(history);
@@ -132,12 +118,12 @@ pub fn wrong_operations(history: &History, question: &QuestionSpec, answer: &Ans
                 if is_plain && is_long { stale_reads::find(history, question.initial.as_ref()) } else { vec![] };
             beside(stale, history, &|rest| search.all_of_objects(rest, budget))
         }
-        SubjectSpec::Invariant(invariant @ (Invariant::Bank | Invariant::Counter | Invariant::Staleness)) => {
+        Subject::Invariant(invariant @ (Invariant::Bank | Invariant::Counter | Invariant::Staleness)) => {
             let wrong = invariants::wrong_reads(history, invariant, &question.invariants).into_iter();
             let wrong = wrong.map(|anomaly| Wrong { operation: anomaly.proof[0], anomaly }).collect();
             beside(wrong, history, &|rest| search.all(rest, budget))
         }
-        SubjectSpec::Objects(_) | SubjectSpec::Transactions(_) if matches!(question.consistency, Consistency::Level(level) if level != Level::Eventual) => {
+        Subject::Objects(_) | Subject::Transactions(_) if matches!(question.consistency, Consistency::Level(level) if level != Level::Eventual) => {
             search.all(history, budget)
         }
         _ => {
@@ -164,8 +150,8 @@ fn beside(mut known: Vec<Wrong>, history: &History, search: &dyn Fn(&History) ->
 }
 
 /// True for containers from which operations take elements.
-fn is_queue(model: &ModelSpec) -> bool {
-    matches!(model.kind, ModelKind::Queue | ModelKind::Stack)
+fn is_queue(model: ModelName) -> bool {
+    matches!(model.kind(), ModelKind::Queue | ModelKind::Stack)
 }
 
 /// The operation to blame: the last one in the proof that returned a result, otherwise the last that succeeded.
@@ -199,7 +185,7 @@ fn rename_future_read(history: &History, anomaly: &mut Anomaly) {
 
 /// Corrects the name of an anomaly if its element was taken or put in later. The anomaly was found in a prefix of the
 /// history that did not contain these operations.
-fn rename_unfinished(history: &History, model: &ModelSpec, anomaly: &mut Anomaly) {
+fn rename_unfinished(history: &History, model: ModelName, anomaly: &mut Anomaly) {
     let proof = anomaly.proof.iter().map(|id| history.operation(*id));
     let elements: Vec<_> =
         proof.flat_map(|one| [one.argument_id(), one.result_id()].map(|value| (one.key_id(), value))).collect();
@@ -211,7 +197,7 @@ fn rename_unfinished(history: &History, model: &ModelSpec, anomaly: &mut Anomaly
     let mut others = history.operations().filter(|one| one.outcome() != Outcome::Fail);
     let is_put = others.any(|one| is_element(one, one.argument_id()));
     let name = match anomaly.name {
-        "lost-element" if is_taken && model.kind == ModelKind::Stack => "lifo-violation",
+        "lost-element" if is_taken && model.kind() == ModelKind::Stack => "lifo-violation",
         "lost-element" if is_taken => "fifo-violation",
         "never-enqueued" if is_put => "dequeued-before-enqueued",
         "never-pushed" if is_put => "popped-before-pushed",
@@ -238,7 +224,7 @@ fn rename_late_element(history: &History, anomaly: &mut Anomaly) {
 
 /// Searches the prefixes of a history for violations of one guarantee.
 struct PrefixSearch<'a> {
-    question: &'a QuestionSpec,
+    question: &'a Question,
 }
 
 /// The longest history in which the first violation is searched for, if short prefixes are checked faster than long
@@ -250,12 +236,12 @@ const LONGEST_IF_SLOW: usize = 20_000;
 
 impl PrefixSearch<'_> {
     /// Returns `None` if a valid history may have an invalid prefix, or if the search would take too long.
-    fn of<'a>(question: &'a QuestionSpec, history: &History) -> Option<PrefixSearch<'a>> {
+    fn of<'a>(question: &'a Question, history: &History) -> Option<PrefixSearch<'a>> {
         let is_searchable = match (question.subject, question.consistency) {
             (_, Consistency::Level(Level::Eventual)) => false,
             // A prefix has operations without an output, which a user's model need not expect.
             _ if question.external.is_some() => false,
-            (SubjectSpec::Objects(_), Consistency::Level(Level::Linearizable)) => true,
+            (Subject::Objects(_), Consistency::Level(Level::Linearizable)) => true,
             (_, Consistency::Level(Level::StrictSerializable)) => history.len() <= LONGEST,
             (_, Consistency::Level(_)) => history.len() <= LONGEST_IF_SLOW,
             _ => false,
@@ -268,16 +254,16 @@ impl PrefixSearch<'_> {
     }
 
     fn are_registers(&self) -> bool {
-        self.are_linearizable() && matches!(self.question.subject, SubjectSpec::Objects(model) if model.is_register())
+        self.are_linearizable() && matches!(self.question.subject, Subject::Objects(model) if model.is_register())
     }
 
     /// The anomalies of a history, or an error if it could not be decided.
     fn anomalies_of(&self, history: &History, budget: &Budget) -> Result<Vec<Anomaly>, ()> {
         let verdict = match self.question.subject {
-            SubjectSpec::Objects(model) if self.are_linearizable() && self.question.external.is_none() => {
+            Subject::Objects(model) if self.are_linearizable() && self.question.external.is_none() => {
                 refused::linearizable(history, model, self.question.initial.as_ref(), budget).map_err(|_| ())?
             }
-            _ => self.question.answer(history, budget).map_err(|_| ())?.verdict,
+            _ => check(history, self.question, budget).map_err(|_| ())?.verdict,
         };
         match verdict {
             Verdict::Invalid(anomalies) => Ok(anomalies),
@@ -331,7 +317,7 @@ impl PrefixSearch<'_> {
         }
         if first.is_empty() {
             first = known;
-        } else if !matches!(self.question.subject, SubjectSpec::Objects(_)) {
+        } else if !matches!(self.question.subject, Subject::Objects(_)) {
             // The other anomalies of transactions are kept, because they show which levels are violated.
             first.retain(|anomaly| anomaly.end(history) == until);
             let is_new = |anomaly: &Anomaly| first.iter().all(|one| one.name != anomaly.name);
@@ -340,10 +326,10 @@ impl PrefixSearch<'_> {
         }
         match self.question.subject {
             _ if self.are_registers() => first.iter_mut().for_each(|anomaly| rename_future_read(history, anomaly)),
-            SubjectSpec::Objects(model) if is_queue(model) => {
+            Subject::Objects(model) if is_queue(model) => {
                 first.iter_mut().for_each(|anomaly| rename_unfinished(history, model, anomaly));
             }
-            SubjectSpec::Objects(model) if model.kind == ModelKind::Set => {
+            Subject::Objects(model) if model.kind() == ModelKind::Set => {
                 first.iter_mut().for_each(|anomaly| rename_late_element(history, anomaly));
             }
             _ => {}

@@ -10,7 +10,7 @@ use crate::history::{Item, Operation, Value};
 use crate::model::{ModelKind, VersionedRegister};
 use crate::transactions::Workload;
 
-use super::{Question, QuestionSpec, SubjectSpec};
+use super::{Question, Subject};
 
 /// The initial values of keys. All other keys begin as nil.
 #[derive(Clone, Debug)]
@@ -26,22 +26,14 @@ impl<'a> InitialByKey<'a> {
     /// Returns the initial values if the question has a map that names a key of the history. A map that names no key,
     /// or that some operation reads or writes as a whole, is the one initial value of all keys.
     pub fn of(history: &History, question: &'a Question) -> Option<InitialByKey<'a>> {
-        InitialByKey::of_subject(history, question.subject.into(), question.initial.as_ref())
-    }
-
-    pub(crate) fn of_subject(
-        history: &History,
-        subject: SubjectSpec,
-        initial: Option<&'a Value>,
-    ) -> Option<InitialByKey<'a>> {
-        let Some(whole @ Value::Map(entries)) = initial else { return None };
-        let has_registers = match subject {
-            SubjectSpec::Objects(model) if model.kind == ModelKind::MultiRegister => true,
-            SubjectSpec::Objects(model) => model.is_register() && VersionedRegister::of(history, None).is_none(),
-            subject => subject == SubjectSpec::Transactions(Workload::RwRegister),
+        let Some(whole @ Value::Map(entries)) = &question.initial else { return None };
+        let has_registers = match question.subject {
+            Subject::Objects(model) if model.kind() == ModelKind::MultiRegister => true,
+            Subject::Objects(model) => model.is_register() && VersionedRegister::of(history, None).is_none(),
+            subject => subject == Subject::Transactions(Workload::RwRegister),
         };
         let initial = InitialByKey { values: entries.iter().map(|(key, value)| (name(key), value)).collect() };
-        if subject.model_kind() == Some(ModelKind::Store) {
+        if question.subject.model_kind() == Some(ModelKind::Store) {
             return Some(initial);
         }
 
@@ -73,21 +65,14 @@ impl<'a> InitialByKey<'a> {
     }
 }
 
-impl QuestionSpec {
-    /// See [`InitialByKey::of`].
-    pub fn initial_by_key(&self, history: &History) -> Option<InitialByKey<'_>> {
-        InitialByKey::of_subject(history, self.subject, self.initial.as_ref())
-    }
-}
-
 /// Translates a question with an initial value for each key into one with a single initial value.
-pub(super) fn translated(history: &History, question: &QuestionSpec) -> Option<(History, QuestionSpec)> {
+pub(super) fn translated(history: &History, question: &Question) -> Option<(History, Question)> {
     // A store computes with its values, and takes the map itself.
     if question.subject.model_kind() == Some(ModelKind::Store) {
         return None;
     }
 
-    let history = question.initial_by_key(history)?.marked(history);
+    let history = InitialByKey::of(history, question)?.marked(history);
     Some((history, question.starting_at(marker())))
 }
 

@@ -6,7 +6,7 @@
 use crate::History;
 use crate::history::{Operation, Outcome, Value};
 use crate::linearizability;
-use crate::model::{Call, Model, ModelKind, ModelMismatch, ModelSpec, VersionedRegister};
+use crate::model::{Call, Model, ModelKind, ModelMismatch, ModelName, VersionedRegister};
 use crate::verdict::{Budget, Verdict};
 
 use super::subset::Subset;
@@ -29,7 +29,7 @@ pub(super) fn without(history: &History) -> Option<Subset> {
 /// Checks objects for linearizability; for registers, including the observation of each refused `cas`.
 pub(super) fn linearizable(
     history: &History,
-    model: &ModelSpec,
+    model: ModelName,
     initial: Option<&Value>,
     budget: &Budget,
 ) -> Result<Verdict, ModelMismatch> {
@@ -38,15 +38,15 @@ pub(super) fn linearizable(
 
 fn with_refusals(
     history: &History,
-    model: &ModelSpec,
+    model: ModelName,
     initial: Option<&Value>,
     budget: &Budget,
 ) -> Result<Verdict, ModelMismatch> {
-    let knows_refusals = || model.kind == ModelKind::Store || VersionedRegister::of(history, None).is_some();
+    let knows_refusals = || model.kind() == ModelKind::Store || VersionedRegister::of(history, None).is_some();
     let Some(subset) = without(history).filter(|_| !knows_refusals()) else {
-        return (model.check)(history, initial, *budget);
+        return (model.row().check)(history, initial, *budget);
     };
-    let verdict = subset.translate((model.check)(&subset.history, initial, *budget)?);
+    let verdict = subset.translate((model.row().check)(&subset.history, initial, *budget)?);
     let has_refused_cas = model.is_register() && history.operations().any(|o| o.function() == "cas" && is_refused(o));
     if verdict != Verdict::Valid || !has_refused_cas {
         return Ok(verdict);

@@ -20,7 +20,7 @@ use crate::transactions::Workload;
 use crate::verdict::Verdict;
 use crate::words::counted;
 
-use super::{Answer, Consistency, Question, QuestionSpec, SubjectSpec};
+use super::{Answer, Consistency, Question, Subject};
 
 /// The acknowledged writes that no read confirms. Each write of a transaction counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -37,29 +37,21 @@ pub struct Unconfirmed {
 
 impl Unconfirmed {
     /// Counts the unconfirmed writes of a history that has this answer.
-    pub fn of(history: &History, question: &Question, answer: &Answer) -> Unconfirmed {
-        Unconfirmed::count(history, &question.into(), answer)
-    }
-
-    /// Like [`Unconfirmed::of`], for a decoded question.
-    #[doc(hidden)]
-    pub fn count(history: &History, question: &QuestionSpec, answer: &Answer) -> Unconfirmed {
+    pub fn count(history: &History, question: &Question, answer: &Answer) -> Unconfirmed {
         let is_valid = *answer.verdict() == Verdict::Valid;
         // These levels hold only if nothing is lost.
         let is_strict =
             matches!(question.consistency, Consistency::Level(Level::Linearizable | Level::StrictSerializable));
         let (has_writes, has_values) = match question.subject {
-            SubjectSpec::Transactions(_) => (true, true),
-            SubjectSpec::Objects(model) if model.is_register() => {
-                (true, VersionedRegister::of(history, None).is_none())
-            }
-            SubjectSpec::Objects(model) if model.kind == ModelKind::Set => {
+            Subject::Transactions(_) => (true, true),
+            Subject::Objects(model) if model.is_register() => (true, VersionedRegister::of(history, None).is_none()),
+            Subject::Objects(model) if model.kind() == ModelKind::Set => {
                 (true, history.operations().all(|operation| matches!(operation.function(), "add" | "read")))
             }
-            SubjectSpec::Objects(model) => {
-                (matches!(model.kind, ModelKind::Strings | ModelKind::MultiRegister | ModelKind::Counter), false)
+            Subject::Objects(model) => {
+                (matches!(model.kind(), ModelKind::Strings | ModelKind::MultiRegister | ModelKind::Counter), false)
             }
-            SubjectSpec::Invariant(Invariant::Set | Invariant::SetFull | Invariant::Counter) => (true, false),
+            Subject::Invariant(Invariant::Set | Invariant::SetFull | Invariant::Counter) => (true, false),
             _ => (false, false),
         };
         let mut found = Unconfirmed::default();
@@ -90,7 +82,7 @@ impl Unconfirmed {
         lost.into_iter().chain(unread).collect()
     }
 
-    fn add_lost(&mut self, history: &History, question: &QuestionSpec) {
+    fn add_lost(&mut self, history: &History, question: &Question) {
         let mut finals = final_reads(history, question);
         if finals.is_empty() {
             return;
@@ -120,14 +112,14 @@ impl Unconfirmed {
 }
 
 /// True if a read shows all earlier writes, not only the last.
-fn has_elements(subject: SubjectSpec) -> bool {
-    subject == SubjectSpec::Transactions(Workload::ListAppend) || subject.model_kind() == Some(ModelKind::Set)
+fn has_elements(subject: Subject) -> bool {
+    subject == Subject::Transactions(Workload::ListAppend) || subject.model_kind() == Some(ModelKind::Set)
 }
 
-fn describe(operation: Operation<'_>, write: &Access<'_>, subject: SubjectSpec) -> String {
+fn describe(operation: Operation<'_>, write: &Access<'_>, subject: Subject) -> String {
     let verb = match subject {
-        SubjectSpec::Transactions(Workload::ListAppend) => "appended",
-        SubjectSpec::Objects(model) if model.kind == ModelKind::Set => "added",
+        Subject::Transactions(Workload::ListAppend) => "appended",
+        Subject::Objects(model) if model.kind() == ModelKind::Set => "added",
         _ => "wrote",
     };
     let place = if write.key == Item::Nil { String::new() } else { format!(" to key {}", write.key) };
@@ -141,7 +133,7 @@ fn backwards(history: &History) -> impl Iterator<Item = Operation<'_>> {
 }
 
 /// Counts the acknowledged writes after which no read of their key began.
-fn unread(history: &History, subject: SubjectSpec) -> usize {
+fn unread(history: &History, subject: Subject) -> usize {
     let (mut last_reads, mut unread) = (Vec::<EventPosition>::new(), 0);
     // Going backwards, all reads that began after a write are known when it is reached.
     let mut visit = |operation: Operation<'_>, key: ValueId, is_write: bool| {
@@ -155,7 +147,7 @@ fn unread(history: &History, subject: SubjectSpec) -> usize {
         }
     };
     let are_objects =
-        !matches!(subject, SubjectSpec::Transactions(_)) && subject.model_kind() != Some(ModelKind::MultiRegister);
+        !matches!(subject, Subject::Transactions(_)) && subject.model_kind() != Some(ModelKind::MultiRegister);
     let [read, write] = ["read", "write"].map(|name| history.id_of(&Value::text(name)).filter(|_| are_objects));
     let has_refusals = history.id_of(&Value::Bool(false)).is_some();
     let mut keys = Interner::default();
@@ -190,7 +182,7 @@ impl FinalReads {
     }
 }
 
-fn final_reads(history: &History, question: &QuestionSpec) -> FxHashMap<Value, FinalReads> {
+fn final_reads(history: &History, question: &Question) -> FxHashMap<Value, FinalReads> {
     let mut last_write = 0;
     for operation in backwards(history) {
         if operation.completed() > last_write {
@@ -229,7 +221,7 @@ struct Access<'a> {
     value: Item<'a>,
 }
 
-fn for_each_access<'a>(operation: Operation<'a>, subject: SubjectSpec, mut visit: impl FnMut(Access<'a>)) {
+fn for_each_access<'a>(operation: Operation<'a>, subject: Subject, mut visit: impl FnMut(Access<'a>)) {
     let item = |id| operation.history().item(id);
     let function = operation.function();
     if function == "txn" || subject.model_kind() == Some(ModelKind::MultiRegister) {

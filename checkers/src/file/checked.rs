@@ -2,7 +2,7 @@
 
 use super::doubts::Reading;
 use super::operation_counts::OperationCounts;
-use crate::check::{QuestionSpec, Unconfirmed};
+use crate::check::{Question, Unconfirmed};
 use crate::history::{Account, NEVER, OpenQuestion, Stake};
 use crate::{Anomaly, Answer, Budget, Consistency, History, Level, Operation, Undecided, Verdict};
 
@@ -27,7 +27,7 @@ pub struct Checked {
     pub guessed: Option<&'static str>,
     /// `None` if the history was not judged.
     #[doc(hidden)]
-    pub question: Option<QuestionSpec>,
+    pub question: Option<Question>,
     /// The limits for further questions about the history.
     #[doc(hidden)]
     pub budget: Budget,

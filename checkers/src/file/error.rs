@@ -4,7 +4,7 @@ use std::path::Path;
 
 use thiserror::Error;
 
-use crate::check::{DoesNotFit, Misfit};
+use crate::check::DoesNotFit;
 use crate::history::ReadError;
 
 /// Begins a further line of an error. Text from a file can imitate it, but gets no more than an item of the list.
@@ -60,14 +60,14 @@ impl From<ReadError> for CheckError {
 }
 
 #[doc(hidden)]
-impl From<Misfit> for CheckError {
-    fn from(error: Misfit) -> CheckError {
+impl From<DoesNotFit> for CheckError {
+    fn from(error: DoesNotFit) -> CheckError {
         match error {
-            Misfit::NotDecided(subject, consistency) => {
+            DoesNotFit::NotDecided(subject, consistency) => {
                 let problem = format!("cannot check {} for {}", consistency.name(), subject.name());
                 CheckError::new(ErrorKind::Options, format!("{problem}: expected --consistency {}", subject.decided()))
             }
-            Misfit::Input(DoesNotFit::Initial(workload)) => {
+            DoesNotFit::Initial(workload) => {
                 let problem = format!("--initial: the lists of {} are always empty at first", workload.name());
                 CheckError::new(ErrorKind::Options, problem)
             }

@@ -10,7 +10,7 @@ use super::operation_counts::OperationCounts;
 use super::source::{self, is_repeatable};
 use super::{CheckError, CheckOptions, Checked, ErrorKind, Request};
 use crate::history::{Account, Next, ReadError, Reader};
-use crate::model::ModelSpec;
+use crate::model::ModelName;
 use crate::{History, Level, Operation, ValueId};
 
 /// The state of the check of a growing file.
@@ -147,7 +147,7 @@ impl<'a> Growing<'a> {
         source::check(&self.request.with_partial(true), self.file).is_ok_and(|whole| match whole.kind() {
             VerdictKind::Valid => true,
             VerdictKind::Invalid => false,
-            VerdictKind::Unknown => whole.model == Some(ModelSpec::store().name),
+            VerdictKind::Unknown => whole.model == Some(ModelName::Store.name()),
         })
     }
 

@@ -2,10 +2,10 @@
 
 use shakedown_history::internal::parse_value;
 
-use crate::check::SubjectSpec;
+use crate::check::Subject;
 use crate::history::{Item, ValueId};
 use crate::invariants::Invariant;
-use crate::model::{Initial, ModelSpec};
+use crate::model::{Initial, ModelName};
 use crate::{History, Value};
 
 /// The initial value with the type that the history uses. A shell removes the quotes of `--initial "0"`, so the number
@@ -37,20 +37,20 @@ fn encoding(object: &Value, item: Item<'_>) -> Option<Value> {
 }
 
 /// The initial values that a subject accepts.
-pub(super) fn accepted(subject: SubjectSpec) -> Initial {
+pub(super) fn accepted(subject: Subject) -> Initial {
     match subject {
-        SubjectSpec::Objects(model) => model.initial,
-        SubjectSpec::Invariant(Invariant::Counter | Invariant::Staleness) => Initial::Number,
+        Subject::Objects(model) => model.initial(),
+        Subject::Invariant(Invariant::Counter | Invariant::Staleness) => Initial::Number,
         // For lists, `--initial` has its own error message.
-        SubjectSpec::Transactions(_) => Initial::Any,
+        Subject::Transactions(_) => Initial::Any,
         _ => Initial::Fixed,
     }
 }
 
 /// Lists the models that accept an initial value.
 pub(super) fn models() -> String {
-    let models = ModelSpec::all().filter(|model| model.initial != Initial::Fixed);
-    let names: Vec<&str> = models.map(|model| model.name).collect();
+    let models = ModelName::all().filter(|model| model.initial() != Initial::Fixed);
+    let names: Vec<&str> = models.map(|model| model.name()).collect();
     format!("{}, rw-register or staleness", names.join(", "))
 }
 

@@ -6,7 +6,9 @@ use super::doubts::Reading;
 use super::operation_counts::{OperationCounts, without_written_values};
 use super::options::StartedModel;
 use super::{CheckError, Checked, ErrorKind, Request, initial, micro_operations, names, stricter};
-use crate::check::{Misfit, QuestionSpec, SubjectSpec, Unclear, Unconfirmed, with_last_reads_only};
+use crate::check::{
+    DoesNotFit, Question, Subject, Unclear, Unconfirmed, check, check_by_commits, with_last_reads_only,
+};
 use crate::invariants::Invariant;
 use crate::model::ModelKind;
 use crate::{Answer, Budget, History, Value, Verdict};
@@ -17,7 +19,7 @@ const SEARCH_FOR_THE_FIRST: Duration = Duration::from_secs(10);
 /// A history in the notation of its model, with the question about it.
 pub(super) struct Prepared {
     pub history: History,
-    pub question: QuestionSpec,
+    pub question: Question,
     earlier_reads: usize,
 }
 
@@ -58,7 +60,7 @@ impl Request {
         Checked {
             answer: Answer::undecided(reason),
             history: History::default(),
-            model: self.subject.map(SubjectSpec::name),
+            model: self.subject.map(Subject::name),
             consistency: self.consistency(),
             unconfirmed: Unconfirmed::default(),
             reading: Reading::default(),
@@ -92,7 +94,7 @@ impl Request {
 
         let all = history.len();
         if self.converges(&history, subject) {
-            subject = SubjectSpec::Invariant(Invariant::Counter);
+            subject = Subject::Invariant(Invariant::Counter);
             history = with_last_reads_only(&history);
         }
 
@@ -109,8 +111,8 @@ impl Request {
     }
 
     /// Also returns the subject, if the user or the original names imply one.
-    fn with_known_names(&self, history: History) -> (History, Option<SubjectSpec>) {
-        if self.subject.and_then(SubjectSpec::model_kind) == Some(ModelKind::Store) {
+    fn with_known_names(&self, history: History) -> (History, Option<Subject>) {
+        if self.subject.and_then(Subject::model_kind) == Some(ModelKind::Store) {
             return (names::with_pairs(history), self.subject);
         }
 
@@ -120,7 +122,7 @@ impl Request {
     }
 
     /// True if only the last reads count, as for the counters of Maelstrom.
-    fn converges(&self, history: &History, subject: SubjectSpec) -> bool {
+    fn converges(&self, history: &History, subject: Subject) -> bool {
         self.options.model.as_deref().is_some_and(names::converges)
             || self.guessed_all() && names::is_converging_counter(history, subject)
     }
@@ -129,17 +131,17 @@ impl Request {
     fn decide(
         &self,
         history: &History,
-        question: &QuestionSpec,
+        question: &Question,
         counts: &OperationCounts,
         budget: &Budget,
-    ) -> Result<Answer, Misfit> {
+    ) -> Result<Answer, DoesNotFit> {
         let mut answer = if self.options.by_commits {
-            question.answer_by_commits(history)?
+            check_by_commits(history, question)?
         } else if history.has_commit_order() {
             // Some levels do not depend on the recorded starts and commits, and are checked as usual.
-            question.answer_by_commits(history).or_else(|_| question.answer(history, budget))?
+            check_by_commits(history, question).or_else(|_| check(history, question, budget))?
         } else {
-            question.answer(history, budget)?
+            check(history, question, budget)?
         };
         if let Some(most) = self.options.max_lost {
             answer = answer.with_losses_allowed(most);
@@ -162,7 +164,7 @@ impl Request {
     fn doubt_about_pass(
         &self,
         history: &History,
-        subject: SubjectSpec,
+        subject: Subject,
         counts: &OperationCounts,
         budget: &Budget,
     ) -> Option<String> {

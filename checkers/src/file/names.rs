@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::check::SubjectSpec;
+use crate::check::Subject;
 use crate::history::Item;
 use crate::invariants::Invariant;
 use crate::model::{ModelKind, ModelName};
@@ -44,13 +44,13 @@ const SYNONYMS: [(&str, &str); 25] = [
 const DELETES: [&str; 3] = ["del", "delete", "remove"];
 
 /// Maps the workload names of Maelstrom.
-pub(super) fn of_maelstrom(name: &str) -> Option<SubjectSpec> {
+pub(super) fn of_maelstrom(name: &str) -> Option<Subject> {
     Some(match name {
-        "broadcast" | "g-set" => SubjectSpec::Invariant(Invariant::SetFull),
-        "g-counter" | "pn-counter" => SubjectSpec::Invariant(Invariant::Counter),
-        "lin-kv" | "seq-kv" | "lww-kv" => SubjectSpec::Objects(ModelName::Kv.spec()),
-        "txn-list-append" => SubjectSpec::Transactions(Workload::ListAppend),
-        "txn-rw-register" => SubjectSpec::Transactions(Workload::RwRegister),
+        "broadcast" | "g-set" => Subject::Invariant(Invariant::SetFull),
+        "g-counter" | "pn-counter" => Subject::Invariant(Invariant::Counter),
+        "lin-kv" | "seq-kv" | "lww-kv" => Subject::Objects(ModelName::Kv),
+        "txn-list-append" => Subject::Transactions(Workload::ListAppend),
+        "txn-rw-register" => Subject::Transactions(Workload::RwRegister),
         _ => return None,
     })
 }
@@ -61,7 +61,7 @@ pub(super) fn converges(name: &str) -> bool {
 }
 
 /// True for a counter with reads that are marked `final?`, which only workloads of converging replicas have.
-pub(super) fn is_converging_counter(history: &History, subject: SubjectSpec) -> bool {
+pub(super) fn is_converging_counter(history: &History, subject: Subject) -> bool {
     subject.model_kind() == Some(ModelKind::Counter) && history.operations().any(Operation::is_final)
 }
 
@@ -69,9 +69,9 @@ pub(super) fn is_converging_counter(history: &History, subject: SubjectSpec) -> 
 /// imply one. *Cost:* almost none if the models know the names already.
 pub(super) fn known(
     history: History,
-    asked: Option<SubjectSpec>,
+    asked: Option<Subject>,
     consistency: Option<Consistency>,
-) -> (History, Option<SubjectSpec>) {
+) -> (History, Option<Subject>) {
     let history = in_lower_case(history);
     if holds_transactions(&history) {
         let names: BTreeSet<&str> = history.operations().map(|operation| operation.function()).collect();
@@ -80,7 +80,7 @@ pub(super) fn known(
     }
     let is_there = |name: &str| history.id_of(&Value::text(name)).is_some();
     let is_wanted = |other: &str, usual: &str| match asked {
-        Some(SubjectSpec::Objects(model)) => !model.supports(other) && model.supports(usual),
+        Some(Subject::Objects(model)) => !model.supports(other) && model.supports(usual),
         _ => true,
     };
     let writes_nil = |name: &str| {
@@ -90,14 +90,13 @@ pub(super) fn known(
     let found =
         SYNONYMS.iter().filter(|(other, usual)| is_there(other) && is_wanted(other, usual) && writes_nil(other));
     let found: Vec<_> = found.map(|(other, usual)| ((*other).to_owned(), (*usual).to_owned())).collect();
-    let is_known =
-        || asked.is_none() && SubjectSpec::guess(&history, consistency).is_ok() && !is_of_other_values(&history);
+    let is_known = || asked.is_none() && Subject::guess(&history, consistency).is_ok() && !is_of_other_values(&history);
     if found.is_empty() || is_known() {
         return (history, asked);
     }
     // A gossiped value must become visible on all nodes, but not immediately.
     let is_broadcast = asked.is_none() && consistency.is_none() && is_there("broadcast");
-    (history.renamed(&found), asked.or(is_broadcast.then_some(SubjectSpec::Invariant(Invariant::SetFull))))
+    (history.renamed(&found), asked.or(is_broadcast.then_some(Subject::Invariant(Invariant::SetFull))))
 }
 
 /// Rewrites the argument of `cas` as `[expected new]` where it is an object such as `{"old":1,"new":2}`.
@@ -212,7 +211,7 @@ mod tests {
     use super::*;
     use crate::history::read;
 
-    fn functions(events: &[(&str, &str)], asked: Option<SubjectSpec>) -> (Vec<String>, Option<SubjectSpec>) {
+    fn functions(events: &[(&str, &str)], asked: Option<Subject>) -> (Vec<String>, Option<Subject>) {
         let line = |(function, value): &(&str, &str)| {
             ["invoke", "ok"]
                 .map(|kind| format!("{{\"process\":0,\"type\":\"{kind}\",\"f\":\"{function}\",\"value\":{value}}}\n"))
@@ -259,13 +258,13 @@ mod tests {
 
     #[test]
     fn synonyms_apply_only_to_unknown_names() {
-        let string_kv = Some(SubjectSpec::Objects(ModelName::StringKv.spec()));
+        let string_kv = Some(Subject::Objects(ModelName::StringKv));
         for (events, asked, names) in [
             ([("put", "1"), ("get", "1")], None, ["write", "read"]),
             ([("PUT", "1"), ("Get", "1")], None, ["write", "read"]),
             ([("put", "\"a\""), ("get", "\"a\"")], None, ["put", "get"]),
             ([("put", "1"), ("get", "1")], string_kv, ["put", "get"]),
-            ([("put", "\"a\""), ("get", "\"a\"")], Some(SubjectSpec::Objects(ModelName::Kv.spec())), ["write", "read"]),
+            ([("put", "\"a\""), ("get", "\"a\"")], Some(Subject::Objects(ModelName::Kv)), ["write", "read"]),
             ([("lock", "null"), ("unlock", "null")], None, ["acquire", "release"]),
             ([("del", "null"), ("get", "null")], None, ["write", "read"]),
             ([("del", "7"), ("get", "null")], None, ["del", "read"]),
@@ -275,6 +274,6 @@ mod tests {
             assert_eq!(functions(&events, asked), (names.map(str::to_owned).to_vec(), asked), "{events:?}");
         }
         let (names, subject) = functions(&[("broadcast", "1"), ("read", "[1]")], None);
-        assert_eq!((names.concat(), subject), ("addread".to_owned(), Some(SubjectSpec::Invariant(Invariant::SetFull))));
+        assert_eq!((names.concat(), subject), ("addread".to_owned(), Some(Subject::Invariant(Invariant::SetFull))));
     }
 }

@@ -7,7 +7,7 @@ use super::judge::Prepared;
 use super::{CheckError, CheckOptions, Request, stores};
 use crate::History;
 use crate::history::{Account, OpenQuestion};
-use crate::model::ModelSpec;
+use crate::model::ModelName;
 
 /// The text of the mapping under which [`check_file`](super::check_file) reads a file with these options.
 pub fn propose(file: &Path, options: &CheckOptions) -> Result<String, CheckError> {
@@ -41,7 +41,7 @@ fn questions(request: &Request, history: History, account: &mut Account) -> Vec<
         if question.subject.model_kind().is_some() {
             model = Some(question.subject.name());
         }
-        if initial.is_none() && question.subject.name() == ModelSpec::store().name {
+        if initial.is_none() && question.subject.name() == ModelName::Store.name() {
             missing = stores::blank(&history);
         }
     }

@@ -7,10 +7,10 @@ use rustc_hash::FxBuildHasher;
 
 use super::questions::Names;
 use super::{CheckError, CheckOptions, ErrorKind, initial, names, stores};
-use crate::check::{QuestionSpec, SubjectSpec, Unclear};
+use crate::check::{Question, Subject, Unclear};
 use crate::history::{Account, OpenQuestion, ReadOptions, Reader, Stake, Target};
 use crate::invariants::Invariant;
-use crate::model::{Initial, ModelKind, ModelSpec};
+use crate::model::{Initial, ModelKind, ModelName};
 use crate::transactions::Workload;
 use crate::{Consistency, History, Level, Value};
 
@@ -19,7 +19,7 @@ pub(super) struct Request {
     /// The user's options, and those that they imply.
     pub options: CheckOptions,
     /// `None` if the model must be guessed.
-    pub subject: Option<SubjectSpec>,
+    pub subject: Option<Subject>,
     /// True if the model is `store` although the user did not say so.
     pub has_become_store: bool,
 }
@@ -42,11 +42,11 @@ impl Request {
         }
 
         let subject = match &options.model {
-            _ if options.model_program.is_some() => Some(SubjectSpec::Objects(ModelSpec::external())),
+            _ if options.model_program.is_some() => Some(Subject::Objects(ModelName::External)),
             Some(name) => Some(subject(name, options.consistency)?),
             None => None,
         };
-        let target = match subject.and_then(SubjectSpec::model_kind) {
+        let target = match subject.and_then(Subject::model_kind) {
             _ if options.model_program.is_some() => Target::Raw,
             Some(ModelKind::Store) => Target::Store,
             _ => Target::Plain,
@@ -95,7 +95,7 @@ impl Request {
     pub fn fitted(&self, history: History, account: &mut Account) -> (Request, History) {
         let mut request = self.clone();
         let mut history = if self.needs_store(&history, account) {
-            request.subject = Some(SubjectSpec::Objects(ModelSpec::store()));
+            request.subject = Some(Subject::Objects(ModelName::Store));
             request.has_become_store = true;
             if self.reader().mapping().is_some_and(|mapping| mapping.missing().is_none())
                 && stores::are_counters(account)
@@ -125,7 +125,7 @@ impl Request {
         questions: &mut Vec<OpenQuestion>,
         account: &Account,
         history: &History,
-        checked: &QuestionSpec,
+        checked: &Question,
     ) {
         let empty_read = self.reader().mapping().and_then(|mapping| stores::empty_read(mapping, history, checked));
         for unused in stores::unused_parts(account, history, checked).into_iter().chain(empty_read) {
@@ -153,8 +153,8 @@ impl Request {
         matches!(self.consistency(), Consistency::Level(Level::Linearizable | Level::StrictSerializable)) && !has_owners
     }
 
-    pub fn guess(&self, history: &History) -> Result<SubjectSpec, Unclear> {
-        SubjectSpec::guess(history, self.options.consistency)
+    pub fn guess(&self, history: &History) -> Result<Subject, Unclear> {
+        Subject::guess(history, self.options.consistency)
     }
 
     /// Says which parts of the request had to be guessed.
@@ -181,8 +181,8 @@ impl Request {
     }
 
     /// Builds the question for the checkers.
-    pub fn question(&self, subject: SubjectSpec, has_real_time: bool) -> QuestionSpec {
-        let mut question = QuestionSpec::new(subject, self.options.consistency.unwrap_or(subject.usual(has_real_time)));
+    pub fn question(&self, subject: Subject, has_real_time: bool) -> Question {
+        let mut question = Question::new(subject, self.options.consistency.unwrap_or(subject.usual(has_real_time)));
         question.initial = self.options.initial.clone();
         // Only a store tells a missing key from one that has its initial value.
         if subject.model_kind() != Some(ModelKind::Store)
@@ -197,11 +197,11 @@ impl Request {
     }
 
     /// Rejects options that do not apply to the subject and would be ignored.
-    pub fn refuse_unused_options(&self, subject: SubjectSpec) -> Result<(), CheckError> {
+    pub fn refuse_unused_options(&self, subject: Subject) -> Result<(), CheckError> {
         let CheckOptions { initial, transactions, invariants: given, max_lost, .. } = &self.options;
-        let of = |invariants: &[Invariant]| matches!(subject, SubjectSpec::Invariant(one) if invariants.contains(&one));
-        let of_registers = subject == SubjectSpec::Transactions(Workload::RwRegister);
-        let of_transactions = matches!(subject, SubjectSpec::Transactions(_));
+        let of = |invariants: &[Invariant]| matches!(subject, Subject::Invariant(one) if invariants.contains(&one));
+        let of_registers = subject == Subject::Transactions(Workload::RwRegister);
+        let of_transactions = matches!(subject, Subject::Transactions(_));
 
         let accepted = initial::accepted(subject);
         if matches!(initial, Some(Value::Map(_))) && accepted == Initial::Number {
@@ -259,14 +259,14 @@ impl Request {
 
 /// Resolves the name of a model. Some names are ambiguous without the requested guarantee: a set is both an object and
 /// an invariant.
-fn subject(name: &str, consistency: Option<Consistency>) -> Result<SubjectSpec, CheckError> {
+fn subject(name: &str, consistency: Option<Consistency>) -> Result<Subject, CheckError> {
     if let Some(subject) = names::of_maelstrom(name) {
         return Ok(subject);
     }
 
-    let workload = Workload::from_name(name).map(SubjectSpec::Transactions);
-    let objects = ModelSpec::named(name).map(SubjectSpec::Objects);
-    let invariant = Invariant::from_name(name).map(SubjectSpec::Invariant);
+    let workload = Workload::from_name(name).map(Subject::Transactions);
+    let objects = ModelName::from_name(name).map(Subject::Objects);
+    let invariant = Invariant::from_name(name).map(Subject::Invariant);
     let found = match consistency {
         Some(Consistency::Invariant) => invariant.or(workload).or(objects),
         _ => workload.or(objects).or(invariant),
@@ -279,7 +279,7 @@ fn subject(name: &str, consistency: Option<Consistency>) -> Result<SubjectSpec, 
 
 /// The names of all models of histories.
 pub fn model_names() -> Vec<&'static str> {
-    let objects = ModelSpec::all().map(|model| model.name);
+    let objects = ModelName::all().map(|model| model.name());
     let workloads = Workload::ALL.iter().map(|workload| workload.name());
     let invariants = Invariant::ALL.iter().map(|invariant| invariant.name());
     let names: IndexSet<&str, FxBuildHasher> = objects.chain(workloads).chain(invariants).collect();

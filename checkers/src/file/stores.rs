@@ -6,7 +6,7 @@ use std::collections::HashSet;
 use shakedown_history::internal::is_zero;
 
 use super::{CheckOptions, Request, names};
-use crate::check::{QuestionSpec, SubjectSpec};
+use crate::check::{Question, Subject};
 use crate::history::{Account, Mapping, OpenQuestion, Outcome, StoreFunction};
 use crate::model::{ModelKind, ModelName};
 use crate::{Consistency, History, Level, Operation, Value};
@@ -18,7 +18,7 @@ pub(super) fn is_needed(history: &History, account: &Account, request: &Request)
     let asked = request.subject;
     let CheckOptions { consistency, initial, .. } = &request.options;
     let (consistency, initial) = (*consistency, initial.as_ref());
-    if asked.and_then(SubjectSpec::model_kind) == Some(ModelKind::Store) {
+    if asked.and_then(Subject::model_kind) == Some(ModelKind::Store) {
         return false;
     }
 
@@ -30,7 +30,7 @@ pub(super) fn is_needed(history: &History, account: &Account, request: &Request)
     let are_strings = has_only(&[Get, Put, Append]);
     let are_plain = are_strings || has_only(&[Get, Put, Cas, Delete]) || has_only(&[Get, Increment, Decrement]);
     let has_more = beyond.has_fields || beyond.has_parts || !beyond.results.is_empty();
-    let is_of_string_kv = beyond.functions.iter().all(|name| ModelName::StringKv.spec().supports(&name.to_lowercase()));
+    let is_of_string_kv = beyond.functions.iter().all(|name| ModelName::StringKv.supports(&name.to_lowercase()));
     let needs_empty_text = || {
         !is_of_string_kv
             && reads_empty_text(history)
@@ -59,13 +59,11 @@ pub(super) fn is_needed(history: &History, account: &Account, request: &Request)
     }
 
     let (history, subject) = names::known(history.clone(), asked, consistency);
-    let Ok(subject) = subject.map_or_else(|| SubjectSpec::guess(&history, consistency), Ok) else {
+    let Ok(subject) = subject.map_or_else(|| Subject::guess(&history, consistency), Ok) else {
         return !names::grows_lists(&history);
     };
     match subject.model_kind() {
-        Some(ModelKind::Register) => {
-            beyond.has_fields || !QuestionSpec::new(subject, linearizable).has_versions(&history)
-        }
+        Some(ModelKind::Register) => beyond.has_fields || !Question::new(subject, linearizable).has_versions(&history),
         kind => matches!(kind, Some(ModelKind::Strings | ModelKind::Counter)),
     }
 }
@@ -154,7 +152,7 @@ fn is_get(operation: &Operation<'_>) -> bool {
 }
 
 /// The first read that found nothing, if the model takes that for an answer that was not recorded, as Jepsen does.
-pub(super) fn empty_read(mapping: &Mapping, history: &History, checked: &QuestionSpec) -> Option<OpenQuestion> {
+pub(super) fn empty_read(mapping: &Mapping, history: &History, checked: &Question) -> Option<OpenQuestion> {
     if !mapping.has_opaque_values() || !matches!(checked.subject.model_kind()?, ModelKind::Set | ModelKind::Counter) {
         return None;
     }
@@ -162,7 +160,7 @@ pub(super) fn empty_read(mapping: &Mapping, history: &History, checked: &Questio
 }
 
 /// The arguments and results that a check of objects has not used.
-pub(super) fn unused_parts(account: &Account, history: &History, checked: &QuestionSpec) -> Vec<OpenQuestion> {
+pub(super) fn unused_parts(account: &Account, history: &History, checked: &Question) -> Vec<OpenQuestion> {
     let kind = match checked.subject.model_kind() {
         // The rules of workloads and transactions have notations of their own.
         None | Some(ModelKind::MultiRegister) => return Vec::new(),

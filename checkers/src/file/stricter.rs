@@ -4,31 +4,28 @@
 //! For example, the rule for comments allows late reads, and the one for long forks allows stale reads. A user who
 //! records a set or transactions in the same form expects more.
 
-use crate::check::{QuestionSpec, SubjectSpec};
+use crate::check::{Question, Subject, check};
 use crate::invariants::Invariant;
 use crate::transactions::Workload;
 use crate::{Budget, Consistency, History, Level, Verdict};
 
 /// Explains why the guess may be wrong, and how to name what was recorded.
-pub(super) fn doubt(history: &History, guessed: SubjectSpec, budget: &Budget) -> Option<String> {
+pub(super) fn doubt(history: &History, guessed: Subject, budget: &Budget) -> Option<String> {
     let (names, stronger, means): (&[[&str; 2]], _, _) = match guessed {
-        SubjectSpec::Invariant(Invariant::Comments) => (
+        Subject::Invariant(Invariant::Comments) => (
             &[["write", "add"]],
-            QuestionSpec::new(SubjectSpec::Invariant(Invariant::SetFull), Consistency::Invariant),
+            Question::new(Subject::Invariant(Invariant::SetFull), Consistency::Invariant),
             "--model comments accepts that; for a set, --rename OLD=NEW maps the function that adds an element to `add`",
         ),
-        SubjectSpec::Invariant(Invariant::LongFork) => (
+        Subject::Invariant(Invariant::LongFork) => (
             &[["write", "txn"], ["read", "txn"]],
-            QuestionSpec::new(
-                SubjectSpec::Transactions(Workload::RwRegister),
-                Consistency::Level(Level::StrictSerializable),
-            ),
+            Question::new(Subject::Transactions(Workload::RwRegister), Consistency::Level(Level::StrictSerializable)),
             "--model long-fork accepts that; for transactions, --rename OLD=NEW maps their functions to `txn`",
         ),
         _ => return None,
     };
     let names: Vec<_> = names.iter().map(|[old, new]| ((*old).to_owned(), (*new).to_owned())).collect();
-    let answer = stronger.answer(&history.clone().renamed(&names), budget).ok()?;
+    let answer = check(&history.clone().renamed(&names), &stronger, budget).ok()?;
     match answer.verdict() {
         Verdict::Invalid(anomalies) => {
             let sentence = &anomalies.first()?.sentence;
@@ -56,7 +53,7 @@ mod tests {
                 })
                 .collect();
             let history = read("h", text.as_bytes()).expect("the history is well-formed");
-            doubt(&history, SubjectSpec::Invariant(Invariant::Comments), &Budget::default())
+            doubt(&history, Subject::Invariant(Invariant::Comments), &Budget::default())
         };
         assert_eq!(doubted("[1,2]"), None);
         assert!(doubted("[1]").is_some_and(|doubt| doubt.contains("--model comments accepts that")));

@@ -6,7 +6,7 @@ use thiserror::Error;
 use crate::History;
 use crate::history::{Operation, Outcome, Value, ValueId};
 
-use super::{ModelName, ModelSpec};
+use super::ModelName;
 
 /// No built-in model fits a history.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -51,21 +51,7 @@ pub(crate) enum Fit {
     WithKeys,
     WithoutKeys,
     /// Other models have these functions too, and the results decide between them.
-    ByResults(fn(&History, &Usage<'_>) -> Result<&'static ModelSpec, NoModel>),
-}
-
-/// The models that detection may choose.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Among {
-    All,
-    /// Those that a [`ModelName`] can express.
-    Variants,
-}
-
-impl Among {
-    fn includes(self, model: &ModelSpec) -> bool {
-        self == Among::All || model.variant.is_some()
-    }
+    ByResults(fn(&History, &Usage<'_>) -> Result<ModelName, NoModel>),
 }
 
 /// The functions that a history uses.
@@ -93,8 +79,8 @@ impl<'a> Usage<'a> {
         Usage { counts: counts.collect(), has_keys }
     }
 
-    fn is_candidate(&self, model: &ModelSpec) -> bool {
-        match model.fit {
+    fn is_candidate(&self, model: ModelName) -> bool {
+        match model.row().fit {
             Fit::Never => false,
             Fit::Always | Fit::ByResults(_) => true,
             Fit::WithKeys => self.has_keys,
@@ -102,54 +88,54 @@ impl<'a> Usage<'a> {
         }
     }
 
-    fn is_supported_by(&self, model: &ModelSpec) -> bool {
+    fn is_supported_by(&self, model: ModelName) -> bool {
         self.counts.iter().all(|(function, _)| model.supports(function))
     }
 
-    fn supported_operations(&self, model: &ModelSpec) -> usize {
+    fn supported_operations(&self, model: ModelName) -> usize {
         self.counts.iter().filter(|(function, _)| model.supports(function)).map(|(_, count)| count).sum()
     }
 
     /// The error for a history that no model supports.
     fn unsupported(&self) -> NoModel {
-        let candidates = ModelName::ALL.into_iter().filter(|model| self.is_candidate(model.spec()));
+        let candidates = ModelName::all().filter(|model| self.is_candidate(*model));
         // Reversed, because `max_by_key` returns the last of equal items.
-        let nearest = candidates.rev().max_by_key(|model| self.supported_operations(model.spec()));
+        let nearest = candidates.rev().max_by_key(|model| self.supported_operations(*model));
         let nearest = nearest.unwrap_or(ModelName::Register);
 
         let functions = self.counts.iter().map(|(function, _)| *function);
         let mut unknown: Vec<String> =
-            functions.filter(|function| !nearest.spec().supports(function)).map(str::to_owned).collect();
+            functions.filter(|function| !nearest.supports(function)).map(str::to_owned).collect();
         unknown.sort_unstable();
         NoModel::Unknown { unknown, nearest }
     }
 }
 
-pub(crate) fn fit(history: &History, among: Among) -> Result<&'static ModelSpec, NoModel> {
+pub(crate) fn fit(history: &History) -> Result<ModelName, NoModel> {
     if history.is_empty() {
         return Err(NoModel::Empty);
     }
 
     let usage = Usage::of(history);
-    let mut candidates = ModelSpec::all().filter(|model| among.includes(model) && usage.is_candidate(model));
-    let first = candidates.find(|model| usage.is_supported_by(model)).ok_or_else(|| usage.unsupported())?;
+    let mut candidates = ModelName::all().filter(|model| usage.is_candidate(*model));
+    let first = candidates.find(|model| usage.is_supported_by(*model)).ok_or_else(|| usage.unsupported())?;
 
-    let Fit::ByResults(choose) = first.fit else { return Ok(first) };
-    let chosen = choose(history, &usage)?;
-    Ok(if among.includes(chosen) { chosen } else { first })
+    match first.row().fit {
+        Fit::ByResults(choose) => choose(history, &usage),
+        _ => Ok(first),
+    }
 }
 
-pub(super) fn mutex_or_fenced(history: &History, _: &Usage<'_>) -> Result<&'static ModelSpec, NoModel> {
+pub(super) fn mutex_or_fenced(history: &History, _: &Usage<'_>) -> Result<ModelName, NoModel> {
     let has_tokens = answers(history, "acquire").any(|token| matches!(token, Value::Int(_)));
-    let model = if has_tokens { ModelName::FencedMutex } else { ModelName::Mutex };
-    Ok(model.spec())
+    Ok(if has_tokens { ModelName::FencedMutex } else { ModelName::Mutex })
 }
 
 /// Both models have `add` and `read`.
-pub(super) fn set_or_counter(history: &History, usage: &Usage<'_>) -> Result<&'static ModelSpec, NoModel> {
-    let counter = ModelName::Counter.spec();
+pub(super) fn set_or_counter(history: &History, usage: &Usage<'_>) -> Result<ModelName, NoModel> {
+    let counter = ModelName::Counter;
     if !usage.is_supported_by(counter) || !answers(history, "read").any(|answer| matches!(answer, Value::Int(_))) {
-        return Ok(ModelName::Set.spec());
+        return Ok(ModelName::Set);
     }
 
     let has_lists = answers(history, "read").any(|answer| matches!(answer, Value::List(_) | Value::Map(_)));
@@ -174,7 +160,7 @@ mod tests {
                 .join("\n")
         };
         let text: Vec<String> = operations.iter().map(line).collect();
-        ModelName::fit(&read("test", text.join("\n").as_bytes()).expect("it is a history"))
+        fit(&read("test", text.join("\n").as_bytes()).expect("it is a history"))
     }
 
     #[test]
@@ -203,6 +189,6 @@ mod tests {
             missing.to_string(),
             "no model supports the function `foo` together with the others; nearest: register supports read, write"
         );
-        assert_eq!(ModelName::fit(&History::default()), Err(NoModel::Empty));
+        assert_eq!(fit(&History::default()), Err(NoModel::Empty));
     }
 }

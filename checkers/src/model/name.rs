@@ -1,13 +1,13 @@
-//! The public names of the built-in models. The enum is exhaustive, so it gains no variant: a new model is only a row
-//! in `table.rs`.
+//! The names of the built-in models. `table.rs` has a row for each.
 
-use crate::History;
-
-use super::{Among, ModelSpec, NoModel};
+use super::row::Row;
+use super::table::MODELS;
+use super::{Initial, ModelKind};
 
 /// The built-in models. If a history has keys, each key is an object of its own, except for
 /// [`MultiRegister`](ModelName::MultiRegister).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
 pub enum ModelName {
     /// A register with `read` and `write`.
     Register,
@@ -45,75 +45,60 @@ pub enum ModelName {
     Counter,
     /// The store of etcd, with the requests of its robustness tests.
     Etcd,
+    /// Keys with conditions, results of writes, etags and revisions.
+    Store,
+    /// The model that another program computes.
+    #[doc(hidden)]
+    External,
 }
 
 impl ModelName {
-    /// All models, in the order of listings.
-    pub const ALL: [ModelName; 18] = [
-        ModelName::Register,
-        ModelName::CasRegister,
-        ModelName::Kv,
-        ModelName::StringKv,
-        ModelName::MultiRegister,
-        ModelName::Mutex,
-        ModelName::OwnerMutex,
-        ModelName::ReentrantMutex,
-        ModelName::FencedMutex,
-        ModelName::ReentrantFencedMutex,
-        ModelName::Semaphore,
-        ModelName::FifoQueue,
-        ModelName::UnorderedQueue,
-        ModelName::Stack,
-        ModelName::PriorityQueue,
-        ModelName::Set,
-        ModelName::Counter,
-        ModelName::Etcd,
-    ];
-
-    /// The name on the command line.
-    pub fn name(self) -> &'static str {
-        self.spec().name
-    }
-
-    /// A one-line description.
-    pub fn summary(self) -> &'static str {
-        self.spec().summary
+    /// All built-in models, in the order of listings.
+    pub fn all() -> impl DoubleEndedIterator<Item = ModelName> + Clone {
+        MODELS.iter().map(|row| row.model).filter(|model| *model != ModelName::External)
     }
 
     /// Returns the model with this name. `queue` is short for `fifo-queue`.
     pub fn from_name(name: &str) -> Option<ModelName> {
-        ModelSpec::named(name)?.variant
+        let name = if name == "queue" { "fifo-queue" } else { name };
+        ModelName::all().find(|model| model.name() == name)
+    }
+
+    /// The name on the command line.
+    pub fn name(self) -> &'static str {
+        self.row().name
+    }
+
+    /// A one-line description.
+    pub fn summary(self) -> &'static str {
+        self.row().summary
     }
 
     /// The functions that the model supports.
     pub fn functions(self) -> &'static [&'static str] {
-        self.spec().functions
+        self.row().functions
     }
 
     /// True for models of independent registers with `read`, `write` and `cas`.
     pub fn is_register(self) -> bool {
-        self.spec().is_register()
+        self.kind() == ModelKind::Register
     }
 
-    /// Returns the model that fits the operations of a history. [`fit`](ModelName::fit) also returns the reason if none
-    /// does.
-    pub fn guess(history: &History) -> Option<ModelName> {
-        ModelName::fit(history).ok()
-    }
-
-    /// Returns the model that fits the operations of a history, by their functions. If several models support these,
-    /// the results decide.
-    ///
-    /// # Errors
-    /// The functions that no model supports, and the nearest model.
-    pub fn fit(history: &History) -> Result<ModelName, NoModel> {
-        let model = super::fit(history, Among::Variants)?;
-        Ok(model.variant.expect("only models with a variant were candidates"))
-    }
-
-    /// The row of this model.
+    /// Selects further analyses.
     #[doc(hidden)]
-    pub fn spec(self) -> &'static ModelSpec {
-        ModelSpec::all().find(|model| model.variant == Some(self)).expect("each variant has a row")
+    pub fn kind(self) -> ModelKind {
+        self.row().kind
+    }
+
+    pub(crate) fn initial(self) -> Initial {
+        self.row().initial
+    }
+
+    pub(crate) fn supports(self, function: &str) -> bool {
+        self.functions().contains(&function)
+    }
+
+    pub(crate) fn row(self) -> &'static Row {
+        &MODELS[self as usize]
     }
 }

@@ -1,6 +1,6 @@
 //! The table of the built-in models. `check --model`, detection, listings and pages all read it.
 //!
-//! A new model is a file that implements [`Model`](super::Model), and a row at the end with `variant: None`.
+//! A new model is a file that implements [`Model`](super::Model), a variant of [`ModelName`], and a row.
 
 use crate::linearizability::{
     check_any_store, check_containers, check_keys_with, check_multi_register, check_registers, check_strings,
@@ -8,17 +8,18 @@ use crate::linearizability::{
 use crate::states::{machine, register_machine, store_machine};
 
 use super::fit::{Fit, mutex_or_fenced, set_or_counter};
+use super::row::Row;
 use super::store::{FUNCTIONS, Store};
 use super::{
-    Counter, Etcd, FifoQueue, Initial, ModelKind, ModelName, ModelSpec, NumberedSet, OwnedMutex, PriorityQueue,
-    Semaphore, Set, Stack, StringKv, UnorderedQueue,
+    Counter, Etcd, FifoQueue, Initial, ModelKind, ModelName, NumberedSet, OwnedMutex, PriorityQueue, Semaphore, Set,
+    Stack, StringKv, UnorderedQueue,
 };
 
-/// In the order of listings. Detection takes the first row that fits, so simpler models come first.
-pub(super) static MODELS: &[ModelSpec] = &[
-    ModelSpec {
+/// In the order of [`ModelName`]. Detection takes the first row that fits, so simpler models come first.
+pub(super) static MODELS: &[Row] = &[
+    Row {
+        model: ModelName::Register,
         name: "register",
-        variant: Some(ModelName::Register),
         summary: "one register: read, write",
         functions: &["read", "write"],
         kind: ModelKind::Register,
@@ -27,9 +28,9 @@ pub(super) static MODELS: &[ModelSpec] = &[
         check: |history, initial, budget| check_registers(history, ModelName::Register, initial, budget),
         states: Some(register_machine),
     },
-    ModelSpec {
+    Row {
+        model: ModelName::CasRegister,
         name: "cas-register",
-        variant: Some(ModelName::CasRegister),
         summary: "one register: read, write, cas [expected new]",
         functions: &["read", "write", "cas"],
         kind: ModelKind::Register,
@@ -38,9 +39,9 @@ pub(super) static MODELS: &[ModelSpec] = &[
         check: |history, initial, budget| check_registers(history, ModelName::CasRegister, initial, budget),
         states: Some(register_machine),
     },
-    ModelSpec {
+    Row {
+        model: ModelName::Kv,
         name: "kv",
-        variant: Some(ModelName::Kv),
         summary: "a register for each key: read, write, cas",
         functions: &["read", "write", "cas"],
         kind: ModelKind::Register,
@@ -49,9 +50,9 @@ pub(super) static MODELS: &[ModelSpec] = &[
         check: |history, initial, budget| check_registers(history, ModelName::Kv, initial, budget),
         states: Some(register_machine),
     },
-    ModelSpec {
+    Row {
+        model: ModelName::StringKv,
         name: "string-kv",
-        variant: Some(ModelName::StringKv),
         summary: "a string for each key, empty at first: get, put, append",
         functions: &["get", "put", "append"],
         kind: ModelKind::Strings,
@@ -60,9 +61,9 @@ pub(super) static MODELS: &[ModelSpec] = &[
         check: |history, _, budget| check_strings(history, budget),
         states: Some(|_, _| machine(StringKv)),
     },
-    ModelSpec {
+    Row {
+        model: ModelName::MultiRegister,
         name: "multi-register",
-        variant: Some(ModelName::MultiRegister),
         summary: "several registers in one object: txn [[read x 1] [write y 2]]",
         functions: &["txn", "read", "write"],
         kind: ModelKind::MultiRegister,
@@ -71,9 +72,9 @@ pub(super) static MODELS: &[ModelSpec] = &[
         check: check_multi_register,
         states: None,
     },
-    ModelSpec {
+    Row {
+        model: ModelName::Mutex,
         name: "mutex",
-        variant: Some(ModelName::Mutex),
         summary: "a lock: acquire, release",
         functions: &["acquire", "release"],
         kind: ModelKind::Mutex,
@@ -82,9 +83,9 @@ pub(super) static MODELS: &[ModelSpec] = &[
         check: |history, initial, budget| check_registers(history, ModelName::Mutex, initial, budget),
         states: None,
     },
-    ModelSpec {
+    Row {
+        model: ModelName::OwnerMutex,
         name: "owner-mutex",
-        variant: Some(ModelName::OwnerMutex),
         summary: "a lock that only its holder releases: acquire, release",
         functions: &["acquire", "release"],
         kind: ModelKind::General,
@@ -93,9 +94,9 @@ pub(super) static MODELS: &[ModelSpec] = &[
         check: |history, _, budget| check_keys_with(history, &OwnedMutex::OWNER, budget),
         states: None,
     },
-    ModelSpec {
+    Row {
+        model: ModelName::ReentrantMutex,
         name: "reentrant-mutex",
-        variant: Some(ModelName::ReentrantMutex),
         summary: "a lock that its holder may acquire again: acquire, release",
         functions: &["acquire", "release"],
         kind: ModelKind::General,
@@ -104,9 +105,9 @@ pub(super) static MODELS: &[ModelSpec] = &[
         check: |history, _, budget| check_keys_with(history, &OwnedMutex::REENTRANT, budget),
         states: None,
     },
-    ModelSpec {
+    Row {
+        model: ModelName::FencedMutex,
         name: "fenced-mutex",
-        variant: Some(ModelName::FencedMutex),
         summary: "a lock that only its holder releases, with increasing tokens: acquire, release",
         functions: &["acquire", "release"],
         kind: ModelKind::General,
@@ -115,9 +116,9 @@ pub(super) static MODELS: &[ModelSpec] = &[
         check: |history, _, budget| check_keys_with(history, &OwnedMutex::FENCED, budget),
         states: None,
     },
-    ModelSpec {
+    Row {
+        model: ModelName::ReentrantFencedMutex,
         name: "reentrant-fenced-mutex",
-        variant: Some(ModelName::ReentrantFencedMutex),
         summary: "a reentrant lock, one token for each hold: acquire, release",
         functions: &["acquire", "release"],
         kind: ModelKind::General,
@@ -126,9 +127,9 @@ pub(super) static MODELS: &[ModelSpec] = &[
         check: |history, _, budget| check_keys_with(history, &OwnedMutex::REENTRANT_FENCED, budget),
         states: None,
     },
-    ModelSpec {
+    Row {
+        model: ModelName::Semaphore,
         name: "semaphore",
-        variant: Some(ModelName::Semaphore),
         summary: "a semaphore with --initial permits, 1 by default: acquire n, release n (nil: one)",
         functions: &["acquire", "release"],
         kind: ModelKind::General,
@@ -137,9 +138,9 @@ pub(super) static MODELS: &[ModelSpec] = &[
         check: |history, initial, budget| check_keys_with(history, &Semaphore::of(initial), budget),
         states: None,
     },
-    ModelSpec {
+    Row {
+        model: ModelName::FifoQueue,
         name: "fifo-queue",
-        variant: Some(ModelName::FifoQueue),
         summary: "a FIFO queue: enqueue, dequeue (nil: it was empty)",
         functions: &["enqueue", "dequeue"],
         kind: ModelKind::Queue,
@@ -148,9 +149,9 @@ pub(super) static MODELS: &[ModelSpec] = &[
         check: |history, _, budget| check_containers(history, ModelName::FifoQueue, &FifoQueue, budget),
         states: Some(|_, _| machine(FifoQueue)),
     },
-    ModelSpec {
+    Row {
+        model: ModelName::UnorderedQueue,
         name: "unordered-queue",
-        variant: Some(ModelName::UnorderedQueue),
         summary: "a queue without order: enqueue, dequeue (nil: it was empty)",
         functions: &["enqueue", "dequeue"],
         kind: ModelKind::Queue,
@@ -159,9 +160,9 @@ pub(super) static MODELS: &[ModelSpec] = &[
         check: |history, _, budget| check_containers(history, ModelName::UnorderedQueue, &UnorderedQueue, budget),
         states: Some(|_, _| machine(UnorderedQueue)),
     },
-    ModelSpec {
+    Row {
+        model: ModelName::Stack,
         name: "stack",
-        variant: Some(ModelName::Stack),
         summary: "a stack: push, pop (nil: it was empty)",
         functions: &["push", "pop"],
         kind: ModelKind::Stack,
@@ -170,9 +171,9 @@ pub(super) static MODELS: &[ModelSpec] = &[
         check: |history, _, budget| check_containers(history, ModelName::Stack, &Stack, budget),
         states: Some(|_, _| machine(Stack)),
     },
-    ModelSpec {
+    Row {
+        model: ModelName::PriorityQueue,
         name: "priority-queue",
-        variant: Some(ModelName::PriorityQueue),
         summary: "a priority queue of numbers: insert, delete-min, delete-max (nil: it was empty)",
         functions: &["insert", "delete-min", "delete-max"],
         kind: ModelKind::Queue,
@@ -181,9 +182,9 @@ pub(super) static MODELS: &[ModelSpec] = &[
         check: |history, _, budget| check_containers(history, ModelName::PriorityQueue, &PriorityQueue, budget),
         states: Some(|_, _| machine(PriorityQueue)),
     },
-    ModelSpec {
+    Row {
+        model: ModelName::Set,
         name: "set",
-        variant: Some(ModelName::Set),
         summary: "a set: add, remove, contains (true or false), read (all elements)",
         functions: &["add", "remove", "contains", "read"],
         kind: ModelKind::Set,
@@ -192,9 +193,9 @@ pub(super) static MODELS: &[ModelSpec] = &[
         check: |history, _, budget| check_containers(history, ModelName::Set, &NumberedSet::of(history), budget),
         states: Some(|_, _| machine(Set)),
     },
-    ModelSpec {
+    Row {
+        model: ModelName::Counter,
         name: "counter",
-        variant: Some(ModelName::Counter),
         summary: "a counter: add, increment, decrement (nil: by one), read",
         functions: &["add", "increment", "decrement", "read"],
         kind: ModelKind::Counter,
@@ -203,9 +204,9 @@ pub(super) static MODELS: &[ModelSpec] = &[
         check: |history, initial, budget| check_keys_with(history, &Counter::starting_at(initial), budget),
         states: Some(|_, start| machine(Counter::starting_at(start.value()))),
     },
-    ModelSpec {
+    Row {
+        model: ModelName::Etcd,
         name: "etcd",
-        variant: Some(ModelName::Etcd),
         summary: "the store of etcd, as its robustness tests record it: etcd {Type txn, ...}",
         functions: &["etcd"],
         kind: ModelKind::General,
@@ -214,9 +215,9 @@ pub(super) static MODELS: &[ModelSpec] = &[
         check: |history, _, budget| check_any_store(history, Etcd::stores(history)?, budget),
         states: None,
     },
-    ModelSpec {
+    Row {
+        model: ModelName::Store,
         name: "store",
-        variant: None,
         summary: "keys with conditions, results of writes, etags and revisions: get, put, delete, increment, batch, scan",
         functions: FUNCTIONS,
         kind: ModelKind::Store,
@@ -225,35 +226,26 @@ pub(super) static MODELS: &[ModelSpec] = &[
         check: |history, initial, budget| check_any_store(history, Store::alternatives(history, initial)?, budget),
         states: Some(store_machine),
     },
+    Row {
+        model: ModelName::External,
+        name: "external",
+        summary: "",
+        functions: &[],
+        kind: ModelKind::General,
+        initial: Initial::Fixed,
+        fit: Fit::Never,
+        check: |_, _, _| unreachable!("a question about an external model has that model"),
+        states: None,
+    },
 ];
-
-/// Stands for the [`External`](super::External) model of a question.
-pub(super) static EXTERNAL: ModelSpec = ModelSpec {
-    name: "external",
-    variant: None,
-    summary: "",
-    functions: &[],
-    kind: ModelKind::General,
-    initial: Initial::Fixed,
-    fit: Fit::Never,
-    check: |_, _, _| unreachable!("a question about an external model has that model"),
-    states: None,
-};
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn each_variant_has_one_row() {
-        let variants: Vec<ModelName> = MODELS.iter().filter_map(|model| model.variant).collect();
-        assert_eq!(variants, ModelName::ALL);
-    }
-
-    #[test]
-    fn each_name_finds_its_row() {
-        for model in MODELS {
-            assert!(ModelSpec::named(model.name).is_some_and(|found| std::ptr::eq(found, model)), "{}", model.name);
-        }
+    fn each_variant_and_each_name_finds_its_row() {
+        assert!(MODELS.iter().all(|row| row.model.name() == row.name));
+        assert!(ModelName::all().all(|model| ModelName::from_name(model.name()) == Some(model)));
     }
 }

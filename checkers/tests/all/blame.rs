@@ -60,7 +60,7 @@ fn judged(subject: Subject, consistency: Consistency, events: &str) -> (History,
     };
     let history = read("test", events.split(';').map(line).collect::<String>().as_bytes()).expect("a history");
     let (question, budget) = (Question::new(subject, consistency), Budget::default());
-    let answer = check(&history, &question, &budget).expect("it fits").from_the_first(&history, &question, &budget);
+    let answer = check(&history, &question, &budget).expect("it fits").earliest_first(&history, &question, &budget);
     (history, answer)
 }
 
@@ -87,7 +87,7 @@ fn a_fingerprint_of_a_set_agrees_with_eventual() {
         assert_eq!(Subject::guess(&history, Some(eventual)), Ok(set));
         assert_eq!(alone.verdict().word(), if converges { "valid" } else { "invalid" });
         assert_eq!(all.fingerprint().judged(Level::Eventual), *alone.verdict());
-        assert_eq!(Unconfirmed::of(&history, &Question::new(set, eventual), &alone).lost, lost);
+        assert_eq!(Unconfirmed::count(&history, &Question::new(set, eventual), &alone).lost, lost);
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use shakedown_checkers::history::read;
-use shakedown_checkers::{Budget, ModelName, linearizability};
+use shakedown_checkers::{Budget, ModelName, Subject, linearizability};
 
 use crate::generate::Chance;
 
@@ -202,7 +202,8 @@ fn etcd_store_matches_brute_force() {
     }
     assert!(counts.iter().all(|count| count * 10 > histories), "{counts:?}");
     assert!(stale * 20 > counts[0], "{stale} of {counts:?}");
-    assert_eq!(ModelName::guess(&read("test", text(&generate(1)).as_bytes()).unwrap()), Some(ModelName::Etcd));
+    let guessed = Subject::guess(&read("test", text(&generate(1)).as_bytes()).unwrap(), None);
+    assert_eq!(guessed, Ok(Subject::Objects(ModelName::Etcd)));
 }
 
 #[test]

@@ -6,10 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use serde_json::json;
-use shakedown_checkers::check::QuestionSpec;
 use shakedown_checkers::history::read;
 use shakedown_checkers::model::{External, ModelError, Oracle, Traits};
-use shakedown_checkers::{Budget, Consistency, History, Level, ModelName, Operation, Question, Subject, Value};
+use shakedown_checkers::{Budget, Consistency, History, Level, ModelName, Operation, Question, Subject, Value, check};
 
 use crate::generate::Chance;
 
@@ -77,13 +76,12 @@ fn strings(chance: &mut Chance, operations: usize, keys: usize, has_flaws: bool)
 
 /// The verdict of the built-in model, that of the other program, and the number of questions to it.
 fn verdicts(history: &History) -> (&'static str, &'static str, usize) {
-    let question = Question::new(Subject::Objects(ModelName::StringKv), Consistency::Level(Level::Linearizable));
-    let mut question = QuestionSpec::from(&question);
-    let built_in = question.answer(history, &Budget::default()).unwrap().verdict().word();
+    let mut question = Question::new(Subject::Objects(ModelName::StringKv), Consistency::Level(Level::Linearizable));
+    let built_in = check(history, &question, &Budget::default()).unwrap().verdict().word();
 
     let questions = Arc::new(AtomicUsize::new(0));
     question.external = Some(Arc::new(External::new(Box::new(Strings(Arc::clone(&questions)))).unwrap()));
-    let external = question.answer(history, &Budget::default()).unwrap().verdict().word();
+    let external = check(history, &question, &Budget::default()).unwrap().verdict().word();
     (built_in, external, questions.load(Ordering::Relaxed))
 }
 

@@ -216,7 +216,7 @@ fn begins_with_the_earliest(model: ModelName, seed: u64) -> bool {
     let history = definition::history(model, &ops, true);
     let question = of(Subject::Objects(model), Level::Linearizable);
     let budget = Budget::default();
-    let answer = check(&history, &question, &budget).expect("it fits").from_the_first(&history, &question, &budget);
+    let answer = check(&history, &question, &budget).expect("it fits").earliest_first(&history, &question, &budget);
     let Some(first) = answer.verdict().anomalies().first() else { return false };
     let is_legal =
         |event: u32| linearizability::check(&history.until(event), model, None, budget) == Ok(Verdict::Valid);
@@ -279,7 +279,7 @@ fn every_wrong_read_is_found_for_all_kinds_of_data() {
         };
         let history = history(&operations.lines().enumerate().map(event).collect::<String>());
         let (question, budget) = (Question::new(subject, subject.usual(true)), Budget::default());
-        let answer = check(&history, &question, &budget).expect("it fits").from_the_first(&history, &question, &budget);
+        let answer = check(&history, &question, &budget).expect("it fits").earliest_first(&history, &question, &budget);
         let all = all_wrong(&history, &question, &answer, &budget);
         let wrong: Vec<usize> = all.operations.iter().map(|wrong| wrong.operation.row()).collect();
         assert_eq!((&wrong[..], all.is_complete), (expected, true), "{}: {all:#?}", subject.name());

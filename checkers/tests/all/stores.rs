@@ -1,9 +1,9 @@
 //! Tests of the model `store`, in its own notation.
 
 use serde_json::{Value as Json, json};
-use shakedown_checkers::check::{QuestionSpec, SubjectSpec};
+use shakedown_checkers::check::{Question, Subject, check};
 use shakedown_checkers::history::{Event, EventType, HistoryBuilder, Process};
-use shakedown_checkers::model::ModelSpec;
+use shakedown_checkers::model::ModelName;
 use shakedown_checkers::{Budget, Consistency, History, Level, Value, Verdict};
 
 #[derive(Clone, Debug)]
@@ -76,10 +76,9 @@ pub fn in_turn(text: &str) -> Vec<Op> {
 
 /// Returns `None` if the model refuses the history.
 pub fn judged(history: &History, initial: Option<Value>, budget: Budget) -> Option<Verdict> {
-    let mut question =
-        QuestionSpec::new(SubjectSpec::Objects(ModelSpec::store()), Consistency::Level(Level::Linearizable));
+    let mut question = Question::new(Subject::Objects(ModelName::Store), Consistency::Level(Level::Linearizable));
     question.initial = initial;
-    question.answer(history, &budget).ok().map(|answer| answer.verdict().clone())
+    check(history, &question, &budget).ok().map(|answer| answer.verdict().clone())
 }
 
 fn word(text: &str) -> &'static str {

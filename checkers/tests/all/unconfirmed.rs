@@ -10,7 +10,7 @@ fn counted(lines: &str, level: Option<Level>) -> (&'static str, usize, usize) {
     let history = serial(lines);
     let question = guessed(&history, level);
     let answer = answer(&history, &question);
-    let unconfirmed = Unconfirmed::of(&history, &question, &answer);
+    let unconfirmed = Unconfirmed::count(&history, &question, &answer);
     assert_eq!(unconfirmed.sentences().concat().contains("lost"), unconfirmed.lost > 0);
     (answer.verdict().word(), unconfirmed.unread, unconfirmed.lost)
 }

@@ -1,7 +1,7 @@
 //! Selects the keys whose value after each operation a page shows.
 
 use shakedown_checkers::History;
-use shakedown_checkers::check::QuestionSpec;
+use shakedown_checkers::check::Question;
 use shakedown_checkers::states::{KeyStates, key_states};
 
 use crate::explain::witness::Witness;
@@ -18,7 +18,7 @@ const LONGEST_HISTORY: usize = 20_000;
 pub fn of(
     record: &RunRecord,
     history: &History,
-    question: Option<&QuestionSpec>,
+    question: Option<&Question>,
     witness: Option<&Witness>,
 ) -> Vec<KeyStates> {
     if history.len() > LONGEST_HISTORY {

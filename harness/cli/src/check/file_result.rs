@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Instant;
 
 use serde::Serialize;
-use shakedown_checkers::check::{AllWrong, SubjectSpec, Wrong, wrong_operations};
+use shakedown_checkers::check::{AllWrong, Subject, Wrong, all_wrong};
 use shakedown_checkers::file::internal::OperationCounts;
 use shakedown_checkers::measure::{Measure, Unit};
 use shakedown_checkers::model::{Etcd, ModelName};
@@ -53,7 +53,7 @@ impl FileResult {
 
         if let Some(question) = &result.checked.question {
             result.converted = output.converted(&result.checked.history, question)?;
-            if question.subject == SubjectSpec::Objects(ModelName::Etcd.spec()) {
+            if question.subject == Subject::Objects(ModelName::Etcd) {
                 result.checked.history = Etcd::readable(&result.checked.history);
             }
         }
@@ -72,7 +72,7 @@ impl FileResult {
         self.hints = hints(checked, question);
         self.hints.extend(output.reduce(checked, question)?);
         if output.all {
-            self.all_wrong = Some(wrong_operations(&checked.history, question, &checked.answer, &checked.budget));
+            self.all_wrong = Some(all_wrong(&checked.history, question, &checked.answer, &checked.budget));
         }
 
         if output.all || output.reduce.is_some() {

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use shakedown_checkers::check::{QuestionSpec, SubjectSpec};
+use shakedown_checkers::check::{InitialByKey, Question, Subject, check};
 use shakedown_checkers::file::internal::spelled;
 use shakedown_checkers::model::ModelKind;
 use shakedown_checkers::transactions::Workload;
@@ -16,7 +16,7 @@ const SHORT: usize = 200_000;
 const TRIED: usize = 3;
 
 /// Says how the question was understood where that is not obvious, and names each possible cause.
-pub(super) fn hints(checked: &Checked, question: &QuestionSpec) -> Vec<String> {
+pub(super) fn hints(checked: &Checked, question: &Question) -> Vec<String> {
     let Checked { history, answer, budget, .. } = checked;
     let mut hints = Vec::new();
     if question.has_versions(history) {
@@ -36,10 +36,10 @@ pub(super) fn hints(checked: &Checked, question: &QuestionSpec) -> Vec<String> {
 }
 
 /// Says how an object was understood, because it may be one value or a value for each key.
-fn initial_as_understood(history: &History, question: &QuestionSpec) -> Option<String> {
+fn initial_as_understood(history: &History, question: &Question) -> Option<String> {
     const SHOWN: usize = 3;
     let whole @ Value::Map(entries) = question.initial.as_ref()? else { return None };
-    if question.initial_by_key(history).is_none() {
+    if InitialByKey::of(history, question).is_none() {
         return Some(format!("--initial is taken as one value, {whole}, and not as a value for each key"));
     }
 
@@ -79,15 +79,15 @@ fn without_sentinel(read: Operation<'_>) -> Option<(String, History)> {
     Some((format!("the history is valid if {hint}"), with_nil))
 }
 
-fn causes(history: &History, question: &QuestionSpec, answer: &Answer, budget: &Budget) -> Vec<String> {
+fn causes(history: &History, question: &Question, answer: &Answer, budget: &Budget) -> Vec<String> {
     let anomalies = answer.verdict().anomalies();
     let shown = || anomalies.iter().flat_map(|anomaly| anomaly.operations()).map(|id| history.operation(id));
     let mut hints = Vec::new();
     if anomalies.is_empty() {
         return hints;
     }
-    let is_valid = |history: &History, question: &QuestionSpec| {
-        question.answer(history, budget).is_ok_and(|again| *again.verdict() == Verdict::Valid)
+    let is_valid = |history: &History, question: &Question| {
+        check(history, question, budget).is_ok_and(|again| *again.verdict() == Verdict::Valid)
     };
     let doubtful = shown().find_map(|operation| {
         let error = operation.error().filter(|_| operation.outcome() == Outcome::Fail)?.to_string();
@@ -101,7 +101,7 @@ fn causes(history: &History, question: &QuestionSpec, answer: &Answer, budget: &
         // Reads of nil may then go unjudged, which could hide a lost write.
         let works = |initial: &Value| {
             let question = question.starting_at(spelled(&parse_value(&typed(initial)), history));
-            let again = question.answer(history, budget);
+            let again = check(history, &question, budget);
             again.is_ok_and(|again| *again.verdict() == Verdict::Valid && again.unrecorded_reads() == 0)
         };
         if let Some(initial) = beginnings(history, question).into_iter().find(works) {
@@ -133,8 +133,8 @@ fn causes(history: &History, question: &QuestionSpec, answer: &Answer, budget: &
     hints
 }
 
-fn is_about_registers(question: &QuestionSpec) -> bool {
-    matches!(question.subject, SubjectSpec::Objects(model) if model.is_register())
+fn is_about_registers(question: &Question) -> bool {
+    matches!(question.subject, Subject::Objects(model) if model.is_register())
 }
 
 /// True if the error says that the outcome is unknown.
@@ -166,14 +166,14 @@ enum Access {
 }
 
 /// Values that were read or expected before any write that could explain them. They may be initial values.
-fn beginnings(history: &History, question: &QuestionSpec) -> Vec<Value> {
+fn beginnings(history: &History, question: &Question) -> Vec<Value> {
     let accesses: fn(Operation<'_>) -> Vec<Access> = match question.subject {
-        SubjectSpec::Objects(model) if model.is_register() => of_register,
-        SubjectSpec::Objects(model) if model.kind == ModelKind::Counter => {
+        Subject::Objects(model) if model.is_register() => of_register,
+        Subject::Objects(model) if model.kind() == ModelKind::Counter => {
             return sum_before_first_read(history).into_iter().collect();
         }
-        SubjectSpec::Objects(model) if model.kind == ModelKind::Store => return vec![Value::Int(0), Value::text("")],
-        SubjectSpec::Transactions(Workload::RwRegister) => of_transaction,
+        Subject::Objects(model) if model.kind() == ModelKind::Store => return vec![Value::Int(0), Value::text("")],
+        Subject::Transactions(Workload::RwRegister) => of_transaction,
         _ => return Vec::new(),
     };
     let mut written: HashSet<(Value, Value)> = HashSet::new();

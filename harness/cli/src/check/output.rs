@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use shakedown_checkers::check::QuestionSpec;
+use shakedown_checkers::check::{Question, check};
 use shakedown_checkers::history::{write_edn, write_json_lines};
 use shakedown_checkers::{Checked, History};
 use shakedown_history::internal::TieOrder;
@@ -68,7 +68,7 @@ impl OutputArguments {
     }
 
     /// Converts the whole history, if requested.
-    pub fn converted(&self, history: &History, question: &QuestionSpec) -> Result<Option<String>, CliError> {
+    pub fn converted(&self, history: &History, question: &Question) -> Result<Option<String>, CliError> {
         let Some(format) = self.format.filter(|_| self.reduce.is_none()) else { return Ok(None) };
         if history.has_ties() {
             warn(
@@ -80,14 +80,14 @@ impl OutputArguments {
     }
 
     /// Writes the operations that prove the first violation, if requested. Returns a sentence that names the file.
-    pub fn reduce(&self, checked: &Checked, question: &QuestionSpec) -> Result<Option<String>, CliError> {
+    pub fn reduce(&self, checked: &Checked, question: &Question) -> Result<Option<String>, CliError> {
         let Some(out) = &self.reduce else { return Ok(None) };
         let mut anomalies = checked.verdict().anomalies().iter();
         let Some(anomaly) = anomalies.find(|anomaly| !anomaly.proof.is_empty()) else {
             return Ok(Some("there is no violation: --reduce wrote no history".to_owned()));
         };
 
-        let anomalies_of = |part: &History| match question.answer(part, &checked.budget) {
+        let anomalies_of = |part: &History| match check(part, question, &checked.budget) {
             Ok(again) => again.verdict().anomalies().to_vec(),
             Err(_) => Vec::new(),
         };
@@ -104,7 +104,7 @@ impl OutputArguments {
 }
 
 /// The history as text. Invisible characters occur only in strings, where both formats escape them alike.
-fn written(history: &History, question: &QuestionSpec, format: Format) -> io::Result<String> {
+fn written(history: &History, question: &Question, format: Format) -> io::Result<String> {
     // The keys under the user's own model are its partitions, which it names again in each check.
     let history = match question.external {
         Some(_) => &history.clone().with_keys(vec![None; history.len()]),

@@ -3,7 +3,7 @@
 use std::error::Error;
 
 use shakedown_checkers::History;
-use shakedown_checkers::check::QuestionSpec;
+use shakedown_checkers::check::Question;
 use shakedown_checkers::file::internal::{ModelProgram, StartedModel};
 use shakedown_processes::{Dialogue, own_model};
 
@@ -23,6 +23,6 @@ impl ModelProgram for ModelCommand {
 }
 
 /// Fails if the model of a question has failed, or contradicts itself.
-pub(super) fn confirm(question: &QuestionSpec) -> Result<(), CliError> {
+pub(super) fn confirm(question: &Question) -> Result<(), CliError> {
     question.external.iter().try_for_each(|model| model.confirm()).map_err(CliError::from)
 }

@@ -9,7 +9,7 @@ use serde_json::json;
 use shakedown_built_in::{QUORUM_FORMS, pairings};
 use shakedown_checkers::invariants::Invariant;
 use shakedown_checkers::levels::Level;
-use shakedown_checkers::model::ModelSpec;
+use shakedown_checkers::model::ModelName;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::transactions::Workload;
 use shakedown_checkers::{Claim, Rule};
@@ -283,10 +283,10 @@ fn fault_item(kind: Kind) -> Item {
 
 /// Everything that `check --model` accepts.
 fn models() -> Vec<Item> {
-    let objects = ModelSpec::all().map(|model| item("models", model.name, model.summary));
+    let objects = ModelName::all().map(|model| item("models", model.name(), model.summary()));
     let transactions = Workload::ALL.iter().map(|workload| item("models", workload.name(), workload.summary()));
     // Some rules are listed among the objects already.
-    let is_rule = |rule: &&Invariant| ModelSpec::named(rule.name()).is_none();
+    let is_rule = |rule: &&Invariant| ModelName::from_name(rule.name()).is_none();
     let rules = Invariant::ALL.iter().filter(is_rule).map(|rule| item("models", rule.name(), rule.summary()));
     let requests = item("models", "requests", "logs of requests, judged by the rules for retries and overload");
     let locks = item("models", "locks", "logs of locks, judged by the rules for leases and fencing tokens");

@@ -2,9 +2,9 @@
 
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
-use shakedown_checkers::check::{QuestionSpec, SubjectSpec};
+use shakedown_checkers::check::{Question, Subject, check};
 use shakedown_checkers::history::{EventPosition, NEVER, write_value};
-use shakedown_checkers::model::ModelSpec;
+use shakedown_checkers::model::ModelName;
 use shakedown_checkers::{
     Anomaly, Budget, Claim, Consistency, History, Level, Operation, OperationId, Outcome, Rule, Undecided, Value,
     Verdict, read_rounds,
@@ -178,10 +178,9 @@ fn by_model(own: &Own, history: &History, budget: &Budget) -> Result<Verdict, Bo
     let words = own.rules_of_file().model.as_deref().unwrap_or_default();
     let (model, history) = own_model(own.program.start(words)?, history.clone())?;
 
-    let mut question =
-        QuestionSpec::new(SubjectSpec::Objects(ModelSpec::external()), Consistency::Level(Level::Linearizable));
+    let mut question = Question::new(Subject::Objects(ModelName::External), Consistency::Level(Level::Linearizable));
     question.external = Some(model.clone());
-    let answer = question.answer(&history, budget);
+    let answer = check(&history, &question, budget);
     model.confirm()?;
     Ok(answer.map_err(|misfit| misfit.to_string())?.verdict().clone())
 }

@@ -1,9 +1,6 @@
-//! The decoded form of a [`Question`]. The public functions convert to it at once, and the command line builds it
-//! directly, so that it can ask about any row of the table of models.
+//! A [`Question`] about a history, and the functions that answer it.
 
 use std::sync::Arc;
-
-use thiserror::Error;
 
 use crate::history::{EventPosition, Value};
 use crate::invariants::Invariant;
@@ -11,61 +8,77 @@ use crate::model::{External, ModelKind, ModelName, VersionedRegister};
 use crate::transactions::{self, Workload};
 use crate::{Budget, Fingerprint, History, Level, Verdict, invariants, linearizability};
 
-use super::{Answer, Consistency, DoesNotFit, Question, SubjectSpec, admission, initial_by_key, ties};
+use super::{Answer, Consistency, DoesNotFit, Subject, admission, initial_by_key, ties};
 
-/// A decoded [`Question`].
+/// A guarantee to check, and the options for checking it.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct QuestionSpec {
+pub struct Question {
     /// The kind of data that the history operates on.
-    pub subject: SubjectSpec,
+    pub subject: Subject,
     /// The guarantee to check.
     pub consistency: Consistency,
-    /// See [`Question::initial`].
+    /// The initial value of registers and counters, by default nil and 0. A map may give each key its own: see
+    /// [`InitialByKey`](super::InitialByKey).
     pub initial: Option<Value>,
     /// Assumptions about the version order of transactions.
     pub transactions: transactions::Options,
     /// Parameters of invariants.
     pub invariants: invariants::Options,
-    /// See [`Question::quiet`].
+    /// For `eventual`: the event after which all replicas had time to converge. By default, the last reads of each key
+    /// are compared, and a fingerprint has `eventual` only if they are marked `final?`, or if nothing else holds.
     pub quiet: Option<EventPosition>,
     /// The model, if another program computes it. Only linearizability is decided then.
+    #[doc(hidden)]
     pub external: Option<Arc<External>>,
 }
 
-/// A mismatch between a history and a [`QuestionSpec`].
-#[derive(Debug, Error)]
-#[non_exhaustive]
-pub enum Misfit {
-    /// This guarantee cannot be checked for this subject.
-    #[error("cannot check {} for {}: expected {}", .1.name(), .0.name(), .0.decided())]
-    NotDecided(SubjectSpec, Consistency),
-    /// An operation or the initial value does not fit.
-    #[error(transparent)]
-    Input(#[from] DoesNotFit),
-}
+/// Checks a history. Levels that could not be decided within the budget are `unknown`.
+///
+/// # Errors
+/// If the history does not match the subject, or the guarantee cannot be checked for it.
+pub fn check(history: &History, question: &Question, budget: &Budget) -> Result<Answer, DoesNotFit> {
+    question.validate()?;
+    if let Some(reason) = admission::refusal(history, question, budget) {
+        return Ok(Answer::undecided(reason));
+    }
 
-impl Misfit {
-    /// Converts to the public error, given the question that was decoded.
-    pub(super) fn about(self, question: &Question) -> DoesNotFit {
-        match self {
-            Misfit::NotDecided(_, consistency) => DoesNotFit::NotDecided(question.subject, consistency),
-            Misfit::Input(error) => error,
-        }
+    let answer = match initial_by_key::translated(history, question) {
+        Some((history, question)) => check(&history, &question, budget)?,
+        None => question.decide(history, budget)?,
+    };
+    match history.unjudged().filter(|part| part.is_dropped || question.uses_only_values(history)) {
+        Some(part) if answer.verdict == Verdict::Valid => Ok(Answer::of(Verdict::without(part))),
+        _ => Ok(answer),
     }
 }
 
-impl From<&Question> for QuestionSpec {
-    fn from(question: &Question) -> QuestionSpec {
-        let Question { subject, consistency, initial, transactions, invariants, quiet } = question.clone();
-        QuestionSpec { subject: subject.into(), consistency, initial, transactions, invariants, quiet, external: None }
+/// Checks transactions whose commit order is known: they committed in the order in which they completed, and each read
+/// from a snapshot taken at its start.
+///
+/// # Errors
+/// If the history does not match the subject, or the question does not name a transactional level.
+pub fn check_by_commits(history: &History, question: &Question) -> Result<Answer, DoesNotFit> {
+    question.validate()?;
+    if let Some((history, question)) = initial_by_key::translated(history, question) {
+        return check_by_commits(&history, &question);
     }
+    let (Subject::Transactions(workload), Consistency::Level(level)) = (question.subject, question.consistency) else {
+        return Err(DoesNotFit::NotDecided(question.subject, question.consistency));
+    };
+
+    let verdict =
+        transactions::check_by_commits(history, workload, level, question.initial.as_ref())?.unless_dropped(history);
+    let mut fingerprint = Fingerprint::default();
+    fingerprint.add(level, verdict);
+    fingerprint.require_sessions(history, question.consistency);
+    let verdict = fingerprint.judged(level);
+    Ok(Answer { fingerprint, ..Answer::of(verdict) })
 }
 
-impl QuestionSpec {
+impl Question {
     /// Creates a question with default options.
-    pub fn new(subject: SubjectSpec, consistency: Consistency) -> QuestionSpec {
-        QuestionSpec {
+    pub fn new(subject: Subject, consistency: Consistency) -> Question {
+        Question {
             subject,
             consistency,
             initial: None,
@@ -78,37 +91,23 @@ impl QuestionSpec {
 
     /// The same question with another initial value.
     #[must_use]
-    pub fn starting_at(&self, initial: Value) -> QuestionSpec {
-        QuestionSpec { initial: Some(initial), ..self.clone() }
+    pub fn starting_at(&self, initial: Value) -> Question {
+        Question { initial: Some(initial), ..self.clone() }
     }
 
-    /// See [`Question::check`].
-    pub fn validate(&self) -> Result<(), Misfit> {
+    /// Checks the question itself, independently of any history.
+    ///
+    /// # Errors
+    /// If the guarantee cannot be checked for the subject, or the subject does not allow this initial value.
+    pub fn validate(&self) -> Result<(), DoesNotFit> {
         let has_initial = self.initial.as_ref().is_some_and(|initial| *initial != Value::Nil);
-        if has_initial && self.subject == SubjectSpec::Transactions(Workload::ListAppend) {
-            return Err(DoesNotFit::Initial(Workload::ListAppend).into());
+        if has_initial && self.subject == Subject::Transactions(Workload::ListAppend) {
+            return Err(DoesNotFit::Initial(Workload::ListAppend));
         }
         if !self.subject.decides(self.consistency) {
-            return Err(Misfit::NotDecided(self.subject, self.consistency));
+            return Err(DoesNotFit::NotDecided(self.subject, self.consistency));
         }
         Ok(())
-    }
-
-    /// See [`check`](super::check).
-    pub fn answer(&self, history: &History, budget: &Budget) -> Result<Answer, Misfit> {
-        self.validate()?;
-        if let Some(reason) = admission::refusal(history, self, budget) {
-            return Ok(Answer::undecided(reason));
-        }
-
-        let answer = match initial_by_key::translated(history, self) {
-            Some((history, question)) => question.answer(&history, budget)?,
-            None => self.decide(history, budget)?,
-        };
-        match history.unjudged().filter(|part| part.is_dropped || self.uses_only_values(history)) {
-            Some(part) if answer.verdict == Verdict::Valid => Ok(Answer::of(Verdict::without(part))),
-            _ => Ok(answer),
-        }
     }
 
     /// True if the model has no use for conditions, or for the results of writes.
@@ -126,7 +125,7 @@ impl QuestionSpec {
                     |history: &History, budget: &Budget| linearizability::check_external(history, model, *budget);
                 known.add(Level::Linearizable, ties::linearizable(history, budget, &check)?);
             }
-            (SubjectSpec::Invariant(invariant), _) => {
+            (Subject::Invariant(invariant), _) => {
                 let mut report = ties::invariant(history, invariant, &self.invariants, budget)?;
                 if matches!(invariant, Invariant::Monotonic | Invariant::Kafka) {
                     report.verdict.require_sessions(history);
@@ -137,12 +136,12 @@ impl QuestionSpec {
                     ..Answer::of(report.verdict)
                 });
             }
-            (SubjectSpec::Objects(model), _) if self.has_versions(history) => {
+            (Subject::Objects(model), _) if self.has_versions(history) => {
                 known.add_versioned(history, model, self, budget)?
             }
             (subject, Consistency::Level(level)) => known.add_level(history, subject, level, self, budget)?,
-            (SubjectSpec::Objects(model), _) => known.add_objects(history, model, self, budget)?,
-            (SubjectSpec::Transactions(workload), _) => known.add_transactions(history, workload, self, budget)?,
+            (Subject::Objects(model), _) => known.add_objects(history, model, self, budget)?,
+            (Subject::Transactions(workload), _) => known.add_transactions(history, workload, self, budget)?,
         }
 
         known.require_sessions(history, self.consistency);
@@ -152,7 +151,7 @@ impl QuestionSpec {
         };
         let unrecorded_reads = match self.register_model() {
             Some(model) => linearizability::unrecorded_reads(history, model, self.initial.as_ref()),
-            None if self.subject == SubjectSpec::Transactions(Workload::RwRegister) => {
+            None if self.subject == Subject::Transactions(Workload::RwRegister) => {
                 transactions::unrecorded_reads(history, self.initial.as_ref())
             }
             None => 0,
@@ -160,33 +159,13 @@ impl QuestionSpec {
         Ok(Answer { fingerprint: known, unrecorded_reads, ..Answer::of(verdict) })
     }
 
-    /// See [`check_by_commits`](super::check_by_commits).
-    pub fn answer_by_commits(&self, history: &History) -> Result<Answer, Misfit> {
-        self.validate()?;
-        if let Some((history, question)) = initial_by_key::translated(history, self) {
-            return question.answer_by_commits(&history);
-        }
-        let (SubjectSpec::Transactions(workload), Consistency::Level(level)) = (self.subject, self.consistency) else {
-            return Err(Misfit::NotDecided(self.subject, self.consistency));
-        };
-
-        let verdict = transactions::check_by_commits(history, workload, level, self.initial.as_ref())
-            .map_err(DoesNotFit::from)?
-            .unless_dropped(history);
-        let mut fingerprint = Fingerprint::default();
-        fingerprint.add(level, verdict);
-        fingerprint.require_sessions(history, self.consistency);
-        let verdict = fingerprint.judged(level);
-        Ok(Answer { fingerprint, ..Answer::of(verdict) })
-    }
-
-    /// See [`Question::has_versions`].
+    /// True if the history is judged as one of registers with versions, which its operations show.
     pub fn has_versions(&self, history: &History) -> bool {
         self.subject.model_kind() == Some(ModelKind::Register) && VersionedRegister::of(history, None).is_some()
     }
 
     /// See [`settled`](super::settled). Returns `None` unless the question is about linearizable objects that fit.
-    pub fn settled(&self, history: &History) -> Option<Vec<bool>> {
+    pub(crate) fn settled(&self, history: &History) -> Option<Vec<bool>> {
         if self.subject.model_kind().is_none() || self.consistency != Consistency::Level(Level::Linearizable) {
             return None;
         }
@@ -200,7 +179,7 @@ impl QuestionSpec {
     /// The model, if the special methods for registers know it.
     fn register_model(&self) -> Option<ModelName> {
         match self.subject {
-            SubjectSpec::Objects(model) if model.is_register() => model.variant,
+            Subject::Objects(model) if model.is_register() => Some(model),
             _ => None,
         }
     }
