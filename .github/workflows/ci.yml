@@ -12,7 +12,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stages: [tests, lint, packages, main manual browser, promises unsafe, servers, long]
+        stages: [tests, lint, packages, main manual browser, surface unsafe, servers, long]
     name: ${{ matrix.stages }}
     runs-on: ubuntu-latest
     timeout-minutes: 90

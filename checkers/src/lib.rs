@@ -1,7 +1,7 @@
 //! Histories of concurrent operations, and the checkers that decide which consistency guarantees they satisfy.
 //!
 //! ```text
-//!   a file ──history::read──► History ──► check ──► Answer: valid
+//!   a file ───────read──────► History ──► check ──► Answer: valid
 //!   a run  ──HistoryBuilder──►  (columns    ▲                 invalid, with the operations that prove it
 //!                                of integers)                 unknown, with the progress made
 //!                                       Question
@@ -9,11 +9,10 @@
 //!
 //! The crate is synchronous, and needs neither a runtime nor a network, so any Rust program can use it on its own. For a
 //! recorded file, call [`check_file`]: it gives the verdict of `shakedown check`, and refuses what it does not
-//! understand. For a history in memory, start with [`history`] and [`check`](mod@check). [`linearizability`] is a good
-//! example of the algorithms behind them.
+//! understand. For a history in memory, call [`check`](fn@check). For an object of your own, implement [`Model`].
 //!
 //! ```
-//! use shakedown_checkers::{Budget, Consistency, Level, ModelName, Question, Subject, check, history};
+//! use shakedown_checkers::{Budget, Consistency, Level, ModelName, Question, Subject, check, read};
 //!
 //! let text = r#"
 //! {"process":0,"type":"invoke","f":"write","value":1}
@@ -21,12 +20,14 @@
 //! {"process":1,"type":"invoke","f":"read","value":null}
 //! {"process":1,"type":"ok","f":"read","value":null}
 //! "#;
-//! let history = history::read("example", text.as_bytes())?;
+//! let history = read("example", text.as_bytes())?;
 //! let question = Question::new(Subject::Objects(ModelName::Register), Consistency::Level(Level::Linearizable));
 //! let answer = check(&history, &question, &Budget::default())?;
 //! assert_eq!(answer.verdict().anomalies()[0].name, "stale-read");
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
+
+#![warn(missing_docs)]
 
 // `tests/` and unit tests share the brute-force definition of each level, which refers to this crate by name.
 #[cfg(test)]
@@ -68,12 +69,23 @@ pub mod transactions;
 pub mod verdict;
 mod words;
 
-pub use check::{Answer, Consistency, Question, Subject, check};
-pub use claim::{Claim, Rule};
+#[doc(inline)]
+pub use self::{
+    check::{Answer, Consistency, DoesNotFit, Question, Subject, check},
+    claim::{Claim, Rule},
+    fingerprint::Fingerprint,
+    history::{Event, EventType, History, HistoryBuilder, Operation, OperationId, Outcome, Process, ReadError, Value},
+    levels::Level,
+    linearizability::check_keys_with,
+    model::{Call, Model, ModelMismatch, ModelName},
+    verdict::{Anomaly, Budget, Edge, Undecided, Verdict},
+};
 #[cfg(feature = "read")]
-pub use file::{CheckError, CheckOptions, Checked, check_file};
-pub use fingerprint::Fingerprint;
-pub use history::{History, Operation, OperationId, Outcome, Value, ValueId};
-pub use levels::Level;
-pub use model::{Model, ModelName};
-pub use verdict::{Anomaly, Budget, Edge, Undecided, Verdict};
+#[doc(inline)]
+pub use self::{
+    file::{CheckError, CheckOptions, Checked, ErrorKind, Limits, check_file},
+    history::{Mapping, MappingError, Reader, read},
+};
+
+#[doc(hidden)]
+pub use history::ValueId;

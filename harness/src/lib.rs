@@ -19,6 +19,8 @@
 //! `awaits` lets reports name the awaits of a race or a hang. All other features are on by default, and a test compiles
 //! fastest without them: `command-line` adds the binary, and each of the [`stand_ins`] has one.
 
+#![warn(missing_docs)]
+
 pub mod prelude;
 
 /// What your service implements, and what its nodes and clients get from the simulation.
