@@ -22,8 +22,8 @@ use crate::linux::sys::tracee::{SYSCALL_INSTRUCTION, Tid};
 /// In instructions.
 const LONGEST_CYCLE: usize = 1_000;
 
-/// The pauses double, to about a second in all. After them, the thread spins until the watchdog ends the run.
-const MOST_PAUSES: u32 = 10;
+/// After this many pauses in one loop, which last at least a second, the thread spins until the watchdog ends the run.
+const MAX_PAUSES: u32 = 10;
 
 /// The CPU time after which a thread is parked without a cycle. Such a run may not repeat anyway, so it does not wait again.
 const PATIENCE_CENTIS: u64 = 900;
@@ -31,6 +31,29 @@ const PATIENCE_CENTIS: u64 = 900;
 /// The part of the stack that counts as state begins this far below its pointer.
 const RED_ZONE: u64 = 128;
 const STACK_BYTES: usize = 1_024;
+
+/// The pauses of a thread that has spun.
+#[derive(Clone, Copy, Default)]
+pub struct Spins {
+    since_start: usize,
+    /// Each of these is twice as long as the one before.
+    since_stop: u32,
+    /// A thread may wait for several others in turn, without a system call in between.
+    in_last_loop: u32,
+    /// The least hash of a state in that loop.
+    last_loop: u64,
+}
+
+impl Spins {
+    fn after_pause_in(self, cycle: u64) -> Spins {
+        Spins {
+            since_start: self.since_start + 1,
+            since_stop: self.since_stop + 1,
+            in_last_loop: if cycle == self.last_loop { self.in_last_loop + 1 } else { 1 },
+            last_loop: cycle,
+        }
+    }
+}
 
 pub enum Halt {
     Stopped(Stop),
@@ -53,14 +76,17 @@ impl<E: Into<Failure>> From<E> for NoCycle {
 impl Tracer {
     /// Runs the thread's own code. The stops that the watchdog or a breakpoint causes are not reported.
     pub(super) fn run_until_halt(&mut self, thread: Tid) -> Result<Halt, Failure> {
-        let pauses = std::mem::take(&mut self.thread(thread).spin_pauses);
+        let spins = self.thread(thread).spins;
+        self.thread(thread).spins = Spins { since_start: spins.since_start, ..Spins::default() };
+
         let process = self.thread(thread).process;
         let has_threads = self.process(process).has_threads;
-        let mut watch = if pauses < MOST_PAUSES { Watch::interrupting(has_threads) } else { Watch::default() };
+        let mut watch =
+            if spins.in_last_loop < MAX_PAUSES { Watch::interrupting(has_threads) } else { Watch::default() };
 
         // The watchdog's interrupts depend on real time, so they must change nothing.
         let mut was_interrupted = false;
-        loop {
+        let cycle = loop {
             if !was_interrupted {
                 self.choose_target(thread);
             }
@@ -89,12 +115,12 @@ impl Tracer {
             }
 
             match self.park_in_cycle(thread) {
-                Ok(()) => break,
+                Ok(cycle) => break cycle,
                 Err(NoCycle::Computes)
                     if (self.has_parked_by_force || watch.centis >= PATIENCE_CENTIS) && !is_in_call(thread)? =>
                 {
                     self.has_parked_by_force = true;
-                    break;
+                    break spins.last_loop;
                 }
                 Err(NoCycle::Computes) => {}
                 Err(NoCycle::Stopped(stop)) => {
@@ -103,15 +129,16 @@ impl Tracer {
                 }
                 Err(NoCycle::Failed(failure)) => return Err(failure),
             }
-        }
+        };
 
-        self.thread(thread).spin_pauses = pauses + 1;
-        self.thread(thread).all_spin_pauses += 1;
+        self.thread(thread).spins = spins.after_pause_in(cycle);
+        let pause = MILLISECOND << spins.since_stop.min(MAX_PAUSES - 1);
         let clock = self.hosts[self.threads[&thread].host].clock;
-        Ok(Halt::Parked(Wait::pause(clock, self.blame_park(thread).max(MILLISECOND << pauses))))
+        Ok(Halt::Parked(Wait::pause(clock, self.blame_park(thread).max(pause))))
     }
 
-    fn park_in_cycle(&mut self, thread: Tid) -> Result<(), NoCycle> {
+    /// Returns the least hash of a state in the cycle.
+    fn park_in_cycle(&mut self, thread: Tid) -> Result<u64, NoCycle> {
         if is_in_call(thread)? {
             return Err(NoCycle::Computes);
         }
@@ -129,14 +156,14 @@ impl Tracer {
         // calls, since waking a thread that waits for that lock is one.
         let mut points: Vec<usize> = (0..cycle.len()).collect();
         points.sort_by_key(|point| cycle[*point]);
-        let steps = cycle.len() + points[self.thread(thread).all_spin_pauses % cycle.len()];
+        let steps = cycle.len() + points[self.thread(thread).spins.since_start % cycle.len()];
 
         for expected in cycle.iter().cycle().skip(1).take(steps) {
             if self.step(thread)? != *expected {
                 return Err(NoCycle::Computes);
             }
         }
-        Ok(())
+        Ok(cycle[points[0]])
     }
 
     /// Executes one instruction, and returns a hash of the state after it.

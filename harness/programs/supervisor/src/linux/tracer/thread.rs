@@ -9,6 +9,7 @@ use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags};
 use super::breakpoints::Breakpoints;
 use super::clock::{Clock, Deadline, Nanos};
 use super::scheduler::TURN;
+use super::spins::Spins;
 use super::switches::Rotation;
 use crate::ProgramId;
 use crate::linux::calls::Call;
@@ -86,10 +87,7 @@ pub struct Thread {
     /// True if a signal may have arrived since it last ran its own code.
     pub is_signalled: bool,
     pub ending: Option<Ending>,
-    /// The number of times that the thread was paused in a loop since its last stop.
-    pub spin_pauses: u32,
-    /// The same since its start.
-    pub all_spin_pauses: usize,
+    pub spins: Spins,
     /// The blocked signals, if they are known. Only a process with breakpoints needs them.
     pub mask: Option<u64>,
     last_call: i64,
@@ -106,8 +104,7 @@ impl Thread {
             signal: 0,
             is_signalled: false,
             ending: None,
-            spin_pauses: 0,
-            all_spin_pauses: 0,
+            spins: Spins::default(),
             mask: None,
             last_call: 0,
             repetitions: 0,

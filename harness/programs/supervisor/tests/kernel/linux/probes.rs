@@ -21,7 +21,7 @@ use libc::*;
 pub const COMPARED: &[(&str, unsafe fn())] = named! {
     timeouts interrupted_calls signal_masks timers futexes robust_mutex large_transfers children exec_from_thread
     main_thread_exits_first locks_and_fifos spin_wait asynchronous_io terminal zeroed_range clock_state changed_mode
-    terminal_in_epoll cpu_time spin_with_lock
+    terminal_in_epoll cpu_time spin_with_lock spin_for_each
 };
 
 const OTHERS: &[(&str, unsafe fn())] = named! {
@@ -294,6 +294,28 @@ fn spin_with_lock() {
         (0..10).for_each(|_| std::hint::spin_loop());
     }
     println!("stopped");
+}
+
+/// As InnoDB starts its threads.
+fn spin_for_each() {
+    static TURN: AtomicI32 = AtomicI32::new(0);
+    const THREADS: i32 = 16;
+
+    for number in 0..THREADS {
+        thread::spawn(move || {
+            while TURN.load(SeqCst) != 2 * number + 1 {
+                thread::sleep(MOMENT / 5);
+            }
+            TURN.fetch_add(1, SeqCst);
+        });
+    }
+    for number in 1..=THREADS {
+        TURN.fetch_add(1, SeqCst);
+        while TURN.load(SeqCst) != 2 * number {
+            std::hint::spin_loop();
+        }
+    }
+    println!("{TURN:?}");
 }
 
 fn spin_wait() {
