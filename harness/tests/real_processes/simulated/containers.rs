@@ -51,6 +51,7 @@ assert socket.gethostbyname("app.test") == "127.0.0.1"
 assert open("/etc/hostname").read() == "web\n"
 assert not any("sleep" in open(file).read() for file in glob.glob("/proc/[0-9]*/comm"))
 assert str(os.getpid()) in os.listdir("/proc")
+assert "mkdir -p /www" in open("/proc/1/cmdline").read()
 
 def ask(name):
     server = socket.socket(type=socket.SOCK_DGRAM)

@@ -59,7 +59,11 @@ pub fn open_flags(call: &Call) -> i32 {
 
 pub fn open(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let flags = open_flags(call);
-    if flags & (O_ACCMODE | O_CREAT | O_TRUNC) == O_RDONLY && !tracer.inodes.has_fifos {
+    let is_read = flags & (O_ACCMODE | O_CREAT | O_TRUNC) == O_RDONLY;
+    if is_read && let Some(file) = own_proc::file_of_first_process(tracer, call) {
+        return own_proc::open_instead(tracer, call, &file);
+    }
+    if is_read && !tracer.inodes.has_fifos {
         return Ok(Outcome::Pass);
     }
 

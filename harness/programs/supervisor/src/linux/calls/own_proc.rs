@@ -14,6 +14,7 @@ use crate::linux::tracer::Tracer;
 
 /// The inode of the root of each `/proc`.
 const ROOT: u64 = 1;
+const FIRST_PROCESS: &str = "/proc/1/";
 /// The links that may lead to a stream, as from a log file.
 const MAX_LINKS: usize = 4;
 /// The bytes below the stack pointer that a function may use (System V ABI, §3.2.2).
@@ -47,6 +48,19 @@ pub fn list(tracer: &mut Tracer, call: &mut Call) -> Handled {
 
 fn process_named(name: &[u8]) -> Option<Tid> {
     std::ffi::CStr::from_bytes_until_nul(name).ok()?.to_str().ok()?.parse().ok().map(Tid)
+}
+
+/// The file of the host's oldest process that an `open` means, if it names one of the process 1.
+pub fn file_of_first_process(tracer: &Tracer, call: &Call) -> Option<PathBuf> {
+    // Programs open many files, so the others cost only this short read.
+    let position = usize::from(call.number == libc::SYS_openat);
+    if call.thread.read(call.arguments[position], FIRST_PROCESS.len()).ok()? != FIRST_PROCESS.as_bytes() {
+        return None;
+    }
+
+    let path = call.path(position).ok()?;
+    let file = path.to_str()?.strip_prefix(FIRST_PROCESS)?;
+    Some(tracer.processes_of(call.host).first()?.proc_path(file))
 }
 
 /// The stream of the host's oldest process that a path means, if it leads to one of the process 1.
