@@ -33,7 +33,7 @@ use crate::verdict::overload::AssumedLoad;
 pub use downtimes::Downtimes;
 pub use monitor::Monitor;
 pub use notes::Notes;
-pub use recorder::{Recorder, Suspect, on_own_thread, until};
+pub use recorder::{Recorder, Rounds, Suspect, on_own_thread, until};
 
 /// The nodes of one run, with the network between them.
 pub trait Nodes {

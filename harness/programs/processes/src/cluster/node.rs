@@ -195,7 +195,6 @@ impl Node {
 
     /// With `wipes`, the next start finds an empty directory.
     pub fn kill(&self, wipes: bool) {
-        self.note_first_life();
         self.host.tell(&Order::Kill);
         self.mark("the node is down");
         self.recorder.nemesis.borrow_mut().observe_start(self.position, false);

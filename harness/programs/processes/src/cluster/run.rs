@@ -10,6 +10,7 @@ use shakedown_simulator::faults::AnyFault;
 use shakedown_simulator::plan::Step;
 use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::run::clients::{Pace, Repeatable, Shared};
+use shakedown_simulator::run::ending::NO_RECOVERY;
 use shakedown_simulator::run::runner::Execution;
 use shakedown_workloads::interned;
 
@@ -69,6 +70,8 @@ pub fn execute(
             recorder.abort(mistake);
         }
 
+        judge_rounds(definition, spec, &recorder);
+
         let mut ran = recorder.finish();
         ran.facts.waited = recorder.nemesis.borrow().waited();
         if let Ok(Driven { evidence, testbed }) = driven {
@@ -108,6 +111,20 @@ pub fn execute(
         ran.execution.figures.extend(rigour.figures().map(|(name, count)| (interned(&name), count)));
         ran
     })
+}
+
+/// Fails a run in which a server keeps exiting cleanly, unless it does the same without faults.
+fn judge_rounds(definition: &Definition, spec: &RunSpec, recorder: &Recorder) {
+    let rounds = recorder.unproven_rounds.take();
+    if rounds.is_empty() || recorder.has_failed() {
+        return;
+    }
+
+    let refuted = without_faults(definition, spec, async |servers| servers.refute_rounds(&rounds).await);
+    if let Some((role, problem)) = refuted {
+        recorder.phases.borrow_mut().recovered = None;
+        recorder.fail(NO_RECOVERY, None, problem, format!("{role} is not ready"));
+    }
 }
 
 /// Tries whether the tests of a plan that has passed notice that all nodes have lost their data.

@@ -28,7 +28,7 @@ use super::testbed::{Hosts, Testbed};
 use super::tester::{Aftermath, Tester};
 use crate::definition::compose::Awaited;
 use crate::definition::{Definition, Role};
-use crate::driver::{Nodes, Recorder, Suspect, until};
+use crate::driver::{Nodes, Recorder, Rounds, Suspect, until};
 use crate::error::Error;
 use crate::protocol::session::Transport;
 
@@ -171,6 +171,18 @@ impl<'a> Servers<'a> {
                 ))
             }
         }
+    }
+
+    /// Returns the role and the problem of a server that shows no such round without faults.
+    pub async fn refute_rounds(&self, all: &[Rounds]) -> Option<(String, String)> {
+        self.start_servers().await.ok()?;
+        for Rounds { node, length, patience, problem } in all {
+            let node = &self.nodes[*node];
+            if tokio::time::timeout(*patience, until(|| node.has_had_calm_round_like(*length))).await.is_err() {
+                return Some((node.role().to_string(), problem.clone()));
+            }
+        }
+        None
     }
 
     /// Replaces all nodes by new ones. A service that only runs tests restarts with its files, which may list what they wrote.

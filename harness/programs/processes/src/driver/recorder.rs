@@ -51,6 +51,16 @@ pub enum Suspect {
     Job { node: usize, life: Duration },
 }
 
+/// A server that keeps exiting cleanly after the faults. It works in rounds only if it does the same without faults.
+pub struct Rounds {
+    pub node: usize,
+    pub length: Duration,
+    /// The time that the server gets to show such a round.
+    pub patience: Duration,
+    /// The failure, if it shows none.
+    pub problem: String,
+}
+
 pub struct Recorder {
     pub time: &'static dyn Time,
     pub nodes: Vec<String>,
@@ -81,6 +91,7 @@ pub struct Recorder {
     /// True if a `finally` test has failed. Such a test may also fail because too few operations came before it.
     pub may_blame_load: Cell<bool>,
     pub suspect: Cell<Option<Suspect>>,
+    pub unproven_rounds: RefCell<Vec<Rounds>>,
     /// From the first reply to `init`.
     pub supports: OnceCell<Supports>,
     /// The requests and replies of the clients.
@@ -166,6 +177,7 @@ impl Recorder {
             kills: vec![Cell::new(0); spec.nodes.len()],
             may_blame_load: Cell::new(false),
             suspect: Cell::new(None),
+            unproven_rounds: RefCell::default(),
             supports: OnceCell::new(),
             messages: RefCell::default(),
             error: OnceCell::new(),

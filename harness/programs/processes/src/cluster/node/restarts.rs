@@ -13,6 +13,7 @@ use super::exits::Exit;
 use crate::cluster::host::Symptom;
 use crate::definition::Restart;
 use crate::definition::compose::Service;
+use crate::driver::Rounds;
 use crate::error::Error;
 
 /// Docker counts a start as successful after this time.
@@ -35,8 +36,8 @@ pub struct Restarts {
     in_a_row: Cell<u32>,
     /// The length of the last life, if that has ended cleanly.
     clean_life: Cell<Option<Duration>>,
-    /// The length of the first life, up to the beginning of the load. It outlasts the faults.
-    calm_life: Cell<Option<Duration>>,
+    /// The shortest life that has ended cleanly before any fault. It outlasts the faults.
+    calm_round: Cell<Option<Duration>>,
 }
 
 impl Restarts {
@@ -105,19 +106,15 @@ impl Node {
 
     /// Must be called before the node is killed.
     pub(super) fn count_restart(&self, exit: &Exit) {
-        let Restarts { count, longest_life, in_a_row, clean_life, .. } = &self.restarts;
+        let Restarts { count, longest_life, in_a_row, clean_life, calm_round } = &self.restarts;
         count.update(|count| count + 1);
         in_a_row.update(|before| if self.life() < STEADY { before + 1 } else { 1 });
         clean_life.set(exit.is_clean().then(|| self.life()));
         if !exit.is_clean() {
             longest_life.update(|longest| longest.max(self.life()));
+        } else if !self.recorder.nemesis.borrow().has_begun_fault() {
+            calm_round.update(|shortest| Some(self.life().min(shortest.unwrap_or(Duration::MAX))));
         }
-    }
-
-    /// Must be called before the node is killed.
-    pub(super) fn note_first_life(&self) {
-        let time_under_load = Duration::from_nanos(self.recorder.now());
-        self.restarts.calm_life.update(|first| first.or(Some(self.life().saturating_sub(time_under_load))));
     }
 
     /// The pause before the next start. Where a limit counts the starts, it doubles as in Docker.
@@ -136,25 +133,41 @@ impl Node {
         let is_watched = self.recipe.service.is_some() || self.recipe.restart != Restart::Never;
         let needed = STEADY.max(2 * self.restarts.longest_life.get()).min(patience.max(STEADY));
         let needed = if self.is_restarted_worker() { needed.max(WORKER_TIMEOUTS) } else { needed };
+        let began = Instant::now();
         // It may notice a broken connection only at the end of that time, and then exit once.
-        let deadline = Instant::now() + patience + 2 * needed;
+        let deadline = began + patience + 2 * needed;
+        let earlier_exits = self.restarts.count.get();
 
         while is_watched && !self.is_steady(needed) && !self.recorder.has_failed() {
+            // A backlog of the load may explain the first exits.
+            if let Some(length) = self.restarts.clean_life.get()
+                && self.restarts.count.get() >= earlier_exits + 2
+                && began.elapsed() > needed
+            {
+                let problem = self.describe_exits(", which it does not do without faults");
+                let rounds = Rounds { node: self.position, length, patience: needed + 2 * length, problem };
+                self.recorder.unproven_rounds.borrow_mut().push(rounds);
+                break;
+            }
             if Instant::now() > deadline {
-                let exits = self.restarts.count.get();
-                let problem =
-                    format!("after the faults, {} does not stay up: it has exited {exits} times", self.name());
-                return Err(Error::Program(format!("{problem}{}", self.last_words.borrow())));
+                return Err(Error::Program(self.describe_exits("")));
             }
             sleep(INTERVAL).await;
         }
         Ok(())
     }
 
+    fn describe_exits(&self, remark: &str) -> String {
+        let exits = self.restarts.count.get();
+        let last_words = self.last_words.borrow();
+        format!("after the faults, {} does not stay up: it has exited {exits} times{remark}{last_words}", self.name())
+    }
+
     fn is_steady(&self, needed: Duration) -> bool {
         let time_under_load = Duration::from_nanos(self.recorder.now());
         let has_lasted = self.life() >= needed || self.life() >= time_under_load && !self.is_restarted_worker();
-        has_lasted || self.works_in_rounds() || self.has_completed.get() || self.has_refused()
+        let works_in_rounds = self.restarts.clean_life.get().is_some_and(|length| self.has_had_calm_round_like(length));
+        has_lasted || works_in_rounds || self.has_completed.get() || self.has_refused()
     }
 
     /// Nothing but its exits shows whether such a service works.
@@ -178,10 +191,8 @@ impl Node {
         is_worker && self.restarts.clean_life.get().is_some()
     }
 
-    /// True for a server that exits cleanly after each round of work. One that only finds a stale lock exits much sooner
-    /// than it did without faults.
-    fn works_in_rounds(&self) -> bool {
-        let calm_life = self.restarts.calm_life.get().unwrap_or_default();
-        self.restarts.clean_life.get().is_some_and(|life| 2 * life >= calm_life)
+    /// A server that only finds a stale lock exits much sooner than it does without faults.
+    pub fn has_had_calm_round_like(&self, length: Duration) -> bool {
+        self.restarts.calm_round.get().is_some_and(|calm| 2 * length >= calm)
     }
 }
