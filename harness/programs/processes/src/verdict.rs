@@ -89,6 +89,9 @@ impl Observations {
         // The disks know less about each change, and have another order.
         traffic.files.retain(|change| change.is_loss || self.files.is_empty());
         traffic.files.iter_mut().for_each(|change| change.order = 0);
+        // The name of a file may have a secret.
+        traffic.files.iter_mut().for_each(|change| secrets.mask_decoded(&mut change.words));
+        traffic.syncs.iter_mut().filter_map(|sync| sync.file.as_mut()).for_each(|file| secrets.mask_decoded(file));
         traffic.files.extend(self.files);
         traffic.files.sort_by_key(|change| change.at);
     }

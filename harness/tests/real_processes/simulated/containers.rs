@@ -162,11 +162,11 @@ while True:
 #[ignore = "needs Python, Compose and namespaces"]
 fn no_output_has_a_secret() {
     let script = r#"echo "$@" $DB_URL $DB_PWD; echo "login with $(echo $DB_URL | cut -d: -f3 | cut -d@ -f1)"
-      echo "$DB_PWD $(cat /run/secrets/file)" >/data/settings; sync
+      echo "$DB_PWD $(cat /run/secrets/file)" >/data/settings; echo $BASIC_AUTH | tee /data/$DB_PWD; sync
       curl -m 2 -u "app:$DB_PWD" -G --data-urlencode "token=$API_TOKEN" peer/ || true
       mkdir /data/lock || { echo "error: $API_TOKEN"; exit 1; }"#;
     let keys = "    entrypoint: [sh, -c, 'exec \"$$@\" web --requirepass=LEAK-argument', sh]
-    environment: {DB_URL: 'db://app:LEAK-url@db/app', DB_PWD: LEAK-pwd, API_TOKEN: LEAK token/1}
+    environment: {DB_URL: 'db://app:LEAK-url@db/app', DB_PWD: LEAK-pwd, BASIC_AUTH: LEAK-a, API_TOKEN: LEAK token/1}
     secrets: [file]
     volumes: [*usr, 'data:/data']
     depends_on: [peer]

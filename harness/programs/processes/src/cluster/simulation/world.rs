@@ -116,6 +116,7 @@ impl World for OfHost<'_> {
         match note {
             SwitchNote::Excluded(code) => self.simulation.recorder.unswitched.borrow_mut().extend([code]),
             SwitchNote::Preempted { position, nth, program, call, file } => {
+                let file = file.map(|file| self.simulation.recorder.secrets.mask(&file).into_owned());
                 self.note_preemption(nth, &Switch { program, call, file, position });
             }
             SwitchNote::Parked { position, program, site, wait } => {
