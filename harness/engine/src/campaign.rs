@@ -113,7 +113,9 @@ impl Campaign<'_> {
         // Jobs begin in order, so a further one would be discarded. A run of programs takes seconds.
         let found = AtomicUsize::new(0);
         let has_enough = || self.stop_after.is_some_and(|enough| found.load(Ordering::Relaxed) >= enough.max(1));
-        let waiting = jobs.iter().take_while(|_| !is_interrupted() && !has_enough());
+        let is_misconfigured = AtomicBool::new(false);
+        let is_over = || is_interrupted() || has_enough() || is_misconfigured.load(Ordering::Relaxed);
+        let waiting = jobs.iter().take_while(|_| !is_over());
         let mut examples = Examples::default();
         let mut failures = 0;
         let mut aborted = 0;
@@ -125,6 +127,7 @@ impl Campaign<'_> {
             |job| {
                 let judged = self.one(job, job.seed == jobs[0].seed, traces);
                 found.fetch_add(usize::from(self.is_telling(&judged.record)), Ordering::Relaxed);
+                is_misconfigured.fetch_or(is_aborted_before_faults(&judged), Ordering::Relaxed);
                 (job, judged)
             },
             |(job, mut judged)| {
@@ -140,7 +143,7 @@ impl Campaign<'_> {
                     further_runs = 0;
                 }
                 aborted += usize::from(is_aborted);
-                let is_hopeless = is_aborted && (aborted >= MOST_ABORTED || !judged.record.is_aborted_after_fault());
+                let is_hopeless = is_aborted && aborted >= MOST_ABORTED || is_aborted_before_faults(&judged);
 
                 finished(judged, unwritten);
                 match self.stop_after {
@@ -225,4 +228,9 @@ fn differs(one: &JudgedRun, other: &JudgedRun) -> AnomalyRecord {
         at: first,
         explanation: ExplanationRecord::default(),
     }
+}
+
+/// Such a mistake of the setup ends every other seed too.
+fn is_aborted_before_faults(run: &JudgedRun) -> bool {
+    run.record.abort_reason().is_some() && !run.record.is_aborted_after_fault()
 }

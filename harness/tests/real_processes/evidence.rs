@@ -48,7 +48,7 @@ fn tests_that_hide_their_failures_are_named() {
 #[ignore = "needs Python and namespaces"]
 fn a_run_that_drops_its_faults_makes_no_pass() {
     let project = after_restart(suite("may_fail = true", WRITES), "import time; time.sleep(6)");
-    expect_simulated(&project, 3, "In 1 of 1 run, the service was lost");
+    expect_simulated(&project, 3, "In 1 of 1 run, no operation succeeded");
     expect_simulated(&project, 3, "more were dropped");
     expect_simulated(&project.edit("store/tests.toml", "4000", "20000"), 0, "PASSED");
 }

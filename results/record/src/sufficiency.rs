@@ -13,7 +13,7 @@ const LEAST_KILLS: u64 = 2;
 /// The number of commands that a sentence names.
 const NAMED: usize = 3;
 
-const FOR_LOST_SERVICE: &str = "If the system is only slow to recover, raise `ready_ms`";
+const FOR_LOST_SERVICE: &str = "If the system or the backoff of a client is only slow, raise `ready_ms`";
 const FOR_ACCEPTED: &str = "Fix that failure, work around it with `repair`, or leave its fault out of --faults";
 
 /// The sums over the runs of one system, mode and workload.
@@ -52,7 +52,7 @@ impl Runs {
         let runs = format!("{}{which}", counted(count, "run"));
         let of_accepted = format!("An accepted failure cut {ended} of {runs} short. {FOR_ACCEPTED}.");
         let of_service = format!(
-            "In {stalled} of {runs}, the service was lost, and the other faults were dropped. {FOR_LOST_SERVICE}."
+            "In {stalled} of {runs}, no operation succeeded for `ready_ms`, and the other faults were dropped. {FOR_LOST_SERVICE}."
         );
         Some(if ended >= stalled { of_accepted } else { of_service })
     }
