@@ -130,7 +130,8 @@ impl Testbed for Simulation {
             self.slots.iter().map(|slot| String::from_iter(slot.gaps.borrow().lines(&slot.name))).collect();
 
         for file in self.disks.borrow().out_of_reach(&self.containers.built).iter().take(MOST_NAMED) {
-            ran.execution.figures.extend([(interned(&format!("{OUT_OF_REACH}{}", file.display())), 1)]);
+            let figure = format!("{OUT_OF_REACH}{}", self.recorder.secrets.mask(&file.to_string_lossy()));
+            ran.execution.figures.extend([(interned(&figure), 1)]);
         }
 
         let environment = xxhash_rust::xxh3::xxh3_64(description.as_bytes()) as u32;
