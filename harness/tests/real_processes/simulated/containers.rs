@@ -196,6 +196,7 @@ fn a_worker_may_exit_cleanly_after_its_rounds_but_not_over_a_stale_lock() {
     worker("sleep 40").expect(&run, 0, "PASSED");
     worker("test -e /warm || sleep 4; touch /warm; sleep 1").expect(&run, 0, "PASSED");
     worker("mkdir /lock && exec sleep infinity; sleep 30").expect(&run, 1, "which it does not do without faults");
+    worker("mkdir /set-up && exit; mkdir /lock && exec sleep infinity; sleep 5").expect(&run, 1, "does not stay up");
     worker("sleep 1; mkdir /lock || exit 0; exec sleep infinity").expect(&run, 1, "worker does not stay up");
     worker("mkdir /lock || { sleep 120; exit 1; }; exec sleep infinity").expect(&run, 1, "worker does not stay up");
 }

@@ -120,10 +120,16 @@ fn judge_rounds(definition: &Definition, spec: &RunSpec, recorder: &Recorder) {
         return;
     }
 
-    let refuted = without_faults(definition, spec, async |servers| servers.refute_rounds(&rounds).await);
-    if let Some((role, problem)) = refuted {
-        recorder.phases.borrow_mut().recovered = None;
-        recorder.fail(NO_RECOVERY, None, problem, format!("{role} is not ready"));
+    match without_faults(definition, spec, async |servers| servers.refute_rounds(&rounds).await.ok()) {
+        Some(None) => {}
+        Some(Some((role, problem))) => {
+            recorder.phases.borrow_mut().recovered = None;
+            recorder.fail(NO_RECOVERY, None, problem, format!("{role} is not ready"));
+        }
+        None => recorder.give_up(format!(
+            "{} keeps exiting cleanly, and the run without faults that would judge that has not got to its end",
+            recorder.nodes[rounds[0].node]
+        )),
     }
 }
 

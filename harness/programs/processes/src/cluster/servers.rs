@@ -174,15 +174,20 @@ impl<'a> Servers<'a> {
     }
 
     /// Returns the role and the problem of a server that shows no such round without faults.
-    pub async fn refute_rounds(&self, all: &[Rounds]) -> Option<(String, String)> {
-        self.start_servers().await.ok()?;
-        for Rounds { node, length, patience, problem } in all {
+    pub async fn refute_rounds(&self, all: &[Rounds]) -> Result<Option<(String, String)>, Error> {
+        self.start_servers().await?;
+
+        for Rounds { node, max_length, patience, problem } in all {
             let node = &self.nodes[*node];
-            if tokio::time::timeout(*patience, until(|| node.has_had_calm_round_like(*length))).await.is_err() {
-                return Some((node.role().to_string(), problem.clone()));
+            // A daemon may exit a few times while the project starts.
+            let earlier_exits = node.exits();
+            let has_round = || node.round_since(earlier_exits).is_some_and(|length| length <= *max_length);
+
+            if tokio::time::timeout(*patience, until(has_round)).await.is_err() {
+                return Ok(Some((node.role().to_string(), problem.clone())));
             }
         }
-        None
+        Ok(None)
     }
 
     /// Replaces all nodes by new ones. A service that only runs tests restarts with its files, which may list what they wrote.

@@ -54,7 +54,8 @@ pub enum Suspect {
 /// A server that keeps exiting cleanly after the faults. It works in rounds only if it does the same without faults.
 pub struct Rounds {
     pub node: usize,
-    pub length: Duration,
+    /// A server that only finds a stale lock exits much sooner than it does without faults.
+    pub max_length: Duration,
     /// The time that the server gets to show such a round.
     pub patience: Duration,
     /// The failure, if it shows none.

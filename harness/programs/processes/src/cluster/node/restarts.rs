@@ -36,8 +36,6 @@ pub struct Restarts {
     in_a_row: Cell<u32>,
     /// The length of the last life, if that has ended cleanly.
     clean_life: Cell<Option<Duration>>,
-    /// The shortest life that has ended cleanly before any fault. It outlasts the faults.
-    calm_round: Cell<Option<Duration>>,
 }
 
 impl Restarts {
@@ -106,14 +104,12 @@ impl Node {
 
     /// Must be called before the node is killed.
     pub(super) fn count_restart(&self, exit: &Exit) {
-        let Restarts { count, longest_life, in_a_row, clean_life, calm_round } = &self.restarts;
+        let Restarts { count, longest_life, in_a_row, clean_life } = &self.restarts;
         count.update(|count| count + 1);
         in_a_row.update(|before| if self.life() < STEADY { before + 1 } else { 1 });
         clean_life.set(exit.is_clean().then(|| self.life()));
         if !exit.is_clean() {
             longest_life.update(|longest| longest.max(self.life()));
-        } else if !self.recorder.nemesis.borrow().has_begun_fault() {
-            calm_round.update(|shortest| Some(self.life().min(shortest.unwrap_or(Duration::MAX))));
         }
     }
 
@@ -136,17 +132,21 @@ impl Node {
         let began = Instant::now();
         // It may notice a broken connection only at the end of that time, and then exit once.
         let deadline = began + patience + 2 * needed;
-        let earlier_exits = self.restarts.count.get();
+        let earlier_exits = self.exits();
+        let mut longest_round = Duration::ZERO;
 
         while is_watched && !self.is_steady(needed) && !self.recorder.has_failed() {
-            // A backlog of the load may explain the first exits.
-            if let Some(length) = self.restarts.clean_life.get()
-                && self.restarts.count.get() >= earlier_exits + 2
-                && began.elapsed() > needed
-            {
-                let problem = self.describe_exits(", which it does not do without faults");
-                let rounds = Rounds { node: self.position, length, patience: needed + 2 * length, problem };
-                self.recorder.unproven_rounds.borrow_mut().push(rounds);
+            let round = self.round_since(earlier_exits);
+            longest_round = longest_round.max(round.unwrap_or_default());
+
+            // Until then, a backlog of the load may explain the exits.
+            if round.is_some() && began.elapsed() > needed {
+                self.recorder.unproven_rounds.borrow_mut().push(Rounds {
+                    node: self.position,
+                    max_length: 2 * longest_round,
+                    patience: needed + 4 * longest_round,
+                    problem: self.describe_exits(", which it does not do without faults"),
+                });
                 break;
             }
             if Instant::now() > deadline {
@@ -166,8 +166,7 @@ impl Node {
     fn is_steady(&self, needed: Duration) -> bool {
         let time_under_load = Duration::from_nanos(self.recorder.now());
         let has_lasted = self.life() >= needed || self.life() >= time_under_load && !self.is_restarted_worker();
-        let works_in_rounds = self.restarts.clean_life.get().is_some_and(|length| self.has_had_calm_round_like(length));
-        has_lasted || works_in_rounds || self.has_completed.get() || self.has_refused()
+        has_lasted || self.has_completed.get() || self.has_refused()
     }
 
     /// Nothing but its exits shows whether such a service works.
@@ -191,8 +190,12 @@ impl Node {
         is_worker && self.restarts.clean_life.get().is_some()
     }
 
-    /// A server that only finds a stale lock exits much sooner than it does without faults.
-    pub fn has_had_calm_round_like(&self, length: Duration) -> bool {
-        self.restarts.calm_round.get().is_some_and(|calm| 2 * length >= calm)
+    pub fn exits(&self) -> u32 {
+        self.restarts.count.get()
+    }
+
+    /// The length of the last life, if it began after this many exits and has ended cleanly.
+    pub fn round_since(&self, exits: u32) -> Option<Duration> {
+        if self.exits() < exits + 2 { None } else { self.restarts.clean_life.get() }
     }
 }
