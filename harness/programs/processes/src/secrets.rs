@@ -13,7 +13,7 @@ use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use memchr::memmem;
 use percent_encoding::percent_decode_str;
 
-use finding::is_name_of_secret;
+use finding::{is_name_of_login, is_name_of_secret};
 
 /// Shorter values are also words of ordinary messages.
 const MIN_SECRET: usize = 6;
@@ -90,6 +90,12 @@ impl Secrets {
     pub fn add_variable(&mut self, name: &str, value: &str) {
         if is_name_of_secret(name) {
             self.add(name, value);
+        }
+        // It is `USER:PASSWORD`, `USER/PASSWORD` or `Bearer TOKEN`.
+        if is_name_of_login(name)
+            && let Some((_, secret)) = value.split_once([':', '/', ' '])
+        {
+            self.add(name, secret);
         }
         self.add_within(value);
     }
@@ -231,6 +237,7 @@ mod tests {
             ("DSN", "host=db password=in-a-dsn"),
             ("CONNECTION", "Password=comes-first;Server=db"),
             ("MYSQL", "app:of-go-driver@tcp(db:3306)/app"),
+            ("NEO4J_AUTH", "neo4j/after-a-slash"),
             ("MODE", "production"),
             ("DATA", "/var/lib/postgresql"),
             ("TOKEN_FILE", "/run/secrets/token"),
@@ -241,6 +248,7 @@ mod tests {
         assert_eq!(secrets.mask("db://u:p%40ssw0rd@db with /k3$y+"), "$URL with $API_KEY");
         assert_eq!(secrets.mask("p@ssw0rd or in-a-dsn"), "$PASSWORD or $password");
         assert_eq!(secrets.mask("comes-first or of-go-driver"), "$Password or $PASSWORD");
+        assert_eq!(secrets.mask("after-a-slash"), "$NEO4J_AUTH");
         let ordinary = "production in /var/lib/postgresql, with /run/secrets/token";
         assert_eq!(secrets.mask(ordinary), ordinary);
     }

@@ -15,7 +15,11 @@ pub fn secrets_in(text: &str) -> impl Iterator<Item = (&str, &str)> {
 pub fn is_name_of_secret(name: &str) -> bool {
     let name = name.to_uppercase();
     let is_of_place = OF_PLACES.iter().any(|ending| name.ends_with(ending)) || matches!(&*name, "PWD" | "OLDPWD");
-    !is_of_place && OF_SECRETS.iter().any(|part| name.contains(part)) || name.ends_with("AUTH")
+    !is_of_place && OF_SECRETS.iter().any(|part| name.contains(part)) || is_name_of_login(&name)
+}
+
+pub fn is_name_of_login(name: &str) -> bool {
+    name.to_uppercase().ends_with("AUTH")
 }
 
 /// False for a reference to a variable, a placeholder, a path, and the option that follows a flag.
