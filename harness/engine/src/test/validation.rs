@@ -5,7 +5,7 @@ use shakedown_simulator::faults::{Kind, Runner};
 use shakedown_simulator::plan::{PlanError, Regions, invalid_at, offered, refusal};
 use shakedown_simulator::run::judge::judged_claims;
 use shakedown_simulator::search::Rollout;
-use shakedown_system::{System, SystemInfo};
+use shakedown_system::{FaultName, System, SystemInfo};
 use shakedown_workloads::{Check, OpenLoad, Workload};
 
 use super::Test;
@@ -22,8 +22,13 @@ impl<S: System, W: Workload> Test<S, W> {
                 format!("each rule needs words of its own, but {:?} is empty or repeats another", rule.summary),
             ));
         }
-        if let Some(name) = self.system.excludes().iter().find(|name| Kind::named(name).is_none()) {
-            return Err(invalid_at("excludes", unknown_fault(name)));
+        if let Some(name) = self.system.excludes().iter().find(|name| FaultName::named(name).is_none()) {
+            let mut known = Kind::names(&Kind::of(Runner::Simulation));
+            known.retain(|name| FaultName::named(name).is_some());
+            return Err(invalid_at(
+                "excludes",
+                format!("no fault {name:?} can be excluded; {}", offered(name, &known)),
+            ));
         }
 
         let mut names = self.service.supervisor.variables.iter().map(|(name, _)| name);
@@ -89,13 +94,11 @@ pub fn known_kinds(names: &[String]) -> Result<Vec<&'static str>, PlanError> {
     names.iter().map(|name| known_kind(name).map_err(|problem| invalid_at("faults", problem))).collect()
 }
 
-fn unknown_fault(name: &str) -> String {
-    format!("there is no fault {name:?}; {}", offered(name, &Kind::names(&Kind::of(Runner::Simulation))))
-}
-
 fn known_kind(name: &str) -> Result<&'static str, String> {
     match Kind::named(name) {
-        None => Err(unknown_fault(name)),
+        None => {
+            Err(format!("there is no fault {name:?}; {}", offered(name, &Kind::names(&Kind::of(Runner::Simulation)))))
+        }
         Some(Kind::GracefulStop) => Err(format!("{name} needs a grace period: use .graceful_stop(…)")),
         Some(kind) if !kind.runs_in(Runner::Simulation) => Err(format!("the simulation does not support {name}")),
         Some(kind) => Ok(kind.name()),

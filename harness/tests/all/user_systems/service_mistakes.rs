@@ -103,7 +103,10 @@ fn a_claim_that_the_workload_cannot_judge_is_refused_by_name() {
 #[test]
 fn an_unknown_fault_among_the_excluded_ones_is_refused_by_name() {
     let refused = test_of(First::MisspellsAFault).check().expect_err("the name is wrong").to_string();
-    assert!(refused.starts_with("excludes: there is no fault \"powerloss\"; did you mean power-loss"), "{refused}");
+    assert!(
+        refused.starts_with("excludes: no fault \"powerloss\" can be excluded; did you mean power-loss"),
+        "{refused}"
+    );
 }
 
 #[test]
