@@ -67,7 +67,6 @@ impl Scenario {
     /// supports.
     ///
     /// ```
-    /// # mod shakedown { pub use shakedown_simulator::search as scenario; }
     /// use shakedown_simulator::search::Scenario;
     ///
     /// let faults = Some(vec!["kill", "partition"]);

@@ -1,5 +1,5 @@
 //! The records of runs, as plain data: verdicts, traces, spans and messages. The simulator writes them, and
-//! `shakedown-results` stores and shows them. Use them through its module `record`, which re-exports what is stable.
+//! `shakedown-results` stores and shows them.
 //!
 //! | module | content |
 //! | --- | --- |

@@ -14,7 +14,7 @@ const SUITED_RTT_MS: u64 = 15;
 ///
 /// ```
 /// use std::time::Duration;
-/// # use shakedown_simulator as shakedown;
+/// # use shakedown_simulator::plan as shakedown;
 /// use shakedown::Regions;
 ///
 /// let regions = Regions::new([("eu", 2), ("us", 1)]).rtt("eu", "us", Duration::from_millis(80));
