@@ -28,6 +28,7 @@
 //! ```
 
 #![warn(missing_docs)]
+#![cfg_attr(not(feature = "read"), allow(dead_code, reason = "only the checks of files use some functions"))]
 
 // `tests/` and unit tests share the brute-force definition of each level, which refers to this crate by name.
 #[cfg(test)]
