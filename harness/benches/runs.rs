@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use shakedown_built_in::pairings;
-use shakedown_simulator::plan::{Network, Plan};
+use shakedown_engine::catalogue::Network;
+use shakedown_simulator::plan::{Plan, Runner};
 use shakedown_simulator::run::runner;
 use shakedown_simulator::search::Scenario;
 use shakedown_system::SystemWithModes;
@@ -34,7 +35,7 @@ fn runs(criterion: &mut Criterion) {
     });
     let plan = |seed| {
         let plan = scenario.plan(&Kv::default(), seed, kv.system());
-        let workload = Kv::default().with_parameters(&plan.parameters).expect("they are its own");
+        let workload = Kv::default().with_parameters(&plan.workload.parameters).expect("they are its own");
         (plan, workload)
     };
     let plans: Vec<_> = (0..SEEDS).map(plan).collect();
@@ -70,9 +71,9 @@ fn run((plan, workload): &(Plan, Kv)) -> runner::Execution {
 /// The same plan on another network.
 fn on(network: Network, (plan, workload): &(Plan, Kv)) -> (Plan, Kv) {
     let mut plan = plan.clone();
-    let mut simulation = plan.simulation();
-    simulation.network = network;
-    plan.set_simulation(simulation).expect("the parameters are an object");
+    if network == Network::Turmoil {
+        plan.runner = Runner::Turmoil { details: plan.details() };
+    }
     (plan, workload.clone())
 }
 

@@ -11,7 +11,6 @@ pub use shakedown_record::{
 };
 #[doc(hidden)]
 pub use shakedown_record::{
-    DEPLOYMENT_KEY, STUCK_ADMINISTRATION, exercise, kept, names, nemesis, real, reduced_name, replay, rigour, step,
-    traffic, worth,
+    STUCK_ADMINISTRATION, exercise, kept, names, nemesis, real, reduced_name, replay, rigour, step, traffic, worth,
 };
 pub(crate) use shakedown_record::{percentile, versions};

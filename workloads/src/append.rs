@@ -71,7 +71,7 @@ impl Workload for Append {
     }
 
     fn with_parameters(&self, parameters: &serde_json::Value) -> Result<Append, String> {
-        let Parameters { keys } = crate::parameters::read::<Parameters>(parameters)?;
+        let Parameters { keys } = crate::workload::parameters_as::<Parameters>(parameters)?;
         if keys == 0 { Err("expected `keys` from 1".to_owned()) } else { Ok(Append { keys }) }
     }
 

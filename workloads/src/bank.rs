@@ -131,7 +131,7 @@ impl Workload for Bank {
     }
 
     fn with_parameters(&self, parameters: &serde_json::Value) -> Result<Bank, String> {
-        match crate::parameters::read::<Bank>(parameters)? {
+        match crate::workload::parameters_as::<Bank>(parameters)? {
             bank @ Bank { accounts: 2..=1_000, balance: 1..=1_000_000_000 } => Ok(bank),
             _ => Err("expected `accounts` from 2 to 1000, and `balance` from 1 to 1000000000".to_owned()),
         }

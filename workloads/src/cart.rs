@@ -103,7 +103,7 @@ impl Workload for Cart {
         struct Parameters {
             carts: u32,
         }
-        match crate::parameters::read::<Parameters>(parameters)? {
+        match crate::workload::parameters_as::<Parameters>(parameters)? {
             Parameters { carts: 0 } => Err("expected `carts` from 1".to_owned()),
             Parameters { carts } => Ok(Cart { carts }),
         }

@@ -90,7 +90,7 @@ impl Workload for Comments {
         struct Parameters {
             threads: u32,
         }
-        match crate::parameters::read::<Parameters>(parameters)? {
+        match crate::workload::parameters_as::<Parameters>(parameters)? {
             Parameters { threads: 0 } => Err("expected `threads` from 1".to_owned()),
             Parameters { threads } => Ok(Comments { threads }),
         }

@@ -67,7 +67,7 @@ impl Workload for Counter {
         struct Parameters {
             keys: u32,
         }
-        match crate::parameters::read::<Parameters>(parameters)? {
+        match crate::workload::parameters_as::<Parameters>(parameters)? {
             Parameters { keys: 0 } => Err("expected `keys` from 1".to_owned()),
             Parameters { keys } => Ok(Counter { keys }),
         }

@@ -154,7 +154,7 @@ impl Workload for Kv {
     }
 
     fn with_parameters(&self, parameters: &serde_json::Value) -> Result<Kv, String> {
-        let Parameters { keys, values } = crate::parameters::read::<Parameters>(parameters)?;
+        let Parameters { keys, values } = crate::workload::parameters_as::<Parameters>(parameters)?;
         if keys == 0 || values.is_some_and(|values| values < 1) {
             return Err("expected `keys` from 1, and `values` from 1 or null".to_owned());
         }

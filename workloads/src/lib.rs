@@ -25,7 +25,6 @@ pub mod long_fork;
 #[doc(hidden)]
 pub mod lost_commits;
 pub mod operations;
-mod parameters;
 mod reader;
 pub mod registers;
 pub mod requests;
@@ -53,8 +52,6 @@ pub use interned::interned;
 pub use kv::{Kv, KvOperation};
 pub use long_fork::LongFork;
 pub use operations::Operations;
-#[doc(hidden)]
-pub use parameters::{SETTING_PREFIX, WRAPPED_PARAMETERS, own_parameters};
 #[doc(hidden)]
 pub use reader::Reader;
 pub use registers::{Registers, RegistersOperation};

@@ -71,7 +71,7 @@ impl Workload for LongFork {
             keys: u32,
             group: u32,
         }
-        match crate::parameters::read::<Parameters>(parameters)? {
+        match crate::workload::parameters_as::<Parameters>(parameters)? {
             Parameters { keys: 0, .. } | Parameters { group: 0..2, .. } => {
                 Err("expected `keys` from 1, and `group` from 2".to_owned())
             }

@@ -226,7 +226,7 @@ where
 
     /// Each run calls this, and gets a log of its own.
     fn with_parameters(&self, parameters: &serde_json::Value) -> Result<Self, String> {
-        match crate::own_parameters(parameters).is_null() {
+        match parameters.is_null() {
             true => Ok(Operations { log: Arc::default(), ..self.clone() }),
             false => Err("operations has no parameters".to_owned()),
         }

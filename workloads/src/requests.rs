@@ -175,7 +175,8 @@ impl Workload for Requests {
             keys: u32,
             recovery_ms: u32,
         }
-        let Parameters { rate, shares, writes, keys, recovery_ms } = crate::parameters::read::<Parameters>(parameters)?;
+        let Parameters { rate, shares, writes, keys, recovery_ms } =
+            crate::workload::parameters_as::<Parameters>(parameters)?;
         let most = OpenLoad::MAX_RATE;
         if !(1..=most).contains(&rate) {
             return Err(format!("`rate` is {rate}, but a simulation carries 1 to {most} requests per second"));

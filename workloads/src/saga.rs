@@ -140,7 +140,7 @@ impl Workload for Saga {
         struct Parameters {
             orders: u32,
         }
-        match crate::parameters::read::<Parameters>(parameters)? {
+        match crate::workload::parameters_as::<Parameters>(parameters)? {
             Parameters { orders: 0 } => Err("expected `orders` from 1".to_owned()),
             Parameters { orders } => Ok(Saga { orders }),
         }

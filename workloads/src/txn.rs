@@ -229,7 +229,7 @@ impl Contention {
 
     /// Reads and validates the parameters of a plan.
     pub(crate) fn from_plan(parameters: &serde_json::Value) -> Result<Contention, String> {
-        let found = crate::parameters::read::<Contention>(parameters)?;
+        let found = crate::workload::parameters_as::<Contention>(parameters)?;
         match found {
             Contention { keys: 1.., most: 1.., hot: 0..=100 } => Ok(found),
             _ => Err("expected `keys` and `most` from 1, and `hot` from 0 to 100".to_owned()),

@@ -149,11 +149,7 @@ pub trait Workload: Clone + Send + Sync + 'static {
     /// # Errors
     /// If the parameters are invalid.
     fn with_parameters(&self, parameters: &serde_json::Value) -> Result<Self, String> {
-        if crate::own_parameters(parameters).is_null() {
-            Ok(self.clone())
-        } else {
-            Err(format!("{} has no parameters", self.name()))
-        }
+        if parameters.is_null() { Ok(self.clone()) } else { Err(format!("{} has no parameters", self.name())) }
     }
 
     /// The rate at which operations arrive, if they do not wait for each other. By default, each client waits for an
@@ -195,7 +191,7 @@ pub trait Workload: Clone + Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Replaces [`Workload::last_look`], except in stored plans that do not read before their probes.
+    /// Replaces [`Workload::last_look`], except in plans whose probes come first.
     #[doc(hidden)]
     fn reads_of_round(&self, reader: Reader<'_>) -> Vec<FinalRead<Self::Planned>> {
         self.last_look(reader.client, reader.clients, reader.nodes)
@@ -375,4 +371,9 @@ pub trait Invoke<W: Workload> {
     fn read_replica(&mut self, node: &str, read: &W::Operation) -> impl Future<Output = Outcome<W::Value>> {
         self.invoke_at(node, read)
     }
+}
+
+/// Parses the parameters that a plan has for a workload.
+pub(crate) fn parameters_as<P: serde::de::DeserializeOwned>(parameters: &serde_json::Value) -> Result<P, String> {
+    P::deserialize(parameters).map_err(|error| error.to_string())
 }

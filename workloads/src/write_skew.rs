@@ -127,7 +127,7 @@ impl Workload for WriteSkew {
         struct Parameters {
             pairs: u32,
         }
-        match crate::parameters::read::<Parameters>(parameters)? {
+        match crate::workload::parameters_as::<Parameters>(parameters)? {
             Parameters { pairs: 0 } => Err("expected `pairs` from 1".to_owned()),
             Parameters { pairs } => Ok(WriteSkew { pairs }),
         }

@@ -73,7 +73,7 @@ pub fn ring(test: &LoadTest<'_>, deployment: &Deployment, nodes: &[String]) -> O
 }
 
 fn holders_on_ring(judged: &JudgedRun, test: &LoadTest<'_>, copies: usize) -> Option<Vec<Vec<usize>>> {
-    let ring = ring(test, &judged.spec().deployment, &judged.plan.nodes)?;
+    let ring = ring(test, &judged.plan.deployment, &judged.plan.nodes)?;
     let keys = 0..test.load.record.keys.unwrap_or(1).min(SAMPLED_KEYS);
     Some(keys.map(|key| ring.preference(key).into_iter().take(copies).map(usize::from).collect()).collect())
 }

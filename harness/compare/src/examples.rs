@@ -66,13 +66,13 @@ fn with_failure(mut runs: Vec<JudgedRun>, trial: Trial<'_>, mode: &mut ModeRecor
 
 /// Makes the page of an example from a measured plan, which is too long to be shrunk.
 pub fn of_measured(pairings: &[Box<dyn Pairing>], plan: Plan, guarantee: &mut GuaranteeRecord) -> Option<JudgedRun> {
-    give_page(&Trial::new(pairings, &plan.system, &plan.mode)?, &plan, guarantee)
+    give_page(&Trial::new(pairings, &plan.system.name, &plan.system.mode)?, &plan, guarantee)
 }
 
 /// Runs the plan of a stored example again, and tests its causes.
 pub fn replay(plan: Plan, guarantee: &str) -> Option<JudgedRun> {
-    let pairings = shakedown_built_in::pairings_with(&[&plan.mode]).ok()?;
-    page::of(&Trial::new(&pairings, &plan.system, &plan.mode)?, plan, guarantee, Depth::Experiments)
+    let pairings = shakedown_built_in::pairings_with(&[&plan.system.mode]).ok()?;
+    page::of(&Trial::new(&pairings, &plan.system.name, &plan.system.mode)?, plan, guarantee, Depth::Experiments)
 }
 
 /// Makes the run of a plan the example of a guarantee.

@@ -4,8 +4,7 @@ use std::ops::Range;
 
 use shakedown_engine::catalogue::{Adapter, Pairing};
 use shakedown_simulator::faults::{ClockDrift, ClockJump, EmptyCache, FaultKind};
-use shakedown_simulator::plan::spec::{FaultSpec, RunSpec};
-use shakedown_simulator::plan::{Moment, PlanError};
+use shakedown_simulator::plan::{Fault, Moment, Plan, PlanError, WorkloadPlan};
 use shakedown_simulator::search::{Profile, Scenario, rollouts};
 use shakedown_simulator::simulation::chance::Seed;
 use shakedown_system::paths::Paths;
@@ -85,7 +84,7 @@ impl Adapter for LoadTest<'_> {
         self.pairing
     }
 
-    fn plan(&self, scenario: &Scenario, seed: u64, _: &Profile) -> Result<RunSpec, PlanError> {
+    fn plan(&self, scenario: &Scenario, seed: u64, _: &Profile) -> Result<Plan, PlanError> {
         let LoadTest { pairing, mode, design, setting, load, failure } = *self;
         let usual = draw_calm(pairing, &Scenario { clients: 1, operations: Some(1), ..scenario.clone() }, seed)?;
         let nodes = node_names(design, setting.nodes);
@@ -102,9 +101,12 @@ impl Adapter for LoadTest<'_> {
             drawn.per_step(setting.steps_per_ms).draw(seed, setting.nodes, setting.clients(&load.record), timing);
         let failure = failure.to_string().replace(':', "-");
 
-        let mut plan = RunSpec {
-            name: format!("{}-{}-{}-{seed}-lose-{failure}-compared", usual.system, usual.mode, usual.workload),
-            workload_parameters: parameters,
+        let mut plan = Plan {
+            name: format!(
+                "{}-{}-{}-{seed}-lose-{failure}-compared",
+                usual.system.name, usual.system.mode, usual.workload.name
+            ),
+            workload: WorkloadPlan { parameters, ..usual.workload.clone() },
             deployment,
             latency_ms: setting.latency_steps(),
             sync_ms: setting.sync_steps,
@@ -140,9 +142,10 @@ impl Adapter for SamePlans<'_> {
         self.0
     }
 
-    fn plan(&self, scenario: &Scenario, seed: u64, _: &Profile) -> Result<RunSpec, PlanError> {
+    fn plan(&self, scenario: &Scenario, seed: u64, _: &Profile) -> Result<Plan, PlanError> {
         let mut plan = draw_calm(self.0, scenario, seed)?;
-        let (mode, has_open_load, stop_ms) = (self.system().mode(&plan.mode), self.0.has_open_load(), plan.stop_ms);
+        let (mode, has_open_load, stop_ms) =
+            (self.system().mode(&plan.system.mode), self.0.has_open_load(), plan.stop_ms);
         match scenario.rollout().zip(mode) {
             Some((rollout, mode)) => {
                 let nodes = &plan.nodes;
@@ -153,7 +156,8 @@ impl Adapter for SamePlans<'_> {
             None => plan.faults = numbered(has_open_load.then(|| empty_caches(&plan.nodes, stop_ms)), seed),
         }
         let rollout = scenario.rollout().map(|rollout| format!("-{}", rollout.name())).unwrap_or_default();
-        plan.name = format!("{}-{}-{}-{seed}{rollout}-compared", plan.system, plan.mode, plan.workload);
+        plan.name =
+            format!("{}-{}-{}-{seed}{rollout}-compared", plan.system.name, plan.system.mode, plan.workload.name);
         if has_open_load {
             return Ok(plan);
         }
@@ -167,9 +171,9 @@ impl Adapter for SamePlans<'_> {
     }
 }
 
-fn draw_calm(pairing: &dyn Pairing, scenario: &Scenario, seed: u64) -> Result<RunSpec, PlanError> {
+fn draw_calm(pairing: &dyn Pairing, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
     let calm = Scenario { faults: Some(Vec::new()), heal_all: true, ..scenario.clone() };
-    pairing.draw_for(&calm, seed, &Profile::default())
+    pairing.draft(&calm, seed, &Profile::default())
 }
 
 /// The fault of a service under its own load: all nodes but the first and the last, which have special roles, lose their
@@ -180,8 +184,8 @@ fn empty_caches(nodes: &[String], stop_ms: u64) -> Timed {
     (Moment::At { at_ms: begins }, ends - begins, FaultKind::EmptyCache(EmptyCache { nodes: inner.to_vec() }))
 }
 
-fn numbered(faults: impl IntoIterator<Item = Timed>, seed: u64) -> Vec<FaultSpec> {
-    let fault = |((begins, lasts_ms, fault), id): (Timed, u32)| FaultSpec {
+fn numbered(faults: impl IntoIterator<Item = Timed>, seed: u64) -> Vec<Fault> {
+    let fault = |((begins, lasts_ms, fault), id): (Timed, u32)| Fault {
         id,
         seed: Seed(seed).below("compare").0.wrapping_add(id.into()),
         begins,

@@ -96,7 +96,7 @@ fn acknowledged_writes<'a>(judged: &'a JudgedRun, failing: &[String], fails_at: 
 
 /// The time that a message takes from a node to the client of an operation.
 fn one_way(judged: &JudgedRun, node: &str, operation: Operation<'_>) -> Option<u64> {
-    let deployment = &judged.spec().deployment;
+    let deployment = &judged.plan.deployment;
     let region_of_client = operation.process() as usize % judged.plan.clients.len() % deployment.regions.len();
     let rtt = deployment.rtt(deployment.region_of(node)?, region_of_client);
     Some(rtt.unwrap_or(2 * judged.plan.latency_ms[0]) * MILLISECOND / 2)

@@ -104,7 +104,7 @@ fn lost(writes: &Writes, execution: &Execution) -> Option<usize> {
 impl Sample {
     pub fn of(judged: &JudgedRun, test: &LoadTest<'_>) -> Sample {
         let JudgedRun { plan, record, execution } = judged;
-        let deployment = &judged.spec().deployment;
+        let deployment = &judged.plan.deployment;
         let minority = minority(plan, deployment);
         // The reads of orders return no values.
         let writes = (test.load.requests != Requests::Orders).then(|| Writes::of(&execution.history));

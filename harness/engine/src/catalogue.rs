@@ -11,7 +11,6 @@ use shakedown_results::store::directory::{self, Run, WriteError};
 use shakedown_results::terminal::Depth;
 use shakedown_results::{RunRecord, VerdictWord, terminal};
 use shakedown_simulator::faults::Need;
-use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::plan::{Plan, PlanError, invalid_at};
 use shakedown_simulator::run::ending::FinalState;
 use shakedown_simulator::run::judge;
@@ -24,7 +23,7 @@ use shakedown_system::{Design, ModeInfo, System, SystemInfo, SystemWithModes};
 use shakedown_workloads::{Invoke, Workload};
 
 use crate::reproduce::Reproducer;
-use fit::{check_load, check_scenario, checked, planted_bug, without_signals};
+use fit::{check_load, check_scenario, planted_bug, without_signals};
 use trace_folder::TraceFolder;
 
 mod adapter;
@@ -37,9 +36,7 @@ mod trace_folder;
 #[doc(hidden)]
 pub use adapter::Adapter;
 #[doc(hidden)]
-pub use deployed::Deployed;
-#[doc(hidden)]
-pub use fit::mode_of;
+pub use deployed::{Deployed, Network};
 pub(crate) use plan_text::break_lines;
 pub use plan_text::plan_text;
 
@@ -100,16 +97,21 @@ pub trait Pairing: Send + Sync {
     fn command(&self, scenario: &Scenario, seed: &str) -> String {
         scenario.command(self.workload(), seed)
     }
-    /// Draws the plan of a seed.
+    /// Draws the plan of a seed with the usual profile, checks it and seals it.
     ///
     /// # Errors
     /// If the scenario is invalid for this system.
-    fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError>;
-    /// Like [`Pairing::draw`], in the typed form. A pairing that draws its own plans follows only the profile's regions.
-    #[doc(hidden)]
-    fn draw_for(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<RunSpec, PlanError> {
-        Ok(profile.placed(RunSpec::decode(&self.draw(scenario, seed)?)?))
+    fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
+        let plan = self.draft(scenario, seed, &Profile::default())?;
+        plan.validate()?;
+        plan.check_system(self.system())?;
+        Ok(plan.sealed())
     }
+    /// Draws a plan that the caller may still change. A pairing of programs follows only the profile's regions.
+    ///
+    /// # Errors
+    /// If the scenario is invalid for this system.
+    fn draft(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<Plan, PlanError>;
     /// Runs a plan and judges the result.
     ///
     /// # Errors
@@ -133,7 +135,7 @@ pub trait Pairing: Send + Sync {
     /// If the plan is invalid for this system and workload.
     fn judge(&self, plan: Plan, execution: Execution) -> Result<JudgedRun, PlanError> {
         _ = execution;
-        Err(invalid_at("system", format!("{} can be judged only in its own runs", plan.system)))
+        Err(invalid_at("system", format!("{} can be judged only in its own runs", plan.system.name)))
     }
 }
 
@@ -149,12 +151,6 @@ pub struct JudgedRun {
 }
 
 impl JudgedRun {
-    /// The typed form of the plan. It is decoded at most once, so later edits of `plan` are not seen.
-    #[doc(hidden)]
-    pub fn spec(&self) -> &RunSpec {
-        self.execution.spec.get_or_init(|| Arc::new(RunSpec::decode(&self.plan).expect("the plan has been run")))
-    }
-
     /// The text that the terminal shows for a failing run. `program` is the command that calls Shakedown.
     pub fn block(&self, program: &str) -> String {
         self.block_at(Depth::Moments, program)
@@ -310,7 +306,7 @@ impl Conditions {
     /// Executes a run on a thread of its own, as soon as the other runs of this program allow it.
     fn isolate(
         &self,
-        spec: &RunSpec,
+        spec: &Plan,
         run: &(dyn Fn() -> Result<Execution, PlanError> + Sync),
     ) -> Result<Execution, PlanError> {
         // A signal would reach the nodes of other runs.
@@ -427,14 +423,10 @@ where
         self.source.build(mode, None).compared_as()
     }
 
-    fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
-        self.draw_for(scenario, seed, &Profile::default()).map(RunSpec::sealed)
-    }
-
-    fn draw_for(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<RunSpec, PlanError> {
+    fn draft(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<Plan, PlanError> {
         check_scenario(scenario, self)?;
         let profile = Profile { switches: self.design(&scenario.mode).switches, ..profile.clone() };
-        checked(scenario.draw(&self.workload, seed, &self.info, &profile), &self.info)
+        Ok(scenario.draw(&self.workload, seed, &self.info, &profile))
     }
 
     fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
@@ -455,14 +447,13 @@ where
     }
 
     fn judge(&self, plan: Plan, mut execution: Execution) -> Result<JudgedRun, PlanError> {
-        let spec = RunSpec::of(&plan)?;
-        let subject = self.subject_of(&spec)?;
+        plan.validate()?;
+        let subject = self.subject_of(&plan)?;
         // These verdicts belong to the history and the mode that the run had.
         execution.before_probes.clear();
-        execution.observe(&spec, self.source.build(&spec.mode, spec.defect.as_deref()).invariants());
+        execution.observe(&plan, self.source.build(&plan.system.mode, plan.system.defect.as_deref()).invariants());
 
-        let record = self.record(&spec, &plan.content_hash(), &subject, &mut execution);
-        execution.spec = Arc::new(spec).into();
+        let record = self.record(&plan, &plan.content_hash(), &subject, &mut execution);
         Ok(JudgedRun { plan, record, execution })
     }
 }
@@ -475,43 +466,38 @@ struct Subject<W> {
 }
 
 impl<O: Source, W: Workload + Sync> Pair<O, W> {
-    fn run_with(&self, mut plan: Plan, options: Options<'_>) -> Result<JudgedRun, PlanError>
+    fn run_with(&self, plan: Plan, options: Options<'_>) -> Result<JudgedRun, PlanError>
     where
         <O::System as System>::Client: Invoke<W>,
     {
-        // The operations are most of a plan, so they move to the typed form and back.
-        let clients = std::mem::take(&mut plan.clients);
-        let spec = RunSpec { clients, ..RunSpec::decode(&plan)? };
-        spec.validate()?;
-        let subject = self.subject_of(&spec)?;
+        plan.validate()?;
+        let subject = self.subject_of(&plan)?;
 
-        let mut execution = self.conditions.isolate(&spec, &|| {
-            let system = self.source.build(&spec.mode, spec.defect.as_deref());
+        let mut execution = self.conditions.isolate(&plan, &|| {
+            let system = self.source.build(&plan.system.mode, plan.system.defect.as_deref());
             let state = FinalState::of(&subject.mode, &subject.workload);
-            runner::run_with(&spec, &subject.workload, state, system, &self.conditions.supervisor, options)
+            runner::run_with(&plan, &subject.workload, state, system, &self.conditions.supervisor, options)
         })?;
 
-        let record = self.record(&spec, options.plan_hash, &subject, &mut execution);
-        plan.clients = spec.clients;
+        let record = self.record(&plan, options.plan_hash, &subject, &mut execution);
         Ok(JudgedRun { plan, record, execution })
     }
 
-    fn record(&self, spec: &RunSpec, plan_hash: &str, subject: &Subject<W>, execution: &mut Execution) -> RunRecord {
-        execution.glossary = self.source.build(&spec.mode, None).glossary();
+    fn record(&self, spec: &Plan, plan_hash: &str, subject: &Subject<W>, execution: &mut Execution) -> RunRecord {
+        execution.glossary = self.source.build(&spec.system.mode, None).glossary();
 
-        let mut record = judge::judge_hashed(spec, plan_hash.to_owned(), &subject.mode, &subject.workload, execution);
+        let mut record = judge::judge(spec, plan_hash.to_owned(), &subject.mode, &subject.workload, execution);
         record.planted_bug = planted_bug(spec, &self.info);
         record
     }
 
-    fn subject_of(&self, spec: &RunSpec) -> Result<Subject<W>, PlanError> {
+    fn subject_of(&self, spec: &Plan) -> Result<Subject<W>, PlanError> {
         let mut mode = spec.mode_in(&self.info, self.workload.name())?.clone();
 
-        // Plans of schema 1 have no parameters.
-        let defaults = spec.workload_parameters.is_null().then(|| self.workload.parameters());
-        let parameters = defaults.as_ref().unwrap_or(&spec.workload_parameters);
+        let defaults = spec.workload.parameters.is_null().then(|| self.workload.parameters());
+        let parameters = defaults.as_ref().unwrap_or(&spec.workload.parameters);
         let workload =
-            self.workload.with_parameters(parameters).map_err(|problem| invalid_at("parameters", problem))?;
+            self.workload.with_parameters(parameters).map_err(|problem| invalid_at("workload.parameters", problem))?;
         check_load(spec, workload.open_load().is_some())?;
 
         mode.claims = self.source.judged(&mode, &workload);

@@ -3,387 +3,284 @@
 //!
 //! A `Scenario` draws plans from seeds, and reduction makes them smaller. The operations are JSON, so
 //! that a plan can be read without knowing its workload.
+//!
+//! A new setting is a field with a default that is not serialized. Stored plans then keep their hashes.
 
-#[doc(hidden)]
 pub mod change;
+mod clients;
 mod deployment;
-#[doc(hidden)]
 pub mod edits;
+mod error;
+mod fault;
+mod file;
 mod regions;
+mod runner;
 mod search;
 mod server_build;
-mod simulation;
-#[doc(hidden)]
-pub mod spec;
-mod stored;
-#[doc(hidden)]
+mod support;
 mod terms;
+mod timeline;
 mod validation;
+mod values;
 
-use std::borrow::Cow;
-use std::fmt;
-use std::path::Path;
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
-use thiserror::Error;
-use xxhash_rust::xxh3::xxh3_64;
+use shakedown_record::RunRecord;
+use shakedown_record::migrate::CourseChange;
 
-use crate::faults::HALVES;
+use crate::faults::{HALVES, Kind, Need};
 
-pub use crate::faults::FaultKind;
-pub use crate::faults::suggestions::offered;
-#[doc(hidden)]
-pub use crate::faults::suggestions::{FEW_NAMES, nearest_names};
-#[doc(inline)]
+pub use crate::faults::suggestions::{FEW_NAMES, nearest_names, offered};
 pub use crate::simulation::host::MOST_NODES;
+pub use clients::{ClientPlan, Step};
 pub use deployment::{Deployment, Region};
+pub use error::{PlanError, invalid_at};
+pub use fault::{Fault, LASTING_MS, Moment};
+pub use file::Schema;
 pub use regions::{Regions, RegionsError};
+pub use runner::{Details, DiskSpec, Harsh, Machines, Runner, SimulatedPrograms, SwitchSpec, Waits};
 pub use search::{CallKind, Cue, ExactCall, Hit, Hold, MessageRelease, SearchSetting, Trigger};
-#[doc(hidden)]
 pub use server_build::ServerBuild;
-pub use simulation::{Network, Simulation};
-pub(crate) use stored::Setting;
-#[doc(hidden)]
 pub use terms::{EqualTerms, MOST_RETRIES, NextNode, Policy, Slowdown};
-pub use validation::invalid_at;
+pub use timeline::{Aim, Timeline, Until, Window};
+pub(crate) use timeline::{LEAST_ROUNDS, LONGEST_TIMELINE_MS};
 pub use validation::refusal;
-
-/// The schema of a [`Plan`].
-pub const PLAN_SCHEMA: &str = "shakedown/plan/2";
-
-/// The schema of plans written until November 2026.
-const FIRST_SCHEMA: &str = "shakedown/plan/1";
+pub use values::{Offer, Values};
 
 /// Everything that a run depends on.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Plan {
-    /// [`PLAN_SCHEMA`].
-    pub schema: String,
+    pub schema: Schema,
     /// The name of the run, such as `raft-kv-log-kv-1`. Plans drawn with different options have different names.
     #[serde(default)]
     pub name: String,
     /// The Shakedown version that drew the plan.
     #[serde(default)]
     pub version: String,
-    /// A hash of all other fields, taken when the plan was drawn. A mismatch shows that the plan was edited.
+    /// The [hash](Plan::content_hash) at the time of the draw. A mismatch shows that the plan was edited.
     #[serde(default)]
     pub hash: String,
-    /// The system under test.
-    pub system: String,
-    /// The mode of the system.
-    pub mode: String,
-    /// The planted defect.
-    pub defect: Option<String>,
-    /// The workload that chooses and checks the operations.
-    pub workload: String,
-    /// The workload's parameters. Keys that begin with `shakedown:` hold settings of the run, such as the
-    /// [`Deployment`] and the [`Simulation`].
-    #[serde(default, skip_serializing_if = "Json::is_null")]
-    pub parameters: Json,
     /// The seed of all randomness during the run: latencies, election timeouts, torn writes.
     pub seed: u64,
-    /// The names of the nodes.
+
+    pub system: SystemPlan,
+    pub workload: WorkloadPlan,
+    #[serde(default)]
+    pub runner: Runner,
+
     pub nodes: Vec<String>,
-    /// The minimum and maximum latency of a message, in milliseconds.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub deployment: Deployment,
+    /// The minimum and maximum latency of a message.
     pub latency_ms: [u64; 2],
-    /// Switches to other message latencies partway through the run.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub branch: Option<Branch>,
-    /// The minimum and maximum duration of an fsync, in milliseconds.
+    /// The minimum and maximum duration of an fsync.
     pub sync_ms: [u64; 2],
-    /// The time at which clients stop invoking operations, in milliseconds.
+    /// Present in a comparison.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub terms: Option<EqualTerms>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub search: SearchSetting,
+
+    /// The time at which clients stop invoking operations.
     pub stop_ms: u64,
-    /// The time that the cluster has to answer again after healing, and to converge, in milliseconds.
+    /// The time that the cluster has to answer again after healing, and to converge.
     pub recovery_ms: u64,
-    /// The idle time before the final reads, in milliseconds. 0 skips the final reads.
+    /// The idle time before the final reads. 0 skips the final reads.
     pub quiet_ms: u64,
     /// The nodes that are healed at the end: all, or a majority. Faults on the other nodes last until the run ends.
     pub healed: Vec<String>,
-    /// The faults, in any order.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub ending: EndingPlan,
+
+    /// In any order.
     pub faults: Vec<Fault>,
-    /// The operations of each client.
     pub clients: Vec<ClientPlan>,
+
+    /// The ways in which this plan runs differently than in the release that stored it.
+    #[serde(skip)]
+    pub course_changes: Vec<CourseChange>,
+}
+
+/// The system under test.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SystemPlan {
+    pub name: String,
+    pub mode: String,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub defect: Option<String>,
+    /// The path of a system file or a Compose file, or the name of an included server.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub file: Option<String>,
+    /// The command that tests the services of a Compose file.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub command: Vec<String>,
+    /// The claims that the user adds to those of the file.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub claims: Vec<String>,
+    /// The builds of the real servers inside the simulation, by node.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub servers: BTreeMap<String, ServerBuild>,
+}
+
+/// The workload that has chosen the operations, and checks them.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct WorkloadPlan {
+    pub name: String,
+    /// Without them, the workload has its defaults.
+    #[serde(default, skip_serializing_if = "Json::is_null")]
+    pub parameters: Json,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub values: Values,
+    /// The commands that the run takes from folders of tests. Without them, the seed chooses.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub commands: Option<Vec<String>>,
 }
 
 /// A point in a run from which message latencies are drawn from another seed. The rest of the plan is unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Branch {
-    /// Milliseconds since the start of the run.
     pub at_ms: u64,
-    /// The seed of the new latencies.
     pub seed: u64,
 }
 
-/// The operations of one client, in order.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct ClientPlan {
-    /// The operations.
-    pub operations: Vec<Step>,
+/// The optional parts of the ending of a simulated run.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct EndingPlan {
+    /// True if the probes come first, and then one round of final reads. The usual ending reads first, because a write
+    /// can repair damage. But some failures need the writes before the reads.
+    #[serde(skip_serializing_if = "is_default")]
+    pub probes_first: bool,
+    /// The clients that probe the recovery; all if absent.
+    #[serde(skip_serializing_if = "is_default")]
+    pub probes: Option<Vec<u32>>,
+    /// True if the healing waits for processes in their grace period, and the final reads repeat while they change.
+    #[serde(skip_serializing_if = "is_default")]
+    pub patient: bool,
+    /// True if the messages that faults have delayed arrive at the healing. Some failures need them to stay late.
+    #[serde(skip_serializing_if = "is_default")]
+    pub ends_delays: bool,
+    /// The functions whose unanswered operations are repeated after the probes, if the load had them twice.
+    #[serde(skip_serializing_if = "is_default")]
+    pub repeats: Vec<String>,
+    /// The idle time after which the final reads are done once more. With 0, they are not.
+    #[serde(skip_serializing_if = "is_default")]
+    pub late_ms: u64,
 }
 
-impl ClientPlan {
-    #[doc(hidden)]
-    pub const IDLE: ClientPlan = ClientPlan { operations: Vec::new() };
-
-    fn arrivals(&self) -> impl Iterator<Item = u64> {
-        self.operations.iter().scan(0_u64, |at, step| {
-            *at = at.saturating_add(step.after_ms);
-            Some(*at)
-        })
-    }
+/// Tells serde to leave a field out.
+pub fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
-/// One operation of a client.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Step {
-    /// The pause before the operation, in milliseconds.
-    pub after_ms: u64,
-    /// The operation, in the JSON form of its workload. An additional field `at` names the node to contact first:
-    /// `{"f":"read","key":0,"at":"n3"}`.
-    #[serde(rename = "do")]
-    pub operation: Json,
-}
-
-impl Step {
-    /// The node to contact first, if the plan names one.
-    pub fn node(&self) -> Option<&str> {
-        self.operation.get("at")?.as_str()
-    }
-
-    /// The operation without the field `at`, which is not part of any workload's format.
-    fn of_workload(&self) -> Cow<'_, Json> {
-        match &self.operation {
-            Json::Object(fields) if fields.contains_key("at") => {
-                let mut fields = fields.clone();
-                fields.shift_remove("at");
-                Cow::Owned(Json::Object(fields))
-            }
-            operation => Cow::Borrowed(operation),
+impl SystemPlan {
+    pub fn new(name: &str, mode: &str, defect: Option<&str>) -> SystemPlan {
+        SystemPlan {
+            name: name.to_owned(),
+            mode: mode.to_owned(),
+            defect: defect.map(str::to_owned),
+            ..SystemPlan::default()
         }
     }
+
+    /// True if a run had this system, mode and defect.
+    pub fn is_that_of(&self, run: &RunRecord) -> bool {
+        self.name == run.system && self.mode == run.mode && self.defect == run.defect
+    }
 }
 
-/// A planned fault.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Fault {
-    /// The number of the fault in reports. It does not change when other faults are removed.
-    pub id: u32,
-    /// The seed of the fault's own randomness.
-    pub seed: u64,
-    /// The start of the fault.
-    pub begins: Moment,
-    /// The duration, in milliseconds. A crash has none: the process restarts at once.
-    pub lasts_ms: u64,
-    /// The kind of fault, with its parameters.
-    pub fault: FaultKind,
-}
-
-/// The duration of a fault on nodes that are never healed: longer than any run.
-pub const LASTING_MS: u64 = 3_600_000;
-
-/// The start of a fault.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(untagged, deny_unknown_fields)]
-pub enum Moment {
-    /// At a fixed time.
-    At {
-        /// Milliseconds since the start of the run.
-        at_ms: u64,
-    },
-    /// After an event. Such a fault still takes effect when other parts of the plan change the timing.
-    On {
-        /// An event that nodes emit, such as `elected`, or a role that a node takes, such as `candidate`.
-        on: String,
-        /// The node that must emit the event; any node if absent.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        node: Option<String>,
-        /// The occurrence of the event that triggers the fault, from 1.
-        nth: u32,
-        /// The delay after the event, in milliseconds.
-        plus_ms: u64,
-    },
-}
-
-/// An error in a plan.
-#[derive(Error)]
-pub enum PlanError {
-    /// The file cannot be read.
-    #[error("{file}: {source}")]
-    Io {
-        /// The path of the file.
-        file: String,
-        /// The cause.
-        source: std::io::Error,
-    },
-    /// The file is not JSON, or not a plan.
-    #[error("{file}:{line}:{column}: {problem}")]
-    Malformed {
-        /// The path of the file.
-        file: String,
-        /// The line, from 1.
-        line: usize,
-        /// The column, from 1.
-        column: usize,
-        /// The problem, with the expected content.
-        problem: String,
-    },
-    /// A value is invalid.
-    #[error("{place}: {problem}")]
-    Nonsense {
-        /// The position in the plan, such as `faults[2].fault`.
-        place: String,
-        /// The problem.
-        problem: String,
-    },
-}
-
-/// Prints the same message as `Display`, because `unwrap` shows this output.
-impl fmt::Debug for PlanError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
+impl WorkloadPlan {
+    pub fn new(name: &str, parameters: Json) -> WorkloadPlan {
+        WorkloadPlan { name: name.to_owned(), parameters, ..WorkloadPlan::default() }
     }
 }
 
 impl Plan {
-    /// Reads a plan from a file.
-    ///
-    /// # Errors
-    /// If the file cannot be read or is not a plan. The error names the position.
-    pub fn read(path: &Path) -> Result<Plan, PlanError> {
-        let file = path.display().to_string();
-        let text = std::fs::read_to_string(path).map_err(|source| PlanError::Io { file: file.clone(), source })?;
-        let malformed = |error: serde_json::Error| {
-            let problem = error.to_string();
-            let mut problem = problem.split(" at line ").next().unwrap_or_default().to_owned();
-            problem = with_suggestion(&problem).unwrap_or(problem);
-            if problem == "missing field `lasts_ms`" {
-                problem += ": every fault must end, after at most 3600000 ms";
+    /// A plan of this release, without operations or faults.
+    pub fn new(seed: u64, nodes: Vec<String>) -> Plan {
+        let version = env!("CARGO_PKG_VERSION").to_owned();
+        Plan { version, seed, healed: nodes.clone(), nodes, ..Plan::default() }
+    }
+
+    /// True if the run skips parts of the plan's time.
+    pub fn has_windows(&self) -> bool {
+        self.timeline().is_some_and(|timeline| !timeline.windows.is_empty())
+    }
+
+    /// See [`Timeline::spares_unsynced`]. Such a plan has power losses that nobody has asked for.
+    pub fn spares_unsynced(&self) -> bool {
+        self.timeline().is_some_and(|timeline| timeline.spares_unsynced)
+    }
+
+    /// The limit of the times at which the load ends, and at which its parts begin.
+    pub fn longest_ms(&self) -> u64 {
+        if self.timeline().is_some() { LONGEST_TIMELINE_MS } else { LASTING_MS }
+    }
+
+    #[must_use]
+    pub fn without_defect(mut self) -> Plan {
+        self.system.defect = None;
+        self
+    }
+
+    /// The same plan on the usual disk, if this one has asked for a disk on which a synced file may lose its name.
+    pub fn with_names_kept(&self) -> Option<Plan> {
+        let disk = self.machines()?.disk;
+        (!disk.sync_keeps_name).then(|| self.with_disk(DiskSpec { sync_keeps_name: true, ..disk }))
+    }
+
+    /// The same plan without zeros, if it has a power loss that may leave some.
+    pub fn without_zeros(&self) -> Option<Plan> {
+        let disk = self.machines()?.disk;
+        let loses_power = self.faults.iter().any(|fault| fault.kind() == Kind::PowerLoss);
+        (disk.leaves_zeros && loses_power).then(|| self.with_disk(DiskSpec { leaves_zeros: false, ..disk }))
+    }
+
+    /// The same plan with kills in place of its power losses, if it has any.
+    pub fn without_power_loss(&self) -> Option<Plan> {
+        let plan = self.edited(|plan| {
+            for fault in plan.faults.iter_mut().filter(|fault| fault.kind() == Kind::PowerLoss) {
+                *fault = fault.milder().expect("a kill is milder");
             }
-            PlanError::Malformed { file: file.clone(), line: error.line(), column: error.column(), problem }
-        };
-        // Editors on Windows begin files with a byte order mark.
-        let text = text.trim_start_matches('\u{feff}');
-        // Checks the schema first: in a file of another schema, any other error would be misleading.
-        let Head { schema } = serde_json::from_str(text).map_err(malformed)?;
-        if schema != PLAN_SCHEMA && schema != FIRST_SCHEMA {
-            return Err(invalid_at(format!("{file}: schema"), format!("found {schema:?}, expected {PLAN_SCHEMA:?}")));
-        }
-        let plan: Plan = serde_json::from_str(text).map_err(malformed)?;
-        Ok(if schema == FIRST_SCHEMA { plan.migrated() } else { plan })
+        });
+        (plan != *self).then_some(plan)
     }
 
-    /// Turns a plan of schema 1 into one of schema 2, which added `name`, `version`, `hash` and `parameters`. Without
-    /// parameters, a workload uses its defaults.
-    fn migrated(self) -> Plan {
-        let plan = Plan { schema: PLAN_SCHEMA.to_owned(), ..self };
-        Plan { hash: plan.content_hash(), ..plan }
+    fn with_disk(&self, disk: DiskSpec) -> Plan {
+        self.edited(|plan| plan.edit_machines(|machines| machines.disk = disk))
     }
 
-    /// Updates the hash, so that the plan no longer counts as edited.
-    pub fn sealed(mut self) -> Plan {
-        self.record_ending();
-        let hash = self.content_hash();
-        Plan { hash, ..self }
+    /// The clients that probe the recovery.
+    pub fn probes(&self) -> Vec<u32> {
+        let listed = self.ending.probes.as_ref();
+        (0..self.clients.len() as u32).filter(|client| listed.is_none_or(|all| all.contains(client))).collect()
     }
 
-    /// A hash of all fields except `hash` and `version`, so that every release gives the same plan the same hash.
-    pub fn content_hash(&self) -> String {
-        // Releases before 0.2 hashed their version, which was always 0.1.0. Plans of schema 1 have none.
-        let version = if self.version.is_empty() { "" } else { "0.1.0" };
-        let mut text = serde_json::to_string(self).expect("a plan serializes to JSON");
-        let json = |text: &str| serde_json::to_string(text).expect("a string serializes to JSON");
-        let own = format!("\"version\":{},\"hash\":{},", json(&self.version), json(&self.hash));
-        let at = text.find(&own).expect("the serialized plan has these fields in this order");
-        text.replace_range(at..at + own.len(), &format!("\"version\":{},", json(version)));
-        format!("{:016x}", xxh3_64(text.as_bytes()))
+    pub(crate) fn slowdown(&self) -> Slowdown {
+        self.terms.map_or(Slowdown::by(self.deployment.timeout_factor), |terms| terms.slowdown())
     }
 
-    /// True if the plan was changed after it was drawn.
-    pub fn is_edited(&self) -> bool {
-        self.hash != self.content_hash()
-    }
-
-    /// True if a folder holds the recorded run of this plan. A folder may hold other plans too, such as `passing.json`.
-    #[doc(hidden)]
-    pub fn is_recorded_in(&self, folder: &Path) -> bool {
-        let is_other = || Plan::read(&folder.join("plan.json")).is_ok_and(|recorded| recorded.hash != self.hash);
-        !self.is_edited() && folder.join("history.jsonl").is_file() && !is_other()
-    }
-
-    /// The name of the run and the hash of the plan. An edited plan gets a name of its own, so that its run never
-    /// replaces the original.
-    pub fn name_and_hash(&self) -> (String, String) {
-        let hash = self.content_hash();
-        let name = given_name(&self.name, [&self.system, &self.mode, &self.workload], self.seed);
-        (name + &edit_suffix(&self.hash, &hash), hash)
+    /// The nodes of the system itself, which are listed before its stand-ins.
+    pub fn own_nodes(&self, stand_ins: &[String]) -> &[String] {
+        self.nodes.split(|node| stand_ins.contains(node)).next().unwrap_or_default()
     }
 
     /// True if a fault names one half of the clients, so that each half needs its own host.
     pub fn clients_are_apart(&self) -> bool {
-        let mut named = self.faults.iter().flat_map(|fault| fault.fault.groups()).flatten();
-        named.any(|name| HALVES.contains(&name.as_str()))
+        self.faults.iter().flat_map(Fault::names).any(|name| HALVES.contains(&name.as_str()))
     }
 
-    /// The parameters without the settings of the run.
-    pub fn workload_parameters(&self) -> Cow<'_, Json> {
-        shakedown_workloads::own_parameters(&self.parameters)
+    pub fn has_fault_that_needs(&self, need: Need) -> bool {
+        self.faults.iter().any(|fault| fault.kind().needs(need))
     }
-
-    /// Parses the operations of all clients.
-    ///
-    /// # Errors
-    /// At the first operation that the workload does not know.
-    pub fn operations_of<O: serde::de::DeserializeOwned>(&self) -> Result<Vec<Vec<(u64, O)>>, PlanError> {
-        parse_operations(&self.clients)
-    }
-
-    /// The number of planned operations, over all clients.
-    pub fn operations(&self) -> usize {
-        self.clients.iter().map(|client| client.operations.len()).sum()
-    }
-}
-
-/// Plans of schema 1 have no name.
-fn given_name(name: &str, subject: [&str; 3], seed: u64) -> String {
-    if name.is_empty() { format!("{}-{seed}", subject.join("-")) } else { name.to_owned() }
-}
-
-fn edit_suffix(sealed_hash: &str, content_hash: &str) -> String {
-    if sealed_hash == content_hash { String::new() } else { format!("-edited-{}", &content_hash[..8]) }
-}
-
-fn parse_operations<O: serde::de::DeserializeOwned>(planned: &[ClientPlan]) -> Result<Vec<Vec<(u64, O)>>, PlanError> {
-    let mut clients = Vec::with_capacity(planned.len());
-    for (c, client) in planned.iter().enumerate() {
-        let mut operations = Vec::with_capacity(client.operations.len());
-        for (n, step) in client.operations.iter().enumerate() {
-            let operation = O::deserialize(&*step.of_workload())
-                .map_err(|error| invalid_at(format!("clients[{c}].operations[{n}].do"), error.to_string()))?;
-            operations.push((step.after_ms, operation));
-        }
-        clients.push(operations);
-    }
-    Ok(clients)
-}
-
-/// Adds the most similar known name to an error such as "unknown variant `x`, expected one of `a`, `b`".
-fn with_suggestion(problem: &str) -> Option<String> {
-    let names: Vec<&str> = problem.split('`').skip(1).step_by(2).collect();
-    let (unknown, known) = names.split_first().filter(|_| problem.starts_with("unknown "))?;
-    let what = problem.split('`').next()?;
-    Some(format!("{what}`{unknown}`; {}", offered(unknown, known)))
-}
-
-/// The schema alone, read before the rest.
-#[derive(Deserialize)]
-struct Head {
-    schema: String,
 }
 
 #[cfg(test)]

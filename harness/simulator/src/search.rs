@@ -21,8 +21,8 @@ use shakedown_record::Place;
 use shakedown_system::SystemInfo;
 use shakedown_workloads::Workload;
 
-use crate::faults::Group;
-use crate::plan::{FaultKind, Plan};
+use crate::faults::{Group, Kind, Need, Tag};
+use crate::plan::{Plan, SystemPlan};
 use crate::simulation::chance::Seed;
 use generator::Generator;
 
@@ -155,6 +155,10 @@ impl Scenario {
         name
     }
 
+    pub fn system_plan(&self) -> SystemPlan {
+        SystemPlan::new(&self.system, &self.mode, self.defect.as_deref())
+    }
+
     /// Draws the plan of a seed.
     pub fn plan<W: Workload>(&self, workload: &W, seed: u64, system: &SystemInfo) -> Plan {
         self.draw(workload, seed, system, &Profile::default()).sealed()
@@ -178,21 +182,33 @@ fn fault_names(kinds: &[&str], between: &str) -> String {
     if kinds.is_empty() {
         return "none".to_owned();
     }
+
     let mut names: Vec<&str> = Vec::new();
     for (name, group) in Group::ALL {
-        let of_group = |kind: &&str| FaultKind::group(kind) == Some(group);
-        let mine: Vec<&str> = kinds.iter().copied().filter(of_group).collect();
-        let ordinary = FaultKind::ordinary().into_iter().filter(of_group).count();
-        match mine.len() {
-            count if count > 1 && count == ordinary && mine.iter().all(|kind| !FaultKind::is_beyond_most(kind)) => {
-                names.push(name);
-            }
-            _ => names.extend(mine),
+        let members = Vec::from_iter(kinds.iter().copied().filter(|kind| group_of(kind) == Some(group)));
+        let mut whole = ordinary_kinds();
+        whole.retain(|kind| group_of(kind) == Some(group));
+
+        if members.len() > 1 && members.len() == whole.len() && members.iter().all(|kind| whole.contains(kind)) {
+            names.push(name);
+        } else {
+            names.extend(members);
         }
     }
-    // Later kinds are always named, so that the names of earlier runs stay the same.
-    names.extend(kinds.iter().filter(|kind| FaultKind::group(kind).is_none()));
+    names.extend(kinds.iter().filter(|kind| group_of(kind).is_none()));
     names.join(between)
+}
+
+/// A group stands for no fault that needs signals or a system file, since most systems can't meet those.
+fn group_of(name: &str) -> Option<Group> {
+    let kind = Kind::named(name)?;
+    if kind.needs(Need::Signals) || kind.needs(Need::SystemFile) { None } else { Some(kind.group()) }
+}
+
+/// The names of the kinds under which most systems keep their claims.
+pub fn ordinary_kinds() -> Vec<&'static str> {
+    let is_ordinary = |kind: &&Kind| !kind.has(Tag::BeyondMost) && !kind.needs(Need::Signals);
+    Kind::ALL.iter().filter(is_ordinary).map(|kind| kind.name()).collect()
 }
 
 #[cfg(test)]
@@ -200,6 +216,7 @@ mod tests {
     use shakedown_systems::RaftKv;
 
     use super::*;
+    use crate::faults::FaultKind;
     use crate::plan::LASTING_MS;
 
     fn changes_members(kind: &str) -> bool {
@@ -213,7 +230,7 @@ mod tests {
             let scenario = Scenario { faults, nodes: Some(5), ..Scenario::new("raft-kv", "log") };
             scenario.plan(&shakedown_workloads::Kv::default(), seed, &SystemInfo::of_family::<RaftKv>())
         };
-        let all = FaultKind::ordinary();
+        let all = ordinary_kinds();
         let mut spared = 0;
         for seed in 0..100 {
             for faults in [&all[..], &["kill"], &["delay"], &[]] {
@@ -259,7 +276,7 @@ mod tests {
             let scenario = Scenario { nodes: Some(nodes), operations: Some(1), ..Scenario::new("raft-kv", "log") };
             for seed in 0..60 {
                 let plan = scenario.plan(&shakedown_workloads::Kv::default(), seed, &system);
-                assert!(plan.faults.iter().all(|fault| !never.contains(&fault.fault.name())), "{nodes} nodes");
+                assert!(plan.faults.iter().all(|fault| !never.contains(&fault.kind().name())), "{nodes} nodes");
             }
         }
     }
@@ -269,7 +286,7 @@ mod tests {
         let mut system = SystemInfo::of_family::<RaftKv>();
         system.modes[0].stand_ins = vec!["db".to_owned()];
 
-        for kind in FaultKind::ordinary() {
+        for kind in ordinary_kinds() {
             let scenario =
                 Scenario { faults: Some(vec![kind]), operations: Some(1), ..Scenario::new("raft-kv", "log") };
             for seed in 0..4 {
@@ -302,15 +319,15 @@ mod tests {
         for mode in &system.modes {
             let named = mode.excludes.iter().chain(&mode.endures).chain(&mode.never_meets);
             for name in named {
-                assert!(FaultKind::group(name).is_some(), "{} names {name}, which is no fault", mode.name);
+                assert!(Kind::named(name).is_some(), "{} names {name}, which is no fault", mode.name);
             }
             for seed in 0..40 {
                 let faults = plan(&mode.name, None, seed).faults;
-                assert!(faults.iter().all(|fault| !mode.excludes.contains(&fault.fault.name())), "{}", mode.name);
+                assert!(faults.iter().all(|fault| !mode.excludes.contains(&fault.kind().name())), "{}", mode.name);
             }
         }
         let asked = plan("lazy-sync", Some(vec!["power-loss"]), 1).faults;
-        assert!(!asked.is_empty() && asked.iter().all(|fault| fault.fault.name() == "power-loss"));
+        assert!(!asked.is_empty() && asked.iter().all(|fault| fault.kind().name() == "power-loss"));
     }
 
     #[test]
@@ -322,7 +339,7 @@ mod tests {
         for seed in 0..200 {
             let plan = Scenario::new("raft-kv", "log").plan(&shakedown_workloads::Kv::default(), seed, &system);
             let refused = ["one-way", "partition", "kill", "clock-freeze"];
-            assert!(plan.faults.iter().all(|fault| !refused.contains(&fault.fault.name())), "{:?}", plan.faults);
+            assert!(plan.faults.iter().all(|fault| !refused.contains(&fault.kind().name())), "{:?}", plan.faults);
             assert!(plan.check_system(&system).is_ok());
             let drifts = plan.faults.iter().filter_map(|fault| match &fault.fault {
                 FaultKind::ClockDrift(drift) => Some((drift.rate, &drift.nodes)),
@@ -347,7 +364,7 @@ mod tests {
         for seed in 0..300 {
             let scenario = Scenario::new("raft-kv", "log");
             let plan = scenario.plan(&shakedown_workloads::Kv::default(), seed, &system);
-            let of = |is: fn(&str) -> bool| plan.faults.iter().filter(move |fault| is(fault.fault.name()));
+            let of = |is: fn(&str) -> bool| plan.faults.iter().filter(move |fault| is(fault.kind().name()));
             let mut nodes: Vec<&String> = of(is_damaging).flat_map(|fault| fault.fault.groups()).flatten().collect();
             nodes.sort_unstable();
             nodes.dedup();

@@ -9,7 +9,7 @@ use shakedown_built_in::pairings;
 use shakedown_engine::campaign::{self, Campaign, Job};
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_results::{RunRecord, VerdictWord};
-use shakedown_simulator::faults::FaultKind;
+use shakedown_simulator::faults::{FaultKind, Kind};
 use shakedown_simulator::plan::{Fault, Moment, Plan};
 use shakedown_simulator::search::{Rollout, Scenario};
 
@@ -92,7 +92,7 @@ pub fn find_all(system: &str, rows: Vec<Planted>) {
     for Planted { defect, mode, workload, faults, nodes, breaks, seeds } in rows {
         let pairing = serving(system, workload);
         // In the order of the command line, so that the same seeds produce the same plans there.
-        let listed = FaultKind::ALL.iter().map(|(name, _)| *name).filter(|name| faults.contains(name)).collect();
+        let listed = Kind::ALL.iter().map(|kind| kind.name()).filter(|name| faults.contains(name)).collect();
         let mut scenario = Scenario {
             defect: Some(defect.to_owned()),
             faults: (faults != ALL).then_some(listed),
@@ -160,7 +160,7 @@ pub fn documented(name: &str) -> JudgedRun {
     let plans = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/docs/plans");
     let plan = Plan::read(&plans.join(name).with_extension("json")).expect("the plan can be read");
     assert!(!plan.is_edited(), "{name} has another hash: {}", plan.content_hash());
-    serving(&plan.system, &plan.workload).run(plan).expect("the plan is valid")
+    serving(&plan.system.name, &plan.workload.name).run(plan).expect("the plan is valid")
 }
 
 /// The documented plan of a defect must break this guarantee, and must pass without the defect.
@@ -169,8 +169,8 @@ pub fn find_documented(defect: &str, breaks: &str) {
     let is_found = record.anomalies.iter().any(|anomaly| anomaly.claimed && anomaly.breaks == breaks);
     assert!(is_found && record.reach["defect-bit"] > 0, "{defect} is not found: {:?}", record.anomalies.first());
 
-    let pairing = serving(&plan.system, &plan.workload);
-    let record = pairing.run(Plan { defect: None, ..plan }).expect("the plan is valid").record;
+    let pairing = serving(&plan.system.name, &plan.workload.name);
+    let record = pairing.run(plan.without_defect()).expect("the plan is valid").record;
     assert_eq!(record.verdict, VerdictWord::Valid, "without {defect}: {:?}", record.anomalies.first());
 }
 

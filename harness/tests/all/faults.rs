@@ -11,7 +11,7 @@ use shakedown::prelude::*;
 use shakedown_built_in::pairings;
 use shakedown_engine::catalogue::{JudgedRun, Pairing, pair_of};
 use shakedown_results::{FaultRecord, VerdictWord};
-use shakedown_simulator::faults::{ClockDrift, ClockFreeze, ClockJump, Draw, FaultKind, Focus};
+use shakedown_simulator::faults::{ClockDrift, ClockFreeze, ClockJump, Draw, FaultKind, Focus, Kind};
 use shakedown_simulator::plan::{Fault, Moment, Plan};
 use shakedown_simulator::search::Scenario;
 
@@ -23,7 +23,7 @@ fn raft_kv() -> Box<dyn Pairing> {
 
 /// Returns the kinds of faults that affect raft-kv and that it supports.
 fn kinds() -> Vec<&'static str> {
-    let mut kinds = FaultKind::ordinary();
+    let mut kinds = shakedown_simulator::search::ordinary_kinds();
     kinds.retain(|kind| !["stall", "reset", "compact", "burst", "empty-cache"].contains(kind));
     kinds.push("corrupt");
     kinds
@@ -44,13 +44,16 @@ fn quiet(pairing: &dyn Pairing, mode: &str, nodes: u32) -> Plan {
 
 fn fault(id: u32, kind: &str, nodes: &[String], roles: &[&str], at_ms: u64, lasts_ms: u64) -> Fault {
     let mut chance = Xoshiro256PlusPlus::seed_from_u64(u64::from(id) * 100 + kind.len() as u64);
-    let lasts_ms = if FaultKind::is_instant(kind) { 0 } else { lasts_ms };
-    let fault = FaultKind::draw(
-        kind,
-        Draw { nodes, frail: &nodes[..1], roles, drift_bound: None, focus: Focus::Nobody, chance: &mut chance },
-    )
-    .expect("the name is known");
-    Fault { id, seed: u64::from(id) + 7, begins: Moment::At { at_ms }, lasts_ms, fault }
+    let kind = Kind::named(kind).expect("the name is known");
+    let fault = kind.draw(Draw {
+        nodes,
+        frail: &nodes[..1],
+        roles,
+        drift_bound: None,
+        focus: Focus::Nobody,
+        chance: &mut chance,
+    });
+    Fault::new(id, u64::from(id) + 7, Moment::At { at_ms }, lasts_ms, fault)
 }
 
 fn run(pairing: &dyn Pairing, mut plan: Plan, faults: Vec<Fault>) -> JudgedRun {

@@ -17,11 +17,11 @@ fn the_load_goes_on_until_another_node_leads_or_the_limit_is_reached() {
     // The plan has gained operations, but nobody has edited it.
     assert!(record["run"].as_str().unwrap().ends_with("-replayed"), "{record}");
 
-    plan["parameters"]["shakedown:waits"]["failover_ms"] = 1_000.into();
+    plan["runner"]["waits"]["failover_ms"] = 1_000.into();
     let project = project.edit(FILE, "fails-over", "correct").with_plan(&plan);
     project.expect(REPLAY, 0, "no new leader served within `failover_ms`");
 
-    plan["parameters"].as_object_mut().unwrap().remove("shakedown:waits");
+    plan["runner"].as_object_mut().unwrap().remove("waits");
     assert!(project.with_plan(&plan).replayed()["figures"]["real-waited-ms"].is_null());
 }
 

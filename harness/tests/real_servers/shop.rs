@@ -82,11 +82,11 @@ fn a_lost_update_is_shown_and_replayed() {
         fs::write(out.join("edited.json"), plan.to_string()).unwrap();
         replay(&out.join("edited.json"))
     };
-    let other = edited("/parameters/shakedown:servers/db/version", json!("9.6"));
+    let other = edited("/system/servers/db/version", json!("9.6"));
     assert!(other.contains("recorded with \"9.6\" as db, and now runs with \"postgres (PostgreSQL)"), "{other}");
 
     // A plan over the former imitation names no server, and may cut the power of its database.
-    let imitated = edited("/parameters/shakedown:servers", json!({}));
+    let imitated = edited("/system/servers", json!({}));
     assert!(imitated.contains("recorded with a stand-in as db, and now runs with \"postgres"), "{imitated}");
     let fault = json!({"kind": "power-loss", "nodes": ["db"]});
     let refused =

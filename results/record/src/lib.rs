@@ -17,6 +17,7 @@ mod example;
 pub mod exercise;
 #[doc(hidden)]
 pub mod kept;
+pub mod migrate;
 #[doc(hidden)]
 pub mod names;
 #[doc(hidden)]

@@ -13,10 +13,6 @@ pub const RUN_SCHEMA: &str = "shakedown/run/1";
 /// The name of the mode in systems with a single mode. It isn't shown to users.
 pub const ONLY_MODE: &str = "only";
 
-/// The key of the regions in the parameters of a plan.
-#[doc(hidden)]
-pub const DEPLOYMENT_KEY: &str = "shakedown:deployment";
-
 /// A verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use chrono::DateTime;
-use serde_json::Value;
 use shakedown_checkers::History;
+use shakedown_record::migrate;
 
 use crate::export::{jepsen, openmetrics, otlp, perfetto, shiviz};
 use crate::page::{self, RunPage};
@@ -43,7 +43,8 @@ pub enum Drawing {
 /// If the run can't be read, or the file can't be written.
 pub fn draw(folder: &Path, drawing: Drawing) -> Result<PathBuf, ReadError> {
     let record = read_record(folder)?;
-    let plan: Value = read_json(&folder.join("plan.json"))?;
+    let file = folder.join("plan.json");
+    let plan = migrate::plan(read_json(&file)?).map_err(|error| unreadable(&file, &error))?.json;
     let (history, trace) = read_events(folder)?;
     let messages = read_packed(&folder.join(MESSAGES))?;
     let (name, text) = match drawing {

@@ -171,7 +171,7 @@ fn extent(record: &RunRecord, lines: usize, end: u64) -> Fact {
 
 /// Lists the regions of the plan with their nodes, the round trips, and the factor of the timeouts.
 fn regions(record: &RunRecord, plan: &Json) -> Option<Fact> {
-    let deployment = &plan["parameters"][crate::record::DEPLOYMENT_KEY];
+    let deployment = &plan["deployment"];
     // A comparison without regions uses these to place its nodes and clients.
     let names: Vec<&str> = deployment["regions"].as_array()?.iter().filter_map(|one| one["name"].as_str()).collect();
     if matches!(names[..], ["all"] | ["majority", "minority"] | ["minority", "majority"]) {

@@ -419,7 +419,7 @@ fn an_invariant_that_protects_a_claim_is_no_lost_write() {
 fn only_regions_that_the_user_named_are_listed() {
     let is_listed = |names: &[&str]| {
         let regions: Vec<Json> = names.iter().map(|name| serde_json::json!({"name": name, "nodes": []})).collect();
-        let plan = serde_json::json!({"parameters": {"shakedown:deployment": {"regions": regions}}});
+        let plan = serde_json::json!({"deployment": {"regions": regions}});
         Fixture { plan, ..fixtures::valid() }.html().contains(&format!("{} (only clients)", names[0]))
     };
     assert!(is_listed(&["eu", "us"]) && !is_listed(&["all"]) && !is_listed(&["majority", "minority"]));

@@ -14,7 +14,7 @@ use shakedown_results::record::kept::KeptResult;
 use shakedown_results::store::directory;
 use shakedown_results::store::journal::{EARLIER_SUMMARY, Journal, SUMMARY};
 use shakedown_results::{RunRecord, Tally, VerdictWord, plural, visible};
-use shakedown_simulator::plan::Plan;
+use shakedown_simulator::plan::{Plan, SystemPlan};
 
 use crate::failure::kept;
 use crate::failure::replay::pairing_of;
@@ -88,11 +88,11 @@ impl EarlierCampaign {
         let mut failure = self.failures.get(cause).ok_or("no simulated run of it is stored")?.clone();
         failure.plans().try_for_each(limits::check_plan)?;
 
-        if shakedown_processes::is_real(&failure.plan) {
+        if failure.plan.has_programs() {
             return Err("its plan names programs".into());
         }
 
-        let Plan { system, mode, defect, .. } = &failure.plan;
+        let SystemPlan { name: system, mode, defect, .. } = &failure.plan.system;
         let alike = [defect, &None].into_iter().find_map(|defect| {
             runs.listed()
                 .iter()

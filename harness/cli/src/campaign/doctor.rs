@@ -6,8 +6,7 @@ use std::process::Command;
 use clap::Args;
 use serde_json::json;
 use shakedown_engine::campaign::determinism::{self, Diagnosis, Recorded};
-use shakedown_engine::catalogue::{Deployed, JudgedRun, Pairing};
-use shakedown_simulator::plan::Network;
+use shakedown_engine::catalogue::{Deployed, JudgedRun, Network, Pairing};
 use shakedown_simulator::search::Scenario;
 
 use crate::options::selection::{ScenarioArguments, wanted};

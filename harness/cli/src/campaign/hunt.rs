@@ -253,7 +253,7 @@ fn look_for(
         anomaly: failing.and_then(|record| record.anomalies.first()).map(|anomaly| anomaly.name.clone()),
         shrink_cpu_seconds: needs.as_ref().map(|_| begun.elapsed().as_secs_f64()),
         needs: needs.as_ref().map(|plan| [plan.operations(), plan.faults.len()]),
-        kinds: needs.into_iter().flat_map(|plan| plan.faults).map(|fault| fault.fault.name().to_owned()).collect(),
+        kinds: needs.into_iter().flat_map(|plan| plan.faults).map(|fault| fault.kind().name().to_owned()).collect(),
     }
 }
 

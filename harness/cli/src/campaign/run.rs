@@ -17,7 +17,7 @@ use shakedown_built_in::explore::explorers;
 use shakedown_checkers::parallel;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_engine::campaign::{self, Campaign, Job, cause};
-use shakedown_engine::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::catalogue::{JudgedRun, Network, Pairing};
 use shakedown_engine::failure::kept::Accepting;
 use shakedown_engine::failure::shrink::shrink_and_report;
 use shakedown_engine::reproduce::Effort;
@@ -27,7 +27,6 @@ use shakedown_results::store::directory;
 use shakedown_results::store::directory::WriteError;
 use shakedown_results::store::journal::{CAMPAIGN_SCHEMA, CampaignRecord, Subject, write_whole};
 use shakedown_results::{RunRecord, Tally, VerdictWord, plural};
-use shakedown_simulator::plan::Network;
 use shakedown_simulator::search::Scenario;
 use shakedown_workloads::OpenLoad;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
@@ -554,7 +553,7 @@ fn shrink_failures(
         let failing = at_hand.extract_if(.., |known| known.record.run == record.run).next();
         let Some(failing) = failing.or_else(|| pairing.run(plan).ok()) else { continue };
 
-        let activity = Activity::reducing(&failing.plan_as_run().encode());
+        let activity = Activity::reducing(&failing.plan_as_run());
         let effort = Effort { interrupted: Some(&INTERRUPTED), ..kept::effort(threads) };
         let Some(mut shrunk) = shrink_and_report(&pairing, failing, effort, &|left| activity.left(left)) else {
             drop(activity);
@@ -591,7 +590,9 @@ fn shrink_failures(
 fn add_data(shrunk: &mut JudgedRun, wanted: &[Selected<'_>]) {
     let plan = &shrunk.plan;
     let selected = wanted.iter().find(|(pairing, scenario)| {
-        scenario.system == plan.system && scenario.mode == plan.mode && pairing.workload() == plan.workload
+        scenario.system == plan.system.name
+            && scenario.mode == plan.system.mode
+            && pairing.workload() == plan.workload.name
     });
 
     match selected.and_then(|(pairing, _)| pairing.run(plan.clone()).ok()) {

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use clap::CommandFactory;
-use shakedown_simulator::faults::{Group, Kind, Runner};
+use shakedown_simulator::faults::{Group, Injector, Kind};
 use shakedown_simulator::search::programs;
 
 use super::Arguments;
@@ -46,13 +46,14 @@ The third column of marks is for an installed PostgreSQL or Redis as the target;
 ";
 
 fn faults() -> String {
-    const RUNNERS: [Runner; 4] = [Runner::Simulation, Runner::Processes, Runner::ServerInStep, Runner::Maelstrom];
+    const INJECTORS: [Injector; 4] =
+        [Injector::Simulation, Injector::Processes, Injector::ServerInStep, Injector::Maelstrom];
 
     let mark = |is_possible| if is_possible { "✓" } else { "" };
     let mut page = FAULTS.to_owned();
     for (name, group) in Group::ALL.iter() {
         for kind in Kind::ALL.iter().filter(|kind| kind.group() == *group) {
-            let marks = RUNNERS.map(|runner| mark(kind.runs_in(runner))).join(" | ");
+            let marks = INJECTORS.map(|runner| mark(kind.runs_in(runner))).join(" | ");
             let simulated = mark(programs::is_simulated(*kind));
             page += &format!("| `{kind}` | {name} | {marks} | {simulated} | {} |\n", kind.summary());
         }

@@ -38,9 +38,11 @@ pub(crate) struct KeepArguments {
 pub(crate) fn keep(arguments: &KeepArguments, json: bool) -> Result<Status, CliError> {
     let Found { file, plan, pairing } = find(&arguments.run, &arguments.out, &arguments.programs)?;
 
-    let mut workloads = real::pairings(&[&plan.mode], &[]).unwrap_or_default();
-    workloads.retain(|other| other.system().name == plan.system && other.system().mode(&plan.mode).is_some());
-    let scenario = &Scenario { defect: plan.defect.clone(), ..Scenario::new(&plan.system, &plan.mode) };
+    let mut workloads = real::pairings(&[&plan.system.mode], &[]).unwrap_or_default();
+    workloads
+        .retain(|other| other.system().name == plan.system.name && other.system().mode(&plan.system.mode).is_some());
+    let scenario =
+        &Scenario { defect: plan.system.defect.clone(), ..Scenario::new(&plan.system.name, &plan.system.mode) };
     let mut ordinary = Vec::new();
     for pairing in &workloads {
         ordinary.extend((0..SEEDS).map(|seed| Job { pairing: &**pairing, scenario, seed, keep: false }));

@@ -12,8 +12,7 @@ use shakedown_results::plural;
 use shakedown_results::record::kept::KeptResult;
 use shakedown_results::store::directory;
 use shakedown_results::store::journal::{CampaignRecord, Journal};
-use shakedown_simulator::plan::Plan;
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::{Plan, SystemPlan};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::replay::pairing_of;
@@ -83,7 +82,7 @@ impl Regressions {
 
         for file in &self.files {
             let Some((pairing, scenario)) = selection_of(&file.failure.plan, wanted) else {
-                let Plan { system, mode, .. } = &file.failure.plan;
+                let SystemPlan { name: system, mode, .. } = &file.failure.plan.system;
                 let lacks_mode = |(pairing, scenario): &Selected<'_>| {
                     pairing.is_real() && scenario.system == *system && pairing.system().mode(mode).is_none()
                 };
@@ -114,11 +113,14 @@ impl Regressions {
         self.in_force.retain(|file| {
             let plan = &file.failure.plan;
             let is_tested = wanted.iter().any(|(_, scenario)| {
-                (&scenario.system, &scenario.mode, &scenario.defect) == (&plan.system, &plan.mode, &plan.defect)
+                (&scenario.system, &scenario.mode, &scenario.defect)
+                    == (&plan.system.name, &plan.system.mode, &plan.system.defect)
             });
             let own = pairings.iter().find(|pairing| {
                 let system = pairing.system();
-                system.name == plan.system && system.mode(&plan.mode).is_some() && pairing.workload() == plan.workload
+                system.name == plan.system.name
+                    && system.mode(&plan.system.mode).is_some()
+                    && pairing.workload() == plan.workload.name
             });
             let (true, Some(pairing)) = (is_tested, own) else { return false };
 
@@ -139,18 +141,19 @@ fn check(file: &KeptFile) -> Result<(), CliError> {
     let plan = &file.failure.plan;
     file.failure.plans().try_for_each(limits::check_plan)?;
 
-    if !shakedown_processes::is_real(plan) {
-        RunSpec::of(plan)?.mode_in(pairing_of(plan, &file.path, &Programs::default())?.system(), &plan.workload)?;
+    if !plan.has_programs() {
+        plan.validate()?;
+        plan.mode_in(pairing_of(plan, &file.path, &Programs::default())?.system(), &plan.workload.name)?;
     }
     Ok(())
 }
 
 /// A failure of a planted defect also runs without any defect, which stands for its fix.
 fn selection_of<'s, 'p>(plan: &Plan, wanted: &'s [Selected<'p>]) -> Option<&'s Selected<'p>> {
-    [&plan.defect, &None].into_iter().find_map(|defect| {
+    [&plan.system.defect, &None].into_iter().find_map(|defect| {
         wanted.iter().find(|(pairing, scenario)| {
-            (&scenario.system, &scenario.mode, &scenario.defect) == (&plan.system, &plan.mode, defect)
-                && pairing.workload() == plan.workload
+            (&scenario.system, &scenario.mode, &scenario.defect) == (&plan.system.name, &plan.system.mode, defect)
+                && pairing.workload() == plan.workload.name
         })
     })
 }

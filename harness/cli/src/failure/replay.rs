@@ -64,6 +64,9 @@ pub(crate) fn replay(arguments: &ReplayArguments, json: bool) -> Result<Status, 
     if KeptFile::is_at(&file) && arguments.stopping.stop_at.is_none() {
         return replay_kept(&file, &*pairing, out, json);
     }
+    if let Some(note) = plan.course_note() {
+        warn(format_args!("note: {note}"));
+    }
     let explains_rate = plan.is_edited() && pairing.has_open_load();
 
     // The files of a recorded run stay unchanged. An edited plan has another name and gets a directory of its own.
@@ -241,7 +244,7 @@ fn next_replay(out: &Path) -> PathBuf {
 
 /// A changed program may pass this one plan by chance.
 fn point_to_search(pairing: &dyn Pairing, judged: &JudgedRun, recorded: &Path) {
-    match fails_nearby(pairing, judged.spec(), parallel::cores()) {
+    match fails_nearby(pairing, &judged.plan, parallel::cores()) {
         Some(failing) => {
             print(format_args!("but the plan STILL FAILS with another timing:\n{}", headline(&failing.record)))
         }
@@ -286,7 +289,7 @@ fn warn_of_lucky_timing(pairing: &dyn Pairing, judged: &JudgedRun) {
     let was_reduced = judged.plan.name.ends_with(&reduced_name("")) && judged.record.example().is_none();
     if judged.record.verdict == VerdictWord::Valid
         && was_reduced
-        && let Some(failing) = fails_nearby(pairing, judged.spec(), parallel::cores())
+        && let Some(failing) = fails_nearby(pairing, &judged.plan, parallel::cores())
     {
         print("but the plan STILL FAILS with another timing:");
         print(headline(&failing.record));
@@ -342,8 +345,8 @@ fn renamed_if_taken(plan: Plan, out: &Path) -> Plan {
 
 /// If requests do not arrive at the plan's `rate`, returns a note that `rate` is used only to draw a plan.
 fn rate_note(plan: &Plan) -> Option<String> {
-    let rate = plan.parameters.get("rate")?.as_u64()?;
-    let last = plan.arrivals().filter_map(Iterator::last).max()?;
+    let rate = plan.workload.parameters.get("rate")?.as_u64()?;
+    let last = plan.arrivals().max()?;
     let actual = plan.operations() as u64 * 1_000 / last.max(1);
     (4 * actual.abs_diff(rate) > rate).then(|| {
         format!(
@@ -396,19 +399,19 @@ pub(crate) fn find(typed: &Path, out: &Path, programs: &Programs) -> Result<Foun
 pub(crate) fn pairing_of(plan: &Plan, file: &Path, programs: &Programs) -> Result<Box<dyn Pairing>, CliError> {
     let pairings = real::pairings_of_plan(plan, file, programs)?;
     let (served, others): (Vec<_>, Vec<_>) =
-        pairings.into_iter().partition(|pairing| pairing.system().name == plan.system);
+        pairings.into_iter().partition(|pairing| pairing.system().name == plan.system.name);
     if served.is_empty() {
         let mut systems: Vec<&str> = others.iter().map(|pairing| pairing.system().name.as_str()).collect();
         systems.dedup();
-        let CliError(problem) = unknown("system", &plan.system, &systems);
+        let CliError(problem) = unknown("system", &plan.system.name, &systems);
         return Err(CliError(format!("{problem} (for a run of a Rust test, use the command that the test printed)")));
     }
 
     let workloads: Vec<&str> = served.iter().map(|pairing| pairing.workload()).collect();
     // If no pairing has the mode, the first one reports that.
-    let of_workload = served.into_iter().filter(|pairing| pairing.workload() == plan.workload);
-    let best = of_workload.min_by_key(|pairing| pairing.system().mode(&plan.mode).is_none());
-    best.ok_or_else(|| unknown("workload", &plan.workload, &workloads))
+    let of_workload = served.into_iter().filter(|pairing| pairing.workload() == plan.workload.name);
+    let best = of_workload.min_by_key(|pairing| pairing.system().mode(&plan.system.mode).is_none());
+    best.ok_or_else(|| unknown("workload", &plan.workload.name, &workloads))
 }
 
 /// The first line at which the run differs from the recorded one.

@@ -9,7 +9,6 @@ use shakedown_results::explain::diagram::PlaceOfStep;
 use shakedown_results::store::directory;
 use shakedown_results::visible;
 use shakedown_simulator::plan::Plan;
-use shakedown_simulator::plan::spec::RunSpec;
 
 use super::replay::Stopping;
 use crate::options::durations::exact_milliseconds;
@@ -31,7 +30,7 @@ pub(super) fn stop(
     }
 
     let place = place(stop_at, recorded)?;
-    let nodes = RunSpec::decode(&plan)?.nodes;
+    let nodes = plan.nodes.clone();
     let node = match (node.clone().or(place.node), &nodes[..]) {
         (Some(node), _) if nodes.contains(&node) => node,
         (Some(node), _) => return Err(unknown("node", &node, &Vec::from_iter(nodes.iter().map(String::as_str)))),

@@ -14,8 +14,7 @@ use shakedown_checkers::parallel;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::failure::shrink::{Failure, Invoked, invocations};
 use shakedown_results::{Fork, TurningPoint};
-use shakedown_simulator::plan::spec::RunSpec;
-use shakedown_simulator::plan::{Branch, Moment};
+use shakedown_simulator::plan::{Branch, Moment, Plan};
 use shakedown_simulator::run::runner::MILLISECOND;
 use shakedown_simulator::simulation::chance::Seed;
 
@@ -35,13 +34,13 @@ pub fn turning_point(pairing: &dyn Pairing, failing: &JudgedRun, threads: usize)
 
     let failure = Failure::of(failing)?;
     let to = failure.shown_by(failing)?.at? / MILLISECOND;
-    let plan = failing.spec();
+    let plan = &failing.plan;
     let times = invocations(failing);
     let seeds: Vec<u64> = (1..=VARIANTS as u64).collect();
     let fork = |at_ms: u64| {
         let fails = |seed: &u64| {
             let plan = variant(plan, &times, Branch { at_ms, seed: *seed });
-            pairing.run(plan.encode()).is_ok_and(|judged| failure.is_in(&judged))
+            pairing.run(plan).is_ok_and(|judged| failure.is_in(&judged))
         };
         let failed = parallel::map_until(threads, &seeds, fails, |_| false).into_iter().filter(|fails| *fails).count();
         Fork { at: at_ms * MILLISECOND, failed }
@@ -61,8 +60,8 @@ pub fn turning_point(pairing: &dyn Pairing, failing: &JudgedRun, threads: usize)
 }
 
 /// Changes the times of everything that happens after the branch.
-fn variant(plan: &RunSpec, times: &[Vec<Invoked>], branch: Branch) -> RunSpec {
-    let mut plan = RunSpec { branch: Some(branch), ..plan.clone() };
+fn variant(plan: &Plan, times: &[Vec<Invoked>], branch: Branch) -> Plan {
+    let mut plan = Plan { branch: Some(branch), ..plan.clone() };
     let (now, mut chance) = (branch.at_ms, Seed(branch.seed).stream("future"));
     for fault in &mut plan.faults {
         if let Moment::At { at_ms } = &mut fault.begins

@@ -43,8 +43,10 @@ pub(crate) fn check_plan(plan: &Plan) -> Result<(), CliError> {
             at_most(&format!("clients[{number}].operations[{nth}].after_ms"), step.after_ms, longest_pause_ms)?;
         }
     }
-    let objects = |name: &str| plan.parameters[name].as_u64().unwrap_or(0);
-    OBJECTS.into_iter().try_for_each(|name| at_most(&format!("parameters.{name}"), objects(name), MOST_OBJECTS))
+    let objects = |name: &str| plan.workload.parameters[name].as_u64().unwrap_or(0);
+    OBJECTS
+        .into_iter()
+        .try_for_each(|name| at_most(&format!("workload.parameters.{name}"), objects(name), MOST_OBJECTS))
 }
 
 fn at_most(what: &str, found: u64, most: u64) -> Result<(), CliError> {

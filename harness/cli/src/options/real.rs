@@ -9,15 +9,14 @@ use shakedown_checkers::Claim;
 use shakedown_engine::campaign;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_processes::{
-    ALLOWED_CRASHES, ComposeName, DEAD_THREAD, Definition, EXCUSED, INCLUDED, OUT_OF_REACH, Origin, Programs, REFUSALS,
-    RESTARTS, file_of, keep_open_logs, missing_namespaces,
+    ALLOWED_CRASHES, DEAD_THREAD, Definition, EXCUSED, INCLUDED, OUT_OF_REACH, Origin, Programs, REFUSALS, RESTARTS,
+    keep_open_logs, missing_namespaces,
 };
 use shakedown_results::record::worth::Worth;
 use shakedown_results::store::directory;
 use shakedown_results::terminal::wrapped;
 use shakedown_results::{Outcomes, RunRecord, Tally, VerdictWord, plural, prefix, visible};
 use shakedown_simulator::plan::Plan;
-use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::search::Scenario;
 
 use super::selection::{Selected, is_file, split_name};
@@ -27,7 +26,7 @@ use crate::output::{CliError, Status, print, print_line, program, warn};
 pub(crate) fn origin(name: &str, claims: &[String]) -> Option<Origin> {
     let (system, _) = split_name(name);
     let is_real = is_file(system) || INCLUDED.iter().any(|(known, _)| *known == system);
-    is_real.then(|| Origin { system: system.to_owned(), claims: claims.to_vec() })
+    is_real.then(|| Origin { claims: claims.to_vec(), ..Origin::named(system) })
 }
 
 /// The pairings of the built-in systems, with these modes, and those of some real systems in real time.
@@ -64,10 +63,7 @@ pub(crate) fn pairings_under(
             definition.keep_data();
         }
         if all.iter().any(|pairing| pairing.system().name == definition.name) {
-            return Err(CliError(format!(
-                "{}: another system is named {}; set `name`",
-                origin.system, definition.name
-            )));
+            return Err(CliError(format!("{}: another system is named {}; set `name`", origin.file, definition.name)));
         }
         all.extend(definition.pairings()?);
     }
@@ -82,10 +78,10 @@ pub(crate) fn pairings_of_plan(
 ) -> Result<Vec<Box<dyn Pairing>>, CliError> {
     let real = programs.pairings(plan, file)?;
     if real.is_empty() {
-        return pairings(&[&plan.mode], &[]);
+        return pairings(&[&plan.system.mode], &[]);
     }
 
-    let unused = shakedown_processes::unused_settings(&RunSpec::decode(plan)?);
+    let unused = shakedown_processes::unused_settings(plan);
     if !unused.is_empty() {
         warn(format_args!("note: real processes run without these settings of the plan: {}", unused.join(", ")));
     }
@@ -101,17 +97,17 @@ pub(crate) fn all_pairings() -> Vec<Box<dyn Pairing>> {
 /// Replaces the path of a system file by the name of its system.
 pub(crate) fn system_name(name: &str) -> Result<String, CliError> {
     let Some(origin) = origin(name, &[]) else { return Ok(name.to_owned()) };
-    let mode = &name[origin.system.len()..];
+    let mode = &name[split_name(name).0.len()..];
     Ok(Definition::load(origin)?.name + mode)
 }
 
 /// The bytes that describe a system: its file, its Compose files, and the command that tests those.
 pub(crate) fn description(origin: &Origin) -> Option<Vec<u8>> {
-    let mut bytes = std::fs::read(file_of(&origin.system)).ok()?;
+    let mut bytes = std::fs::read(&origin.file).ok()?;
     for file in Definition::compose_files_of(origin.clone()) {
         bytes.extend(std::fs::read(file).ok()?);
     }
-    bytes.extend(ComposeName::parse(&origin.system).iter().flat_map(|name| name.command.join("\0").into_bytes()));
+    bytes.extend(origin.command.join("\0").into_bytes());
     Some(bytes)
 }
 
@@ -120,7 +116,7 @@ pub(crate) fn near(file: &Path, system: String) -> String {
     let file = std::path::absolute(file).unwrap_or_default();
     let mut folders = [Path::new("")].into_iter().chain(file.ancestors());
     let path = split_name(&system).0;
-    let found = folders.find(|folder| is_file(path) && folder.join(file_of(path)).is_file());
+    let found = folders.find(|folder| is_file(path) && folder.join(Origin::named(path).file).is_file());
     found.map_or(system.clone(), |folder| folder.join(&system).display().to_string())
 }
 

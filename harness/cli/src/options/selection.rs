@@ -6,11 +6,11 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 use clap::builder::{StringValueParser, TypedValueParser};
-use shakedown_engine::catalogue::{Deployed, Pairing};
+use shakedown_engine::catalogue::{Deployed, Network, Pairing};
 use shakedown_processes::{ComposeName, Definition, INCLUDED, Origin};
 use shakedown_results::plural;
-use shakedown_simulator::faults::{Group, Kind, Runner};
-use shakedown_simulator::plan::{MOST_NODES, Network};
+use shakedown_simulator::faults::{Group, Injector, Kind};
+use shakedown_simulator::plan::MOST_NODES;
 use shakedown_simulator::search::{Rollout, Scenario, USUAL_CLIENTS, is_damaging, programs};
 use shakedown_system::{DefectInfo, ModeInfo, SystemInfo};
 
@@ -168,7 +168,8 @@ impl ScenarioArguments {
 
     /// The real system that the user named.
     pub(crate) fn origin(&self) -> Option<Origin> {
-        let of_file = self.system_file.clone().map(|system| Origin { system, claims: self.claim.clone() });
+        let of_file =
+            self.system_file.as_deref().map(|name| Origin { claims: self.claim.clone(), ..Origin::named(name) });
         of_file.or_else(|| real::origin(self.system.as_deref()?, &self.claim))
     }
 
@@ -451,7 +452,7 @@ pub(crate) enum Refused {
 }
 
 fn is_in_groups_of_programs(kind: Kind, pairing: &dyn Pairing) -> bool {
-    let is_possible = if pairing.repeats() { programs::is_simulated(kind) } else { kind.runs_in(Runner::Processes) };
+    let is_possible = if pairing.repeats() { programs::is_simulated(kind) } else { kind.runs_in(Injector::Processes) };
     // Few real servers promise anything about damaged files.
     is_possible && ![Kind::Rot, Kind::Truncate].contains(&kind)
 }

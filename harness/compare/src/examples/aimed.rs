@@ -4,7 +4,7 @@
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_results::AnomalyRecord;
 use shakedown_simulator::plan::{Plan, PlanError};
-use shakedown_simulator::search::Scenario;
+use shakedown_simulator::search::{Profile, Scenario};
 use shakedown_system::SystemInfo;
 
 use super::lessons;
@@ -55,8 +55,8 @@ impl Pairing for Aimed<'_> {
         self.base.workload_summary()
     }
 
-    fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
-        self.base.draw(scenario, seed)
+    fn draft(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<Plan, PlanError> {
+        self.base.draft(scenario, seed, profile)
     }
 
     fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {

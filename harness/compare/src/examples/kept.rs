@@ -4,7 +4,9 @@ use std::sync::LazyLock;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
-use shakedown_simulator::plan::{Branch, ClientPlan, Fault, Plan, Step};
+use shakedown_simulator::plan::{
+    Branch, ClientPlan, Details, EndingPlan, Fault, Plan, SearchSetting, Step, is_default,
+};
 use shakedown_simulator::search::Scenario;
 
 use super::trial::Trial;
@@ -19,6 +21,11 @@ pub struct Kept {
     pub workload: String,
     #[serde(default, skip_serializing_if = "Json::is_null")]
     pub parameters: Json,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub details: Details,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub search: SearchSetting,
+    pub ending: EndingPlan,
     pub seed: u64,
     pub nodes: u32,
     pub stop_ms: u64,
@@ -52,10 +59,13 @@ impl Kept {
             client.operations.iter().map(|step| (step.after_ms, step.operation.clone())).collect()
         };
         Kept {
-            system: plan.system.clone(),
-            modes: vec![plan.mode.clone()],
-            workload: plan.workload.clone(),
-            parameters: plan.parameters.clone(),
+            system: plan.system.name.clone(),
+            modes: vec![plan.system.mode.clone()],
+            workload: plan.workload.name.clone(),
+            parameters: plan.workload.parameters.clone(),
+            details: plan.details(),
+            search: plan.search.clone(),
+            ending: plan.ending.clone(),
             seed: plan.seed,
             nodes: plan.nodes.len() as u32,
             stop_ms: plan.stop_ms,
@@ -90,9 +100,15 @@ impl Kept {
             let client = |steps: &Vec<(u64, Json)>| ClientPlan { operations: steps.iter().map(step).collect() };
             plan.clients = clients.iter().map(client).collect();
         }
-        (plan.parameters, plan.faults) = (self.parameters.clone(), self.faults.clone());
-        (plan.stop_ms, plan.branch) = (self.stop_ms, self.branch);
-        plan.name = format!("{}-{}-example-{}", plan.system, plan.mode, &plan.content_hash()[..6]);
+        plan.workload.parameters = self.parameters.clone();
+        plan.set_details(self.details);
+        plan.search = self.search.clone();
+        plan.ending = self.ending.clone();
+        plan.faults = self.faults.clone();
+        plan.stop_ms = self.stop_ms;
+        plan.branch = self.branch;
+
+        plan.name = format!("{}-{}-example-{}", plan.system.name, plan.system.mode, &plan.content_hash()[..6]);
         Some(plan.sealed())
     }
 }

@@ -23,13 +23,13 @@ pub enum Depth {
 
 /// The name of the run that shows how a plan's mode breaks a guarantee.
 pub fn name(plan: &Plan, guarantee: &str) -> String {
-    let name = format!("{}-{}-example-{guarantee}", plan.system, plan.mode);
+    let name = format!("{}-{}-example-{guarantee}", plan.system.name, plan.system.mode);
     if plan.operations() <= MOST_OPERATIONS { reduced_name(&name) } else { name }
 }
 
 /// Runs a plan, and explains how it breaks a guarantee. The verdict stays that on the mode's own promises.
 pub fn of(trial: &Trial<'_>, plan: Plan, guarantee: &str, depth: Depth) -> Option<JudgedRun> {
-    let base = trial.pairing(&plan.workload)?;
+    let base = trial.pairing(&plan.workload.name)?;
     let aimed = Aimed { trial, base, guarantee: [guarantee.to_owned()], counts: Counts::Any };
     let mut run = trial.run(plan, &aimed.guarantee)?;
     let remarks = remarks(&run, guarantee);

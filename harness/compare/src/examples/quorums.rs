@@ -11,7 +11,7 @@
 use serde_json::{Value as Json, json};
 use shakedown_checkers::Level;
 use shakedown_simulator::faults::{CLIENTS, ClockJump, FaultKind, Partition};
-use shakedown_simulator::plan::{Fault, Moment};
+use shakedown_simulator::plan::{Details, EndingPlan, Fault, Moment, SearchSetting};
 use shakedown_system::Mechanism;
 
 use super::kept::{Clients, Kept};
@@ -113,6 +113,9 @@ fn kept(trial: &Trial<'_>, keys: u32, stop_ms: u64, faults: Vec<Fault>, clients:
         modes: Vec::new(),
         workload: "registers".to_owned(),
         parameters: json!({"keys": keys}),
+        details: Details::default(),
+        search: SearchSetting::default(),
+        ending: EndingPlan { probes_first: true, ..EndingPlan::default() },
         seed: 0,
         nodes: trial.least_nodes(),
         stop_ms,

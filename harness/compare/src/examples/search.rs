@@ -62,7 +62,7 @@ const TEXTBOOK_REDUCTIONS: usize = 12;
 pub fn try_textbook(trial: &Trial<'_>, examples: &mut Examples) -> Vec<Kept> {
     let mut found = Vec::new();
     for (aim, kept) in quorums::plans(trial) {
-        let is_fair = kept.faults.iter().all(|fault| is_fair(trial, fault.fault.name()));
+        let is_fair = kept.faults.iter().all(|fault| is_fair(trial, fault.kind().name()));
         let is_wanted = is_fair && examples.open.iter().any(|name| name == aim);
         let Some(run) = is_wanted.then(|| trial.run(kept.plan(trial)?, &examples.open)).flatten() else { continue };
         // The example of a weak guarantee also serves the stronger ones, which come first in a row.
@@ -89,7 +89,7 @@ pub fn search(trial: &Trial<'_>, examples: &mut Examples, effort: Effort) -> Vec
         let mut wanted = examples.open.clone();
         for plan in (0..effort.plans).filter_map(|seed| plans::draw(trial, faults, seed)) {
             wanted.retain(|name| examples.open.contains(name));
-            let Some(run) = (!wanted.is_empty()).then(|| trial.run(plan.encode(), &wanted)).flatten() else { continue };
+            let Some(run) = (!wanted.is_empty()).then(|| trial.run(plan, &wanted)).flatten() else { continue };
             for name in wanted.clone() {
                 let gains = examples.gain(trial, &run, &name).is_some();
                 let Some(reduced) = gains.then(|| reduce(trial, &run, &name, effort.reductions)).flatten() else {
@@ -123,7 +123,7 @@ pub fn reduce(trial: &Trial<'_>, run: &JudgedRun, guarantee: &str, runs: usize) 
     if plan.operations() > MOST_REDUCED {
         return Some(plan.clone());
     }
-    let base = trial.pairing(&plan.workload)?;
+    let base = trial.pairing(&plan.workload.name)?;
     let counts = Counts::Planned(trial.grade(run, guarantee)?);
     let aimed = Aimed { trial, base, guarantee: [guarantee.to_owned()], counts };
     let effort = shrink::Effort { runs, threads: 1, interrupted: None };

@@ -45,7 +45,7 @@ fn plans_of<'a>(row: &ModeRecord, all: &'a [Kept]) -> impl Iterator<Item = &'a K
 fn sort(plans: &mut [Kept]) {
     plans.shared_sort_by_key(|kept| {
         let rank = |kind| FAULTS.iter().position(|kinds| kinds.contains(&kind));
-        let rank = kept.faults.iter().map(|fault| rank(fault.fault.name())).max();
+        let rank = kept.faults.iter().map(|fault| rank(fault.kind().name())).max();
         let text = serde_json::to_string(&Kept { modes: Vec::new(), ..kept.clone() }).unwrap();
         let is_lesson = lessons::all().iter().any(|lesson| lesson.is_in(kept));
         (kept.system.clone(), is_lesson, rank, text.len(), text)
@@ -177,7 +177,9 @@ fn each_example_names_a_run_that_shows_it(row: &ModeRecord, runs: &[JudgedRun]) 
         let Some(example) = &cell.example else { continue };
         let mut named = runs.iter().filter(|run| Some(&run.record.run) == example.run.as_ref());
         let (Some(run), None) = (named.next(), named.next()) else { panic!("{example:?} does not name one run") };
-        assert!(!cell.claimed && cell.broken == 0 && run.plan.mode == row.mode && run.plan.defect.is_none());
+        assert!(
+            !cell.claimed && cell.broken == 0 && run.plan.system.mode == row.mode && run.plan.system.defect.is_none()
+        );
         let shown = run.record.example().unwrap();
         assert_eq!((&shown.breaks, &shown.sentence), (&cell.name, &example.sentence));
         assert!(run.explanation().is_some_and(|explanation| explanation.diagram.is_some()), "{}", run.record.run);
@@ -238,7 +240,7 @@ fn textbook_cells_break_under_plain_faults(matrix: &[Completed]) {
 
         let rank = |kind: &str| FAULTS.iter().position(|kinds| kinds.contains(&kind));
         let is_plain =
-            plan.faults.iter().all(|fault| rank(fault.fault.name()) <= at_most.first().and_then(|k| rank(k)));
+            plan.faults.iter().all(|fault| rank(fault.kind().name()) <= at_most.first().and_then(|k| rank(k)));
         assert!(is_plain && plan.operations() <= 12, "{system}/{mode}, {guarantee}: {plan:?}");
     }
 }
@@ -259,7 +261,7 @@ fn quorums_of_any_size_break_what_their_numbers_permit() {
         ];
         for (guarantee, _) in expected.iter().filter(|(_, breaks)| *breaks) {
             let plan = &completed.run_that_breaks(guarantee).plan;
-            let is_plain = plan.faults.iter().all(|fault| fault.fault.name() == "partition");
+            let is_plain = plan.faults.iter().all(|fault| fault.kind().name() == "partition");
             assert!(is_plain && plan.operations() <= 3, "{mode}, {guarantee}: {plan:?}");
         }
     }
@@ -281,7 +283,7 @@ fn the_short_search_finds_a_minimal_example() {
     let mut examples = Examples::new(vec!["linearizable".to_owned()]);
     search::search(&trial, &mut examples, search::SHORT);
     let run = examples.run_for("linearizable").unwrap();
-    assert_eq!(run.plan.workload, "registers");
+    assert_eq!(run.plan.workload.name, "registers");
     assert!(run.plan.operations() <= 5 && run.plan.faults.len() <= 1, "{:?}", run.plan);
 }
 

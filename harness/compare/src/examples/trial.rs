@@ -86,8 +86,8 @@ impl<'a> Trial<'a> {
     /// Runs a plan, and adds the anomalies that break the `wanted` guarantees to its record. Returns nothing if the
     /// plan is invalid, or if the run breaks a promise: that shows a bug, not a trade-off, and is kept as [`Trial::failure`].
     pub fn run(&self, plan: Plan, wanted: &[String]) -> Option<JudgedRun> {
-        let mut run = self.pairing(&plan.workload)?.run(plan).ok()?;
-        let is_excused = run.plan.faults.iter().any(|fault| self.mode.excludes.contains(&fault.fault.name()));
+        let mut run = self.pairing(&plan.workload.name)?.run(plan).ok()?;
+        let is_excused = run.plan.faults.iter().any(|fault| self.mode.excludes.contains(&fault.kind().name()));
         if run.record.verdict == VerdictWord::Invalid && !is_excused {
             self.failure.get_or_init(|| run);
             return None;
@@ -97,14 +97,14 @@ impl<'a> Trial<'a> {
             if breach(&run.record, name).is_some() {
                 continue;
             }
-            let Some((pairing, lender)) = self.lender(name, &run.plan.workload) else {
-                if self.shows_reads(&run.plan.workload) {
+            let Some((pairing, lender)) = self.lender(name, &run.plan.workload.name) else {
+                if self.shows_reads(&run.plan.workload.name) {
                     run.record.anomalies.extend(missed_write(&run, name));
                 }
                 continue;
             };
             if lent.iter().all(|(known, _)| *known != lender) {
-                let plan = Plan { mode: lender.to_owned(), ..run.plan.clone() };
+                let plan = run.plan.edited(|plan| plan.system.mode = lender.to_owned());
                 let judged = pairing.judge(plan, run.execution.clone());
                 lent.push((lender, judged.map(|judged| judged.record.anomalies).unwrap_or_default()));
             }
@@ -129,7 +129,7 @@ impl<'a> Trial<'a> {
     /// A set in a register loses concurrent additions, which illustrates only `writes-kept`. A client whose write lost
     /// to that of another client seems to contradict read-your-writes.
     fn is_clear(&self, run: &JudgedRun, guarantee: &str, anomaly: &AnomalyRecord) -> bool {
-        let is_apt = guarantee == WRITES_KEPT || run.plan.workload != "set" || self.shows_reads("set");
+        let is_apt = guarantee == WRITES_KEPT || run.plan.workload.name != "set" || self.shows_reads("set");
         let mut levels = self.mode.claims.iter().filter_map(|claim| claim.level());
         let shows_own_writes = levels.any(|level| level.implies(Level::ReadYourWrites));
         is_apt && !(shows_own_writes && Reads::of(&run.execution.history).misses_own_write_among(&anomaly.operations))
@@ -160,7 +160,7 @@ fn missed_write(run: &JudgedRun, guarantee: &str) -> Option<AnomalyRecord> {
 
     let miss = if guarantee == BOUNDED.name {
         reads.first_too_stale(BOUNDED, BOUND_MS)?
-    } else if run.plan.workload == "set" {
+    } else if run.plan.workload.name == "set" {
         let level = Level::from_name(guarantee)?;
         if level.implies(Level::WritesFollowReads)
             && let Some(anomaly) = reads.first_missing_cause()

@@ -28,11 +28,11 @@ impl JudgedRun {
     /// run can say how.
     fn begins_alike_again(&self, pairing: &dyn Pairing) -> bool {
         let steps = self.execution.programs.steps_since_start / PARTS_OF_LOAD;
-        let mut plan = self.spec().clone();
-        let Some(timeline) = &mut plan.timeline else { return false };
+        let mut plan = self.plan.clone();
+        let Some(timeline) = plan.timeline_mut() else { return false };
         timeline.gives_up_after = Some(steps);
 
-        let Ok(again) = pairing.run(plan.encode()) else { return false };
+        let Ok(again) = pairing.run(plan) else { return false };
         let calls = again.execution.system_calls.as_ref().zip(self.execution.system_calls.as_ref());
         let has_got_there = again.execution.programs.steps_since_start > steps;
         has_got_there && calls.is_some_and(|(again, own)| again.are_beginning_of(&**own))

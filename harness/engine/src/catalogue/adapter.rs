@@ -3,13 +3,12 @@
 use std::path::Path;
 
 use shakedown_simulator::faults::Kind;
-use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::plan::{Plan, PlanError};
 use shakedown_simulator::run::runner::Execution;
 use shakedown_simulator::search::{Profile, Scenario};
 use shakedown_system::{Design, SystemInfo};
 
-use super::{JudgedRun, Pairing, checked};
+use super::{JudgedRun, Pairing};
 use crate::reproduce::Reproducer;
 
 /// The differences of a pairing from its base. The rest of [`Pairing`] is forwarded.
@@ -20,8 +19,8 @@ pub trait Adapter: Send + Sync {
 
     fn base(&self) -> &dyn Pairing;
 
-    fn plan(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<RunSpec, PlanError> {
-        self.base().draw_for(scenario, seed, profile)
+    fn plan(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<Plan, PlanError> {
+        self.base().draft(scenario, seed, profile)
     }
 
     fn allows_kind(&self, kind: Kind) -> bool {
@@ -83,11 +82,7 @@ impl<A: Adapter> Pairing for A {
         self.command_of(scenario, seed)
     }
 
-    fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
-        checked(self.plan(scenario, seed, &Profile::default())?, self.system()).map(RunSpec::sealed)
-    }
-
-    fn draw_for(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<RunSpec, PlanError> {
+    fn draft(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<Plan, PlanError> {
         self.plan(scenario, seed, profile)
     }
 

@@ -1,11 +1,25 @@
 //! Draws the plans of a pairing for a cluster that spans regions, or uses another network.
 
-use shakedown_simulator::plan::spec::{EngineSpec, RunSpec};
-use shakedown_simulator::plan::{LASTING_MS, Network, PlanError, Regions, invalid_at};
+use shakedown_simulator::plan::{LASTING_MS, Plan, PlanError, Regions, Runner, invalid_at};
 use shakedown_simulator::search::{Profile, Scenario, USUAL_CLIENTS};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{Adapter, Pairing};
+
+/// The way in which datagrams travel. Both ways give the same run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Network {
+    /// From port to port in memory, which is fastest.
+    #[default]
+    Direct,
+    /// Through turmoil's UDP, between a turmoil host for each node.
+    Turmoil,
+}
+
+impl Network {
+    /// All ways, with their names on the command line.
+    pub const ALL: [(&'static str, Network); 2] = [("direct", Network::Direct), ("turmoil", Network::Turmoil)];
+}
 
 /// A pairing whose plans place the nodes in regions, or name a network. Otherwise, it draws the plans of its base.
 #[doc(hidden)]
@@ -87,7 +101,7 @@ impl<'a> Deployed<'a> {
         Scenario { nodes, ..scenario.clone() }
     }
 
-    fn stretch(&self, plan: &mut RunSpec) -> Result<(), PlanError> {
+    fn stretch(&self, plan: &mut Plan) -> Result<(), PlanError> {
         let factor = u64::from(self.timeout_factor);
         if plan.stop_ms.saturating_mul(factor) > LASTING_MS {
             let most = LASTING_MS / factor / 1_000;
@@ -125,15 +139,15 @@ impl Adapter for Deployed<'_> {
         scenario.command_with(self.workload(), &self.arguments(), seed)
     }
 
-    fn plan(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<RunSpec, PlanError> {
+    fn plan(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<Plan, PlanError> {
         let profile = Profile { regions: self.regions.clone(), keeps_clients: self.keeps_clients, ..profile.clone() };
-        let mut plan = self.base.draw_for(&self.sized(scenario), seed, &profile)?;
+        let mut plan = self.base.draft(&self.sized(scenario), seed, &profile)?;
         plan.name = self.run_name(scenario, &seed.to_string());
         if self.timeout_factor > 1 {
             self.stretch(&mut plan)?;
         }
-        if self.network == Network::Turmoil {
-            plan.engine = EngineSpec::Udp;
+        if let (Network::Turmoil, Runner::Mild { details }) = (self.network, &plan.runner) {
+            plan.runner = Runner::Turmoil { details: *details };
         }
         Ok(plan)
     }

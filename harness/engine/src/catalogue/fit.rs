@@ -2,10 +2,9 @@
 
 use shakedown_results::PlantedBug;
 use shakedown_simulator::faults::{Kind, Need};
-use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::plan::{Plan, PlanError, invalid_at};
 use shakedown_simulator::search::Scenario;
-use shakedown_system::{ModeInfo, SystemInfo};
+use shakedown_system::SystemInfo;
 
 use super::Pairing;
 
@@ -25,27 +24,17 @@ pub fn check_scenario(scenario: &Scenario, pairing: &dyn Pairing) -> Result<(), 
     Ok(())
 }
 
-/// Returns a drawn plan if the system can run it.
-pub fn checked(plan: RunSpec, system: &SystemInfo) -> Result<RunSpec, PlanError> {
-    plan.validate()?;
-    plan.check_system(system)?;
-    Ok(plan)
-}
-
-/// Finds the mode of a valid plan for this system and workload.
-pub fn mode_of<'a>(plan: &Plan, system: &'a SystemInfo, workload: &str) -> Result<&'a ModeInfo, PlanError> {
-    RunSpec::of(plan)?.mode_in(system, workload)
-}
-
 /// Checks that the faults and arrivals of a plan suit the kind of its load.
-pub fn check_load(spec: &RunSpec, is_open: bool) -> Result<(), PlanError> {
+pub fn check_load(spec: &Plan, is_open: bool) -> Result<(), PlanError> {
     if is_open {
         spec.check_trigger()?;
         return spec.check_arrivals();
     }
 
     match spec.faults.iter().position(|fault| fault.kind().needs(Need::OpenLoad)) {
-        Some(at) => Err(invalid_at(format!("faults[{at}]"), needs_open_load(spec.faults[at].kind(), &spec.workload))),
+        Some(at) => {
+            Err(invalid_at(format!("faults[{at}]"), needs_open_load(spec.faults[at].kind(), &spec.workload.name)))
+        }
         None => Ok(()),
     }
 }
@@ -59,8 +48,8 @@ pub fn without_signals(mut system: SystemInfo) -> SystemInfo {
 }
 
 /// Describes the defect of a plan.
-pub fn planted_bug(spec: &RunSpec, system: &SystemInfo) -> Option<PlantedBug> {
-    let defect = system.defects.iter().find(|known| Some(known.name) == spec.defect.as_deref())?;
+pub fn planted_bug(spec: &Plan, system: &SystemInfo) -> Option<PlantedBug> {
+    let defect = system.defects.iter().find(|known| Some(known.name) == spec.system.defect.as_deref())?;
     Some(PlantedBug { wrong: defect.wrong.to_owned(), source: defect.source.to_owned() })
 }
 

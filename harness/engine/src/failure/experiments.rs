@@ -19,7 +19,6 @@ use shakedown_results::explain::explanation::{Change, Experiment, NearestPass, T
 use shakedown_results::record::traffic::Traffic;
 use shakedown_results::{FaultRecord, VerdictWord};
 use shakedown_simulator::plan::Plan;
-use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::run::runner::MILLISECOND;
 
 use crate::campaign::harm;
@@ -68,7 +67,7 @@ pub fn run(pairing: &dyn Pairing, failing: &JudgedRun, traffic: &Traffic, thread
         return Results::default();
     };
 
-    let plan = failing.spec();
+    let plan = &failing.plan;
     let mut bench = Bench { pairing, failing, failure, threads, timings: Vec::new() };
     let timings = bench.count_timings(plan);
 
@@ -105,12 +104,12 @@ struct Bench<'a> {
 }
 
 impl Bench<'_> {
-    fn fails(&self, plan: &RunSpec, timing: u64) -> bool {
-        self.pairing.run(retimed(plan, timing).encode()).is_ok_and(|run| self.failure.is_in(&run))
+    fn fails(&self, plan: &Plan, timing: u64) -> bool {
+        self.pairing.run(retimed(plan, timing)).is_ok_and(|run| self.failure.is_in(&run))
     }
 
     /// Also prefers the failing timings for the causes, since a pass says most under those.
-    fn count_timings(&mut self, plan: &RunSpec) -> Timings {
+    fn count_timings(&mut self, plan: &Plan) -> Timings {
         let count = if is_small(self.failing) { COUNTED_TIMINGS } else { TIMINGS_OF_A_LARGE_PLAN };
         let all = Vec::from_iter(1..=count);
         let mut runs = parallel::map_until(self.threads, &all, |nth| (*nth, self.fails(plan, *nth)), |_| false);
@@ -128,7 +127,7 @@ impl Bench<'_> {
             Experiment { change: change.clone(), result: Trial::Undecided, fails_retimed: false, ends_harm: false };
         let Some(run) = replay(self.pairing, self.failing, change) else { return (experiment, None) };
 
-        let plan = run.spec();
+        let plan = &run.plan;
         experiment.result = result(&self.failure, &run);
         experiment.ends_harm = harm::has_harm(&self.failing.record) && harm::is_harmless_step(&run.record);
         experiment.fails_retimed =
@@ -173,7 +172,7 @@ fn result(failure: &Failure, run: &JudgedRun) -> Trial {
     }
 }
 
-fn changes_of_fault(pairing: &dyn Pairing, plan: &RunSpec, id: u32) -> impl Iterator<Item = Change> + use<> {
+fn changes_of_fault(pairing: &dyn Pairing, plan: &Plan, id: u32) -> impl Iterator<Item = Change> + use<> {
     let planned = plan.faults.iter().find(|fault| fault.id == id);
     let milder = planned.and_then(|fault| milder(pairing, plan, fault));
     let milder = milder.map(|milder| Change::Milder { fault: id, kind: milder.kind().name().to_owned() });

@@ -19,7 +19,7 @@ use shakedown_results::explain::diagram::{Diagram, Listing};
 use shakedown_results::explain::explanation::{Change, Experiment, Explanation, Original, Trial};
 use shakedown_results::record::traffic::{DEFECT_MARK, Message, Traffic};
 use shakedown_results::{AnomalyRecord, TraceLine, VerdictWord, describe_events};
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::Plan;
 use shakedown_simulator::run::runner::{Attachment, is_warning};
 use shakedown_system::{FailedRun, Observation};
 
@@ -76,7 +76,7 @@ fn examine(
     // The cause gets the new names of the transactions.
     failing.explain();
 
-    if failing.spec().harsh().is_some() {
+    if failing.plan.machines().is_some() {
         failing.add_facts(choices::facts(pairing, failing, &traffic));
         failing.add_facts(Vec::from_iter(waits::fact(&failing.record, &traffic)));
         failing.add_facts(Vec::from_iter(need_for_strict_disk(pairing, failing)));
@@ -86,7 +86,7 @@ fn examine(
 /// Says so if a failure needs a disk on which a synced file may lose its name.
 #[doc(hidden)]
 pub fn need_for_strict_disk(pairing: &dyn Pairing, failing: &JudgedRun) -> Option<String> {
-    let (needs, result) = control(pairing, failing.spec().with_names_kept()?)?;
+    let (needs, result) = control(pairing, failing.plan.with_names_kept()?)?;
     Some(format!(
         "The failure {needs} `sync_keeps_name` to be false: the run {result} if a synced file keeps its name, as on ext4 and XFS"
     ))
@@ -94,7 +94,7 @@ pub fn need_for_strict_disk(pairing: &dyn Pairing, failing: &JudgedRun) -> Optio
 
 /// Says so if a failure of programs needs a power loss, which not every system promises to survive.
 pub(crate) fn need_for_power_loss(pairing: &dyn Pairing, failing: &JudgedRun) -> Option<String> {
-    let (needs, result) = control(pairing, failing.spec().without_power_loss()?)?;
+    let (needs, result) = control(pairing, failing.plan.without_power_loss()?)?;
     Some(format!(
         "The failure {needs} a power loss: the run {result} with a kill in its place. If the system does not promise to \
          survive one, leave `power-loss` out of its faults"
@@ -103,7 +103,7 @@ pub(crate) fn need_for_power_loss(pairing: &dyn Pairing, failing: &JudgedRun) ->
 
 /// Says so if a failure of programs needs the zeros that a power loss rarely leaves.
 pub(crate) fn need_for_zeros(pairing: &dyn Pairing, failing: &JudgedRun) -> Option<String> {
-    let (needs, result) = control(pairing, failing.spec().without_zeros()?)?;
+    let (needs, result) = control(pairing, failing.plan.without_zeros()?)?;
     Some(format!(
         "The failure {needs} zeros at the end of a file, which a real power loss leaves only rarely: the run {result} without \
          them. `zeros_after_power_loss = false` turns them off"
@@ -111,8 +111,8 @@ pub(crate) fn need_for_zeros(pairing: &dyn Pairing, failing: &JudgedRun) -> Opti
 }
 
 /// Runs a plan that lacks one trait of a failing one. Unless it fails too, returns the verbs for the need and the run.
-fn control(pairing: &dyn Pairing, plan: RunSpec) -> Option<(&'static str, &'static str)> {
-    match pairing.run(plan.encode()).ok()?.record.verdict {
+fn control(pairing: &dyn Pairing, plan: Plan) -> Option<(&'static str, &'static str)> {
+    match pairing.run(plan).ok()?.record.verdict {
         VerdictWord::Valid => Some(("needs", "passes")),
         // A shrunk plan often has too few operations for a pass.
         VerdictWord::Unknown => Some(("may need", "shows none")),

@@ -93,7 +93,7 @@ impl KeptFailure {
     /// A planted defect stands for the code under test, so it is that of the present campaign.
     pub fn plant(&mut self, defect: Option<&str>) {
         for plan in self.original.iter_mut().map(|original| &mut original.plan).chain([&mut self.plan]) {
-            plan.defect = defect.map(str::to_owned);
+            plan.system.defect = defect.map(str::to_owned);
         }
     }
 }

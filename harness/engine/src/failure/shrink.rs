@@ -42,7 +42,6 @@ use crate::catalogue::{JudgedRun, Pairing};
 use crate::failure::{experiments, explain};
 pub use crate::reproduce::Effort;
 use shakedown_simulator::plan::Plan;
-use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::run::runner::MILLISECOND;
 
 pub(crate) use cuts::{until, without_operation};
@@ -71,7 +70,7 @@ pub fn shrink_and_report(
     let attempt = |start: JudgedRun| {
         let search = Search::run(pairing, start, effort, report)?;
 
-        let plan = RunSpec { name: reduced_name(&name), recovery_ms: whole.recovery_ms, ..search.best.spec().clone() };
+        let plan = Plan { name: reduced_name(&name), recovery_ms: whole.recovery_ms, ..search.best.plan.clone() };
         let shrunk = pairing.run(plan.sealed()).ok()?;
         // It may pass with more time to recover, or because the system is not deterministic.
         search.failure.is_in(&shrunk).then_some((search, shrunk))
@@ -135,17 +134,17 @@ fn finish_programs(
 
 /// The same failure with less time to recover. A harsh run that never recovers waits for minutes, and so would each of
 /// its smaller plans.
-fn with_short_recovery(pairing: &dyn Pairing, failing: &JudgedRun, plan: &RunSpec) -> Option<JudgedRun> {
+fn with_short_recovery(pairing: &dyn Pairing, failing: &JudgedRun, plan: &Plan) -> Option<JudgedRun> {
     const RECOVERY_MS: u64 = 2_500;
 
     let Phases { healed, ended, .. } = failing.record.phases;
     // A program may need that time to start.
     let has_waited = !failing.has_programs() && (ended - healed) / MILLISECOND >= plan.recovery_ms;
-    if plan.harsh().is_none() || !has_waited || plan.recovery_ms <= RECOVERY_MS {
+    if plan.machines().is_none() || !has_waited || plan.recovery_ms <= RECOVERY_MS {
         return None;
     }
 
-    let run = pairing.run(RunSpec { recovery_ms: RECOVERY_MS, ..plan.clone() }.encode()).ok()?;
+    let run = pairing.run(Plan { recovery_ms: RECOVERY_MS, ..plan.clone() }).ok()?;
     (Failure::with_harm(&run) == Failure::with_harm(failing)).then_some(run)
 }
 
@@ -201,7 +200,7 @@ struct Search<'a> {
     /// Those among them that broke no claim.
     passed: HashSet<String>,
     /// The smallest failing plan so far, and its run.
-    plan: RunSpec,
+    plan: Plan,
     best: JudgedRun,
 }
 
@@ -301,7 +300,7 @@ impl<'a> Search<'a> {
     /// Some parts of the plan may affect only the final reads. These also delay the probes, which a failure may need.
     fn restore_final_reads(&mut self, quiet_ms: u64) {
         if self.plan.quiet_ms != quiet_ms
-            && let Ok(run) = self.pairing.run(RunSpec { quiet_ms, ..self.plan.clone() }.encode())
+            && let Ok(run) = self.pairing.run(Plan { quiet_ms, ..self.plan.clone() })
             && self.failure.is_in(&run)
         {
             self.accept(run);
@@ -349,7 +348,7 @@ impl<'a> Search<'a> {
     }
 
     /// Accepts an edit if the plan still fails in the same way.
-    fn try_edit(&mut self, edit: impl FnOnce(&mut RunSpec)) -> bool {
+    fn try_edit(&mut self, edit: impl FnOnce(&mut Plan)) -> bool {
         let edited = self.plan.edited(edit);
         edited != self.plan && self.take_first(vec![edited]).is_some()
     }
@@ -360,8 +359,7 @@ impl<'a> Search<'a> {
     }
 
     /// Runs the candidates and accepts the first one in order that fails in the same way. Returns its position.
-    fn take_first(&mut self, candidates: Vec<RunSpec>) -> Option<usize> {
-        let candidates: Vec<Plan> = candidates.into_iter().map(RunSpec::encode).collect();
+    fn take_first(&mut self, candidates: Vec<Plan>) -> Option<usize> {
         self.tried.insert(self.best.plan.content_hash());
         let hashes: Vec<String> = candidates.iter().map(Plan::content_hash).collect();
         let mut seen = HashSet::new();
@@ -414,7 +412,7 @@ impl<'a> Search<'a> {
     }
 
     /// Like [`Search::take_first`], but also tries each plan with other message latencies.
-    fn take_smaller(&mut self, smaller: Vec<RunSpec>) -> Option<usize> {
+    fn take_smaller(&mut self, smaller: Vec<Plan>) -> Option<usize> {
         let mut positions = Vec::new();
         let mut candidates = Vec::new();
         for (position, plan) in smaller.into_iter().enumerate().filter(|(_, plan)| *plan != self.plan) {
@@ -425,7 +423,7 @@ impl<'a> Search<'a> {
     }
 
     /// Removes parts in chunks: first halves, then quarters, finally single parts, the last ones first.
-    fn cut(&mut self, count: fn(&RunSpec) -> usize, remove: Removal) {
+    fn cut(&mut self, count: fn(&Plan) -> usize, remove: Removal) {
         let mut size = count(&self.plan).div_ceil(2).max(1);
         loop {
             let mut end = count(&self.plan);
@@ -463,7 +461,7 @@ impl Attempt {
         let busy_ms = run.record.phases.ended / MILLISECOND - run.execution.skipped_ms;
 
         Attempt {
-            took_ms: busy_ms / u64::from(best.spec().deployment.timeout_factor),
+            took_ms: busy_ms / u64::from(best.plan.deployment.timeout_factor),
             work: work_of(&run),
             has_passed: breaks_nothing(&run),
             failing: stands_for(&run, best, failure).then_some(run),
@@ -497,11 +495,11 @@ pub(crate) fn work_of(run: &JudgedRun) -> u64 {
         return run.execution.programs.steps;
     }
     let busy_ms = (run.record.phases.ended / MILLISECOND).saturating_sub(run.execution.skipped_ms);
-    START + START_OF_SERVER * run.spec().servers.len() as u64 + run.record.messages.sent + busy_ms / 8
+    START + START_OF_SERVER * run.plan.system.servers.len() as u64 + run.record.messages.sent + busy_ms / 8
 }
 
 /// Removes a range of parts from the plan of a run.
-type Removal = fn(&mut RunSpec, Range<usize>, &JudgedRun);
+type Removal = fn(&mut Plan, Range<usize>, &JudgedRun);
 
 /// A reader can follow a plan with at most this many faults and operations.
 const FEW_FAULTS: usize = 5;
@@ -518,9 +516,9 @@ const USUAL_MS: u64 = 400;
 
 /// The plan itself, followed by copies with other message latencies. Many parts of a plan matter only for the timing of
 /// the others.
-fn timings(plan: RunSpec, count: usize) -> impl Iterator<Item = RunSpec> {
+fn timings(plan: Plan, count: usize) -> impl Iterator<Item = Plan> {
     let count = if choices::has_timings(&plan) { count as u64 } else { 1 };
-    let others: Vec<RunSpec> = (1..count).map(|nth| plan.edited(|plan| plan.reseed(nth))).collect();
+    let others: Vec<Plan> = (1..count).map(|nth| plan.edited(|plan| plan.reseed(nth))).collect();
     [plan].into_iter().chain(others)
 }
 

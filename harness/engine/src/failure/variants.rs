@@ -4,8 +4,7 @@
 use rand::RngExt;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_simulator::faults::{Group, Need};
-use shakedown_simulator::plan::spec::{FaultSpec, Harsh, RunSpec};
-use shakedown_simulator::plan::{LASTING_MS, Moment};
+use shakedown_simulator::plan::{Fault, LASTING_MS, Machines, Moment, Plan};
 use shakedown_simulator::search::pick;
 use shakedown_simulator::simulation::chance::Seed;
 use shakedown_simulator::simulation::scheduling::choices::{Chance, Choice, ChoiceKind};
@@ -16,16 +15,16 @@ const REACH_MS: [i64; 8] = [1, 2, 2, 4, 4, 10, 25, 60];
 const MOVED_OPERATIONS: f64 = 4.0;
 
 /// The plan with other latencies and other drawn choices. `nth` counts from 1.
-pub fn retimed(plan: &RunSpec, nth: u64) -> RunSpec {
+pub fn retimed(plan: &Plan, nth: u64) -> Plan {
     let latency_ms = match plan.latency_ms {
         [least, most] if least == most => [least.saturating_sub(1).max(1), most.saturating_add(1)],
         range => range,
     };
-    RunSpec { latency_ms, ..plan.edited(|plan| plan.reseed(nth)) }
+    Plan { latency_ms, ..plan.edited(|plan| plan.reseed(nth)) }
 }
 
 /// The same faults and operations, some of them a little sooner or later.
-pub fn shifted(plan: &RunSpec, nth: u64) -> RunSpec {
+pub fn shifted(plan: &Plan, nth: u64) -> Plan {
     let mut plan = plan.edited(|plan| plan.reseed(nth));
     if plan.has_windows() {
         // The parts must stay in their windows, whose lengths vary anyway.
@@ -49,7 +48,7 @@ pub fn shifted(plan: &RunSpec, nth: u64) -> RunSpec {
 }
 
 /// Varies all that a change of the code can affect: latencies, times, the places of yields, and what a fault hits.
-pub fn nearby(plan: &RunSpec, nth: u64) -> RunSpec {
+pub fn nearby(plan: &Plan, nth: u64) -> Plan {
     let chance = &mut Seed(nth).stream("nearby");
     let mut plan = if chance.random_bool(0.8) { shifted(plan, nth) } else { retimed(plan, nth) };
 
@@ -62,7 +61,9 @@ pub fn nearby(plan: &RunSpec, nth: u64) -> RunSpec {
         plan.search.hits.clear();
     }
     if chance.random_bool(0.75) {
-        plan.edit_harsh(|harsh| draw_choices_again(harsh, chance));
+        plan.edit_machines(|machines| draw_choices_again(machines, chance));
+        // A new build has its instructions in other places.
+        plan.edit_programs(|programs| programs.switches.iter_mut().for_each(|switches| switches.sites = None));
     }
 
     // Clients that finish sooner would end the faults.
@@ -73,25 +74,20 @@ pub fn nearby(plan: &RunSpec, nth: u64) -> RunSpec {
 }
 
 /// A listed choice counts tasks and polls, so one more await in the service moves it to another place.
-fn draw_choices_again(harsh: &mut Harsh, chance: &mut Xoshiro256PlusPlus) {
-    // A new build has its instructions in other places.
-    if let Some(switches) = &mut harsh.switches {
-        switches.sites = None;
-    }
-
-    for Choice { kind, after, wait_ms, .. } in std::mem::take(&mut harsh.choices) {
+fn draw_choices_again(machines: &mut Machines, chance: &mut Xoshiro256PlusPlus) {
+    for Choice { kind, after, wait_ms, .. } in std::mem::take(&mut machines.choices) {
         // If these struck every time, not even a fixed service could answer.
         let fails_requests = matches!(kind, ChoiceKind::AcceptError | ChoiceKind::Vanish);
         let percent = pick(if fails_requests { &[2, 10, 20] } else { &[30, 50, 100] }, chance);
         let after = pick(&[Some(after), None, None], chance);
 
-        harsh.chances.retain(|known| known.kind != kind);
-        harsh.chances.push(Chance { kind, percent, after, wait_ms: [wait_ms, wait_ms.saturating_mul(2)] });
+        machines.chances.retain(|known| known.kind != kind);
+        machines.chances.push(Chance { kind, percent, after, wait_ms: [wait_ms, wait_ms.saturating_mul(2)] });
     }
 }
 
 /// Gives the clients more time. An operation that only keeps its client waiting must still not be invoked.
-pub(super) fn extend(plan: &mut RunSpec, by_ms: u64) {
+pub(super) fn extend(plan: &mut Plan, by_ms: u64) {
     let stop_ms = plan.stop_ms.saturating_add(by_ms).min(plan.longest_ms());
     let steps = plan.clients.iter_mut().flat_map(|client| &mut client.operations);
     steps.filter(|step| step.after_ms >= plan.stop_ms).for_each(|step| step.after_ms = stop_ms);
@@ -99,12 +95,12 @@ pub(super) fn extend(plan: &mut RunSpec, by_ms: u64) {
 }
 
 /// The time after a signal is not free, but the grace period that the test has promised.
-pub(super) fn has_free_duration(fault: &FaultSpec) -> bool {
+pub(super) fn has_free_duration(fault: &Fault) -> bool {
     (1..LASTING_MS).contains(&fault.lasts_ms) && !fault.kind().needs(Need::Signals)
 }
 
 /// The steps of a rollout have an order, so none of them may move alone.
-pub(super) fn has_free_order(plan: &RunSpec) -> bool {
+pub(super) fn has_free_order(plan: &Plan) -> bool {
     plan.faults.iter().all(|fault| fault.kind().group() != Group::Rollout)
 }
 
@@ -118,7 +114,7 @@ impl Shifts {
         if self.chance.random_bool(probability) { self.chance.random_range(-self.reach_ms..=self.reach_ms) } else { 0 }
     }
 
-    fn move_fault(&mut self, fault: &mut FaultSpec, from_ms: u64, late_ms: i64) {
+    fn move_fault(&mut self, fault: &mut Fault, from_ms: u64, late_ms: i64) {
         let (begins_ms, late_ms) = match &mut fault.begins {
             Moment::At { at_ms } if *at_ms >= from_ms => (at_ms, late_ms),
             Moment::At { at_ms: time } | Moment::On { plus_ms: time, .. } => (time, 0),
@@ -132,7 +128,7 @@ impl Shifts {
         }
     }
 
-    fn move_operations(&mut self, plan: &mut RunSpec, from_ms: u64, late_ms: i64) {
+    fn move_operations(&mut self, plan: &mut Plan, from_ms: u64, late_ms: i64) {
         let probability = (MOVED_OPERATIONS / plan.operations() as f64).min(0.3);
         for client in &mut plan.clients {
             let mut due_ms = 0;

@@ -11,8 +11,7 @@ use std::time::Duration;
 use shakedown_checkers::Rule;
 use shakedown_checkers::measure::time_figure;
 use shakedown_simulator::faults::Group;
-use shakedown_simulator::plan::spec::{FaultSpec, RunSpec};
-use shakedown_simulator::plan::{LASTING_MS, Moment, PlanError};
+use shakedown_simulator::plan::{Fault, LASTING_MS, Moment, Plan, PlanError};
 use shakedown_simulator::run::runner::MILLISECOND;
 use shakedown_simulator::search::{Profile, Scenario};
 
@@ -52,7 +51,7 @@ pub fn run_aimed(
         let is_new = |(seed, at_ms): &(u64, u64)| {
             let has_fault = |mut plan| next_fault(&mut plan, *at_ms).is_some();
             !aimed.moments.contains_key(seed)
-                && test.pairing.draw_for(&test.scenario, *seed, &Profile::default()).is_ok_and(has_fault)
+                && test.pairing.draft(&test.scenario, *seed, &Profile::default()).is_ok_and(has_fault)
         };
         let chosen: Vec<_> = runs.into_iter().filter(is_new).take(share).collect();
         aimed.moments.extend(chosen);
@@ -83,19 +82,19 @@ impl Adapter for Aimed<'_> {
         self.base
     }
 
-    fn plan(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<RunSpec, PlanError> {
-        let mut plan = self.base.draw_for(scenario, seed, profile)?;
+    fn plan(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<Plan, PlanError> {
+        let mut plan = self.base.draft(scenario, seed, profile)?;
         let at_ms = self.moments[&seed];
         if let Some(fault) = next_fault(&mut plan, at_ms) {
             fault.begins = Moment::At { at_ms: at_ms + 1 };
         }
-        Ok(RunSpec { name: format!("{}-aimed", plan.name), ..plan })
+        Ok(Plan { name: format!("{}-aimed", plan.name), ..plan })
     }
 }
 
 /// The first fault after a time that can begin earlier. The steps of a rollout and changes of members have an order.
-fn next_fault(plan: &mut RunSpec, after_ms: u64) -> Option<&mut FaultSpec> {
-    let begins = |fault: &FaultSpec| match (&fault.begins, fault.kind().group()) {
+fn next_fault(plan: &mut Plan, after_ms: u64) -> Option<&mut Fault> {
+    let begins = |fault: &Fault| match (&fault.begins, fault.kind().group()) {
         (Moment::On { .. }, _) | (_, Group::Rollout | Group::Cluster) => None,
         (Moment::At { at_ms }, _) => Some(*at_ms).filter(|at_ms| *at_ms > after_ms + 1 && fault.lasts_ms < LASTING_MS),
     };

@@ -3,8 +3,7 @@
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use shakedown_simulator::faults::Kind;
-use shakedown_simulator::plan::spec::{EngineSpec, Harsh, RunSpec};
-use shakedown_simulator::plan::{PlanError, invalid_at};
+use shakedown_simulator::plan::{Harsh, Plan, PlanError, Runner, invalid_at};
 use shakedown_simulator::run::clients::repeatable_functions;
 use shakedown_simulator::run::runner::{Execution, WARNINGS};
 use shakedown_simulator::search::{Profile, Scenario};
@@ -37,9 +36,9 @@ impl<'a> Plans<'a> {
         let mut calm = self.plan(scenario, 0, &Profile::default())?;
         calm.remove_all_faults();
         calm.remove_holds();
-        calm.engine = EngineSpec::Harsh(Harsh::default());
+        calm.runner = Runner::Harsh(Harsh { details: calm.details(), ..Harsh::default() });
 
-        let Execution { usage, history, .. } = self.run(calm.encode())?.execution;
+        let Execution { usage, history, .. } = self.run(calm)?.execution;
         if self.service.may_repeat {
             _ = self.repeatable.set(repeatable_functions(&history, scenario.clients));
         }
@@ -77,7 +76,7 @@ impl Adapter for Plans<'_> {
         self.service.kinds.as_ref().is_none_or(|kinds| kind.is_in(kinds))
     }
 
-    fn plan(&self, scenario: &Scenario, seed: u64, _: &Profile) -> Result<RunSpec, PlanError> {
+    fn plan(&self, scenario: &Scenario, seed: u64, _: &Profile) -> Result<Plan, PlanError> {
         let profile = Profile {
             regions: None,
             servers: self.servers.builds(),
@@ -94,6 +93,6 @@ impl Adapter for Plans<'_> {
             usage: *self.usage(),
             ..Profile::default()
         };
-        self.base.draw_for(scenario, seed, &profile)
+        self.base.draft(scenario, seed, &profile)
     }
 }

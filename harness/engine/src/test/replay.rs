@@ -10,7 +10,6 @@ use shakedown_checkers::parallel;
 use shakedown_results::VerdictWord;
 use shakedown_results::store::directory;
 use shakedown_simulator::plan::Plan;
-use shakedown_simulator::plan::spec::RunSpec;
 
 use super::execution::{CALL, ErasedTest, KEEP, REPLAY, does_not_repeat};
 use super::program::MAIN;
@@ -76,10 +75,12 @@ impl ErasedTest<'_> {
 
     fn read_plan(&self, file: &Path) -> Result<Plan, TestFailure> {
         let plan = Plan::read(file).map_err(TestFailure::setup)?;
-        let spec = RunSpec::decode(&plan).map_err(TestFailure::setup)?;
+        if let Some(note) = plan.course_note() {
+            _ = writeln!(io::stderr(), "note: {note}");
+        }
 
-        self.plans.servers.check_faults(&spec).map_err(TestFailure::setup)?;
-        for difference in self.plans.servers.differences(&spec) {
+        self.plans.servers.check_faults(&plan).map_err(TestFailure::setup)?;
+        for difference in self.plans.servers.differences(&plan) {
             _ = writeln!(io::stderr(), "warning: {difference}, so the run may differ");
         }
         Ok(plan)
@@ -108,7 +109,7 @@ impl ErasedTest<'_> {
         _ = writeln!(io::stderr(), "replayed: {note}. Without {REPLAY}, the test tries all seeds");
 
         if passed.record.is_reduced()
-            && fails_nearby(self.pairing, passed.spec(), 1).is_some_and(|run| !run.record.is_accepted())
+            && fails_nearby(self.pairing, &passed.plan, 1).is_some_and(|run| !run.record.is_accepted())
         {
             _ = writeln!(io::stderr(), "warning: the plan STILL FAILS with another timing. {KEEP} makes it a test");
         }

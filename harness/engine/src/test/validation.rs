@@ -1,7 +1,7 @@
 //! Checks the settings of a test before any run, and names what is wrong with them.
 
 use shakedown_checkers::{Claim, Level, Rule};
-use shakedown_simulator::faults::{Kind, Runner};
+use shakedown_simulator::faults::{Injector, Kind};
 use shakedown_simulator::plan::{PlanError, Regions, invalid_at, offered, refusal};
 use shakedown_simulator::run::judge::judged_claims;
 use shakedown_simulator::search::Rollout;
@@ -23,7 +23,7 @@ impl<S: System, W: Workload> Test<S, W> {
             ));
         }
         if let Some(name) = self.system.excludes().iter().find(|name| FaultName::named(name).is_none()) {
-            let mut known = Kind::names(&Kind::of(Runner::Simulation));
+            let mut known = Kind::names(&Kind::of(Injector::Simulation));
             known.retain(|name| FaultName::named(name).is_some());
             return Err(invalid_at(
                 "excludes",
@@ -97,10 +97,10 @@ pub fn known_kinds(names: &[String]) -> Result<Vec<&'static str>, PlanError> {
 fn known_kind(name: &str) -> Result<&'static str, String> {
     match Kind::named(name) {
         None => {
-            Err(format!("there is no fault {name:?}; {}", offered(name, &Kind::names(&Kind::of(Runner::Simulation)))))
+            Err(format!("there is no fault {name:?}; {}", offered(name, &Kind::names(&Kind::of(Injector::Simulation)))))
         }
         Some(Kind::GracefulStop) => Err(format!("{name} needs a grace period: use .graceful_stop(…)")),
-        Some(kind) if !kind.runs_in(Runner::Simulation) => Err(format!("the simulation does not support {name}")),
+        Some(kind) if !kind.runs_in(Injector::Simulation) => Err(format!("the simulation does not support {name}")),
         Some(kind) => Ok(kind.name()),
     }
 }

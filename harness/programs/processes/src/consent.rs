@@ -11,8 +11,9 @@ use clap::Args;
 use shakedown_engine::catalogue::Pairing;
 use shakedown_history::internal::quoted;
 use shakedown_results::visible;
-use shakedown_simulator::plan::spec::{Origin, RunSpec};
 use shakedown_simulator::plan::{Plan, PlanError};
+
+use crate::definition::Origin;
 use thiserror::Error;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -82,37 +83,34 @@ impl Programs {
             return Err(ProgramError::NeedlessBin);
         }
 
-        let spec = RunSpec::decode(plan)?;
-        let mut definition = match (spec.origin.clone(), &self.system) {
+        let mut definition = match (Origin::from_plan(&plan.system), &self.system) {
             (None, None) => return Ok(Vec::new()),
             (None, Some(_)) => return Err(ProgramError::NeedlessSystem),
-            (Some(origin), Some(system)) => {
-                Definition::named(Origin { system: self.with_command(system, &origin)?, ..origin })?
-            }
-            (Some(origin), None) => match ComposeName::parse(&origin.system) {
+            (Some(planned), Some(system)) => Definition::named(self.with_command(system, planned)?)?,
+            (Some(origin), None) => match origin.compose_name() {
                 Some(name) => locate_compose(&name, origin, file)?,
-                None => Definition::read(Origin { system: locate(&origin.system, file)?, ..origin })?,
+                None => Definition::read(Origin { file: locate(&origin.file, file)?, ..origin })?,
             },
         };
-        definition.take_time_of(&spec);
+        definition.take_time_of(plan);
         Ok(definition.pair_with_workloads()?)
     }
 
     /// The user must name the command of a plan too.
-    fn with_command(&self, system: &str, planned: &Origin) -> Result<String, ProgramError> {
-        let Some(mut name) = ComposeName::parse(system) else {
-            return if self.arguments.is_empty() { Ok(system.to_owned()) } else { Err(ProgramError::NeedlessCommand) };
+    fn with_command(&self, system: &str, planned: Origin) -> Result<Origin, ProgramError> {
+        let named = Origin { claims: planned.claims, ..Origin::named(system) };
+        let Some(mut name) = named.compose_name() else {
+            return if self.arguments.is_empty() { Ok(named) } else { Err(ProgramError::NeedlessCommand) };
         };
         name.command.extend(self.arguments.clone());
 
-        let planned = ComposeName::parse(&planned.system).map(|planned| planned.command).unwrap_or_default();
-        if name.command.is_empty() && !planned.is_empty() {
-            name.command = planned;
+        if name.command.is_empty() && !planned.command.is_empty() {
+            name.command = planned.command;
             if !identity_of_compose(&name, Path::new(".")).is_some_and(|named| is_noted(&named)) {
                 return Err(ProgramError::UnnamedProgram { options: name.options() });
             }
         }
-        Ok(name.to_string())
+        Ok(Origin { command: name.command, ..named })
     }
 
     #[cfg(unix)]
@@ -132,8 +130,8 @@ impl Definition {
     #[doc(hidden)]
     pub fn named(origin: Origin) -> Result<Definition, ProgramError> {
         let definition = Definition::read(origin)?;
-        let system = &definition.origin.system;
-        let named = match ComposeName::parse(system) {
+        let system = &definition.origin.file;
+        let named = match definition.origin.compose_name() {
             Some(name) => identity_of_compose(&name, &definition.here),
             None if is_included(system) => None,
             None => identity(Path::new(system)),
@@ -152,15 +150,6 @@ impl crate::maelstrom::Maelstrom {
     pub fn note_consent(&self) {
         note(&self.program_options());
     }
-}
-
-/// True if a plan is for real processes. It starts and reads nothing.
-pub fn is_real(plan: &Plan) -> bool {
-    #[cfg(unix)]
-    if plan.parameters.get(crate::maelstrom::KEY).is_some() {
-        return true;
-    }
-    RunSpec::decode(plan).is_ok_and(|spec| spec.origin.is_some())
 }
 
 fn is_included(system: &str) -> bool {
@@ -198,7 +187,7 @@ fn locate_compose(name: &ComposeName, origin: Origin, plan: &Path) -> Result<Def
         let here = env::current_dir()?.join(folder);
 
         if identity_of_compose(&found, &here).is_some_and(|named| is_noted(&named)) {
-            let mut definition = Definition::parse(Origin { system: found.to_string(), ..origin })?;
+            let mut definition = Definition::parse(Origin { file: found.file, ..origin })?;
             definition.here = here.canonicalize()?;
             return Ok(definition.resolve()?);
         }
@@ -235,7 +224,7 @@ fn confirm(system: &str) -> Result<(), ProgramError> {
 }
 
 fn has_images(system: &str) -> bool {
-    !Definition::compose_files_of(Origin { system: system.to_owned(), claims: Vec::new() }).is_empty()
+    !Definition::compose_files_of(Origin::named(system)).is_empty()
 }
 
 fn refusal(system: String) -> ProgramError {
@@ -244,7 +233,7 @@ fn refusal(system: String) -> ProgramError {
         return ProgramError::UnnamedImages { options: option };
     }
 
-    let definition = Definition::read(Origin { system, claims: Vec::new() });
+    let definition = Definition::read(Origin::named(&system));
     let start = definition.ok().and_then(|definition| definition.roles[0].keys(0).start);
     let example = start.map(|words| format!(", such as `{}`", words.join(" "))).unwrap_or_default();
     ProgramError::UnnamedFile { example, option }

@@ -4,6 +4,7 @@
 pub mod compose;
 mod faults;
 pub mod included;
+mod origin;
 mod placeholders;
 mod roles;
 mod secrets;
@@ -19,12 +20,12 @@ use serde::Deserialize;
 use shakedown_checkers::{Claim, Level};
 use shakedown_simulator::plan::offered;
 #[doc(inline)]
-pub use shakedown_simulator::plan::spec::Origin;
 use shakedown_workloads::set::WRITES_KEPT;
 use toml::Spanned;
 
 use crate::definition::compose::{ComposeName, Paths, Services};
 use crate::definition::included::INCLUDED;
+pub use crate::definition::origin::Origin;
 use crate::definition::terms::RECOVERS;
 use crate::definition::test_commands::{TESTS_PASS, TestCommand, TestTable};
 use crate::error::DefinitionError::{self, Invalid};
@@ -235,7 +236,7 @@ impl Definition {
     }
 
     pub(crate) fn is_included(&self) -> bool {
-        INCLUDED.iter().any(|(name, _)| *name == self.origin.system)
+        INCLUDED.iter().any(|(name, _)| *name == self.origin.file)
     }
 
     pub(crate) fn has_included_server(&self) -> bool {
@@ -261,9 +262,12 @@ impl Definition {
 
     /// Reads only the file itself, and starts no tool.
     pub(crate) fn parse(origin: Origin) -> Result<Definition, DefinitionError> {
-        let mut definition = match ComposeName::parse(&origin.system) {
+        let mut definition = match origin.compose_name() {
             Some(name) => Definition::of_compose_file(name)?,
-            None => Definition::of_system_file(&origin.system)?,
+            None if !origin.command.is_empty() => {
+                return Err(Invalid("only a Compose file takes a command".to_owned()));
+            }
+            None => Definition::of_system_file(&origin.file)?,
         };
         definition.origin = origin;
         if definition.name.is_empty() {
@@ -325,7 +329,7 @@ impl Definition {
 
     /// The path of its file as the user has typed it, or the name of an included system.
     pub(crate) fn file(&self) -> String {
-        file_of(&self.origin.system)
+        self.origin.file.clone()
     }
 
     /// The Compose files of a system, without reading them.
@@ -481,12 +485,6 @@ impl Definition {
         }
         Ok(())
     }
-}
-
-/// The name of a system without the command that may follow a Compose file.
-#[doc(hidden)]
-pub fn file_of(system: &str) -> String {
-    ComposeName::parse(system).map_or_else(|| system.to_owned(), |name| name.file)
 }
 
 fn syntax_error(file: &str, text: &str, error: &toml::de::Error) -> DefinitionError {

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shakedown_results::visible;
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::Plan;
 use shakedown_simulator::run::clients::{self, Inspector, Phase, Task};
 use shakedown_simulator::run::nemesis::{Action, Progress};
 use shakedown_system::Local;
@@ -116,7 +116,7 @@ pub trait Nodes {
 }
 
 pub struct Driver<'a> {
-    pub spec: &'a RunSpec,
+    pub spec: &'a Plan,
     pub recorder: &'a Recorder,
     pub nodes: &'a dyn Nodes,
     pub clients: &'a Arc<dyn Clients>,
@@ -179,7 +179,7 @@ impl Driver<'_> {
 
         self.recorder.begin();
         self.recorder.clients.enter(Phase::Faults);
-        if self.spec.timeline.is_none() {
+        if self.spec.timeline().is_none() {
             sleep(Duration::from_millis(self.spec.stop_ms)).await;
         }
         until(|| !self.recorder.nemesis.borrow().needs_more_time()).await;
@@ -205,7 +205,7 @@ impl Driver<'_> {
     /// Clients beyond those of the plan take part only in the ending.
     fn tasks(&self) -> Result<Vec<Task>, Error> {
         let supports = self.recorder.supports.get().copied().unwrap_or_default();
-        if self.spec.values.most_bytes.is_some() && !supports.text {
+        if self.spec.workload.values.most_bytes.is_some() && !supports.text {
             let problem = "the plan has large values, but the client's `init_ok` does not list \"text\" in `supports`";
             return Err(Error::Program(problem.to_owned()));
         }

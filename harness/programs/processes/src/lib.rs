@@ -74,11 +74,9 @@ pub use cluster::simulation::{StopAt, StopError, Stopped, stop_and_visit};
 pub use cluster::{check_simulation, keep_open_logs};
 pub use cluster::{missing_namespaces, serve_if_keeper};
 #[doc(hidden)]
-pub use consent::{ProgramError, Programs, is_real};
+pub use consent::{ProgramError, Programs};
 #[doc(hidden)]
 pub use definition::compose::{ComposeName, compose_command};
-#[doc(hidden)]
-pub use definition::file_of;
 pub use definition::included::INCLUDED;
 pub use definition::starter::{LANGUAGES, starter_files, starter_model, starter_service};
 #[doc(hidden)]

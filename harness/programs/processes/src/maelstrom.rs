@@ -37,11 +37,10 @@ use shakedown_results::explain::cause::wrong_operation;
 use shakedown_results::explain::diagram::Diagram;
 use shakedown_results::record::ONLY_MODE;
 use shakedown_results::{RunRecord, VerdictWord};
-use shakedown_simulator::faults::{Kind, Runner};
-use shakedown_simulator::plan::spec::RunSpec;
-use shakedown_simulator::plan::{Plan, PlanError};
+use shakedown_simulator::faults::{Injector, Kind};
+use shakedown_simulator::plan::{Plan, PlanError, Runner, SystemPlan, WorkloadPlan};
 use shakedown_simulator::run::judge::judge_by;
-use shakedown_simulator::search::Scenario;
+use shakedown_simulator::search::{Profile, Scenario};
 use shakedown_system::{ModeInfo, Properties, SystemInfo};
 use shakedown_workloads::Workload;
 
@@ -104,7 +103,7 @@ impl Maelstrom {
 
         let workload = load::workload(&options, options.nodes())?;
         let mode = ModeInfo {
-            never_meets: Kind::missing_in(Runner::Maelstrom),
+            never_meets: Kind::missing_in(Injector::Maelstrom),
             ..ModeInfo::new(Properties::default(), ONLY_MODE, "", &workload.claims())
         };
         let name = options.bin.file_name().unwrap_or_default().to_string_lossy().into_owned();
@@ -129,14 +128,12 @@ impl Maelstrom {
 
     /// [`Maelstrom::of`] with a typed error.
     pub(crate) fn stored_in(plan: &Plan) -> Option<Result<Maelstrom, DefinitionError>> {
-        let test = match Options::deserialize(plan.parameters.get(KEY)?) {
+        let test = match Options::deserialize(plan.workload.parameters.get(KEY)?) {
             Ok(options) => Maelstrom::validated(options),
-            Err(error) => Err(DefinitionError::Invalid(error.to_string()).within(format!("parameters.{KEY}"))),
+            Err(error) => Err(DefinitionError::Invalid(error.to_string()).within(format!("workload.parameters.{KEY}"))),
         };
 
-        // The run reports a plan that can't be decoded.
-        let Ok(spec) = RunSpec::decode(plan) else { return Some(test) };
-        Some(test.map(|test| Maelstrom { time: time::of_plan(&spec), ..test }))
+        Some(test.map(|test| Maelstrom { time: time::of_plan(plan), ..test }))
     }
 
     /// The options of `replay` that name the program and its arguments.
@@ -155,16 +152,15 @@ impl Maelstrom {
     /// Draws the plan of a seed.
     pub fn plan(&self, name: String, seed: u64) -> Plan {
         let options = &self.options;
-        let mut plan = RunSpec {
+        let mut plan = Plan {
             name,
-            system: self.info.name.clone(),
-            mode: ONLY_MODE.to_owned(),
-            workload: self.workload().to_owned(),
-            workload_parameters: json!({KEY: options}),
+            system: SystemPlan::new(&self.info.name, ONLY_MODE, None),
+            workload: WorkloadPlan::new(self.workload(), json!({KEY: options})),
+            runner: Runner::RealTime { waits: None },
             stop_ms: options.time_limit * 1_000,
             recovery_ms: RECOVERY_MS,
             clients: load::draw(options, seed),
-            ..RunSpec::new(seed, options.nodes())
+            ..Plan::new(seed, options.nodes())
         };
         plan.faults = faults::draw(options, &plan);
 
@@ -177,18 +173,18 @@ impl Maelstrom {
     /// # Errors
     /// If the plan is invalid.
     pub fn test(&self, plan: Plan) -> Result<Tested, PlanError> {
-        let spec = RunSpec::of(&plan)?;
-        let mode = spec.mode_in(&self.info, self.workload())?;
+        plan.validate()?;
+        let mode = plan.mode_in(&self.info, self.workload())?;
         let workload = self.workload_of(&plan)?;
 
         // Steps can't move to the thread of the run, so they are only checked here.
-        workload.steps(&spec)?;
+        workload.steps(&plan)?;
         let run::Recorded { mut ran, journal, logs, mut warnings, culprit } =
-            run::execute(&self.options, &spec, &workload);
+            run::execute(&self.options, &plan, &workload);
 
         // The requests that were open when a test was aborted would look like lost ones.
         let checks = if ran.is_cut_short { Vec::new() } else { workload.checks() };
-        let mut record = judge_by(&spec, plan.content_hash(), mode, &checks, &ran.execution);
+        let mut record = judge_by(&plan, plan.content_hash(), mode, &checks, &ran.execution);
         record.set_first_client(plan.nodes.len());
         // No probe measures the time of the recovery.
         record.phases.recovered = None;
@@ -218,7 +214,7 @@ impl Maelstrom {
             first_messages.extend(messages.skip_while(|message| message.operation.is_none()).take(Diagram::MOST_ROWS));
         }
 
-        let mut run = conclude(plan, &spec, record, ran);
+        let mut run = conclude(plan, record, ran);
         run.add_facts(facts);
         warnings.extend(self.warnings(&run, &workload));
 
@@ -229,7 +225,7 @@ impl Maelstrom {
 
     /// The names of the nodes are those of the plan, because earlier releases always counted from n0.
     fn workload_of(&self, plan: &Plan) -> Result<MaelstromWorkload, PlanError> {
-        let invalid = |problem| PlanError::Nonsense { place: format!("parameters.{KEY}"), problem };
+        let invalid = |problem| PlanError::Nonsense { place: format!("workload.parameters.{KEY}"), problem };
         if plan.nodes.len() != self.options.nodes().len() || plan.clients.len() != self.options.clients() {
             return Err(invalid("`node_count` and `concurrency` must match the nodes and the clients".to_owned()));
         }
@@ -280,7 +276,7 @@ impl Pairing for Maelstrom {
         Some(self.time.reproducer(&Sampling::MAELSTROM))
     }
 
-    fn draw(&self, _: &Scenario, seed: u64) -> Result<Plan, PlanError> {
+    fn draft(&self, _: &Scenario, seed: u64, _: &Profile) -> Result<Plan, PlanError> {
         Ok(self.plan(format!("{}-{seed}", self.workload()), seed))
     }
 

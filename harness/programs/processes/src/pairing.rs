@@ -18,8 +18,7 @@ use shakedown_history::internal::quoted;
 use shakedown_results::RunRecord;
 use shakedown_results::record::exercise::Exercise;
 use shakedown_simulator::faults::Kind;
-use shakedown_simulator::plan::spec::RunSpec;
-use shakedown_simulator::plan::{Plan, PlanError};
+use shakedown_simulator::plan::{Plan, PlanError, Runner, WorkloadPlan};
 use shakedown_simulator::run::ending::FinalState;
 use shakedown_simulator::run::judge::{judge_by, judged_claims};
 use shakedown_simulator::search::{Profile, Scenario};
@@ -130,10 +129,10 @@ impl Definition {
         SystemInfo { name: self.name.clone(), summary: self.summary.clone(), modes, defects: Vec::new() }
     }
 
-    fn terms(&self, spec: &RunSpec, mode: &ModeInfo, state: FinalState, has_faketime: bool) -> Terms {
+    fn terms(&self, spec: &Plan, mode: &ModeInfo, state: FinalState, has_faketime: bool) -> Terms {
         let recovery = if mode.claims.contains(&RECOVERS.into()) {
             Recovery::Claimed
-        } else if self.mode(&spec.mode).is_some_and(|mode| mode.may_block) {
+        } else if self.mode(&spec.system.mode).is_some_and(|mode| mode.may_block) {
             Recovery::NotExpected
         } else {
             Recovery::Expected
@@ -233,7 +232,7 @@ impl<W: Served> Pairing for RealPair<W> {
 
     fn real_options(&self) -> Option<String> {
         let Definition { name, origin, .. } = &*self.definition;
-        let file = (origin.system != *name).then(|| format!(" --system {}", quoted(&origin.system)));
+        let file = (origin.file != *name).then(|| format!(" --system {}", quoted(&origin.name())));
         let claims = origin.claims.iter().map(|claim| format!(" --claim {claim}"));
         file.into_iter()
             .chain(claims)
@@ -253,45 +252,41 @@ impl<W: Served> Pairing for RealPair<W> {
         claims.fold(name, |name, claim| format!("{name}-as-{claim}"))
     }
 
-    fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
-        self.draw_for(scenario, seed, &Profile::default()).map(RunSpec::sealed)
-    }
-
-    fn draw_for(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<RunSpec, PlanError> {
+    fn draft(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<Plan, PlanError> {
         Ok(profile.placed(self.draw_plan(scenario, seed, profile.has_chosen_clients(scenario))?))
     }
 
     fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
         // A kept plan has its own time, which need not be that of the file.
-        let spec = RunSpec::of(&plan)?;
-        time::of_plan(&spec).run(plan, spec, &|plan, has_faketime| self.run_once(plan, has_faketime))
+        plan.validate()?;
+        time::of_plan(&plan).run(plan, &|plan, has_faketime| self.run_once(plan, has_faketime))
     }
 
     fn test_the_tests(&self, passed: &mut JudgedRun) {
         if self.definition.has_only_tests()
-            && let Ok(definition) = self.definition.with_drawn(&passed.spec().values.variables)
+            && let Ok(definition) = self.definition.with_drawn(&passed.plan.workload.values.variables)
         {
             let exercise = Exercise::decode(&passed.record.figures);
-            let erasure = Some(cluster::erase_under_tests(&definition, passed.spec(), &exercise));
+            let erasure = Some(cluster::erase_under_tests(&definition, &passed.plan, &exercise));
             passed.record.figures.extend(Exercise { erasure, ..Exercise::default() }.figures());
         }
     }
 }
 
 impl<W: Served> RealPair<W> {
-    fn draw_plan(&self, scenario: &Scenario, seed: u64, has_chosen_clients: bool) -> Result<RunSpec, PlanError> {
+    fn draw_plan(&self, scenario: &Scenario, seed: u64, has_chosen_clients: bool) -> Result<Plan, PlanError> {
         let definition = &*self.definition;
-        let template = definition.template_of(seed);
-        let mut starts = Starts::of(definition, &RunSpec { template: template.clone(), ..RunSpec::default() });
+        let workload =
+            WorkloadPlan { commands: definition.commands_of(seed), ..WorkloadPlan::new(self.workload(), Json::Null) };
+        let planned = Plan { workload, ..Plan::default() };
+        let mut starts = Starts::of(definition, &planned);
         let scenario = &starts.fit(scenario, has_chosen_clients);
         let choices = plans::choices(definition, scenario).map_err(|problem| definition.invalid(problem))?;
         let kinds: Vec<Kind> = choices.iter().map(|choice| choice.kind).collect();
         let workload = self.workload.in_mode(&scenario.mode).with_tests(&starts.repeated());
 
-        let mut plan =
-            RunSpec { name: self.run_name(scenario, &seed.to_string()), ..plans::empty(definition, scenario, seed) };
-        plan.workload = self.workload().to_owned();
-        plan.template = template;
+        let name = self.run_name(scenario, &seed.to_string());
+        let mut plan = Plan { name, workload: planned.workload, ..plans::empty(definition, scenario, seed) };
         plan.validate()?;
         let mode = plan.mode_in(&self.info, self.workload())?;
 
@@ -313,24 +308,27 @@ impl<W: Served> RealPair<W> {
     }
 
     fn run_once(&self, mut plan: Plan, has_faketime: bool) -> Result<JudgedRun, PlanError> {
-        let mut spec = RunSpec::of(&plan)?;
-        let definition =
-            &self.definition.with_drawn(&spec.values.variables).map_err(|problem| self.definition.invalid(problem))?;
+        plan.validate()?;
+        let mut spec = plan.clone();
+        let definition = &self
+            .definition
+            .with_drawn(&spec.workload.values.variables)
+            .map_err(|problem| self.definition.invalid(problem))?;
         let time = time::of_plan(&spec);
         let mode = spec.mode_in(&self.info, self.workload())?;
         definition.check_template(&spec).map_err(|problem| definition.invalid(problem))?;
         let workload = self
             .workload
-            .in_mode(&spec.mode)
+            .in_mode(&spec.system.mode)
             .with_tests(&Starts::of(definition, &spec).repeated())
-            .with_parameters(&spec.workload_parameters)
+            .with_parameters(&spec.workload.parameters)
             .map_err(|problem| definition.invalid(problem))?;
         // Steps can't move to the thread of the run, so they are only checked here.
         let clients: Arc<dyn Clients> = Arc::new(workload.clone());
         clients.steps(&spec)?;
 
         let further = FurtherLoad::of(&spec, &clients);
-        if let (Some(waits), None) = (&mut spec.waits, &further) {
+        if let (Runner::RealTime { waits: Some(waits) }, None) = (&mut spec.runner, &further) {
             // The awaited write might never be invoked.
             waits.serve_ms = 0;
         }
@@ -338,7 +336,7 @@ impl<W: Served> RealPair<W> {
         let terms = definition.terms(&spec, mode, FinalState::of(mode, &workload), has_faketime);
         let mut ran = cluster::execute(definition, &spec, &clients, further.clone(), &terms);
         // The ending judges this claim, if it gets as far as the probes.
-        let have_tests_served = spec.workload == TESTS && ran.execution.judged_inside.contains(&TESTS_PASS.into());
+        let have_tests_served = spec.workload.name == TESTS && ran.execution.judged_inside.contains(&TESTS_PASS.into());
         if have_tests_served || read_rounds::before_probes(&ran.execution.history).is_some() {
             ran.execution.judged_inside.push(RECOVERS.into());
         }
@@ -349,19 +347,19 @@ impl<W: Served> RealPair<W> {
             // With the old hash, the run would be named as an edited one.
             spec.hash.clone_from(&plan.hash);
         }
-        if let Some(supports) = ran.supports.filter(|_| spec.values.offer.is_some()) {
+        if let Some(supports) = ran.supports.filter(|_| spec.workload.values.offer.is_some()) {
             supports.accept_offer(&mut spec);
-            plan = if plan.is_edited() { spec.clone().encode() } else { spec.clone().sealed() };
+            plan = if plan.is_edited() { spec.clone() } else { spec.clone().sealed() };
             spec.hash.clone_from(&plan.hash);
         }
 
         let mut record = judge(&spec, plan.content_hash(), mode, &workload, &mut ran);
         time.count_probes(&mut record, &spec, &ran.execution.history);
-        Ok(conclude(plan, &spec, record, ran))
+        Ok(conclude(plan, record, ran))
     }
 }
 
-fn judge(spec: &RunSpec, plan_hash: String, mode: &ModeInfo, workload: &impl Served, ran: &mut Ran) -> RunRecord {
+fn judge(spec: &Plan, plan_hash: String, mode: &ModeInfo, workload: &impl Served, ran: &mut Ran) -> RunRecord {
     let execution = &mut ran.execution;
     execution.figures.extend(workload.figures(&execution.history));
     if !ran.facts.is_aborted {

@@ -21,7 +21,6 @@ use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::reproduce::{Effort, Reduction, Repetitions, RunError};
 use shakedown_results::{RunRecord, ShrunkRecord, fault_noun};
 use shakedown_simulator::plan::Plan;
-use shakedown_simulator::plan::spec::RunSpec;
 
 use crate::reduce::repeat::{Sampling, reported};
 use order::Order;
@@ -47,7 +46,7 @@ pub fn reduce(
         runs: 0,
     };
 
-    let Some(whole) = search.repeat(&RunSpec::decode(original)?, 1)? else {
+    let Some(whole) = search.repeat(original, 1)? else {
         return Ok(Reduction::NotReproduced);
     };
     search.needed = whole.failures;
@@ -92,7 +91,7 @@ impl Search<'_> {
         let mut best = whole.clone();
         let mut accepted = Vec::new();
         let mut tried = BTreeSet::new();
-        let hash = |plan: &RunSpec| plan.clone().encode().content_hash();
+        let hash = Plan::content_hash;
 
         for _ in 0..sampling.rounds {
             // The test of each fault needs a plan too.
@@ -100,7 +99,7 @@ impl Search<'_> {
             let order = Order::of(&best, sampling.shortens_faults);
             let mut seen = tried.clone();
             let untried = order.smaller_plans(accepted.is_empty()).filter(|plan| seen.insert(hash(plan)));
-            let plans: Vec<RunSpec> = untried.take(PLANS_PER_ROUND.min(room)).collect();
+            let plans: Vec<Plan> = untried.take(PLANS_PER_ROUND.min(room)).collect();
 
             for batch in Vec::from_iter(&plans).chunks(self.width) {
                 if self.effort.is_interrupted() {
@@ -120,9 +119,9 @@ impl Search<'_> {
     }
 
     /// Runs each plan once, and repeats those that fail until one does so often enough.
-    fn first_confirmed(&mut self, plans: &[&RunSpec]) -> Result<Option<JudgedRun>, RunError> {
+    fn first_confirmed(&mut self, plans: &[&Plan]) -> Result<Option<JudgedRun>, RunError> {
         for run in self.failures(plans)? {
-            if self.repeat(run.spec(), self.needed)?.is_some() {
+            if self.repeat(&run.plan, self.needed)?.is_some() {
                 return Ok(Some(run));
             }
         }
@@ -132,7 +131,7 @@ impl Search<'_> {
     /// Among many plans, some are accepted by luck, so the result must prove itself in new runs.
     fn smallest_reliable(&mut self, accepted: &[JudgedRun]) -> Result<Option<Measured>, RunError> {
         for run in accepted.iter().rev() {
-            if let Some(measured) = self.repeat(run.spec(), self.needed)? {
+            if let Some(measured) = self.repeat(&run.plan, self.needed)? {
                 return Ok(Some(measured));
             }
         }
@@ -149,7 +148,7 @@ impl Search<'_> {
             if self.effort.is_interrupted() {
                 break;
             }
-            let mut plan = best.run.spec().clone();
+            let mut plan = best.run.plan.clone();
             plan.remove_fault(fault.id);
             let mut failures = self.repeat(&plan, 0)?.map_or(0, |without| without.failures);
             let mut all = times;
@@ -180,7 +179,7 @@ impl Search<'_> {
     }
 
     /// Returns `None` if no repetition fails, or as soon as fewer than `least` can.
-    fn repeat(&mut self, plan: &RunSpec, least: usize) -> Result<Option<Measured>, RunError> {
+    fn repeat(&mut self, plan: &Plan, least: usize) -> Result<Option<Measured>, RunError> {
         let mut measured = None;
         let mut possible = self.repetitions.times;
 
@@ -199,13 +198,13 @@ impl Search<'_> {
     }
 
     /// Runs these plans at the same time, and returns the runs that fail.
-    fn failures(&mut self, plans: &[&RunSpec]) -> Result<Vec<JudgedRun>, RunError> {
+    fn failures(&mut self, plans: &[&Plan]) -> Result<Vec<JudgedRun>, RunError> {
         self.runs += plans.len();
         let Search { pairing, name, .. } = &*self;
         let runs = parallel::map_until(
             plans.len(),
             plans,
-            |&plan| pairing.run(RunSpec { name: name.clone(), ..plan.clone() }.sealed()),
+            |&plan| pairing.run(Plan { name: name.clone(), ..plan.clone() }.sealed()),
             |_| false,
         );
 

@@ -14,7 +14,6 @@ use shakedown_engine::catalogue::JudgedRun;
 use shakedown_engine::reproduce::Reproducer;
 use shakedown_results::RunRecord;
 use shakedown_simulator::faults::Kind;
-use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::plan::{Plan, PlanError};
 use shakedown_simulator::search::Scenario;
 use shakedown_system::{Local, ModeInfo, SystemInfo};
@@ -38,8 +37,8 @@ pub fn choose(is_simulated: bool) -> &'static dyn Time {
     if is_simulated { &simulated::SimulatedTime } else { &real::RealTime }
 }
 
-pub fn of_plan(spec: &RunSpec) -> &'static dyn Time {
-    choose(spec.is_harsh())
+pub fn of_plan(spec: &Plan) -> &'static dyn Time {
+    choose(spec.programs().is_some())
 }
 
 impl Definition {
@@ -49,8 +48,8 @@ impl Definition {
     }
 
     /// Makes the choice that a stored plan has made, whatever the file says.
-    pub(crate) fn take_time_of(&mut self, spec: &RunSpec) {
-        self.set_simulated(spec.is_harsh());
+    pub(crate) fn take_time_of(&mut self, spec: &Plan) {
+        self.set_simulated(spec.programs().is_some());
     }
 }
 
@@ -89,19 +88,19 @@ pub trait Time: Sync {
     fn shortest_load_ms(&self, fault_ms: u64) -> u64;
 
     /// Adds the operations and the faults to the empty plan of a system file.
-    fn draw(&self, plan: &mut RunSpec, draft: &Draft<'_>);
+    fn draw(&self, plan: &mut Plan, draft: &Draft<'_>);
 
     /// Adds starts of the user's repeated tests beside the operations of the clients.
-    fn add_tests(&self, plan: &mut RunSpec, tests: &Commands, chance: &mut Xoshiro256PlusPlus);
+    fn add_tests(&self, plan: &mut Plan, tests: &Commands, chance: &mut Xoshiro256PlusPlus);
 
     /// Puts the start of a test before the first fault. `timeout_ms` is the limit of that test.
-    fn begin_with_test(&self, plan: &mut RunSpec, start: &Start, timeout_ms: u64);
+    fn begin_with_test(&self, plan: &mut Plan, start: &Start, timeout_ms: u64);
 
     /// Completes a plan whose operations and faults already have fixed times, as those of Maelstrom's tests do.
-    fn adopt_timetable(&self, plan: &mut RunSpec);
+    fn adopt_timetable(&self, plan: &mut Plan);
 
     /// The settings of a plan that only the other time uses.
-    fn unused_settings(&self, spec: &RunSpec) -> Vec<&'static str>;
+    fn unused_settings(&self, spec: &Plan) -> Vec<&'static str>;
 
     // Hosts
 
@@ -142,7 +141,7 @@ pub trait Time: Sync {
     fn has_data_to_lose(&self, is_server_running: bool) -> bool;
 
     /// The time for which a disk hangs before its power fails.
-    fn hang_before_power_loss(&self, spec: &RunSpec) -> Option<Duration>;
+    fn hang_before_power_loss(&self, spec: &Plan) -> Option<Duration>;
 
     /// Advice for a server that has exited with these lines, if the way in which syncs are intercepted may be the cause.
     fn blame_sync_filter(&self, last_lines: &str) -> Option<&'static str>;
@@ -156,7 +155,7 @@ pub trait Time: Sync {
     fn lossy_ms(&self, healed_ms: u64, lost: u64) -> u64;
 
     /// See [`Ending::is_wary`](shakedown_simulator::run::ending::Ending::is_wary).
-    fn is_wary_of_final_reads(&self, spec: &RunSpec) -> bool;
+    fn is_wary_of_final_reads(&self, spec: &Plan) -> bool;
 
     // Notes
 
@@ -173,19 +172,19 @@ pub trait Time: Sync {
     // Verdicts
 
     /// Runs the plan of a system file, and any other plans that its verdict needs. `spec` is the decoded plan.
-    fn run(&self, plan: Plan, spec: RunSpec, run_once: RunOnce<'_>) -> Result<JudgedRun, PlanError>;
+    fn run(&self, plan: Plan, run_once: RunOnce<'_>) -> Result<JudgedRun, PlanError>;
 
     /// The number of steps beyond its last invoked one that each client needs in the plan of a prolonged run.
     fn steps_ahead(&self) -> usize;
 
     /// Records the liveness checks that the reduced failure of a system file needs.
-    fn count_probes(&self, record: &mut RunRecord, spec: &RunSpec, history: &History);
+    fn count_probes(&self, record: &mut RunRecord, spec: &Plan, history: &History);
 
     /// Withdraws the failures that the early end of a run explains.
     fn excuse_early_end(&self, record: &mut RunRecord, ran: &Ran);
 
     /// Adds what was observed below the programs to the record and to the traffic.
-    fn add_observations(&self, record: &mut RunRecord, spec: &RunSpec, ran: &mut Ran);
+    fn add_observations(&self, record: &mut RunRecord, spec: &Plan, ran: &mut Ran);
 
     /// True if a diagram that has no room for all requests shows those of this operation.
     fn shows_requests_of(&self, operation: u64, proof: &[u64]) -> bool;

@@ -14,7 +14,6 @@ use shakedown_results::record::traffic::{FileChange, Traffic};
 use shakedown_results::{RunRecord, VerdictWord};
 use shakedown_simulator::faults::Group;
 use shakedown_simulator::plan::Plan;
-use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::run::runner::{Execution, Wiretap};
 
 use self::overload::Load;
@@ -72,7 +71,7 @@ pub struct Observations {
 }
 
 impl Observations {
-    pub fn add_to(mut self, traffic: &mut Traffic, spec: &RunSpec, secrets: &Secrets) {
+    pub fn add_to(mut self, traffic: &mut Traffic, spec: &Plan, secrets: &Secrets) {
         secrets.mask_bytes(self.wiretap.contents_mut());
         traffic.messages = wiretap::messages(&self.wiretap, &spec.nodes);
         for label in traffic.messages.iter_mut().map(|message| &mut message.label) {
@@ -98,18 +97,18 @@ impl Observations {
 }
 
 /// A violation counts unless an overload explains it. A doubt rules out a pass.
-pub fn conclude(plan: Plan, spec: &RunSpec, mut record: RunRecord, mut ran: Ran) -> JudgedRun {
-    let time = time::of_plan(spec);
+pub fn conclude(plan: Plan, mut record: RunRecord, mut ran: Ran) -> JudgedRun {
+    let time = time::of_plan(&plan);
     time.excuse_early_end(&mut record, &ran);
 
-    let doubt = overload::review(spec, &mut record, &ran);
+    let doubt = overload::review(&plan, &mut record, &ran);
     if doubt.is_some() {
         let verdicts = record.claims.iter_mut().map(|claim| &mut claim.verdict).chain([&mut record.verdict]);
         verdicts.for_each(|verdict| *verdict = VerdictWord::Unknown.max(*verdict));
         record.fingerprint.clear();
         record.undecided = doubt;
     }
-    time.add_observations(&mut record, spec, &mut ran);
+    time.add_observations(&mut record, &plan, &mut ran);
 
     let Ran { execution, facts, reach, listings, mut traffic, .. } = ran;
     facts.record_in(&mut record, &execution.history);

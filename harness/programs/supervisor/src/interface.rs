@@ -53,12 +53,7 @@ pub struct Machines {
     pub real: Vec<PathBuf>,
     /// Directories that begin empty, and that all hosts share. See [`Supervisor::keep`](crate::Supervisor::keep).
     pub kept: Vec<PathBuf>,
-    /// True if a full disk takes the part of a write that fits into the last page of its file.
-    pub takes_partial_writes: bool,
     pub switches: Option<Switches>,
-    /// True if a small change of a program must move as little as possible. Its output then takes no time, and each
-    /// kind of call counts its own preemption points. See [`split_point`].
-    pub is_steady: bool,
     /// True if the simulation wants a [`FileNote`] for each use of a file below [`DIRECTORY`].
     pub notes_files: bool,
     /// The [position](crate::Supervisor::position) at which the turn ends, before the call of that thread.
@@ -68,7 +63,8 @@ pub struct Machines {
 /// The bits of a preemption point that count the calls of one kind.
 pub(crate) const COUNTING_BITS: u32 = 21;
 
-/// The kind of call and its number among them, for a point of [`Machines::is_steady`].
+/// The kind of call and its number among them, for a preemption point. Each kind counts for itself, so that a small
+/// change of a program moves as few points as possible.
 #[doc(hidden)]
 pub fn split_point(nth: u32) -> (u32, u32) {
     (nth >> COUNTING_BITS, nth % (1 << COUNTING_BITS))

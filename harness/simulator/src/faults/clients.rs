@@ -11,7 +11,7 @@ impl FaultFamily for Churn {
     const NAME: &'static str = "churn";
     const SUMMARY: &'static str = "all clients close their sessions and open new ones, each with a new process number";
     const GROUP: Group = Group::Clients;
-    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const INJECTORS: &[Injector] = &[Injector::Simulation];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[Tag::Instant];
 
@@ -27,8 +27,8 @@ impl FaultFamily for Churn {
         cluster.clients().collect()
     }
 
-    fn begin(&self, _: &Cluster) -> Impact {
-        Impact::Churn
+    fn begin(&self, _: &Cluster) -> Effect {
+        Effect::Churn
     }
 
     fn describe(&self, _: &Cluster) -> String {
@@ -48,7 +48,7 @@ impl FaultFamily for Burst {
     const NAME: &'static str = "burst";
     const SUMMARY: &'static str = "a burst of load: each request arrives several times; only for workloads with a rate";
     const GROUP: Group = Group::Clients;
-    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const INJECTORS: &[Injector] = &[Injector::Simulation];
     const NEEDS: &[Need] = &[Need::OpenLoad];
     const TAGS: &[Tag] = &[];
 
@@ -68,8 +68,8 @@ impl FaultFamily for Burst {
         cluster.clients().collect()
     }
 
-    fn begin(&self, _: &Cluster) -> Impact {
-        Impact::Burst { more: self.times - 1 }
+    fn begin(&self, _: &Cluster) -> Effect {
+        Effect::Burst { more: self.times - 1 }
     }
 
     fn describe(&self, _: &Cluster) -> String {

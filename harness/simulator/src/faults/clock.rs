@@ -25,7 +25,7 @@ impl FaultFamily for ClockJump {
     const NAME: &'static str = "clock-jump";
     const SUMMARY: &'static str = "clocks are ahead or behind by a fixed time, and correct again afterwards";
     const GROUP: Group = Group::Clock;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::ServerInStep, Injector::Processes];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[];
 
@@ -41,8 +41,8 @@ impl FaultFamily for ClockJump {
         between("by_ms", self.by_ms.unsigned_abs(), 0, 3_600_000)
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Clock { nodes: cluster.hosts(&self.nodes), fault: ClockFault::Jump(self.by_ms) }
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Clock { nodes: cluster.hosts(&self.nodes), fault: ClockFault::Jump(self.by_ms) }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
@@ -64,7 +64,7 @@ impl FaultFamily for ClockDrift {
     const NAME: &'static str = "clock-drift";
     const SUMMARY: &'static str = "clocks run fast or slow; the resulting offset remains afterwards";
     const GROUP: Group = Group::Clock;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::ServerInStep];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[];
 
@@ -86,8 +86,8 @@ impl FaultFamily for ClockDrift {
         within("rate", self.rate, 0.001, 1_000.0)
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Clock { nodes: cluster.hosts(&self.nodes), fault: ClockFault::Drift(self.rate) }
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Clock { nodes: cluster.hosts(&self.nodes), fault: ClockFault::Drift(self.rate) }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
@@ -111,7 +111,7 @@ impl FaultFamily for ClockStrobe {
     const NAME: &'static str = "clock-strobe";
     const SUMMARY: &'static str = "clocks repeatedly jump forward and back";
     const GROUP: Group = Group::Clock;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::ServerInStep, Injector::Processes];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[];
 
@@ -128,8 +128,8 @@ impl FaultFamily for ClockStrobe {
             .and_then(|()| between("by_ms", self.by_ms.unsigned_abs(), 0, 3_600_000))
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Clock { nodes: cluster.hosts(&self.nodes), fault: ClockFault::Strobe(self.by_ms, self.each_ms) }
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Clock { nodes: cluster.hosts(&self.nodes), fault: ClockFault::Strobe(self.by_ms, self.each_ms) }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
@@ -137,8 +137,8 @@ impl FaultFamily for ClockStrobe {
     }
 
     /// Only the first jump.
-    fn milder(&self) -> Option<AnyFault> {
-        Some(AnyFault::ClockJump(ClockJump { nodes: self.nodes.clone(), by_ms: self.by_ms }))
+    fn milder(&self) -> Option<FaultKind> {
+        Some(FaultKind::ClockJump(ClockJump { nodes: self.nodes.clone(), by_ms: self.by_ms }))
     }
 
     fn delay_or_period(&mut self) -> Option<&mut u64> {
@@ -158,7 +158,7 @@ impl FaultFamily for ClockFreeze {
     const NAME: &'static str = "clock-freeze";
     const SUMMARY: &'static str = "clocks stop, and are correct again afterwards";
     const GROUP: Group = Group::Clock;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::ServerInStep];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[];
 
@@ -170,7 +170,7 @@ impl FaultFamily for ClockFreeze {
         vec![&self.nodes]
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Clock { nodes: cluster.hosts(&self.nodes), fault: ClockFault::Freeze }
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Clock { nodes: cluster.hosts(&self.nodes), fault: ClockFault::Freeze }
     }
 }

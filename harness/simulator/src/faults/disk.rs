@@ -16,7 +16,7 @@ impl FaultFamily for SlowSync {
     const NAME: &'static str = "slow-sync";
     const SUMMARY: &'static str = "fsync takes longer";
     const GROUP: Group = Group::Disk;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::Processes];
     const NEEDS: &[Need] = &[Need::SimulatedDisk, Need::SyncFilter];
     const TAGS: &[Tag] = &[];
 
@@ -32,8 +32,8 @@ impl FaultFamily for SlowSync {
         between("by_ms", self.by_ms, 1, 60_000)
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::SlowSync(self.by_ms) }
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::SlowSync(self.by_ms) }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
@@ -59,7 +59,7 @@ impl FaultFamily for FailingSync {
     const NAME: &'static str = "failing-sync";
     const SUMMARY: &'static str = "fsync fails and persists nothing; a process may exit because of it";
     const GROUP: Group = Group::Disk;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::Processes];
     const NEEDS: &[Need] = &[Need::SimulatedDisk, Need::SyncFilter];
     const TAGS: &[Tag] = &[];
 
@@ -75,8 +75,8 @@ impl FaultFamily for FailingSync {
         probability(self.probability)
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::FailingSync(self.probability) }
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::FailingSync(self.probability) }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
@@ -96,7 +96,7 @@ impl FaultFamily for LyingSync {
     const NAME: &'static str = "lying-sync";
     const SUMMARY: &'static str = "fsync succeeds without persisting anything; only a power loss reveals it";
     const GROUP: Group = Group::Disk;
-    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const INJECTORS: &[Injector] = &[Injector::Simulation];
     const NEEDS: &[Need] = &[Need::SimulatedDisk, Need::Tolerance];
     const TAGS: &[Tag] = &[Tag::BeyondMost, Tag::Damages];
 
@@ -108,8 +108,8 @@ impl FaultFamily for LyingSync {
         vec![&self.nodes]
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::LyingSync }
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::LyingSync }
     }
 }
 
@@ -125,7 +125,7 @@ impl FaultFamily for DiskFull {
     const NAME: &'static str = "full";
     const SUMMARY: &'static str = "the disk is full and writes fail; a process may exit because of it";
     const GROUP: Group = Group::Disk;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::Processes];
     const NEEDS: &[Need] = &[Need::SimulatedDisk, Need::Namespaces];
     const TAGS: &[Tag] = &[];
 
@@ -137,8 +137,8 @@ impl FaultFamily for DiskFull {
         vec![&self.nodes]
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::Full }
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::Full }
     }
 }
 
@@ -156,7 +156,7 @@ impl FaultFamily for Misread {
     const NAME: &'static str = "misread";
     const SUMMARY: &'static str = "reads return a flipped bit; the next read may be correct";
     const GROUP: Group = Group::Disk;
-    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const INJECTORS: &[Injector] = &[Injector::Simulation];
     const NEEDS: &[Need] = &[Need::SimulatedDisk, Need::Tolerance];
     const TAGS: &[Tag] = &[Tag::BeyondMost, Tag::Damages];
 
@@ -172,8 +172,8 @@ impl FaultFamily for Misread {
         probability(self.probability)
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::Misread(self.probability) }
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::Misread(self.probability) }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
@@ -195,7 +195,7 @@ impl FaultFamily for Rot {
     const NAME: &'static str = "rot";
     const SUMMARY: &'static str = "a few stored bits flip permanently";
     const GROUP: Group = Group::Disk;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::Processes];
     const NEEDS: &[Need] = &[Need::SimulatedDisk, Need::Tolerance];
     const TAGS: &[Tag] = &[Tag::BeyondMost, Tag::Instant, Tag::Damages];
 
@@ -211,8 +211,8 @@ impl FaultFamily for Rot {
         between("bits", u64::from(self.bits), 1, 1_000)
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::Rot(self.bits) }
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::Rot(self.bits) }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
@@ -232,7 +232,7 @@ impl FaultFamily for LostEntry {
     const NAME: &'static str = "lost-entry";
     const SUMMARY: &'static str = "the newest file disappears, although its name was synced";
     const GROUP: Group = Group::Disk;
-    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const INJECTORS: &[Injector] = &[Injector::Simulation];
     const NEEDS: &[Need] = &[Need::SimulatedDisk, Need::Tolerance];
     const TAGS: &[Tag] = &[Tag::BeyondMost, Tag::Instant, Tag::Damages];
 
@@ -244,7 +244,7 @@ impl FaultFamily for LostEntry {
         vec![&self.nodes]
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::LostEntry }
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::LostEntry }
     }
 }

@@ -4,21 +4,23 @@ use super::HostSet;
 use crate::simulation::disk::DiskFault;
 use crate::simulation::host::Host;
 
-/// The effect of a fault while it lasts.
+/// The effect of a fault while it lasts. Add a variant here if a new fault fits none.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Effect {
+pub(crate) enum Effect {
     /// Changes the delivery of messages.
     Network(LinkRule),
+    /// Sends SIGTERM, and kills the processes that still run when the fault ends.
+    Terminate { nodes: Vec<Host> },
+    /// Leaves the work to the runner of programs. With `stops`, the hosts are down meanwhile.
+    Real { hosts: Vec<Host>, stops: bool },
     /// Stops processes until the fault ends.
     Stop {
-        /// The affected nodes.
         nodes: Vec<Host>,
         /// The data that their disks lose.
         loss: DiskLoss,
     },
     /// Crashes and restarts these processes together, once at the beginning and then periodically.
     Repeat {
-        /// The affected nodes.
         nodes: Vec<Host>,
         /// The period, in milliseconds.
         every_ms: u64,
@@ -32,44 +34,36 @@ pub enum Effect {
     },
     /// Stops processes until the fault ends, and replaces their version.
     Install {
-        /// The affected nodes.
         nodes: Vec<Host>,
         /// The version that they start with.
         release: Release,
     },
     /// Runs a copy of each machine under the same name.
     Twin {
-        /// The affected nodes.
         nodes: Vec<Host>,
         /// The hosts that the first process cannot reach, and those that the second cannot.
         apart: [HostSet; 2],
     },
     /// Suspends processes.
     Pause {
-        /// The affected nodes.
         nodes: Vec<Host>,
         /// For an intermittent pause: how long the processes are suspended and how long they run, in milliseconds.
         rhythm_ms: Option<(u64, u64)>,
     },
     /// Makes disks faulty.
     Disk {
-        /// The affected nodes.
         nodes: Vec<Host>,
         /// The fault of the disks.
         fault: DiskFault,
     },
     /// Makes clocks wrong.
     Clock {
-        /// The affected nodes.
         nodes: Vec<Host>,
         /// The fault of the clocks.
         fault: ClockFault,
     },
     /// Resets all connections from and to these hosts.
-    Reset {
-        /// The affected hosts.
-        hosts: Vec<Host>,
-    },
+    Reset { hosts: Vec<Host> },
     /// All clients close their sessions and open new ones.
     Churn,
     /// Repeats each request of an open load.

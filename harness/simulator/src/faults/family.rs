@@ -1,10 +1,7 @@
-//! The traits that each kind of fault implements. The rest of the program asks them, and keeps no lists of its own,
+//! The trait that each kind of fault implements. The rest of the program asks it, and keeps no lists of its own,
 //! except where the order of a list decides a draw.
 
-use serde::Serialize;
-use serde::de::DeserializeOwned;
-
-use super::{AnyFault, Cluster, Draw, FaultKind, Group, Impact, Need, Runner, Tag};
+use super::{Cluster, Draw, Effect, FaultKind, Group, Injector, Need, Tag};
 use crate::simulation::host::Host;
 
 /// A family of faults: properties, parameters and effect.
@@ -16,7 +13,7 @@ pub(super) trait FaultFamily {
     /// One line for `shakedown list faults`, including what is not modelled.
     const SUMMARY: &'static str;
     const GROUP: Group;
-    const RUNNERS: &[Runner];
+    const INJECTORS: &[Injector];
     const NEEDS: &[Need];
     const TAGS: &[Tag];
 
@@ -27,7 +24,7 @@ pub(super) trait FaultFamily {
     fn groups(&self) -> Vec<&[String]>;
 
     /// The effect when the fault begins.
-    fn begin(&self, cluster: &Cluster) -> Impact;
+    fn begin(&self, cluster: &Cluster) -> Effect;
 
     /// Checks the parameters, except for unknown node names.
     fn check(&self, _nodes: &[String]) -> Result<(), ParameterError> {
@@ -48,7 +45,7 @@ pub(super) trait FaultFamily {
     }
 
     /// The same fault without one detail. If the milder fault does not cause a failure, the failure needs that detail.
-    fn milder(&self) -> Option<AnyFault> {
+    fn milder(&self) -> Option<FaultKind> {
         None
     }
 
@@ -56,12 +53,6 @@ pub(super) trait FaultFamily {
     fn delay_or_period(&mut self) -> Option<&mut u64> {
         None
     }
-}
-
-/// A family that the released [`FaultKind`] lacks. A plan stores its name and its additional parameters apart.
-pub(super) trait Refinement: FaultFamily + Serialize + DeserializeOwned {
-    /// The nearest released fault. This family must have all of its parameters, under the same names.
-    fn stored(&self) -> FaultKind;
 }
 
 /// An invalid parameter of a fault in a plan.

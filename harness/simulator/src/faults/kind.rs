@@ -38,10 +38,10 @@ impl Group {
     ];
 }
 
-/// A way to run nodes.
+/// A way to run nodes, and to inject faults into them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Runner {
+pub enum Injector {
     /// Simulated nodes.
     Simulation,
     /// A real server inside the simulation, as the target. Faults of the whole network reach it in any case.
@@ -104,7 +104,7 @@ pub(super) struct Properties {
     noted_as: &'static str,
     summary: &'static str,
     group: Group,
-    runners: &'static [Runner],
+    injectors: &'static [Injector],
     needs: &'static [Need],
     tags: &'static [Tag],
 }
@@ -116,7 +116,7 @@ impl Properties {
             noted_as: F::NOTED_AS,
             summary: F::SUMMARY,
             group: F::GROUP,
-            runners: F::RUNNERS,
+            injectors: F::INJECTORS,
             needs: F::NEEDS,
             tags: F::TAGS,
         }
@@ -133,14 +133,14 @@ impl Kind {
         Kind::ALL.iter().copied().find(|kind| kind.name() == name)
     }
 
-    /// The kinds that a runner can inject.
-    pub fn of(runner: Runner) -> Vec<Kind> {
-        Kind::ALL.iter().copied().filter(|kind| kind.runs_in(runner)).collect()
+    /// The kinds that an injector can inject.
+    pub fn of(injector: Injector) -> Vec<Kind> {
+        Kind::ALL.iter().copied().filter(|kind| kind.runs_in(injector)).collect()
     }
 
-    /// The names of the kinds that a runner cannot inject, for [`ModeInfo::never_meets`].
-    pub fn missing_in(runner: Runner) -> Vec<&'static str> {
-        Kind::ALL.iter().filter(|kind| !kind.runs_in(runner)).map(|kind| kind.name()).collect()
+    /// The names of the kinds that an injector cannot inject, for [`ModeInfo::never_meets`].
+    pub fn missing_in(injector: Injector) -> Vec<&'static str> {
+        Kind::ALL.iter().filter(|kind| !kind.runs_in(injector)).map(|kind| kind.name()).collect()
     }
 
     pub fn names(kinds: &[Kind]) -> Vec<&'static str> {
@@ -163,8 +163,8 @@ impl Kind {
         self.properties().group
     }
 
-    pub fn runs_in(self, runner: Runner) -> bool {
-        self.properties().runners.contains(&runner)
+    pub fn runs_in(self, injector: Injector) -> bool {
+        self.properties().injectors.contains(&injector)
     }
 
     pub fn needs(self, need: Need) -> bool {

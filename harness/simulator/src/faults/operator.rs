@@ -17,7 +17,7 @@ macro_rules! commands {
             const NAME: &'static str = $name;
             const SUMMARY: &'static str = $doc;
             const GROUP: Group = Group::Cluster;
-            const RUNNERS: &[Runner] = &[Runner::Simulation];
+            const INJECTORS: &[Injector] = &[Injector::Simulation];
             const NEEDS: &[Need] = &[Need::Nodes($least), Need::Operator];
             const TAGS: &[Tag] = &[Tag::Instant];
 
@@ -30,8 +30,8 @@ macro_rules! commands {
                 vec![std::slice::from_ref(&self.node)]
             }
 
-            fn begin(&self, _: &Cluster) -> Impact {
-                Impact::Operate { command: $name, nodes: vec![self.node.clone()], undo: None }
+            fn begin(&self, _: &Cluster) -> Effect {
+                Effect::Operate { command: $name, nodes: vec![self.node.clone()], undo: None }
             }
 
             fn describe(&self, _: &Cluster) -> String {
@@ -59,7 +59,7 @@ impl FaultFamily for Remove {
     const NAME: &'static str = "remove";
     const SUMMARY: &'static str = "an operator removes a node from the cluster, and adds it again when the fault ends";
     const GROUP: Group = Group::Cluster;
-    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const INJECTORS: &[Injector] = &[Injector::Simulation];
     const NEEDS: &[Need] = &[Need::Nodes(2), Need::Operator];
     const TAGS: &[Tag] = &[Tag::ChangesMembers];
 
@@ -71,9 +71,9 @@ impl FaultFamily for Remove {
         vec![&self.nodes]
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
+    fn begin(&self, cluster: &Cluster) -> Effect {
         let nodes: Vec<String> = cluster.hosts(&self.nodes).into_iter().map(|host| cluster.name(host)).collect();
-        Impact::Operate { command: "remove", nodes: nodes.clone(), undo: Some(("add", nodes)) }
+        Effect::Operate { command: "remove", nodes: nodes.clone(), undo: Some(("add", nodes)) }
     }
 }
 
@@ -90,7 +90,7 @@ impl FaultFamily for Reconfigure {
     const SUMMARY: &'static str =
         "an operator changes several members in one step; all nodes are members again when the fault ends";
     const GROUP: Group = Group::Cluster;
-    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const INJECTORS: &[Injector] = &[Injector::Simulation];
     const NEEDS: &[Need] = &[Need::Nodes(3), Need::Operator];
     const TAGS: &[Tag] = &[Tag::ChangesMembers];
 
@@ -108,9 +108,9 @@ impl FaultFamily for Reconfigure {
         if self.members.is_empty() { Err(ParameterError::Expected("at least one member")) } else { Ok(()) }
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
+    fn begin(&self, cluster: &Cluster) -> Effect {
         let undo = Some(("reconfigure", cluster.nodes.clone()));
-        Impact::Operate { command: "reconfigure", nodes: self.members.clone(), undo }
+        Effect::Operate { command: "reconfigure", nodes: self.members.clone(), undo }
     }
 }
 
@@ -126,7 +126,7 @@ impl FaultFamily for EmptyCache {
     const NAME: &'static str = "empty-cache";
     const SUMMARY: &'static str = "an operator empties the caches of nodes, and restores them when the fault ends";
     const GROUP: Group = Group::Cluster;
-    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const INJECTORS: &[Injector] = &[Injector::Simulation];
     const NEEDS: &[Need] = &[Need::Operator];
     const TAGS: &[Tag] = &[];
 
@@ -138,8 +138,8 @@ impl FaultFamily for EmptyCache {
         vec![&self.nodes]
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
+    fn begin(&self, cluster: &Cluster) -> Effect {
         let nodes: Vec<String> = cluster.hosts(&self.nodes).into_iter().map(|host| cluster.name(host)).collect();
-        Impact::Operate { command: "empty-cache", nodes: nodes.clone(), undo: Some(("restore-cache", nodes)) }
+        Effect::Operate { command: "empty-cache", nodes: nodes.clone(), undo: Some(("restore-cache", nodes)) }
     }
 }

@@ -6,4 +6,4 @@ pub(crate) mod rollout;
 pub(crate) mod stop;
 pub(crate) mod twin;
 
-pub(crate) use graceful_stop::GracefulStop;
+pub use graceful_stop::GracefulStop;

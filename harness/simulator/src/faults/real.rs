@@ -13,7 +13,7 @@ impl FaultFamily for Truncate {
     const NAME: &'static str = "truncate";
     const SUMMARY: &'static str = "a real node is stopped, loses the end of a file, and starts again";
     const GROUP: Group = Group::Disk;
-    const RUNNERS: &[Runner] = &[Runner::Processes];
+    const INJECTORS: &[Injector] = &[Injector::Processes];
     const NEEDS: &[Need] = &[Need::SystemFile];
     const TAGS: &[Tag] = &[Tag::BeyondMost, Tag::Instant, Tag::Damages];
 
@@ -25,14 +25,8 @@ impl FaultFamily for Truncate {
         vec![&self.nodes]
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Real { hosts: cluster.hosts(&self.nodes), stops: false }
-    }
-}
-
-impl Refinement for Truncate {
-    fn stored(&self) -> FaultKind {
-        FaultKind::Crash(Crash { nodes: self.nodes.clone() })
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Real { hosts: cluster.hosts(&self.nodes), stops: false }
     }
 }
 
@@ -47,7 +41,7 @@ impl FaultFamily for PauseClients {
     const NAME: &'static str = "pause-clients";
     const SUMMARY: &'static str = "half of the real client programs are suspended, as by a garbage collection";
     const GROUP: Group = Group::Clients;
-    const RUNNERS: &[Runner] = &[Runner::Processes];
+    const INJECTORS: &[Injector] = &[Injector::Processes];
     const NEEDS: &[Need] = &[Need::SystemFile];
     const TAGS: &[Tag] = &[Tag::BeyondMost];
 
@@ -59,14 +53,8 @@ impl FaultFamily for PauseClients {
         vec![&self.nodes]
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Real { hosts: cluster.hosts(&self.nodes), stops: false }
-    }
-}
-
-impl Refinement for PauseClients {
-    fn stored(&self) -> FaultKind {
-        FaultKind::Pause(Pause { nodes: self.nodes.clone() })
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Real { hosts: cluster.hosts(&self.nodes), stops: false }
     }
 }
 
@@ -85,7 +73,7 @@ impl FaultFamily for OwnCommand {
     const NAME: &'static str = "command";
     const SUMMARY: &'static str = "a command of the system file runs on a real node, and is undone when the fault ends";
     const GROUP: Group = Group::Cluster;
-    const RUNNERS: &[Runner] = &[Runner::Processes];
+    const INJECTORS: &[Injector] = &[Injector::Processes];
     const NEEDS: &[Need] = &[Need::SystemFile];
     const TAGS: &[Tag] = &[Tag::BeyondMost];
 
@@ -101,17 +89,11 @@ impl FaultFamily for OwnCommand {
         vec![&self.nodes]
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Real { hosts: cluster.hosts(&self.nodes), stops: self.stops }
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Real { hosts: cluster.hosts(&self.nodes), stops: self.stops }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
         format!("{} on {}", self.name, cluster.list(&self.nodes))
-    }
-}
-
-impl Refinement for OwnCommand {
-    fn stored(&self) -> FaultKind {
-        FaultKind::Kill(Kill { nodes: self.nodes.clone() })
     }
 }

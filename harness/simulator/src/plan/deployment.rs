@@ -1,9 +1,8 @@
-//! The place of each node and client, and the settings that follow from it. A plan keeps them among its
-//! parameters, under `shakedown:deployment`.
+//! The place of each node and client, and the settings that follow from it.
 
 use serde::{Deserialize, Serialize};
 
-use super::{PlanError, RegionsError, Setting, invalid_at, offered};
+use super::{PlanError, RegionsError, invalid_at, offered};
 use crate::faults::CLIENTS;
 use crate::simulation::host::MOST_REGIONS;
 
@@ -83,13 +82,13 @@ impl Deployment {
     /// Checks the deployment of these nodes. A region may list further ones, since reduction removes nodes.
     pub(crate) fn validate(&self, nodes: &[String]) -> Result<(), PlanError> {
         self.check_regions().map_err(|error| match error {
-            RegionsError::Regions(problem) => Setting::Deployment.invalid("regions", problem),
-            RegionsError::RoundTrips(problem) => Setting::Deployment.invalid("rtt_ms", problem),
+            RegionsError::Regions(problem) => invalid_at("deployment.regions", problem),
+            RegionsError::RoundTrips(problem) => invalid_at("deployment.rtt_ms", problem),
         })?;
 
         if !(1..=MOST_TIMEOUT_FACTOR).contains(&self.timeout_factor) {
             let problem = format!("found {}, expected 1 to {MOST_TIMEOUT_FACTOR}", self.timeout_factor);
-            return Err(Setting::Deployment.invalid("timeout_factor", problem));
+            return Err(invalid_at("deployment.timeout_factor", problem));
         }
 
         if self.regions.is_empty() {
@@ -101,9 +100,7 @@ impl Deployment {
             }
             let places = self.regions.iter().filter(|region| region.nodes.contains(node)).count();
             if places != 1 {
-                return Err(
-                    Setting::Deployment.invalid("regions", format!("{node} is in {places} regions, expected one"))
-                );
+                return Err(invalid_at("deployment.regions", format!("{node} is in {places} regions, expected one")));
             }
         }
         Ok(())

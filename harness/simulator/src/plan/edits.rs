@@ -2,13 +2,12 @@
 
 use std::ops::Range;
 
-use super::spec::{EngineSpec, FaultSpec, Harsh, RunSpec};
-use super::{Branch, ClientPlan, LASTING_MS, Moment, Step};
+use super::{Branch, ClientPlan, Fault, LASTING_MS, Moment, Plan, Step};
 
 /// The limit of a delay or period in the parameters of a fault.
 const MINUTE_MS: u64 = 60_000;
 
-/// An operation that [`RunSpec::keep_operations`] keeps.
+/// An operation that [`Plan::keep_operations`] keeps.
 pub struct KeptStep {
     pub client: usize,
     /// The position among the client's steps.
@@ -18,20 +17,13 @@ pub struct KeptStep {
     pub busy_ms: Option<Range<u64>>,
 }
 
-impl RunSpec {
+impl Plan {
     /// A copy with a change.
     #[must_use]
-    pub fn edited(&self, edit: impl FnOnce(&mut RunSpec)) -> RunSpec {
+    pub fn edited(&self, edit: impl FnOnce(&mut Plan)) -> Plan {
         let mut plan = self.clone();
         edit(&mut plan);
         plan
-    }
-
-    /// Does nothing in a plan for another engine.
-    pub fn edit_harsh(&mut self, edit: impl FnOnce(&mut Harsh)) {
-        if let EngineSpec::Harsh(harsh) = &mut self.engine {
-            edit(harsh);
-        }
     }
 
     pub fn steps_mut(&mut self) -> impl Iterator<Item = &mut Step> {
@@ -43,8 +35,8 @@ impl RunSpec {
     }
 
     /// Adds faults, and gives them the next numbers.
-    pub(crate) fn add_faults(&mut self, faults: impl IntoIterator<Item = FaultSpec>) {
-        self.faults.extend((self.next_fault_id()..).zip(faults).map(|(id, fault)| FaultSpec { id, ..fault }));
+    pub(crate) fn add_faults(&mut self, faults: impl IntoIterator<Item = Fault>) {
+        self.faults.extend((self.next_fault_id()..).zip(faults).map(|(id, fault)| Fault { id, ..fault }));
     }
 
     pub fn remove_fault(&mut self, id: u32) {

@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use shakedown_system::tuning::Switch;
 
 use super::change::Change;
-use super::{LASTING_MS, Moment, PlanError, Setting};
+use super::{LASTING_MS, Moment, PlanError, invalid_at};
 use crate::simulation::network::boundaries::Boundary;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -162,20 +162,20 @@ impl SearchSetting {
             } else {
                 continue;
             };
-            return Err(Setting::Search.invalid(&format!("holds[{at}]"), problem.to_owned()));
+            return Err(invalid_at(format!("search.holds[{at}]"), problem.to_owned()));
         }
 
         if let Some(at) = self.releases.iter().position(|release| release.within_ms > 60_000) {
             let place = format!("releases[{at}].within_ms");
-            return Err(Setting::Search.invalid(&place, "expected at most 60000".to_owned()));
+            return Err(invalid_at(format!("search.{place}"), "expected at most 60000".to_owned()));
         }
 
         if let Some(at) = self.hits.iter().position(|hit| hit.nth == 0) {
-            return Err(Setting::Search.invalid(&format!("hits[{at}].nth"), "expected at least 1".to_owned()));
+            return Err(invalid_at(format!("search.hits[{at}].nth"), "expected at least 1".to_owned()));
         }
 
         match self.limits.iter().find(|(_, limit)| **limit == 0) {
-            Some((name, _)) => Err(Setting::Search.invalid("limits", format!("{name:?} is 0, expected at least 1"))),
+            Some((name, _)) => Err(invalid_at("search.limits", format!("{name:?} is 0, expected at least 1"))),
             None => Ok(()),
         }
     }

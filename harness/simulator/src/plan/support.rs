@@ -2,17 +2,17 @@
 
 use shakedown_system::{ModeInfo, SystemInfo};
 
-use super::{FaultSpec, RunSpec};
-use crate::faults::{AnyFault, Group, Kind, LateMessage, THERE, is_of_clients};
-use crate::plan::{Moment, PlanError, Trigger, invalid_at, offered};
+use super::{Fault, Plan};
+use crate::faults::{FaultKind, Group, Kind, LateMessage, THERE, is_of_clients};
+use crate::plan::{Machines, Moment, PlanError, Trigger, invalid_at, offered};
 use crate::simulation::network::boundaries::Boundary;
 use crate::simulation::scheduling::choices::ChoiceKind;
 
-impl RunSpec {
+impl Plan {
     /// Checks that the plan is for this system and workload, and that they can run it. Returns its mode.
     pub fn mode_in<'s>(&self, system: &'s SystemInfo, workload: &str) -> Result<&'s ModeInfo, PlanError> {
         for (place, found, expected) in
-            [("system", &self.system, &*system.name), ("workload", &self.workload, workload)]
+            [("system", &self.system.name, &*system.name), ("workload", &self.workload.name, workload)]
         {
             if found != expected {
                 return Err(invalid_at(place, format!("found {found:?}, expected {expected:?}")));
@@ -22,12 +22,12 @@ impl RunSpec {
     }
 
     pub fn check_system<'s>(&self, system: &'s SystemInfo) -> Result<&'s ModeInfo, PlanError> {
-        let Some(mode) = system.mode(&self.mode) else {
+        let Some(mode) = system.mode(&self.system.mode) else {
             let known: Vec<&str> = system.modes.iter().map(|mode| mode.name.as_str()).collect();
-            return Err(missing(system, "mode", &self.mode, &known));
+            return Err(missing(system, "mode", &self.system.mode, &known));
         };
 
-        if let Some(defect) = self.defect.as_deref() {
+        if let Some(defect) = self.system.defect.as_deref() {
             let known: Vec<&str> = system.defects.iter().map(|defect| defect.name).collect();
             if !known.contains(&defect) {
                 return Err(missing(system, "defect", defect, &known));
@@ -62,12 +62,12 @@ impl RunSpec {
         Ok(())
     }
 
-    fn refusal(&self, fault: &FaultSpec, system: &SystemInfo, mode: &ModeInfo) -> Option<String> {
+    fn refusal(&self, fault: &Fault, system: &SystemInfo, mode: &ModeInfo) -> Option<String> {
         if let Some(problem) = fault.kind().refusal(system, mode) {
             return Some(problem);
         }
 
-        if let AnyFault::LateMessage(LateMessage { message: Some(message), .. }) = &fault.fault
+        if let FaultKind::LateMessage(LateMessage { message: Some(message), .. }) = &fault.fault
             && !mode.message_kinds.contains(&message.as_str())
         {
             return Some(format!(
@@ -82,7 +82,7 @@ impl RunSpec {
         Some(format!("there is no node {unknown:?}; the nodes are {}", known.join(", ")))
     }
 
-    fn can_target(&self, fault: &FaultSpec, name: &String, mode: &ModeInfo) -> bool {
+    fn can_target(&self, fault: &Fault, name: &String, mode: &ModeInfo) -> bool {
         if fault.kind() == Kind::PauseClients {
             return is_of_clients(name);
         }
@@ -100,10 +100,10 @@ impl RunSpec {
 
     /// The settings of the search and of the ending that only the nodes of a Rust test follow.
     pub fn ignored_by_programs(&self) -> impl Iterator<Item = &'static str> {
-        let RunSpec { search, ending, .. } = self;
-        let harsh = self.harsh().cloned().unwrap_or_default();
-        let mut kinds = harsh.chances.iter().map(|one| one.kind).chain(harsh.choices.iter().map(|one| one.kind));
-        let is_unwatched = |trigger: &Trigger| trigger.boundary == Boundary::Start || !self.is_harsh();
+        let Plan { search, ending, .. } = self;
+        let Machines { chances, choices, .. } = self.machines().cloned().unwrap_or_default();
+        let mut kinds = chances.iter().map(|one| one.kind).chain(choices.iter().map(|one| one.kind));
+        let is_unwatched = |trigger: &Trigger| trigger.boundary == Boundary::Start || self.programs().is_none();
 
         let settings = [
             ("holds", !search.holds.is_empty()),
@@ -113,9 +113,6 @@ impl RunSpec {
             ("tuning", !search.tuning.is_empty()),
             ("triggers at a start, or in real time", search.triggers.iter().any(is_unwatched)),
             ("choices other than preemptions", kinds.any(|kind| kind != ChoiceKind::Preemption)),
-            ("home", harsh.home.is_some()),
-            ("closes_at_power_loss", harsh.closes_at_power_loss),
-            ("not_before_ms", !harsh.not_before_ms.is_empty()),
             ("probes", ending.probes.is_some()),
             ("repeats", !ending.repeats.is_empty()),
         ];

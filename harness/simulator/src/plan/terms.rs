@@ -1,9 +1,8 @@
-//! The settings that all modes of a comparison share. A plan keeps them among its parameters, under `shakedown:terms`.
+//! The settings that all modes of a comparison share.
 
 use serde::{Deserialize, Serialize};
 
-use super::spec::RunSpec;
-use super::{LASTING_MS, PlanError, Setting};
+use super::{LASTING_MS, Plan, PlanError, invalid_at};
 
 /// The largest number of retries.
 pub const MOST_RETRIES: u32 = 200;
@@ -65,7 +64,7 @@ impl EqualTerms {
     }
 
     /// Adds the terms to a plan. Snapshots and compactions are turned off, since each system has its own thresholds.
-    pub fn apply_to(self, plan: &mut RunSpec) {
+    pub fn apply_to(self, plan: &mut Plan) {
         plan.terms = Some(self);
         plan.search.limits.extend(["segment", "snapshot"].map(|name| (name.into(), UNREACHED)));
     }
@@ -81,7 +80,7 @@ impl EqualTerms {
         for (field, value, range) in limited {
             if !range.contains(&value) {
                 let problem = format!("found {value}, expected {} to {}", range.start(), range.end());
-                return Err(Setting::Terms.invalid(field, problem));
+                return Err(invalid_at(format!("terms.{field}"), problem));
             }
         }
         Ok(())

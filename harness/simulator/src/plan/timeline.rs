@@ -11,8 +11,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::RunSpec;
-use crate::plan::{Moment, PlanError, Setting, Step};
+use super::Plan;
+use crate::plan::{Moment, PlanError, Step, invalid_at};
 
 /// The budget ends no run before this number of [`Until::Write`]. A pass needs as many reads and writes.
 pub(crate) const LEAST_ROUNDS: u32 = 5;
@@ -39,9 +39,6 @@ pub struct Timeline {
     /// The nodes with other people's programs. No fault aims at a call of their start, whose flaws the user can't mend.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stock: Vec<String>,
-    /// True if pytest prints plain tracebacks for the failures that faults excuse. Its own reports cost as much as a start.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub plain_tracebacks: bool,
     /// The steps of the load after which the run is given up. Only the second run of a passing seed has this limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gives_up_after: Option<u64>,
@@ -117,10 +114,10 @@ impl Until {
     }
 }
 
-impl RunSpec {
+impl Plan {
     /// Puts the start of a test before all else on the timeline, and waits at most this time for its success.
     pub fn begin_with(&mut self, start: serde_json::Value, longest_ms: u64) {
-        let Some(Timeline { windows, .. }) = &mut self.timeline else { return };
+        let Some(Timeline { windows, .. }) = self.timeline_mut() else { return };
         for window in &mut *windows {
             window.from_ms += longest_ms;
             window.to_ms += longest_ms;
@@ -163,7 +160,7 @@ impl Timeline {
                     continue;
                 }
             };
-            return Err(Setting::Timeline.invalid(&format!("windows[{at}]"), problem));
+            return Err(invalid_at(format!("runner.timeline.windows[{at}]"), problem));
         }
         Ok(())
     }

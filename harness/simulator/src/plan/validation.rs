@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use shakedown_system::{ModeInfo, SystemInfo};
 use shakedown_workloads::OpenLoad;
 
-use super::{EqualTerms, Moment, PlanError, Setting};
+use super::{EqualTerms, Moment, PlanError, invalid_at};
 use crate::faults::{Kind, THERE, is_of_clients};
-use crate::plan::spec::{FaultSpec, RunSpec};
+use crate::plan::{Fault, Plan};
 use crate::simulation::host::MOST_NODES;
 
-impl RunSpec {
+impl Plan {
     /// Checks the values that do not depend on the system, and returns the first invalid one.
     pub fn validate(&self) -> Result<(), PlanError> {
         self.validate_fields()?;
@@ -18,25 +18,8 @@ impl RunSpec {
         self.validate_faults()?;
         self.search.validate()?;
         self.terms.iter().try_for_each(EqualTerms::validate)?;
-
-        if let Some(harsh) = self.harsh() {
-            harsh.validate(&self.nodes)?;
-        }
-        if self.waits.is_some() && self.origin.is_none() {
-            return Err(Setting::Waits.invalid("failover_ms", "only the runs of a system file can wait".to_owned()));
-        }
-        if let Some(timeline) = &self.timeline {
-            if self.origin.is_none() || !self.is_harsh() || self.waits.is_some() || self.deployment.open_load {
-                let problem = "expected simulated programs of a system file, without `shakedown:waits` or an open load";
-                return Err(Setting::Timeline.invalid("windows", problem.to_owned()));
-            }
-            if !timeline.windows.is_empty() && !self.search.triggers.is_empty() {
-                let problem = "expected no triggers beside windows: let a window wait for the call";
-                return Err(Setting::Timeline.invalid("windows", problem.to_owned()));
-            }
-            timeline.validate(&self.nodes)?;
-        }
-        self.values.validate()
+        self.validate_runner()?;
+        self.workload.values.validate()
     }
 
     fn validate_fields(&self) -> Result<(), PlanError> {
@@ -96,14 +79,12 @@ impl RunSpec {
             }
         }
         if self.stop_ms > self.longest_ms() {
-            let limit = if self.timeline.is_some() { "1000 hours" } else { "3600000 (an hour)" };
+            let limit = if self.timeline().is_some() { "1000 hours" } else { "3600000 (an hour)" };
             return Err(invalid_at("stop_ms", format!("found {}, expected at most {limit}", self.stop_ms)));
         }
-        for (place, value) in [
-            ("recovery_ms", self.recovery_ms),
-            ("quiet_ms", self.quiet_ms),
-            ("parameters.shakedown:ending.late_ms", self.ending.late_ms),
-        ] {
+        for (place, value) in
+            [("recovery_ms", self.recovery_ms), ("quiet_ms", self.quiet_ms), ("ending.late_ms", self.ending.late_ms)]
+        {
             if value > 3_600_000 {
                 return Err(invalid_at(place, format!("found {value}, expected at most 3600000 (an hour)")));
             }
@@ -158,7 +139,7 @@ impl RunSpec {
         }
     }
 
-    fn validate_fault(&self, place: &str, fault: &FaultSpec) -> Result<(), PlanError> {
+    fn validate_fault(&self, place: &str, fault: &Fault) -> Result<(), PlanError> {
         if fault.lasts_ms > 3_600_000 {
             let found = fault.lasts_ms;
             return Err(invalid_at(format!("{place}.lasts_ms"), format!("found {found}, expected at most 3600000")));
@@ -202,16 +183,11 @@ pub fn refusal(fault: &str, system: &SystemInfo, mode: &ModeInfo) -> Option<Stri
     Kind::named(fault)?.refusal(system, mode)
 }
 
-#[doc(hidden)]
-pub fn invalid_at(place: impl Into<String>, problem: String) -> PlanError {
-    PlanError::Nonsense { place: place.into(), problem }
-}
-
 #[cfg(test)]
 mod tests {
     use super::super::tests::{info, plan};
     use super::*;
-    use crate::plan::{Fault, FaultKind, Plan};
+    use crate::faults::FaultKind;
 
     fn refused(change: impl FnOnce(&mut Plan)) -> String {
         let mut plan = plan();
@@ -248,10 +224,9 @@ mod tests {
 
     #[test]
     fn errors_name_the_position_and_the_nearest_name() {
-        let cases: [(String, &str); 9] = [
-            (refused(|plan| plan.schema = "shakedown/plan/1".to_owned()), "schema: found \"shakedown/plan/1\""),
-            (refused(|plan| plan.mode = "logs".to_owned()), "raft-kv has no mode \"logs\"; did you mean log?"),
-            (refused(|plan| plan.defect = Some("ack-before".to_owned())), "did you mean ack-before-sync?"),
+        let cases: [(String, &str); 8] = [
+            (refused(|plan| plan.system.mode = "logs".to_owned()), "raft-kv has no mode \"logs\"; did you mean log?"),
+            (refused(|plan| plan.system.defect = Some("ack-before".to_owned())), "did you mean ack-before-sync?"),
             (refused(|plan| plan.nodes[1] = "n1".to_owned()), "nodes[1]: found \"n1\""),
             (refused(|plan| plan.healed = vec!["n1".to_owned()]), "does not guarantee recovery if only n1"),
             (refused(|plan| plan.latency_ms = [3, 1]), "latency_ms: found 3 to 1"),

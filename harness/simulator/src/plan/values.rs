@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::plan::{PlanError, Setting};
+use crate::plan::{PlanError, invalid_at};
 
 /// A request has up to two values, and must fit into a line of the clients' protocol.
 const MOST_BYTES: u32 = 4 << 20;
@@ -43,7 +43,7 @@ impl Values {
 
     pub(crate) fn validate(&self) -> Result<(), PlanError> {
         if self.size_limit() > MOST_BYTES {
-            return Err(Setting::Values.invalid("most_bytes", format!("expected at most {MOST_BYTES}")));
+            return Err(invalid_at("workload.values.most_bytes", format!("expected at most {MOST_BYTES}")));
         }
         Ok(())
     }

@@ -20,8 +20,7 @@ use shakedown_checkers::history::{Event, EventType, HistoryBuilder, Process};
 use shakedown_workloads::Workload;
 use tokio::sync::Notify;
 
-use crate::plan::PlanError;
-use crate::plan::spec::RunSpec;
+use crate::plan::{Plan, PlanError};
 use crate::run::untyped::{AnyClient, Planned};
 use crate::simulation::host::{Host, host_context};
 use agenda::Agenda;
@@ -137,17 +136,15 @@ impl Shared {
         }
     }
 
-    pub(crate) fn of_simulation(spec: &RunSpec, holds: Holds) -> Shared {
+    pub(crate) fn of_simulation(spec: &Plan, holds: Holds) -> Shared {
         let shared = Shared::new(spec.clients.len() as u32, spec.stop_ms).with_open_load(spec.deployment.open_load);
         let repeatable = match &spec.ending.repeats[..] {
             [] => Repeatable::None,
             functions => Repeatable::Duplicates(functions.to_vec()),
         };
         let shared = Shared { holds, probes: spec.probes(), ..shared }.with_repeats(repeatable);
-        match spec.harsh() {
-            Some(harsh) => Shared { not_before_ms: harsh.not_before_ms.clone(), skips_idle_time: true, ..shared },
-            None => shared,
-        }
+        let not_before_ms = spec.harsh().map(|harsh| harsh.not_before_ms.clone()).unwrap_or_default();
+        Shared { not_before_ms, skips_idle_time: spec.machines().is_some(), ..shared }
     }
 
     pub fn with_open_load(self, has_open_load: bool) -> Shared {
@@ -254,7 +251,7 @@ pub struct Step {
 }
 
 /// The steps of each client of a plan.
-pub fn steps_of<W: Workload>(spec: &RunSpec) -> Result<Vec<Vec<Step>>, PlanError> {
+pub fn steps_of<W: Workload>(spec: &Plan) -> Result<Vec<Vec<Step>>, PlanError> {
     let clients = spec.operations_of::<W::Planned>()?.into_iter().zip(&spec.clients).map(|(operations, client)| {
         let steps = operations.into_iter().zip(&client.operations).map(|((after_ms, operation), step)| Step {
             after_ms,

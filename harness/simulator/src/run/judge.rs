@@ -22,9 +22,8 @@ use shakedown_system::ModeInfo;
 use shakedown_workloads::set::WRITES_KEPT;
 use shakedown_workloads::{Check, Workload};
 
-use crate::faults::{AnyFault, Kind};
-use crate::plan::Plan;
-use crate::plan::spec::{FaultSpec, RunSpec};
+use crate::faults::{FaultKind, Kind};
+use crate::plan::{Fault, Plan};
 use crate::run::ending::Overdue;
 use crate::run::runner::{Execution, Finding, WARNINGS};
 
@@ -52,29 +51,9 @@ const PRECURSORS: [&str; 9] = [
     "features-known",
 ];
 
-/// Judges the execution of a plan.
-///
-/// # Panics
-/// If the plan is malformed.
-pub fn judge<W: Workload>(plan: &Plan, mode: &ModeInfo, workload: &W, execution: &Execution) -> RunRecord {
-    let spec = RunSpec::decode(plan).expect("the plan has been run");
-    judge_hashed(&spec, plan.content_hash(), mode, workload, execution)
-}
-
-/// Like [`judge`], for checks that belong to no [`Workload`].
-pub fn judge_by(
-    spec: &RunSpec,
-    plan_hash: String,
-    mode: &ModeInfo,
-    checks: &[Check],
-    execution: &Execution,
-) -> RunRecord {
-    record(spec, plan_hash, mode, Judgement::of(checks, execution, &BUDGET), &[], execution)
-}
-
-/// Like [`judge`], for a caller that has decoded the plan and knows [`Plan::content_hash`].
-pub fn judge_hashed<W: Workload>(
-    spec: &RunSpec,
+/// Judges the execution of a plan. Its callers know the [`Plan::content_hash`] already.
+pub fn judge<W: Workload>(
+    spec: &Plan,
     plan_hash: String,
     mode: &ModeInfo,
     workload: &W,
@@ -91,13 +70,18 @@ pub fn judge_hashed<W: Workload>(
     record(spec, plan_hash, mode, judged, &figures, execution)
 }
 
+/// Like [`judge`], for checks that belong to no [`Workload`].
+pub fn judge_by(spec: &Plan, plan_hash: String, mode: &ModeInfo, checks: &[Check], execution: &Execution) -> RunRecord {
+    record(spec, plan_hash, mode, Judgement::of(checks, execution, &BUDGET), &[], execution)
+}
+
 pub(crate) fn checks_of<W: Workload>(mode: &ModeInfo, workload: &W) -> Vec<Check> {
     if mode.repeats { workload.checks_with_repeats() } else { workload.checks() }
 }
 
 /// Builds the record of a run, independently of the workload's type.
 fn record(
-    spec: &RunSpec,
+    spec: &Plan,
     plan_hash: String,
     mode: &ModeInfo,
     mut judged: Judgement,
@@ -121,11 +105,11 @@ fn record(
         schema: RUN_SCHEMA.to_owned(),
         replay: ReplayCommand::new(run.as_ref()).to_string(),
         run,
-        system: spec.system.clone(),
-        mode: spec.mode.clone(),
-        workload: spec.workload.clone(),
+        system: spec.system.name.clone(),
+        mode: spec.system.mode.clone(),
+        workload: spec.workload.name.clone(),
         seed: spec.seed,
-        defect: spec.defect.clone(),
+        defect: spec.system.defect.clone(),
         planted_bug: None,
         verdict,
         claims,
@@ -162,14 +146,14 @@ fn record(
 }
 
 /// The kinds of the faults that have begun, although the mode promises nothing under them.
-fn excluded_faults(spec: &RunSpec, mode: &ModeInfo, execution: &Execution) -> impl Iterator<Item = Kind> {
-    let is_excluded = |fault: &&FaultSpec| match (&fault.fault, mode.drift_bound) {
-        (AnyFault::ClockDrift(drift), Some(bound)) => drift.rate < 1.0 - bound || drift.rate > 1.0 + bound,
-        (AnyFault::ClockFreeze(_), Some(_)) => true,
+fn excluded_faults(spec: &Plan, mode: &ModeInfo, execution: &Execution) -> impl Iterator<Item = Kind> {
+    let is_excluded = |fault: &&Fault| match (&fault.fault, mode.drift_bound) {
+        (FaultKind::ClockDrift(drift), Some(bound)) => drift.rate < 1.0 - bound || drift.rate > 1.0 + bound,
+        (FaultKind::ClockFreeze(_), Some(_)) => true,
         _ => fault.kind().is_in(&mode.excludes),
     };
-    let has_begun = |fault: &&FaultSpec| execution.faults.iter().any(|it| it.id == fault.id && it.began.is_some());
-    spec.faults.iter().filter(is_excluded).filter(has_begun).map(FaultSpec::kind)
+    let has_begun = |fault: &&Fault| execution.faults.iter().any(|it| it.id == fault.id && it.began.is_some());
+    spec.faults.iter().filter(is_excluded).filter(has_begun).map(Fault::kind)
 }
 
 /// All anomalies. Those that break a claim come first.
@@ -299,8 +283,12 @@ struct Judgement {
 impl Judgement {
     /// Spends little on the levels that a passing run does not claim, because their search can cost as much as forty
     /// runs. Real runs, comparisons and the plans of earlier releases, get the whole budget.
-    fn of_claims(spec: &RunSpec, mode: &ModeInfo, checks: &[Check], execution: &Execution) -> Judgement {
-        if spec.ending.reads_first && spec.origin.is_none() && !spec.deployment.open_load && !mode.claims.is_empty() {
+    fn of_claims(spec: &Plan, mode: &ModeInfo, checks: &[Check], execution: &Execution) -> Judgement {
+        if !spec.ending.probes_first
+            && spec.system.file.is_none()
+            && !spec.deployment.open_load
+            && !mode.claims.is_empty()
+        {
             let quick = Judgement::of(checks, execution, &QUICK_BUDGET);
             if mode.claims.iter().all(|claim| quick.verdict(*claim, execution) == Verdict::Valid) {
                 return quick;

@@ -9,9 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use rustc_hash::FxHashMap;
 use shakedown_record::FaultRecord;
 
-use crate::faults::{Cluster, DiskFault, Impact, LinkRule, Tag};
-use crate::plan::spec::{FaultSpec, RunSpec};
-use crate::plan::{Fault, Hit, LASTING_MS, Moment, Region};
+use crate::faults::{Cluster, DiskFault, Effect, LinkRule, Tag};
+use crate::plan::{Fault, Hit, LASTING_MS, Moment, Plan, Region};
 use crate::simulation::host::Host;
 
 mod action;
@@ -89,7 +88,7 @@ pub struct Nemesis {
 }
 
 struct ActiveFault {
-    spec: FaultSpec,
+    spec: Fault,
     /// The start time of the fault, once known.
     due: Option<u64>,
     /// The node on which the triggering event occurred.
@@ -100,7 +99,7 @@ struct ActiveFault {
     ended: Option<u64>,
     ended_between_steps: bool,
     /// The effect, while it lasts.
-    effect: Option<Impact>,
+    effect: Option<Effect>,
     /// The nodes that are down, suspended, or have a faulty clock or disk because of this fault.
     held: Vec<Host>,
     /// Processes that exited because of this fault.
@@ -113,7 +112,7 @@ struct ActiveFault {
 }
 
 impl ActiveFault {
-    fn waiting(spec: &FaultSpec, cluster: &Cluster) -> ActiveFault {
+    fn waiting(spec: &Fault, cluster: &Cluster) -> ActiveFault {
         ActiveFault {
             due: match spec.begins {
                 Moment::At { at_ms } => Some(at_ms),
@@ -136,7 +135,7 @@ impl ActiveFault {
     }
 
     fn is_steady_pause(&self) -> bool {
-        matches!(self.effect, Some(Impact::Pause { rhythm_ms: None, .. }))
+        matches!(self.effect, Some(Effect::Pause { rhythm_ms: None, .. }))
     }
 
     /// The earliest time at which the fault begins, acts or ends. `None` if it has ended, or waits for an event.
@@ -151,27 +150,21 @@ impl ActiveFault {
 }
 
 impl Nemesis {
-    pub fn of(spec: &RunSpec) -> Nemesis {
+    pub fn of(spec: &Plan) -> Nemesis {
         let timetable = spec
-            .waits
+            .waits()
             .map(|waits| Timetable::new(waits, spec.stop_ms, spec.recovery_ms).with_triggers(&spec.search.triggers));
         let held = HeldMessages::new(&spec.search.releases, spec.deployment.timeout_factor);
         let hits = Hits::new(&spec.nodes, &spec.search.hits);
-        let windows = spec.timeline.as_ref().map(|timeline| Windows::new(timeline, spec.stop_ms));
+        let windows = spec.timeline().map(|timeline| Windows::new(timeline, spec.stop_ms));
 
-        let plain = Nemesis::with_faults(&spec.nodes, spec.clients_are_apart(), &spec.faults);
+        let plain = Nemesis::new(&spec.nodes, spec.clients_are_apart(), &spec.faults);
         Nemesis { timetable, windows, held, hits, ..plain }
             .with_regional_clients(spec.deployment.regions.iter().map(Region::clients))
             .with_timeout_factor(spec.deployment.timeout_factor)
     }
 
-    /// A nemesis for faults of the released kinds.
-    pub fn new(nodes: &[String], clients_are_apart: bool, faults: &[Fault]) -> Nemesis {
-        let faults: Vec<FaultSpec> = faults.iter().map(FaultSpec::unrefined).collect();
-        Nemesis::with_faults(nodes, clients_are_apart, &faults)
-    }
-
-    fn with_faults(nodes: &[String], clients_are_apart: bool, faults: &[FaultSpec]) -> Nemesis {
+    pub(crate) fn new(nodes: &[String], clients_are_apart: bool, faults: &[Fault]) -> Nemesis {
         let cluster = Cluster { nodes: nodes.to_vec(), clients_are_apart, holders: BTreeMap::new(), there: None };
 
         let mut triggered: FxHashMap<String, Vec<usize>> = FxHashMap::default();
@@ -349,7 +342,7 @@ impl Nemesis {
             return actions;
         }
         for at in 0..self.faults.len() {
-            let FaultSpec { begins, lasts_ms, .. } = &self.faults[at].spec;
+            let Fault { begins, lasts_ms, .. } = &self.faults[at].spec;
             let is_over = *lasts_ms == 0;
             if matches!(begins, Moment::On { plus_ms: 0, .. }) && self.is_due(at) {
                 self.begin(at, &mut actions);
@@ -465,7 +458,7 @@ impl Nemesis {
         // A paused process sees the error only when it continues.
         let resumed = if is_disk_error { self.resumed[node] } else { 0 };
         let explains = |fault: &ActiveFault| {
-            let Impact::Disk { fault: what, .. } = fault.spec.fault.begin(&self.cluster) else { return false };
+            let Effect::Disk { fault: what, .. } = fault.spec.fault.begin(&self.cluster) else { return false };
             let until = fault.ended.map(|ended| ended.max(resumed) + AFTERMATH_MS * self.timeout_factor);
             fault.disk_effects_on.contains(&node)
                 && match what {

@@ -54,8 +54,7 @@ use shakedown_system::System;
 use shakedown_workloads::{Invoke, Workload};
 
 use crate::faults::CLIENTS;
-use crate::plan::spec::{Details, RunSpec};
-use crate::plan::{Plan, PlanError};
+use crate::plan::{Details, Plan, PlanError};
 use crate::run::clients::{Holds, Shared, Step, steps_of};
 use crate::run::ending::FinalState;
 use crate::run::nemesis::Nemesis;
@@ -108,14 +107,13 @@ where
     S::Client: Invoke<W>,
 {
     let options = Options { plan_hash: &plan.content_hash(), traces: None, depth: None, has_spans: true };
-    let spec = RunSpec::decode(plan)?;
-    run_with(&spec, workload, FinalState::default(), system, &Supervisor::default(), options)
+    run_with(plan, workload, FinalState::default(), system, &Supervisor::default(), options)
 }
 
-/// Like [`run`], for a decoded plan and with options. The final reads are repeated until they satisfy `state`, or their
+/// Like [`run`], with options. The final reads are repeated until they satisfy `state`, or their
 /// time runs out.
 pub fn run_with<S, W>(
-    spec: &RunSpec,
+    spec: &Plan,
     workload: &W,
     state: FinalState,
     system: S,
@@ -142,7 +140,7 @@ where
 
 /// Executes a plan, independently of the types of system and workload.
 fn execute(
-    spec: &RunSpec,
+    spec: &Plan,
     load: Load,
     limits: PhaseLimits,
     cluster: &Rc<dyn Cluster>,

@@ -13,9 +13,8 @@ use super::load::DrawnLoad;
 use super::schedule::Turn;
 use super::swarm::pick;
 use super::{FaultSchedule, Scenario, USUAL_CLIENTS, USUAL_STOP_MS, regions};
-use crate::faults::{AnyFault, GracefulStop, Group, Kind, Tag};
-use crate::plan::spec::{Details, FaultSpec, RunSpec};
-use crate::plan::{LASTING_MS, Moment, Regions, ServerBuild};
+use crate::faults::{FaultKind, GracefulStop, Group, Kind, Tag};
+use crate::plan::{Details, Fault, LASTING_MS, Moment, Plan, Regions, ServerBuild, SystemPlan, WorkloadPlan};
 use crate::simulation::chance::Seed;
 use crate::simulation::scheduling::schedules::Schedules;
 use crate::simulation::trace::usage::Usage;
@@ -46,7 +45,7 @@ pub struct Profile {
     pub has_fixed_addresses: bool,
     pub fails_accepts: bool,
     pub sync_may_lose_name: bool,
-    /// See [`EndingSpec::repeats`](crate::plan::spec::EndingSpec::repeats).
+    /// See [`EndingPlan::repeats`](crate::plan::EndingPlan::repeats).
     pub repeatable: Vec<String>,
     /// The switches of a built-in system.
     pub switches: &'static [Switch],
@@ -63,7 +62,7 @@ impl Profile {
     }
 
     /// Puts a plan into the regions, after it was drawn without them.
-    pub fn placed(&self, mut plan: RunSpec) -> RunSpec {
+    pub fn placed(&self, mut plan: Plan) -> Plan {
         if let Some(regions) = &self.regions {
             plan.deployment = regions.place(&plan.nodes);
             regions::cut_off(&mut plan, regions.nodes());
@@ -75,7 +74,7 @@ impl Profile {
 impl Scenario {
     /// Like [`Scenario::plan`], in the typed form.
     #[doc(hidden)]
-    pub fn draw<W: Workload>(&self, workload: &W, seed: u64, system: &SystemInfo, profile: &Profile) -> RunSpec {
+    pub fn draw<W: Workload>(&self, workload: &W, seed: u64, system: &SystemInfo, profile: &Profile) -> Plan {
         // The caller reports an unknown mode when it checks the plan against the system.
         let mode = system.mode(&self.mode).unwrap_or(&system.modes[0]);
         let mut generator = Generator {
@@ -90,7 +89,7 @@ impl Scenario {
         };
         generator.prepare(workload.name());
 
-        RunSpec { name: self.run_name(workload.name(), seed), ..generator.plan(generator.load(workload)) }
+        Plan { name: self.run_name(workload.name(), seed), ..generator.plan(generator.load(workload)) }
     }
 }
 
@@ -157,19 +156,15 @@ impl Generator<'_> {
         }
     }
 
-    fn plan(&self, load: DrawnLoad) -> RunSpec {
-        let mut plan = RunSpec {
-            system: self.scenario.system.clone(),
-            mode: self.scenario.mode.clone(),
-            defect: self.scenario.defect.clone(),
-            workload: load.workload.to_owned(),
-            workload_parameters: load.parameters,
+    fn plan(&self, load: DrawnLoad) -> Plan {
+        let mut plan = Plan {
+            system: SystemPlan { servers: self.profile.servers.clone(), ..self.scenario.system_plan() },
+            workload: WorkloadPlan::new(load.workload, load.parameters),
             clients: load.clients,
             stop_ms: self.scenario.stop_ms,
             recovery_ms: self.profile.recovery.map_or(5_000, |time| time.as_millis().min(LASTING_MS.into()) as u64),
             quiet_ms: self.profile.idle.map_or(800, |time| (time.as_millis() as u64).max(1)),
-            servers: self.profile.servers.clone(),
-            ..RunSpec::new(self.number, [&self.nodes[..], &self.mode.stand_ins].concat())
+            ..Plan::new(self.number, [&self.nodes[..], &self.mode.stand_ins].concat())
         };
         self.draw_environment(&mut plan);
         if let Some(regions) = &self.profile.regions {
@@ -188,12 +183,12 @@ impl Generator<'_> {
             self.add_harshness(&mut plan, style);
         }
         add_pauses_to_grace(&mut plan.faults);
-        plan.details = self.details(&plan.faults);
+        plan.set_details(self.details(&plan.faults));
         plan.ending.ends_delays = plan.faults.iter().any(|fault| fault.kind().group() == Group::Network);
         plan
     }
 
-    fn add_usual_faults(&self, plan: &mut RunSpec) {
+    fn add_usual_faults(&self, plan: &mut Plan) {
         self.add_schedule(plan);
         self.add_twins(plan);
         self.add_faults_of_stand_ins(plan);
@@ -206,23 +201,23 @@ impl Generator<'_> {
         }
     }
 
-    fn add_graceful_stop(&self, plan: &mut RunSpec) {
+    fn add_graceful_stop(&self, plan: &mut Plan) {
         let Some(grace) = self.profile.grace else { return };
-        let fault = AnyFault::GracefulStop(GracefulStop { nodes: self.nodes.clone() });
+        let fault = FaultKind::GracefulStop(GracefulStop { nodes: self.nodes.clone() });
         let seed = Seed(self.number).below("sigterm");
 
         // The clients are busy then, and an open load admits faults.
         let at_ms = seed.stream("when").random_range(plan.stop_ms / 4..=plan.stop_ms / 3);
         let lasts_ms = grace.as_millis().clamp(1, LONGEST_GRACE.as_millis()) as u64;
-        plan.add_faults([FaultSpec::new(0, seed.0, Moment::At { at_ms }, lasts_ms, fault)]);
+        plan.add_faults([Fault::new(0, seed.0, Moment::At { at_ms }, lasts_ms, fault)]);
         plan.ending.patient = true;
     }
 
     /// Each detail is on in half of the plans whose faults it affects, because it replaces a behaviour that exposes
     /// other bugs.
-    fn details(&self, faults: &[FaultSpec]) -> Details {
+    fn details(&self, faults: &[Fault]) -> Details {
         let seed = if self.profile.usage.is_some() { Seed(self.number) } else { self.seed };
-        let kinds: Vec<Kind> = faults.iter().map(FaultSpec::kind).collect();
+        let kinds: Vec<Kind> = faults.iter().map(Fault::kind).collect();
         let is_on = |detail: &str| seed.stream(detail).random_bool(0.5);
 
         Details {
@@ -235,11 +230,11 @@ impl Generator<'_> {
 }
 
 /// A process can't react to SIGTERM while it is paused. Killing it then would test only the kill.
-fn add_pauses_to_grace(faults: &mut [FaultSpec]) {
+fn add_pauses_to_grace(faults: &mut [Fault]) {
     let Some(stop) = faults.iter().position(|fault| fault.kind() == Kind::GracefulStop) else { return };
-    let FaultSpec { begins: Moment::At { at_ms: signal_ms }, lasts_ms: grace_ms, .. } = faults[stop] else { return };
+    let Fault { begins: Moment::At { at_ms: signal_ms }, lasts_ms: grace_ms, .. } = faults[stop] else { return };
 
-    let may_overlap = |pause: &&FaultSpec| match pause.begins {
+    let may_overlap = |pause: &&Fault| match pause.begins {
         Moment::At { at_ms } => at_ms < signal_ms + grace_ms && signal_ms < at_ms + pause.lasts_ms,
         Moment::On { .. } => true,
     };
@@ -262,11 +257,12 @@ mod tests {
 
         for seed in 0..32 {
             let plan = scenario.draw(&shakedown_workloads::Kv::default(), seed, &system, &profile);
-            assert_eq!(RunSpec::of(&plan.clone().encode()).unwrap(), plan);
+            plan.validate().unwrap();
+            assert_eq!(Plan::from_json(serde_json::json!(plan)).unwrap(), plan);
             assert_eq!(plan.faults.is_empty() && plan.search.triggers.is_empty(), seed % 16 == 9);
 
             let of_disks = plan.faults.iter().filter(|fault| fault.kind().needs(Need::SimulatedDisk));
-            assert!(of_disks.flat_map(FaultSpec::names).all(|name| name != "db"), "seed {seed}");
+            assert!(of_disks.flat_map(Fault::names).all(|name| name != "db"), "seed {seed}");
         }
     }
 }

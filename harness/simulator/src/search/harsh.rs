@@ -20,9 +20,8 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_system::Recovery;
 
 use super::{Generator, OPERATIONS_PER_SECOND, Scenario};
-use crate::faults::{AnyFault, CLIENTS, Draw, Focus, Kind, Partition};
-use crate::plan::LASTING_MS;
-use crate::plan::spec::{DiskSpec, EngineSpec, Harsh, RunSpec};
+use crate::faults::{CLIENTS, Draw, FaultKind, Focus, Kind, Partition};
+use crate::plan::{Harsh, LASTING_MS, Plan, Runner};
 use crate::simulation::chance::Seed;
 use crate::simulation::network::kernel::LONGEST_TIMEOUT_MS;
 use crate::simulation::scheduling::choices::{Chance, ChoiceKind};
@@ -81,11 +80,12 @@ impl Generator<'_> {
     }
 
     /// Selects the harsh engine, with its choices and the pace of the clients.
-    pub fn add_harshness(&self, plan: &mut RunSpec, style: Style) {
+    pub fn add_harshness(&self, plan: &mut Plan, style: Style) {
         let seed = Seed(plan.seed).below("harsh");
-        let mut harsh = Harsh { chances: self.chances(style, &mut seed.stream("chances")), ..Harsh::default() };
-        harsh.chances.extend(self.chances_of_results(plan, &mut seed.stream("results")));
-        harsh.disk = Some(DiskSpec { sync_keeps_name: !self.profile.sync_may_lose_name, ..DiskSpec::USUAL });
+        let mut harsh = Harsh::default();
+        harsh.machines.chances = self.chances(style, &mut seed.stream("chances"));
+        harsh.machines.chances.extend(self.chances_of_results(plan, &mut seed.stream("results")));
+        harsh.machines.disk.sync_keeps_name = !self.profile.sync_may_lose_name;
         if !self.has_open_load {
             harsh.not_before_ms = waves(plan, &self.scenario, style, &mut seed.stream("waves"));
         }
@@ -104,7 +104,7 @@ impl Generator<'_> {
         }
 
         plan.recovery_ms = self.recovery_ms(plan);
-        plan.engine = EngineSpec::Harsh(harsh);
+        plan.runner = Runner::Harsh(harsh);
         self.complete_ending(plan);
     }
 
@@ -128,7 +128,7 @@ impl Generator<'_> {
     }
 
     /// The choices among the results of calls, each in a share of the plans in which it can occur.
-    fn chances_of_results(&self, plan: &RunSpec, random: &mut Xoshiro256PlusPlus) -> Vec<Chance> {
+    fn chances_of_results(&self, plan: &Plan, random: &mut Xoshiro256PlusPlus) -> Vec<Chance> {
         let has_faults = !plan.faults.is_empty() && !self.has_open_load;
         let fills_disk = plan.faults.iter().any(|fault| fault.kind() == Kind::DiskFull);
         let may_cut_clients = has_faults && !self.felt(&[Kind::Partition]).is_empty();
@@ -152,7 +152,7 @@ impl Generator<'_> {
     }
 
     /// After an outage, TCP may wait for as long again before it retransmits. The service's own time begins then.
-    fn recovery_ms(&self, plan: &RunSpec) -> u64 {
+    fn recovery_ms(&self, plan: &Plan) -> u64 {
         let own = match self.profile.recovery {
             Some(own) => own,
             // Such a system may use up the whole time in every run, so it gets more only after long outages.
@@ -184,11 +184,11 @@ impl Generator<'_> {
     }
 
     /// Draws a fault of one node. A partition separates it from hosts with which it talks.
-    fn fault_of(&self, node: &String, kind: Kind, chance: &mut Xoshiro256PlusPlus) -> AnyFault {
+    fn fault_of(&self, node: &String, kind: Kind, chance: &mut Xoshiro256PlusPlus) -> FaultKind {
         let has_partners = self.usage().peers || !self.mode.stand_ins.is_empty();
         let has_clients = !self.mode.stand_ins.contains(node);
         if kind == Kind::Partition && has_clients && (!has_partners || chance.random_ratio(1, 5)) {
-            return AnyFault::Partition(Partition { sides: vec![vec![node.clone()], vec![CLIENTS.to_owned()]] });
+            return FaultKind::Partition(Partition { sides: vec![vec![node.clone()], vec![CLIENTS.to_owned()]] });
         }
 
         let nodes = std::slice::from_ref(node);
@@ -198,7 +198,7 @@ impl Generator<'_> {
 }
 
 /// The earliest times of the operations. Within a wave they follow each other closely, so that they overlap.
-fn waves(plan: &RunSpec, scenario: &Scenario, style: Style, chance: &mut Xoshiro256PlusPlus) -> Vec<u64> {
+fn waves(plan: &Plan, scenario: &Scenario, style: Style, chance: &mut Xoshiro256PlusPlus) -> Vec<u64> {
     let operations = plan.clients.iter().map(|client| client.operations.len() as u64).max().unwrap_or(0);
     let all_ms = plan.stop_ms.min(scenario.operations_per_client() as u64 * 1_000 / OPERATIONS_PER_SECOND);
     let size = if matches!(style, Style::Lockstep { .. }) { 1 } else { chance.random_range(2..=8) };

@@ -5,7 +5,7 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_system::ModeInfo;
 
 use super::{Generator, Scenario};
-use crate::faults::{Group, Kind, Need, Runner, Tag};
+use crate::faults::{Group, Injector, Kind, Need, Tag};
 
 /// The additional weight of clock faults in modes that rely on clocks.
 const CLOCK_WEIGHT: usize = 3;
@@ -73,7 +73,7 @@ fn is_excluded(kind: Kind, mode: &ModeInfo) -> bool {
 
 fn can_meet(kind: Kind, mode: &ModeInfo) -> bool {
     let is_offered = !kind.needs(Need::Operator) || kind.is_in(mode.operator);
-    is_offered && kind.runs_in(Runner::Simulation) && !kind.needs(Need::Signals) && !kind.is_in(&mode.never_meets)
+    is_offered && kind.runs_in(Injector::Simulation) && !kind.needs(Need::Signals) && !kind.is_in(&mode.never_meets)
 }
 
 fn suits_load(kind: Kind, mode: &ModeInfo, has_open_load: bool) -> bool {

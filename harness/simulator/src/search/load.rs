@@ -7,8 +7,7 @@ use shakedown_workloads::{OpenLoad, Workload};
 
 use super::swarm::Intensity;
 use super::{Generator, operations_stream};
-use crate::plan::spec::RunSpec;
-use crate::plan::{ClientPlan, Step};
+use crate::plan::{ClientPlan, Plan, Step};
 
 /// A hold is too short for more distinct reads.
 const MOST_READS: usize = 64;
@@ -24,7 +23,7 @@ pub(super) struct DrawnLoad {
 impl Generator<'_> {
     /// During a hold, clients invoke the final reads that the workload also plans amid faults. Any other one may rely on
     /// a healed cluster.
-    pub fn fill_holds(&self, plan: &mut RunSpec, final_reads: Vec<Json>) {
+    pub fn fill_holds(&self, plan: &mut Plan, final_reads: Vec<Json>) {
         if self.scenario.operations.is_some() || plan.search.holds.is_empty() {
             return plan.remove_holds();
         }

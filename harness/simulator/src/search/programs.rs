@@ -15,8 +15,8 @@ use rand::RngExt;
 use shakedown_workloads::Workload;
 
 use super::{Scenario, pick};
-use crate::faults::{Kind, Runner};
-use crate::plan::spec::{DiskSpec, EngineSpec, Harsh, Offer, RunSpec, SwitchSpec, Timeline};
+use crate::faults::{Injector, Kind};
+use crate::plan::{DiskSpec, Machines, Offer, Plan, Runner, SimulatedPrograms, SwitchSpec, Timeline};
 use crate::simulation::chance::Seed;
 use crate::simulation::scheduling::choices::{Chance, ChoiceKind};
 use episodes::Episodes;
@@ -107,20 +107,20 @@ pub fn is_simulated(kind: Kind) -> bool {
     match kind {
         Kind::ClockDrift | Kind::ClockFreeze | Kind::LateMessage | Kind::Stall | Kind::Reset => true,
         Kind::Rot | Kind::Truncate => false,
-        _ => kind.runs_in(Runner::Processes),
+        _ => kind.runs_in(Injector::Processes),
     }
 }
 
 impl Programs {
     /// Adds the faults and the operations to a plan that has its seed, its nodes and the times of its ending.
-    pub fn draw<W: Workload>(&self, plan: &mut RunSpec, scenario: &Scenario, workload: &W) {
+    pub fn draw<W: Workload>(&self, plan: &mut Plan, scenario: &Scenario, workload: &W) {
         let workload = workload.varied(&mut Seed(plan.seed).stream("workload"));
-        plan.workload = workload.name().to_owned();
-        plan.workload_parameters = workload.parameters();
+        plan.workload.name = workload.name().to_owned();
+        plan.workload.parameters = workload.parameters();
         self.draw_with(plan, scenario, &workload);
     }
 
-    fn draw_with(&self, plan: &mut RunSpec, scenario: &Scenario, supply: &dyn Supply) {
+    fn draw_with(&self, plan: &mut Plan, scenario: &Scenario, supply: &dyn Supply) {
         let seed = Seed(plan.seed);
         let clients = self.clients.or(self.faults.is_empty().then_some(scenario.clients));
         let style = Style::draw(self, plan.seed, clients);
@@ -134,54 +134,55 @@ impl Programs {
         let operations = scenario.operations.unwrap_or(0) as u64 * u64::from(style.clients);
         let budget = scenario.stop_ms * STEPS_PER_SECOND / 1_000 + operations * STEPS_PER_OPERATION;
         let leader_ms = if style.aims_at_leader { AIMING_LEADER_MS } else { IDLE_LEADER_MS };
-        plan.timeline = Some(Timeline {
+        let timeline = Timeline {
             windows: script.windows,
             budget: Some(budget),
             leader_ms,
             spares_unsynced: self.spares_unsynced,
             with_data: self.with_data.clone(),
             stock: self.stock.clone(),
-            plain_tracebacks: self.load != Load::Requests,
             gives_up_after: None,
-        });
-        plan.values.offer = self.has_sizes.then(|| Offer {
+        };
+        plan.workload.values.offer = self.has_sizes.then(|| Offer {
             most_bytes: style.most_bytes,
             deletes: self.may_delete && seed.stream("has deletes").random_bool(SHARE_WITH_DELETES),
         });
 
         plan.latency_ms = [1, seed.stream("latency").random_range(1..=3)];
         draw_machines(plan, self.disk);
+        plan.edit_programs(|programs| programs.timeline = Some(timeline));
         draw_preemptions(plan, if style.is_crowded { 1.0 } else { 0.7 });
         if style.switches {
-            plan.edit_harsh(|harsh| {
-                harsh.cpus = harsh.cpus.max(Some(2));
-                harsh.switches = Some(SwitchSpec { longest_ms: LONGEST_PARK_MS, sites: None, mappings: true });
+            plan.edit_programs(|programs| {
+                programs.cpus = programs.cpus.max(Some(2));
+                programs.switches = Some(SwitchSpec { longest_ms: LONGEST_PARK_MS, sites: None, mappings: true });
             });
         }
     }
 }
 
-fn draw_machines(plan: &mut RunSpec, disk: DiskSpec) {
+fn draw_machines(plan: &mut Plan, disk: DiskSpec) {
     let cpus = pick(&CPUS, &mut Seed(plan.seed).stream("cpus"));
-    plan.engine = EngineSpec::Harsh(Harsh { cpus: Some(cpus), disk: Some(disk), ..Harsh::default() });
+    let machines = Machines { disk, ..Machines::default() };
+    plan.runner = Runner::Programs(SimulatedPrograms { machines, cpus: Some(cpus), ..SimulatedPrograms::default() });
     plan.sync_ms = [1, pick(&[1, 3, 8], &mut Seed(plan.seed).stream("syncs"))];
 }
 
 /// Only a share of the plans has preemptions, because these can also hide a bug.
-fn draw_preemptions(plan: &mut RunSpec, share: f64) {
+fn draw_preemptions(plan: &mut Plan, share: f64) {
     let random = &mut Seed(plan.seed).stream("programs");
     if random.random_bool(share) {
         let percent = pick(&[1, 3, MOST_PERCENT], random);
         let wait_ms = [0, pick(&[0, 2, LONGEST_WAIT_MS], random)];
-        plan.edit_harsh(|harsh| {
-            harsh.chances.push(Chance { kind: ChoiceKind::Preemption, percent, after: None, wait_ms })
+        plan.edit_machines(|machines| {
+            machines.chances.push(Chance { kind: ChoiceKind::Preemption, percent, after: None, wait_ms })
         });
     }
 }
 
 /// A program makes many calls for each request, so more or longer preemptions would make it miss its deadlines.
-pub fn limit_preemptions(harsh: &mut Harsh) {
-    for chance in &mut harsh.chances {
+pub fn limit_preemptions(machines: &mut Machines) {
+    for chance in &mut machines.chances {
         chance.percent = chance.percent.min(MOST_PERCENT);
         chance.wait_ms = [0, chance.wait_ms[1].min(LONGEST_WAIT_MS)];
     }

@@ -3,16 +3,15 @@
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
-use crate::faults::{AnyFault, is_of_clients};
-use crate::plan::spec::RunSpec;
-use crate::plan::{LASTING_MS, Region};
+use crate::faults::{FaultKind, is_of_clients};
+use crate::plan::{LASTING_MS, Plan, Region};
 use crate::simulation::chance::Seed;
 
 /// Makes half of the partitions between nodes cut off one region with its clients. The first `own` nodes are those of
 /// the system itself.
 ///
-/// Partitions of a role or a stand-in keep their target. So do lasting ones, which must match [`RunSpec::healed`].
-pub fn cut_off(plan: &mut RunSpec, own: usize) {
+/// Partitions of a role or a stand-in keep their target. So do lasting ones, which must match [`Plan::healed`].
+pub fn cut_off(plan: &mut Plan, own: usize) {
     let regions = &plan.deployment.regions;
     let populated: Vec<&Region> = regions.iter().filter(|region| !region.nodes.is_empty()).collect();
     if populated.len() < 2 {
@@ -22,7 +21,7 @@ pub fn cut_off(plan: &mut RunSpec, own: usize) {
     let hosts = |region: &Region| [&region.nodes[..], &[region.clients()]].concat();
     let is_plain = |name: &String| plan.nodes[..own].contains(name) || is_of_clients(name);
     for fault in plan.faults.iter_mut().filter(|fault| fault.lasts_ms < LASTING_MS) {
-        let AnyFault::Partition(partition) = &mut fault.fault else { continue };
+        let FaultKind::Partition(partition) = &mut fault.fault else { continue };
         let mut chance = Seed(fault.seed).stream("region");
         if partition.sides.iter().flatten().all(is_plain) && chance.random_bool(0.5) {
             let lost = *populated.choose(&mut chance).expect("there are two regions");

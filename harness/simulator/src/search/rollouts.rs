@@ -19,10 +19,8 @@ use shakedown_system::{ModeInfo, SystemInfo};
 use shakedown_workloads::OpenLoad;
 
 use super::{Generator, Scenario};
-use crate::faults::{AnyFault, Flag, Reconfigure, Release, Remove, Rollback, Tag, Upgrade};
-use crate::plan::Moment;
-use crate::plan::spec::FaultSpec;
-use crate::plan::spec::RunSpec;
+use crate::faults::{FaultKind, Flag, Reconfigure, Release, Remove, Rollback, Tag, Upgrade};
+use crate::plan::{Fault, Moment, Plan};
 use crate::simulation::chance::Seed;
 
 /// The downtimes of a node that gets another version, in milliseconds.
@@ -153,7 +151,7 @@ impl Scenario {
 }
 
 impl Generator<'_> {
-    pub fn add_rollout(&self, plan: &mut RunSpec) {
+    pub fn add_rollout(&self, plan: &mut Plan) {
         let Some(rollout) = self.scenario.rollout() else { return };
         if !rollout.allows_damage() {
             plan.faults.retain(|fault| !fault.kind().has(Tag::Damages));
@@ -195,7 +193,7 @@ impl Setting<'_> {
 }
 
 /// Draws the faults of a rollout.
-pub fn faults(rollout: Rollout, setting: &Setting<'_>, first_id: u32, seed: Seed) -> Vec<FaultSpec> {
+pub fn faults(rollout: Rollout, setting: &Setting<'_>, first_id: u32, seed: Seed) -> Vec<Fault> {
     let Setting { mode, stop_ms, has_open_load, has_damage, is_plain, .. } = *setting;
     let [from, until] = if has_open_load { OpenLoad::TRIGGER } else { TIME }.map(|part| (stop_ms as f64 * part) as u64);
     let mut chance = seed.stream("rollout");
@@ -218,15 +216,15 @@ pub fn faults(rollout: Rollout, setting: &Setting<'_>, first_id: u32, seed: Seed
         None => {}
     }
     let steps = planner.steps.into_iter().map(|(at_ms, lasts, fault)| (Moment::At { at_ms }, lasts, fault));
-    let mut steps: Vec<(Moment, u64, AnyFault)> = steps.collect();
+    let mut steps: Vec<(Moment, u64, FaultKind)> = steps.collect();
     if let (Some(node), Some((begins, ..))) = (replaced, steps.first_mut()) {
         // The first upgrade follows while the replacement is still in the log.
         let plus_ms = planner.chance.random_range(0..=40);
         *begins = Moment::On { on: IS_REPLACED.to_owned(), node: None, nth: 1, plus_ms };
         let at_ms = from.saturating_sub(from / 4);
-        steps.push((Moment::At { at_ms }, 40, AnyFault::Remove(Remove { nodes: vec![node] })));
+        steps.push((Moment::At { at_ms }, 40, FaultKind::Remove(Remove { nodes: vec![node] })));
     }
-    let fault = |(id, (begins, lasts_ms, fault)): (u32, (Moment, u64, AnyFault))| FaultSpec {
+    let fault = |(id, (begins, lasts_ms, fault)): (u32, (Moment, u64, FaultKind))| Fault {
         id,
         seed: seed.below(&format!("rollout/{id}")).0,
         begins: if let Moment::At { at_ms } = begins { Moment::At { at_ms: at_ms.min(until) } } else { begins },
@@ -245,7 +243,7 @@ struct Planner {
     is_plain: bool,
     chance: Xoshiro256PlusPlus,
     /// The beginning and the duration of each step.
-    steps: Vec<(u64, u64, AnyFault)>,
+    steps: Vec<(u64, u64, FaultKind)>,
 }
 
 impl Planner {
@@ -310,7 +308,7 @@ impl Planner {
             Rollout::BlueGreen if equals.len() > 1 => {
                 let (green, blue) = equals.split_at(equals.len().div_ceil(2));
                 self.upgrade_beside(green, blue);
-                let serve = AnyFault::Reconfigure(Reconfigure { members: green.to_vec() });
+                let serve = FaultKind::Reconfigure(Reconfigure { members: green.to_vec() });
                 self.steps.push((self.at_ms, until.saturating_sub(self.at_ms), serve));
                 green
             }
@@ -339,8 +337,8 @@ impl Planner {
         let drawn = *DOWN_MS.choose(&mut self.chance).unwrap_or(&0);
         let (nodes, lasts_ms) = (nodes.to_vec(), if self.is_plain { PLAIN_DOWN_MS } else { drawn });
         let fault = match release {
-            Release::Next => AnyFault::Upgrade(Upgrade { nodes }),
-            Release::Previous => AnyFault::Rollback(Rollback { nodes }),
+            Release::Next => FaultKind::Upgrade(Upgrade { nodes }),
+            Release::Previous => FaultKind::Rollback(Rollback { nodes }),
         };
         self.add(lasts_ms, fault);
     }
@@ -355,17 +353,17 @@ impl Planner {
         self.at_ms += self.pause_ms / 2;
         self.install(nodes, Release::Next);
         let members = members.to_vec();
-        self.steps.push((begins, self.at_ms - begins, AnyFault::Reconfigure(Reconfigure { members })));
+        self.steps.push((begins, self.at_ms - begins, FaultKind::Reconfigure(Reconfigure { members })));
         self.at_ms += self.pause_ms / 2;
     }
 
     fn turn_flag(&mut self, on: bool) {
         if self.has_flag {
-            self.add(0, AnyFault::Flag(Flag { on }));
+            self.add(0, FaultKind::Flag(Flag { on }));
         }
     }
 
-    fn add(&mut self, lasts_ms: u64, fault: AnyFault) {
+    fn add(&mut self, lasts_ms: u64, fault: FaultKind) {
         self.steps.push((self.at_ms, lasts_ms, fault));
         self.at_ms += lasts_ms + self.chance.random_range(1..=self.pause_ms);
     }

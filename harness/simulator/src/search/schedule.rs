@@ -19,9 +19,8 @@ use shakedown_workloads::OpenLoad;
 
 use super::kinds::choose_mostly_first;
 use super::{Generator, Scenario};
-use crate::faults::{AnyFault, Draw, Focus, Kill, Kind, OneWay, Partition, Tag, largest_minority, one_of};
-use crate::plan::spec::{FaultSpec, RunSpec};
-use crate::plan::{LASTING_MS, Moment};
+use crate::faults::{Draw, FaultKind, Focus, Kill, Kind, OneWay, Partition, Tag, largest_minority, one_of};
+use crate::plan::{Fault, LASTING_MS, Moment, Plan};
 use crate::simulation::chance::Seed;
 use script::Script;
 pub(super) use turns::Turn;
@@ -65,7 +64,7 @@ impl UnaimedFault {
 impl Generator<'_> {
     /// Draws the faults of the nodes. If only some nodes are healed, one fault lasts for the others. Under an open load, all
     /// faults end long before the load does.
-    pub fn add_schedule(&self, plan: &mut RunSpec) {
+    pub fn add_schedule(&self, plan: &mut Plan) {
         let Generator { ref scenario, ref nodes, mode, has_open_load, number, seed, .. } = *self;
         let possible = self.possible(nodes.len());
         let mut frail = frail(nodes, mode.recovery, &mut seed.stream("frail"));
@@ -117,7 +116,7 @@ impl Generator<'_> {
 
     /// A fault for the nodes that are not healed, which lasts until the end of the run. Half of these faults follow an
     /// event, because a system may recover from the same loss a moment earlier or later.
-    fn add_lasting(&self, plan: &mut RunSpec, possible: &[Kind]) {
+    fn add_lasting(&self, plan: &mut Plan, possible: &[Kind]) {
         let Generator { nodes, mode, seed, .. } = self;
         let Scenario { stop_ms, heal_all, .. } = self.scenario;
         let recovery = if heal_all || self.scenario.rollout().is_some() { Recovery::All } else { mode.recovery };
@@ -125,7 +124,7 @@ impl Generator<'_> {
 
         let others: Vec<String> = nodes.iter().filter(|node| !healed.contains(node)).cloned().collect();
         // Nodes that are faulty already, or outside the cluster, may be needed for the remaining majority.
-        let mut kinds = plan.faults.iter().map(FaultSpec::kind);
+        let mut kinds = plan.faults.iter().map(Fault::kind);
         let must_heal_all =
             kinds.any(|kind| kind.has(Tag::Damages) || kind.has(Tag::ChangesMembers) || kind == Kind::Twin);
         if others.is_empty() || must_heal_all {
@@ -143,14 +142,14 @@ impl Generator<'_> {
         };
 
         let fault = match chance.random_range(0..4) {
-            0 => AnyFault::Partition(Partition { sides: vec![others, healed.clone()] }),
-            1 => AnyFault::OneWay(OneWay { from: others, to: healed.clone() }),
-            2 => AnyFault::OneWay(OneWay { from: healed.clone(), to: others }),
-            _ => AnyFault::Kill(Kill { nodes: others }),
+            0 => FaultKind::Partition(Partition { sides: vec![others, healed.clone()] }),
+            1 => FaultKind::OneWay(OneWay { from: others, to: healed.clone() }),
+            2 => FaultKind::OneWay(OneWay { from: healed.clone(), to: others }),
+            _ => FaultKind::Kill(Kill { nodes: others }),
         };
         // Clients cannot reach unhealed nodes, so an unhealed node without a fault could remain the leader forever.
         if possible.contains(&fault.kind()) {
-            plan.add_faults([FaultSpec::new(0, own.0, begins, LASTING_MS, fault)]);
+            plan.add_faults([Fault::new(0, own.0, begins, LASTING_MS, fault)]);
             plan.healed = [healed, mode.stand_ins.clone()].concat();
         }
     }
@@ -176,8 +175,8 @@ fn healed(nodes: &[String], recovery: Recovery, chance: &mut Xoshiro256PlusPlus)
 }
 
 /// Draws the targets and sizes of the faults.
-fn aim(planned: Vec<UnaimedFault>, nodes: &[String], frail: &[String], mode: &ModeInfo, seed: Seed) -> Vec<FaultSpec> {
-    let mut faults: Vec<FaultSpec> = Vec::new();
+fn aim(planned: Vec<UnaimedFault>, nodes: &[String], frail: &[String], mode: &ModeInfo, seed: Seed) -> Vec<Fault> {
+    let mut faults: Vec<Fault> = Vec::new();
     for (id, UnaimedFault { kind, begins, lasts_ms, focus }) in (0..).zip(planned) {
         // Two drifts of the same clock could exceed the bound.
         if kind == Kind::ClockDrift && mode.drift_bound.is_some() && faults.iter().any(|fault| fault.kind() == kind) {
@@ -188,11 +187,11 @@ fn aim(planned: Vec<UnaimedFault>, nodes: &[String], frail: &[String], mode: &Mo
         let chance = &mut fault_seed.stream("what");
         let mut fault =
             kind.draw(Draw { nodes, frail, roles: mode.roles, drift_bound: mode.drift_bound, focus, chance });
-        if let AnyFault::LateMessage(late) = &mut fault {
+        if let FaultKind::LateMessage(late) = &mut fault {
             late.message = choose_mostly_first(&mode.message_kinds, &mut fault_seed.stream("message"));
         }
 
-        faults.push(FaultSpec::new(id, fault_seed.0, begins, lasts_ms.max(least_ms(kind, mode)), fault));
+        faults.push(Fault::new(id, fault_seed.0, begins, lasts_ms.max(least_ms(kind, mode)), fault));
     }
     faults
 }

@@ -7,9 +7,8 @@ use shakedown_record::traffic::COMMITTED;
 use shakedown_workloads::OpenLoad;
 
 use super::{Generator, kinds};
-use crate::faults::{AnyFault, Draw, Focus, Kind, Runner};
-use crate::plan::Moment;
-use crate::plan::spec::{FaultSpec, RunSpec};
+use crate::faults::{Draw, FaultKind, Focus, Injector, Kind};
+use crate::plan::{Fault, Moment, Plan};
 use crate::simulation::chance::Seed;
 
 /// The outages that the real services have too. None of them destroys acknowledged data.
@@ -24,11 +23,11 @@ type DrawKind<'a> = dyn Fn(&mut Xoshiro256PlusPlus) -> Option<Kind> + 'a;
 impl Generator<'_> {
     /// Draws up to [`MOST`] faults for each stand-in. Under an open load, each stand-in gets one fault, which ends
     /// together with the system's faults.
-    pub fn add_faults_of_stand_ins(&self, plan: &mut RunSpec) {
+    pub fn add_faults_of_stand_ins(&self, plan: &mut Plan) {
         let Generator { mode, profile, .. } = self;
         for planned in &mut plan.faults {
             // A ring has all nodes.
-            if let AnyFault::Ring(ring) = &mut planned.fault {
+            if let FaultKind::Ring(ring) = &mut planned.fault {
                 ring.order.extend_from_slice(&mode.stand_ins);
             }
         }
@@ -48,9 +47,9 @@ impl Generator<'_> {
         }
     }
 
-    fn add_faults_of_server(&self, plan: &mut RunSpec, name: &String) {
+    fn add_faults_of_server(&self, plan: &mut Plan, name: &String) {
         let mut kinds = self.possible(plan.nodes.len());
-        kinds.retain(|kind| kind.runs_in(Runner::ServerInStep));
+        kinds.retain(|kind| kind.runs_in(Injector::ServerInStep));
         plan.add_faults(self.outages_of(plan, name, "server", &|chance| kinds::any(&kinds, self.mode, chance)));
 
         // Under an open load, all faults must end at the same time.
@@ -60,13 +59,13 @@ impl Generator<'_> {
                 // Services commit at very different rates. The bound assumes one commit in 10 ms.
                 let nth = chance.random_range(0.0..(plan.stop_ms.max(20) as f64 / 10.0).ln()).exp() as u32;
                 let begins = Moment::On { on: COMMITTED.to_owned(), node: Some(name.clone()), nth, plus_ms: 0 };
-                plan.add_faults([FaultSpec { begins, lasts_ms: fault.lasts_ms.min(50), ..fault }]);
+                plan.add_faults([Fault { begins, lasts_ms: fault.lasts_ms.min(50), ..fault }]);
             }
         }
     }
 
     /// Draws faults of one node at fixed times, without their numbers.
-    fn outages_of(&self, plan: &RunSpec, name: &String, stream: &str, kind: &DrawKind) -> Vec<FaultSpec> {
+    fn outages_of(&self, plan: &Plan, name: &String, stream: &str, kind: &DrawKind) -> Vec<Fault> {
         let stop_ms = plan.stop_ms;
         let mut chance = Seed(plan.seed).stream(&format!("{stream}/{name}"));
         let count = if self.has_open_load { 1 } else { chance.random_range(0..=MOST) };
@@ -88,7 +87,7 @@ impl Generator<'_> {
             let focus = Focus::Alone(name.clone());
             let chance = &mut fault_seed.stream("what");
             let draw = Draw { nodes, frail: &[], roles: &[], drift_bound: self.mode.drift_bound, focus, chance };
-            faults.push(FaultSpec::new(0, fault_seed.0, Moment::At { at_ms }, lasts_ms, kind.draw(draw)));
+            faults.push(Fault::new(0, fault_seed.0, Moment::At { at_ms }, lasts_ms, kind.draw(draw)));
         }
         faults
     }

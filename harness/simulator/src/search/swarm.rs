@@ -11,7 +11,7 @@ use shakedown_system::tuning::Switch;
 
 use super::{Generator, kinds};
 use crate::faults::{Kind, Tag};
-use crate::plan::spec::RunSpec;
+use crate::plan::Plan;
 use crate::simulation::network::boundaries::Boundary;
 
 /// The faults that most failures need: a process loses its memory, or a node falls behind.
@@ -184,7 +184,7 @@ impl Intensity {
 
 impl Generator<'_> {
     /// Sets the speeds and size limits. A network or a disk is slower than usual only if a fault may slow it too.
-    pub fn draw_environment(&self, plan: &mut RunSpec) {
+    pub fn draw_environment(&self, plan: &mut Plan) {
         plan.latency_ms = [1, 3];
         plan.sync_ms = [0, 1];
         if !self.searches() {

@@ -5,10 +5,8 @@ use rand::seq::IteratorRandom;
 use shakedown_system::Recovery;
 
 use super::{Generator, schedule};
-use crate::faults::{AnyFault, Draw, Focus, Kind, LateMessage, Twin};
-use crate::plan::spec::FaultSpec;
-use crate::plan::spec::RunSpec;
-use crate::plan::{LASTING_MS, Moment};
+use crate::faults::{Draw, FaultKind, Focus, Kind, LateMessage, Twin};
+use crate::plan::{Fault, LASTING_MS, Moment, Plan};
 use crate::simulation::chance::Seed;
 
 /// The share of plans with this fault.
@@ -21,7 +19,7 @@ const DECIDING: usize = 3;
 
 impl Generator<'_> {
     /// Adds the fault to a plan, or replaces the faults of the plan.
-    pub fn add_twins(&self, plan: &mut RunSpec) {
+    pub fn add_twins(&self, plan: &mut Plan) {
         match fault(self, &plan.faults) {
             Some(twin) if self.seed.stream("twin/uneven").random_bool(UNEVEN) => {
                 plan.faults = uneven(self, &twin);
@@ -36,7 +34,7 @@ impl Generator<'_> {
 }
 
 /// Twins further nodes, up to the f that 3f + 1 nodes tolerate. The first of the `frail` nodes is twinned already.
-fn add_accomplices(nodes: &[String], faults: &mut [FaultSpec], seed: Seed) {
+fn add_accomplices(nodes: &[String], faults: &mut [Fault], seed: Seed) {
     let mut faulty = schedule::frail(nodes, Recovery::Majority, &mut seed.stream("frail"));
     faulty.truncate(nodes.len().saturating_sub(1) / 3);
     // A node that never returns is one of the f.
@@ -44,7 +42,7 @@ fn add_accomplices(nodes: &[String], faults: &mut [FaultSpec], seed: Seed) {
         return;
     }
     for fault in faults {
-        let AnyFault::Twin(Twin { nodes: twinned, first, second }) = &mut fault.fault else { continue };
+        let FaultKind::Twin(Twin { nodes: twinned, first, second }) = &mut fault.fault else { continue };
         if faulty.len() > 1 && twinned.iter().all(|node| faulty.contains(node)) {
             twinned.clone_from(&faulty);
             first.retain(|node| !faulty.contains(node));
@@ -56,18 +54,18 @@ fn add_accomplices(nodes: &[String], faults: &mut [FaultSpec], seed: Seed) {
 /// One node reaches only the first process of the twinned node; the other nodes reach both processes. Messages to those
 /// other nodes are late, one kind at a time. The first process therefore answers clients in step with the single node,
 /// and the second process in step with the other nodes.
-fn uneven(generator: &Generator, twin: &FaultSpec) -> Vec<FaultSpec> {
+fn uneven(generator: &Generator, twin: &Fault) -> Vec<Fault> {
     let Generator { scenario, nodes, mode, seed, .. } = generator;
     let twinned = match &twin.fault {
-        AnyFault::Twin(Twin { nodes: twinned, .. }) if twinned.len() < nodes.len() => twinned,
+        FaultKind::Twin(Twin { nodes: twinned, .. }) if twinned.len() < nodes.len() => twinned,
         _ => return vec![twin.clone()],
     };
     let mut chance = seed.stream("twin/late");
     let mut rest: Vec<String> = nodes.iter().filter(|node| !twinned.contains(node)).cloned().collect();
     let first = vec![rest.remove(chance.random_range(0..rest.len()))];
-    let fault = AnyFault::Twin(Twin { nodes: twinned.clone(), first, second: Vec::new() });
+    let fault = FaultKind::Twin(Twin { nodes: twinned.clone(), first, second: Vec::new() });
     let begins = |at_ms| Moment::At { at_ms };
-    let mut faults = vec![FaultSpec { id: 0, begins: begins(100), lasts_ms: scenario.stop_ms, fault, ..twin.clone() }];
+    let mut faults = vec![Fault { id: 0, begins: begins(100), lasts_ms: scenario.stop_ms, fault, ..twin.clone() }];
     let mut at = chance.random_range(150..400);
     for id in 1.. {
         if at >= scenario.stop_ms {
@@ -79,7 +77,7 @@ fn uneven(generator: &Generator, twin: &FaultSpec) -> Vec<FaultSpec> {
         let (from, to) = (Vec::new(), rest.clone());
         let late = LateMessage { message, from, to, nth: 1, count: None, by_ms, copy: false };
         let own = seed.below(&format!("fault/late/{id}")).0;
-        faults.push(FaultSpec { id, seed: own, begins: begins(at), lasts_ms, fault: AnyFault::LateMessage(late) });
+        faults.push(Fault { id, seed: own, begins: begins(at), lasts_ms, fault: FaultKind::LateMessage(late) });
         at += lasts_ms;
     }
     faults
@@ -87,7 +85,7 @@ fn uneven(generator: &Generator, twin: &FaultSpec) -> Vec<FaultSpec> {
 
 /// Draws the fault. It lasts for a large part of the run, because the two processes need time to disagree. It targets
 /// the node whose disk may be damaged, so that no second node counts as faulty.
-fn fault(generator: &Generator, faults: &[FaultSpec]) -> Option<FaultSpec> {
+fn fault(generator: &Generator, faults: &[Fault]) -> Option<Fault> {
     let Generator { scenario, nodes, mode, seed, .. } = generator;
     let mut chance = seed.stream("twin");
     let is_drawn = scenario.kinds().is_none() && Kind::Twin.is_in(&mode.endures) && chance.random_bool(SHARE);
@@ -101,5 +99,5 @@ fn fault(generator: &Generator, faults: &[FaultSpec]) -> Option<FaultSpec> {
     let draw = Draw { nodes, frail: &frail, roles, drift_bound: None, focus, chance: own_chance };
     let begins = Moment::At { at_ms: chance.random_range(0..=scenario.stop_ms / 2) };
     let lasts_ms = chance.random_range(scenario.stop_ms / 4..=scenario.stop_ms);
-    Some(FaultSpec { id: 0, seed: own.0, begins, lasts_ms, fault: Kind::Twin.draw(draw) })
+    Some(Fault { id: 0, seed: own.0, begins, lasts_ms, fault: Kind::Twin.draw(draw) })
 }

@@ -19,7 +19,7 @@ use tokio::sync::Notify;
 use crate::simulation::chance::{Seed, mix};
 
 use super::host::KILLED;
-use crate::plan::spec::DiskSpec;
+use crate::plan::DiskSpec;
 use crate::simulation::disk::file_system::{Appends, FileSystem, Inode, shown};
 use crate::simulation::host::time;
 use crate::simulation::trace::chronicle::next_order;

@@ -7,8 +7,7 @@ use shakedown_record::traffic::{COMMITTED, LOCK_WAIT};
 
 use super::StandIn;
 use crate::faults::{Kind, Need, THERE};
-use crate::plan::spec::{FaultSpec, RunSpec};
-use crate::plan::{Moment, PlanError, ServerBuild, invalid_at};
+use crate::plan::{Fault, Moment, Plan, PlanError, ServerBuild, invalid_at};
 
 /// The event of [`ServerEvent::Stuck`].
 #[doc(hidden)]
@@ -76,8 +75,8 @@ impl Servers {
     }
 
     /// A sentence for each server that differs from the one with which the plan was drawn.
-    pub fn differences(&self, spec: &RunSpec) -> Vec<String> {
-        spec.nodes.iter().filter_map(|name| difference(name, spec.servers.get(name), self.0.get(name))).collect()
+    pub fn differences(&self, spec: &Plan) -> Vec<String> {
+        spec.nodes.iter().filter_map(|name| difference(name, spec.system.servers.get(name), self.0.get(name))).collect()
     }
 
     /// Refuses the kinds of faults that a test names, if they would silently spare a server.
@@ -89,7 +88,7 @@ impl Servers {
     }
 
     /// Refuses a plan with a fault that its server can't have.
-    pub fn check_faults(&self, spec: &RunSpec) -> Result<(), PlanError> {
+    pub fn check_faults(&self, spec: &Plan) -> Result<(), PlanError> {
         for (at, fault) in spec.faults.iter().enumerate() {
             if fault.kind().needs(Need::SimulatedDisk)
                 && let Some(server) = self.names().find(|server| may_hit(fault, server))
@@ -119,7 +118,7 @@ fn version(build: Option<&ServerBuild>) -> String {
     build.map_or("a stand-in".to_owned(), |build| format!("{:?}", build.version))
 }
 
-fn may_hit(fault: &FaultSpec, server: &str) -> bool {
+fn may_hit(fault: &Fault, server: &str) -> bool {
     let follows_server = match &fault.begins {
         Moment::On { node: Some(node), .. } => node == server,
         Moment::On { on, .. } => [COMMITTED, LOCK_WAIT].contains(&on.as_str()),

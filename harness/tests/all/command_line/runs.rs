@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use shakedown_results::{RunRecord, VerdictWord};
-use shakedown_simulator::plan::{Network, Plan};
+use shakedown_simulator::plan::{Plan, Runner};
 
 use super::{folder, shakedown, text, trouble};
 
@@ -57,9 +57,9 @@ fn an_edited_plan_creates_a_new_run_and_a_broken_verdict_file_is_reported() {
         stdout.contains(&format!("Report  {name}-edited-")) && stdout.contains("nothing to compare with"),
         "{stdout}"
     );
-    fs::write(&plan, before.replace("shakedown/plan/2", "shakedown/plan/3")).unwrap();
+    fs::write(&plan, before.replace("shakedown/plan/3", "shakedown/plan/4")).unwrap();
     let refused = trouble(folder.path(), &["replay", name]);
-    assert!(refused.contains("schema: found \"shakedown/plan/3\", expected \"shakedown/plan/2\""), "{refused}");
+    assert!(refused.contains("schema: found \"shakedown/plan/4\", expected \"shakedown/plan/3\""), "{refused}");
 }
 
 #[test]
@@ -107,9 +107,9 @@ fn the_default_suite_runs_the_main_systems_over_turmoil_and_replays_them() {
         let output = shakedown(folder.path(), &Vec::from_iter(command.split(' ').chain(short.split(' '))));
         text(&output.stdout).lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
     };
-    let network = |directory: &str| {
-        let plan = fs::read_to_string(folder.path().join(directory).join("plan.json")).unwrap();
-        serde_json::from_str::<Plan>(&plan).unwrap().simulation().network
+    let is_over_turmoil = |directory: &str| {
+        let plan = Plan::read(&folder.path().join(directory).join("plan.json")).unwrap();
+        matches!(plan.runner, Runner::Turmoil { .. })
     };
 
     let mut over_turmoil = BTreeSet::new();
@@ -118,7 +118,7 @@ fn the_default_suite_runs_the_main_systems_over_turmoil_and_replays_them() {
         assert_eq!(run.run.ends_with("-turmoil"), is_main, "{}", run.run);
 
         let Some(directory) = &run.directory else { continue };
-        assert_eq!(network(directory) == Network::Turmoil, is_main, "{}", run.run);
+        assert_eq!(is_over_turmoil(directory), is_main, "{}", run.run);
         if is_main {
             let replay = shakedown(folder.path(), &["replay", directory, "--format", "json"]);
             assert!(replay.status.success() && text(&replay.stdout).contains(&run.events_hash), "{}", run.run);
@@ -128,7 +128,7 @@ fn the_default_suite_runs_the_main_systems_over_turmoil_and_replays_them() {
     assert_eq!(over_turmoil.len(), 3);
 
     let named = records("run raft-kv/log --workload kv");
-    assert_eq!(network(named[0].directory.as_ref().unwrap()), Network::Direct);
+    assert!(!is_over_turmoil(named[0].directory.as_ref().unwrap()));
 }
 
 #[test]
@@ -342,9 +342,9 @@ fn an_invalid_plan_is_rejected_with_the_path_of_the_error() {
     };
     let refused = edited(&|plan| plan["faults"][0]["fault"]["nodes"] = serde_json::json!(["n9"]));
     assert!(refused.contains("faults[0].fault: there is no node \"n9\"; the nodes are n1, n2"), "{refused}");
-    let refused = edited(&|plan| plan["system"] = "etcd".into());
+    let refused = edited(&|plan| plan["system"]["name"] = "etcd".into());
     assert!(refused.contains("there is no system \"etcd\""), "{refused}");
-    let refused = edited(&|plan| plan["mode"] = "fast".into());
+    let refused = edited(&|plan| plan["system"]["mode"] = "fast".into());
     assert!(refused.contains("mode: raft-kv has no mode \"fast\""), "{refused}");
     let refused = edited(&|plan| plan["clients"][1]["operations"][2]["do"]["f"] = "fly".into());
     assert!(refused.contains("clients[1].operations[2].do: unknown variant `fly`"), "{refused}");

@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use serde_json::Value;
-use shakedown_simulator::plan::{Network, Plan};
+use serde_json::{Value, json};
+use shakedown_simulator::plan::{Plan, Runner};
 use tempfile::TempDir;
 
 use super::{folder, shakedown, text};
@@ -46,7 +46,7 @@ fn assert_opens_and_replays(run: &str, status: i32, events_hash: &str) {
 
     let replayed: Value = serde_json::from_str(&output(&here, &["replay", run, "--format", "json"], 4)).unwrap();
     assert_eq!(replayed["run"]["events_hash"], events_hash);
-    for field in ["plan_hash", "verdict"] {
+    for field in ["run", "verdict"] {
         assert_eq!(replayed["run"][field], recorded[field], "{field}");
     }
 }
@@ -61,9 +61,8 @@ fn a_run_with_details_of_the_simulation_replays() {
     assert_opens_and_replays("simulation", 0, "11c27e999ed9d814");
 
     // Both networks give the same run, so a replay would not show a lost detail.
-    let plan: Plan = serde_json::from_value(read(&Path::new(STORED).join("simulation/plan.json"))).unwrap();
-    let details = plan.simulation();
-    assert_eq!(details.network, Network::Turmoil);
+    let plan = Plan::read(&Path::new(STORED).join("simulation/plan.json")).unwrap();
+    let Runner::Turmoil { details } = plan.runner else { panic!("{:?}", plan.runner) };
     assert!(details.splits_broadcasts && details.keeps_unsynced_names);
 }
 
@@ -84,4 +83,36 @@ fn a_campaign_merges_to_the_same_summary() {
     for field in ["runs", "valid", "operations", "reach"] {
         assert_eq!(merged[field], recorded[field], "{field}");
     }
+}
+
+#[test]
+fn the_plan_of_each_runner_opens_whole() {
+    let cases = [
+        ("harsh", "/runner/kind", json!("harsh")),
+        ("programs", "/runner/timeline/leader_ms", json!(2400)),
+        ("programs", "/faults/0/fault/kind", json!("graceful-stop")),
+        ("programs", "/system/file", json!("my-store/my-store.toml")),
+        ("real-time", "/runner", json!({"kind": "real-time", "waits": {"failover_ms": 30000, "serve_ms": 100}})),
+        ("template", "/workload/commands", json!(["serial_driver_a"])),
+        ("maelstrom", "/runner/kind", json!("programs")),
+        ("compose", "/system/file", json!("compose.yaml")),
+        ("compose", "/system/command", json!(["sh", "-c", "./get > /dev/null"])),
+    ];
+
+    for (run, place, expected) in cases {
+        let plan = Plan::read(&Path::new(STORED).join(run).join("plan.json")).unwrap();
+        plan.validate().unwrap();
+        assert!(!plan.is_edited(), "{run}");
+        assert_eq!(json!(plan).pointer(place), Some(&expected), "{run}");
+    }
+}
+
+#[test]
+fn an_edited_plan_stays_edited_and_keeps_its_course() {
+    let here = copy_of("edited");
+    let recorded = read(&here.path().join("edited/verdict.json"));
+
+    let replayed: Value = serde_json::from_str(&output(&here, &["replay", "edited", "--format", "json"], 0)).unwrap();
+    assert_eq!(replayed["run"]["events_hash"], recorded["events_hash"]);
+    assert!(replayed["run"]["run"].as_str().unwrap().contains("-edited-"), "{replayed}");
 }

@@ -28,7 +28,7 @@ fn a_plan_past_a_limit_is_refused() {
         ("/clients/0/operations", json!(vec![step; 1_000_001]), "clients[0].operations: found 1000001"),
         ("/clients/1/operations/2/after_ms", json!(u64::MAX), "clients[1].operations[2].after_ms: found"),
         ("/faults", json!(vec![fault; 100_001]), "faults: found 100001"),
-        ("/parameters/keys", json!(u32::MAX), "parameters.keys: found"),
+        ("/workload/parameters/keys", json!(u32::MAX), "parameters.keys: found"),
     ] {
         let mut plan = plan.clone();
         *plan.pointer_mut(place).unwrap() = value;

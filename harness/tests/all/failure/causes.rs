@@ -14,7 +14,7 @@ use crate::defect_search::serving;
 fn explained(name: &str) -> JudgedRun {
     let gallery = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/docs/gallery");
     let plan = Plan::read(&gallery.join(name).join("plan.json")).unwrap();
-    let pairing = serving(&plan.system, &plan.workload);
+    let pairing = serving(&plan.system.name, &plan.workload.name);
     let mut judged = pairing.run(plan).unwrap();
     investigate(&*pairing, &mut judged, 1);
     judged

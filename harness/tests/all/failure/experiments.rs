@@ -28,14 +28,14 @@ pub fn plan_of(defect: &str) -> (Box<dyn Pairing>, Plan) {
     let all = pairings();
     let kept = kept::read().into_iter().find(|kept| kept.defect == defect).expect("the defect has a plan");
     let plan = kept.plan(&all).1;
-    (serving(&plan.system, &plan.workload), plan)
+    (serving(&plan.system.name, &plan.workload.name), plan)
 }
 
 /// Returns the first way in which the explanation of a kept plan is wrong, or else whether it shows the defect.
 fn check(kept: &Kept, all: &[Box<dyn Pairing>]) -> Result<Option<bool>, String> {
     let (pairing, plan) = kept.plan(all);
     let verdict = |plan: Plan| pairing.run(plan).expect("the plan is valid").record.verdict;
-    if verdict(Plan { defect: None, ..plan.clone() }) != VerdictWord::Valid {
+    if verdict(plan.clone().without_defect()) != VerdictWord::Valid {
         return Err("the plan does not pass without the defect".to_owned());
     }
     if verdict(plan.clone()) != VerdictWord::Invalid {
@@ -106,8 +106,10 @@ fn the_explanation_does_not_depend_on_the_number_of_threads() {
 
 #[test]
 fn an_empty_dependency_graph_is_not_an_anomaly() {
-    let plan: Plan = serde_json::from_str(include_str!("experiments/no-dependencies.json")).expect("it is a plan");
-    let run = serving(&plan.system, &plan.workload).run(plan).expect("the plan is valid");
+    let plan =
+        Plan::from_json(serde_json::from_str(include_str!("experiments/no-dependencies.json")).expect("it is JSON"))
+            .expect("it is a plan");
+    let run = serving(&plan.system.name, &plan.workload.name).run(plan).expect("the plan is valid");
 
     let history = &run.execution.history;
     let verdict = transactions::check(
@@ -132,14 +134,14 @@ fn a_power_loss_is_blamed_only_if_a_kill_passes() {
     assert!(nearest.iter().any(|one| is_kill(&one.change) && one.ends_harm), "{nearest:?}");
 
     let (pairing, mut plan) = plan_of("token-restarts");
-    let mut kills = plan.faults.iter_mut().filter(|fault| fault.fault.name() == "kill");
+    let mut kills = plan.faults.iter_mut().filter(|fault| fault.kind().name() == "kill");
     let fault = kills.next().expect("the plan has a kill");
     let nodes = fault.fault.groups().concat();
     fault.fault = shakedown_simulator::faults::FaultKind::PowerLoss(shakedown_simulator::faults::PowerLoss { nodes });
     let (failing, explanation) = investigated(&*pairing, plan, 1);
     assert!(explanation.experiments.iter().any(|one| is_kill(&one.change) && one.result == Trial::Failed));
     let shrunk = shrink(&*pairing, failing, Effort { runs: 200, threads: 2, interrupted: None }).expect("it fails");
-    assert!(shrunk.plan.faults.iter().all(|fault| fault.fault.name() != "power-loss"), "{:?}", shrunk.plan.faults);
+    assert!(shrunk.plan.faults.iter().all(|fault| fault.kind().name() != "power-loss"), "{:?}", shrunk.plan.faults);
 }
 
 #[test]

@@ -26,7 +26,7 @@ fn at(at_ms: u64, lasts_ms: u64, fault: FaultKind) -> Fault {
 
 /// A plan as it is drawn with network faults.
 fn ending_delays(mut plan: Plan) -> Plan {
-    plan.parameters["shakedown:ending"]["ends_delays"] = json!(true);
+    plan.ending.ends_delays = true;
     plan
 }
 
@@ -94,7 +94,7 @@ fn a_thread_that_waits_for_a_sync_continues_at_the_healing() {
 fn a_drawn_plan_with_delays_ends_them() {
     let scenario = Scenario { faults: Some(vec!["delay"]), ..Scenario::new("raft-kv", "log") };
     let plan = raft_kv().draw(&scenario, 0).unwrap();
-    assert_eq!(plan.parameters["shakedown:ending"]["ends_delays"], true);
+    assert!(plan.ending.ends_delays);
 }
 
 /// raft-kv with an operator that never carries out one command.

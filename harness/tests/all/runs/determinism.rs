@@ -94,7 +94,7 @@ where
     for (mode, seed) in F::MODES.iter().take(3).zip(0..) {
         let scenario = Scenario { stop_ms: 800, ..Scenario::new(F::NAME, mode.name) };
         let plan = scenario.plan(workload, seed, info);
-        let workload = workload.with_parameters(&plan.parameters).unwrap();
+        let workload = workload.with_parameters(&plan.workload.parameters).unwrap();
         let system = || F::new(mode.value, None);
         let together = runner::run(&plan, &workload, system()).unwrap();
         let apart = runner::run(&plan, &workload, Apart(system())).unwrap();

@@ -12,7 +12,7 @@ use shakedown_checkers::Claim;
 use shakedown_checkers::Level::{Eventual, Linearizable, StrictSerializable};
 use shakedown_engine::catalogue::{JudgedRun, Pairing, pair_of};
 use shakedown_results::VerdictWord::{Invalid, Valid};
-use shakedown_simulator::plan::{Plan, Step};
+use shakedown_simulator::plan::{EndingPlan, Plan, Step};
 use shakedown_simulator::search::Scenario;
 use shakedown_workloads::requests::CHARGED_ONCE;
 use shakedown_workloads::saga::SAGAS_WHOLE;
@@ -155,10 +155,11 @@ fn keys_beyond_the_parameters_are_read_too() {
 }
 
 #[test]
-fn only_a_stored_plan_begins_with_the_probes() {
-    for (hash, expected) in [("of an earlier release", Valid), ("", Invalid)] {
+fn probes_before_the_reads_can_hide_a_loss() {
+    for (probes_first, expected) in [(true, Valid), (false, Invalid)] {
         let pairing = pair_of(Store::with(Flaw::ForgetsEverything), &[Linearizable.into()], Kv::register());
-        let plan = Plan { hash: hash.to_owned(), parameters: Kv::register().parameters(), ..plan(&*pairing, 2) };
-        assert_eq!(pairing.run(plan.sealed()).unwrap().record.verdict, expected);
+        let mut plan = plan(&*pairing, 2);
+        plan.ending = EndingPlan { probes_first, ..EndingPlan::default() };
+        assert_eq!(pairing.run(plan).unwrap().record.verdict, expected);
     }
 }

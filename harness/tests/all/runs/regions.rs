@@ -16,7 +16,8 @@ use shakedown_built_in::pairings;
 use shakedown_engine::catalogue::{Deployed, Pairing};
 use shakedown_engine::failure::shrink::{Effort, shrink};
 use shakedown_results::VerdictWord;
-use shakedown_simulator::plan::{FaultKind, LASTING_MS, Plan};
+use shakedown_simulator::faults::FaultKind;
+use shakedown_simulator::plan::{LASTING_MS, Plan};
 use shakedown_simulator::search::Scenario;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -156,7 +157,7 @@ fn plans_are_stretched_and_some_partitions_cut_off_a_region() {
     let mut cut_off = Vec::new();
     for seed in 0..200 {
         let (near, far) = (pairings[0].draw(&scenario, seed).unwrap(), deployed.draw(&scenario, seed).unwrap());
-        assert_eq!((far.deployment().timeout_factor, far.stop_ms), (15, 15 * near.stop_ms));
+        assert_eq!((far.deployment.timeout_factor, far.stop_ms), (15, 15 * near.stop_ms));
         for (near, far) in near.faults.iter().zip(&far.faults) {
             assert_eq!(far.lasts_ms, (15 * near.lasts_ms).min(LASTING_MS));
             if let FaultKind::Partition(partition) = &far.fault {
@@ -213,13 +214,12 @@ fn a_plan_with_an_open_load_is_reduced() {
     let pairing = shakedown_engine::catalogue::pair_of(Unreplicated, &[Claim::Level(Linearizable)], Kv::default());
     let deployed = Deployed::new(&*pairing, Some(three_regions()));
     let scenario = Scenario { faults: Some(Vec::new()), stop_ms: 500, ..Scenario::new(&pairing.system().name, "only") };
-    let plan = deployed.draw(&scenario, 0).unwrap();
-    let mut deployment = plan.deployment();
-    deployment.open_load = true;
-    let failing = pairing.run(plan.with_deployment(&deployment).unwrap().sealed()).unwrap();
+    let mut plan = deployed.draw(&scenario, 0).unwrap();
+    plan.deployment.open_load = true;
+    let failing = pairing.run(plan.sealed()).unwrap();
     let shrunk = shrink(&*pairing, failing, Effort { runs: 500, threads: 1, interrupted: None }).unwrap();
     assert_eq!(shrunk.record.verdict, VerdictWord::Invalid);
-    assert!(shrunk.plan.deployment().open_load && shrunk.plan.operations() <= 2, "{:?}", shrunk.plan.clients);
+    assert!(shrunk.plan.deployment.open_load && shrunk.plan.operations() <= 2, "{:?}", shrunk.plan.clients);
 }
 
 /// Returns the exit status, and all that the command printed.
@@ -241,7 +241,7 @@ fn a_defect_is_found_reduced_and_replayed_in_regions() {
     let runs = std::fs::read_dir(folder.path().join("runs")).unwrap().map(|entry| entry.unwrap().path());
     let shrunk = runs.into_iter().find(|run| run.to_string_lossy().ends_with("-shrunk")).unwrap();
     let plan = Plan::read(&shrunk.join("plan.json")).unwrap();
-    assert!(plan.deployment().regions.len() == 2 && plan.operations() < 20, "{} operations", plan.operations());
+    assert!(plan.deployment.regions.len() == 2 && plan.operations() < 20, "{} operations", plan.operations());
     let page = std::fs::read_to_string(shrunk.join("report.html")).unwrap();
     assert!(page.contains("eu-us 40 ms; timeouts 3 times as long"));
     let (status, printed) = shakedown(folder.path(), &format!("replay {} --out runs", plan.name));

@@ -21,7 +21,7 @@ fn plan_with(search: Json, faults: Vec<Fault>) -> Plan {
         ..Scenario::new("raft-kv", "log")
     };
     let mut plan = serving("raft-kv", "kv").draw(&calm, 1).expect("the plan is valid");
-    plan.parameters["shakedown:search"] = search;
+    plan.search = serde_json::from_value(search).expect("it is a search");
     Plan { faults, ..plan }
 }
 
@@ -31,7 +31,7 @@ fn run_with(search: Json, faults: Vec<Fault>) -> JudgedRun {
 
 fn kinds_of(system: &str, mode: &str, workload: &str, seed: u64) -> Vec<&'static str> {
     let plan = serving(system, workload).draw(&Scenario::new(system, mode), seed).expect("the plan is valid");
-    plan.faults.iter().map(|fault| fault.fault.name()).collect()
+    plan.faults.iter().map(|fault| fault.kind().name()).collect()
 }
 
 #[test]
@@ -48,8 +48,8 @@ fn the_first_four_seeds_have_every_kind_that_later_ones_have() {
     assert!(kinds(4).is_superset(&["loss", "reorder", "wipe", "reconfigure"].into()));
 }
 
-fn tuning_of(plan: &Plan) -> &Json {
-    &plan.parameters["shakedown:search"]["tuning"]
+fn tuning_of(plan: &Plan) -> Json {
+    json!(plan.search)["tuning"].clone()
 }
 
 #[test]
@@ -72,7 +72,7 @@ fn the_tuning_of_a_plan_reaches_its_nodes() {
     let calm = Scenario { faults: Some(Vec::new()), stop_ms: 1_000, ..Scenario::new("saga", "backward") };
     let has_failures = |tuning: Json| {
         let mut plan = pairing.draw(&calm, 0).expect("the plan is valid");
-        plan.parameters["shakedown:search"] = json!({"tuning": tuning});
+        plan.search = serde_json::from_value(json!({"tuning": tuning})).expect("it is a search");
         let run = pairing.run(plan).expect("the plan is valid");
         run.record.reach["compensation-failed"] > 0
     };
@@ -88,7 +88,7 @@ fn zones_and_the_switches_of_clients_change_the_course_of_a_run() {
         Scenario { faults: Some(Vec::new()), nodes: Some(5), stop_ms: 1_000, ..Scenario::new("quorum-cache", "abd") };
     let completions = |tuning: &[&str]| {
         let mut plan = pairing.draw(&calm, 0).expect("the plan is valid");
-        plan.parameters["shakedown:search"] = json!({"tuning": tuning});
+        plan.search = serde_json::from_value(json!({"tuning": tuning})).expect("it is a search");
         plan.faults = vec![at(0, 300, 500, FaultKind::PowerLoss(PowerLoss { nodes: names(&["n1"]) }))];
         let run = pairing.run(plan).expect("the plan is valid");
         assert_eq!(run.record.verdict, VerdictWord::Valid, "{tuning:?}");
@@ -102,11 +102,11 @@ fn zones_and_the_switches_of_clients_change_the_course_of_a_run() {
 #[test]
 fn a_reduction_turns_off_a_switch_that_the_failure_does_not_need() {
     let (pairing, mut plan) = crate::failure::experiments::plan_of("abort-after-yes");
-    plan.parameters["shakedown:search"] = json!({"tuning": ["large-tables", "zones"]});
+    plan.search = serde_json::from_value(json!({"tuning": ["large-tables", "zones"]})).expect("it is a search");
     let failing = pairing.run(plan).expect("the plan is valid");
 
     let shrunk = shrink(&*pairing, failing, Effort { runs: 200, threads: 1, interrupted: None }).expect("it fails");
-    assert_eq!(tuning_of(&shrunk.plan), &Json::Null);
+    assert_eq!(tuning_of(&shrunk.plan), Json::Null);
 }
 
 #[test]
@@ -152,7 +152,7 @@ fn a_malformed_setting_is_refused() {
         (json!({"reads": [7]}), "reads"),
     ] {
         let error = serving("raft-kv", "kv").run(plan_with(search, Vec::new())).err().expect("it is refused");
-        assert!(error.to_string().contains(&format!("shakedown:search.{place}")), "{error}");
+        assert!(error.to_string().contains(&format!("search.{place}")), "{error}");
     }
 }
 
@@ -162,7 +162,7 @@ fn the_bugs_that_the_search_found_stay_fixed() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored/fixed");
     for file in std::fs::read_dir(folder).expect("the folder exists") {
         let plan = Plan::read(&file.expect("it can be listed").path()).expect("it is a plan");
-        let record = serving(&plan.system, &plan.workload).run(plan).expect("the plan is valid").record;
+        let record = serving(&plan.system.name, &plan.workload.name).run(plan).expect("the plan is valid").record;
         assert_eq!(record.verdict, VerdictWord::Valid, "{}: {:?}", record.run, record.anomalies.first());
     }
 }
@@ -172,10 +172,10 @@ fn some_seeds_crash_inside_the_sync_of_a_directory() {
     let raft_kv = serving("raft-kv", "kv");
     let scenario = Scenario { faults: Some(vec!["power-loss"]), stop_ms: 1_500, ..Scenario::new("raft-kv", "log") };
     let mut plans = (0..40).map(|seed| raft_kv.draw(&scenario, seed).expect("the plan is valid"));
-    let plan = plans.find(|plan| plan.parameters["shakedown:search"]["watches_names"] == true).expect("none does");
+    let plan = plans.find(|plan| plan.search.watches_names).expect("none does");
 
     let mut without_names = plan.clone();
-    without_names.parameters["shakedown:search"]["watches_names"] = json!(false);
+    without_names.search.watches_names = false;
 
     let [with, without] = [plan, without_names].map(|plan| raft_kv.run(plan).expect("the plan is valid").record);
     assert_eq!(with.verdict, VerdictWord::Valid);

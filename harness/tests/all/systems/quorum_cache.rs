@@ -324,7 +324,7 @@ fn a_single_node_keeps_its_only_disk() {
     let damages = |nodes| {
         let scenario = Scenario { nodes: Some(nodes), operations: Some(1), ..Scenario::new(NAME, "abd") };
         let mut faults = (0..60).flat_map(|seed| pairing.draw(&scenario, seed).unwrap().faults);
-        faults.any(|fault| shakedown_simulator::search::is_damaging(fault.fault.name()))
+        faults.any(|fault| shakedown_simulator::search::is_damaging(fault.kind().name()))
     };
     assert_eq!([1, 3].map(damages), [false, true]);
 }

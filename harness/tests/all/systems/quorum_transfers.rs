@@ -16,14 +16,11 @@ impl Script {
     /// With five nodes, the replicas of key 0 are n2, n4 and n5.
     fn new(mode: &str, workload: &str, nodes: u32) -> Script {
         let nodes = Vec::from_iter((1..=nodes).map(|node| format!("n{node}")));
-        let mut parameters = json!({"shakedown:ending": {"reads_first": true}});
-        if workload != "set" {
-            parameters["keys"] = json!(6);
-        }
+        let parameters = if workload == "set" { Json::Null } else { json!({"keys": 6}) };
 
         let plan = json!({
-            "schema": "shakedown/plan/2", "name": "script", "system": "quorum-cache", "mode": mode, "defect": null,
-            "workload": workload, "parameters": parameters, "seed": 3, "nodes": nodes, "healed": nodes,
+            "schema": "shakedown/plan/3", "name": "script", "system": {"name": "quorum-cache", "mode": mode},
+            "workload": {"name": workload, "parameters": parameters}, "seed": 3, "nodes": nodes, "healed": nodes,
             "latency_ms": [1, 1], "sync_ms": [0, 0], "stop_ms": 4_000, "recovery_ms": 5_000, "quiet_ms": 800,
             "faults": [], "clients": [{"operations": []}],
         });
@@ -56,19 +53,22 @@ impl Script {
 
     fn run(&self, defect: Option<&str>) -> JudgedRun {
         let mut plan = self.plan.clone();
-        plan["defect"] = json!(defect);
+        plan["system"]["defect"] = json!(defect);
 
         // The faults would end with the last operation.
         let last_ms = plan["stop_ms"].as_u64().expect("it is a time") - 100;
-        let read = if plan["workload"] == "set" { json!({"f": "read"}) } else { json!({"f": "read", "key": 0}) };
+        let read =
+            if plan["workload"]["name"] == "set" { json!({"f": "read"}) } else { json!({"f": "read", "key": 0}) };
         let clients = plan["clients"].as_array_mut().expect("it is a list");
         clients.push(json!({"operations": [{"after_ms": last_ms, "do": read}]}));
         let plan: shakedown_simulator::plan::Plan = serde_json::from_value(plan).expect("it is a plan");
 
-        let pairings = pairings_with(&[&plan.mode]).expect("the mode is valid");
+        let pairings = pairings_with(&[&plan.system.mode]).expect("the mode is valid");
         let pairing = pairings.iter().find(|pairing| {
             let system = pairing.system();
-            system.name == plan.system && system.mode(&plan.mode).is_some() && pairing.workload() == plan.workload
+            system.name == plan.system.name
+                && system.mode(&plan.system.mode).is_some()
+                && pairing.workload() == plan.workload.name
         });
         pairing.expect("the mode serves the workload").run(plan).expect("the plan is valid")
     }
@@ -193,8 +193,8 @@ fn the_replica_that_stays_in_a_shrinking_zone_gets_all_writes() {
         .step(1_000, read(5, "n3"));
 
     let regions = json!([{"name": "a", "nodes": ["n1", "n2", "n3"]}, {"name": "b", "nodes": ["n4", "n5", "n6", "n7"]}]);
-    script.plan["parameters"]["shakedown:deployment"] = json!({"regions": regions, "rtt_ms": [["a", "b", 2]]});
-    script.plan["parameters"]["shakedown:search"] = json!({"tuning": ["zones"]});
+    script.plan["deployment"] = json!({"regions": regions, "rtt_ms": [["a", "b", 2]]});
+    script.plan["search"] = json!({"tuning": ["zones"]});
     script.assert_needs("zone-shrinks-unfilled", &["read-your-writes", "durable-writes", "current-reads"]);
 }
 
@@ -290,7 +290,7 @@ fn a_message_waits_for_the_record_of_its_epoch() {
         .step(2_500, delete(1, "n2"))
         .step(6_000, read(1, "n3"));
     script.plan["stop_ms"] = json!(7_000);
-    script.plan["parameters"]["shakedown:search"] = json!({"tuning": ["group-commit"]});
+    script.plan["search"] = json!({"tuning": ["group-commit"]});
     script.assert_passes();
 }
 

@@ -83,7 +83,7 @@ fn no_part_of_a_plan_is_silently_ignored() {
     project.expect(&format!("{RUN} --seed 0 --time 1s --faults none"), 0, "every guarantee held");
 
     let mut plan: Value = serde_json::from_str(&project.read(&format!("{}/plan.json", project.run()))).unwrap();
-    plan["parameters"]["shakedown:ending"]["probes"] = json!([]);
+    plan["ending"]["probes"] = json!([]);
     fs::write(project.path("edited.json"), plan.to_string()).unwrap();
     project.expect("replay edited.json --system store/store.toml", 0, "without these settings of the plan: probes");
 }
@@ -142,7 +142,7 @@ fn a_kill_inside_a_compaction_is_found_and_stays_with_its_step() {
     project.expect(&format!("{RUN} --seeds 10 --stop-after 1"), 1, "is not linearizable");
 
     let plan = shrunk_plan(&project);
-    let call = &plan.parameters["shakedown:search"]["triggers"][0]["call"];
+    let call = &json!(plan.search)["triggers"][0]["call"];
     assert_eq!(*call, json!({"kind": "rename log.*", "nth": 1}));
     assert!(plan.faults.len() == 1 && plan.operations() <= 60, "{plan:?}");
 }

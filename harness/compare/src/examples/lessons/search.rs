@@ -12,7 +12,7 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, RngExt};
 use serde_json::{Value as Json, json};
 use shakedown_simulator::faults::{FaultKind, HALVES, Partition};
-use shakedown_simulator::plan::{Fault, Moment};
+use shakedown_simulator::plan::{Details, EndingPlan, Fault, Moment, SearchSetting};
 use shakedown_simulator::simulation::chance::Seed;
 
 use super::Lesson;
@@ -95,6 +95,10 @@ fn draw(trial: &Trial<'_>, lesson: &Lesson, partitions: usize, seed: u64) -> Kep
         modes: Vec::new(),
         workload: lesson.workload.to_owned(),
         parameters: parameters(lesson.workload),
+        details: Details::default(),
+        search: SearchSetting::default(),
+        // The writes of probes would add other anomalies.
+        ending: EndingPlan { probes: Some(Vec::new()), ..EndingPlan::default() },
         seed,
         nodes,
         stop_ms,
@@ -167,14 +171,12 @@ fn clients(script: &[(usize, Json)], times: &[u64]) -> Clients {
     Clients::Listed(clients)
 }
 
-/// The scripts use two keys. No probes follow them, since their writes would add other anomalies.
+/// The scripts use two keys.
 fn parameters(workload: &str) -> Json {
-    let mut parameters = match workload {
+    match workload {
         "registers" => json!({"keys": 2}),
         "list-append" => json!({"keys": 2, "most": 2, "hot": 0}),
         "bank" => json!({"accounts": 2, "balance": 50}),
-        _ => json!({}),
-    };
-    parameters["shakedown:ending"] = json!({"reads_first": true, "probes": []});
-    parameters
+        _ => Json::Null,
+    }
 }

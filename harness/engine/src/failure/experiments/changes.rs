@@ -1,7 +1,6 @@
 //! Applies a [`Change`] to the plan of a failing run.
 
 use shakedown_results::explain::explanation::Change;
-use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::plan::{Branch, Moment, Plan};
 use shakedown_simulator::run::runner::MILLISECOND;
 
@@ -10,7 +9,7 @@ use crate::failure::shrink::without_operation;
 
 /// Returns the changed plan, or `None` if the run lacks the part that the change names.
 pub fn apply(failing: &JudgedRun, change: &Change) -> Option<Plan> {
-    let mut plan = failing.spec().clone();
+    let mut plan = failing.plan.clone();
     let place = |id: &u32| failing.plan.faults.iter().position(|fault| fault.id == *id);
     match change {
         Change::Without { fault } => drop(plan.faults.remove(place(fault)?)),
@@ -22,7 +21,7 @@ pub fn apply(failing: &JudgedRun, change: &Change) -> Option<Plan> {
         Change::Retimed { seed } => plan.branch = Some(Branch { at_ms: 0, seed: *seed }),
         Change::WithoutOperation { operation } => plan = without_operation(failing, *operation)?,
     }
-    Some(RunSpec { name: format!("{}-changed", failing.record.run), ..plan }.sealed())
+    Some(Plan { name: format!("{}-changed", failing.record.run), ..plan }.sealed())
 }
 
 /// Runs the changed plan. Returns `None` if that is invalid.
@@ -35,7 +34,7 @@ pub fn replay(pairing: &dyn Pairing, failing: &JudgedRun, change: &Change) -> Op
         return Some(run);
     }
 
-    let mut plan = run.spec().clone();
+    let mut plan = run.plan.clone();
     if plan.wait_until(failing.record.phases.healed / MILLISECOND) { pairing.run(plan.sealed()).ok() } else { None }
 }
 

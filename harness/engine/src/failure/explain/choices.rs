@@ -40,11 +40,11 @@ fn awaits(pairing: &dyn Pairing, failing: &JudgedRun, traffic: &Traffic, nth: us
     let (position, place) = place_of(choice, failing, traffic)?;
 
     let first = choice.after.checked_sub(1).and_then(|after| {
-        let mut plan = failing.spec().clone();
-        plan.edit_harsh(|harsh| {
-            harsh.choices.iter_mut().filter(|one| *one == choice).for_each(|one| one.after = after)
+        let mut plan = failing.plan.clone();
+        plan.edit_machines(|machines| {
+            machines.choices.iter_mut().filter(|one| *one == choice).for_each(|one| one.after = after)
         });
-        let (run, traffic) = capture::run(pairing, plan.encode()).ok()?;
+        let (run, traffic) = capture::run(pairing, plan).ok()?;
         place_of(&Choice { after, ..choice.clone() }, &run, &traffic)
     });
 
@@ -94,10 +94,10 @@ fn condition(kind: ChoiceKind) -> &'static str {
 }
 
 fn passes_without(kind: ChoiceKind, pairing: &dyn Pairing, failing: &JudgedRun) -> bool {
-    let mut plan = failing.spec().clone();
-    plan.edit_harsh(|harsh| {
-        harsh.chances.retain(|chance| chance.kind != kind);
-        harsh.choices.retain(|choice| choice.kind != kind);
+    let mut plan = failing.plan.clone();
+    plan.edit_machines(|machines| {
+        machines.chances.retain(|chance| chance.kind != kind);
+        machines.choices.retain(|choice| choice.kind != kind);
     });
-    pairing.run(plan.encode()).is_ok_and(|run| run.record.verdict == VerdictWord::Valid)
+    pairing.run(plan).is_ok_and(|run| run.record.verdict == VerdictWord::Valid)
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_results::record::kept::{KeptResult, KeptStatus};
 use shakedown_results::{RunRecord, VerdictWord};
-use shakedown_simulator::plan::Plan;
+use shakedown_simulator::plan::{Plan, SystemPlan};
 
 use super::KeptFile;
 use super::rate::Rate;
@@ -48,9 +48,8 @@ impl Acceptance {
         plan: &Plan,
         runs: impl Iterator<Item = (&'r RunRecord, usize)>,
     ) -> BTreeMap<String, Rate> {
-        let Plan { system, mode, defect, .. } = plan;
         let mut rates: BTreeMap<String, Rate> = BTreeMap::new();
-        for (run, count) in runs.filter(|(run, _)| (&run.system, &run.mode, &run.defect) == (system, mode, defect)) {
+        for (run, count) in runs.filter(|(run, _)| plan.system.is_that_of(run)) {
             rates.entry(setup(run)).or_default().add(self.counts(run), count);
         }
         rates
@@ -65,15 +64,18 @@ fn setup(RunRecord { run, workload, seed, defect, .. }: &RunRecord) -> String {
 }
 
 impl KeptFile {
-    /// True if the failure is accepted, but none of its runs has it any more. Runs in real time may pass by chance.
+    /// True if the failure is accepted, but none of its runs has it any more. Runs in real time may pass by chance,
+    /// and a migrated plan because its course has changed.
     pub fn has_lapsed(&self, pairing: &dyn Pairing) -> bool {
-        let (Some(accepted), Ok(variants)) = (&self.failure.accepted, self.failure.variants(pairing)) else {
+        let Some(accepted) = &self.failure.accepted else { return false };
+        if !self.failure.plan.course_changes.is_empty() || self.failure.plans().any(|plan| plan.validate().is_err()) {
             return false;
-        };
+        }
+
         let has_it = |run: JudgedRun| Symptom::all_of(&run).any(|symptom| accepted.covers(&symptom));
 
         // A variant can meet another bug, and only a rate would reveal that.
-        let mut plans = variants.filter(|(nth, _)| *nth == 0 || !accepted.rates.is_empty());
+        let mut plans = self.failure.variants(pairing).filter(|(nth, _)| *nth == 0 || !accepted.rates.is_empty());
         plans.all(|(_, plan)| repeats(pairing, &plan) && !pairing.run(plan.sealed()).is_ok_and(has_it))
     }
 
@@ -119,8 +121,8 @@ impl<'a> Accepting<'a> {
 
     fn accepts(&self, symptom: &Symptom, plan: &Plan) -> bool {
         self.files.iter().any(|KeptFile { failure, .. }| {
-            let Plan { system, mode, defect, .. } = &failure.plan;
-            (system, mode, defect) == (&plan.system, &plan.mode, &plan.defect)
+            let SystemPlan { name, mode, defect, .. } = &failure.plan.system;
+            (name, mode, defect) == (&plan.system.name, &plan.system.mode, &plan.system.defect)
                 && failure.accepted.as_ref().is_some_and(|accepted| accepted.covers(symptom))
         })
     }

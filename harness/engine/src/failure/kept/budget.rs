@@ -2,7 +2,6 @@
 
 use shakedown_checkers::parallel;
 use shakedown_simulator::plan::Plan;
-use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::run::runner::MILLISECOND;
 
 use super::keeping::{fails, renamed};
@@ -24,7 +23,7 @@ impl Keeper<'_> {
     /// The plan whose variants fail more often for the same work gets three quarters of it.
     pub(super) fn within_budget(&self, reduced: &JudgedRun, original: Option<JudgedRun>) -> KeptFailure {
         let budget = ORDINARY_RUNS * self.ordinary_work();
-        let early = self.failing(RunSpec { quiet_ms: 0, ..reduced.spec().clone() });
+        let early = self.failing(Plan { quiet_ms: 0, ..reduced.plan.clone() });
         let small = early.as_ref().unwrap_or(reduced);
         let kept =
             KeptFailure { runs: affordable(small, budget), ends_early: early.is_some(), ..KeptFailure::of(reduced) };
@@ -40,12 +39,12 @@ impl Keeper<'_> {
         }
     }
 
-    fn failing(&self, plan: RunSpec) -> Option<JudgedRun> {
-        self.pairing.run(plan.encode()).ok().filter(fails)
+    fn failing(&self, plan: Plan) -> Option<JudgedRun> {
+        self.pairing.run(plan).ok().filter(fails)
     }
 
     fn failures(&self, run: &JudgedRun, budget: u64) -> usize {
-        let plan = run.spec();
+        let plan = &run.plan;
         let numbers = Vec::from_iter(1..=u64::from(affordable(run, budget)));
         let fails = |nth: &u64| self.failing(variant(self.pairing, plan, *nth)).is_some();
         parallel::map_until(self.effort.threads, &numbers, fails, |_| false).into_iter().filter(|fails| *fails).count()
@@ -56,7 +55,7 @@ impl Keeper<'_> {
         let jobs: Vec<Job<'_>> = alike.take(SAMPLED_SEEDS).copied().collect();
         let of_job = |job: &Job<'_>| {
             let plan = job.pairing.draw(job.scenario, job.seed).ok()?;
-            Some(work_of(&job.pairing.run(Plan { defect: None, ..plan }).ok()?))
+            Some(work_of(&job.pairing.run(plan.without_defect()).ok()?))
         };
 
         let all: u64 = parallel::map_until(self.effort.threads, &jobs, of_job, |_| false).into_iter().flatten().sum();

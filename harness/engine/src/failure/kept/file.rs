@@ -138,7 +138,7 @@ fn file_name(failure: &KeptFailure) -> String {
     let subject = match &failure.test {
         Some(test) if test.call > 1 => format!("{}-{}", test.name, test.call),
         Some(test) => test.name.clone(),
-        None => format!("{}-{}-{}", plan.system, plan.mode, plan.workload),
+        None => format!("{}-{}-{}", plan.system.name, plan.system.mode, plan.workload.name),
     };
 
     let words = subject.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').filter(|word| !word.is_empty());

@@ -7,7 +7,6 @@ use shakedown_checkers::parallel;
 use shakedown_results::store::directory;
 use shakedown_results::store::journal::Journal;
 use shakedown_results::{RunRecord, VerdictWord};
-use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::plan::{Plan, PlanError};
 
 use super::trial::{repeats, variant};
@@ -31,7 +30,7 @@ pub struct Keeper<'a> {
 }
 
 /// Searches the variants of a plan for a failure, including the plan itself.
-pub fn fails_nearby(pairing: &dyn Pairing, plan: &RunSpec, threads: usize) -> Option<JudgedRun> {
+pub fn fails_nearby(pairing: &dyn Pairing, plan: &Plan, threads: usize) -> Option<JudgedRun> {
     let is_costly = pairing.is_real() || pairing.has_open_load();
     let numbers = Vec::from_iter(0..if is_costly { FEW_RUNS.into() } else { NEARBY });
     let failing = |nth: &u64| pairing.run(variant(pairing, plan, *nth).sealed()).ok().filter(fails);
@@ -83,11 +82,11 @@ impl Keeper<'_> {
         }
 
         let problem = "neither this plan nor a similar one fails. Keep a failure before you fix it";
-        fails_nearby(self.pairing, run.spec(), self.effort.threads).ok_or_else(|| KeptError::new(file, problem))
+        fails_nearby(self.pairing, &run.plan, self.effort.threads).ok_or_else(|| KeptError::new(file, problem))
     }
 
     fn kept_failure(&self, failing: &JudgedRun, original: Option<Plan>) -> KeptFailure {
-        if !repeats(self.pairing, failing.spec()) {
+        if !repeats(self.pairing, &failing.plan) {
             return KeptFailure::of(failing);
         }
         if self.pairing.is_real() {
@@ -124,7 +123,7 @@ impl Keeper<'_> {
             (records, of_runs) =
                 parallel::map_until(self.effort.threads, self.ordinary, of_job, |_| false).into_iter().unzip();
             of_runs.retain(|all| all.iter().any(|one| own.contains(one)));
-            of_runs.extend(kept.variants(self.pairing)?.map(|(_, plan)| symptoms(self.pairing.run(plan.encode()))));
+            of_runs.extend(kept.variants(self.pairing).map(|(_, plan)| symptoms(self.pairing.run(plan))));
         }
 
         let mut anomalies = Vec::new();

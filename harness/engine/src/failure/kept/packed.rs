@@ -28,14 +28,15 @@ pub fn serialize<S: Serializer>(plan: &Plan, serializer: S) -> Result<S::Ok, S::
 }
 
 pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Plan, D::Error> {
-    let text = match Json::deserialize(deserializer)? {
+    let json = match Json::deserialize(deserializer)? {
         Json::String(line) => unpack(&line).ok_or_else(|| de::Error::custom("a packed plan is damaged"))?,
-        plan => plan.to_string(),
+        plan => plan,
     };
-    serde_json::from_str(&text).map_err(de::Error::custom)
+    Plan::from_json(json).map_err(de::Error::custom)
 }
 
-fn unpack(line: &str) -> Option<String> {
+fn unpack(line: &str) -> Option<Json> {
     let packed = STANDARD.decode(line).ok()?;
-    std::io::read_to_string(GzDecoder::new(&*packed).take(MOST_BYTES)).ok()
+    let text = std::io::read_to_string(GzDecoder::new(&*packed).take(MOST_BYTES)).ok()?;
+    serde_json::from_str(&text).ok()
 }

@@ -6,8 +6,7 @@ use std::path::Path;
 use shakedown_checkers::{Outcome, parallel};
 use shakedown_results::record::kept::{KeptResult, KeptStatus};
 use shakedown_results::{RunRecord, VerdictWord, plural};
-use shakedown_simulator::plan::PlanError;
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::Plan;
 use shakedown_simulator::search::programs::limit_preemptions;
 
 use super::{KeptError, KeptFailure, KeptFile, Needs};
@@ -35,16 +34,16 @@ pub enum Finding {
 }
 
 /// A kept plan of programs has its own choice between real and simulated time.
-pub(super) fn repeats(pairing: &dyn Pairing, plan: &RunSpec) -> bool {
-    !pairing.is_real() || plan.is_harsh()
+pub(super) fn repeats(pairing: &dyn Pairing, plan: &Plan) -> bool {
+    !pairing.is_real() || plan.programs().is_some()
 }
 
 /// The plan itself for 0, and otherwise a variant that suits the pairing.
-pub(super) fn variant(pairing: &dyn Pairing, plan: &RunSpec, nth: u64) -> RunSpec {
+pub(super) fn variant(pairing: &dyn Pairing, plan: &Plan, nth: u64) -> Plan {
     if nth == 0 || !repeats(pairing, plan) {
         plan.clone()
     } else if pairing.is_real() {
-        variants::nearby(plan, nth).edited(|plan| plan.edit_harsh(limit_preemptions))
+        variants::nearby(plan, nth).edited(|plan| plan.edit_machines(limit_preemptions))
     } else if pairing.has_open_load() {
         // The judge of an overload relies on the planned times.
         variants::retimed(plan, nth)
@@ -55,33 +54,32 @@ pub(super) fn variant(pairing: &dyn Pairing, plan: &RunSpec, nth: u64) -> RunSpe
 
 impl KeptFailure {
     /// The plans of all runs, each with its number among the variants of its plan.
-    pub(super) fn variants(&self, pairing: &dyn Pairing) -> Result<impl Iterator<Item = (u64, RunSpec)>, PlanError> {
-        let mut plans = vec![(RunSpec::decode(&self.plan)?, self.runs, self.ends_early)];
+    pub(super) fn variants(&self, pairing: &dyn Pairing) -> impl Iterator<Item = (u64, Plan)> {
+        let mut plans = vec![(&self.plan, self.runs, self.ends_early)];
         if let Some(original) = &self.original {
-            plans.push((RunSpec::decode(&original.plan)?, original.runs, false));
+            plans.push((&original.plan, original.runs, false));
         }
 
-        Ok(plans.into_iter().flat_map(move |(plan, runs, ends_early)| {
+        plans.into_iter().flat_map(move |(plan, runs, ends_early)| {
             (0..runs.into()).map(move |nth| {
                 let quiet_ms = if ends_early && nth > 0 { 0 } else { plan.quiet_ms };
-                (nth, RunSpec { quiet_ms, ..variant(pairing, &plan, nth) })
+                (nth, Plan { quiet_ms, ..variant(pairing, plan, nth) })
             })
-        }))
+        })
     }
 
     /// The result does not depend on the number of threads.
     pub fn try_again(&self, pairing: &dyn Pairing, threads: usize) -> Trial {
-        let variants = match self.variants(pairing) {
-            Ok(variants) => variants,
-            Err(error) => return Trial { runs: 0, finding: Finding::Unfit(error.to_string()), is_too_wide: false },
-        };
+        if let Err(error) = self.plans().try_for_each(Plan::validate) {
+            return Trial { runs: 0, finding: Finding::Unfit(error.to_string()), is_too_wide: false };
+        }
 
         let mut trial = Trial { runs: 0, finding: Finding::Passes, is_too_wide: false };
         let mut missing = self.needs.clone();
         let mut has_passed = false;
         parallel::for_each(
-            if RunSpec::decode(&self.plan).is_ok_and(|plan| repeats(pairing, &plan)) { threads } else { 1 },
-            variants,
+            if repeats(pairing, &self.plan) { threads } else { 1 },
+            self.variants(pairing),
             |(nth, plan)| (nth, pairing.run(plan.sealed())),
             |(nth, run)| {
                 trial.runs += usize::from(run.is_ok());
@@ -160,10 +158,13 @@ impl KeptFile {
 
         match (finding, &self.failure.accepted) {
             (Finding::Unfit(reason), _) => KeptError::new(&self.path, reason).into(),
+            // The pass proves no fix, so an acceptance stays in force.
+            (Finding::Passes, _) if let Some(note) = self.failure.plan.course_note() => {
+                result(&self.path, KeptStatus::NoLongerFails, format!("passed {all}, which proves no fix. {note}"))
+            }
             (Finding::Passes, None) => result(&self.path, KeptStatus::Passed, format!("passed {all}")),
             (Finding::Passes, Some(_)) => {
-                let is_exact = RunSpec::decode(&self.failure.plan).is_ok_and(|plan| repeats(pairing, &plan));
-                let lapse = if is_exact { ", so it accepts nothing" } else { "" };
+                let lapse = if repeats(pairing, &self.failure.plan) { ", so it accepts nothing" } else { "" };
                 let advice = "If it is fixed, delete the line `accepted`";
                 result(&self.path, KeptStatus::NoLongerFails, format!("no longer fails in {all}{lapse}. {advice}"))
             }

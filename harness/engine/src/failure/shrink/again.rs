@@ -4,8 +4,7 @@
 //! All new plans are made of the original's operations and faults, so they ask no more of the system than its test does.
 
 use rand::RngExt;
-use shakedown_simulator::plan::Moment;
-use shakedown_simulator::plan::spec::{FaultSpec, RunSpec};
+use shakedown_simulator::plan::{Fault, Moment, Plan};
 use shakedown_simulator::run::runner::MILLISECOND;
 use shakedown_simulator::search::pick;
 use shakedown_simulator::simulation::chance::Seed;
@@ -17,7 +16,7 @@ use crate::failure::variants::{has_free_order, shifted};
 
 impl Search<'_> {
     /// `whole` is the plan before the cuts. Each step gets a share of the work that these took.
-    pub fn simplify_story(&mut self, whole: &RunSpec) {
+    pub fn simplify_story(&mut self, whole: &Plan) {
         if self.pairing.has_open_load() || self.effort.is_interrupted() {
             return;
         }
@@ -45,7 +44,7 @@ impl Search<'_> {
     }
 
     /// Keeps the better of the present plan and a new one, and returns its passes. `None` if no new one was found.
-    fn try_another_story(&mut self, whole: &RunSpec, passes: usize, of_cuts: u64) -> Option<usize> {
+    fn try_another_story(&mut self, whole: &Plan, passes: usize, of_cuts: u64) -> Option<usize> {
         let first = self.best.clone();
         self.allow(of_cuts / 3);
         if !self.find_again(whole, passes <= TOLERATED_PASSES) {
@@ -60,7 +59,7 @@ impl Search<'_> {
 
         let is_larger = self.plan.faults.len() > first.plan.faults.len()
             || is_cut_short && self.plan.operations() > first.plan.operations();
-        if !is_larger && rank(&self.plan, now) < rank(first.spec(), passes) {
+        if !is_larger && rank(&self.plan, now) < rank(&first.plan, passes) {
             return Some(now);
         }
         self.accept(first);
@@ -80,7 +79,7 @@ impl Search<'_> {
             }
         }
 
-        if self.plan != *steady.spec() && !self.is_large() && self.passes() > passes.saturating_add(TOLERATED_PASSES) {
+        if self.plan != steady.plan && !self.is_large() && self.passes() > passes.saturating_add(TOLERATED_PASSES) {
             self.accept(steady);
             self.has_spare_parts = true;
         }
@@ -103,7 +102,7 @@ impl Search<'_> {
     }
 
     /// Accepts a larger plan with the same failure.
-    fn find_again(&mut self, whole: &RunSpec, needs_fewer: bool) -> bool {
+    fn find_again(&mut self, whole: &Plan, needs_fewer: bool) -> bool {
         while !self.is_spent() {
             let before = self.spent;
             let plans = (before..before + AT_ONCE).map(|nth| self.another_plan(whole, nth as u64, needs_fewer));
@@ -118,9 +117,9 @@ impl Search<'_> {
     }
 
     /// Some of the remaining faults, at another time of the original's load.
-    fn another_plan(&self, whole: &RunSpec, nth: u64, needs_fewer: bool) -> RunSpec {
+    fn another_plan(&self, whole: &Plan, nth: u64, needs_fewer: bool) -> Plan {
         let chance = &mut Seed(nth).stream("again");
-        let mut plan = RunSpec { faults: self.plan.faults.clone(), quiet_ms: self.plan.quiet_ms, ..whole.clone() };
+        let mut plan = Plan { faults: self.plan.faults.clone(), quiet_ms: self.plan.quiet_ms, ..whole.clone() };
         plan.search = self.plan.search.clone();
         plan.search.hits.clear();
 
@@ -133,8 +132,8 @@ impl Search<'_> {
 
         // The original has tried these kinds on other nodes, and for other durations.
         if chance.random_bool(0.2) {
-            let is_left = |fault: &&FaultSpec| plan.faults.iter().any(|left| left.id == fault.id);
-            let kinds: Vec<_> = whole.faults.iter().filter(is_left).map(FaultSpec::kind).collect();
+            let is_left = |fault: &&Fault| plan.faults.iter().any(|left| left.id == fault.id);
+            let kinds: Vec<_> = whole.faults.iter().filter(is_left).map(Fault::kind).collect();
             return shifted(&whole.edited(|plan| plan.faults.retain(|fault| kinds.contains(&fault.kind()))), nth);
         }
 
@@ -156,7 +155,7 @@ impl Search<'_> {
 }
 
 /// The better story has the lower rank.
-fn rank(plan: &RunSpec, passes: usize) -> impl Ord + use<> {
+fn rank(plan: &Plan, passes: usize) -> impl Ord + use<> {
     let surplus_passes = passes.saturating_sub(TOLERATED_PASSES);
     // A single surplus pass weighs less than a fault.
     (surplus_passes.saturating_sub(1), plan.faults.len(), surplus_passes, plan.operations())

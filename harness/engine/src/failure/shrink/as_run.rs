@@ -4,9 +4,8 @@
 use std::ops::Range;
 
 use shakedown_simulator::faults::{Kind, Tag};
-use shakedown_simulator::plan::Moment;
 use shakedown_simulator::plan::edits::KeptStep;
-use shakedown_simulator::plan::spec::{FaultSpec, RunSpec};
+use shakedown_simulator::plan::{Fault, Moment, Plan};
 use shakedown_simulator::run::runner::MILLISECOND;
 
 use super::Invoked;
@@ -25,17 +24,17 @@ impl JudgedRun {
 
     /// The plan with only the faults that began and the operations that were invoked.
     #[doc(hidden)]
-    pub fn plan_as_run(&self) -> RunSpec {
-        if self.has_programs() { self.plan_with_times() } else { self.spec().clone() }
+    pub fn plan_as_run(&self) -> Plan {
+        if self.has_programs() { self.plan_with_times() } else { self.plan.clone() }
     }
 
     /// Writes the times of a run of programs, in real or simulated time, into its plan.
     #[doc(hidden)]
-    pub fn plan_with_times(&self) -> RunSpec {
-        let mut plan = self.spec().clone();
+    pub fn plan_with_times(&self) -> Plan {
+        let mut plan = self.plan.clone();
         plan.stop_ms = self.execution.programs.stop_ms;
-        plan.waits = None;
-        if let Some(timeline) = &mut plan.timeline {
+        plan.set_waits(None);
+        if let Some(timeline) = plan.timeline_mut() {
             timeline.windows.clear();
             timeline.budget = None;
             timeline.spares_unsynced = false;
@@ -59,7 +58,7 @@ impl JudgedRun {
         plan
     }
 
-    fn add_as_run(&self, mut fault: FaultSpec, plan: &mut RunSpec) {
+    fn add_as_run(&self, mut fault: Fault, plan: &mut Plan) {
         let Some(span) = self.span_of(fault.id) else { return };
         // A power loss is only a kill for a node that the plan spares.
         let is_kill = self.record.applied_faults.iter().any(|one| one.id == fault.id && one.kind == Kind::Kill.name());
@@ -69,7 +68,7 @@ impl JudgedRun {
         fault.lasts_ms = fault.kind().duration(span.end - span.start);
 
         let strike = self.execution.programs.strikes.iter().find(|strike| strike.faults.contains(&fault.id));
-        let is_triggered = self.spec().search.triggers.iter().any(|trigger| trigger.starts(&fault.begins));
+        let is_triggered = self.plan.search.triggers.iter().any(|trigger| trigger.starts(&fault.begins));
         if let Some(strike) = strike {
             let node = &plan.nodes[strike.node];
             let mut trigger = strike.trigger.clone();
@@ -90,7 +89,7 @@ impl JudgedRun {
 
     /// An earlier time at which the node was still down, if a kill of it ended at this time.
     fn shortly_before_start(&self, node: &String, at_ms: u64) -> u64 {
-        let kills = self.spec().faults.iter().filter(|fault| fault.kind().has(Tag::Kills));
+        let kills = self.plan.faults.iter().filter(|fault| fault.kind().has(Tag::Kills));
         let spans =
             kills.filter(|fault| fault.names().any(|name| name == node)).filter_map(|fault| self.span_of(fault.id));
         let ending = spans.filter(|span| span.end == at_ms && !span.is_empty());
@@ -99,7 +98,7 @@ impl JudgedRun {
 
     /// The failure of a server ends the load at once. In a smaller plan, it may come a little later.
     fn slack_ms(&self) -> u64 {
-        if self.spec().has_windows() && !self.execution.findings.is_empty() { SLACK_MS } else { 0 }
+        if self.plan.has_windows() && !self.execution.findings.is_empty() { SLACK_MS } else { 0 }
     }
 
     /// The milliseconds for which a fault was active.

@@ -4,9 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use shakedown_simulator::plan::Moment;
 use shakedown_simulator::plan::edits::{KeptStep, close_gaps};
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::{Moment, Plan};
 use shakedown_simulator::run::runner::MILLISECOND;
 
 use super::Failure;
@@ -40,7 +39,7 @@ impl Excerpt {
 pub struct Candidates<'a> {
     pub run: &'a JudgedRun,
     /// Must have the operations and the faults of [`JudgedRun::plan_with_times`].
-    pub plan: &'a RunSpec,
+    pub plan: &'a Plan,
     pub failure: &'a Failure,
     /// The longest time without a fault or an open operation that an excerpt keeps.
     pub gap_ms: u64,
@@ -50,7 +49,7 @@ pub struct Candidates<'a> {
 
 impl Candidates<'_> {
     /// The proof alone, and then with ever more of the run around it.
-    pub fn around_proof(&self) -> Vec<RunSpec> {
+    pub fn around_proof(&self) -> Vec<Plan> {
         let span = self.span_of_proof();
         let faults = self.spans_of_faults();
 
@@ -81,12 +80,12 @@ impl Candidates<'_> {
     }
 
     /// The whole run up to the end of the proof.
-    pub fn until_proof(&self) -> RunSpec {
+    pub fn until_proof(&self) -> Plan {
         cut_after(self.plan.clone(), &self.run.invoked_steps(), self.span_of_proof().end)
     }
 
     /// All else keeps its time.
-    pub fn without_operations(&self, indexes: &[u64]) -> RunSpec {
+    pub fn without_operations(&self, indexes: &[u64]) -> Plan {
         self.moved(&self.everything().without_operations(indexes), &|at_ms| at_ms)
     }
 
@@ -137,7 +136,7 @@ impl Candidates<'_> {
     }
 
     /// The plan of an excerpt, without its idle time.
-    pub fn only(&self, excerpt: &Excerpt) -> RunSpec {
+    pub fn only(&self, excerpt: &Excerpt) -> Plan {
         let operations = self.spans_of_operations().into_iter().filter(|(index, _)| excerpt.operations.contains(index));
         let mut busy = Vec::from_iter(operations.map(|(_, span)| span));
 
@@ -153,7 +152,7 @@ impl Candidates<'_> {
     }
 
     /// `moved` must keep the order of times.
-    pub(super) fn moved(&self, excerpt: &Excerpt, moved: &dyn Fn(u64) -> u64) -> RunSpec {
+    pub(super) fn moved(&self, excerpt: &Excerpt, moved: &dyn Fn(u64) -> u64) -> Plan {
         let mut kept = Vec::new();
         for (client, times) in self.run.invoked_steps().iter().enumerate() {
             for (position, one) in times.iter().enumerate().filter(|(_, one)| excerpt.operations.contains(&one.index)) {

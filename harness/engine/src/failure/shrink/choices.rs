@@ -1,7 +1,7 @@
 //! The steps that reduce a plan of the harsh simulation to the few choices that its failure needs.
 
 use shakedown_simulator::faults::Kind;
-use shakedown_simulator::plan::spec::{Harsh, RunSpec};
+use shakedown_simulator::plan::{Machines, Plan};
 use shakedown_simulator::simulation::scheduling::choices::{Chance, ChoiceKind};
 
 use super::{Budget, Search};
@@ -14,18 +14,18 @@ const AWAITS: u32 = 6;
 impl Search<'_> {
     /// Removes chance from a harsh plan before its parts are cut, so that fewer of them matter only for the timing.
     pub fn simplify_harsh_plan(&mut self) {
-        if self.plan.harsh().is_none() {
+        if self.plan.machines().is_none() {
             return;
         }
 
-        self.try_harsh(|harsh| harsh.chances.clear());
+        self.try_machines(|machines| machines.chances.clear());
         self.cut_chances();
         self.raise_chances();
         self.fix_latency();
     }
 
-    fn try_harsh(&mut self, edit: impl FnOnce(&mut Harsh)) -> bool {
-        self.try_edit(|plan| plan.edit_harsh(edit))
+    fn try_machines(&mut self, edit: impl FnOnce(&mut Machines)) -> bool {
+        self.try_edit(|plan| plan.edit_machines(edit))
     }
 
     fn fix_latency(&mut self) {
@@ -36,15 +36,15 @@ impl Search<'_> {
     /// Switches off the kinds of choices that the failure does not need.
     pub fn cut_chances(&mut self) {
         self.cut(
-            |plan| plan.harsh().map_or(0, |harsh| harsh.chances.len()),
-            |plan, chunk, _| plan.edit_harsh(|harsh| _ = harsh.chances.drain(chunk)),
+            |plan| plan.machines().map_or(0, |machines| machines.chances.len()),
+            |plan, chunk, _| plan.edit_machines(|machines| _ = machines.chances.drain(chunk)),
         );
     }
 
     /// Makes the remaining choices as often as possible. The failure then depends less on luck, and so on fewer
     /// operations.
     fn raise_chances(&mut self) {
-        for (at, chance) in self.plan.harsh().cloned().unwrap_or_default().chances.into_iter().enumerate() {
+        for (at, chance) in self.plan.machines().cloned().unwrap_or_default().chances.into_iter().enumerate() {
             let mut raised = match chance.kind {
                 ChoiceKind::Yield => (1..=AWAITS)
                     .map(|after| Chance { percent: 100, after: Some(after), wait_ms: [4, 4], ..chance })
@@ -59,7 +59,7 @@ impl Search<'_> {
             }
             raised.push(Chance { percent: 50, ..chance });
 
-            let with = |raised| self.plan.edited(|plan| plan.edit_harsh(|harsh| harsh.chances[at] = raised));
+            let with = |raised| self.plan.edited(|plan| plan.edit_machines(|machines| machines.chances[at] = raised));
             if self.take_first(raised.into_iter().map(with).collect()).is_some() {
                 self.cut_after_failure();
             }
@@ -68,7 +68,7 @@ impl Search<'_> {
 
     /// Replaces the chances by the choices that they have led to, and keeps those that matter.
     pub fn list_choices(&mut self) {
-        if self.plan.harsh().is_none_or(|harsh| harsh.chances.is_empty()) {
+        if self.plan.machines().is_none_or(|machines| machines.chances.is_empty()) {
             return;
         }
 
@@ -77,9 +77,9 @@ impl Search<'_> {
             self.budget.simulated_ms += Budget::of(RUNS).simulated_ms;
         }
         let choices = self.best.execution.choices.clone();
-        self.try_harsh(|harsh| {
-            harsh.chances.clear();
-            harsh.choices = choices;
+        self.try_machines(|machines| {
+            machines.chances.clear();
+            machines.choices = choices;
         });
 
         self.timings = 1;
@@ -91,29 +91,29 @@ impl Search<'_> {
 
     pub fn cut_choices(&mut self) {
         self.cut(
-            |plan| plan.harsh().map_or(0, |harsh| harsh.choices.len()),
-            |plan, chunk, _| plan.edit_harsh(|harsh| _ = harsh.choices.drain(chunk)),
+            |plan| plan.machines().map_or(0, |machines| machines.choices.len()),
+            |plan, chunk, _| plan.edit_machines(|machines| _ = machines.choices.drain(chunk)),
         );
     }
 
     /// Removes the other details that the failure does not need.
     pub fn weaken_harshness(&mut self) {
-        let Some(harsh) = self.plan.harsh().cloned() else { return };
+        let Some(machines) = self.plan.machines().cloned() else { return };
 
         self.fix_latency();
-        self.try_harsh(|harsh| harsh.home = None);
+        self.try_edit(|plan| plan.edit_harsh(|harsh| harsh.home = None));
         if self.plan.faults.iter().any(|fault| matches!(fault.kind(), Kind::PowerLoss | Kind::Wipe)) {
-            self.try_harsh(|harsh| harsh.closes_at_power_loss = true);
+            self.try_edit(|plan| plan.edit_harsh(|harsh| harsh.closes_at_power_loss = true));
         }
 
-        for (at, choice) in harsh.choices.iter().enumerate() {
+        for (at, choice) in machines.choices.iter().enumerate() {
             let wait_ms = if choice.kind == ChoiceKind::Split { 1 } else { 0 };
-            self.try_harsh(|harsh| harsh.choices[at].wait_ms = wait_ms);
+            self.try_machines(|machines| machines.choices[at].wait_ms = wait_ms);
         }
     }
 }
 
 /// False if another seed for latencies and choices gives the same run.
-pub fn has_timings(plan: &RunSpec) -> bool {
-    plan.latency_ms[0] < plan.latency_ms[1] || plan.harsh().is_none_or(|harsh| !harsh.chances.is_empty())
+pub fn has_timings(plan: &Plan) -> bool {
+    plan.latency_ms[0] < plan.latency_ms[1] || plan.machines().is_none_or(|machines| !machines.chances.is_empty())
 }

@@ -5,8 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use shakedown_simulator::faults::Tag;
 use shakedown_simulator::plan::edits::KeptStep;
-use shakedown_simulator::plan::spec::{FaultSpec, RunSpec};
-use shakedown_simulator::plan::{ClientPlan, LASTING_MS, Moment};
+use shakedown_simulator::plan::{ClientPlan, Fault, LASTING_MS, Moment, Plan};
 use shakedown_simulator::run::runner::MILLISECOND;
 
 use super::{Invoked, Search, TIMINGS, invocations, timings};
@@ -23,15 +22,15 @@ impl Search<'_> {
         if at >= self.best.record.phases.healed {
             return;
         }
-        let plan = RunSpec { quiet_ms: 0, ..until(&self.best, at / MILLISECOND) };
+        let plan = Plan { quiet_ms: 0, ..until(&self.best, at / MILLISECOND) };
         // Some anomalies are proven by early operations, but found only with the final reads.
-        self.take_first(vec![plan, RunSpec { quiet_ms: 0, ..self.plan.clone() }]);
+        self.take_first(vec![plan, Plan { quiet_ms: 0, ..self.plan.clone() }]);
     }
 
     /// Tries to end a harsh plan early, if only its ending has shown the failure. The damage may be much older.
     pub fn cut_late_events(&mut self) {
         let is_late = self.failure.complete_at(&self.best).is_none_or(|at| at >= self.best.record.phases.healed);
-        if !is_late || self.plan.harsh().is_none() || self.pairing.has_open_load() {
+        if !is_late || self.plan.machines().is_none() || self.pairing.has_open_load() {
             return;
         }
 
@@ -76,8 +75,8 @@ impl Search<'_> {
                 self.plan.edited(|plan| skip(plan, &times, begun_ms + skipped_ms, skipped_ms))
             };
 
-            let mut smaller: Vec<RunSpec> = (1..8).rev().map(later).collect();
-            if self.plan.harsh().is_some() {
+            let mut smaller: Vec<Plan> = (1..8).rev().map(later).collect();
+            if self.plan.machines().is_some() {
                 // Each run may start a real server, and all plans without operations end at once.
                 smaller.retain(|plan| plan.operations() > 0);
             }
@@ -90,7 +89,7 @@ impl Search<'_> {
 
     /// Tries the whole load without any fault. With fewer operations, a fault may be needed only to make them meet.
     pub fn cut_all_faults(&mut self) {
-        self.try_edit(RunSpec::remove_all_faults);
+        self.try_edit(Plan::remove_all_faults);
     }
 
     /// Comes before the other cuts, which would otherwise move the failure from the planned operations into the probes.
@@ -115,11 +114,11 @@ impl Search<'_> {
     /// Replaces a fault by a waiting client, if the fault only keeps the clients busy until a later one is due.
     pub fn cut_delaying_faults(&mut self) {
         let healed_ms = self.best.record.phases.healed / MILLISECOND;
-        let without = |fault: &FaultSpec| {
+        let without = |fault: &Fault| {
             let mut plan = self.plan.edited(|plan| plan.remove_fault(fault.id));
             // The clients cannot finish before their pauses have passed.
             let busy_ms = plan.arrivals().max()?;
-            let is_late = |fault: &FaultSpec| matches!(fault.begins, Moment::At { at_ms } if at_ms > busy_ms);
+            let is_late = |fault: &Fault| matches!(fault.begins, Moment::At { at_ms } if at_ms > busy_ms);
             (plan.faults.iter().any(is_late) && plan.wait_until(healed_ms)).then_some(plan)
         };
         self.take_first(self.plan.faults.iter().filter_map(without).collect());
@@ -134,7 +133,7 @@ impl Search<'_> {
         let regions = self.plan.deployment.regions.len().max(1);
         let fewer = [1, regions].map(|regions| busy_clients(&plan.clients, regions)).into_iter();
         let fewer = fewer.filter(|clients| (1..plan.clients.len()).contains(&clients.len()));
-        let candidates: Vec<RunSpec> = fewer.map(|clients| RunSpec { clients, ..plan.clone() }).collect();
+        let candidates: Vec<Plan> = fewer.map(|clients| Plan { clients, ..plan.clone() }).collect();
         if !candidates.is_empty() {
             self.take_first(candidates);
         }
@@ -144,9 +143,9 @@ impl Search<'_> {
     /// only those above the highest used one.
     pub fn cut_keys(&mut self) {
         let used: BTreeSet<u64> = self.plan.steps().filter_map(|step| step.operation["key"].as_u64()).collect();
-        let (Some(keys), Some(last)) = (self.plan.workload_parameters["keys"].as_u64(), used.last()) else { return };
+        let (Some(keys), Some(last)) = (self.plan.workload.parameters["keys"].as_u64(), used.last()) else { return };
         let fewer = |count: u64| {
-            (count < keys).then(|| self.plan.edited(|plan| plan.workload_parameters["keys"] = count.into()))
+            (count < keys).then(|| self.plan.edited(|plan| plan.workload.parameters["keys"] = count.into()))
         };
 
         let Some(mut renamed) = fewer(used.len() as u64) else { return };
@@ -159,7 +158,7 @@ impl Search<'_> {
     }
 
     pub fn cut_operations(&mut self) {
-        self.cut(RunSpec::operations, |plan, chunk, best| {
+        self.cut(Plan::operations, |plan, chunk, best| {
             let times = invocations(best);
 
             // Sorted by invocation, so that related operations are removed together.
@@ -177,12 +176,12 @@ impl Search<'_> {
 
     /// Removes nodes that no fault names.
     pub fn cut_nodes(&mut self) {
-        let mode = self.pairing.system().mode(&self.plan.mode);
+        let mode = self.pairing.system().mode(&self.plan.system.mode);
         let stand_ins = mode.map_or(&[][..], |mode| &mode.stand_ins);
 
         loop {
             let removable = removable_nodes(&self.plan, stand_ins);
-            let mut candidates: Vec<RunSpec> =
+            let mut candidates: Vec<Plan> =
                 removable.into_iter().map(|node| self.plan.edited(|plan| plan.remove_node(node))).collect();
 
             // Without a node that has a job of its own, such as a proxy, correct code fails too.
@@ -194,28 +193,28 @@ impl Search<'_> {
     }
 
     /// True if the cluster of a plan fails to work at all, without any fault or planned operation.
-    fn fails_untouched(&self, plan: &RunSpec) -> bool {
+    fn fails_untouched(&self, plan: &Plan) -> bool {
         self.failure.harm_in(&self.best).is_none()
             && self.fails_calmly(plan, vec![ClientPlan::IDLE; plan.clients.len()])
     }
 
     /// True if one client without faults breaks the smaller cluster, but not the present one.
-    fn has_lost_a_role(&self, smaller: &RunSpec) -> bool {
+    fn has_lost_a_role(&self, smaller: &Plan) -> bool {
         let busy = Vec::from_iter(smaller.clients.iter().find(|client| !client.operations.is_empty()).cloned());
         self.fails_calmly(smaller, busy.clone()) && !self.fails_calmly(&self.plan, busy)
     }
 
-    fn fails_calmly(&self, plan: &RunSpec, clients: Vec<ClientPlan>) -> bool {
-        let calm = RunSpec { clients, ..plan.edited(RunSpec::remove_all_faults) };
-        self.pairing.run(calm.encode()).is_ok_and(|run| self.failure.is_in(&run))
+    fn fails_calmly(&self, plan: &Plan, clients: Vec<ClientPlan>) -> bool {
+        let calm = Plan { clients, ..plan.edited(Plan::remove_all_faults) };
+        self.pairing.run(calm).is_ok_and(|run| self.failure.is_in(&run))
     }
 
     /// If no operation succeeded, the system may never have started. Such runs are slow, so one step tries to remove
     /// everything.
     pub fn cut_all_if_never_served(&mut self) {
         if self.best.record.operations.ok == 0 {
-            let calm = self.plan.edited(RunSpec::remove_all_faults);
-            self.take_first(vec![RunSpec { clients: vec![ClientPlan::IDLE], ..calm }]);
+            let calm = self.plan.edited(Plan::remove_all_faults);
+            self.take_first(vec![Plan { clients: vec![ClientPlan::IDLE], ..calm }]);
         }
     }
 
@@ -233,7 +232,7 @@ impl Search<'_> {
 }
 
 /// Removes the `skipped_ms` before `from_ms`, with their operations and the faults that are over by then.
-fn skip(plan: &mut RunSpec, times: &[Vec<Invoked>], from_ms: u64, skipped_ms: u64) {
+fn skip(plan: &mut Plan, times: &[Vec<Invoked>], from_ms: u64, skipped_ms: u64) {
     plan.faults.retain(|fault| !matches!(fault.begins, Moment::At { at_ms } if at_ms + fault.lasts_ms < from_ms));
     plan.move_faults(&|at_ms| at_ms.max(from_ms) - skipped_ms);
     plan.stop_ms -= skipped_ms;
@@ -246,12 +245,12 @@ fn skip(plan: &mut RunSpec, times: &[Vec<Invoked>], from_ms: u64, skipped_ms: u6
 }
 
 /// The plan of a run without what began after this time.
-pub(crate) fn until(run: &JudgedRun, at_ms: u64) -> RunSpec {
+pub(crate) fn until(run: &JudgedRun, at_ms: u64) -> Plan {
     cut_after(run.plan_as_run(), &invocations(run), at_ms)
 }
 
 /// Like [`until`], for a plan whose operations were invoked at these times.
-pub(super) fn cut_after(mut plan: RunSpec, invocations: &[Vec<Invoked>], at_ms: u64) -> RunSpec {
+pub(super) fn cut_after(mut plan: Plan, invocations: &[Vec<Invoked>], at_ms: u64) -> Plan {
     plan.stop_ms = at_ms + 1;
     plan.faults.retain(|fault| match fault.begins {
         Moment::At { at_ms: begins } => begins <= at_ms,
@@ -266,11 +265,11 @@ pub(super) fn cut_after(mut plan: RunSpec, invocations: &[Vec<Invoked>], at_ms: 
 }
 
 /// The nodes that no fault names and that the cluster can do without, the last one first.
-fn removable_nodes<'p>(spec: &'p RunSpec, stand_ins: &[String]) -> Vec<&'p String> {
+fn removable_nodes<'p>(spec: &'p Plan, stand_ins: &[String]) -> Vec<&'p String> {
     // Without a service that it depends on, or with half of its disks lost, the system fails for another reason.
     let own_nodes = spec.own_nodes(stand_ins);
     let damaging = spec.faults.iter().filter(|fault| fault.kind().has(Tag::Damages));
-    let damaged: BTreeSet<&String> = damaging.flat_map(FaultSpec::names).collect();
+    let damaged: BTreeSet<&String> = damaging.flat_map(Fault::names).collect();
     if own_nodes.len() < 2 || 2 * damaged.len() >= spec.nodes.len() - 1 {
         return Vec::new();
     }
@@ -278,14 +277,14 @@ fn removable_nodes<'p>(spec: &'p RunSpec, stand_ins: &[String]) -> Vec<&'p Strin
     own_nodes.iter().rev().filter(|node| !spec.faults.iter().any(|fault| mentions(fault, node))).collect()
 }
 
-fn mentions(fault: &FaultSpec, node: &String) -> bool {
+fn mentions(fault: &Fault, node: &String) -> bool {
     let awaits = matches!(&fault.begins, Moment::On { node: Some(awaited), .. } if awaited == node);
     awaits || fault.names().any(|name| name == node)
 }
 
 /// The plan of a run without the planned operation that has this index in the history.
-pub(crate) fn without_operation(run: &JudgedRun, index: u64) -> Option<RunSpec> {
-    let mut plan = run.spec().clone();
+pub(crate) fn without_operation(run: &JudgedRun, index: u64) -> Option<Plan> {
+    let mut plan = run.plan.clone();
     let times = invocations(run);
     let is_it = |client: usize, nth: usize| times[client].get(nth).is_some_and(|invoked| invoked.index == index);
     keep_operations(&mut plan, &times, begun_ms(run), |client, nth| !is_it(client, nth));
@@ -307,7 +306,7 @@ fn busy_clients(clients: &[ClientPlan], regions: usize) -> Vec<ClientPlan> {
 
 /// Keeps only the operations for which `stays` is true. They keep their times, counted from `from`, the new start.
 pub(super) fn keep_operations(
-    plan: &mut RunSpec,
+    plan: &mut Plan,
     times: &[Vec<Invoked>],
     from: u64,
     stays: impl Fn(usize, usize) -> bool,

@@ -1,8 +1,7 @@
 //! The steps that write into a plan what its run has decided, so that a smaller plan does not decide otherwise.
 
 use shakedown_simulator::faults::{Group, Kind, THERE};
-use shakedown_simulator::plan::spec::{FaultSpec, RunSpec};
-use shakedown_simulator::plan::{Hit, Moment, Step};
+use shakedown_simulator::plan::{Fault, Hit, Moment, Plan, Step};
 use shakedown_simulator::run::runner::MILLISECOND;
 use shakedown_simulator::simulation::trace::tap::Depth;
 
@@ -19,7 +18,7 @@ impl Search<'_> {
             return;
         }
 
-        let without = self.plan.edited(RunSpec::remove_holds);
+        let without = self.plan.edited(Plan::remove_holds);
         let mut fixed = without.clone();
         for held in self.best.execution.held_reads.iter().rev() {
             let step = Step { after_ms: 0, operation: search.reads[held.read].clone() };
@@ -45,16 +44,16 @@ impl Search<'_> {
             return;
         }
 
-        let follows_event = |fault: &&FaultSpec| matches!(fault.begins, Moment::On { .. });
+        let follows_event = |fault: &&Fault| matches!(fault.begins, Moment::On { .. });
         self.try_fixed_times(&|fault| !is_within_step(fault));
         for id in self.plan.faults.iter().filter(follows_event).map(|fault| fault.id).collect::<Vec<_>>() {
             self.try_fixed_times(&|fault| fault.id == id);
         }
     }
 
-    fn try_fixed_times(&mut self, is_chosen: &dyn Fn(&FaultSpec) -> bool) -> bool {
+    fn try_fixed_times(&mut self, is_chosen: &dyn Fn(&Fault) -> bool) -> bool {
         let mut plan = self.plan.clone();
-        let RunSpec { faults, search, .. } = &mut plan;
+        let Plan { faults, search, .. } = &mut plan;
         faults.retain_mut(|fault| !is_chosen(fault) || fix_time(fault, &self.best));
 
         // Triggers compete for boundaries, so even an unused one may affect the others.
@@ -67,7 +66,7 @@ impl Search<'_> {
 
     /// Removes the releases and hits of removed faults, and the releases for which a plain delay does as well.
     pub fn cut_releases(&mut self) {
-        self.try_edit(|RunSpec { faults, search, .. }| {
+        self.try_edit(|Plan { faults, search, .. }| {
             search.releases.retain(|release| faults.iter().any(|fault| fault.id == release.fault));
             search.hits.retain(|hit| faults.iter().any(|fault| fault.id == hit.fault));
         });
@@ -90,7 +89,7 @@ impl Search<'_> {
             |plan| plan.search.hits.len(),
             |plan, chunk, _| {
                 let gone: Vec<Hit> = plan.search.hits.drain(chunk).collect();
-                let has = |hits: &[Hit], fault: &FaultSpec| hits.iter().any(|hit| hit.fault == fault.id);
+                let has = |hits: &[Hit], fault: &Fault| hits.iter().any(|hit| hit.fault == fault.id);
                 // Without a hit, the fault would have its rate again.
                 plan.faults.retain(|fault| has(&plan.search.hits, fault) || !has(&gone, fault));
             },
@@ -122,7 +121,7 @@ impl Search<'_> {
 }
 
 /// Returns false if the fault's event never started it.
-fn fix_time(fault: &mut FaultSpec, run: &JudgedRun) -> bool {
+fn fix_time(fault: &mut Fault, run: &JudgedRun) -> bool {
     let Moment::On { on, .. } = &fault.begins else { return true };
     let applied = run.record.applied_faults.iter().find(|applied| applied.id == fault.id);
     let Some(began) = applied.and_then(|applied| applied.began) else { return false };
@@ -138,7 +137,7 @@ fn fix_time(fault: &mut FaultSpec, run: &JudgedRun) -> bool {
 
 /// True if the fault begins after its node has run in a step, which no fixed time can express. The network carries
 /// messages only at the end of a step anyway.
-fn is_within_step(fault: &FaultSpec) -> bool {
+fn is_within_step(fault: &Fault) -> bool {
     let is_of_links = fault.kind().group() == Group::Network && fault.kind() != Kind::Reset;
     matches!(fault.begins, Moment::On { plus_ms: 0, .. }) && !is_of_links
 }

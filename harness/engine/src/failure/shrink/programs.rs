@@ -10,8 +10,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use shakedown_results::{FaultRecord, fault_noun};
-use shakedown_simulator::plan::spec::Harsh;
-use shakedown_simulator::plan::{CallKind, ClientPlan, ExactCall};
+use shakedown_simulator::plan::{CallKind, ClientPlan, ExactCall, Plan, Runner, SimulatedPrograms};
 
 use super::candidates::{Candidates, Excerpt, meet};
 use super::cuts::until;
@@ -57,10 +56,10 @@ impl Search<'_> {
             }
         }
 
-        self.try_edit(|plan| plan.values.most_bytes = None);
+        self.try_edit(|plan| plan.workload.values.most_bytes = None);
         self.shorten_outages();
         self.weaken_faults();
-        self.try_edit(|plan| plan.edit_harsh(|harsh| harsh.hangs_before_power_loss = false));
+        self.try_edit(|plan| plan.edit_programs(|programs| programs.hangs_before_power_loss = false));
         self.list_choices();
     }
 
@@ -75,7 +74,7 @@ impl Search<'_> {
         }
 
         let nothing = self.candidates().only(&Excerpt::default());
-        self.pairing.run(nothing.encode()).is_ok_and(|run| self.failure.is_in(&run))
+        self.pairing.run(nothing).is_ok_and(|run| self.failure.is_in(&run))
     }
 
     /// Among all instructions, a smaller plan would meet the right one too rarely.
@@ -95,10 +94,10 @@ impl Search<'_> {
         let sites = BTreeSet::from_iter(near.map(|(_, site)| site.clone()));
 
         let mut plan = until(&self.best, self.plan.stop_ms.min(candidates.span_of_proof().end + GAP_MS));
-        if plan.harsh().is_some_and(|harsh| harsh.switches.as_ref().is_some_and(|switches| switches.sites.is_none())) {
-            plan.edit_harsh(|harsh| {
-                harsh.switches.iter_mut().for_each(|all| all.sites = Some(Vec::from_iter(sites.clone())))
-            });
+        if let Runner::Programs(SimulatedPrograms { switches: Some(switches), .. }) = &mut plan.runner
+            && switches.sites.is_none()
+        {
+            switches.sites = Some(Vec::from_iter(sites));
             self.take_first(timings(plan, 2).collect());
         }
     }
@@ -168,15 +167,15 @@ impl Search<'_> {
 
     fn cut_threads(&mut self) {
         self.cut_chances();
-        if self.try_edit(|plan| plan.edit_harsh(|harsh| harsh.switches = None)) {
+        if self.try_edit(|plan| plan.edit_programs(|programs| programs.switches = None)) {
             return;
         }
 
         self.cut(
-            |plan| plan.harsh().and_then(|harsh| harsh.switches.as_ref()?.sites.as_ref()).map_or(0, Vec::len),
+            |plan| plan.programs().and_then(|programs| programs.switches.as_ref()?.sites.as_ref()).map_or(0, Vec::len),
             |plan, chunk, _| {
-                plan.edit_harsh(|harsh| {
-                    _ = harsh.switches.as_mut().and_then(|all| all.sites.as_mut()).map(|sites| sites.drain(chunk))
+                plan.edit_programs(|programs| {
+                    _ = programs.switches.as_mut().and_then(|all| all.sites.as_mut()).map(|sites| sites.drain(chunk))
                 });
             },
         );
@@ -222,18 +221,19 @@ impl Search<'_> {
             without.push((fault, self.plan.edited(|plan| plan.remove_fault(*id))));
         }
 
-        let mut add = |part: &str, edit: fn(&mut Harsh)| {
-            without.push((part.to_owned(), self.plan.edited(|plan| plan.edit_harsh(edit))));
-        };
-        add("its switches of threads between system calls", |harsh| harsh.switches = None);
-        add("its preemptions of threads", |harsh| {
-            harsh.chances.clear();
-            harsh.choices.clear();
+        let mut add = |part: &str, edit: fn(&mut Plan)| without.push((part.to_owned(), self.plan.edited(edit)));
+        add("its switches of threads between system calls", |plan| {
+            plan.edit_programs(|programs| programs.switches = None)
         });
+        add("its preemptions of threads", |plan| {
+            plan.edit_machines(|machines| {
+                machines.chances.clear();
+                machines.choices.clear();
+            });
+        });
+        add("its large values", |plan| plan.workload.values.most_bytes = None);
 
-        without.push(("its large values".to_owned(), self.plan.edited(|plan| plan.values.most_bytes = None)));
-
-        without.retain(|(_, plan)| self.passed.contains(&plan.clone().encode().content_hash()));
+        without.retain(|(_, plan)| self.passed.contains(&plan.content_hash()));
         without.into_iter().map(|(part, _)| format!("Without {part}, a run of this plan showed no failure")).collect()
     }
 }

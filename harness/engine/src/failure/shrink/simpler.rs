@@ -1,8 +1,7 @@
 //! The steps that make faults milder, or merge them.
 
-use shakedown_simulator::faults::AnyFault;
-use shakedown_simulator::plan::spec::{Details, FaultSpec, RunSpec};
-use shakedown_simulator::plan::{LASTING_MS, Moment};
+use shakedown_simulator::faults::FaultKind;
+use shakedown_simulator::plan::{Details, Fault, LASTING_MS, Moment, Plan};
 
 use super::{FEW_FAULTS, Search, TIMINGS, USUAL_MS};
 use crate::catalogue::Pairing;
@@ -11,8 +10,8 @@ use crate::catalogue::Pairing;
 const MANY_TIMINGS: usize = 8;
 
 /// The milder form of a fault, unless the plan's mode guarantees nothing under that kind.
-pub(crate) fn milder(pairing: &dyn Pairing, plan: &RunSpec, fault: &FaultSpec) -> Option<FaultSpec> {
-    let excluded = &pairing.system().mode(&plan.mode)?.excludes;
+pub(crate) fn milder(pairing: &dyn Pairing, plan: &Plan, fault: &Fault) -> Option<Fault> {
+    let excluded = &pairing.system().mode(&plan.system.mode)?.excludes;
     fault.milder().filter(|milder| !milder.kind().is_in(excluded))
 }
 
@@ -59,12 +58,15 @@ impl Search<'_> {
     pub fn weaken_simulation(&mut self) {
         loop {
             let milder = [
-                Details { splits_broadcasts: false, ..self.plan.details },
-                Details { keeps_unsynced_names: false, ..self.plan.details },
-                Details { twins_lie: false, ..self.plan.details },
+                Details { splits_broadcasts: false, ..self.plan.details() },
+                Details { keeps_unsynced_names: false, ..self.plan.details() },
+                Details { twins_lie: false, ..self.plan.details() },
             ];
-            let milder = milder.into_iter().filter(|details| *details != self.plan.details);
-            if self.take_first(milder.map(|details| RunSpec { details, ..self.plan.clone() }).collect()).is_none() {
+            let milder = milder.into_iter().filter(|details| *details != self.plan.details());
+            if self
+                .take_first(milder.map(|details| self.plan.edited(|plan| plan.set_details(details))).collect())
+                .is_none()
+            {
                 return;
             }
         }
@@ -86,7 +88,7 @@ impl Search<'_> {
 }
 
 /// Merges a fault with the next one that allows it.
-fn merge_with_next(plan: &RunSpec, one: usize) -> Option<RunSpec> {
+fn merge_with_next(plan: &Plan, one: usize) -> Option<Plan> {
     let faults = &plan.faults;
     let (other, both) = (one + 1..faults.len()).find_map(|at| Some((at, merged(&faults[one], &faults[at])?)))?;
 
@@ -97,15 +99,15 @@ fn merge_with_next(plan: &RunSpec, one: usize) -> Option<RunSpec> {
 }
 
 /// A fault that covers the time and the nodes of two faults of one kind.
-fn merged(one: &FaultSpec, other: &FaultSpec) -> Option<FaultSpec> {
+fn merged(one: &Fault, other: &Fault) -> Option<Fault> {
     let (Moment::At { at_ms: first }, Moment::At { at_ms: second }) = (&one.begins, &other.begins) else { return None };
     let mut fault = one.fault.clone();
     if fault != other.fault {
         let (nodes, more) = match (&mut fault, &other.fault) {
-            (AnyFault::Crash(one), AnyFault::Crash(other)) => (&mut one.nodes, &other.nodes),
-            (AnyFault::Kill(one), AnyFault::Kill(other)) => (&mut one.nodes, &other.nodes),
-            (AnyFault::PowerLoss(one), AnyFault::PowerLoss(other)) => (&mut one.nodes, &other.nodes),
-            (AnyFault::Pause(one), AnyFault::Pause(other)) => (&mut one.nodes, &other.nodes),
+            (FaultKind::Crash(one), FaultKind::Crash(other)) => (&mut one.nodes, &other.nodes),
+            (FaultKind::Kill(one), FaultKind::Kill(other)) => (&mut one.nodes, &other.nodes),
+            (FaultKind::PowerLoss(one), FaultKind::PowerLoss(other)) => (&mut one.nodes, &other.nodes),
+            (FaultKind::Pause(one), FaultKind::Pause(other)) => (&mut one.nodes, &other.nodes),
             _ => return None,
         };
         nodes.retain(|node| !more.contains(node));
@@ -116,7 +118,7 @@ fn merged(one: &FaultSpec, other: &FaultSpec) -> Option<FaultSpec> {
     let ends = (first + one.lasts_ms).max(second + other.lasts_ms);
     let lasts_ms = fault.kind().duration(ends - at_ms);
     // A fault that is never healed must not spread to nodes that are.
-    (lasts_ms < LASTING_MS).then_some(FaultSpec { begins: Moment::At { at_ms }, lasts_ms, fault, ..*one })
+    (lasts_ms < LASTING_MS).then_some(Fault { begins: Moment::At { at_ms }, lasts_ms, fault, ..*one })
 }
 
 #[cfg(test)]
@@ -125,9 +127,9 @@ mod tests {
 
     use super::*;
 
-    fn kill(at_ms: u64, lasts_ms: u64, nodes: &[&str]) -> FaultSpec {
-        let fault = AnyFault::Kill(Kill { nodes: nodes.iter().map(|node| (*node).to_owned()).collect() });
-        FaultSpec { id: 0, seed: 0, begins: Moment::At { at_ms }, lasts_ms, fault }
+    fn kill(at_ms: u64, lasts_ms: u64, nodes: &[&str]) -> Fault {
+        let fault = FaultKind::Kill(Kill { nodes: nodes.iter().map(|node| (*node).to_owned()).collect() });
+        Fault { id: 0, seed: 0, begins: Moment::At { at_ms }, lasts_ms, fault }
     }
 
     #[test]
@@ -136,7 +138,7 @@ mod tests {
         assert_eq!(merged(&first, &kill(30, 5, &["n1"])), Some(kill(10, 25, &["n1"])));
         assert_eq!(merged(&first, &kill(8, 3, &["n1", "n2"])), Some(kill(8, 7, &["n1", "n2"])));
         assert_eq!(merged(&first, &kill(30, LASTING_MS, &["n2"])), None);
-        let pause = FaultSpec { fault: AnyFault::Pause(Pause { nodes: vec!["n1".to_owned()] }), ..first.clone() };
+        let pause = Fault { fault: FaultKind::Pause(Pause { nodes: vec!["n1".to_owned()] }), ..first.clone() };
         assert_eq!(merged(&first, &pause), None);
     }
 }

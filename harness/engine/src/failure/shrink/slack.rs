@@ -3,8 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use shakedown_simulator::plan::spec::RunSpec;
-use shakedown_simulator::plan::{LASTING_MS, Moment};
+use shakedown_simulator::plan::{LASTING_MS, Moment, Plan};
 use shakedown_simulator::run::runner::MILLISECOND;
 
 use super::anchors::{anchors, by_roles};
@@ -17,8 +16,8 @@ const SHORT_MS: u64 = 12;
 const LONG_MS: u64 = 200;
 
 /// The plans to try for a failing run, the most promising ones first.
-pub fn proposals(run: &JudgedRun) -> Vec<RunSpec> {
-    let plan = run.spec();
+pub fn proposals(run: &JudgedRun) -> Vec<Plan> {
+    let plan = &run.plan;
     let [short_ms, long_ms] = [SHORT_MS, LONG_MS].map(|ms| ms * u64::from(plan.deployment.timeout_factor));
     let plan = plan.edited(|plan| extend(plan, long_ms));
     let mut all = vec![plan.clone()];
@@ -45,7 +44,7 @@ pub fn proposals(run: &JudgedRun) -> Vec<RunSpec> {
     all
 }
 
-fn widen(plan: &mut RunSpec, fault: usize, before_ms: u64, after_ms: u64) {
+fn widen(plan: &mut Plan, fault: usize, before_ms: u64, after_ms: u64) {
     let fault = &mut plan.faults[fault];
     let (Moment::At { at_ms: start } | Moment::On { plus_ms: start, .. }) = &mut fault.begins;
     let before_ms = before_ms.min(*start);
@@ -62,7 +61,7 @@ fn turns(run: &JudgedRun) -> BTreeSet<u64> {
 }
 
 /// Postpones all that happened from `from_ms` on.
-fn insert_gap(plan: &mut RunSpec, run: &JudgedRun, from_ms: u64, gap_ms: u64) {
+fn insert_gap(plan: &mut Plan, run: &JudgedRun, from_ms: u64, gap_ms: u64) {
     let is_later = |time: Option<u64>| time.is_some_and(|time| time / MILLISECOND >= from_ms);
     for (fault, applied) in plan.faults.iter_mut().zip(&run.record.applied_faults) {
         if !is_later(applied.began) && is_later(applied.ended) && has_free_duration(fault) {

@@ -1,7 +1,7 @@
 //! The steps that make a small plan depend less on its timing.
 
 use shakedown_checkers::parallel;
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::Plan;
 
 use super::anchors::{ANCHORS, tied};
 use super::{AT_ONCE, Failure, Search, slack, work_of};
@@ -50,7 +50,7 @@ impl Search<'_> {
         }
     }
 
-    fn at_other_times(&self, plan: &RunSpec) -> Vec<RunSpec> {
+    fn at_other_times(&self, plan: &Plan) -> Vec<Plan> {
         let mut plans = Vec::new();
         if has_free_order(plan) {
             for anchor in 0..ANCHORS {
@@ -75,9 +75,9 @@ impl Search<'_> {
                 proposals.extend((0..AT_ONCE).map(|nth| shifted(&self.plan, (self.spent + nth) as u64)));
             }
 
-            let batch: Vec<RunSpec> = proposals.drain(..proposals.len().min(AT_ONCE)).collect();
+            let batch: Vec<Plan> = proposals.drain(..proposals.len().min(AT_ONCE)).collect();
             let tester = self.tester();
-            let try_one = |plan: &RunSpec| tester.trial(plan, Some(&best));
+            let try_one = |plan: &Plan| tester.trial(plan, Some(&best));
             let mut trials = parallel::map_until(self.effort.threads, &batch, try_one, |trial| trial.beats(&best));
             trials.iter().for_each(|trial| self.charge(trial));
             turn += trials.len();
@@ -118,7 +118,7 @@ struct Tester<'a> {
 
 impl Tester<'_> {
     /// Stops as soon as the plan is unlikely to beat its rival.
-    fn trial(&self, plan: &RunSpec, rival: Option<&Trial>) -> Trial {
+    fn trial(&self, plan: &Plan, rival: Option<&Trial>) -> Trial {
         let plan = plan.edited(|plan| plan.branch = None);
         let timings = match rival {
             Some(rival) => [&rival.passed[..], &rival.failed].concat(),
@@ -127,7 +127,7 @@ impl Tester<'_> {
 
         let mut trial = Trial::default();
         for timing in timings {
-            let run = self.pairing.run(retimed(&plan, timing).encode()).ok();
+            let run = self.pairing.run(retimed(&plan, timing)).ok();
             trial.work += run.as_ref().map_or(0, work_of);
             match run.filter(|run| self.failure.is_kept_by(run, self.larger)) {
                 Some(run) => {

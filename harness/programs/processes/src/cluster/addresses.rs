@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::path::Path;
 
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::Plan;
 use shakedown_simulator::run::runner::{ProgramHosts, host_names};
 
 use super::simulation;
@@ -19,7 +19,7 @@ pub fn isolated(position: usize, name: &str, below: &Path) -> Address {
     Address { name: name.to_owned(), host, ports: [7000, 7001, 7002], directory: below.join(name) }
 }
 
-pub fn simulated_addresses(spec: &RunSpec) -> Vec<Address> {
+pub fn simulated_addresses(spec: &Plan) -> Vec<Address> {
     let mut addresses = Vec::new();
     for (at, name) in host_names(spec).iter().enumerate() {
         addresses.push(Address { host: ProgramHosts::address(at), ..isolated(at, name, simulation::directory()) });
@@ -27,11 +27,11 @@ pub fn simulated_addresses(spec: &RunSpec) -> Vec<Address> {
     addresses
 }
 
-pub fn simulated_circumstances(spec: &RunSpec) -> Circumstances {
+pub fn simulated_circumstances(spec: &Plan) -> Circumstances {
     // Nobody else can reach these hosts, and a random password would change the run.
     let password = "0123456789abcdef".repeat(2);
     let password_file = simulation::directory().join("password.txt");
-    let prefers_syncfs = spec.values.prefers_syncfs;
+    let prefers_syncfs = spec.workload.values.prefers_syncfs;
     // Syncs cost no real time here, and a reduction must not change the servers' settings.
     Circumstances { password, password_file, has_sync_faults: true, prefers_syncfs, ..Circumstances::default() }
 }

@@ -12,8 +12,7 @@ use shakedown_checkers::Value;
 use shakedown_engine::failure::capture::label_of_json;
 use shakedown_results::record::traffic::Message;
 use shakedown_simulator::faults::CLIENTS;
-use shakedown_simulator::plan::spec::RunSpec;
-use shakedown_simulator::plan::{NextNode, Policy};
+use shakedown_simulator::plan::{NextNode, Plan, Policy};
 use shakedown_simulator::run::clients::Phase;
 use shakedown_simulator::run::runner::MILLISECOND;
 use shakedown_simulator::simulation::chance::Seed;
@@ -81,7 +80,7 @@ pub struct ClientPool {
 impl ClientPool {
     pub fn new(
         recorder: &Rc<Recorder>,
-        spec: &RunSpec,
+        spec: &Plan,
         hosts: &[Rc<dyn Host>],
         programs: BTreeMap<usize, Program>,
         timeout: Duration,
@@ -114,8 +113,8 @@ impl ClientPool {
             reconnects,
             restarts: RefCell::default(),
             open: Cell::new(0),
-            has_timeline: spec.timeline.is_some(),
-            texts: (spec.workload != OWN).then(|| Texts { most_bytes: spec.values.size_limit() }),
+            has_timeline: spec.timeline().is_some(),
+            texts: (spec.workload.name != OWN).then(|| Texts { most_bytes: spec.workload.values.size_limit() }),
             backoff: Cell::default(),
             longest_backoff: Duration::from_millis(spec.recovery_ms / 10),
         }

@@ -12,7 +12,7 @@ use std::rc::Rc;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use shakedown_results::FaultRecord;
 use shakedown_simulator::faults::{Kind, Need};
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::Plan;
 use shakedown_simulator::run::nemesis::Action;
 use shakedown_simulator::run::runner::{MILLISECOND, host_names};
 use shakedown_simulator::stand_ins::installed::{NOBODY, Scratch};
@@ -181,7 +181,7 @@ impl Testbed for KeptTestbed {
         self.recorder.block_on(main)
     }
 
-    fn prepare(&self, spec: &RunSpec, recipes: &mut [Recipe]) -> Result<(), Error> {
+    fn prepare(&self, spec: &Plan, recipes: &mut [Recipe]) -> Result<(), Error> {
         for (recipe, clock) in recipes.iter_mut().zip(&self.clocks) {
             let variables = clock.variables()?;
             recipe.servers.iter_mut().for_each(|server| server.env.extend(variables.clone()));

@@ -10,8 +10,8 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-use shakedown_simulator::faults::{AnyFault, Kind};
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::faults::{FaultKind, Kind};
+use shakedown_simulator::plan::Plan;
 use shakedown_simulator::stand_ins::installed::{find_program, is_open_to_all};
 
 use super::keeper::protocol::Program;
@@ -105,7 +105,7 @@ pub fn check_fault(time: &dyn Time, kind: Kind) -> Result<(), Error> {
 }
 
 /// Checks that this machine can run a plan with these kinds of faults.
-pub fn check(definition: &Definition, spec: &RunSpec, kinds: &[Kind]) -> Result<(), Error> {
+pub fn check(definition: &Definition, spec: &Plan, kinds: &[Kind]) -> Result<(), Error> {
     let time = time::of_plan(spec);
     if definition.needs_containers() && !time.has_containers() {
         return Err(
@@ -120,7 +120,7 @@ pub fn check(definition: &Definition, spec: &RunSpec, kinds: &[Kind]) -> Result<
         return Err(Invalid(format!("a command would take the node {name} for an option")).into());
     }
     for fault in &spec.faults {
-        if let AnyFault::OwnCommand(planned) = &fault.fault
+        if let FaultKind::OwnCommand(planned) = &fault.fault
             && definition.commands.get(&planned.name).is_none_or(|known| known.stops() != planned.stops)
         {
             let problem = format!("the system file has no command {:?} with stops = {}", planned.name, planned.stops);
@@ -131,7 +131,7 @@ pub fn check(definition: &Definition, spec: &RunSpec, kinds: &[Kind]) -> Result<
     for start in spec.clients.iter().flat_map(|client| &client.operations).filter_map(Start::of) {
         definition::position("test", &start.test, &tests)?;
     }
-    Recipe::of_all(definition, &spec.mode, &nowhere(&spec.nodes), &Circumstances::default()).map(drop)
+    Recipe::of_all(definition, &spec.system.mode, &nowhere(&spec.nodes), &Circumstances::default()).map(drop)
 }
 
 /// A command with the client's environment, for a program that runs without a cluster.

@@ -7,7 +7,7 @@ use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
 use shakedown_results::Messages;
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::Plan;
 use shakedown_simulator::run::runner::{Exchanges, MILLISECOND};
 use shakedown_simulator::simulation::chance::mix;
 use shakedown_simulator::simulation::host::{Delivery, LinkRules};
@@ -37,7 +37,7 @@ type Packet = (usize, Vec<u8>);
 
 impl Router {
     /// Routes in tasks of its own, except that the caller must [`flush`](Router::flush) every millisecond.
-    pub fn start(recorder: &Rc<Recorder>, spec: &RunSpec, links: Vec<OwnedFd>) -> io::Result<Rc<Router>> {
+    pub fn start(recorder: &Rc<Recorder>, spec: &Plan, links: Vec<OwnedFd>) -> io::Result<Rc<Router>> {
         let register = |link: OwnedFd| {
             rustix::io::ioctl_fionbio(&link, true)?;
             Receiver::from_owned_fd_unchecked(link)
@@ -124,7 +124,7 @@ fn has_data(packet: &[u8]) -> bool {
     packet[9] != TCP || segment.get(12).is_some_and(|offset| segment.len() > 4 * usize::from(offset >> 4))
 }
 
-fn latencies(spec: &RunSpec, hosts: usize) -> Vec<Vec<[u64; 2]>> {
+fn latencies(spec: &Plan, hosts: usize) -> Vec<Vec<[u64; 2]>> {
     let deployment = &spec.deployment;
     let of_nodes = spec.nodes.iter().filter_map(|node| deployment.region_of(node));
     let regions: Vec<usize> = of_nodes.chain(0..deployment.regions.len()).collect();

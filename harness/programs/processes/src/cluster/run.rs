@@ -6,9 +6,8 @@ use std::sync::Arc;
 
 use shakedown_results::record::exercise::{Erasure, Exercise};
 use shakedown_results::{FaultRecord, visible};
-use shakedown_simulator::faults::AnyFault;
-use shakedown_simulator::plan::Step;
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::faults::FaultKind;
+use shakedown_simulator::plan::{Plan, Step};
 use shakedown_simulator::run::clients::{Pace, Repeatable, Shared};
 use shakedown_simulator::run::ending::NO_RECOVERY;
 use shakedown_simulator::run::runner::Execution;
@@ -32,7 +31,7 @@ use crate::workloads::served::OWN;
 /// Runs a valid plan. If that is not possible, the run counts as aborted.
 pub fn execute(
     definition: &Definition,
-    spec: &RunSpec,
+    spec: &Plan,
     clients: &Arc<dyn Clients>,
     further: Option<FurtherLoad>,
     terms: &Terms,
@@ -40,16 +39,16 @@ pub fn execute(
     let stop = Stop::take_requested();
     on_own_thread(|| {
         let mut shared = Shared::new(spec.clients.len() as u32, spec.stop_ms).with_open_load(spec.deployment.open_load);
-        if spec.workload == OWN {
+        if spec.workload.name == OWN {
             // The protocol demands that this type changes nothing.
             shared = shared.with_repeats(Repeatable::Reads("read"));
-        } else if KEY_VALUE_WORKLOADS.contains(&spec.workload.as_str()) {
+        } else if KEY_VALUE_WORKLOADS.contains(&spec.workload.name.as_str()) {
             shared = shared.with_repeats(Repeatable::FailedWrites);
         }
-        if spec.timeline.is_some() {
+        if spec.timeline().is_some() {
             shared = shared.with_pace(Pace::Timeline);
         }
-        if spec.waits.is_some() {
+        if spec.waits().is_some() {
             shared = shared.with_further_steps(Box::new(move |client, done| {
                 further.as_ref().map(|load| load.after(client, done)).unwrap_or_default()
             }));
@@ -60,7 +59,7 @@ pub fn execute(
             .inspect_err(|error| recorder.abort(error.to_string()));
 
         // The plans of a reduction have no windows, and come from a failure that has stood this trial.
-        if (spec.timeline.is_none() || spec.has_windows())
+        if (spec.timeline().is_none() || spec.has_windows())
             && recorder.findings.borrow().len() == 1
             && let Some(suspect) = recorder.suspect.take()
             && let Some(mistake) =
@@ -114,7 +113,7 @@ pub fn execute(
 }
 
 /// Fails a run in which a server keeps exiting cleanly, unless it does the same without faults.
-fn judge_rounds(definition: &Definition, spec: &RunSpec, recorder: &Recorder) {
+fn judge_rounds(definition: &Definition, spec: &Plan, recorder: &Recorder) {
     let rounds = recorder.unproven_rounds.take();
     if rounds.is_empty() || recorder.has_failed() {
         return;
@@ -134,7 +133,7 @@ fn judge_rounds(definition: &Definition, spec: &RunSpec, recorder: &Recorder) {
 }
 
 /// Tries whether the tests of a plan that has passed notice that all nodes have lost their data.
-pub fn erase_under_tests(definition: &Definition, spec: &RunSpec, passed: &Exercise) -> Erasure {
+pub fn erase_under_tests(definition: &Definition, spec: &Plan, passed: &Exercise) -> Erasure {
     let erasure = without_faults(definition, spec, async |servers| servers.erase_under_tests(passed).await.ok());
     erasure.unwrap_or(Erasure::Untried)
 }
@@ -142,7 +141,7 @@ pub fn erase_under_tests(definition: &Definition, spec: &RunSpec, passed: &Exerc
 /// Gives a trial new servers. Returns `None` if it does not get to its end.
 fn without_faults<T: Send>(
     definition: &Definition,
-    spec: &RunSpec,
+    spec: &Plan,
     trial: impl AsyncFnOnce(&Servers<'_>) -> Option<T> + Send,
 ) -> Option<T> {
     let try_out = || -> Result<Option<T>, Error> {
@@ -192,14 +191,14 @@ fn drop_left_out(faults: &mut Vec<FaultRecord>) {
 }
 
 /// The instructions that a plan lists may have moved in another build of the program.
-fn unreached_sites(spec: &RunSpec, execution: &Execution) -> Option<String> {
-    let first = spec.harsh()?.switches.as_ref()?.sites.as_ref()?.first()?;
+fn unreached_sites(spec: &Plan, execution: &Execution) -> Option<String> {
+    let first = spec.programs()?.switches.as_ref()?.sites.as_ref()?.first()?;
     let reason = format!("no thread was parked at the instructions of the plan, such as {}", visible(first));
     execution.programs.switches.is_empty().then_some(reason)
 }
 
 /// An operation can reach only a node that has clients. Any other one goes to the node of its own client.
-fn misaddressed(definition: &Definition, spec: &RunSpec) -> Option<String> {
+fn misaddressed(definition: &Definition, spec: &Plan) -> Option<String> {
     let serving = &spec.nodes[definition.serving_role().among(spec.nodes.len())];
     let mut named = spec.clients.iter().flat_map(|client| &client.operations).filter_map(Step::node);
 
@@ -213,11 +212,11 @@ fn misaddressed(definition: &Definition, spec: &RunSpec) -> Option<String> {
 
 /// Clears the effects of spoiled faults. Returns a reason if a power loss that the user has asked for was spoiled, or each use
 /// of a command: a cluster may refuse a command now and then.
-fn discount(spec: &RunSpec, faults: &mut [FaultRecord], mut spoiled: BTreeMap<u32, Option<String>>) -> Option<String> {
+fn discount(spec: &Plan, faults: &mut [FaultRecord], mut spoiled: BTreeMap<u32, Option<String>>) -> Option<String> {
     faults.iter_mut().filter(|fault| spoiled.contains_key(&fault.id)).for_each(|fault| fault.effects.clear());
 
     let command =
-        |at: usize| if let AnyFault::OwnCommand(own) = &spec.faults[at].fault { Some(&own.name) } else { None };
+        |at: usize| if let FaultKind::OwnCommand(own) = &spec.faults[at].fault { Some(&own.name) } else { None };
     let working: Vec<&String> = (0..faults.len()).filter(|at| faults[*at].took_effect()).filter_map(command).collect();
     let is_demanded = |at: &usize| match command(*at) {
         Some(name) => !working.contains(&name),
@@ -234,7 +233,7 @@ struct Driven {
 
 fn drive(
     definition: &Definition,
-    spec: &RunSpec,
+    spec: &Plan,
     clients: &Arc<dyn Clients>,
     terms: &Terms,
     recorder: &Rc<Recorder>,

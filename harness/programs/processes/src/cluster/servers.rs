@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
 use shakedown_results::record::exercise::{Erasure, Exercise};
-use shakedown_simulator::faults::AnyFault;
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::faults::FaultKind;
+use shakedown_simulator::plan::Plan;
 use shakedown_simulator::run::nemesis::Action;
 use shakedown_system::Local;
 use tokio::task::{JoinSet, spawn_local};
@@ -38,7 +38,7 @@ const SHUTDOWN_LIMIT: Duration = Duration::from_secs(5);
 
 pub struct Servers<'a> {
     definition: &'a Definition,
-    spec: &'a RunSpec,
+    spec: &'a Plan,
     recorder: &'a Rc<Recorder>,
     evidence: &'a Evidence,
     nodes: Vec<Rc<Node>>,
@@ -55,7 +55,7 @@ pub struct Servers<'a> {
 impl<'a> Servers<'a> {
     pub fn new(
         definition: &'a Definition,
-        spec: &'a RunSpec,
+        spec: &'a Plan,
         recorder: &'a Rc<Recorder>,
         hosts: &'a Hosts,
         evidence: &'a Evidence,
@@ -64,7 +64,7 @@ impl<'a> Servers<'a> {
         let compared = spec.terms.map(|terms| definition.detecting_after(terms.policy.detect_ms));
         let mut recipes = Recipe::of_all(
             compared.as_ref().unwrap_or(definition),
-            &spec.mode,
+            &spec.system.mode,
             &hosts.addresses[..count],
             &hosts.circumstances,
         )?;
@@ -284,7 +284,7 @@ impl<'a> Servers<'a> {
         self.pool.prepare(0).await?;
 
         let mut others = JoinSet::new();
-        let is_idle = |client: usize| self.spec.timeline.is_some() && self.spec.clients[client].operations.is_empty();
+        let is_idle = |client: usize| self.spec.timeline().is_some() && self.spec.clients[client].operations.is_empty();
         for client in (1..self.spec.clients.len()).filter(|client| !is_idle(*client)) {
             let pool = Rc::clone(&self.pool);
             others.spawn_local(async move { pool.prepare(client as u32).await });
@@ -299,21 +299,21 @@ impl<'a> Servers<'a> {
         let harmless = SyncFault { delay_ms: 0, failure: 0.0, seed };
 
         match &planned.fault {
-            AnyFault::DiskFull(_) => self.fill(host, fault, begins),
-            AnyFault::SlowSync(slow) => {
+            FaultKind::DiskFull(_) => self.fill(host, fault, begins),
+            FaultKind::SlowSync(slow) => {
                 let slow = SyncFault { delay_ms: slow.by_ms, ..harmless };
                 self.disturb_syncs(host, fault, begins.then_some(slow), "syncs delayed");
             }
-            AnyFault::FailingSync(failing) => {
+            FaultKind::FailingSync(failing) => {
                 let failing = SyncFault { failure: failing.probability, ..harmless };
                 self.disturb_syncs(host, fault, begins.then_some(failing), SYNCS_FAILED);
             }
-            AnyFault::Rot(rot) if begins => {
+            FaultKind::Rot(rot) if begins => {
                 self.nodes[host].enqueue(Step::Damage { fault, bits: Some(rot.bits), seed })
             }
-            AnyFault::Truncate(_) if begins => self.nodes[host].enqueue(Step::Damage { fault, bits: None, seed }),
-            AnyFault::PauseClients(_) => self.pool.pause(host - self.nodes.len(), fault, begins),
-            AnyFault::OwnCommand(command) => {
+            FaultKind::Truncate(_) if begins => self.nodes[host].enqueue(Step::Damage { fault, bits: None, seed }),
+            FaultKind::PauseClients(_) => self.pool.pause(host - self.nodes.len(), fault, begins),
+            FaultKind::OwnCommand(command) => {
                 let limit = Duration::from_millis(self.definition.ready_ms);
                 self.nodes[host].enqueue(Step::Command {
                     fault,

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use shakedown_simulator::plan::spec::{EngineSpec, Harsh, RunSpec};
+use shakedown_simulator::plan::{Plan, Runner, SimulatedPrograms};
 use shakedown_simulator::run::clients::Shared;
 use shakedown_supervisor::files::Layer;
 use tokio::time::timeout;
@@ -66,7 +66,7 @@ fn run_alone(
     nodes: &[String],
     surroundings: Surroundings,
 ) -> Result<(Vec<u8>, Layer), Error> {
-    let spec = RunSpec { engine: EngineSpec::Harsh(Harsh::default()), ..RunSpec::new(0, nodes.to_vec()) };
+    let spec = Plan { runner: Runner::Programs(SimulatedPrograms::default()), ..Plan::new(0, nodes.to_vec()) };
     let recorder = Rc::new(Recorder::new(&spec, Shared::new(0, 0)));
     let simulation = Simulation::start(&spec, &recorder, surroundings)?;
     let hosts = Hosts::simulated(&spec, &simulation)?;

@@ -30,7 +30,7 @@ use std::task::{Wake, Waker};
 use std::time::Duration;
 
 use shakedown_simulator::faults::Kind;
-use shakedown_simulator::plan::spec::{RunSpec, SwitchSpec};
+use shakedown_simulator::plan::{Plan, SwitchSpec};
 use shakedown_simulator::run::runner::{ProgramHosts, host_names};
 use shakedown_supervisor::containers::NAME_SERVER;
 use shakedown_supervisor::files::Layer;
@@ -69,7 +69,7 @@ pub fn directory() -> &'static Path {
     Path::new(shakedown_supervisor::DIRECTORY)
 }
 
-fn hosts_of(spec: &RunSpec) -> Vec<names::Entry> {
+fn hosts_of(spec: &Plan) -> Vec<names::Entry> {
     host_names(spec).iter().map(|name| name.to_string()).zip((0..).map(ProgramHosts::address)).collect()
 }
 
@@ -91,10 +91,8 @@ pub struct Simulation {
     /// See [`Surroundings::files_of_setups`].
     files_of_setups: Vec<Option<Arc<[u8]>>>,
     stop: Option<Stop>,
-    /// See [`Timeline::gives_up_after`](shakedown_simulator::plan::spec::Timeline::gives_up_after).
+    /// See [`Timeline::gives_up_after`](shakedown_simulator::plan::Timeline::gives_up_after).
     gives_up_after: Option<u64>,
-    /// See [`Machines::is_steady`]. Plans of earlier releases name their preemptions without it.
-    is_steady: bool,
     /// The start, unless it is the usual one.
     moved_date: Option<Duration>,
     has_failed: Cell<bool>,
@@ -129,11 +127,11 @@ impl Wake for Signal {
 }
 
 impl Simulation {
-    pub fn start(spec: &RunSpec, recorder: &Rc<Recorder>, surroundings: Surroundings) -> Result<Rc<Simulation>, Error> {
+    pub fn start(spec: &Plan, recorder: &Rc<Recorder>, surroundings: Surroundings) -> Result<Rc<Simulation>, Error> {
         check()?;
         let Surroundings { project, containers, shared, real, kept, layer, files_of_setups, earliest_date, stop } =
             surroundings;
-        let harsh = spec.harsh().expect("the plan asks for the simulation");
+        let programs = spec.programs().expect("the plan asks for the simulation");
 
         let setup = Setup {
             seed: spec.seed,
@@ -141,8 +139,8 @@ impl Simulation {
             overlays: [&shared[..], &containers.bound].concat(),
             mirrors_files: spec.faults.iter().any(|fault| fault.kind() == Kind::PowerLoss),
         };
-        let cpus = vec![harsh.cpus.unwrap_or(1).into(); spec.nodes.len()];
-        let switches = harsh.switches.clone().map(|SwitchSpec { longest_ms, sites, mappings }| Switches {
+        let cpus = vec![programs.cpus.unwrap_or(1).into(); spec.nodes.len()];
+        let switches = programs.switches.clone().map(|SwitchSpec { longest_ms, sites, mappings }| Switches {
             seed: ProgramHosts::seed_of_switches(spec),
             hosts: spec.nodes.len(),
             longest_ms: longest_ms.into(),
@@ -150,7 +148,6 @@ impl Simulation {
             mappings,
         });
         let lists_sites = switches.as_ref().is_some_and(|switches| switches.sites.is_some());
-        let is_steady = spec.timeline.is_some();
         let machines = Machines {
             cpus,
             containers: containers.all.clone(),
@@ -158,9 +155,7 @@ impl Simulation {
             layer,
             real,
             kept,
-            takes_partial_writes: harsh.disk.is_some(),
             switches,
-            is_steady,
             notes_files: !spec.has_windows(),
             stop_at: if let Some(Stop { at: StopAt::Position(position), .. }) = stop { Some(position) } else { None },
         };
@@ -194,8 +189,7 @@ impl Simulation {
             containers,
             files_of_setups,
             stop,
-            gives_up_after: spec.timeline.as_ref().and_then(|timeline| timeline.gives_up_after),
-            is_steady,
+            gives_up_after: spec.timeline().and_then(|timeline| timeline.gives_up_after),
             moved_date,
             has_failed: Cell::new(false),
             has_reached_limit: Cell::new(false),

@@ -23,7 +23,7 @@ use std::time::Duration;
 use shakedown_checkers::Value;
 use shakedown_results::record::exercise::TestUse;
 use shakedown_results::visible;
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::Plan;
 use shakedown_simulator::run::runner::{Exchanges, MILLISECOND};
 use shakedown_simulator::simulation::chance::Seed;
 use shakedown_workloads::{Outcome, interned};
@@ -62,8 +62,6 @@ pub struct Tester {
     has_faults: bool,
     /// For a test that reaches no node.
     advice_on_addresses: &'static str,
-    /// See [`Timeline::plain_tracebacks`](shakedown_simulator::plan::spec::Timeline::plain_tracebacks).
-    plain_tracebacks: bool,
     /// The time in which a test must succeed for the first time.
     ready: Duration,
     /// A serial command has it alone, and parallel ones share it.
@@ -106,7 +104,7 @@ struct Test {
 impl Tester {
     pub fn new(
         definition: &Definition,
-        spec: &RunSpec,
+        spec: &Plan,
         recorder: &Rc<Recorder>,
         nodes: &[Rc<Node>],
         hosts: &[Rc<dyn Host>],
@@ -146,7 +144,6 @@ impl Tester {
             is_whole_load: definition.has_only_tests(),
             advice_on_addresses: if definition.has_services() { USE_SERVICES } else { USE_PLACEHOLDERS },
             has_faults: !spec.faults.is_empty(),
-            plain_tracebacks: spec.timeline.as_ref().is_some_and(|timeline| timeline.plain_tracebacks),
             ready: Duration::from_millis(definition.ready_ms),
             turn: RwLock::new(()),
             log: RefCell::new(log),

@@ -4,7 +4,7 @@ use std::sync::{Arc, LazyLock};
 
 use shakedown_results::record::exercise::{Erasure, Exercise};
 use shakedown_simulator::faults::Kind;
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::Plan;
 
 use crate::definition::Definition;
 use crate::definition::terms::Terms;
@@ -36,7 +36,7 @@ pub fn outside(_: &Definition, _: &str, _: &[String]) -> Result<std::process::Co
     Err(MachineError::UnsupportedPlatform.into())
 }
 
-pub fn check(_: &Definition, _: &RunSpec, _: &[Kind]) -> Result<(), Error> {
+pub fn check(_: &Definition, _: &Plan, _: &[Kind]) -> Result<(), Error> {
     Err(MachineError::UnsupportedPlatform.into())
 }
 
@@ -44,10 +44,10 @@ pub fn check_simulation() -> Result<(), MachineError> {
     Err(MachineError::UnsupportedPlatform)
 }
 
-pub fn execute(_: &Definition, _: &RunSpec, _: &Arc<dyn Clients>, _: Option<FurtherLoad>, _: &Terms) -> Ran {
+pub fn execute(_: &Definition, _: &Plan, _: &Arc<dyn Clients>, _: Option<FurtherLoad>, _: &Terms) -> Ran {
     unreachable!("`check` refuses every plan")
 }
 
-pub fn erase_under_tests(_: &Definition, _: &RunSpec, _: &Exercise) -> Erasure {
+pub fn erase_under_tests(_: &Definition, _: &Plan, _: &Exercise) -> Erasure {
     unreachable!("`check` refuses every plan")
 }

@@ -55,13 +55,17 @@ impl ComposeName {
     /// Returns `None` for the name of any other system.
     pub fn parse(system: &str) -> Option<ComposeName> {
         let mut ends = system.match_indices(SEPARATOR).map(|(at, _)| at).chain([system.len()]);
-        let end = ends.find(|end| ENDINGS.iter().any(|ending| system[..*end].ends_with(ending)))?;
+        let end = ends.find(|end| ComposeName::is_file(&system[..*end]))?;
 
         let (file, rest) = system.split_at(end);
         Some(ComposeName {
             file: file.to_owned(),
             command: shlex::split(rest.strip_prefix(SEPARATOR).unwrap_or(rest))?,
         })
+    }
+
+    pub(crate) fn is_file(path: &str) -> bool {
+        ENDINGS.iter().any(|ending| path.ends_with(ending))
     }
 
     /// The file that Compose would take in the current directory.

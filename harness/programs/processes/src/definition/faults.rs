@@ -1,7 +1,7 @@
 //! The faults that a system file or `--faults` names: `kill`, `kill:db`, or one of the file's `[commands]`.
 
 use serde::Deserialize;
-use shakedown_simulator::faults::{Group, Kind, Runner, Tag};
+use shakedown_simulator::faults::{Group, Injector, Kind, Tag};
 use shakedown_simulator::search::programs;
 
 use super::{Definition, Role, Words, check_name, position};
@@ -12,7 +12,7 @@ pub const AIMED: [Kind; 6] = [Kind::Partition, Kind::OneWay, Kind::Flapping, Kin
 
 /// True if real or simulated time has the fault for the programs of a system file.
 pub fn meets_programs(kind: Kind) -> bool {
-    kind.runs_in(Runner::Processes) || programs::is_simulated(kind)
+    kind.runs_in(Injector::Processes) || programs::is_simulated(kind)
 }
 
 /// A fault of the user's.
@@ -89,7 +89,7 @@ impl Definition {
             check_name(name)?;
             self.choices(name)?;
 
-            let problem = if Kind::named(name).is_some_and(|kind| kind.runs_in(Runner::Processes)) {
+            let problem = if Kind::named(name).is_some_and(|kind| kind.runs_in(Injector::Processes)) {
                 "has the name of a built-in fault"
             } else if command.run.is_none() && command.start.is_none() {
                 "lacks `run` or `start`"

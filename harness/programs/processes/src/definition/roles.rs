@@ -154,7 +154,7 @@ impl Role {
 
     fn included(server: &str, mut table: Node, count: usize) -> Result<Role, DefinitionError> {
         position("included server", server, &INCLUDED.map(|(name, _)| name))?;
-        let mut file = Definition::read(Origin { system: server.to_owned(), claims: Vec::new() })?;
+        let mut file = Definition::read(Origin::named(server))?;
         if count > 1 && !(file.least_nodes..=file.most_nodes).contains(&count) {
             return Err(Invalid(format!("{server} can't run on {count} nodes")));
         }

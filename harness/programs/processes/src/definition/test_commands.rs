@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde::Deserialize;
 pub use shakedown_results::TESTS_PASS;
-use shakedown_simulator::plan::spec::{RunSpec, Template};
+use shakedown_simulator::plan::Plan;
 
 use super::compose::call::Call;
 use super::{Definition, Role, Table, Words, check_name};
@@ -274,22 +274,22 @@ impl Definition {
     }
 
     /// The commands that a seed takes from the folders, if there are any.
-    pub(crate) fn template_of(&self, seed: u64) -> Option<Template> {
+    pub(crate) fn commands_of(&self, seed: u64) -> Option<Vec<String>> {
         let of_folders = Vec::from_iter(self.tests.iter().filter(|test| test.template.is_some()));
         let commands = Vec::from_iter(antithesis::choose(&of_folders, seed).into_iter().map(|test| test.name.clone()));
-        (!commands.is_empty()).then_some(Template { commands })
+        (!commands.is_empty()).then_some(commands)
     }
 
     /// The commands that take part in a run.
-    pub(crate) fn tests_of(&self, plan: &RunSpec) -> Vec<&TestCommand> {
-        let template = plan.template.clone().or_else(|| self.template_of(plan.seed));
-        let chosen = template.map(|template| template.commands).unwrap_or_default();
+    pub(crate) fn tests_of(&self, plan: &Plan) -> Vec<&TestCommand> {
+        let template = plan.workload.commands.clone().or_else(|| self.commands_of(plan.seed));
+        let chosen = template.unwrap_or_default();
         self.tests.iter().filter(|test| test.template.is_none() || chosen.contains(&test.name)).collect()
     }
 
     /// Refuses a plan whose commands are gone, since it might pass for that reason.
-    pub(crate) fn check_template(&self, plan: &RunSpec) -> Result<(), DefinitionError> {
-        let mut commands = plan.template.iter().flat_map(|template| &template.commands);
+    pub(crate) fn check_template(&self, plan: &Plan) -> Result<(), DefinitionError> {
+        let mut commands = plan.workload.commands.iter().flatten();
         match commands.find(|name| self.tests.iter().all(|test| test.name != **name)) {
             Some(name) => Err(Invalid(format!("the plan has the test {name:?}, but no folder of [tests] has it"))),
             None => Ok(()),

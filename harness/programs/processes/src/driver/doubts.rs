@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use shakedown_checkers::{Operation, Outcome, Value};
 use shakedown_results::{FaultRecord, visible};
 use shakedown_simulator::faults::{Group, Kind};
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::Plan;
 use shakedown_simulator::run::runner::Execution;
 
 use super::downtimes::Downtimes;
@@ -21,8 +21,8 @@ const FOR_FEW: &str =
 pub const SET_BACK: &str = "disks set back";
 
 /// The first reason why a run of servers shows too little.
-pub fn first(execution: &Execution, spec: &RunSpec, downtimes: &Downtimes) -> Option<String> {
-    let of_operations = match spec.workload.as_str() {
+pub fn first(execution: &Execution, spec: &Plan, downtimes: &Downtimes) -> Option<String> {
+    let of_operations = match spec.workload.name.as_str() {
         crate::workloads::served::OWN => few_of_a_type(execution, downtimes),
         // They have their own demands.
         crate::protocol::starts::TESTS => None,

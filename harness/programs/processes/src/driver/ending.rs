@@ -76,7 +76,7 @@ impl Driver<'_> {
         let convergence_ms =
             convergence_ms.unwrap_or_else(|| self.recorder.time.convergence_ms() + self.retransmission_ms());
         let mut steps = HealedNodes { driver: self, nodes, clients, problem: None, has_idled: false };
-        let open_work_ms = (self.spec.workload == OWN && !state.is_immediate()).then_some(longest_rest_ms);
+        let open_work_ms = (self.spec.workload.name == OWN && !state.is_immediate()).then_some(longest_rest_ms);
         let ending = Ending {
             state: state.clone(),
             quiet_ms: self.spec.quiet_ms,
@@ -114,7 +114,7 @@ impl Driver<'_> {
     /// The time in which the nodes must serve again. Cuts on a timeline last for minutes, and TCP may then stay silent
     /// for as long as it was cut off.
     fn recovery_ms(&self) -> u64 {
-        if self.spec.timeline.is_none() {
+        if self.spec.timeline().is_none() {
             return self.spec.recovery_ms;
         }
 
@@ -146,7 +146,9 @@ impl Driver<'_> {
             _ if let Some(excuse) = self.nodes.excuse_for_outage() => {
                 return Error::Inconclusive(format!("{excuse}; {problem}"));
             }
-            Recovery::Expected if self.nodes.has_lost_node() || self.spec.workload == TESTS => (None, problem.clone()),
+            Recovery::Expected if self.nodes.has_lost_node() || self.spec.workload.name == TESTS => {
+                (None, problem.clone())
+            }
             Recovery::Expected if self.recorder.clients.repeats.unanswered().is_some() => {
                 (None, format!("other requests succeed, but {problem}"))
             }

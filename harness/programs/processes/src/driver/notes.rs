@@ -5,7 +5,7 @@ use std::sync::Once;
 use std::time::{Duration, Instant};
 
 use shakedown_results::visible;
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::Plan;
 
 /// The real time before the first note. It doubles after each, up to the longest silence.
 const PATIENCE: Duration = Duration::from_secs(15);
@@ -36,7 +36,7 @@ pub enum Stage {
 }
 
 impl Notes {
-    pub fn new(spec: &RunSpec) -> Notes {
+    pub fn new(spec: &Plan) -> Notes {
         let planned: usize = spec.clients.iter().map(|client| client.operations.len()).sum();
         Notes {
             awaited: "its nodes".to_owned(),

@@ -17,7 +17,7 @@ use shakedown_results::record::real::RealRun;
 use shakedown_results::record::traffic::{Message, Traffic};
 use shakedown_results::{Messages, Phases, visible};
 use shakedown_simulator::faults::DiskLoss;
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::Plan;
 use shakedown_simulator::run::clients::{Phase, Shared};
 use shakedown_simulator::run::ending::Ended;
 use shakedown_simulator::run::nemesis::{Action, Nemesis};
@@ -154,7 +154,7 @@ pub struct Recorder {
 
 impl Recorder {
     /// Must be called on the thread that starts the hosts, so that their load is measured.
-    pub fn new(spec: &RunSpec, clients: Shared) -> Recorder {
+    pub fn new(spec: &Plan, clients: Shared) -> Recorder {
         let time = time::of_plan(spec);
         let launched = Instant::now();
         Recorder {
@@ -191,7 +191,7 @@ impl Recorder {
             charged_steps: Cell::new(0),
             stops_in_recovery: Cell::new(0),
             unswitched: RefCell::default(),
-            leader_interval: spec.timeline.as_ref().map(|timeline| Duration::from_millis(timeline.leader_ms)),
+            leader_interval: spec.timeline().map(|timeline| Duration::from_millis(timeline.leader_ms)),
             ended: Cell::default(),
             moved: RefCell::default(),
             spoiled: RefCell::default(),

@@ -3,13 +3,13 @@
 use shakedown_results::FaultRecord;
 use shakedown_results::record::rigour::{Outage, Rigour};
 use shakedown_simulator::faults::{Kind, Tag};
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::Plan;
 
 /// A pass names those of these kinds that it has not met. Each finds bugs that no other one does.
 const IMPORTANT: [Kind; 7] =
     [Kind::Kill, Kind::Pause, Kind::Partition, Kind::PowerLoss, Kind::FailingSync, Kind::DiskFull, Kind::ClockJump];
 
-pub fn measure(spec: &RunSpec, faults: &[FaultRecord]) -> Rigour {
+pub fn measure(spec: &Plan, faults: &[FaultRecord]) -> Rigour {
     let outage_of = |fault: &FaultRecord| match Kind::named(&fault.kind)? {
         kind if kind.has(Tag::Kills) => Some(Outage::Kill),
         Kind::Pause | Kind::Partition | Kind::OneWay => Some(Outage::Silence),

@@ -2,15 +2,14 @@
 
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, RngExt};
-use shakedown_simulator::faults::{AnyFault, Draw, Focus, Kind, Partition, Ring};
-use shakedown_simulator::plan::Moment;
-use shakedown_simulator::plan::spec::{FaultSpec, RunSpec};
+use shakedown_simulator::faults::{Draw, FaultKind, Focus, Kind, Partition, Ring};
+use shakedown_simulator::plan::{Fault, Moment, Plan};
 use shakedown_simulator::simulation::chance::Seed;
 
 use super::Options;
 
 /// The kinds take turns. The seed decides which one begins.
-pub fn draw(options: &Options, plan: &RunSpec) -> Vec<FaultSpec> {
+pub fn draw(options: &Options, plan: &Plan) -> Vec<Fault> {
     let kinds = options.possible_faults();
     let interval_ms = (options.nemesis_interval() * 1e3) as u64;
     let turns = kinds.iter().cycle().skip(plan.seed as usize % kinds.len().max(1));
@@ -37,7 +36,7 @@ pub fn draw(options: &Options, plan: &RunSpec) -> Vec<FaultSpec> {
             Kind::Partition => partition(nodes, chance),
             _ => kind.draw(Draw { nodes, frail: nodes, roles: &[], drift_bound: None, focus: Focus::Nobody, chance }),
         };
-        faults.push(FaultSpec::new(id, seed.0, Moment::At { at_ms }, end_ms - at_ms, fault));
+        faults.push(Fault::new(id, seed.0, Moment::At { at_ms }, end_ms - at_ms, fault));
     }
     faults
 }
@@ -62,14 +61,14 @@ impl Times {
 }
 
 /// Draws one of Jepsen's `:one`, `:minority-third`, `:majority` and `:majorities-ring`, but none that cuts no link.
-fn partition(nodes: &[String], chance: &mut dyn Rng) -> AnyFault {
+fn partition(nodes: &[String], chance: &mut dyn Rng) -> FaultKind {
     let mut order = nodes.to_vec();
     order.shuffle(chance);
     if Kind::Ring.is_felt_by(nodes.len()) && chance.random_ratio(1, 4) {
-        return AnyFault::Ring(Ring { order });
+        return FaultKind::Ring(Ring { order });
     }
 
     let sizes = [1, ((nodes.len() - 1) / 3).max(1), nodes.len() / 2];
     let others = order.split_off(*sizes.choose(chance).expect("there are sizes"));
-    AnyFault::Partition(Partition { sides: vec![order, others] })
+    FaultKind::Partition(Partition { sides: vec![order, others] })
 }

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
-use shakedown_simulator::faults::{Kind, Runner, THERE, is_of_clients};
+use shakedown_simulator::faults::{Injector, Kind, THERE, is_of_clients};
 
 use super::network::Peer;
 use super::topology::Topology;
@@ -24,7 +24,7 @@ fn nemeses() -> Vec<Kind> {
     const FIRST: [Kind; 7] =
         [Kind::Partition, Kind::Kill, Kind::Crash, Kind::Pause, Kind::OneWay, Kind::Duplicate, Kind::LateMessage];
 
-    let others = Kind::of(Runner::Maelstrom).into_iter().filter(|kind| !FIRST.contains(kind));
+    let others = Kind::of(Injector::Maelstrom).into_iter().filter(|kind| !FIRST.contains(kind));
     FIRST.into_iter().chain(others).collect()
 }
 

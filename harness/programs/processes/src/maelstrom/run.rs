@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use shakedown_checkers::Value;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_results::Messages;
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::Plan;
 use shakedown_simulator::run::clients::{Pace, Shared};
 use shakedown_simulator::run::nemesis::Action;
 use shakedown_simulator::run::runner::Execution;
@@ -47,7 +47,7 @@ pub struct Recorded {
 }
 
 /// Runs a valid plan. If that is not possible, the run counts as aborted.
-pub fn execute(options: &Options, spec: &RunSpec, workload: &MaelstromWorkload) -> Recorded {
+pub fn execute(options: &Options, spec: &Plan, workload: &MaelstromWorkload) -> Recorded {
     let stop = Stop::take_requested();
     on_own_thread(|| {
         let clients = options.clients_with_readers() as u32;
@@ -133,7 +133,7 @@ struct Driven {
 
 fn drive(
     network: &Rc<Network>,
-    spec: &RunSpec,
+    spec: &Plan,
     workload: &MaelstromWorkload,
     stop: Option<Stop>,
 ) -> Result<Driven, Error> {
@@ -181,7 +181,7 @@ fn create_node(network: &Rc<Network>, position: usize, launch: Launch, host: Pla
 
 struct MaelstromNodes<'a> {
     network: &'a Network,
-    spec: &'a RunSpec,
+    spec: &'a Plan,
     workload: &'a MaelstromWorkload,
     nodes: &'a [Rc<Node>],
     transport: Rc<MessageTransport>,

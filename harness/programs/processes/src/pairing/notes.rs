@@ -2,8 +2,7 @@
 
 use shakedown_results::{plural, visible};
 use shakedown_simulator::faults::Kind;
-use shakedown_simulator::plan::Deployment;
-use shakedown_simulator::plan::spec::{Details, EngineSpec, RunSpec};
+use shakedown_simulator::plan::{Deployment, Plan};
 use shakedown_simulator::search::Scenario;
 
 use crate::definition::Definition;
@@ -79,16 +78,15 @@ fn on_services(definition: &Definition) -> Vec<String> {
 }
 
 /// The settings of a plan of real processes that its run does not use.
-pub fn unused_settings(spec: &RunSpec) -> Vec<&'static str> {
-    let is_maelstrom = spec.origin.is_none();
+pub fn unused_settings(spec: &Plan) -> Vec<&'static str> {
+    let is_maelstrom = spec.system.file.is_none();
 
     let settings = [
         ("healed", spec.nodes.iter().any(|node| !spec.healed.contains(node))),
         ("timeout_factor", spec.deployment.timeout_factor != 1 && spec.terms.is_none()),
-        ("shakedown:simulation", spec.details != Details::default() || spec.engine == EngineSpec::Udp),
-        ("shakedown:servers", !spec.servers.is_empty()),
+        ("servers", !spec.system.servers.is_empty()),
         ("latency_ms", is_maelstrom && spec.latency_ms != [0, 0]),
-        ("shakedown:deployment", is_maelstrom && spec.deployment != Deployment::default()),
+        ("deployment", is_maelstrom && spec.deployment != Deployment::default()),
     ];
     let own = settings.into_iter().filter(|(_, is_set)| *is_set).map(|(name, _)| name);
     time::of_plan(spec).unused_settings(spec).into_iter().chain(own).chain(spec.ignored_by_programs()).collect()

@@ -2,8 +2,7 @@
 
 use shakedown_results::plural;
 use shakedown_simulator::faults::{Group, Kind};
-use shakedown_simulator::plan::ClientPlan;
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::{ClientPlan, Plan, Runner};
 use shakedown_simulator::search::Scenario;
 
 use crate::cluster;
@@ -97,16 +96,14 @@ pub fn choices<'a>(definition: &'a Definition, scenario: &Scenario) -> Result<Ve
 }
 
 /// A plan with its nodes and the times of its ending, but without faults and operations.
-pub fn empty(definition: &Definition, scenario: &Scenario, seed: u64) -> RunSpec {
-    RunSpec {
-        system: scenario.system.clone(),
-        mode: scenario.mode.clone(),
-        defect: scenario.defect.clone(),
+pub fn empty(definition: &Definition, scenario: &Scenario, seed: u64) -> Plan {
+    Plan {
+        system: definition.origin.added_to(scenario.system_plan()),
+        runner: Runner::RealTime { waits: None },
         clients: vec![ClientPlan::IDLE; scenario.clients as usize],
         stop_ms: stop_ms(definition, scenario),
         recovery_ms: definition.ready_ms,
         quiet_ms: definition.quiet_ms,
-        origin: Some(definition.origin.clone()),
-        ..RunSpec::new(seed, definition.node_names(nodes(definition, scenario)))
+        ..Plan::new(seed, definition.node_names(nodes(definition, scenario)))
     }
 }

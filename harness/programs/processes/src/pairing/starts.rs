@@ -2,8 +2,7 @@
 
 use rand::Rng;
 use serde_json::json;
-use shakedown_simulator::plan::spec::RunSpec;
-use shakedown_simulator::plan::{ClientPlan, Step};
+use shakedown_simulator::plan::{ClientPlan, Plan, Step};
 use shakedown_simulator::search::Scenario;
 use shakedown_simulator::search::programs::Load;
 use shakedown_simulator::simulation::chance::Seed;
@@ -25,7 +24,7 @@ pub struct Starts<'a> {
 }
 
 impl<'a> Starts<'a> {
-    pub fn of(definition: &'a Definition, plan: &RunSpec) -> Starts<'a> {
+    pub fn of(definition: &'a Definition, plan: &Plan) -> Starts<'a> {
         Starts { tests: definition.tests_of(plan), is_whole_load: definition.has_only_tests(), clients: None }
     }
 
@@ -60,7 +59,7 @@ impl<'a> Starts<'a> {
     }
 
     /// Adds the starts that the workload of the plan has not drawn.
-    pub fn add_to(&self, plan: &mut RunSpec, definition: &Definition) {
+    pub fn add_to(&self, plan: &mut Plan, definition: &Definition) {
         let time = definition.time();
         let chance = &mut Seed(plan.seed).stream("tests");
 
@@ -80,7 +79,7 @@ impl<'a> Starts<'a> {
 
     /// Each repeated test, and each of the nodes that serve, gets a start before the first fault. It tells a mistake in
     /// the setup from a failure of the system. Returns the time by which the rest of the plan has moved.
-    fn add_first_starts(&self, plan: &mut RunSpec, time: &dyn Time, serving: usize, chance: &mut impl Rng) -> u64 {
+    fn add_first_starts(&self, plan: &mut Plan, time: &dyn Time, serving: usize, chance: &mut impl Rng) -> u64 {
         let repeated = Vec::from_iter(self.tests.iter().filter(|test| test.when.is_repeated()));
         let count = repeated.len().max(serving);
         // The load itself begins with one.

@@ -7,8 +7,7 @@ use std::rc::Rc;
 use serde::Deserialize;
 use serde_json::Value as Json;
 use shakedown_checkers::{History, Value};
-use shakedown_simulator::plan::PlanError;
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::{Plan, PlanError};
 use shakedown_simulator::run::clients::{Attempt, ClientRun, Step, steps_of};
 use shakedown_simulator::run::untyped::{AnyClient, Planned, any_client};
 use shakedown_simulator::search::programs::Programs;
@@ -147,12 +146,12 @@ impl<W: Workload<Operation: Body<Result = W::Value>>> Served for W {
 /// A [`Served`] workload without its types, so that the driver is compiled once.
 pub trait Clients: Send + Sync {
     /// See [`Scenario::draw`].
-    fn plan_of_scenario(&self, scenario: &Scenario, seed: u64, system: &SystemInfo) -> RunSpec;
+    fn plan_of_scenario(&self, scenario: &Scenario, seed: u64, system: &SystemInfo) -> Plan;
 
     /// See [`Programs::draw`].
-    fn fill_by_search(&self, programs: &Programs, plan: &mut RunSpec, scenario: &Scenario);
+    fn fill_by_search(&self, programs: &Programs, plan: &mut Plan, scenario: &Scenario);
 
-    fn steps(&self, spec: &RunSpec) -> Result<Vec<Vec<Step>>, PlanError>;
+    fn steps(&self, spec: &Plan) -> Result<Vec<Vec<Step>>, PlanError>;
 
     /// The operations that a seed gives a client at these positions.
     fn draw(&self, seed: u64, client: u32, clients: u32, positions: Range<usize>) -> Vec<Json>;
@@ -182,15 +181,15 @@ pub trait Clients: Send + Sync {
 }
 
 impl<W: Served> Clients for W {
-    fn plan_of_scenario(&self, scenario: &Scenario, seed: u64, system: &SystemInfo) -> RunSpec {
+    fn plan_of_scenario(&self, scenario: &Scenario, seed: u64, system: &SystemInfo) -> Plan {
         scenario.draw(self, seed, system, &Profile::default())
     }
 
-    fn fill_by_search(&self, programs: &Programs, plan: &mut RunSpec, scenario: &Scenario) {
+    fn fill_by_search(&self, programs: &Programs, plan: &mut Plan, scenario: &Scenario) {
         programs.draw(plan, scenario, self);
     }
 
-    fn steps(&self, spec: &RunSpec) -> Result<Vec<Vec<Step>>, PlanError> {
+    fn steps(&self, spec: &Plan) -> Result<Vec<Vec<Step>>, PlanError> {
         if self.name() == TESTS { steps_of::<W>(spec) } else { with_starts(spec, steps_of::<W>) }
     }
 

@@ -2,8 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use shakedown_checkers::Value;
-use shakedown_simulator::plan::PlanError;
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::{Plan, PlanError};
 use shakedown_simulator::run::clients::Step;
 use shakedown_simulator::run::untyped::{AnyClient, Contact, Planned};
 use shakedown_system::Local;
@@ -48,7 +47,7 @@ struct Aside(Start);
 type Steps = Result<Vec<Vec<Step>>, PlanError>;
 
 /// Decodes the steps of a plan. `decode` gets it without the starts.
-pub fn with_starts(spec: &RunSpec, decode: fn(&RunSpec) -> Steps) -> Steps {
+pub fn with_starts(spec: &Plan, decode: fn(&Plan) -> Steps) -> Steps {
     if spec.clients.iter().flat_map(|client| &client.operations).all(|step| Start::of(step).is_none()) {
         return decode(spec);
     }

@@ -7,7 +7,7 @@ use std::fmt::Write;
 
 use rand::RngExt;
 use serde_json::{Value as Json, json};
-use shakedown_simulator::plan::spec::{Offer, RunSpec};
+use shakedown_simulator::plan::{Offer, Plan};
 use shakedown_simulator::simulation::chance::{Seed, mix};
 
 use super::bodies;
@@ -41,9 +41,9 @@ impl Supports {
     }
 
     /// Replaces the offer of a plan by those parts of it that the client supports.
-    pub fn accept_offer(self, plan: &mut RunSpec) {
-        let Some(Offer { most_bytes, deletes }) = plan.values.offer.take() else { return };
-        plan.values.most_bytes = (self.text && most_bytes > 0).then_some(most_bytes);
+    pub fn accept_offer(self, plan: &mut Plan) {
+        let Some(Offer { most_bytes, deletes }) = plan.workload.values.offer.take() else { return };
+        plan.workload.values.most_bytes = (self.text && most_bytes > 0).then_some(most_bytes);
         if !(self.delete && deletes) {
             return;
         }
@@ -57,8 +57,9 @@ impl Supports {
     }
 }
 
-pub fn has_deletes(plan: &RunSpec) -> bool {
-    KEY_VALUE_WORKLOADS.contains(&plan.workload.as_str()) && plan.steps().any(|step| step.operation["f"] == "delete")
+pub fn has_deletes(plan: &Plan) -> bool {
+    KEY_VALUE_WORKLOADS.contains(&plan.workload.name.as_str())
+        && plan.steps().any(|step| step.operation["f"] == "delete")
 }
 
 /// Translates between numbers and their texts.
@@ -162,16 +163,17 @@ mod tests {
     fn a_client_that_announces_nothing_gets_neither_deletes_nor_sizes() {
         let write = |value: i64| Step { after_ms: 0, operation: json!({"f": "write", "key": 1, "value": value}) };
         let clients = vec![ClientPlan { operations: (0..50).map(write).collect() }];
-        let plain = RunSpec { workload: "kv".to_owned(), clients, ..RunSpec::default() };
+        let mut plain = Plan { clients, ..Plan::default() };
+        plain.workload.name = "kv".to_owned();
         let accepted = |init_ok: Json| {
             plain.edited(|plan| {
-                plan.values.offer = Some(Offer { most_bytes: 100, deletes: true });
+                plan.workload.values.offer = Some(Offer { most_bytes: 100, deletes: true });
                 Supports::of(&init_ok).unwrap().accept_offer(plan);
             })
         };
 
         assert_eq!(accepted(json!({"type": "init_ok"})), plain);
         let of_both = accepted(json!({"type": "init_ok", "supports": ["delete", "text", "teleport"]}));
-        assert!(has_deletes(&of_both) && of_both.values.most_bytes == Some(100));
+        assert!(has_deletes(&of_both) && of_both.workload.values.most_bytes == Some(100));
     }
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use shakedown_engine::catalogue::JudgedRun;
 use shakedown_engine::failure::shrink::Failure;
 use shakedown_engine::failure::shrink::candidates::{Candidates, Excerpt};
-use shakedown_simulator::plan::spec::{RunSpec, Waits};
+use shakedown_simulator::plan::{Plan, Waits};
 
 /// The time that stays of a calm phase. It leaves time for a restart.
 const GAP_MS: u64 = 1_000;
@@ -14,7 +14,7 @@ const GAP_MS: u64 = 1_000;
 pub struct Order<'a> {
     run: &'a JudgedRun,
     /// With the times of that run.
-    plan: RunSpec,
+    plan: Plan,
     failure: Failure,
     shortens_faults: bool,
 }
@@ -23,14 +23,15 @@ impl<'a> Order<'a> {
     pub fn of(failing: &'a JudgedRun, shortens_faults: bool) -> Order<'a> {
         // A failover takes another time in each run, so the plan still waits for it. It waits for no write, since cuts
         // remove writes.
-        let waits = failing.spec().waits.map(|waits| Waits { serve_ms: 0, ..waits });
-        let plan = RunSpec { waits, ..failing.plan_with_times() };
+        let waits = failing.plan.waits().map(|waits| Waits { serve_ms: 0, ..waits });
+        let mut plan = failing.plan_with_times();
+        plan.set_waits(waits);
         let failure = Failure::of(failing).expect("the run has broken a claim");
         Order { run: failing, plan, failure, shortens_faults }
     }
 
     /// `is_whole` is true until a smaller plan has been accepted.
-    pub fn smaller_plans(&self, is_whole: bool) -> impl Iterator<Item = RunSpec> {
+    pub fn smaller_plans(&self, is_whole: bool) -> impl Iterator<Item = Plan> {
         let candidates = self.candidates();
         let others = candidates.other_operations();
 
@@ -53,7 +54,7 @@ impl<'a> Order<'a> {
     }
 
     /// The times of real runs vary, so a plan that is only a little shorter does not count.
-    fn is_smaller(&self, other: &RunSpec) -> bool {
+    fn is_smaller(&self, other: &Plan) -> bool {
         other.faults.len() < self.plan.faults.len()
             || other.operations() < self.plan.operations()
             || other.stop_ms + GAP_MS / 10 < self.plan.stop_ms
@@ -61,7 +62,7 @@ impl<'a> Order<'a> {
 }
 
 /// Ever more of the run around the proof, and at last the whole load without its faults.
-fn around_proof(candidates: &Candidates<'_>) -> Vec<RunSpec> {
+fn around_proof(candidates: &Candidates<'_>) -> Vec<Plan> {
     let calm = Excerpt { faults: BTreeSet::new(), ..candidates.everything() };
 
     let mut plans = candidates.around_proof();

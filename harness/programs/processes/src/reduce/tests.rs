@@ -6,8 +6,7 @@ use serde_json::json;
 use shakedown_checkers::history::HistoryBuilder;
 use shakedown_results::{FaultRecord, Phases};
 use shakedown_simulator::faults::Kind;
-use shakedown_simulator::plan::spec::RunSpec;
-use shakedown_simulator::plan::{ClientPlan, Moment, PlanError, Step};
+use shakedown_simulator::plan::{ClientPlan, Moment, Plan, PlanError, Step};
 use shakedown_simulator::run::clients::InvokedStep;
 use shakedown_simulator::run::judge::judge_by;
 use shakedown_simulator::run::nemesis::Nemesis;
@@ -16,6 +15,8 @@ use shakedown_simulator::search::Scenario;
 use shakedown_simulator::simulation::chance::Seed;
 use shakedown_system::{ModeInfo, Properties, SystemInfo};
 use shakedown_workloads::Set;
+
+use shakedown_simulator::search::Profile;
 
 use super::*;
 
@@ -34,7 +35,7 @@ fn has_cause(plan: &Plan) -> bool {
 }
 
 /// The records of faults that began and ended as planned.
-fn punctual_faults(spec: &RunSpec) -> Vec<FaultRecord> {
+fn punctual_faults(spec: &Plan) -> Vec<FaultRecord> {
     let mut records = Nemesis::of(spec).records();
     for (record, fault) in records.iter_mut().zip(&spec.faults) {
         let Moment::At { at_ms } = fault.begins else { continue };
@@ -82,18 +83,17 @@ impl Pairing for Flaky {
         ""
     }
 
-    fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
-        let plan = RunSpec::of(&scenario.plan(&Set, seed, &self.info))?;
+    fn draft(&self, scenario: &Scenario, seed: u64, _: &Profile) -> Result<Plan, PlanError> {
+        let plan = scenario.plan(&Set, seed, &self.info);
         let faults = crate::time::real::timetable::faults(&plan, &[], 1_000, |_, _| Some(Kind::Kill));
-        Ok(RunSpec { faults, ..plan }.sealed())
+        Ok(Plan { faults, ..plan }.sealed())
     }
 
     fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
-        let spec = RunSpec::of(&plan)?;
         let mut execution = Execution::of(HistoryBuilder::new().finish(), Vec::new(), Phases::default());
-        execution.faults = punctual_faults(&spec);
-        execution.programs.stop_ms = spec.stop_ms;
-        let mut record = judge_by(&spec, plan.content_hash(), &self.info.modes[0], &[], &execution);
+        execution.faults = punctual_faults(&plan);
+        execution.programs.stop_ms = plan.stop_ms;
+        let mut record = judge_by(&plan, plan.content_hash(), &self.info.modes[0], &[], &execution);
 
         let mut chance = Seed(self.seed).stream(&self.runs.fetch_add(1, SeqCst).to_string());
         if chance.random_bool(if has_cause(&plan) { self.with_cause } else { self.without_cause }) {
@@ -135,7 +135,7 @@ fn failing_run(busy_ms: &[Range<u64>]) -> JudgedRun {
     let flaky = Flaky::new(0, 1.0, 1.0);
     let operations = (0..busy_ms.len()).map(|number| Step { after_ms: 10, operation: number.into() }).collect();
     let clients = vec![ClientPlan { operations }];
-    let plan = RunSpec { clients, faults: Vec::new(), stop_ms: 9_000, ..RunSpec::of(&flaky.plan()).unwrap() };
+    let plan = Plan { clients, faults: Vec::new(), stop_ms: 9_000, ..flaky.plan() };
 
     let mut run = flaky.run(plan.sealed()).unwrap();
     for (position, busy) in busy_ms.iter().enumerate() {

@@ -82,7 +82,7 @@ fn switches(run: &JudgedRun) -> Vec<Moment> {
 }
 
 fn kills(run: &JudgedRun) -> Vec<Moment> {
-    let is_kill = |id: u32| run.spec().faults.iter().any(|fault| fault.id == id && fault.kind().has(Tag::Kills));
+    let is_kill = |id: u32| run.plan.faults.iter().any(|fault| fault.id == id && fault.kind().has(Tag::Kills));
     let kills = run.record.applied_faults.iter().filter(|fault| is_kill(fault.id));
 
     let moments = Vec::from_iter(kills.filter_map(|fault| {

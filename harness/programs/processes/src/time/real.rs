@@ -13,9 +13,7 @@ use shakedown_engine::catalogue::JudgedRun;
 use shakedown_engine::reproduce::Reproducer;
 use shakedown_results::RunRecord;
 #[cfg(unix)]
-use shakedown_simulator::faults::{Group, Runner};
-use shakedown_simulator::faults::{Kind, Need};
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::faults::{Group, Injector, Kind, Need};
 use shakedown_simulator::plan::{ClientPlan, Plan, PlanError, Step};
 use shakedown_simulator::search::Scenario;
 use shakedown_system::Local;
@@ -61,7 +59,7 @@ impl Time for RealTime {
 
     #[cfg(unix)]
     fn check_fault(&self, kind: Kind) -> Result<(), Error> {
-        if !kind.runs_in(Runner::Processes) {
+        if !kind.runs_in(Injector::Processes) {
             return Err(DefinitionError::Invalid(format!("{kind} needs --simulate")).into());
         }
 
@@ -96,34 +94,34 @@ impl Time for RealTime {
         2 * fault_ms
     }
 
-    fn draw(&self, plan: &mut RunSpec, draft: &Draft<'_>) {
+    fn draw(&self, plan: &mut Plan, draft: &Draft<'_>) {
         // The engine's faults are too short for real servers, so it draws only the operations.
         let nodes = Some(plan.nodes.len() as u32);
         let calm = Scenario { nodes, stop_ms: plan.stop_ms, faults: Some(Vec::new()), ..draft.scenario.clone() };
         let drawn = draft.workload.plan_of_scenario(&calm, plan.seed, draft.system);
         plan.clients = drawn.clients;
-        plan.workload_parameters = drawn.workload_parameters;
+        plan.workload.parameters = drawn.workload.parameters;
 
         timetable::add_timetable(plan, draft.definition, draft.mode, draft.choices);
     }
 
     /// The tests get a client of their own, so that they hold up no other.
-    fn add_tests(&self, plan: &mut RunSpec, tests: &Commands, chance: &mut Xoshiro256PlusPlus) {
+    fn add_tests(&self, plan: &mut Plan, tests: &Commands, chance: &mut Xoshiro256PlusPlus) {
         let starts = (0..plan.stop_ms.div_ceil(TEST_PAUSE_MS)).filter_map(|_| tests.draw(chance));
         let operations = starts.map(|start| Step { after_ms: TEST_PAUSE_MS, operation: json!(start) }).collect();
         plan.clients.push(ClientPlan { operations });
     }
 
-    fn begin_with_test(&self, plan: &mut RunSpec, start: &Start, _timeout_ms: u64) {
+    fn begin_with_test(&self, plan: &mut Plan, start: &Start, _timeout_ms: u64) {
         if let Some(client) = plan.clients.last_mut() {
             client.operations.insert(0, Step { after_ms: 0, operation: json!(start) });
         }
     }
 
-    fn adopt_timetable(&self, _: &mut RunSpec) {}
+    fn adopt_timetable(&self, _: &mut Plan) {}
 
     /// Syncs and messages take the time that the machine gives them.
-    fn unused_settings(&self, spec: &RunSpec) -> Vec<&'static str> {
+    fn unused_settings(&self, spec: &Plan) -> Vec<&'static str> {
         let mut unused = Vec::new();
         if spec.sync_ms != [0, 0] {
             unused.push("sync_ms");
@@ -178,7 +176,7 @@ impl Time for RealTime {
     }
 
     /// Without a model of the file system, only a disk that hangs can lose data.
-    fn hang_before_power_loss(&self, _: &RunSpec) -> Option<Duration> {
+    fn hang_before_power_loss(&self, _: &Plan) -> Option<Duration> {
         Some(Duration::from_millis(HANG_MS))
     }
 
@@ -198,7 +196,7 @@ impl Time for RealTime {
         if lost == 0 { 0 } else { healed_ms }
     }
 
-    fn is_wary_of_final_reads(&self, _: &RunSpec) -> bool {
+    fn is_wary_of_final_reads(&self, _: &Plan) -> bool {
         true
     }
 
@@ -215,8 +213,8 @@ impl Time for RealTime {
     }
 
     /// Faults of the clock need libfaketime, which may itself break a server.
-    fn run(&self, plan: Plan, spec: RunSpec, run_once: RunOnce<'_>) -> Result<JudgedRun, PlanError> {
-        faketime::run_with_controls(plan, spec, run_once)
+    fn run(&self, plan: Plan, run_once: RunOnce<'_>) -> Result<JudgedRun, PlanError> {
+        faketime::run_with_controls(plan, run_once)
     }
 
     fn steps_ahead(&self) -> usize {
@@ -224,13 +222,13 @@ impl Time for RealTime {
     }
 
     /// Only the report of an exact reduction counts them.
-    fn count_probes(&self, _: &mut RunRecord, _: &RunSpec, _: &History) {}
+    fn count_probes(&self, _: &mut RunRecord, _: &Plan, _: &History) {}
 
     /// Only an overload excuses a missed deadline.
     fn excuse_early_end(&self, _: &mut RunRecord, _: &Ran) {}
 
     /// Nothing watches the messages between servers, or their files.
-    fn add_observations(&self, _: &mut RunRecord, _: &RunSpec, _: &mut Ran) {}
+    fn add_observations(&self, _: &mut RunRecord, _: &Plan, _: &mut Ran) {}
 
     fn shows_requests_of(&self, operation: u64, proof: &[u64]) -> bool {
         proof.contains(&operation)

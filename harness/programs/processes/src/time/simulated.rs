@@ -13,7 +13,6 @@ use shakedown_engine::catalogue::JudgedRun;
 use shakedown_engine::reproduce::Reproducer;
 use shakedown_results::{RunRecord, VerdictWord};
 use shakedown_simulator::faults::Kind;
-use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::plan::{ClientPlan, Plan, PlanError, Step};
 use shakedown_simulator::search::programs;
 use shakedown_system::Local;
@@ -85,25 +84,25 @@ impl Time for SimulatedTime {
         0
     }
 
-    fn draw(&self, plan: &mut RunSpec, draft: &Draft<'_>) {
+    fn draw(&self, plan: &mut Plan, draft: &Draft<'_>) {
         plans::draw(plan, draft);
     }
 
-    fn add_tests(&self, plan: &mut RunSpec, tests: &Commands, chance: &mut Xoshiro256PlusPlus) {
+    fn add_tests(&self, plan: &mut Plan, tests: &Commands, chance: &mut Xoshiro256PlusPlus) {
         plan.clients.iter_mut().for_each(|client| intersperse(client, tests, chance));
     }
 
     /// The start gets a window of its own on the timeline.
-    fn begin_with_test(&self, plan: &mut RunSpec, start: &Start, timeout_ms: u64) {
+    fn begin_with_test(&self, plan: &mut Plan, start: &Start, timeout_ms: u64) {
         plan.begin_with(json!(start), plan.recovery_ms + 3 * timeout_ms);
     }
 
     /// The plan gains the turns of threads, and the boundaries at which faults begin.
-    fn adopt_timetable(&self, plan: &mut RunSpec) {
+    fn adopt_timetable(&self, plan: &mut Plan) {
         programs::boundaries::simulate(plan);
     }
 
-    fn unused_settings(&self, _: &RunSpec) -> Vec<&'static str> {
+    fn unused_settings(&self, _: &Plan) -> Vec<&'static str> {
         Vec::new()
     }
 
@@ -152,8 +151,8 @@ impl Time for SimulatedTime {
         true
     }
 
-    fn hang_before_power_loss(&self, spec: &RunSpec) -> Option<Duration> {
-        spec.harsh()?.hangs_before_power_loss.then_some(Duration::from_millis(HANG_MS))
+    fn hang_before_power_loss(&self, spec: &Plan) -> Option<Duration> {
+        spec.programs()?.hangs_before_power_loss.then_some(Duration::from_millis(HANG_MS))
     }
 
     /// The supervisor answers syncs itself.
@@ -171,9 +170,9 @@ impl Time for SimulatedTime {
         healed_ms
     }
 
-    /// The plans of earlier releases have no timeline, and must keep their bytes.
-    fn is_wary_of_final_reads(&self, spec: &RunSpec) -> bool {
-        spec.timeline.is_some()
+    /// A plan with fixed times has a fixed ending too.
+    fn is_wary_of_final_reads(&self, spec: &Plan) -> bool {
+        spec.timeline().is_some()
     }
 
     fn remark_on_progress(&self, since_launch: Duration) -> String {
@@ -190,7 +189,7 @@ impl Time for SimulatedTime {
     }
 
     /// The simulation moves the clocks itself, so one run decides.
-    fn run(&self, plan: Plan, _: RunSpec, run_once: RunOnce<'_>) -> Result<JudgedRun, PlanError> {
+    fn run(&self, plan: Plan, run_once: RunOnce<'_>) -> Result<JudgedRun, PlanError> {
         run_once(plan, false)
     }
 
@@ -200,7 +199,7 @@ impl Time for SimulatedTime {
     }
 
     /// Shrinking can't remove the probes of programs, so each client has one.
-    fn count_probes(&self, record: &mut RunRecord, spec: &RunSpec, history: &History) {
+    fn count_probes(&self, record: &mut RunRecord, spec: &Plan, history: &History) {
         if record.is_reduced() && fails_after_probes_began(record, history) {
             record.set_probes(spec.clients.len());
         }
@@ -213,7 +212,7 @@ impl Time for SimulatedTime {
         }
     }
 
-    fn add_observations(&self, record: &mut RunRecord, spec: &RunSpec, ran: &mut Ran) {
+    fn add_observations(&self, record: &mut RunRecord, spec: &Plan, ran: &mut Ran) {
         // A run that could not start has none.
         let Some(observations) = ran.observations.take() else { return };
 

@@ -7,7 +7,7 @@ mod shortfall;
 mod tests;
 
 use shakedown_results::{AnomalyRecord, Phases, RunRecord, VerdictWord};
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::Plan;
 use shakedown_simulator::run::runner::Execution;
 use shakedown_workloads::lost_commits::LOST_COMMIT;
 
@@ -22,7 +22,7 @@ use shortfall::Throughput;
 const SHORTEST_LIMIT_NS: u64 = 5_000_000_000;
 
 /// Withdraws the failures that an overload explains. Returns the reason why the run can't count as a pass.
-pub fn review(plan: &RunSpec, record: &mut RunRecord, ran: &Ran) -> Option<String> {
+pub fn review(plan: &Plan, record: &mut RunRecord, ran: &Ran) -> Option<String> {
     let Ran { execution, load, .. } = ran;
     let Phases { healed, ended, .. } = execution.phases;
 
@@ -37,7 +37,7 @@ pub fn review(plan: &RunSpec, record: &mut RunRecord, ran: &Ran) -> Option<Strin
     let overload = load.during(0..healed);
     let Some(doubt) = ran.doubt.as_ref().or(record.undecided.as_ref()) else {
         // A plan has far more starts of tests than any run has time for.
-        return if plan.workload == TESTS { None } else { Throughput::of(plan, execution).shortfall(overload) };
+        return if plan.workload.name == TESTS { None } else { Throughput::of(plan, execution).shortfall(overload) };
     };
     match overload.or_else(|| load.during(healed..ended)) {
         Some(overload) => Some(format!("{doubt}; {overload}")),

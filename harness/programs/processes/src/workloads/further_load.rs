@@ -4,8 +4,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use shakedown_simulator::plan::spec::RunSpec;
-use shakedown_simulator::plan::{ClientPlan, Step};
+use shakedown_simulator::plan::{ClientPlan, Plan, Step};
 use shakedown_simulator::run::clients::{self, InvokedStep};
 
 use crate::protocol::session::Clients;
@@ -21,15 +20,15 @@ pub struct FurtherLoad {
 
 impl FurtherLoad {
     /// Returns `None` unless the plan has the operations of its seed. Further ones could repeat an edited value.
-    pub fn of(spec: &RunSpec, workload: &Arc<dyn Clients>) -> Option<FurtherLoad> {
-        if spec.waits?.serve_ms == 0 || spec.deployment.open_load {
+    pub fn of(spec: &Plan, workload: &Arc<dyn Clients>) -> Option<FurtherLoad> {
+        if spec.waits()?.serve_ms == 0 || spec.deployment.open_load {
             return None;
         }
 
         // The last clients may be there only for the user's tests.
         let is_added = |client: &ClientPlan| {
             client.operations.first().and_then(Start::of).is_some()
-                && (spec.workload != TESTS || client.operations.len() == 1)
+                && (spec.workload.name != TESTS || client.operations.len() == 1)
         };
         let clients = &spec.clients[..spec.clients.iter().rposition(|client| !is_added(client))? + 1];
 
@@ -58,7 +57,7 @@ impl FurtherLoad {
     }
 
     /// Adds the further steps that a run has invoked to its plan, and for each client the next `ahead` ones.
-    pub fn record_in(&self, plan: &mut RunSpec, invoked: &[InvokedStep], ahead: usize) {
+    pub fn record_in(&self, plan: &mut Plan, invoked: &[InvokedStep], ahead: usize) {
         for (number, client) in plan.clients.iter_mut().enumerate() {
             let last = invoked.iter().rfind(|step| step.client == number);
             let positions = client.operations.len()..last.map_or(0, |step| step.position + 1 + ahead);

@@ -68,8 +68,6 @@ pub struct Tracer {
     log_writes: u64,
     /// The ticks of the watchdog so far.
     ticks: u32,
-    /// See [`Machines`] for these three.
-    is_steady: bool,
     notes_files: bool,
     stop_at: Option<u64>,
     /// The notes of the current turn.
@@ -117,7 +115,7 @@ fn serve() -> io::Result<()> {
 impl Tracer {
     fn new(start: Start) -> Result<Tracer, Error> {
         let setup = &start.setup.clone();
-        let Machines { takes_partial_writes, is_steady, notes_files, stop_at, .. } = start.machines;
+        let Machines { notes_files, stop_at, .. } = start.machines;
         let switcher = start.machines.switches.clone().map(Switcher::new);
         let filter = table::filter(start.machines.switches.as_ref(), &[]);
         let filter_in_images = table::filter(start.machines.switches.as_ref(), &table::OF_USERS);
@@ -142,7 +140,7 @@ impl Tracer {
             views,
             network: Network::new().context("creating the socket for doorbells")?,
             inodes: Inodes::new().context("examining the file systems")?,
-            disks: Disks::new(setup, takes_partial_writes).context("examining the directory of the hosts")?,
+            disks: Disks::new(setup).context("examining the directory of the hosts")?,
             journal,
             hosts_interact: false,
             ends_turn: false,
@@ -160,7 +158,6 @@ impl Tracer {
             steps: 0,
             log_writes: 0,
             ticks: 0,
-            is_steady,
             notes_files,
             stop_at,
             switch_notes: Vec::new(),

@@ -14,7 +14,7 @@ impl FaultFamily for Delay {
     const NAME: &'static str = "delay";
     const SUMMARY: &'static str = "messages are delayed by random times and overtake each other";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes, Runner::Maelstrom];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::Processes, Injector::Maelstrom];
     const NEEDS: &[Need] = &[Need::Namespaces];
     const TAGS: &[Tag] = &[];
 
@@ -30,8 +30,8 @@ impl FaultFamily for Delay {
         between("at_most_ms", self.at_most_ms, 0, 60_000)
     }
 
-    fn begin(&self, _: &Cluster) -> Impact {
-        Impact::Network(LinkRule::Delay(self.at_most_ms))
+    fn begin(&self, _: &Cluster) -> Effect {
+        Effect::Network(LinkRule::Delay(self.at_most_ms))
     }
 
     fn describe(&self, _: &Cluster) -> String {

@@ -16,7 +16,7 @@ impl FaultFamily for Flapping {
     const NAME: &'static str = "flapping";
     const SUMMARY: &'static str = "some nodes are repeatedly cut off from the others and reconnected";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::ServerInStep, Injector::Processes];
     const NEEDS: &[Need] = &[Need::Nodes(2), Need::Namespaces];
     const TAGS: &[Tag] = &[];
 
@@ -33,14 +33,14 @@ impl FaultFamily for Flapping {
         between("each_ms", self.each_ms, 1, 60_000)
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
+    fn begin(&self, cluster: &Cluster) -> Effect {
         let side = cluster.set(&self.nodes);
         let mut rows = cluster.rows();
         for (from, row) in rows.iter_mut().enumerate().take(cluster.nodes.len()) {
             let is_apart = |to: &usize| side.contains(from) != side.contains(*to);
             (0..cluster.nodes.len()).filter(is_apart).for_each(|to| row.insert(to));
         }
-        Impact::Network(LinkRule::Flap { rows, each_ms: self.each_ms })
+        Effect::Network(LinkRule::Flap { rows, each_ms: self.each_ms })
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
@@ -48,8 +48,8 @@ impl FaultFamily for Flapping {
     }
 
     /// The same cut, without the reconnections.
-    fn milder(&self) -> Option<AnyFault> {
-        Some(AnyFault::Partition(Partition { sides: vec![self.nodes.clone()] }))
+    fn milder(&self) -> Option<FaultKind> {
+        Some(FaultKind::Partition(Partition { sides: vec![self.nodes.clone()] }))
     }
 
     fn delay_or_period(&mut self) -> Option<&mut u64> {

@@ -40,7 +40,7 @@ impl FaultFamily for LateMessage {
     const SUMMARY: &'static str =
         "datagrams of one kind, all or a few, arrive up to seconds late, or a late copy does; others are on time";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Maelstrom];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::Maelstrom];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[];
 
@@ -86,9 +86,9 @@ impl FaultFamily for LateMessage {
         }
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
+    fn begin(&self, cluster: &Cluster) -> Effect {
         let set = |names: &[String]| if names.is_empty() { HostSet::ALL } else { cluster.set(names) };
-        Impact::Network(LinkRule::Late {
+        Effect::Network(LinkRule::Late {
             message: self.message.clone(),
             from: set(&self.from),
             to: set(&self.to),

@@ -14,7 +14,7 @@ impl FaultFamily for Loss {
     const NAME: &'static str = "loss";
     const SUMMARY: &'static str = "messages are lost";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes, Runner::Maelstrom];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::Processes, Injector::Maelstrom];
     const NEEDS: &[Need] = &[Need::Namespaces];
     const TAGS: &[Tag] = &[];
 
@@ -30,8 +30,8 @@ impl FaultFamily for Loss {
         probability(self.probability)
     }
 
-    fn begin(&self, _: &Cluster) -> Impact {
-        Impact::Network(LinkRule::Loss(self.probability))
+    fn begin(&self, _: &Cluster) -> Effect {
+        Effect::Network(LinkRule::Loss(self.probability))
     }
 
     fn describe(&self, _: &Cluster) -> String {

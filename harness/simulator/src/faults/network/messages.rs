@@ -39,7 +39,7 @@ impl FaultFamily for SlowLink {
     const NAME: &'static str = "slow-link";
     const SUMMARY: &'static str = "messages from and to some nodes take longer, or only those in one direction";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::ServerInStep, Injector::Processes];
     const NEEDS: &[Need] = &[Need::Namespaces];
     const TAGS: &[Tag] = &[];
 
@@ -60,9 +60,9 @@ impl FaultFamily for SlowLink {
         between("by_ms", self.by_ms, 0, 60_000)
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
+    fn begin(&self, cluster: &Cluster) -> Effect {
         let of = |way| if self.way == way { HostSet::default() } else { cluster.set(&self.nodes) };
-        Impact::Network(LinkRule::Slow { from: of(Way::To), to: of(Way::From), by_ms: self.by_ms })
+        Effect::Network(LinkRule::Slow { from: of(Way::To), to: of(Way::From), by_ms: self.by_ms })
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
@@ -93,7 +93,7 @@ impl FaultFamily for Reorder {
     const NAME: &'static str = "reorder";
     const SUMMARY: &'static str = "some messages are so late that later ones overtake them";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::Processes];
     const NEEDS: &[Need] = &[Need::Namespaces];
     const TAGS: &[Tag] = &[];
 
@@ -109,8 +109,8 @@ impl FaultFamily for Reorder {
         probability(self.probability).and_then(|()| between("at_most_ms", self.at_most_ms, 1, 60_000))
     }
 
-    fn begin(&self, _: &Cluster) -> Impact {
-        Impact::Network(LinkRule::Reorder { probability: self.probability, at_most_ms: self.at_most_ms })
+    fn begin(&self, _: &Cluster) -> Effect {
+        Effect::Network(LinkRule::Reorder { probability: self.probability, at_most_ms: self.at_most_ms })
     }
 
     fn describe(&self, _: &Cluster) -> String {
@@ -134,7 +134,7 @@ impl FaultFamily for Duplicate {
     const NAME: &'static str = "duplicate";
     const SUMMARY: &'static str = "datagrams arrive twice, the second time later; TCP data does not";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes, Runner::Maelstrom];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::Processes, Injector::Maelstrom];
     const NEEDS: &[Need] = &[Need::Namespaces];
     const TAGS: &[Tag] = &[];
 
@@ -150,8 +150,8 @@ impl FaultFamily for Duplicate {
         probability(self.probability)
     }
 
-    fn begin(&self, _: &Cluster) -> Impact {
-        Impact::Network(LinkRule::Duplicate(self.probability))
+    fn begin(&self, _: &Cluster) -> Effect {
+        Effect::Network(LinkRule::Duplicate(self.probability))
     }
 
     fn describe(&self, _: &Cluster) -> String {
@@ -171,7 +171,7 @@ impl FaultFamily for Corrupt {
     const NAME: &'static str = "corrupt";
     const SUMMARY: &'static str = "datagrams arrive with a flipped bit that no lower checksum detects";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const INJECTORS: &[Injector] = &[Injector::Simulation];
     const NEEDS: &[Need] = &[Need::Tolerance];
     const TAGS: &[Tag] = &[Tag::BeyondMost];
 
@@ -187,8 +187,8 @@ impl FaultFamily for Corrupt {
         probability(self.probability)
     }
 
-    fn begin(&self, _: &Cluster) -> Impact {
-        Impact::Network(LinkRule::Corrupt(self.probability))
+    fn begin(&self, _: &Cluster) -> Effect {
+        Effect::Network(LinkRule::Corrupt(self.probability))
     }
 
     fn describe(&self, _: &Cluster) -> String {
@@ -209,7 +209,7 @@ impl FaultFamily for Stall {
     const SUMMARY: &'static str =
         "TCP connections of some nodes transfer nothing for a while; no data is lost, no connection is reset";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::ServerInStep];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[];
 
@@ -221,8 +221,8 @@ impl FaultFamily for Stall {
         vec![&self.nodes]
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Network(LinkRule::Stall(cluster.set(&self.nodes)))
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Network(LinkRule::Stall(cluster.set(&self.nodes)))
     }
 }
 
@@ -239,7 +239,7 @@ impl FaultFamily for Reset {
     const SUMMARY: &'static str =
         "all connections from and to some nodes are reset at both ends; new ones can be opened at once";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::ServerInStep];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[Tag::Instant];
 
@@ -251,7 +251,7 @@ impl FaultFamily for Reset {
         vec![&self.nodes]
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Reset { hosts: cluster.hosts(&self.nodes) }
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Reset { hosts: cluster.hosts(&self.nodes) }
     }
 }

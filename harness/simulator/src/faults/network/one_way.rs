@@ -16,7 +16,8 @@ impl FaultFamily for OneWay {
     const NAME: &'static str = "one-way";
     const SUMMARY: &'static str = "messages from some nodes do not reach others; the opposite direction works";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom];
+    const INJECTORS: &[Injector] =
+        &[Injector::Simulation, Injector::ServerInStep, Injector::Processes, Injector::Maelstrom];
     const NEEDS: &[Need] = &[Need::Nodes(2), Need::Namespaces];
     const TAGS: &[Tag] = &[];
 
@@ -38,13 +39,13 @@ impl FaultFamily for OneWay {
         vec![&self.from, &self.to]
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
+    fn begin(&self, cluster: &Cluster) -> Effect {
         let mut rows = cluster.rows();
         let to = cluster.hosts(&self.to);
         for from in cluster.hosts(&self.from) {
             to.iter().filter(|to| **to != from).for_each(|to| rows[from].insert(*to));
         }
-        Impact::Network(LinkRule::Cut(rows))
+        Effect::Network(LinkRule::Cut(rows))
     }
 
     fn describe(&self, cluster: &Cluster) -> String {

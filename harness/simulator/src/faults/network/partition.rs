@@ -15,7 +15,8 @@ impl FaultFamily for Partition {
     const NAME: &'static str = "partition";
     const SUMMARY: &'static str = "nodes on different sides cannot reach each other: halves, one node, the leader, nodes without clients, or clients on both sides";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom];
+    const INJECTORS: &[Injector] =
+        &[Injector::Simulation, Injector::ServerInStep, Injector::Processes, Injector::Maelstrom];
     const NEEDS: &[Need] = &[Need::Nodes(2), Need::Namespaces];
     const TAGS: &[Tag] = &[];
 
@@ -55,7 +56,7 @@ impl FaultFamily for Partition {
         cluster.hosts(self.sides.first().map_or(&[], Vec::as_slice))
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
+    fn begin(&self, cluster: &Cluster) -> Effect {
         let mut sides: Vec<Vec<Host>> = self.sides.iter().map(|side| cluster.hosts(side)).collect();
         if sides.len() == 1 {
             let rest = (0..cluster.nodes.len()).filter(|host| !sides[0].contains(host)).collect();
@@ -69,7 +70,7 @@ impl FaultFamily for Partition {
                 }
             }
         }
-        Impact::Network(LinkRule::Cut(rows))
+        Effect::Network(LinkRule::Cut(rows))
     }
 
     fn describe(&self, cluster: &Cluster) -> String {

@@ -14,7 +14,7 @@ impl FaultFamily for Ring {
     const NAME: &'static str = "ring";
     const SUMMARY: &'static str = "every node reaches a majority, but no two nodes reach the same one";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes, Runner::Maelstrom];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::Processes, Injector::Maelstrom];
     const NEEDS: &[Need] = &[Need::Nodes(3), Need::Namespaces];
     const TAGS: &[Tag] = &[];
 
@@ -33,7 +33,7 @@ impl FaultFamily for Ring {
 
     /// Each node reaches as many neighbours on either side as needed for a majority. Three nodes cannot form such a
     /// ring: there, two of them reach each other only through the third.
-    fn begin(&self, cluster: &Cluster) -> Impact {
+    fn begin(&self, cluster: &Cluster) -> Effect {
         let host = |name: &String| cluster.nodes.iter().position(|node| node == name);
         let order: Vec<Host> = self.order.iter().filter_map(host).collect();
         let count = order.len();
@@ -47,7 +47,7 @@ impl FaultFamily for Ring {
                 }
             }
         }
-        Impact::Network(LinkRule::Cut(rows))
+        Effect::Network(LinkRule::Cut(rows))
     }
 
     fn describe(&self, _: &Cluster) -> String {
@@ -69,7 +69,7 @@ impl FaultFamily for Bridge {
     const NAME: &'static str = "bridge";
     const SUMMARY: &'static str = "two halves cannot reach each other; one node reaches both";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::Processes];
     const NEEDS: &[Need] = &[Need::Nodes(3), Need::Namespaces];
     const TAGS: &[Tag] = &[];
 
@@ -84,14 +84,14 @@ impl FaultFamily for Bridge {
         vec![&self.bridge, &self.sides[0], &self.sides[1]]
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
+    fn begin(&self, cluster: &Cluster) -> Effect {
         let mut rows = cluster.rows();
         let [one, other] = [0, 1].map(|side| cluster.hosts(&self.sides[side]));
         for (&from, &to) in one.iter().flat_map(|from| other.iter().map(move |to| (from, to))) {
             rows[from].insert(to);
             rows[to].insert(from);
         }
-        Impact::Network(LinkRule::Cut(rows))
+        Effect::Network(LinkRule::Cut(rows))
     }
 
     fn describe(&self, cluster: &Cluster) -> String {

@@ -15,7 +15,7 @@ impl FaultFamily for GracefulStop {
     const NOTED_AS: &'static str = Kill::NAME;
     const SUMMARY: &'static str = "processes get SIGTERM, and are killed if they outlast the fault";
     const GROUP: Group = Group::Process;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::Processes];
     const NEEDS: &[Need] = &[Need::Signals];
     const TAGS: &[Tag] = &[];
 
@@ -27,21 +27,15 @@ impl FaultFamily for GracefulStop {
         vec![&self.nodes]
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Terminate { nodes: cluster.hosts(&self.nodes) }
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Terminate { nodes: cluster.hosts(&self.nodes) }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
         format!("{} after SIGTERM", cluster.list(&self.nodes))
     }
 
-    fn milder(&self) -> Option<AnyFault> {
-        Some(self.stored().into())
-    }
-}
-
-impl Refinement for GracefulStop {
-    fn stored(&self) -> FaultKind {
-        FaultKind::Kill(Kill { nodes: self.nodes.clone() })
+    fn milder(&self) -> Option<FaultKind> {
+        Some(FaultKind::Kill(Kill { nodes: self.nodes.clone() }))
     }
 }

@@ -14,7 +14,8 @@ impl FaultFamily for Pause {
     const NAME: &'static str = "pause";
     const SUMMARY: &'static str = "processes are suspended, and messages arrive when they resume; in the mild simulation, tasks of `tokio::spawn` keep running";
     const GROUP: Group = Group::Process;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom];
+    const INJECTORS: &[Injector] =
+        &[Injector::Simulation, Injector::ServerInStep, Injector::Processes, Injector::Maelstrom];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[];
 
@@ -26,8 +27,8 @@ impl FaultFamily for Pause {
         vec![&self.nodes]
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Pause { nodes: cluster.hosts(&self.nodes), rhythm_ms: None }
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Pause { nodes: cluster.hosts(&self.nodes), rhythm_ms: None }
     }
 }
 
@@ -45,7 +46,7 @@ impl FaultFamily for SlowNode {
     const NAME: &'static str = "slow-node";
     const SUMMARY: &'static str = "processes alternately run for a millisecond and are suspended for several";
     const GROUP: Group = Group::Process;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::ServerInStep, Injector::Processes];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[];
 
@@ -61,8 +62,8 @@ impl FaultFamily for SlowNode {
         between("still_ms", self.still_ms, 1, 60_000)
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Pause { nodes: cluster.hosts(&self.nodes), rhythm_ms: Some((self.still_ms, 1)) }
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Pause { nodes: cluster.hosts(&self.nodes), rhythm_ms: Some((self.still_ms, 1)) }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {

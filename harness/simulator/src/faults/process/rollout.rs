@@ -25,7 +25,7 @@ macro_rules! installs {
             const NAME: &'static str = $name;
             const SUMMARY: &'static str = $summary;
             const GROUP: Group = Group::Rollout;
-            const RUNNERS: &[Runner] = &[Runner::Simulation];
+            const INJECTORS: &[Injector] = &[Injector::Simulation];
             const NEEDS: &[Need] = &[Need::Versions];
             const TAGS: &[Tag] = &[Tag::BeyondMost];
 
@@ -37,13 +37,13 @@ macro_rules! installs {
                 vec![&self.nodes]
             }
 
-            fn begin(&self, cluster: &Cluster) -> Impact {
-                Impact::Install { nodes: cluster.hosts(&self.nodes), release: Release::$release }
+            fn begin(&self, cluster: &Cluster) -> Effect {
+                Effect::Install { nodes: cluster.hosts(&self.nodes), release: Release::$release }
             }
 
             /// The same restart, with the same version.
-            fn milder(&self) -> Option<AnyFault> {
-                Some(AnyFault::Kill(Kill { nodes: self.nodes.clone() }))
+            fn milder(&self) -> Option<FaultKind> {
+                Some(FaultKind::Kill(Kill { nodes: self.nodes.clone() }))
             }
         }
     )*};
@@ -66,7 +66,7 @@ impl FaultFamily for Flag {
     const NAME: &'static str = "flag";
     const SUMMARY: &'static str = "an operator turns the features of the newest version on or off";
     const GROUP: Group = Group::Rollout;
-    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const INJECTORS: &[Injector] = &[Injector::Simulation];
     const NEEDS: &[Need] = &[Need::Flag, Need::Versions];
     const TAGS: &[Tag] = &[Tag::BeyondMost, Tag::Instant];
 
@@ -78,9 +78,9 @@ impl FaultFamily for Flag {
         Vec::new()
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
+    fn begin(&self, cluster: &Cluster) -> Effect {
         let command = if self.on { "flag-on" } else { "flag-off" };
-        Impact::Operate { command, nodes: cluster.nodes.clone(), undo: None }
+        Effect::Operate { command, nodes: cluster.nodes.clone(), undo: None }
     }
 
     fn describe(&self, _: &Cluster) -> String {

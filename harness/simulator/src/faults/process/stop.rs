@@ -14,7 +14,8 @@ impl FaultFamily for Crash {
     const NAME: &'static str = "crash";
     const SUMMARY: &'static str = "processes crash and restart at once";
     const GROUP: Group = Group::Process;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom];
+    const INJECTORS: &[Injector] =
+        &[Injector::Simulation, Injector::ServerInStep, Injector::Processes, Injector::Maelstrom];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[Tag::Instant, Tag::Kills];
 
@@ -26,8 +27,8 @@ impl FaultFamily for Crash {
         vec![&self.nodes]
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Stop { nodes: cluster.hosts(&self.nodes), loss: DiskLoss::Nothing }
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Stop { nodes: cluster.hosts(&self.nodes), loss: DiskLoss::Nothing }
     }
 }
 
@@ -43,7 +44,8 @@ impl FaultFamily for Kill {
     const NAME: &'static str = "kill";
     const SUMMARY: &'static str = "processes are killed and stay down for a while";
     const GROUP: Group = Group::Process;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom];
+    const INJECTORS: &[Injector] =
+        &[Injector::Simulation, Injector::ServerInStep, Injector::Processes, Injector::Maelstrom];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[Tag::Kills];
 
@@ -55,8 +57,8 @@ impl FaultFamily for Kill {
         vec![&self.nodes]
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Stop { nodes: cluster.hosts(&self.nodes), loss: DiskLoss::Nothing }
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Stop { nodes: cluster.hosts(&self.nodes), loss: DiskLoss::Nothing }
     }
 }
 
@@ -72,7 +74,7 @@ impl FaultFamily for PowerLoss {
     const NAME: &'static str = "power-loss";
     const SUMMARY: &'static str = "machines lose power: unsynced writes are lost, and the last write may be torn";
     const GROUP: Group = Group::Disk;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::Processes];
     const NEEDS: &[Need] = &[Need::SimulatedDisk, Need::SyncFilter];
     const TAGS: &[Tag] = &[Tag::Kills];
 
@@ -84,12 +86,12 @@ impl FaultFamily for PowerLoss {
         vec![&self.nodes]
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Stop { nodes: cluster.hosts(&self.nodes), loss: DiskLoss::Unsynced }
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Stop { nodes: cluster.hosts(&self.nodes), loss: DiskLoss::Unsynced }
     }
 
-    fn milder(&self) -> Option<AnyFault> {
-        Some(AnyFault::Kill(Kill { nodes: self.nodes.clone() }))
+    fn milder(&self) -> Option<FaultKind> {
+        Some(FaultKind::Kill(Kill { nodes: self.nodes.clone() }))
     }
 }
 
@@ -105,7 +107,7 @@ impl FaultFamily for Wipe {
     const NAME: &'static str = "wipe";
     const SUMMARY: &'static str = "machines are replaced by empty ones with the same names";
     const GROUP: Group = Group::Disk;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
+    const INJECTORS: &[Injector] = &[Injector::Simulation, Injector::Processes];
     const NEEDS: &[Need] = &[Need::SimulatedDisk, Need::Tolerance];
     const TAGS: &[Tag] = &[Tag::BeyondMost, Tag::Kills, Tag::Damages];
 
@@ -117,12 +119,12 @@ impl FaultFamily for Wipe {
         vec![&self.nodes]
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Stop { nodes: cluster.hosts(&self.nodes), loss: DiskLoss::Everything }
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Stop { nodes: cluster.hosts(&self.nodes), loss: DiskLoss::Everything }
     }
 
-    fn milder(&self) -> Option<AnyFault> {
-        Some(AnyFault::PowerLoss(PowerLoss { nodes: self.nodes.clone() }))
+    fn milder(&self) -> Option<FaultKind> {
+        Some(FaultKind::PowerLoss(PowerLoss { nodes: self.nodes.clone() }))
     }
 }
 
@@ -140,7 +142,7 @@ impl FaultFamily for RollingRestart {
     const NAME: &'static str = "rolling-restart";
     const SUMMARY: &'static str = "processes restart one after the other, each with some downtime, as in a deployment";
     const GROUP: Group = Group::Process;
-    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const INJECTORS: &[Injector] = &[Injector::Simulation];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[Tag::Kills];
 
@@ -156,9 +158,9 @@ impl FaultFamily for RollingRestart {
         between("each_ms", self.each_ms, 1, 60_000)
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
+    fn begin(&self, cluster: &Cluster) -> Effect {
         let one = |name: &String| cluster.hosts(std::slice::from_ref(name));
-        Impact::Rolling { nodes: self.nodes.iter().flat_map(one).collect(), each_ms: self.each_ms }
+        Effect::Rolling { nodes: self.nodes.iter().flat_map(one).collect(), each_ms: self.each_ms }
     }
 
     fn describe(&self, _: &Cluster) -> String {
@@ -184,7 +186,7 @@ impl FaultFamily for CrashLoop {
     const NAME: &'static str = "crash-loop";
     const SUMMARY: &'static str = "processes crash repeatedly, soon after each start";
     const GROUP: Group = Group::Process;
-    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const INJECTORS: &[Injector] = &[Injector::Simulation];
     const NEEDS: &[Need] = &[];
     const TAGS: &[Tag] = &[Tag::Kills];
 
@@ -200,8 +202,8 @@ impl FaultFamily for CrashLoop {
         between("every_ms", self.every_ms, 1, 60_000)
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
-        Impact::Repeat { nodes: cluster.hosts(&self.nodes), every_ms: self.every_ms }
+    fn begin(&self, cluster: &Cluster) -> Effect {
+        Effect::Repeat { nodes: cluster.hosts(&self.nodes), every_ms: self.every_ms }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
@@ -209,8 +211,8 @@ impl FaultFamily for CrashLoop {
     }
 
     /// Only the first crash.
-    fn milder(&self) -> Option<AnyFault> {
-        Some(AnyFault::Crash(Crash { nodes: self.nodes.clone() }))
+    fn milder(&self) -> Option<FaultKind> {
+        Some(FaultKind::Crash(Crash { nodes: self.nodes.clone() }))
     }
 
     fn delay_or_period(&mut self) -> Option<&mut u64> {

@@ -25,7 +25,7 @@ impl FaultFamily for Twin {
     const NAME: &'static str = "twin";
     const SUMMARY: &'static str = "a copy of a machine runs under the same name, so that the node contradicts itself";
     const GROUP: Group = Group::Process;
-    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const INJECTORS: &[Injector] = &[Injector::Simulation];
     const NEEDS: &[Need] = &[Need::Nodes(2), Need::NoStreams, Need::SimulatedDisk];
     const TAGS: &[Tag] = &[Tag::BeyondMost];
 
@@ -50,9 +50,9 @@ impl FaultFamily for Twin {
         family::distinct(&self.groups().concat())
     }
 
-    fn begin(&self, cluster: &Cluster) -> Impact {
+    fn begin(&self, cluster: &Cluster) -> Effect {
         let apart = [cluster.set(&self.second), cluster.set(&self.first)];
-        Impact::Twin { nodes: cluster.hosts(&self.nodes), apart }
+        Effect::Twin { nodes: cluster.hosts(&self.nodes), apart }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {

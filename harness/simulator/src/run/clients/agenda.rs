@@ -1,4 +1,4 @@
-//! Gives each client its steps at their times on a [`Timeline`](crate::plan::spec::Timeline).
+//! Gives each client its steps at their times on a [`Timeline`](crate::plan::Timeline).
 //!
 //! All steps begin in one place, and in the order of the clients. So a plan with the times of a run repeats that run.
 

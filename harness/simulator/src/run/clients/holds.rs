@@ -9,7 +9,7 @@ use shakedown_workloads::Workload;
 
 use super::pace::{now_ms, sleep_until};
 use super::{ClientRun, Phase};
-use crate::plan::{Hold, PlanError, SearchSetting, Setting};
+use crate::plan::{Hold, PlanError, SearchSetting, invalid_at};
 use crate::run::untyped::Planned;
 
 /// The pause of a client after each read of a hold.
@@ -46,8 +46,7 @@ impl Holds {
     pub fn of<W: Workload>(search: &SearchSetting) -> Result<Holds, PlanError> {
         let mut reads = Vec::new();
         for read in &search.reads {
-            let read =
-                W::Planned::deserialize(read).map_err(|error| Setting::Search.invalid("reads", error.to_string()))?;
+            let read = W::Planned::deserialize(read).map_err(|error| invalid_at("search.reads", error.to_string()))?;
             reads.push(Box::new(read) as Planned);
         }
 

@@ -88,8 +88,8 @@ impl Inspector {
     }
 
     /// Takes part in the rounds and the probes as the runner announces them. Never returns if the plan reads first.
-    pub async fn follow_phases(&mut self, reads_first: bool) {
-        if !reads_first {
+    pub async fn follow_phases(&mut self, probes_first: bool) {
+        if probes_first {
             self.client.await_recovery().await;
             self.client.read_once(&self.nodes).await;
             return;

@@ -7,10 +7,10 @@ use shakedown_system::ModeInfo;
 
 use super::leaders::Leaders;
 use crate::faults::{Group, Kind};
-use crate::plan::spec::RunSpec;
+use crate::plan::Plan;
 use crate::run::runner::Execution;
 
-pub fn measure(spec: &RunSpec, mode: &ModeInfo, execution: &Execution) -> Worth {
+pub fn measure(spec: &Plan, mode: &ModeInfo, execution: &Execution) -> Worth {
     let Execution { history, phases, faults, .. } = execution;
     let mut worth = Worth::default();
 

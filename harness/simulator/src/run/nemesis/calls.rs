@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::changes::Changes;
 use crate::plan::change::Change;
-use crate::plan::spec::{Aim, Until};
+use crate::plan::{Aim, Until};
 use crate::simulation::host::Host;
 use crate::simulation::network::boundaries::Boundary;
 

@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 
 use crate::plan::change::{Change, Verb};
-use crate::plan::spec::{Aim, Until};
+use crate::plan::{Aim, Until};
 
 /// A node whose files have random names would otherwise fill the table.
 const MOST_CHANGES: usize = 256;

@@ -2,8 +2,8 @@
 
 use shakedown_system::Command;
 
-use crate::faults::{ClockFault, DiskLoss, Impact, Kind};
-use crate::plan::spec::FaultSpec;
+use crate::faults::{ClockFault, DiskLoss, Effect, Kind};
+use crate::plan::Fault;
 use crate::simulation::host::Host;
 
 use super::links::ActiveRule;
@@ -18,7 +18,7 @@ pub(super) const STANDING_STILL: &str = "milliseconds of standing still";
 
 impl Nemesis {
     pub(super) fn begin(&mut self, at: usize, actions: &mut Vec<Action>) {
-        let FaultSpec { id, seed, fault, .. } = self.faults[at].spec.clone();
+        let Fault { id, seed, fault, .. } = self.faults[at].spec.clone();
         self.cluster.there = self.faults[at].there;
 
         let effect = fault.begin(&self.cluster);
@@ -44,38 +44,38 @@ impl Nemesis {
     }
 
     /// Begins an effect. Its periodic parts follow in [`Nemesis::update_periodic`].
-    fn apply(&mut self, effect: &Impact, id: u32, seed: u64, actions: &mut Vec<Action>) {
+    fn apply(&mut self, effect: &Effect, id: u32, seed: u64, actions: &mut Vec<Action>) {
         match effect {
-            Impact::Network(rule) => {
+            Effect::Network(rule) => {
                 self.rules.push(ActiveRule { fault: id, seed, began: self.now, rule: rule.clone() });
             }
-            Impact::Stop { nodes, loss } => nodes.iter().for_each(|&node| self.take_down(node, *loss, id, actions)),
-            Impact::Terminate { nodes } => nodes.iter().for_each(|&node| self.terminate(node, id, actions)),
-            Impact::Install { nodes, release } => {
+            Effect::Stop { nodes, loss } => nodes.iter().for_each(|&node| self.take_down(node, *loss, id, actions)),
+            Effect::Terminate { nodes } => nodes.iter().for_each(|&node| self.terminate(node, id, actions)),
+            Effect::Install { nodes, release } => {
                 for &node in nodes {
                     self.take_down(node, DiskLoss::Nothing, id, actions);
                     self.install(node, *release, id);
                 }
             }
-            Impact::Twin { nodes, apart } => {
+            Effect::Twin { nodes, apart } => {
                 nodes.iter().for_each(|&node| self.begin_twin(node, id, *apart, actions));
             }
-            Impact::Pause { nodes, .. } => nodes.iter().for_each(|&node| self.suspend(node, actions)),
-            Impact::Disk { nodes, fault } => {
+            Effect::Pause { nodes, .. } => nodes.iter().for_each(|&node| self.suspend(node, actions)),
+            Effect::Disk { nodes, fault } => {
                 actions.extend(nodes.iter().map(|&node| Action::Disk { node, fault: (id, seed), what: Some(*fault) }));
             }
-            Impact::Clock { nodes, fault } => self.disturb_clocks(nodes, fault, id, actions),
-            Impact::Reset { hosts } => actions.push(Action::Reset { hosts: hosts.clone(), fault: id }),
-            Impact::Churn => {
+            Effect::Clock { nodes, fault } => self.disturb_clocks(nodes, fault, id, actions),
+            Effect::Reset { hosts } => actions.push(Action::Reset { hosts: hosts.clone(), fault: id }),
+            Effect::Churn => {
                 actions.push(Action::Churn);
                 self.count_effect(id, "sessions begun anew", 1);
             }
-            Impact::Burst { more } => actions.push(Action::Burst { by: i64::from(*more) }),
-            Impact::Operate { command, nodes, .. } => {
+            Effect::Burst { more } => actions.push(Action::Burst { by: i64::from(*more) }),
+            Effect::Operate { command, nodes, .. } => {
                 let command = Command { name: command, nodes: nodes.clone() };
                 actions.push(Action::Operate { fault: id, command, ends_fault: false });
             }
-            Impact::Real { hosts, stops } => {
+            Effect::Real { hosts, stops } => {
                 for &host in hosts {
                     if *stops {
                         self.take_down(host, DiskLoss::Nothing, id, actions);
@@ -83,7 +83,7 @@ impl Nemesis {
                     actions.push(Action::Real { host, fault: id, begins: true });
                 }
             }
-            Impact::Repeat { .. } | Impact::Rolling { .. } => {}
+            Effect::Repeat { .. } | Effect::Rolling { .. } => {}
         }
     }
 
@@ -108,13 +108,13 @@ impl Nemesis {
         let Some(effect) = self.faults[at].effect.as_ref().filter(|effect| is_periodic(effect)) else { return };
         // An effect that is added here must be added to `is_periodic`, too.
         match effect.clone() {
-            Impact::Repeat { nodes, every_ms } if since.is_multiple_of(every_ms) => {
+            Effect::Repeat { nodes, every_ms } if since.is_multiple_of(every_ms) => {
                 for node in nodes {
                     self.take_down(node, DiskLoss::Nothing, id, actions);
                     self.bring_up(node, actions);
                 }
             }
-            Impact::Rolling { nodes, each_ms } if since.is_multiple_of(each_ms) => {
+            Effect::Rolling { nodes, each_ms } if since.is_multiple_of(each_ms) => {
                 for node in std::mem::take(&mut self.faults[at].held) {
                     self.bring_up(node, actions);
                 }
@@ -123,7 +123,7 @@ impl Nemesis {
                     self.faults[at].held.push(node);
                 }
             }
-            Impact::Pause { nodes, rhythm_ms } => {
+            Effect::Pause { nodes, rhythm_ms } => {
                 if let Some((still, running)) = rhythm_ms {
                     match since % (still + running) {
                         0 if since > 0 => nodes.iter().for_each(|&node| self.suspend(node, actions)),
@@ -134,14 +134,14 @@ impl Nemesis {
                 let is_still = rhythm_ms.is_none_or(|(still, running)| since % (still + running) < still);
                 self.count_effect(id, STANDING_STILL, u64::from(is_still && !nodes.is_empty()));
             }
-            Impact::Clock { nodes, fault: ClockFault::Strobe(by, each_ms) }
+            Effect::Clock { nodes, fault: ClockFault::Strobe(by, each_ms) }
                 if since > 0 && since.is_multiple_of(each_ms) =>
             {
                 let by = if (since / each_ms).is_multiple_of(2) { by } else { -by };
                 actions.extend(nodes.iter().map(|&node| Action::MoveClock { node, by: by * MILLISECOND }));
                 self.record_skew(id, by.unsigned_abs());
             }
-            Impact::Burst { .. } => self.count_effect(id, "milliseconds of additional load", 1),
+            Effect::Burst { .. } => self.count_effect(id, "milliseconds of additional load", 1),
             _ => {}
         }
     }
@@ -164,10 +164,10 @@ impl Nemesis {
         }
 
         match self.faults[at].effect.take() {
-            Some(Impact::Operate { undo: Some((name, nodes)), .. }) => {
+            Some(Effect::Operate { undo: Some((name, nodes)), .. }) => {
                 actions.push(Action::Operate { fault: id, command: Command { name, nodes }, ends_fault: true });
             }
-            Some(Impact::Burst { more }) => actions.push(Action::Burst { by: -i64::from(more) }),
+            Some(Effect::Burst { more }) => actions.push(Action::Burst { by: -i64::from(more) }),
             _ => {}
         }
         actions.push(note);
@@ -185,22 +185,22 @@ impl Nemesis {
         for node in nodes {
             match &effect {
                 Some(
-                    Impact::Stop { .. } | Impact::Terminate { .. } | Impact::Install { .. } | Impact::Rolling { .. },
+                    Effect::Stop { .. } | Effect::Terminate { .. } | Effect::Install { .. } | Effect::Rolling { .. },
                 ) => self.bring_up(node, actions),
-                Some(Impact::Real { stops, .. }) => {
+                Some(Effect::Real { stops, .. }) => {
                     actions.push(Action::Real { host: node, fault: id, begins: false });
                     if *stops {
                         self.bring_up(node, actions);
                     }
                 }
-                Some(Impact::Twin { .. }) => self.end_twin(node, id, actions),
-                Some(Impact::Pause { rhythm_ms, .. }) => {
+                Some(Effect::Twin { .. }) => self.end_twin(node, id, actions),
+                Some(Effect::Pause { rhythm_ms, .. }) => {
                     if rhythm_ms.is_none_or(|(still, running)| since == 0 || (since - 1) % (still + running) < still) {
                         self.resume(node, actions);
                     }
                 }
-                Some(Impact::Disk { .. }) => actions.push(Action::Disk { node, fault: (id, seed), what: None }),
-                Some(Impact::Clock { fault, .. }) => match *fault {
+                Some(Effect::Disk { .. }) => actions.push(Action::Disk { node, fault: (id, seed), what: None }),
+                Some(Effect::Clock { fault, .. }) => match *fault {
                     ClockFault::Jump(by) => actions.push(Action::MoveClock { node, by: -by * MILLISECOND }),
                     ClockFault::Strobe(by, each_ms) => {
                         if (since.saturating_sub(1) / each_ms).is_multiple_of(2) {
@@ -216,8 +216,8 @@ impl Nemesis {
                         self.record_skew(id, since / self.timeout_factor);
                     }
                 },
-                Some(Impact::Network(_) | Impact::Repeat { .. } | Impact::Reset { .. }) => {}
-                Some(Impact::Churn | Impact::Burst { .. } | Impact::Operate { .. }) | None => {}
+                Some(Effect::Network(_) | Effect::Repeat { .. } | Effect::Reset { .. }) => {}
+                Some(Effect::Churn | Effect::Burst { .. } | Effect::Operate { .. }) | None => {}
             }
         }
     }
@@ -284,24 +284,24 @@ impl Nemesis {
 }
 
 /// Returns the nodes to restore when the effect ends.
-fn affected_nodes(effect: &Impact) -> Vec<Host> {
+fn affected_nodes(effect: &Effect) -> Vec<Host> {
     match effect {
-        Impact::Stop { nodes, .. }
-        | Impact::Terminate { nodes }
-        | Impact::Install { nodes, .. }
-        | Impact::Real { hosts: nodes, .. }
-        | Impact::Twin { nodes, .. }
-        | Impact::Pause { nodes, .. }
-        | Impact::Disk { nodes, .. }
-        | Impact::Clock { nodes, .. } => nodes.clone(),
-        Impact::Network(_) | Impact::Repeat { .. } | Impact::Rolling { .. } => Vec::new(),
-        Impact::Reset { .. } | Impact::Churn | Impact::Burst { .. } | Impact::Operate { .. } => Vec::new(),
+        Effect::Stop { nodes, .. }
+        | Effect::Terminate { nodes }
+        | Effect::Install { nodes, .. }
+        | Effect::Real { hosts: nodes, .. }
+        | Effect::Twin { nodes, .. }
+        | Effect::Pause { nodes, .. }
+        | Effect::Disk { nodes, .. }
+        | Effect::Clock { nodes, .. } => nodes.clone(),
+        Effect::Network(_) | Effect::Repeat { .. } | Effect::Rolling { .. } => Vec::new(),
+        Effect::Reset { .. } | Effect::Churn | Effect::Burst { .. } | Effect::Operate { .. } => Vec::new(),
     }
 }
 
 /// True if [`Nemesis::update_periodic`] may act on an effect between its beginning and its end.
-pub(super) fn is_periodic(effect: &Impact) -> bool {
-    use Impact::{Burst, Clock, Pause, Repeat, Rolling};
+pub(super) fn is_periodic(effect: &Effect) -> bool {
+    use Effect::{Burst, Clock, Pause, Repeat, Rolling};
     matches!(
         effect,
         Repeat { .. } | Rolling { .. } | Pause { .. } | Burst { .. } | Clock { fault: ClockFault::Strobe(..), .. }

@@ -1,8 +1,8 @@
 use super::effects::MILLISECOND;
 use super::*;
 use crate::faults::{
-    AnyFault, ClockFreeze, ClockJump, DiskLoss, FailingSync, FaultKind, GracefulStop, Kill, LateMessage, Loss, OneWay,
-    Partition, Ring, Rollback, SlowLink, SlowSync, THERE, Twin, Upgrade, Way,
+    ClockFreeze, ClockJump, DiskLoss, FailingSync, FaultKind, GracefulStop, Kill, LateMessage, Loss, OneWay, Partition,
+    Ring, Rollback, SlowLink, SlowSync, THERE, Twin, Upgrade, Way,
 };
 use crate::simulation::host::{Delivery, Extra, Instance, LinkRules};
 
@@ -287,10 +287,10 @@ fn the_skew_of_a_fault_is_that_of_one_clock() {
 #[test]
 fn overlapping_graceful_stops_each_keep_their_own_grace_period() {
     let stop = |id, node, lasts_ms| {
-        let fault = AnyFault::GracefulStop(GracefulStop { nodes: names(&[node]) });
-        FaultSpec::new(id, 0, Moment::At { at_ms: 0 }, lasts_ms, fault)
+        let fault = FaultKind::GracefulStop(GracefulStop { nodes: names(&[node]) });
+        Fault::new(id, 0, Moment::At { at_ms: 0 }, lasts_ms, fault)
     };
-    let mut nemesis = Nemesis::with_faults(&nodes(), false, &[stop(0, "n1", 50), stop(1, "n2", 20)]);
+    let mut nemesis = Nemesis::new(&nodes(), false, &[stop(0, "n1", 50), stop(1, "n2", 20)]);
     let begun = nemesis.advance(0);
     assert!(begun.contains(&Action::Terminate { node: 0 }) && begun.contains(&Action::Terminate { node: 1 }));
 

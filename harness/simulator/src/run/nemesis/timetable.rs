@@ -13,9 +13,8 @@ use std::collections::BTreeSet;
 use shakedown_record::real::Waited;
 
 use super::{ActiveFault, Nemesis, Windows};
-use crate::faults::{Impact, LinkRule};
-use crate::plan::Trigger;
-use crate::plan::spec::{Until, Waits};
+use crate::faults::{Effect, LinkRule};
+use crate::plan::{Trigger, Until, Waits};
 use crate::simulation::host::Host;
 
 pub(super) const LEADER: &str = "leader";
@@ -149,7 +148,7 @@ impl ActiveFault {
     pub(super) fn halts(&self, node: Host) -> bool {
         let is_steady = matches!(
             self.effect,
-            Some(Impact::Stop { .. } | Impact::Terminate { .. } | Impact::Pause { rhythm_ms: None, .. })
+            Some(Effect::Stop { .. } | Effect::Terminate { .. } | Effect::Pause { rhythm_ms: None, .. })
         );
         is_steady && self.held.contains(&node) || self.gave_up.contains(&node)
     }
@@ -157,7 +156,7 @@ impl ActiveFault {
     /// True if the nodes can't exchange messages until this fault ends.
     fn separates(&self, one: Host, other: Host) -> bool {
         match &self.effect {
-            Some(Impact::Network(LinkRule::Cut(rows))) => rows[one].contains(other) || rows[other].contains(one),
+            Some(Effect::Network(LinkRule::Cut(rows))) => rows[one].contains(other) || rows[other].contains(one),
             _ => self.halts(one) || self.halts(other),
         }
     }

@@ -9,10 +9,9 @@ use super::calls::{Call, Calls};
 use super::changes::Changes;
 use super::timetable::LEADER;
 use super::{ActiveFault, Nemesis};
-use crate::faults::{Impact, Kind, LinkRule};
+use crate::faults::{Effect, Kind, LinkRule};
 use crate::plan::change::Change;
-use crate::plan::spec::{Aim, FaultSpec, LEAST_ROUNDS, Timeline, Until, Window};
-use crate::plan::{CallKind, ExactCall, Moment, Trigger};
+use crate::plan::{Aim, CallKind, ExactCall, Fault, LEAST_ROUNDS, Moment, Timeline, Trigger, Until, Window};
 use crate::simulation::host::Host;
 use crate::simulation::network::boundaries::Boundary;
 
@@ -268,7 +267,7 @@ impl Nemesis {
     }
 
     /// True if the timeline spares the disks of this fault's nodes, because one of them has no data to lose.
-    fn is_spared(&self, fault: &FaultSpec) -> bool {
+    fn is_spared(&self, fault: &Fault) -> bool {
         let Some(windows) = self.windows.as_ref().filter(|windows| windows.timeline.spares_unsynced) else {
             return false;
         };
@@ -304,7 +303,7 @@ impl Nemesis {
         }
 
         match fault.spec.fault.begin(&self.cluster) {
-            Impact::Network(LinkRule::Cut(rows) | LinkRule::Flap { rows, .. }) => {
+            Effect::Network(LinkRule::Cut(rows) | LinkRule::Flap { rows, .. }) => {
                 !windows.links.iter().any(|(from, to)| rows[*from].contains(*to))
             }
             _ => false,

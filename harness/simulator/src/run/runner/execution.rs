@@ -8,7 +8,7 @@ use std::fmt::Debug;
 use std::io;
 use std::ops::Range;
 use std::panic::RefUnwindSafe;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use shakedown_checkers::history::EventPosition;
 use shakedown_checkers::{Claim, History, Verdict};
@@ -21,8 +21,7 @@ use super::events::observers::Observers;
 use super::events::trace_file::TraceFile;
 use super::events::trace_line::Line;
 use super::{Passage, TraceEvent};
-use crate::plan::Hit;
-use crate::plan::spec::RunSpec;
+use crate::plan::{Hit, Plan};
 use crate::run::clients::{HeldRead, InvokedStep, Unread};
 use crate::run::ending::{Ended, Overdue};
 use crate::run::nemesis::Strike;
@@ -123,8 +122,6 @@ pub struct Execution {
     pub skipped_ms: u64,
     /// The explanation of the failure. It belongs to the `JudgedRun`, which is released and cannot gain a field.
     pub explanation: Attachment,
-    /// The decoded plan, which belongs to the `JudgedRun` too.
-    pub spec: OnceLock<Arc<RunSpec>>,
 }
 
 /// The events that are still in memory, in order. They include all `role`, `stopped` and `installed` events of the run.
@@ -174,7 +171,6 @@ impl Execution {
             limits: BTreeMap::new(),
             skipped_ms: 0,
             explanation: Attachment::default(),
-            spec: OnceLock::new(),
         }
     }
 
@@ -229,7 +225,7 @@ impl Execution {
     }
 
     /// Applies invariants again to the recorded trace, for callers that changed the trace.
-    pub fn observe(&mut self, spec: &RunSpec, invariants: Vec<Box<dyn Invariant>>) {
+    pub fn observe(&mut self, spec: &Plan, invariants: Vec<Box<dyn Invariant>>) {
         assert!(self.trace_file.is_none(), "the invariants need the whole trace");
         let mut observers = Observers::new(invariants, spec);
 
@@ -251,7 +247,7 @@ impl Execution {
     }
 
     /// True if all nodes were healed and the run reached its end.
-    fn is_finished(&self, spec: &RunSpec) -> bool {
+    fn is_finished(&self, spec: &Plan) -> bool {
         self.phases.recovered.is_some() && self.quiet.is_some() && spec.healed.len() == spec.nodes.len()
     }
 }

@@ -87,7 +87,6 @@ impl Run {
             // Callers fill these in later.
             glossary: Default::default(),
             explanation: Attachment::default(),
-            spec: Default::default(),
         }
     }
 

@@ -10,7 +10,7 @@ use shakedown_record::Phases;
 use shakedown_record::text::plural;
 
 use super::{NO_SETUP, Run};
-use crate::plan::spec::{EndingSpec, RunSpec};
+use crate::plan::{EndingPlan, Plan};
 use crate::run::clients::{Phase, Shared, Unread};
 use crate::run::ending::{Ended, Ending, FinalState, NO_RECOVERY, Steps};
 use administration::Stuck;
@@ -33,8 +33,8 @@ pub(super) struct PhaseLimits {
     /// The nodes whose faults end with the load.
     healed: Vec<String>,
     ending: Ending,
-    /// False for the plans of early releases, whose endings begin with the probes.
-    reads_first: bool,
+    /// See [`EndingPlan::probes_first`].
+    probes_first: bool,
     /// True if the messages that faults have delayed arrive at the healing.
     ends_delays: bool,
     final_reads_ms: u64,
@@ -42,9 +42,9 @@ pub(super) struct PhaseLimits {
 
 impl PhaseLimits {
     /// Takes the limits from a plan. `state` decides when the final reads count as right.
-    pub fn of(spec: &RunSpec, has_setup: bool, state: FinalState) -> PhaseLimits {
-        let RunSpec { stop_ms, recovery_ms, quiet_ms, .. } = *spec;
-        let EndingSpec { reads_first, ends_delays, patient, late_ms, .. } = spec.ending;
+    pub fn of(spec: &Plan, has_setup: bool, state: FinalState) -> PhaseLimits {
+        let Plan { stop_ms, recovery_ms, quiet_ms, .. } = *spec;
+        let EndingPlan { probes_first, ends_delays, patient, late_ms, .. } = spec.ending;
 
         let setup_ms = if spec.harsh().is_some() { SETUP_MS.max(stop_ms) } else { recovery_ms };
         let ending = Ending {
@@ -66,7 +66,7 @@ impl PhaseLimits {
             recovery_ms,
             healed: spec.healed.clone(),
             ending,
-            reads_first,
+            probes_first,
             ends_delays,
             final_reads_ms: FINAL_READS_MS * u64::from(spec.deployment.timeout_factor),
         }
@@ -197,11 +197,10 @@ impl HealedRun<'_> {
     /// cluster accepts writes again.
     async fn end(&mut self) -> Ended {
         let has_final_reads = self.limits.ending.quiet_ms > 0;
-        if has_final_reads && self.limits.reads_first {
+        if has_final_reads && !self.limits.probes_first {
             return self.end_with_reads_first().await;
         }
 
-        // The plans of early releases probe first, and then read once.
         let may_read = self.probe().await;
         if has_final_reads && may_read {
             self.settle().await;

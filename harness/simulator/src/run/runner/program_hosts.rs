@@ -18,8 +18,8 @@ use super::events::digest::Digest;
 use super::start::{engine, hosts};
 use super::step::triggers::kind_of;
 use super::{Execution, MILLISECOND, Passage, TraceEvent};
+use crate::plan::Plan;
 use crate::plan::change::Change;
-use crate::plan::spec::RunSpec;
 use crate::run::nemesis::{Action, Nemesis, Strike};
 use crate::simulation::chance::{Seed, mix};
 use crate::simulation::disk::{SimulatedDisk, WRITE_BACK_MS};
@@ -103,11 +103,11 @@ impl Wiretap {
 }
 
 impl ProgramHosts {
-    pub fn new(spec: &RunSpec) -> ProgramHosts {
+    pub fn new(spec: &Plan) -> ProgramHosts {
         let names = hosts::names(spec);
         let nodes = spec.nodes.len();
-        let harsh = spec.harsh().cloned().unwrap_or_default();
-        let chooser = engine::chooser(spec, &harsh, nodes);
+        let machines = spec.machines().cloned().unwrap_or_default();
+        let chooser = engine::chooser(spec, &machines, nodes);
 
         let network = Network::new(spec.seed, names.len());
         kernel::install(Some(Kernel::new(network.addresses(), nodes, Arc::clone(&chooser))));
@@ -406,7 +406,7 @@ impl ProgramHosts {
     }
 
     /// The seed that decides where threads are switched between two system calls.
-    pub fn seed_of_switches(spec: &RunSpec) -> u64 {
+    pub fn seed_of_switches(spec: &Plan) -> u64 {
         let branch_seed = spec.branch.map_or(0, |branch| branch.seed);
         mix(&[Seed(spec.seed).below("switches").0, branch_seed])
     }
@@ -445,7 +445,7 @@ impl Drop for ProgramHosts {
 }
 
 /// The boundaries at which a fault of this plan may begin.
-fn watched_boundaries(spec: &RunSpec) -> Vec<Boundary> {
+fn watched_boundaries(spec: &Plan) -> Vec<Boundary> {
     let mut watched = Vec::new();
     for trigger in &spec.search.triggers {
         // Sends are always watched: some nodes have no files, so a trigger for the disk waits for a send at first.
@@ -472,7 +472,7 @@ fn since_load(passages: &[Passage], began: u64) -> Vec<Passage> {
 }
 
 /// Creates the clock of a host.
-fn clock_of(host: &str, spec: &RunSpec) -> Clock {
+fn clock_of(host: &str, spec: &Plan) -> Clock {
     // Some programs take their random seed from the date, so the dates differ, though by less than a step.
     let skew = Seed(spec.seed).below(&format!("skew/{host}")).0 % MILLISECOND;
     let clock = hosts::clock(spec);

@@ -16,9 +16,8 @@ use super::events::observers::Observers;
 use super::events::{content, trace_file};
 use super::step::triggers::Triggers;
 use super::{Load, Options, Run, Supervisor};
-use crate::faults::{Need, Runner};
-use crate::plan::spec::{FaultSpec, RunSpec};
-use crate::plan::{PlanError, invalid_at};
+use crate::faults::{Injector, Need};
+use crate::plan::{Fault, Plan, PlanError, invalid_at};
 use crate::run::clients::Shared;
 use crate::run::nemesis::Nemesis;
 use crate::run::untyped::Cluster;
@@ -43,7 +42,7 @@ pub(super) struct StartedRun {
 impl Run {
     /// Sets up the hosts, and starts their processes.
     pub(super) fn start(
-        spec: &RunSpec,
+        spec: &Plan,
         engine: EngineChoice<'_>,
         load: Load,
         cluster: &Rc<dyn Cluster>,
@@ -97,7 +96,7 @@ impl Run {
             observers: Observers::new(cluster.invariants(), spec),
             nodes: spec.nodes.clone(),
             seed: spec.seed,
-            details: spec.details,
+            details: spec.details(),
             client_count: spec.clients.len(),
             may_block: cluster.may_block(),
             step: 0,
@@ -128,7 +127,7 @@ impl Run {
 }
 
 /// Refuses the faults that the simulation cannot inject.
-pub(super) fn check_faults(spec: &RunSpec, cluster: &dyn Cluster) -> Result<(), PlanError> {
+pub(super) fn check_faults(spec: &Plan, cluster: &dyn Cluster) -> Result<(), PlanError> {
     for (at, fault) in spec.faults.iter().enumerate() {
         if let Some(problem) = why_unsupported(fault, spec, cluster) {
             return Err(invalid_at(format!("faults[{at}].fault"), problem));
@@ -138,9 +137,9 @@ pub(super) fn check_faults(spec: &RunSpec, cluster: &dyn Cluster) -> Result<(), 
 }
 
 /// The reason for which the simulation cannot inject a fault, if there is one.
-fn why_unsupported(fault: &FaultSpec, spec: &RunSpec, cluster: &dyn Cluster) -> Option<String> {
+fn why_unsupported(fault: &Fault, spec: &Plan, cluster: &dyn Cluster) -> Option<String> {
     let kind = fault.kind();
-    if !kind.runs_in(Runner::Simulation) {
+    if !kind.runs_in(Injector::Simulation) {
         return Some(format!("the simulation does not support {kind}"));
     }
 
@@ -156,6 +155,6 @@ fn why_unsupported(fault: &FaultSpec, spec: &RunSpec, cluster: &dyn Cluster) -> 
 }
 
 /// Creates the nemesis of a plan, and tells it the system's versions and kinds of messages.
-fn nemesis(spec: &RunSpec, system: Rc<dyn Cluster>) -> Nemesis {
+fn nemesis(spec: &Plan, system: Rc<dyn Cluster>) -> Nemesis {
     Nemesis::of(spec).with_versions(system.versions()).with_kinds(move |datagram| system.message_kind(datagram))
 }

@@ -5,15 +5,14 @@ use std::time::Duration;
 use shakedown_system::Recovery;
 
 use super::Generator;
-use crate::plan::LASTING_MS;
-use crate::plan::spec::RunSpec;
+use crate::plan::{LASTING_MS, Plan};
 
 const LATEST_ROUND: Duration = Duration::from_secs(300);
 /// The turns of idle processes that the shortest wait for a late round may cost.
 const IDLE_TURNS: u64 = 500;
 
 impl Generator<'_> {
-    pub(super) fn complete_ending(&self, plan: &mut RunSpec) {
+    pub(super) fn complete_ending(&self, plan: &mut Plan) {
         plan.ending.patient = true;
 
         let must_serve_all = plan.healed.len() == plan.nodes.len() && self.mode.recovery != Recovery::Never;

@@ -14,10 +14,8 @@ use rand::seq::IndexedRandom;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
 use super::{Disturbance, Generator};
-use crate::faults::{Kind, Need, Runner, one_of};
-use crate::plan::spec::FaultSpec;
-use crate::plan::spec::RunSpec;
-use crate::plan::{LASTING_MS, Moment};
+use crate::faults::{Injector, Kind, Need, one_of};
+use crate::plan::{Fault, LASTING_MS, Moment, Plan};
 use crate::simulation::chance::Seed;
 
 /// Faults after which a process continues with what it knew before are drawn more often.
@@ -48,7 +46,7 @@ pub const VERY_LONG_MS: u64 = 600_000;
 /// two ordinary runs.
 const IDLE_TURNS: u64 = 8_000;
 
-pub fn insert(generator: &Generator, plan: &mut RunSpec, not_before_ms: &mut [u64]) {
+pub fn insert(generator: &Generator, plan: &mut Plan, not_before_ms: &mut [u64]) {
     let seed = Seed(plan.seed).below("outages");
     let chance = &mut seed.stream("when");
     let kinds = match generator.disturbance() {
@@ -93,7 +91,7 @@ pub fn insert(generator: &Generator, plan: &mut RunSpec, not_before_ms: &mut [u6
         for target in targets(generator, plan, kind, chance) {
             let id = plan.next_fault_id();
             let fault = generator.fault_of(&target, kind, chance);
-            plan.faults.push(FaultSpec::new(id, seed.below(&id.to_string()).0, Moment::At { at_ms }, lasts_ms, fault));
+            plan.faults.push(Fault::new(id, seed.below(&id.to_string()).0, Moment::At { at_ms }, lasts_ms, fault));
         }
 
         // Connections take a while to come back.
@@ -120,7 +118,7 @@ fn lengths(most: usize, affordable_ms: u64, chance: &mut Xoshiro256PlusPlus) -> 
 }
 
 /// Ends the faults that have fixed times. A test that asks for a signal gets it in every seed.
-fn end_faults(faults: &mut Vec<FaultSpec>, end_ms: u64) {
+fn end_faults(faults: &mut Vec<Fault>, end_ms: u64) {
     faults.retain(|fault| fault.lasts_ms < LASTING_MS);
     faults.retain_mut(|fault| match fault.begins {
         Moment::At { at_ms } if !fault.kind().needs(Need::Signals) => {
@@ -132,13 +130,13 @@ fn end_faults(faults: &mut Vec<FaultSpec>, end_ms: u64) {
 }
 
 /// Nodes, or a role.
-fn targets(generator: &Generator, plan: &RunSpec, kind: Kind, chance: &mut Xoshiro256PlusPlus) -> Vec<String> {
+fn targets(generator: &Generator, plan: &Plan, kind: Kind, chance: &mut Xoshiro256PlusPlus) -> Vec<String> {
     if !generator.mode.roles.is_empty() && chance.random_bool(0.5) {
         return vec![one_of(generator.mode.roles, chance)];
     }
 
     let mut nodes = plan.nodes.clone();
-    nodes.retain(|node| kind.runs_in(Runner::ServerInStep) || !generator.profile.servers.contains_key(node));
+    nodes.retain(|node| kind.runs_in(Injector::ServerInStep) || !generator.profile.servers.contains_key(node));
     let drawn = nodes.choose(chance).expect("a plan has a node that is no server");
 
     // Replicas that never talk to each other need no majority, so one can continue while all others are cut off.

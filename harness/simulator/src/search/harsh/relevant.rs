@@ -4,10 +4,8 @@ use rand::RngExt;
 use rand::seq::IndexedRandom;
 
 use super::Generator;
-use crate::faults::{AnyFault, CLIENTS, Group, Kind, Tag};
-use crate::plan::spec::FaultSpec;
-use crate::plan::spec::RunSpec;
-use crate::plan::{LASTING_MS, Moment};
+use crate::faults::{CLIENTS, FaultKind, Group, Kind, Tag};
+use crate::plan::{Fault, LASTING_MS, Moment, Plan};
 use crate::simulation::chance::Seed;
 use crate::simulation::trace::usage::Usage;
 
@@ -38,9 +36,9 @@ const OF_EVERY_NODE: [Kind; 3] = [Kind::Pause, Kind::FailingSync, Kind::PowerLos
 const LARGEST_DRIFT: f64 = 0.1;
 
 impl Generator<'_> {
-    pub fn fit_to_usage(&self, plan: &mut RunSpec) {
+    pub fn fit_to_usage(&self, plan: &mut Plan) {
         for fault in &mut plan.faults {
-            if let AnyFault::ClockDrift(drift) = &mut fault.fault {
+            if let FaultKind::ClockDrift(drift) = &mut fault.fault {
                 let most = self.mode.drift_bound.unwrap_or(LARGEST_DRIFT);
                 drift.rate = drift.rate.clamp(1.0 - most, 1.0 + most);
             }
@@ -61,7 +59,7 @@ impl Generator<'_> {
 
             // The faults of an open load must all end together.
             let lasts_ms = if self.has_open_load { kind.duration(fault.lasts_ms) } else { everyday.lasts_ms };
-            *fault = FaultSpec { id: fault.id, begins: fault.begins.clone(), lasts_ms, ..everyday };
+            *fault = Fault { id: fault.id, begins: fault.begins.clone(), lasts_ms, ..everyday };
         }
 
         if !self.has_open_load {
@@ -69,7 +67,7 @@ impl Generator<'_> {
         }
     }
 
-    fn add_everyday_faults(&self, plan: &mut RunSpec, kinds: &[Kind]) {
+    fn add_everyday_faults(&self, plan: &mut Plan, kinds: &[Kind]) {
         for nth in 0..ADDED {
             let seed = Seed(plan.seed).below(&format!("everyday/{nth}"));
             let kind = *kinds.choose(&mut seed.stream("kind")).expect("there is a kind");
@@ -88,16 +86,16 @@ impl Generator<'_> {
     }
 
     /// Draws a fault of one of these nodes.
-    pub(super) fn everyday_fault(&self, nodes: &[String], kind: Kind, seed: Seed) -> FaultSpec {
+    pub(super) fn everyday_fault(&self, nodes: &[String], kind: Kind, seed: Seed) -> Fault {
         let chance = &mut seed.stream("everyday");
         let node = nodes.choose(chance).expect("a plan has a node");
         let at_ms = chance.random_range(self.scenario.stop_ms / 20..=self.scenario.stop_ms * 7 / 8);
         let lasts_ms = chance.random_range(SHORTEST_MS..=LONGEST_MS);
 
-        FaultSpec::new(0, seed.0, Moment::At { at_ms }, lasts_ms, self.fault_of(node, kind, chance))
+        Fault::new(0, seed.0, Moment::At { at_ms }, lasts_ms, self.fault_of(node, kind, chance))
     }
 
-    fn is_affected_by(&self, fault: &FaultSpec, usage: Usage) -> bool {
+    fn is_affected_by(&self, fault: &Fault, usage: Usage) -> bool {
         let is_cut =
             matches!(fault.kind(), Kind::Partition | Kind::OneWay | Kind::Ring | Kind::Bridge | Kind::Flapping);
         if !is_cut || usage.peers || fault.lasts_ms >= LASTING_MS {

@@ -8,8 +8,7 @@ use shakedown_record::traffic::SHORT_WRITE;
 use super::Generator;
 use super::relevant::EVERYDAY;
 use crate::faults::{Kind, THERE, Tag};
-use crate::plan::Moment;
-use crate::plan::spec::{FaultSpec, RunSpec};
+use crate::plan::{Fault, Moment, Plan};
 use crate::search::swarm::{pick, spread};
 use crate::simulation::chance::Seed;
 
@@ -37,7 +36,7 @@ impl Generator<'_> {
         kinds
     }
 
-    pub fn add_sparse_faults(&self, plan: &mut RunSpec, kinds: &[Kind]) {
+    pub fn add_sparse_faults(&self, plan: &mut Plan, kinds: &[Kind]) {
         self.add_faults_of_stand_ins(plan);
         plan.faults.retain(|fault| kinds.contains(&fault.kind()));
         if kinds.is_empty() {
@@ -57,7 +56,7 @@ impl Generator<'_> {
             let node = self.nodes.choose(chance).cloned();
             let begins = Moment::On { on: SHORT_WRITE.to_owned(), node, nth, plus_ms: chance.random_range(0..=3) };
             let fault = self.fault_of(&THERE.to_owned(), pick(kinds, chance), chance);
-            plan.add_faults([FaultSpec::new(0, seed.0, begins, spread(10..=200, chance), fault)]);
+            plan.add_faults([Fault::new(0, seed.0, begins, spread(10..=200, chance), fault)]);
         }
     }
 }

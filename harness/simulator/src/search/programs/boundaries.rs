@@ -3,8 +3,7 @@
 
 use super::{draw_machines, draw_preemptions};
 use crate::faults::Kind;
-use crate::plan::spec::{DiskSpec, RunSpec};
-use crate::plan::{Moment, Trigger};
+use crate::plan::{DiskSpec, Moment, Plan, Trigger};
 use crate::search::pick;
 use crate::simulation::chance::Seed;
 use crate::simulation::network::boundaries::Boundary;
@@ -13,7 +12,7 @@ use crate::simulation::network::boundaries::Boundary;
 pub const PATIENCE_MS: u64 = 300;
 const BOUNDARIES: [Boundary; 5] = [Boundary::Send, Boundary::Send, Boundary::Receive, Boundary::Disk, Boundary::Disk];
 
-pub fn simulate(plan: &mut RunSpec) {
+pub fn simulate(plan: &mut Plan) {
     draw_machines(plan, DiskSpec::USUAL);
     draw_preemptions(plan, 0.75);
 
@@ -22,12 +21,12 @@ pub fn simulate(plan: &mut RunSpec) {
         move_faults_to_boundaries(plan);
     } else {
         let loses_power = plan.faults.iter().any(|fault| fault.kind() == Kind::PowerLoss);
-        plan.edit_harsh(|harsh| harsh.hangs_before_power_loss = loses_power);
+        plan.edit_programs(|programs| programs.hangs_before_power_loss = loses_power);
     }
 }
 
 /// From its planned time on, each fault waits for a boundary of the first node that it names.
-fn move_faults_to_boundaries(plan: &mut RunSpec) {
+fn move_faults_to_boundaries(plan: &mut Plan) {
     for fault in &mut plan.faults {
         let Moment::At { at_ms } = fault.begins else { continue };
         let name = format!("boundary-{}", fault.id + 1);

@@ -20,8 +20,8 @@ use rand::seq::IndexedRandom;
 use super::script::{Script, Want};
 use super::style::{Density, Style};
 use super::{Candidate, Load, Programs};
-use crate::faults::{AnyFault, CLIENTS, Draw, Focus, Group, Kind, Partition, SlowSync, Tag, largest_minority};
-use crate::plan::spec::{Aim, LEAST_ROUNDS, LONGEST_TIMELINE_MS, RunSpec, Until};
+use crate::faults::{CLIENTS, Draw, FaultKind, Focus, Group, Kind, Partition, SlowSync, Tag, largest_minority};
+use crate::plan::{Aim, LEAST_ROUNDS, LONGEST_TIMELINE_MS, Plan, Until};
 use crate::search::Scenario;
 use crate::search::swarm::{pick, spread};
 use crate::simulation::chance::Seed;
@@ -83,7 +83,7 @@ impl Sweep {
 }
 
 impl<'a> Episodes<'a> {
-    pub fn new(programs: &'a Programs, style: &'a Style, plan: &'a RunSpec, has_reads: bool) -> Episodes<'a> {
+    pub fn new(programs: &'a Programs, style: &'a Style, plan: &'a Plan, has_reads: bool) -> Episodes<'a> {
         let mut script = Script::new(Seed(plan.seed), style.clients, has_reads, programs.load != Load::Requests);
         let [of_calls, of_recovery] = [(); 2].map(|()| Sweep(script.chance.random_range(0..100)));
         let nodes = &plan.nodes;
@@ -307,7 +307,7 @@ impl<'a> Episodes<'a> {
         if candidate.kind == Kind::PowerLoss && self.happens(0.5) {
             let hang_ms = spread(20..=300, &mut self.script.chance);
             let slow = SlowSync { nodes: vec![subject.to_owned()], by_ms: 2 * hang_ms };
-            let hang = self.script.begin(AnyFault::SlowSync(slow));
+            let hang = self.script.begin(FaultKind::SlowSync(slow));
 
             self.keep_busy(subject, hang_ms / 2);
             self.script.now_ms += hang_ms;
@@ -354,14 +354,14 @@ impl<'a> Episodes<'a> {
     }
 
     /// Draws the parameters. Most faults affect only their subject.
-    fn aim(&mut self, candidate: &Candidate, subject: &str) -> AnyFault {
+    fn aim(&mut self, candidate: &Candidate, subject: &str) -> FaultKind {
         let is_of_network = candidate.kind.group() == Group::Network;
         let is_wider = subject != LEADER && !(is_of_network && candidate.role.is_some()) && self.happens(0.2);
         let serves = self.programs.serving.iter().any(|node| node == subject);
 
         if candidate.kind == Kind::Partition && !is_wider && serves && self.happens(0.25) {
             let others = self.nodes.iter().filter(|node| *node != subject).cloned().chain([CLIENTS.to_owned()]);
-            return AnyFault::Partition(Partition { sides: vec![vec![subject.to_owned()], others.collect()] });
+            return FaultKind::Partition(Partition { sides: vec![vec![subject.to_owned()], others.collect()] });
         }
 
         let nodes = match &candidate.role {
@@ -373,10 +373,10 @@ impl<'a> Episodes<'a> {
         self.draw_fault(candidate, nodes, frail, focus)
     }
 
-    fn draw_fault(&mut self, candidate: &Candidate, nodes: &[String], frail: &[String], focus: Focus) -> AnyFault {
+    fn draw_fault(&mut self, candidate: &Candidate, nodes: &[String], frail: &[String], focus: Focus) -> FaultKind {
         let chance = &mut self.script.chance;
         let mut fault = candidate.kind.draw(Draw { nodes, frail, roles: &[], drift_bound: None, focus, chance });
-        if let (AnyFault::OwnCommand(drawn), Some(command)) = (&mut fault, &candidate.command) {
+        if let (FaultKind::OwnCommand(drawn), Some(command)) = (&mut fault, &candidate.command) {
             drawn.name.clone_from(&command.name);
             drawn.stops = command.stops;
         }

@@ -9,8 +9,7 @@ use shakedown_workloads::{Era, Invocation, Workload};
 
 use super::script::{Script, Slot, Want};
 use super::style::Style;
-use crate::plan::spec::Until;
-use crate::plan::{ClientPlan, Step};
+use crate::plan::{ClientPlan, Step, Until};
 use crate::search::operations_stream;
 use crate::simulation::chance::Seed;
 

@@ -5,9 +5,8 @@ use std::ops::Range;
 use rand::RngExt;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
-use crate::faults::AnyFault;
-use crate::plan::spec::{FaultSpec, Until, Window};
-use crate::plan::{LASTING_MS, Moment};
+use crate::faults::FaultKind;
+use crate::plan::{Fault, LASTING_MS, Moment, Until, Window};
 use crate::simulation::chance::Seed;
 
 /// The objects are renewed between two episodes, once they have had this number of writes.
@@ -41,7 +40,7 @@ pub(super) enum Want {
 
 pub(super) struct Script {
     pub now_ms: u64,
-    pub faults: Vec<FaultSpec>,
+    pub faults: Vec<Fault>,
     pub windows: Vec<Window>,
     pub slots: Vec<Slot>,
     pub chance: Xoshiro256PlusPlus,
@@ -80,10 +79,10 @@ impl Script {
     }
 
     /// Returns the position of the fault, which lasts until [`Script::end`].
-    pub fn begin(&mut self, fault: AnyFault) -> usize {
+    pub fn begin(&mut self, fault: FaultKind) -> usize {
         let id = self.faults.len() as u32;
         let seed = self.seed.below(&format!("fault/{id}")).0;
-        self.faults.push(FaultSpec::new(id, seed, Moment::At { at_ms: self.now_ms }, 0, fault));
+        self.faults.push(Fault::new(id, seed, Moment::At { at_ms: self.now_ms }, 0, fault));
         id as usize
     }
 

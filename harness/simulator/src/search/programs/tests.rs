@@ -4,8 +4,7 @@ use std::ops::Range;
 use shakedown_workloads::{Counter, CounterOperation};
 
 use super::*;
-use crate::plan::Moment;
-use crate::plan::spec::{Aim, FaultSpec, Until};
+use crate::plan::{Aim, Fault, Moment, Until};
 
 const KINDS: [Kind; 7] =
     [Kind::Kill, Kind::Pause, Kind::Partition, Kind::PowerLoss, Kind::GracefulStop, Kind::Delay, Kind::Reset];
@@ -35,20 +34,20 @@ fn programs(kinds: &[Kind]) -> Programs {
     }
 }
 
-fn plans(programs: &Programs) -> impl Iterator<Item = RunSpec> {
+fn plans(programs: &Programs) -> impl Iterator<Item = Plan> {
     (0..12).map(|seed| {
-        let mut plan = RunSpec { recovery_ms: 10_000, ..RunSpec::new(seed, nodes()) };
+        let mut plan = Plan { recovery_ms: 10_000, ..Plan::new(seed, nodes()) };
         programs.draw(&mut plan, &Scenario::new("store", "default"), &Counter::default());
         plan
     })
 }
 
-fn span(fault: &FaultSpec) -> Range<u64> {
+fn span(fault: &Fault) -> Range<u64> {
     let Moment::At { at_ms } = fault.begins else { panic!("{fault:?}") };
     at_ms..at_ms + fault.lasts_ms
 }
 
-fn overlaps(plan: &RunSpec) -> usize {
+fn overlaps(plan: &Plan) -> usize {
     plan.faults.windows(2).filter(|pair| span(&pair[1]).start < span(&pair[0]).end).count()
 }
 
@@ -56,10 +55,10 @@ fn overlaps(plan: &RunSpec) -> usize {
 fn most_plans_have_few_clients_and_dozens_of_faults() {
     let of_leader = Programs { leader_ms: Some(30_000), has_failover: true, ..programs(&KINDS) };
     for plan in plans(&of_leader) {
-        plan.timeline.as_ref().unwrap().validate(&plan.nodes).unwrap();
+        plan.timeline().unwrap().validate(&plan.nodes).unwrap();
         plan.faults.iter().for_each(|fault| fault.fault.check(&plan.nodes).unwrap());
 
-        let is_crowded = plan.harsh().unwrap().switches.is_some() && plan.clients.len() == 8;
+        let is_crowded = plan.programs().unwrap().switches.is_some() && plan.clients.len() == 8;
         let faults = if plan.seed as usize % THEME_COUNT == 4 { 1..=3 } else { 72..=usize::MAX };
         assert!(is_crowded || plan.clients.len() == 3 && faults.contains(&plan.faults.len()), "seed {}", plan.seed);
     }
@@ -86,7 +85,7 @@ fn overlap_and_fault_ms_keep_their_meaning() {
 #[test]
 fn clients_read_before_they_repair() {
     for plan in plans(&programs(&KINDS)) {
-        let windows = &plan.timeline.as_ref().unwrap().windows;
+        let windows = &plan.timeline().unwrap().windows;
         let waits = Vec::from_iter(windows.iter().filter(|window| window.until != Until::Answers));
         let repairs = Vec::from_iter(waits.windows(2).filter(|pair| pair[1].until == Until::Write));
 
@@ -100,10 +99,10 @@ fn a_command_is_followed_by_kills_of_its_node() {
     let command = Some(Command { name: "upgrade".to_owned(), stops: true, is_maintenance: false, overlaps: false });
     with_upgrade.faults.push(Candidate { kind: Kind::OwnCommand, role: None, command });
 
-    let is_struck = |plan: RunSpec| {
+    let is_struck = |plan: Plan| {
         let ends = plan.faults.iter().filter(|fault| fault.kind() == Kind::OwnCommand).map(|fault| span(fault).end);
         let ends = BTreeSet::from_iter(ends);
-        let windows = plan.timeline.unwrap().windows;
+        let windows = &plan.timeline().unwrap().windows;
         windows.iter().any(|window| ends.contains(&window.from_ms) && matches!(window.until, Until::Recovery { .. }))
     };
     assert!(plans(&with_upgrade).any(is_struck));
@@ -143,9 +142,9 @@ fn a_sparse_plan_ends_with_a_strike_inside_a_command_that_then_runs_again() {
 
     let sparse = plans(&with_defrag).nth(4).unwrap();
     let [.., struck, kill, again] = &sparse.faults[..] else { panic!("{:?}", sparse.faults) };
-    assert_eq!([struck, kill, again].map(FaultSpec::kind), [Kind::OwnCommand, Kind::Kill, Kind::OwnCommand]);
+    assert_eq!([struck, kill, again].map(Fault::kind), [Kind::OwnCommand, Kind::Kill, Kind::OwnCommand]);
 
-    let windows = &sparse.timeline.as_ref().unwrap().windows;
+    let windows = &sparse.timeline().unwrap().windows;
     let before_kill = windows.iter().find(|window| window.to_ms == span(kill).start).unwrap();
     assert!(matches!(before_kill.until, Until::RareChange { aim: Aim::Commit, .. }));
     assert_eq!(before_kill.from_ms, span(struck).start);

@@ -16,8 +16,7 @@ use rand::seq::SliceRandom;
 
 use super::{Bounds, Script};
 use crate::faults::{Kind, THERE, Tag, one_of};
-use crate::plan::spec::FaultSpec;
-use crate::plan::{Hold, Moment, SearchSetting};
+use crate::plan::{Fault, Hold, Moment, SearchSetting};
 use crate::search::swarm::{Swarm, pick, spread};
 use crate::simulation::chance::Seed;
 
@@ -26,7 +25,7 @@ const INTERRUPTIONS: [Kind; 7] =
     [Kind::Kill, Kind::PowerLoss, Kind::Pause, Kind::Partition, Kind::OneWay, Kind::LateMessage, Kind::Reset];
 
 /// Draws the faults of a run, and adds their triggers and holds to `search`.
-pub(super) fn draw(bounds: &Bounds, has_rollout: bool, seed: Seed, search: &mut SearchSetting) -> Vec<FaultSpec> {
+pub(super) fn draw(bounds: &Bounds, has_rollout: bool, seed: Seed, search: &mut SearchSetting) -> Vec<Fault> {
     let mut swarm = Swarm::draw(bounds.kinds, bounds.mode, &mut seed.stream("swarm"));
     if seed.stream("calm").random_bool(if has_rollout { 0.7 } else { 0.08 }) {
         swarm = swarm.calmed();
@@ -64,7 +63,7 @@ pub(super) fn draw(bounds: &Bounds, has_rollout: bool, seed: Seed, search: &mut 
 }
 
 /// Draws one fault of every kind, one after the other.
-pub(super) fn tour(bounds: &Bounds, seed: Seed, search: &mut SearchSetting) -> Vec<FaultSpec> {
+pub(super) fn tour(bounds: &Bounds, seed: Seed, search: &mut SearchSetting) -> Vec<Fault> {
     let mut script = Script::new(bounds, seed, search);
     let mut kinds = bounds.kinds.to_vec();
     kinds.shuffle(&mut script.chance);

@@ -9,7 +9,7 @@ use rand::RngExt;
 use rand::seq::IndexedRandom;
 
 use super::{Bounds, Script};
-use crate::faults::{AnyFault, Kill, Kind, LateMessage, THERE, Tag, Transfer};
+use crate::faults::{FaultKind, Kill, Kind, LateMessage, THERE, Tag, Transfer};
 use crate::plan::{Cue, MessageRelease, Moment};
 use crate::search::swarm::{self, pick, spread};
 use crate::simulation::network::boundaries::Boundary;
@@ -83,7 +83,7 @@ fn change_node(script: &mut Script, kind: Kind, target: String, at_ms: u64, hold
 
     script.origin = Moment::At { at_ms };
     if kind == Kind::Transfer && nodes.contains(&target) {
-        script.add(window_ms, 0, AnyFault::Transfer(Transfer { node: target.clone() }));
+        script.add(window_ms, 0, FaultKind::Transfer(Transfer { node: target.clone() }));
     } else {
         script.add_kind(kind, &target, window_ms, lasts_ms);
     }
@@ -98,7 +98,7 @@ fn change_node(script: &mut Script, kind: Kind, target: String, at_ms: u64, hold
         add_waiting(script, late, cue, window_ms);
     } else {
         let by_ms = window_ms + lasts_ms + spread(1..=100, &mut script.chance);
-        script.add(0, window_ms, AnyFault::LateMessage(LateMessage { by_ms, ..late }));
+        script.add(0, window_ms, FaultKind::LateMessage(LateMessage { by_ms, ..late }));
     }
 
     // One step of what the change sets off stalls.
@@ -116,7 +116,7 @@ fn kill_senders(script: &mut Script, at_ms: u64) {
         script.origin = script.add_trigger(after_ms, Boundary::Send, seed);
 
         let lasts_ms = spread(100..=800, &mut script.chance);
-        script.add(0, lasts_ms, AnyFault::Kill(Kill { nodes: vec![THERE.to_owned()] }));
+        script.add(0, lasts_ms, FaultKind::Kill(Kill { nodes: vec![THERE.to_owned()] }));
         after_ms += script.chance.random_range(0..=lasts_ms);
     }
 }
@@ -130,6 +130,6 @@ fn add_waiting(script: &mut Script, late: LateMessage, on: Cue, lasts_ms: u64) {
     if script.allows(Kind::LateMessage) {
         let within_ms = pick(&[10, 40, 150], &mut script.chance);
         script.search.releases.push(MessageRelease { fault: script.faults.len() as u32, on, within_ms });
-        script.add(0, lasts_ms, AnyFault::LateMessage(late));
+        script.add(0, lasts_ms, FaultKind::LateMessage(late));
     }
 }

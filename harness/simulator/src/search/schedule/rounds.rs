@@ -11,7 +11,7 @@ use rand::RngExt;
 use rand::seq::SliceRandom;
 
 use super::{Bounds, Script};
-use crate::faults::{AnyFault, Kind, LateMessage, Need, OneWay, Partition};
+use crate::faults::{FaultKind, Kind, LateMessage, Need, OneWay, Partition};
 use crate::plan::Moment;
 use crate::search::swarm::{self, pick, spread};
 
@@ -46,7 +46,7 @@ fn change_network(script: &mut Script, lasts_ms: u64) {
             1 => vec![script.any_subject()],
             size => some_nodes(script, size),
         };
-        return script.add(LEAD_MS, lasts_ms, AnyFault::Partition(Partition { sides: vec![side] }));
+        return script.add(LEAD_MS, lasts_ms, FaultKind::Partition(Partition { sides: vec![side] }));
     }
 
     for _ in 0..script.chance.random_range(1..nodes.len()) {
@@ -54,11 +54,11 @@ fn change_network(script: &mut Script, lasts_ms: u64) {
         let to = from.split_off(1);
 
         let fault = match script.chance.random_range(0..3) {
-            0 => AnyFault::OneWay(OneWay { from, to }),
-            1 => AnyFault::Partition(Partition { sides: vec![from, to] }),
+            0 => FaultKind::OneWay(OneWay { from, to }),
+            1 => FaultKind::Partition(Partition { sides: vec![from, to] }),
             _ => {
                 let by_ms = script.chance.random_range(lasts_ms / 2..=2 * lasts_ms);
-                AnyFault::LateMessage(LateMessage { message: None, from, to, nth: 1, count: None, by_ms, copy: false })
+                FaultKind::LateMessage(LateMessage { message: None, from, to, nth: 1, count: None, by_ms, copy: false })
             }
         };
         script.add(LEAD_MS, lasts_ms, fault);

@@ -8,9 +8,8 @@ use rand::RngExt;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
 use super::Bounds;
-use crate::faults::{AnyFault, Kind, Tag, one_of};
-use crate::plan::spec::FaultSpec;
-use crate::plan::{Moment, SearchSetting, Trigger};
+use crate::faults::{FaultKind, Kind, Tag, one_of};
+use crate::plan::{Fault, Moment, SearchSetting, Trigger};
 use crate::search::swarm::pick;
 use crate::simulation::chance::Seed;
 use crate::simulation::network::boundaries::Boundary;
@@ -24,7 +23,7 @@ pub struct Script<'a> {
     pub chance: Xoshiro256PlusPlus,
     /// The time or event from which the times of the next faults count.
     pub origin: Moment,
-    pub faults: Vec<FaultSpec>,
+    pub faults: Vec<Fault>,
     pub search: &'a mut SearchSetting,
 }
 
@@ -59,11 +58,11 @@ impl<'a> Script<'a> {
     }
 
     /// Adds a fault, if the run may have it.
-    pub fn add(&mut self, plus_ms: u64, lasts_ms: u64, fault: AnyFault) {
+    pub fn add(&mut self, plus_ms: u64, lasts_ms: u64, fault: FaultKind) {
         if self.allows(fault.kind()) {
             let id = self.faults.len() as u32;
             let seed = self.seed.below(&format!("fault/{id}")).0;
-            self.faults.push(FaultSpec::new(id, seed, self.moment(plus_ms), lasts_ms, fault));
+            self.faults.push(Fault::new(id, seed, self.moment(plus_ms), lasts_ms, fault));
         }
     }
 

@@ -4,8 +4,7 @@ use rand::RngExt;
 
 use super::{Bounds, Script, episodes, members, messages, rounds, updates};
 use crate::faults::{Kind, Tag};
-use crate::plan::SearchSetting;
-use crate::plan::spec::FaultSpec;
+use crate::plan::{Fault, SearchSetting};
 use crate::search::Generator;
 
 /// Two of this many seeds have one fault of every kind, so that the default suite leaves out none.
@@ -56,7 +55,7 @@ impl Generator<'_> {
         matches!(self.turn(), Turn::Rounds | Turn::Messages) && self.is_built_in()
     }
 
-    pub(super) fn draw_turn(&self, bounds: &Bounds, search: &mut SearchSetting) -> Vec<FaultSpec> {
+    pub(super) fn draw_turn(&self, bounds: &Bounds, search: &mut SearchSetting) -> Vec<Fault> {
         let faults = self.draw_schedule(bounds, search);
 
         let seed = self.seed.below("updates");
@@ -82,7 +81,7 @@ impl Generator<'_> {
             && self.seed.stream("chains").random_bool(CHAINS_OF_COMMANDS)
     }
 
-    fn draw_schedule(&self, bounds: &Bounds, search: &mut SearchSetting) -> Vec<FaultSpec> {
+    fn draw_schedule(&self, bounds: &Bounds, search: &mut SearchSetting) -> Vec<Fault> {
         let draw = match self.turn() {
             Turn::Tour => return episodes::tour(bounds, self.seed, search),
             _ if self.has_chains_of_commands(bounds) => members::draw,

@@ -6,7 +6,7 @@
 use rand::RngExt;
 
 use super::Script;
-use crate::faults::{AnyFault, Kill, Kind, PowerLoss, THERE};
+use crate::faults::{FaultKind, Kill, Kind, PowerLoss, THERE};
 use crate::search::swarm::spread;
 use crate::simulation::network::boundaries::Boundary;
 
@@ -29,9 +29,9 @@ pub(super) fn draw(script: &mut Script) {
 fn add_crash(script: &mut Script, after_ms: u64) {
     let nodes = vec![THERE.to_owned()];
     let crash = if script.allows(Kind::PowerLoss) && script.chance.random_bool(0.7) {
-        AnyFault::PowerLoss(PowerLoss { nodes })
+        FaultKind::PowerLoss(PowerLoss { nodes })
     } else {
-        AnyFault::Kill(Kill { nodes })
+        FaultKind::Kill(Kill { nodes })
     };
     if !script.allows(crash.kind()) {
         return;

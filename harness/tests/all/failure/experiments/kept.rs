@@ -5,12 +5,12 @@
 
 use std::collections::BTreeSet;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, de};
 use shakedown_engine::catalogue::Pairing;
 use shakedown_engine::failure::shrink::{Effort, shrink};
 use shakedown_results::VerdictWord;
 use shakedown_results::explain::explanation::{Change, Experiment};
-use shakedown_simulator::plan::Plan;
+use shakedown_simulator::plan::{Plan, WorkloadPlan};
 use shakedown_simulator::search::{Rollout, Scenario};
 
 /// Relative to the package, where tests run.
@@ -31,12 +31,16 @@ pub struct Kept {
 #[serde(untagged)]
 #[expect(clippy::large_enum_variant, reason = "most plans are listed")]
 enum Source {
-    Listed(Plan),
+    Listed(#[serde(deserialize_with = "of_any_release")] Plan),
     /// An overload needs thousands of requests, so its plan is drawn again.
     Drawn {
         workload: String,
         seed: u64,
     },
+}
+
+fn of_any_release<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Plan, D::Error> {
+    Plan::from_json(Deserialize::deserialize(deserializer)?).map_err(de::Error::custom)
 }
 
 pub fn read() -> Vec<Kept> {
@@ -64,7 +68,8 @@ fn serving<'a>(defect: &str, all: &'a [Box<dyn Pairing>]) -> Vec<(&'a dyn Pairin
 
 impl Kept {
     pub fn plan<'a>(&self, all: &'a [Box<dyn Pairing>]) -> (&'a dyn Pairing, Plan) {
-        let (Source::Drawn { workload, .. } | Source::Listed(Plan { workload, .. })) = &self.plan;
+        let (Source::Drawn { workload, .. }
+        | Source::Listed(Plan { workload: WorkloadPlan { name: workload, .. }, .. })) = &self.plan;
         let mut serving = serving(&self.defect, all).into_iter();
         let (pairing, scenario) =
             serving.find(|(pairing, _)| pairing.workload() == workload).expect("a known workload");
@@ -80,15 +85,15 @@ impl Kept {
         let mut run = pairing.run(plan.sealed()).ok().filter(|run| run.record.verdict == VerdictWord::Invalid)?;
         let source = if pairing.has_open_load() {
             shakedown_engine::failure::explain::investigate(pairing, &mut run, 1);
-            Source::Drawn { workload: run.plan.workload.clone(), seed: run.plan.seed }
+            Source::Drawn { workload: run.plan.workload.name.clone(), seed: run.plan.seed }
         } else {
             run = shrink(pairing, run, Effort { runs: 1_500, threads: 1, interrupted: None })?;
             Source::Listed(run.plan.clone())
         };
-        let correct = pairing.run(Plan { defect: None, ..run.plan.clone() }).ok()?;
+        let correct = pairing.run(run.plan.clone().without_defect()).ok()?;
         let explanation = run.explanation().filter(|_| correct.record.verdict == VerdictWord::Valid)?.clone();
         let nearest = explanation.nearest.map(|nearest| nearest.change);
-        Some(Kept { defect: run.plan.defect?, experiments: explanation.experiments, nearest, plan: source })
+        Some(Kept { defect: run.plan.system.defect?, experiments: explanation.experiments, nearest, plan: source })
     }
 }
 

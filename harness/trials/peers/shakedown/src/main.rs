@@ -22,7 +22,7 @@ fn main() {
     };
     let plan = |seed| {
         let plan = scenario.plan(&Kv::default(), seed, kv.system());
-        let workload = Kv::default().with_parameters(&plan.parameters).expect("they are its own");
+        let workload = Kv::default().with_parameters(&plan.workload.parameters).expect("they are its own");
         (plan, workload)
     };
     let plans: Vec<_> = (0..seeds()).map(plan).collect();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::Plan;
 use shakedown_supervisor::containers::{Container, Mount, Source, below};
 
 use super::hosts_of;
@@ -31,7 +31,7 @@ pub struct Containers {
 }
 
 impl Containers {
-    pub fn new(spec: &RunSpec, recipes: &[Recipe], project: &Path) -> Containers {
+    pub fn new(spec: &Plan, recipes: &[Recipe], project: &Path) -> Containers {
         let nodes = &spec.nodes;
         let hosts = hosts_of(spec);
         let aliases = (0..hosts.len()).map(|host| names::aliases_for(host, &hosts, recipes, spec.seed));

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::task::Wake;
 use std::{fs, io};
 
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::Plan;
 use shakedown_simulator::run::nemesis::Action;
 use shakedown_simulator::run::runner::SystemCalls;
 use shakedown_supervisor::Journal;
@@ -29,7 +29,7 @@ const MOST_NAMED: usize = 8;
 
 pub fn start_hosts(ServerRun { definition, spec, recorder, stop, .. }: ServerRun<'_>) -> Result<Hosts, Error> {
     let nodes = &simulated_addresses(spec)[..spec.nodes.len()];
-    let recipes = Recipe::of_all(definition, &spec.mode, nodes, &simulated_circumstances(spec))?;
+    let recipes = Recipe::of_all(definition, &spec.system.mode, nodes, &simulated_circumstances(spec))?;
     let earliest_date = certificates::valid_from(&definition.here, &recipes);
     let setups = setups::run_all(&definition.here, &spec.nodes, &recipes, earliest_date);
 
@@ -66,7 +66,7 @@ pub fn start_plain_hosts(NodeRun { project, spec, recorder, stop }: NodeRun<'_>)
 }
 
 impl Hosts {
-    pub fn simulated(spec: &RunSpec, simulation: &Rc<Simulation>) -> io::Result<Hosts> {
+    pub fn simulated(spec: &Plan, simulation: &Rc<Simulation>) -> io::Result<Hosts> {
         let addresses = simulated_addresses(spec);
         let circumstances = simulated_circumstances(spec);
         simulation.write_file(&circumstances.password_file, &circumstances.password).map_err(io::Error::other)?;
@@ -81,7 +81,7 @@ impl Testbed for Simulation {
         self.recorder.simulate(main, || self.step())
     }
 
-    fn prepare(&self, _: &RunSpec, recipes: &mut [Recipe]) -> Result<(), Error> {
+    fn prepare(&self, _: &Plan, recipes: &mut [Recipe]) -> Result<(), Error> {
         for (recipe, files) in recipes.iter_mut().zip(&self.files_of_setups) {
             recipe.files_of_setup.clone_from(files);
         }

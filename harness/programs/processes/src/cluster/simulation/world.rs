@@ -28,22 +28,17 @@ impl<'a> OfHost<'a> {
         OfHost { simulation, hosts, host, calls: RefCell::default() }
     }
 
-    /// The kind of a call, and its number among those.
-    fn point(&self, nth: u32) -> (u32, u32) {
-        if self.simulation.is_steady { split_point(nth) } else { (0, nth) }
-    }
-
     fn note_preemption(&self, nth: u32, switch: &Switch) {
-        let describe = || switch.fields(self.simulation.is_steady);
-        if let Some(listed) = self.hosts.record_preemption(self.host, self.point(nth), describe) {
+        let describe = || switch.fields();
+        if let Some(listed) = self.hosts.record_preemption(self.host, split_point(nth), describe) {
             self.simulation.recorder.emit(self.host, listed.event, listed.fields);
         }
     }
 
     fn note_park(&self, site: String, wait_ms: u64, switch: &Switch) {
-        let Simulation { recorder, switches, lists_sites, is_steady, .. } = self.simulation;
+        let Simulation { recorder, switches, lists_sites, .. } = self.simulation;
         if *lists_sites {
-            let mut fields = switch.fields(*is_steady);
+            let mut fields = switch.fields();
             fields.push(("wait_ms", FieldValue::Number(wait_ms)));
             recorder.emit(self.host, THREAD_PREEMPTED, fields);
         }
@@ -63,13 +58,11 @@ struct Switch {
 
 impl Switch {
     /// The traces of earlier releases have no details.
-    fn fields(&self, has_details: bool) -> Vec<(&'static str, FieldValue)> {
+    fn fields(&self) -> Vec<(&'static str, FieldValue)> {
         let text = |name, text: &str| (name, FieldValue::Text(visible(text)));
         let mut fields = vec![text("when", "before"), text("call", &self.call), text("program", &self.program)];
-        if has_details {
-            fields.extend(self.file.as_deref().map(|file| text("file", file)));
-            fields.push((POSITION, FieldValue::Number(self.position)));
-        }
+        fields.extend(self.file.as_deref().map(|file| text("file", file)));
+        fields.push((POSITION, FieldValue::Number(self.position)));
         fields
     }
 }
@@ -80,7 +73,7 @@ impl World for OfHost<'_> {
     }
 
     fn preemption(&self, nth: u32) -> Option<Duration> {
-        self.hosts.preemption(self.host, self.point(nth))
+        self.hosts.preemption(self.host, split_point(nth))
     }
 
     fn ends_turn(&self) -> bool {

@@ -4,10 +4,12 @@ use std::process::Command;
 use std::rc::Rc;
 
 use serde_json::{Value as Json, json};
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::Plan;
 use shakedown_simulator::run::ending::{Ended, FinalState};
 use shakedown_simulator::run::nemesis::Action;
 use shakedown_system::{Local, ModeInfo, Properties};
+
+use shakedown_simulator::plan::WorkloadPlan;
 
 use super::*;
 use crate::driver::{Nodes, Recorder};
@@ -87,7 +89,11 @@ fn end_with_job_after(delay: Duration, convergence_ms: Option<u64>) -> Ended {
     let terms = Terms { state: FinalState::of(&mode, &workload), convergence_ms, ..Terms::default() };
     let clients: Arc<dyn Clients> = Arc::new(workload);
 
-    let spec = RunSpec { workload: OWN.to_owned(), recovery_ms: 30_000, ..RunSpec::new(0, vec!["n1".to_owned()]) };
+    let spec = Plan {
+        workload: WorkloadPlan::new(OWN, json!(null)),
+        recovery_ms: 30_000,
+        ..Plan::new(0, vec!["n1".to_owned()])
+    };
     let recorder = Recorder::new(&spec, Shared::new(1, spec.stop_ms));
     let run = async {
         tokio::time::pause();

@@ -3,7 +3,6 @@
 use shakedown_engine::catalogue::JudgedRun;
 use shakedown_results::{RunRecord, VerdictWord};
 use shakedown_simulator::faults::Group;
-use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::plan::{Plan, PlanError};
 use shakedown_simulator::run::ending::NO_RECOVERY;
 
@@ -11,14 +10,13 @@ use crate::time::RunOnce;
 use crate::verdict::EXIT;
 
 /// If a plan with faults of the clock fails, it also runs without them, with the library and without.
-pub fn run_with_controls(plan: Plan, spec: RunSpec, run_once: RunOnce<'_>) -> Result<JudgedRun, PlanError> {
-    let mut control = spec;
+pub fn run_with_controls(plan: Plan, run_once: RunOnce<'_>) -> Result<JudgedRun, PlanError> {
+    let mut control = plan.clone();
     control.faults.retain(|fault| fault.kind().group() != Group::Clock);
     if control.faults.len() == plan.faults.len() {
         return run_once(plan, false);
     }
 
-    let control = control.encode();
     let mut judged = run_once(plan, true)?;
     if broke_down(&judged) && broke_down(&run_once(control.clone(), true)?) && !broke_down(&run_once(control, false)?) {
         blame_faketime(&mut judged.record);

@@ -4,9 +4,8 @@
 use rand::seq::IndexedRandom;
 use rand::{Rng, RngExt};
 use rand_xoshiro::Xoshiro256PlusPlus;
-use shakedown_simulator::faults::{AnyFault, Draw, Focus, Group, Kind, largest_minority};
-use shakedown_simulator::plan::spec::{FaultSpec, RunSpec, Waits};
-use shakedown_simulator::plan::{ClientPlan, Moment};
+use shakedown_simulator::faults::{Draw, FaultKind, Focus, Group, Kind, largest_minority};
+use shakedown_simulator::plan::{ClientPlan, Fault, Moment, Plan, Waits};
 use shakedown_simulator::simulation::chance::Seed;
 use shakedown_system::ModeInfo;
 
@@ -18,7 +17,7 @@ const USUAL_FAULT_MS: u64 = 2_000;
 const AROUND_INSTANT_MS: u64 = 1_000;
 
 /// Sets the times of a plan's operations in real time, and adds its faults.
-pub fn add_timetable(plan: &mut RunSpec, definition: &Definition, mode: &ModeInfo, choices: &[Choice<'_>]) {
+pub fn add_timetable(plan: &mut Plan, definition: &Definition, mode: &ModeInfo, choices: &[Choice<'_>]) {
     for client in &mut plan.clients {
         spread(client, plan.stop_ms);
     }
@@ -35,7 +34,7 @@ pub fn add_timetable(plan: &mut RunSpec, definition: &Definition, mode: &ModeInf
     if !faults.is_empty() {
         // A system that serves at once does so for longer than this in every calm time, and never waits.
         let serve_ms = usual_ms / 5;
-        plan.waits = Some(Waits { failover_ms: definition.failover_ms.unwrap_or(USUAL_FAILOVER_MS), serve_ms });
+        plan.set_waits(Some(Waits { failover_ms: definition.failover_ms.unwrap_or(USUAL_FAILOVER_MS), serve_ms }));
     }
     plan.faults = faults;
 }
@@ -56,11 +55,11 @@ fn spread(client: &mut ClientPlan, stop_ms: u64) {
 /// Draws a series of faults with calm times between them, numbered from 0. `kind_at` gets consecutive numbers, which
 /// begin with the seed.
 pub fn faults<'a, C: Into<Choice<'a>>>(
-    plan: &RunSpec,
+    plan: &Plan,
     roles: &[&str],
     usual_ms: u64,
     kind_at: impl Fn(usize, &mut dyn Rng) -> Option<C>,
-) -> Vec<FaultSpec> {
+) -> Vec<Fault> {
     let mut faults = Vec::new();
     let mut at_ms = 0;
     for id in 0.. {
@@ -76,7 +75,7 @@ pub fn faults<'a, C: Into<Choice<'a>>>(
         let Some(choice @ Choice { kind, .. }) = kind_at(turn, chance).map(C::into) else { break };
         let fault = draw(choice, &plan.nodes, roles, chance);
         let lasts_ms = if kind == Kind::PowerLoss { lasts_ms.max(2 * HANG_MS) } else { lasts_ms };
-        faults.push(FaultSpec::new(id, fault_seed.0, Moment::At { at_ms }, lasts_ms, fault));
+        faults.push(Fault::new(id, fault_seed.0, Moment::At { at_ms }, lasts_ms, fault));
 
         // Nobody serves the clients while a single node starts again, so it gets more time.
         let starts_alone = plan.nodes.len() == 1 && matches!(kind, Kind::Kill | Kind::GracefulStop);
@@ -85,7 +84,7 @@ pub fn faults<'a, C: Into<Choice<'a>>>(
     faults
 }
 
-fn draw(choice: Choice<'_>, all: &[String], mut roles: &[&str], chance: &mut Xoshiro256PlusPlus) -> AnyFault {
+fn draw(choice: Choice<'_>, all: &[String], mut roles: &[&str], chance: &mut Xoshiro256PlusPlus) -> FaultKind {
     let mut nodes = all;
     let mut focus = Focus::Nobody;
     if let Some(role) = choice.role {
@@ -104,7 +103,7 @@ fn draw(choice: Choice<'_>, all: &[String], mut roles: &[&str], chance: &mut Xos
     // Most systems survive the loss of only a minority of their disks.
     let frail = &nodes[nodes.len() - largest_minority(nodes)..];
     let mut fault = choice.kind.draw(Draw { nodes, frail, roles, drift_bound: None, focus, chance });
-    if let (AnyFault::OwnCommand(drawn), Some((name, command))) = (&mut fault, choice.command) {
+    if let (FaultKind::OwnCommand(drawn), Some((name, command))) = (&mut fault, choice.command) {
         drawn.name.clone_from(name);
         drawn.stops = command.stops();
     }
@@ -112,9 +111,9 @@ fn draw(choice: Choice<'_>, all: &[String], mut roles: &[&str], chance: &mut Xos
 }
 
 /// Gives each fault a companion of another kind, if there is one. Either of them begins while the other lasts.
-fn add_overlapping(faults: &mut Vec<FaultSpec>, plan: &RunSpec, roles: &[&str], choices: &[Choice<'_>]) {
+fn add_overlapping(faults: &mut Vec<Fault>, plan: &Plan, roles: &[&str], choices: &[Choice<'_>]) {
     for at in 0..faults.len() {
-        let FaultSpec { begins: Moment::At { at_ms }, lasts_ms, seed, .. } = faults[at] else { continue };
+        let Fault { begins: Moment::At { at_ms }, lasts_ms, seed, .. } = faults[at] else { continue };
         let seed = Seed(seed).below("companion");
         let chance = &mut seed.stream("what");
 
@@ -126,7 +125,7 @@ fn add_overlapping(faults: &mut Vec<FaultSpec>, plan: &RunSpec, roles: &[&str], 
         };
 
         let fault = draw(choice, &plan.nodes, roles, chance);
-        faults.push(FaultSpec::new(faults.len() as u32, seed.0, Moment::At { at_ms }, lasts_ms, fault));
+        faults.push(Fault::new(faults.len() as u32, seed.0, Moment::At { at_ms }, lasts_ms, fault));
     }
 }
 

@@ -2,7 +2,7 @@
 
 use rand::seq::SliceRandom;
 use shakedown_checkers::{Claim, Level};
-use shakedown_simulator::plan::spec::{DiskSpec, RunSpec};
+use shakedown_simulator::plan::{DiskSpec, Plan};
 use shakedown_simulator::search::programs::{Candidate, Command, Programs};
 use shakedown_simulator::simulation::chance::Seed;
 
@@ -18,14 +18,14 @@ const SEEDS_PER_ZEROS: u64 = 7;
 /// The idle time after which the user's rules are judged again. Most leases of jobs have expired then.
 const LATE_MS: u64 = 120_000;
 
-pub fn draw(plan: &mut RunSpec, draft: &Draft<'_>) {
-    if plan.workload == OWN {
+pub fn draw(plan: &mut Plan, draft: &Draft<'_>) {
+    if plan.workload.name == OWN {
         plan.ending.late_ms = draft.definition.converge_ms.unwrap_or(LATE_MS);
     }
-    plan.values.prefers_syncfs = draft.definition.has_included_server();
+    plan.workload.values.prefers_syncfs = draft.definition.has_included_server();
     for (name, values) in &draft.definition.varied {
         let drawn = value_in_turn(name, values, plan.seed);
-        plan.values.variables.extend(drawn.map(|value| (name.clone(), value)));
+        plan.workload.values.variables.extend(drawn.map(|value| (name.clone(), value)));
     }
     draft.workload.fill_by_search(&describe(draft, plan), plan, draft.scenario);
 
@@ -34,7 +34,7 @@ pub fn draw(plan: &mut RunSpec, draft: &Draft<'_>) {
     if has_zeros && definition.zeros_after_power_loss.is_none() {
         let dependencies = definition.roles.iter().filter(|role| definition.is_dependency(role));
         let nodes = Vec::from_iter(dependencies.flat_map(|role| plan.nodes[role.among(plan.nodes.len())].to_vec()));
-        plan.edit_harsh(|harsh| harsh.nodes_without_zeros = nodes);
+        plan.edit_machines(|machines| machines.nodes_without_zeros = nodes);
     }
 }
 
@@ -49,7 +49,7 @@ fn value_in_turn(name: &str, values: &[String], seed: u64) -> Option<String> {
     order.into_iter().nth((seed % count) as usize)
 }
 
-fn describe<'a>(draft: &Draft<'a>, plan: &RunSpec) -> Programs {
+fn describe<'a>(draft: &Draft<'a>, plan: &Plan) -> Programs {
     let Draft { definition, scenario, choices, starts, .. } = *draft;
     let nodes = &plan.nodes;
     let members = |role: &Role| nodes[role.among(nodes.len())].to_vec();
@@ -79,7 +79,7 @@ fn describe<'a>(draft: &Draft<'a>, plan: &RunSpec) -> Programs {
             .flat_map(members)
             .collect(),
         stock: definition.roles.iter().filter(|role| role.is_stock() && !are_listed).flat_map(members).collect(),
-        has_sizes: KEY_VALUE_WORKLOADS.contains(&plan.workload.as_str()),
+        has_sizes: KEY_VALUE_WORKLOADS.contains(&plan.workload.name.as_str()),
         // The checkers of weaker levels must know which write a read has seen, and all deletes look alike.
         may_delete: draft.mode.claims.iter().any(|claim| claim.covers(Claim::Level(Level::Linearizable))),
         serving: members(definition.serving_role()),

@@ -5,7 +5,7 @@ use std::ops::Range;
 use shakedown_checkers::Outcome;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_results::percentile;
-use shakedown_simulator::plan::spec::RunSpec;
+use shakedown_simulator::plan::Plan;
 use shakedown_simulator::run::runner::{Execution, MILLISECOND};
 
 use super::load::Overload;
@@ -23,7 +23,7 @@ pub struct Throughput {
 }
 
 impl Throughput {
-    pub fn of(plan: &RunSpec, execution: &Execution) -> Throughput {
+    pub fn of(plan: &Plan, execution: &Execution) -> Throughput {
         let healed = execution.phases.healed;
 
         let mut latencies = Vec::new();

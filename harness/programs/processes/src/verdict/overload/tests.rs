@@ -2,7 +2,6 @@ use std::ops::Range;
 
 use shakedown_checkers::history::HistoryBuilder;
 use shakedown_checkers::{Claim, Level};
-use shakedown_simulator::plan::spec::RunSpec;
 use shakedown_simulator::run::judge::judge_by;
 use shakedown_simulator::run::runner::Finding;
 use shakedown_simulator::search::Scenario;
@@ -58,7 +57,7 @@ fn verdicts(broken: &[Level], load: &Load) -> [VerdictWord; 3] {
         execution.findings.push(Finding { name: "stale-read", claim, sentence: String::new(), at: phases.ended });
     }
 
-    let mut record = judge_by(&RunSpec::of(&plan).unwrap(), plan.content_hash(), &system.modes[0], &[], &execution);
+    let mut record = judge_by(&plan, plan.content_hash(), &system.modes[0], &[], &execution);
     withdraw_missed_deadlines(&mut record, &execution, load);
     [record.verdict, record.claims[0].verdict, record.claims[1].verdict]
 }

@@ -31,7 +31,6 @@ pub struct Disks {
     /// The directory of each host.
     directories: Vec<PathBuf>,
     is_mirrored: bool,
-    takes_partial_writes: bool,
     mapped: BTreeSet<FileId>,
     full_hosts: BTreeSet<usize>,
     /// The length up to which `fallocate` has reserved room.
@@ -39,13 +38,12 @@ pub struct Disks {
 }
 
 impl Disks {
-    pub fn new(setup: &Setup, takes_partial_writes: bool) -> io::Result<Disks> {
+    pub fn new(setup: &Setup) -> io::Result<Disks> {
         Ok(Disks {
             changes: Vec::new(),
             device: rustix::fs::stat(DISKS)?.st_dev,
             directories: setup.hosts.iter().map(|(name, _)| Path::new(DIRECTORY).join(name)).collect(),
             is_mirrored: setup.mirrors_files,
-            takes_partial_writes,
             mapped: BTreeSet::new(),
             full_hosts: BTreeSet::new(),
             reserved: BTreeMap::new(),

@@ -45,7 +45,7 @@ impl Tracer {
             }
 
             let mut call = self.read_call(thread)?;
-            if self.is_steady && call.is_transfer() {
+            if call.is_transfer() {
                 call.descriptor = self.descriptor(&call, call.int(0)).ok().into();
             }
 

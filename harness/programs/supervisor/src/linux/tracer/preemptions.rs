@@ -1,6 +1,6 @@
 //! Decides whether a thread loses its turn before a system call.
 //!
-//! A plan names such a point by counting. In a [steady](crate::Machines::is_steady) run, each kind of call counts for
+//! A plan names such a point by counting. Each kind of call counts for
 //! itself, so that a print or the loading of a library does not move a preemption between two writes of data.
 
 use std::time::Duration;
@@ -26,7 +26,7 @@ const TARGETS: u32 = 3;
 impl Tracer {
     /// Counts a point. Returns the time for which its thread waits, if it is preempted.
     pub(super) fn next_preemption(&mut self, call: &Call) -> Result<Option<Duration>, Error> {
-        let kind = if self.is_steady { call.number as u32 * TARGETS + self.target_of(call) as u32 } else { 0 };
+        let kind = call.number as u32 * TARGETS + self.target_of(call) as u32;
         let host = &mut self.hosts[call.host];
         let count = host.points.entry(kind).or_default();
         *count += 1;

@@ -1,7 +1,7 @@
 //! Fills the [`Tap`]: the content of messages, the disk syncs and the log lines, from which a failure is explained.
 //! Most runs have no tap, and these methods then do nothing.
 
-use crate::plan::spec::RunSpec;
+use crate::plan::Plan;
 use crate::run::runner::Run;
 use crate::run::untyped::Cluster;
 use crate::simulation::host::Host;
@@ -11,9 +11,9 @@ use crate::simulation::trace::tap::{Content, Cut, Depth, Tap};
 
 /// Starts the chronicle, which records what the hosts do in its exact order. Must be called before the hosts start, or
 /// the chronicle would miss their main tasks.
-pub(crate) fn begin_chronicle(recording: &Recording, spec: &RunSpec) {
+pub(crate) fn begin_chronicle(recording: &Recording, spec: &Plan) {
     chronicle::begin();
-    if spec.is_harsh() {
+    if spec.machines().is_some() {
         recording.follow_tasks();
     }
 }

@@ -4,8 +4,7 @@ use shakedown_checkers::measure::{Measure, Unit};
 use shakedown_checkers::{Claim, History};
 use shakedown_system::{Invariant, Observation, Violation};
 
-use crate::plan::Slowdown;
-use crate::plan::spec::RunSpec;
+use crate::plan::{Plan, Slowdown};
 use crate::run::runner::{Finding, host_name};
 use crate::simulation::host::host_context::TraceEvent;
 
@@ -46,7 +45,7 @@ impl Observer {
 }
 
 impl Observers {
-    pub fn new(invariants: Vec<Box<dyn Invariant>>, spec: &RunSpec) -> Observers {
+    pub fn new(invariants: Vec<Box<dyn Invariant>>, spec: &Plan) -> Observers {
         Observers {
             observers: invariants.into_iter().map(|invariant| Observer { invariant, is_broken: false }).collect(),
             nodes: spec.nodes.clone(),

@@ -1,7 +1,6 @@
 //! The triggers of a plan of programs. Each waits for a call of one node.
 
-use crate::plan::spec::RunSpec;
-use crate::plan::{CallKind, ExactCall, Moment, Trigger};
+use crate::plan::{CallKind, ExactCall, Moment, Plan, Trigger};
 use crate::run::nemesis::{Nemesis, Strike};
 use crate::run::runner::step::triggers::{Triggers, kind_of};
 use crate::search::programs::boundaries::PATIENCE_MS;
@@ -63,7 +62,7 @@ pub(super) struct OverdueTrigger {
 }
 
 impl Watch {
-    pub fn of(trigger: &Trigger, spec: &RunSpec) -> Watch {
+    pub fn of(trigger: &Trigger, spec: &Plan) -> Watch {
         let faults: Vec<_> = spec.faults.iter().filter(|fault| trigger.starts(&fault.begins)).collect();
 
         // The first fault decides whose calls count.

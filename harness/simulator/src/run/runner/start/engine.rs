@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::plan::spec::{EngineSpec, Harsh, RunSpec};
-use crate::plan::{PlanError, invalid_at};
+use crate::plan::{Harsh, Machines, Plan, PlanError, Runner, invalid_at};
 use crate::simulation::chance::{Seed, mix};
 use crate::simulation::engines::harsh::Runtimes;
 use crate::simulation::engines::{Driver, Engine, Process, SharedHost, Turmoil, UdpHosts};
@@ -37,38 +36,40 @@ impl EngineChoice<'_> {
     ///
     /// # Errors
     /// If the plan asks for an engine that cannot run this system, or not on this platform.
-    pub fn of(spec: &RunSpec, shares_runtime: bool) -> Result<EngineChoice<'_>, PlanError> {
-        match &spec.engine {
-            EngineSpec::Mild if shares_runtime => Ok(EngineChoice::Shared),
-            EngineSpec::Mild => Ok(EngineChoice::Mild),
+    pub fn of(spec: &Plan, shares_runtime: bool) -> Result<EngineChoice<'_>, PlanError> {
+        match &spec.runner {
+            Runner::Mild { .. } if shares_runtime => Ok(EngineChoice::Shared),
+            Runner::Mild { .. } => Ok(EngineChoice::Mild),
 
-            EngineSpec::Udp if shares_runtime => Ok(EngineChoice::Udp),
-            EngineSpec::Udp => Err(refusal(
+            Runner::Turmoil { .. } if shares_runtime => Ok(EngineChoice::Udp),
+            Runner::Turmoil { .. } => Err(refusal(
                 "the network `turmoil` is for systems that set `Properties::shares_runtime`; this one has a turmoil \
                  host for each node already",
             )),
 
-            EngineSpec::Harsh(harsh) if !shares_runtime && shakedown_machine::is_simulating() => {
+            Runner::Harsh(harsh) if !shares_runtime && shakedown_machine::is_simulating() => {
                 Ok(EngineChoice::Harsh(harsh))
             }
-            EngineSpec::Harsh(_) => Err(refusal(
+            Runner::Harsh(_) => Err(refusal(
                 "the harsh simulation needs 64-bit Linux with glibc, and a test of a system that does not set \
                  `Properties::shares_runtime`",
             )),
+
+            Runner::Programs(_) | Runner::RealTime { .. } => Err(refusal("this runner is for unchanged programs")),
         }
     }
 
     /// Starts the processes, each of which comes with the name of its host.
     pub(super) fn start(
         self,
-        spec: &RunSpec,
+        spec: &Plan,
         processes: Vec<(Arc<str>, Process)>,
         own_nodes: usize,
         mailboxes: &Arc<Mailboxes>,
     ) -> StartedEngine {
         match self {
             EngineChoice::Harsh(harsh) => {
-                let chooser = chooser(spec, harsh, own_nodes);
+                let chooser = chooser(spec, &harsh.machines, own_nodes);
                 let runtimes = Runtimes::new(spec.seed, processes, own_nodes, &chooser, harsh.closes_at_power_loss);
                 StartedEngine::without_driver(runtimes)
             }
@@ -84,11 +85,11 @@ impl EngineChoice<'_> {
 }
 
 fn refusal(problem: &str) -> PlanError {
-    invalid_at("parameters", problem.to_owned())
+    invalid_at("runner.kind", problem.to_owned())
 }
 
 /// Creates the source of the random choices that the harsh simulation makes while it runs, such as preemptions.
-pub(crate) fn chooser(spec: &RunSpec, harsh: &Harsh, own_nodes: usize) -> Arc<Chooser> {
+pub(crate) fn chooser(spec: &Plan, machines: &Machines, own_nodes: usize) -> Arc<Chooser> {
     // A branch of a plan has other message latencies from `at_ms` on. One that begins at 0 gets other choices too.
     let branch_seed = match &spec.branch {
         Some(branch) if branch.at_ms == 0 => branch.seed,
@@ -96,5 +97,5 @@ pub(crate) fn chooser(spec: &RunSpec, harsh: &Harsh, own_nodes: usize) -> Arc<Ch
     };
     let seed = mix(&[Seed(spec.seed).below("choices").0, branch_seed]);
 
-    Arc::new(Chooser::new(seed, &super::hosts::names(spec), own_nodes, &harsh.chances, &harsh.choices))
+    Arc::new(Chooser::new(seed, &super::hosts::names(spec), own_nodes, &machines.chances, &machines.choices))
 }

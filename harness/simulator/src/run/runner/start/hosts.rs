@@ -7,8 +7,7 @@ use std::sync::Arc;
 use shakedown_system::Clock;
 
 use crate::faults::{CLIENTS, HALVES};
-use crate::plan::Region;
-use crate::plan::spec::RunSpec;
+use crate::plan::{Plan, Region};
 use crate::simulation::chance::Seed;
 use crate::simulation::disk::SimulatedDisk;
 use crate::simulation::host::second_process::SecondProcess;
@@ -20,7 +19,7 @@ const FIRST_VERSION: u32 = 1;
 
 /// The names of all hosts: the nodes, then the hosts of the clients. The clients share one host, unless each region has
 /// its own, or a fault treats the two halves of the clients differently.
-pub fn names(spec: &RunSpec) -> Arc<[Arc<str>]> {
+pub fn names(spec: &Plan) -> Arc<[Arc<str>]> {
     let regions = &spec.deployment.regions;
     let of_clients: Vec<String> = if !regions.is_empty() {
         regions.iter().map(Region::clients).collect()
@@ -34,23 +33,23 @@ pub fn names(spec: &RunSpec) -> Arc<[Arc<str>]> {
 }
 
 /// Creates the disks of all hosts.
-pub(crate) fn disks(spec: &RunSpec, hosts: &[Arc<str>]) -> Vec<Arc<SimulatedDisk>> {
+pub(crate) fn disks(spec: &Plan, hosts: &[Arc<str>]) -> Vec<Arc<SimulatedDisk>> {
     let mut disks = Vec::new();
     for (host, name) in hosts.iter().enumerate() {
         let mut disk = SimulatedDisk::new(spec.sync_ms, Seed(spec.seed).below(&format!("disk/{name}")));
         disk.is_of_clients = host >= spec.nodes.len();
-        disk.spec = spec.harsh().and_then(|harsh| harsh.disk_of(name));
+        disk.spec = spec.machines().map(|machines| machines.disk_of(name));
         disks.push(Arc::new(disk));
     }
     disks
 }
 
 /// Creates the machines of the nodes.
-pub(crate) fn machines(spec: &RunSpec, disks: &[Arc<SimulatedDisk>]) -> Vec<Machine> {
+pub(crate) fn machines(spec: &Plan, disks: &[Arc<SimulatedDisk>]) -> Vec<Machine> {
     let mut machines = Vec::with_capacity(spec.nodes.len());
     for disk in &disks[..spec.nodes.len()] {
         let clock =
-            if spec.harsh().is_some() { Clock::driving_timers(time::elapsed) } else { Clock::new(time::elapsed) };
+            if spec.machines().is_some() { Clock::driving_timers(time::elapsed) } else { Clock::new(time::elapsed) };
         machines.push(Machine {
             disk: Arc::clone(disk),
             clock: slowed(clock, spec),
@@ -62,12 +61,12 @@ pub(crate) fn machines(spec: &RunSpec, disks: &[Arc<SimulatedDisk>]) -> Vec<Mach
 }
 
 /// Creates the clock of a machine, at the start of the run.
-pub(crate) fn clock(spec: &RunSpec) -> Clock {
+pub(crate) fn clock(spec: &Plan) -> Clock {
     slowed(Clock::new(time::elapsed), spec)
 }
 
 /// Slows a clock down, if the plan stretches the timeouts of the system.
-fn slowed(clock: Clock, spec: &RunSpec) -> Clock {
+fn slowed(clock: Clock, spec: &Plan) -> Clock {
     if let Some(rate) = spec.slowdown().rate() {
         clock.speed_up(rate);
     }
@@ -75,7 +74,7 @@ fn slowed(clock: Clock, spec: &RunSpec) -> Clock {
 }
 
 /// Creates the network between the hosts.
-pub(crate) fn fabric(spec: &RunSpec, hosts: &[Arc<str>]) -> Fabric {
+pub(crate) fn fabric(spec: &Plan, hosts: &[Arc<str>]) -> Fabric {
     // A branch of a plan draws the latencies from another seed, from `at_ms` on.
     let branch = spec.branch.map(|branch| (branch.at_ms, fabric_seed(branch.seed)));
     let fabric = Fabric::new(fabric_seed(spec.seed), branch, hosts, spec.latency_ms);

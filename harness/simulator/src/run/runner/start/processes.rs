@@ -9,7 +9,7 @@ use shakedown_system::{Client, Clock, Disk, Local, Node, SeededRng};
 
 use super::hosts::{Machine, clock};
 use crate::faults::Need;
-use crate::plan::spec::RunSpec;
+use crate::plan::Plan;
 use crate::run::clients::{self, Connect, Shared, Step, Task};
 use crate::run::operator;
 use crate::run::runner::Supervisor;
@@ -36,7 +36,7 @@ pub(super) struct Processes {
 
 impl Processes {
     pub fn new(
-        spec: &RunSpec,
+        spec: &Plan,
         cluster: &Rc<dyn Cluster>,
         mailboxes: &Arc<Mailboxes>,
         hosts: &Arc<[Arc<str>]>,
@@ -52,14 +52,14 @@ impl Processes {
     }
 
     /// Creates one process for each node.
-    pub fn of_nodes(&self, spec: &RunSpec, machines: &[Machine]) -> Vec<Process> {
+    pub fn of_nodes(&self, spec: &Plan, machines: &[Machine]) -> Vec<Process> {
         let mut processes: Vec<Process> = Vec::new();
         for (host, machine) in machines.iter().enumerate() {
             let node = Rc::new(NodeHost {
                 common: self.clone(),
                 host,
                 machine: machine.clone(),
-                twins_lie: spec.details.twins_lie,
+                twins_lie: spec.details().twins_lie,
                 starts: Cell::new(0),
             });
             processes.push(Box::new(move || Rc::clone(&node).start()));
@@ -70,7 +70,7 @@ impl Processes {
     /// Creates one process for each host of clients. These hosts are numbered after the nodes.
     pub fn of_clients(
         &self,
-        spec: &RunSpec,
+        spec: &Plan,
         operations: Vec<Vec<Step>>,
         begin: &Begin,
         shared: &Rc<Shared>,
@@ -95,7 +95,7 @@ impl Processes {
                 begin: Rc::clone(begin),
                 has_operator: host == first_host && self.cluster.has_operator() && needs_operator,
                 own_nodes: own_nodes.len(),
-                reads_first: spec.ending.reads_first,
+                probes_first: spec.ending.probes_first,
                 tasks: RefCell::new(tasks),
             });
             processes.push(Box::new(move || clients.start()));
@@ -104,7 +104,7 @@ impl Processes {
     }
 
     /// The order in which a client asks the nodes; the first one is its *home*. `None` leaves that order to the client.
-    fn route(&self, spec: &RunSpec, own_nodes: &[String], client: usize) -> Route {
+    fn route(&self, spec: &Plan, own_nodes: &[String], client: usize) -> Route {
         if let Some(route) = spec.deployment.route(own_nodes, client as u32) {
             return Some(route.into());
         }
@@ -131,7 +131,7 @@ impl Processes {
 
     /// Creates the task of each client, and spreads the tasks over the hosts of clients, round-robin. Returns the tasks
     /// of each host.
-    fn distribute(&self, spec: &RunSpec, operations: Vec<Vec<Step>>, routes: &[Route]) -> Vec<Vec<Task>> {
+    fn distribute(&self, spec: &Plan, operations: Vec<Vec<Step>>, routes: &[Route]) -> Vec<Vec<Task>> {
         // The final reads go to the healed nodes, but not to the stand-ins for other services.
         let stand_ins = self.cluster.stand_ins();
         let healed: Arc<[String]> = spec.healed.iter().filter(|node| !stand_ins.contains(node)).cloned().collect();
@@ -266,7 +266,7 @@ struct ClientHost {
     has_operator: bool,
     /// The number of nodes without the stand-ins.
     own_nodes: usize,
-    reads_first: bool,
+    probes_first: bool,
     /// Empty after the start. Clients never restart.
     tasks: RefCell<Vec<Task>>,
 }
@@ -300,8 +300,8 @@ impl ClientHost {
         let connect: Connect = Box::new(move |home| sessions.connect(home));
 
         let client = clients::client(Rc::clone(&self.shared), task, connect);
-        let reads_first = self.reads_first;
-        let all_phases = async move { client.await.follow_phases(reads_first).await };
+        let probes_first = self.probes_first;
+        let all_phases = async move { client.await.follow_phases(probes_first).await };
         tokio::task::spawn_local(host_context::run_on(self.host, all_phases));
     }
 

@@ -5,14 +5,13 @@ use std::time::Duration;
 use shakedown_system::FaultName;
 use shakedown_system::tuning::{ClientPolicy, Switch, Terms, Tuning};
 
-use crate::plan::spec::RunSpec;
-use crate::plan::{EqualTerms, NextNode, Policy, Slowdown};
+use crate::plan::{EqualTerms, NextNode, Plan, Policy, Slowdown};
 use crate::run::runner::MILLISECOND;
 use crate::simulation::host::host_context;
 
 /// The settings that a plan passes to the system's nodes and clients. A comparison of several systems gives them all
 /// the same tuning and the same client policy.
-pub(super) fn of(spec: &RunSpec) -> Terms {
+pub(super) fn of(spec: &Plan) -> Terms {
     let is_comparison = spec.terms.is_some();
     let tuning = Tuning::of(if is_comparison { &Switch::COMPARED } else { &spec.search.tuning });
 
@@ -35,7 +34,7 @@ pub(super) fn of(spec: &RunSpec) -> Terms {
 }
 
 /// The zone of a node is its region. Without regions, the nodes alternate between two zones.
-fn zones_of_nodes(spec: &RunSpec) -> Vec<usize> {
+fn zones_of_nodes(spec: &Plan) -> Vec<usize> {
     let nodes = spec.nodes.iter().enumerate();
     nodes.map(|(number, node)| spec.deployment.region_of(node).unwrap_or(number % 2)).collect()
 }

@@ -8,8 +8,7 @@ use std::collections::BTreeMap;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::plan::Trigger;
-use crate::plan::spec::RunSpec;
+use crate::plan::{Plan, Trigger};
 use crate::run::clients::Phase;
 use crate::run::nemesis::Nemesis;
 use crate::run::runner::Run;
@@ -61,7 +60,7 @@ impl Waiting {
 
 impl Triggers {
     /// Creates the triggers of a plan, and starts to record the boundaries that they wait for.
-    pub fn watch(spec: &RunSpec, own_nodes: usize) -> Triggers {
+    pub fn watch(spec: &Plan, own_nodes: usize) -> Triggers {
         let mut watched = Vec::new();
         for trigger in &spec.search.triggers {
             if !watched.contains(&trigger.boundary) {

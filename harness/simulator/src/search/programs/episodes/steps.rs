@@ -15,7 +15,7 @@ use rand::RngExt;
 use rand::seq::IndexedRandom;
 
 use super::{Episodes, LEADER, LONGEST_WAIT_MS, PATIENCE_MS};
-use crate::plan::spec::{Aim, Until};
+use crate::plan::{Aim, Until};
 use crate::search::programs::Candidate;
 use crate::search::programs::script::Want;
 use crate::search::swarm::spread;

@@ -4,7 +4,7 @@ use rand::RngExt;
 use rand::seq::SliceRandom;
 
 use super::Script;
-use crate::faults::{AnyFault, Kill, Kind, Partition, PowerLoss, largest_minority, one_of};
+use crate::faults::{FaultKind, Kill, Kind, Partition, PowerLoss, largest_minority, one_of};
 use crate::plan::Moment;
 use crate::search::swarm::spread;
 
@@ -53,9 +53,9 @@ impl Script<'_> {
     fn restart_all(&mut self, earliest_ms: u64) {
         let nodes = self.bounds.nodes.to_vec();
         let fault = if self.allows(Kind::PowerLoss) {
-            AnyFault::PowerLoss(PowerLoss { nodes })
+            FaultKind::PowerLoss(PowerLoss { nodes })
         } else {
-            AnyFault::Kill(Kill { nodes })
+            FaultKind::Kill(Kill { nodes })
         };
 
         let begins_ms = earliest_ms + spread(1..=200, &mut self.chance);
@@ -64,9 +64,9 @@ impl Script<'_> {
 
     fn make_unavailable(&mut self, nodes: Vec<String>, plus_ms: u64, lasts_ms: u64) {
         let fault = if self.allows(Kind::Partition) {
-            AnyFault::Partition(Partition { sides: vec![nodes] })
+            FaultKind::Partition(Partition { sides: vec![nodes] })
         } else {
-            AnyFault::Kill(Kill { nodes })
+            FaultKind::Kill(Kill { nodes })
         };
         self.add(plus_ms, lasts_ms, fault);
     }

@@ -4,7 +4,7 @@ use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 
 use super::Script;
-use crate::faults::{AnyFault, ClockDrift, Crash, Draw, Focus, Kind, LateMessage, OneWay, Remove, THERE, Tag};
+use crate::faults::{ClockDrift, Crash, Draw, FaultKind, Focus, Kind, LateMessage, OneWay, Remove, THERE, Tag};
 use crate::search::kinds::choose_mostly_first;
 use crate::search::schedule::{Bounds, least_ms};
 use crate::search::swarm::{pick, spread};
@@ -19,11 +19,11 @@ impl Script<'_> {
             Kind::ClockDrift if mode.drift_bound.is_some() => return self.add_drifts(plus_ms),
             Kind::LateMessage => return self.delay_messages(target, plus_ms, lasts_ms),
             Kind::Remove if let Some(leaver) = &self.bounds.leaver => {
-                AnyFault::Remove(Remove { nodes: vec![leaver.clone()] })
+                FaultKind::Remove(Remove { nodes: vec![leaver.clone()] })
             }
             Kind::OneWay => {
                 let (from, to) = self.links_of(target);
-                AnyFault::OneWay(OneWay { from, to })
+                FaultKind::OneWay(OneWay { from, to })
             }
             _ if self.chance.random_bool(0.2) => self.draw(kind, nodes, Focus::Nobody),
             // These kinds choose among the nodes without regard to the focus.
@@ -33,11 +33,11 @@ impl Script<'_> {
 
         // Further rounds of a loop cost much, and find the same files.
         let lasts_ms =
-            if let AnyFault::CrashLoop(crashes) = &fault { lasts_ms.min(8 * crashes.every_ms) } else { lasts_ms };
+            if let FaultKind::CrashLoop(crashes) = &fault { lasts_ms.min(8 * crashes.every_ms) } else { lasts_ms };
 
         // A process reads its files when it starts.
         if kind.has(Tag::Damages) && !kind.has(Tag::Kills) {
-            self.add(plus_ms + 1, 0, AnyFault::Crash(Crash { nodes: fault.groups().concat() }));
+            self.add(plus_ms + 1, 0, FaultKind::Crash(Crash { nodes: fault.groups().concat() }));
         }
         self.add(plus_ms, lasts_ms, fault);
     }
@@ -50,8 +50,8 @@ impl Script<'_> {
 
         let fault = match kind {
             Kind::ClockDrift => return self.add_drifts(first / 2),
-            Kind::OneWay => AnyFault::OneWay(OneWay { from: from[..1].to_vec(), to: to[..1].to_vec() }),
-            Kind::LateMessage => AnyFault::LateMessage(self.always_late(from, to)),
+            Kind::OneWay => FaultKind::OneWay(OneWay { from: from[..1].to_vec(), to: to[..1].to_vec() }),
+            Kind::LateMessage => FaultKind::LateMessage(self.always_late(from, to)),
             _ => {
                 let mut fault = self.draw(kind, nodes, Focus::Node(node));
                 if let Some(delay_ms) = fault.delay_or_period() {
@@ -93,7 +93,7 @@ impl Script<'_> {
                 self.add(
                     plus_ms,
                     stop - first,
-                    AnyFault::ClockDrift(ClockDrift { nodes: vec![slow], rate: 1.0 - bound }),
+                    FaultKind::ClockDrift(ClockDrift { nodes: vec![slow], rate: 1.0 - bound }),
                 );
                 1.0 + bound
             }
@@ -102,7 +102,7 @@ impl Script<'_> {
             None => 1.1,
         };
         if !fast.is_empty() {
-            self.add(plus_ms, stop - first, AnyFault::ClockDrift(ClockDrift { nodes: fast, rate }));
+            self.add(plus_ms, stop - first, FaultKind::ClockDrift(ClockDrift { nodes: fast, rate }));
         }
     }
 
@@ -120,7 +120,7 @@ impl Script<'_> {
             return self.add(
                 0,
                 lasts_ms,
-                AnyFault::LateMessage(LateMessage { from: vec![THERE.to_owned()], to, ..late }),
+                FaultKind::LateMessage(LateMessage { from: vec![THERE.to_owned()], to, ..late }),
             );
         }
 
@@ -130,7 +130,7 @@ impl Script<'_> {
             1 => LateMessage { message, ..late },
             _ => LateMessage { message, from: Vec::new(), to: Vec::new(), ..late },
         };
-        self.add(plus_ms, lasts_ms, AnyFault::LateMessage(late));
+        self.add(plus_ms, lasts_ms, FaultKind::LateMessage(late));
     }
 
     /// The senders and receivers of some links from or to a node.
@@ -170,7 +170,7 @@ impl Script<'_> {
         }
     }
 
-    fn draw(&mut self, kind: Kind, nodes: &[String], focus: Focus) -> AnyFault {
+    fn draw(&mut self, kind: Kind, nodes: &[String], focus: Focus) -> FaultKind {
         let Bounds { frail, mode, .. } = *self.bounds;
         kind.draw(Draw {
             nodes,

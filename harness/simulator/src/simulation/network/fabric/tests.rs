@@ -1,6 +1,7 @@
 use super::*;
+use crate::faults::FaultKind;
 use crate::faults::Loss;
-use crate::plan::{Fault, FaultKind, Moment};
+use crate::plan::{Fault, Moment};
 use crate::run::nemesis::Nemesis;
 
 const HOSTS: [&str; 3] = ["n1", "n2", CLIENTS];

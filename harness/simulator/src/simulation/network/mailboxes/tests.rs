@@ -1,6 +1,7 @@
 use super::*;
+use crate::faults::FaultKind;
 use crate::faults::LateMessage;
-use crate::plan::{Fault, FaultKind, Moment};
+use crate::plan::{Fault, Moment};
 use crate::run::nemesis::Nemesis;
 
 #[test]

@@ -75,7 +75,7 @@ impl<'a> Write<'a> {
         };
 
         let room = tracer.disks.limit_of(&tracer.views, file).map_or(usize::MAX, |limit| limit.saturating_sub(at));
-        if room < wanted && (room == 0 || !tracer.disks.takes_partial_writes) {
+        if room == 0 && wanted > 0 {
             return Err(Errno::NOSPC);
         }
         // `O_SYNC` includes this bit.
