@@ -306,12 +306,12 @@ impl Conditions {
     /// Executes a run on a thread of its own, as soon as the other runs of this program allow it.
     fn isolate(
         &self,
-        spec: &Plan,
+        plan: &Plan,
         run: &(dyn Fn() -> Result<Execution, PlanError> + Sync),
     ) -> Result<Execution, PlanError> {
         // A signal would reach the nodes of other runs.
-        let is_alone = self.is_alone.load(Ordering::Relaxed) || spec.has_fault_that_needs(Need::Signals);
-        admission::run(is_alone, || machine::run_apart(spec.seed, self.schedules, run))
+        let is_alone = self.is_alone.load(Ordering::Relaxed) || plan.has_fault_that_needs(Need::Signals);
+        admission::run(is_alone, || machine::run_apart(plan.seed, self.schedules, run))
     }
 }
 
@@ -483,22 +483,22 @@ impl<O: Source, W: Workload + Sync> Pair<O, W> {
         Ok(JudgedRun { plan, record, execution })
     }
 
-    fn record(&self, spec: &Plan, plan_hash: &str, subject: &Subject<W>, execution: &mut Execution) -> RunRecord {
-        execution.glossary = self.source.build(&spec.system.mode, None).glossary();
+    fn record(&self, plan: &Plan, plan_hash: &str, subject: &Subject<W>, execution: &mut Execution) -> RunRecord {
+        execution.glossary = self.source.build(&plan.system.mode, None).glossary();
 
-        let mut record = judge::judge(spec, plan_hash.to_owned(), &subject.mode, &subject.workload, execution);
-        record.planted_bug = planted_bug(spec, &self.info);
+        let mut record = judge::judge(plan, plan_hash.to_owned(), &subject.mode, &subject.workload, execution);
+        record.planted_bug = planted_bug(plan, &self.info);
         record
     }
 
-    fn subject_of(&self, spec: &Plan) -> Result<Subject<W>, PlanError> {
-        let mut mode = spec.mode_in(&self.info, self.workload.name())?.clone();
+    fn subject_of(&self, plan: &Plan) -> Result<Subject<W>, PlanError> {
+        let mut mode = plan.mode_in(&self.info, self.workload.name())?.clone();
 
-        let defaults = spec.workload.parameters.is_null().then(|| self.workload.parameters());
-        let parameters = defaults.as_ref().unwrap_or(&spec.workload.parameters);
+        let defaults = plan.workload.parameters.is_null().then(|| self.workload.parameters());
+        let parameters = defaults.as_ref().unwrap_or(&plan.workload.parameters);
         let workload =
             self.workload.with_parameters(parameters).map_err(|problem| invalid_at("workload.parameters", problem))?;
-        check_load(spec, workload.open_load().is_some())?;
+        check_load(plan, workload.open_load().is_some())?;
 
         mode.claims = self.source.judged(&mode, &workload);
         Ok(Subject { mode, workload })

@@ -25,15 +25,15 @@ pub fn check_scenario(scenario: &Scenario, pairing: &dyn Pairing) -> Result<(), 
 }
 
 /// Checks that the faults and arrivals of a plan suit the kind of its load.
-pub fn check_load(spec: &Plan, is_open: bool) -> Result<(), PlanError> {
+pub fn check_load(plan: &Plan, is_open: bool) -> Result<(), PlanError> {
     if is_open {
-        spec.check_trigger()?;
-        return spec.check_arrivals();
+        plan.check_trigger()?;
+        return plan.check_arrivals();
     }
 
-    match spec.faults.iter().position(|fault| fault.kind().needs(Need::OpenLoad)) {
+    match plan.faults.iter().position(|fault| fault.kind().needs(Need::OpenLoad)) {
         Some(at) => {
-            Err(invalid_at(format!("faults[{at}]"), needs_open_load(spec.faults[at].kind(), &spec.workload.name)))
+            Err(invalid_at(format!("faults[{at}]"), needs_open_load(plan.faults[at].kind(), &plan.workload.name)))
         }
         None => Ok(()),
     }
@@ -48,8 +48,8 @@ pub fn without_signals(mut system: SystemInfo) -> SystemInfo {
 }
 
 /// Describes the defect of a plan.
-pub fn planted_bug(spec: &Plan, system: &SystemInfo) -> Option<PlantedBug> {
-    let defect = system.defects.iter().find(|known| Some(known.name) == spec.system.defect.as_deref())?;
+pub fn planted_bug(plan: &Plan, system: &SystemInfo) -> Option<PlantedBug> {
+    let defect = system.defects.iter().find(|known| Some(known.name) == plan.system.defect.as_deref())?;
     Some(PlantedBug { wrong: defect.wrong.to_owned(), source: defect.source.to_owned() })
 }
 

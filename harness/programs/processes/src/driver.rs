@@ -116,7 +116,7 @@ pub trait Nodes {
 }
 
 pub struct Driver<'a> {
-    pub spec: &'a Plan,
+    pub plan: &'a Plan,
     pub recorder: &'a Recorder,
     pub nodes: &'a dyn Nodes,
     pub clients: &'a Arc<dyn Clients>,
@@ -179,8 +179,8 @@ impl Driver<'_> {
 
         self.recorder.begin();
         self.recorder.clients.enter(Phase::Faults);
-        if self.spec.timeline().is_none() {
-            sleep(Duration::from_millis(self.spec.stop_ms)).await;
+        if self.plan.timeline().is_none() {
+            sleep(Duration::from_millis(self.plan.stop_ms)).await;
         }
         until(|| !self.recorder.nemesis.borrow().needs_more_time()).await;
 
@@ -193,7 +193,7 @@ impl Driver<'_> {
     async fn await_setup(&self) -> Result<(), Error> {
         let shared = &self.recorder.clients;
         let finished =
-            timeout(Duration::from_millis(self.spec.recovery_ms), until(|| shared.all_finished(Phase::Setup)));
+            timeout(Duration::from_millis(self.plan.recovery_ms), until(|| shared.all_finished(Phase::Setup)));
         finished.await.map_err(|_| {
             let error = shared.last_error.take().unwrap_or_default();
             let problem =
@@ -205,17 +205,17 @@ impl Driver<'_> {
     /// Clients beyond those of the plan take part only in the ending.
     fn tasks(&self) -> Result<Vec<Task>, Error> {
         let supports = self.recorder.supports.get().copied().unwrap_or_default();
-        if self.spec.workload.values.most_bytes.is_some() && !supports.text {
+        if self.plan.workload.values.most_bytes.is_some() && !supports.text {
             let problem = "the plan has large values, but the client's `init_ok` does not list \"text\" in `supports`";
             return Err(Error::Program(problem.to_owned()));
         }
 
-        if has_deletes(self.spec) && !supports.delete {
+        if has_deletes(self.plan) && !supports.delete {
             let problem = "the plan has deletes, but the client's `init_ok` does not list \"delete\" in `supports`";
             return Err(Error::Program(problem.to_owned()));
         }
 
-        let mut steps = self.clients.steps(&self.spec.edited(|plan| supports.accept_offer(plan)))?;
+        let mut steps = self.clients.steps(&self.plan.edited(|plan| supports.accept_offer(plan)))?;
         steps.resize_with(self.recorder.clients.count() as usize, Vec::new);
 
         let nodes: Arc<[String]> = self.recorder.nodes.as_slice().into();

@@ -18,7 +18,7 @@ use shakedown_history::internal::quoted;
 use shakedown_results::RunRecord;
 use shakedown_results::record::exercise::Exercise;
 use shakedown_simulator::faults::Kind;
-use shakedown_simulator::plan::{Plan, PlanError, Runner, WorkloadPlan};
+use shakedown_simulator::plan::{Plan, PlanError, Waits, WorkloadPlan};
 use shakedown_simulator::run::ending::FinalState;
 use shakedown_simulator::run::judge::{judge_by, judged_claims};
 use shakedown_simulator::search::{Profile, Scenario};
@@ -129,10 +129,10 @@ impl Definition {
         SystemInfo { name: self.name.clone(), summary: self.summary.clone(), modes, defects: Vec::new() }
     }
 
-    fn terms(&self, spec: &Plan, mode: &ModeInfo, state: FinalState, has_faketime: bool) -> Terms {
+    fn terms(&self, plan: &Plan, mode: &ModeInfo, state: FinalState, has_faketime: bool) -> Terms {
         let recovery = if mode.claims.contains(&RECOVERS.into()) {
             Recovery::Claimed
-        } else if self.mode(&spec.system.mode).is_some_and(|mode| mode.may_block) {
+        } else if self.mode(&plan.system.mode).is_some_and(|mode| mode.may_block) {
             Recovery::NotExpected
         } else {
             Recovery::Expected
@@ -309,57 +309,58 @@ impl<W: Served> RealPair<W> {
 
     fn run_once(&self, mut plan: Plan, has_faketime: bool) -> Result<JudgedRun, PlanError> {
         plan.validate()?;
-        let mut spec = plan.clone();
+        let is_edited = plan.is_edited();
         let definition = &self
             .definition
-            .with_drawn(&spec.workload.values.variables)
+            .with_drawn(&plan.workload.values.variables)
             .map_err(|problem| self.definition.invalid(problem))?;
-        let time = time::of_plan(&spec);
-        let mode = spec.mode_in(&self.info, self.workload())?;
-        definition.check_template(&spec).map_err(|problem| definition.invalid(problem))?;
+        let time = time::of_plan(&plan);
+        let mode = plan.mode_in(&self.info, self.workload())?;
+        definition.check_template(&plan).map_err(|problem| definition.invalid(problem))?;
         let workload = self
             .workload
-            .in_mode(&spec.system.mode)
-            .with_tests(&Starts::of(definition, &spec).repeated())
-            .with_parameters(&spec.workload.parameters)
+            .in_mode(&plan.system.mode)
+            .with_tests(&Starts::of(definition, &plan).repeated())
+            .with_parameters(&plan.workload.parameters)
             .map_err(|problem| definition.invalid(problem))?;
         // Steps can't move to the thread of the run, so they are only checked here.
         let clients: Arc<dyn Clients> = Arc::new(workload.clone());
-        clients.steps(&spec)?;
+        clients.steps(&plan)?;
 
-        let further = FurtherLoad::of(&spec, &clients);
-        if let (Runner::RealTime { waits: Some(waits) }, None) = (&mut spec.runner, &further) {
+        let further = FurtherLoad::of(&plan, &clients);
+        let waits = plan.waits();
+        if further.is_none() {
             // The awaited write might never be invoked.
-            waits.serve_ms = 0;
+            plan.set_waits(waits.map(|waits| Waits { serve_ms: 0, ..waits }));
         }
 
-        let terms = definition.terms(&spec, mode, FinalState::of(mode, &workload), has_faketime);
-        let mut ran = cluster::execute(definition, &spec, &clients, further.clone(), &terms);
+        let terms = definition.terms(&plan, mode, FinalState::of(mode, &workload), has_faketime);
+        let mut ran = cluster::execute(definition, &plan, &clients, further.clone(), &terms);
         // The ending judges this claim, if it gets as far as the probes.
-        let have_tests_served = spec.workload.name == TESTS && ran.execution.judged_inside.contains(&TESTS_PASS.into());
+        let have_tests_served = plan.workload.name == TESTS && ran.execution.judged_inside.contains(&TESTS_PASS.into());
         if have_tests_served || read_rounds::before_probes(&ran.execution.history).is_some() {
             ran.execution.judged_inside.push(RECOVERS.into());
         }
+
+        // The plan gains what the run has decided, which is no edit.
+        plan.set_waits(waits);
         if let Some(further) = further {
-            further.record_in(&mut spec, &ran.execution.invoked_steps, time.steps_ahead());
-            let longer = Plan { clients: spec.clients.clone(), ..plan.clone() };
-            plan = if plan.is_edited() { longer } else { longer.sealed() };
-            // With the old hash, the run would be named as an edited one.
-            spec.hash.clone_from(&plan.hash);
+            further.record_in(&mut plan, &ran.execution.invoked_steps, time.steps_ahead());
         }
-        if let Some(supports) = ran.supports.filter(|_| spec.workload.values.offer.is_some()) {
-            supports.accept_offer(&mut spec);
-            plan = if plan.is_edited() { spec.clone() } else { spec.clone().sealed() };
-            spec.hash.clone_from(&plan.hash);
+        if let Some(supports) = ran.supports.filter(|_| plan.workload.values.offer.is_some()) {
+            supports.accept_offer(&mut plan);
+        }
+        if !is_edited {
+            plan = plan.sealed();
         }
 
-        let mut record = judge(&spec, plan.content_hash(), mode, &workload, &mut ran);
-        time.count_probes(&mut record, &spec, &ran.execution.history);
+        let mut record = judge(&plan, plan.content_hash(), mode, &workload, &mut ran);
+        time.count_probes(&mut record, &plan, &ran.execution.history);
         Ok(conclude(plan, record, ran))
     }
 }
 
-fn judge(spec: &Plan, plan_hash: String, mode: &ModeInfo, workload: &impl Served, ran: &mut Ran) -> RunRecord {
+fn judge(plan: &Plan, plan_hash: String, mode: &ModeInfo, workload: &impl Served, ran: &mut Ran) -> RunRecord {
     let execution = &mut ran.execution;
     execution.figures.extend(workload.figures(&execution.history));
     if !ran.facts.is_aborted {
@@ -371,8 +372,8 @@ fn judge(spec: &Plan, plan_hash: String, mode: &ModeInfo, workload: &impl Served
     }
 
     // The check of the final state of `registers` needs values that differ, and all deletes write nil.
-    let checks = if has_deletes(spec) { Kv::default().checks() } else { checks(workload) };
-    let mut record = judge_by(spec, plan_hash, mode, &checks, execution);
+    let checks = if has_deletes(plan) { Kv::default().checks() } else { checks(workload) };
+    let mut record = judge_by(plan, plan_hash, mode, &checks, execution);
     // The cycles that a lost commit causes are only its symptoms.
     record.anomalies.sort_by_key(|anomaly| (!anomaly.claimed, anomaly.name != LOST_COMMIT));
 

@@ -37,8 +37,8 @@ pub fn choose(is_simulated: bool) -> &'static dyn Time {
     if is_simulated { &simulated::SimulatedTime } else { &real::RealTime }
 }
 
-pub fn of_plan(spec: &Plan) -> &'static dyn Time {
-    choose(spec.programs().is_some())
+pub fn of_plan(plan: &Plan) -> &'static dyn Time {
+    choose(plan.programs().is_some())
 }
 
 impl Definition {
@@ -48,8 +48,8 @@ impl Definition {
     }
 
     /// Makes the choice that a stored plan has made, whatever the file says.
-    pub(crate) fn take_time_of(&mut self, spec: &Plan) {
-        self.set_simulated(spec.programs().is_some());
+    pub(crate) fn take_time_of(&mut self, plan: &Plan) {
+        self.set_simulated(plan.programs().is_some());
     }
 }
 
@@ -100,7 +100,7 @@ pub trait Time: Sync {
     fn adopt_timetable(&self, plan: &mut Plan);
 
     /// The settings of a plan that only the other time uses.
-    fn unused_settings(&self, spec: &Plan) -> Vec<&'static str>;
+    fn unused_settings(&self, plan: &Plan) -> Vec<&'static str>;
 
     // Hosts
 
@@ -141,7 +141,7 @@ pub trait Time: Sync {
     fn has_data_to_lose(&self, is_server_running: bool) -> bool;
 
     /// The time for which a disk hangs before its power fails.
-    fn hang_before_power_loss(&self, spec: &Plan) -> Option<Duration>;
+    fn hang_before_power_loss(&self, plan: &Plan) -> Option<Duration>;
 
     /// Advice for a server that has exited with these lines, if the way in which syncs are intercepted may be the cause.
     fn blame_sync_filter(&self, last_lines: &str) -> Option<&'static str>;
@@ -155,7 +155,7 @@ pub trait Time: Sync {
     fn lossy_ms(&self, healed_ms: u64, lost: u64) -> u64;
 
     /// See [`Ending::is_wary`](shakedown_simulator::run::ending::Ending::is_wary).
-    fn is_wary_of_final_reads(&self, spec: &Plan) -> bool;
+    fn is_wary_of_final_reads(&self, plan: &Plan) -> bool;
 
     // Notes
 
@@ -171,20 +171,20 @@ pub trait Time: Sync {
 
     // Verdicts
 
-    /// Runs the plan of a system file, and any other plans that its verdict needs. `spec` is the decoded plan.
+    /// Runs the plan of a system file, and any other plans that its verdict needs. `plan` is the decoded plan.
     fn run(&self, plan: Plan, run_once: RunOnce<'_>) -> Result<JudgedRun, PlanError>;
 
     /// The number of steps beyond its last invoked one that each client needs in the plan of a prolonged run.
     fn steps_ahead(&self) -> usize;
 
     /// Records the liveness checks that the reduced failure of a system file needs.
-    fn count_probes(&self, record: &mut RunRecord, spec: &Plan, history: &History);
+    fn count_probes(&self, record: &mut RunRecord, plan: &Plan, history: &History);
 
     /// Withdraws the failures that the early end of a run explains.
     fn excuse_early_end(&self, record: &mut RunRecord, ran: &Ran);
 
     /// Adds what was observed below the programs to the record and to the traffic.
-    fn add_observations(&self, record: &mut RunRecord, spec: &Plan, ran: &mut Ran);
+    fn add_observations(&self, record: &mut RunRecord, plan: &Plan, ran: &mut Ran);
 
     /// True if a diagram that has no room for all requests shows those of this operation.
     fn shows_requests_of(&self, operation: u64, proof: &[u64]) -> bool;

@@ -71,20 +71,20 @@ pub struct Observations {
 }
 
 impl Observations {
-    pub fn add_to(mut self, traffic: &mut Traffic, spec: &Plan, secrets: &Secrets) {
+    pub fn add_to(mut self, traffic: &mut Traffic, plan: &Plan, secrets: &Secrets) {
         secrets.mask_bytes(self.wiretap.contents_mut());
-        traffic.messages = wiretap::messages(&self.wiretap, &spec.nodes);
+        traffic.messages = wiretap::messages(&self.wiretap, &plan.nodes);
         for label in traffic.messages.iter_mut().map(|message| &mut message.label) {
             [&mut label.kind, &mut label.detail, &mut label.whole]
                 .into_iter()
                 .for_each(|text| secrets.mask_decoded(text));
         }
 
-        if self.files.is_empty() && spec.faults.iter().all(|fault| fault.kind().group() != Group::Disk) {
+        if self.files.is_empty() && plan.faults.iter().all(|fault| fault.kind().group() != Group::Disk) {
             return;
         }
 
-        wiretap::add_disks(&self.wiretap, traffic, &spec.nodes);
+        wiretap::add_disks(&self.wiretap, traffic, &plan.nodes);
         // The disks know less about each change, and have another order.
         traffic.files.retain(|change| change.is_loss || self.files.is_empty());
         traffic.files.iter_mut().for_each(|change| change.order = 0);

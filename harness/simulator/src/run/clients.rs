@@ -136,15 +136,15 @@ impl Shared {
         }
     }
 
-    pub(crate) fn of_simulation(spec: &Plan, holds: Holds) -> Shared {
-        let shared = Shared::new(spec.clients.len() as u32, spec.stop_ms).with_open_load(spec.deployment.open_load);
-        let repeatable = match &spec.ending.repeats[..] {
+    pub(crate) fn of_simulation(plan: &Plan, holds: Holds) -> Shared {
+        let shared = Shared::new(plan.clients.len() as u32, plan.stop_ms).with_open_load(plan.deployment.open_load);
+        let repeatable = match &plan.ending.repeats[..] {
             [] => Repeatable::None,
             functions => Repeatable::Duplicates(functions.to_vec()),
         };
-        let shared = Shared { holds, probes: spec.probes(), ..shared }.with_repeats(repeatable);
-        let not_before_ms = spec.harsh().map(|harsh| harsh.not_before_ms.clone()).unwrap_or_default();
-        Shared { not_before_ms, skips_idle_time: spec.machines().is_some(), ..shared }
+        let shared = Shared { holds, probes: plan.probes(), ..shared }.with_repeats(repeatable);
+        let not_before_ms = plan.harsh().map(|harsh| harsh.not_before_ms.clone()).unwrap_or_default();
+        Shared { not_before_ms, skips_idle_time: plan.machines().is_some(), ..shared }
     }
 
     pub fn with_open_load(self, has_open_load: bool) -> Shared {
@@ -251,8 +251,8 @@ pub struct Step {
 }
 
 /// The steps of each client of a plan.
-pub fn steps_of<W: Workload>(spec: &Plan) -> Result<Vec<Vec<Step>>, PlanError> {
-    let clients = spec.operations_of::<W::Planned>()?.into_iter().zip(&spec.clients).map(|(operations, client)| {
+pub fn steps_of<W: Workload>(plan: &Plan) -> Result<Vec<Vec<Step>>, PlanError> {
+    let clients = plan.operations_of::<W::Planned>()?.into_iter().zip(&plan.clients).map(|(operations, client)| {
         let steps = operations.into_iter().zip(&client.operations).map(|((after_ms, operation), step)| Step {
             after_ms,
             at: step.node().map(str::to_owned),

@@ -53,7 +53,7 @@ const PRECURSORS: [&str; 9] = [
 
 /// Judges the execution of a plan. Its callers know the [`Plan::content_hash`] already.
 pub fn judge<W: Workload>(
-    spec: &Plan,
+    plan: &Plan,
     plan_hash: String,
     mode: &ModeInfo,
     workload: &W,
@@ -66,13 +66,13 @@ pub fn judge<W: Workload>(
     let mut checks = checks_of(mode, workload);
     checks.extend(workload.checks_on_request().into_iter().filter(is_requested));
 
-    let judged = Judgement::of_claims(spec, mode, &checks, execution);
-    record(spec, plan_hash, mode, judged, &figures, execution)
+    let judged = Judgement::of_claims(plan, mode, &checks, execution);
+    record(plan, plan_hash, mode, judged, &figures, execution)
 }
 
 /// Like [`judge`], for checks that belong to no [`Workload`].
-pub fn judge_by(spec: &Plan, plan_hash: String, mode: &ModeInfo, checks: &[Check], execution: &Execution) -> RunRecord {
-    record(spec, plan_hash, mode, Judgement::of(checks, execution, &BUDGET), &[], execution)
+pub fn judge_by(plan: &Plan, plan_hash: String, mode: &ModeInfo, checks: &[Check], execution: &Execution) -> RunRecord {
+    record(plan, plan_hash, mode, Judgement::of(checks, execution, &BUDGET), &[], execution)
 }
 
 pub(crate) fn checks_of<W: Workload>(mode: &ModeInfo, workload: &W) -> Vec<Check> {
@@ -81,7 +81,7 @@ pub(crate) fn checks_of<W: Workload>(mode: &ModeInfo, workload: &W) -> Vec<Check
 
 /// Builds the record of a run, independently of the workload's type.
 fn record(
-    spec: &Plan,
+    plan: &Plan,
     plan_hash: String,
     mode: &ModeInfo,
     mut judged: Judgement,
@@ -98,27 +98,27 @@ fn record(
     let stays_overloaded = anomalies.iter().any(|anomaly| anomaly.name == "metastable-failure");
     let reached = |mark: &str| (mark.to_owned(), execution.reach.get(mark).copied().unwrap_or(0));
     let figures = judged.figures.iter().chain(figures).chain(&execution.figures);
-    let worth = worth::measure(spec, mode, execution);
-    let run = spec.run_name(&plan_hash);
+    let worth = worth::measure(plan, mode, execution);
+    let run = plan.run_name(&plan_hash);
 
     let mut record = RunRecord {
         schema: RUN_SCHEMA.to_owned(),
         replay: ReplayCommand::new(run.as_ref()).to_string(),
         run,
-        system: spec.system.name.clone(),
-        mode: spec.system.mode.clone(),
-        workload: spec.workload.name.clone(),
-        seed: spec.seed,
-        defect: spec.system.defect.clone(),
+        system: plan.system.name.clone(),
+        mode: plan.system.mode.clone(),
+        workload: plan.workload.name.clone(),
+        seed: plan.seed,
+        defect: plan.system.defect.clone(),
         planted_bug: None,
         verdict,
         claims,
         fingerprint: judged.fingerprint.strongest().into_iter().map(|level| level.name().to_owned()).collect(),
         ruled_out_by: ruled_out_by(&judged.fingerprint, history),
-        mixed_versions: versions::mixture(&anomalies, execution, spec.own_nodes(&mode.stand_ins)),
+        mixed_versions: versions::mixture(&anomalies, execution, plan.own_nodes(&mode.stand_ins)),
         anomalies,
         operations: Outcomes { ok, fail, info },
-        faults: if spec.has_windows() { execution.faults.len() } else { spec.faults.len() },
+        faults: if plan.has_windows() { execution.faults.len() } else { plan.faults.len() },
         recovered: execution.phases.recovered.is_some() && !stays_overloaded,
         simulated_seconds: execution.phases.ended as f64 / 1e9,
         seconds: 0.0,
@@ -127,7 +127,7 @@ fn record(
         events_hash: format!("{:016x}", execution.hash),
         directory: None,
         undecided,
-        nodes: spec.nodes.clone(),
+        nodes: plan.nodes.clone(),
         roles: mode.roles.iter().map(|role| (*role).to_owned()).collect(),
         applied_faults: with_operations(&execution.faults, history),
         phases: execution.phases,
@@ -139,21 +139,21 @@ fn record(
         place: None,
         cause: None,
     };
-    for kind in excluded_faults(spec, mode, execution) {
+    for kind in excluded_faults(plan, mode, execution) {
         record.add_excluded_fault(kind.name());
     }
     record
 }
 
 /// The kinds of the faults that have begun, although the mode promises nothing under them.
-fn excluded_faults(spec: &Plan, mode: &ModeInfo, execution: &Execution) -> impl Iterator<Item = Kind> {
+fn excluded_faults(plan: &Plan, mode: &ModeInfo, execution: &Execution) -> impl Iterator<Item = Kind> {
     let is_excluded = |fault: &&Fault| match (&fault.fault, mode.drift_bound) {
         (FaultKind::ClockDrift(drift), Some(bound)) => drift.rate < 1.0 - bound || drift.rate > 1.0 + bound,
         (FaultKind::ClockFreeze(_), Some(_)) => true,
         _ => fault.kind().is_in(&mode.excludes),
     };
     let has_begun = |fault: &&Fault| execution.faults.iter().any(|it| it.id == fault.id && it.began.is_some());
-    spec.faults.iter().filter(is_excluded).filter(has_begun).map(Fault::kind)
+    plan.faults.iter().filter(is_excluded).filter(has_begun).map(Fault::kind)
 }
 
 /// All anomalies. Those that break a claim come first.
@@ -283,10 +283,10 @@ struct Judgement {
 impl Judgement {
     /// Spends little on the levels that a passing run does not claim, because their search can cost as much as forty
     /// runs. Real runs, comparisons and the plans of earlier releases, get the whole budget.
-    fn of_claims(spec: &Plan, mode: &ModeInfo, checks: &[Check], execution: &Execution) -> Judgement {
-        if !spec.ending.probes_first
-            && spec.system.file.is_none()
-            && !spec.deployment.open_load
+    fn of_claims(plan: &Plan, mode: &ModeInfo, checks: &[Check], execution: &Execution) -> Judgement {
+        if !plan.ending.probes_first
+            && plan.system.file.is_none()
+            && !plan.deployment.open_load
             && !mode.claims.is_empty()
         {
             let quick = Judgement::of(checks, execution, &QUICK_BUDGET);
@@ -296,7 +296,7 @@ impl Judgement {
         }
         let judged = Judgement::of(checks, execution, &BUDGET);
         let is_open = |claim: &Claim| matches!(judged.verdict(*claim, execution), Verdict::Unknown(_));
-        if spec.terms.is_some() && mode.claims.iter().any(is_open) {
+        if plan.terms.is_some() && mode.claims.iter().any(is_open) {
             return Judgement::of(checks, execution, &LOAD_BUDGET);
         }
         judged

@@ -88,7 +88,7 @@ pub struct Nemesis {
 }
 
 struct ActiveFault {
-    spec: Fault,
+    planned: Fault,
     /// The start time of the fault, once known.
     due: Option<u64>,
     /// The node on which the triggering event occurred.
@@ -112,13 +112,13 @@ struct ActiveFault {
 }
 
 impl ActiveFault {
-    fn waiting(spec: &Fault, cluster: &Cluster) -> ActiveFault {
+    fn waiting(planned: &Fault, cluster: &Cluster) -> ActiveFault {
         ActiveFault {
-            due: match spec.begins {
+            due: match planned.begins {
                 Moment::At { at_ms } => Some(at_ms),
                 Moment::On { .. } => None,
             },
-            spec: spec.clone(),
+            planned: planned.clone(),
             there: None,
             seen: 0,
             began: None,
@@ -127,7 +127,7 @@ impl ActiveFault {
             effect: None,
             held: Vec::new(),
             gave_up: Vec::new(),
-            description: spec.fault.describe(cluster),
+            description: planned.fault.describe(cluster),
             targets: Vec::new(),
             effects: BTreeMap::new(),
             disk_effects_on: BTreeSet::new(),
@@ -143,25 +143,25 @@ impl ActiveFault {
         match (self.began, self.ended) {
             (None, _) => self.due,
             (Some(began), None) if self.effect.as_ref().is_some_and(effects::is_periodic) => Some(began),
-            (Some(began), None) => Some(began + self.spec.lasts_ms),
+            (Some(began), None) => Some(began + self.planned.lasts_ms),
             (Some(_), Some(_)) => None,
         }
     }
 }
 
 impl Nemesis {
-    pub fn of(spec: &Plan) -> Nemesis {
-        let timetable = spec
+    pub fn of(plan: &Plan) -> Nemesis {
+        let timetable = plan
             .waits()
-            .map(|waits| Timetable::new(waits, spec.stop_ms, spec.recovery_ms).with_triggers(&spec.search.triggers));
-        let held = HeldMessages::new(&spec.search.releases, spec.deployment.timeout_factor);
-        let hits = Hits::new(&spec.nodes, &spec.search.hits);
-        let windows = spec.timeline().map(|timeline| Windows::new(timeline, spec.stop_ms));
+            .map(|waits| Timetable::new(waits, plan.stop_ms, plan.recovery_ms).with_triggers(&plan.search.triggers));
+        let held = HeldMessages::new(&plan.search.releases, plan.deployment.timeout_factor);
+        let hits = Hits::new(&plan.nodes, &plan.search.hits);
+        let windows = plan.timeline().map(|timeline| Windows::new(timeline, plan.stop_ms));
 
-        let plain = Nemesis::new(&spec.nodes, spec.clients_are_apart(), &spec.faults);
+        let plain = Nemesis::new(&plan.nodes, plan.clients_are_apart(), &plan.faults);
         Nemesis { timetable, windows, held, hits, ..plain }
-            .with_regional_clients(spec.deployment.regions.iter().map(Region::clients))
-            .with_timeout_factor(spec.deployment.timeout_factor)
+            .with_regional_clients(plan.deployment.regions.iter().map(Region::clients))
+            .with_timeout_factor(plan.deployment.timeout_factor)
     }
 
     pub(crate) fn new(nodes: &[String], clients_are_apart: bool, faults: &[Fault]) -> Nemesis {
@@ -245,7 +245,7 @@ impl Nemesis {
         let taken_role = if event == "role" { role } else { None };
         for at in [event].into_iter().chain(taken_role).filter_map(|name| self.triggered.get(name)).flatten() {
             let fault = &mut self.faults[*at];
-            let (Moment::On { node, nth, plus_ms, .. }, None) = (&fault.spec.begins, fault.due) else { continue };
+            let (Moment::On { node, nth, plus_ms, .. }, None) = (&fault.planned.begins, fault.due) else { continue };
             let name = self.cluster.nodes.get(host);
             if node.is_none() || node.as_ref() == name {
                 fault.seen += 1;
@@ -293,7 +293,7 @@ impl Nemesis {
             }
             let fault = &self.faults[at];
             let Some(began) = fault.began.filter(|_| fault.ended.is_none()) else { continue };
-            if began + fault.spec.lasts_ms <= now {
+            if began + fault.planned.lasts_ms <= now {
                 self.end(at, actions);
             } else if began < now {
                 // `begin` has already carried out the first period.
@@ -317,7 +317,7 @@ impl Nemesis {
 
     fn next_action_of(&self, fault: &ActiveFault) -> Option<u64> {
         match fault.began {
-            Some(began) if fault.is_steady_pause() => Some(began + fault.spec.lasts_ms),
+            Some(began) if fault.is_steady_pause() => Some(began + fault.planned.lasts_ms),
             None if fault.due? <= self.now && self.is_aimless(fault) => None,
             _ => fault.idle_until(),
         }
@@ -342,7 +342,7 @@ impl Nemesis {
             return actions;
         }
         for at in 0..self.faults.len() {
-            let Fault { begins, lasts_ms, .. } = &self.faults[at].spec;
+            let Fault { begins, lasts_ms, .. } = &self.faults[at].planned;
             let is_over = *lasts_ms == 0;
             if matches!(begins, Moment::On { plus_ms: 0, .. }) && self.is_due(at) {
                 self.begin(at, &mut actions);
@@ -361,7 +361,7 @@ impl Nemesis {
     }
 
     fn is_aimless(&self, fault: &ActiveFault) -> bool {
-        fault.spec.names().any(|name| !self.cluster.knows(name))
+        fault.planned.names().any(|name| !self.cluster.knows(name))
     }
 
     /// Heals the given nodes. Faults on the other nodes continue, and faults that have not started never do.
@@ -372,7 +372,7 @@ impl Nemesis {
         self.now = now;
         let mut actions = Vec::new();
         let mask: Vec<bool> = self.cluster.nodes.iter().map(|name| healed.contains(name)).collect();
-        let lasts = |fault: &ActiveFault| fault.began.is_some() && fault.spec.lasts_ms >= LASTING_MS;
+        let lasts = |fault: &ActiveFault| fault.began.is_some() && fault.planned.lasts_ms >= LASTING_MS;
         let mask = if self.faults.iter().any(lasts) { mask } else { vec![true; mask.len()] };
         let all = mask.iter().all(|healed| *healed);
         for at in 0..self.faults.len() {
@@ -446,7 +446,7 @@ impl Nemesis {
         let fault = &mut self.faults[at];
         if fault.ended.is_none() {
             fault.gave_up.push(node);
-        } else if !fault.spec.kind().has(Tag::Instant) {
+        } else if !fault.planned.kind().has(Tag::Instant) {
             self.restart_after(node, 0);
         }
         true
@@ -458,7 +458,7 @@ impl Nemesis {
         // A paused process sees the error only when it continues.
         let resumed = if is_disk_error { self.resumed[node] } else { 0 };
         let explains = |fault: &ActiveFault| {
-            let Effect::Disk { fault: what, .. } = fault.spec.fault.begin(&self.cluster) else { return false };
+            let Effect::Disk { fault: what, .. } = fault.planned.fault.begin(&self.cluster) else { return false };
             let until = fault.ended.map(|ended| ended.max(resumed) + AFTERMATH_MS * self.timeout_factor);
             fault.disk_effects_on.contains(&node)
                 && match what {
@@ -489,8 +489,8 @@ impl Nemesis {
         self.faults
             .iter()
             .map(|fault| FaultRecord {
-                id: fault.spec.id,
-                kind: fault.spec.kind().name().to_owned(),
+                id: fault.planned.id,
+                kind: fault.planned.kind().name().to_owned(),
                 description: fault.description.clone(),
                 targets: fault.targets.clone(),
                 began: nanoseconds(fault.began),
@@ -507,10 +507,10 @@ const AFTERMATH_MS: u64 = 1_000;
 
 /// Drawn plans number their faults in order, which saves a search for each message.
 fn with_id(faults: &mut [ActiveFault], id: u32) -> Option<&mut ActiveFault> {
-    if faults.get(id as usize).is_some_and(|fault| fault.spec.id == id) {
+    if faults.get(id as usize).is_some_and(|fault| fault.planned.id == id) {
         return faults.get_mut(id as usize);
     }
-    faults.iter_mut().find(|fault| fault.spec.id == id)
+    faults.iter_mut().find(|fault| fault.planned.id == id)
 }
 
 fn count(faults: &mut [ActiveFault], id: u32, effect: &str, times: u64) {

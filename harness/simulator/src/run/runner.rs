@@ -113,7 +113,7 @@ where
 /// Like [`run`], with options. The final reads are repeated until they satisfy `state`, or their
 /// time runs out.
 pub fn run_with<S, W>(
-    spec: &Plan,
+    plan: &Plan,
     workload: &W,
     state: FinalState,
     system: S,
@@ -125,8 +125,8 @@ where
     W: Workload,
     S::Client: Invoke<W>,
 {
-    let operations = steps_of::<W>(spec)?;
-    let holds = Holds::of::<W>(&spec.search)?;
+    let operations = steps_of::<W>(plan)?;
+    let holds = Holds::of::<W>(&plan.search)?;
 
     // The types of system and workload are erased here, so that the rest of the runner is compiled only once.
     let system = Rc::new(system);
@@ -134,24 +134,24 @@ where
     let cluster: Rc<dyn Cluster> = system;
 
     let has_setup = !workload.setup().is_empty();
-    let limits = PhaseLimits::of(spec, has_setup, state);
-    execute(spec, Load { operations, holds, begin: create_client }, limits, &cluster, supervisor, options)
+    let limits = PhaseLimits::of(plan, has_setup, state);
+    execute(plan, Load { operations, holds, begin: create_client }, limits, &cluster, supervisor, options)
 }
 
 /// Executes a plan, independently of the types of system and workload.
 fn execute(
-    spec: &Plan,
+    plan: &Plan,
     load: Load,
     limits: PhaseLimits,
     cluster: &Rc<dyn Cluster>,
     supervisor: &Supervisor,
     options: Options<'_>,
 ) -> Result<Execution, PlanError> {
-    let engine = EngineChoice::of(spec, cluster.shares_runtime())?;
-    start::check_faults(spec, cluster.as_ref())?;
+    let engine = EngineChoice::of(plan, cluster.shares_runtime())?;
+    start::check_faults(plan, cluster.as_ref())?;
 
     let planned_operations = load.operations.iter().map(Vec::len).sum();
-    let StartedRun { mut run, driver } = Run::start(spec, engine, load, cluster, supervisor, options);
+    let StartedRun { mut run, driver } = Run::start(plan, engine, load, cluster, supervisor, options);
     run.reserve_for(planned_operations);
     if let Some(depth) = options.depth {
         run.record_content(depth);

@@ -75,8 +75,8 @@ impl Servers {
     }
 
     /// A sentence for each server that differs from the one with which the plan was drawn.
-    pub fn differences(&self, spec: &Plan) -> Vec<String> {
-        spec.nodes.iter().filter_map(|name| difference(name, spec.system.servers.get(name), self.0.get(name))).collect()
+    pub fn differences(&self, plan: &Plan) -> Vec<String> {
+        plan.nodes.iter().filter_map(|name| difference(name, plan.system.servers.get(name), self.0.get(name))).collect()
     }
 
     /// Refuses the kinds of faults that a test names, if they would silently spare a server.
@@ -88,8 +88,8 @@ impl Servers {
     }
 
     /// Refuses a plan with a fault that its server can't have.
-    pub fn check_faults(&self, spec: &Plan) -> Result<(), PlanError> {
-        for (at, fault) in spec.faults.iter().enumerate() {
+    pub fn check_faults(&self, plan: &Plan) -> Result<(), PlanError> {
+        for (at, fault) in plan.faults.iter().enumerate() {
             if fault.kind().needs(Need::SimulatedDisk)
                 && let Some(server) = self.names().find(|server| may_hit(fault, server))
             {

@@ -265,16 +265,16 @@ pub(super) fn cut_after(mut plan: Plan, invocations: &[Vec<Invoked>], at_ms: u64
 }
 
 /// The nodes that no fault names and that the cluster can do without, the last one first.
-fn removable_nodes<'p>(spec: &'p Plan, stand_ins: &[String]) -> Vec<&'p String> {
+fn removable_nodes<'p>(plan: &'p Plan, stand_ins: &[String]) -> Vec<&'p String> {
     // Without a service that it depends on, or with half of its disks lost, the system fails for another reason.
-    let own_nodes = spec.own_nodes(stand_ins);
-    let damaging = spec.faults.iter().filter(|fault| fault.kind().has(Tag::Damages));
+    let own_nodes = plan.own_nodes(stand_ins);
+    let damaging = plan.faults.iter().filter(|fault| fault.kind().has(Tag::Damages));
     let damaged: BTreeSet<&String> = damaging.flat_map(Fault::names).collect();
-    if own_nodes.len() < 2 || 2 * damaged.len() >= spec.nodes.len() - 1 {
+    if own_nodes.len() < 2 || 2 * damaged.len() >= plan.nodes.len() - 1 {
         return Vec::new();
     }
 
-    own_nodes.iter().rev().filter(|node| !spec.faults.iter().any(|fault| mentions(fault, node))).collect()
+    own_nodes.iter().rev().filter(|node| !plan.faults.iter().any(|fault| mentions(fault, node))).collect()
 }
 
 fn mentions(fault: &Fault, node: &String) -> bool {

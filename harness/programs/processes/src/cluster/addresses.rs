@@ -19,19 +19,19 @@ pub fn isolated(position: usize, name: &str, below: &Path) -> Address {
     Address { name: name.to_owned(), host, ports: [7000, 7001, 7002], directory: below.join(name) }
 }
 
-pub fn simulated_addresses(spec: &Plan) -> Vec<Address> {
+pub fn simulated_addresses(plan: &Plan) -> Vec<Address> {
     let mut addresses = Vec::new();
-    for (at, name) in host_names(spec).iter().enumerate() {
+    for (at, name) in host_names(plan).iter().enumerate() {
         addresses.push(Address { host: ProgramHosts::address(at), ..isolated(at, name, simulation::directory()) });
     }
     addresses
 }
 
-pub fn simulated_circumstances(spec: &Plan) -> Circumstances {
+pub fn simulated_circumstances(plan: &Plan) -> Circumstances {
     // Nobody else can reach these hosts, and a random password would change the run.
     let password = "0123456789abcdef".repeat(2);
     let password_file = simulation::directory().join("password.txt");
-    let prefers_syncfs = spec.workload.values.prefers_syncfs;
+    let prefers_syncfs = plan.workload.values.prefers_syncfs;
     // Syncs cost no real time here, and a reduction must not change the servers' settings.
     Circumstances { password, password_file, has_sync_faults: true, prefers_syncfs, ..Circumstances::default() }
 }

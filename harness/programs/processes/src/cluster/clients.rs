@@ -80,21 +80,21 @@ pub struct ClientPool {
 impl ClientPool {
     pub fn new(
         recorder: &Rc<Recorder>,
-        spec: &Plan,
+        plan: &Plan,
         hosts: &[Rc<dyn Host>],
         programs: BTreeMap<usize, Program>,
         timeout: Duration,
         reconnects: bool,
     ) -> ClientPool {
-        let deployment = &spec.deployment;
+        let deployment = &plan.deployment;
         let serving: Vec<usize> = programs.keys().copied().collect();
         let in_turn = |client: usize| serving.iter().cycle().skip(client).take(serving.len()).copied().collect();
-        let policy = spec.terms.map(|terms| terms.policy);
+        let policy = plan.terms.map(|terms| terms.policy);
         let route = |client| {
-            let mut route: Vec<usize> = deployment.route(&spec.nodes, client as u32).unwrap_or_else(|| in_turn(client));
+            let mut route: Vec<usize> = deployment.route(&plan.nodes, client as u32).unwrap_or_else(|| in_turn(client));
             route.retain(|node| serving.contains(node));
             if policy.is_some_and(|policy| policy.next_node == NextNode::Random) && !route.is_empty() {
-                route[1..].sort_by_cached_key(|node| Seed(spec.seed).below(&format!("route/{client}/{node}")).0);
+                route[1..].sort_by_cached_key(|node| Seed(plan.seed).below(&format!("route/{client}/{node}")).0);
             }
             route
         };
@@ -106,17 +106,17 @@ impl ClientPool {
             programs,
             tester: None,
             timeout,
-            routes: RefCell::new((0..spec.clients.len()).map(route).collect()),
+            routes: RefCell::new((0..plan.clients.len()).map(route).collect()),
             fails_over: deployment.open_load,
             policy,
             idle: RefCell::default(),
             reconnects,
             restarts: RefCell::default(),
             open: Cell::new(0),
-            has_timeline: spec.timeline().is_some(),
-            texts: (spec.workload.name != OWN).then(|| Texts { most_bytes: spec.workload.values.size_limit() }),
+            has_timeline: plan.timeline().is_some(),
+            texts: (plan.workload.name != OWN).then(|| Texts { most_bytes: plan.workload.values.size_limit() }),
             backoff: Cell::default(),
-            longest_backoff: Duration::from_millis(spec.recovery_ms / 10),
+            longest_backoff: Duration::from_millis(plan.recovery_ms / 10),
         }
     }
 

@@ -53,8 +53,8 @@ struct KeptTestbed {
 }
 
 pub fn start_hosts(run: &ServerRun<'_>) -> Result<Hosts, Error> {
-    let ServerRun { definition, spec, recorder, .. } = *run;
-    let has_distances = spec.latency_ms[1] > 0 || !spec.deployment.rtt_ms.is_empty();
+    let ServerRun { definition, plan, recorder, .. } = *run;
+    let has_distances = plan.latency_ms[1] > 0 || !plan.deployment.rtt_ms.is_empty();
     if has_distances && let Some(reason) = missing_namespaces() {
         let need = "latencies and regions need namespaces".to_owned();
         return Err(MachineError::MissingFeature { need, reason }.into());
@@ -69,7 +69,7 @@ pub fn start_hosts(run: &ServerRun<'_>) -> Result<Hosts, Error> {
 
     let password_file = root.join("password.txt");
     let password = draw_password(&password_file, user)?;
-    let has_sync_faults = spec.has_fault_that_needs(Need::SyncFilter);
+    let has_sync_faults = plan.has_fault_that_needs(Need::SyncFilter);
     let circumstances = Circumstances {
         password,
         password_file,
@@ -79,7 +79,7 @@ pub fn start_hosts(run: &ServerRun<'_>) -> Result<Hosts, Error> {
         shared_with_nobody: user.map(|_| root.clone()),
     };
 
-    let names = host_names(spec);
+    let names = host_names(plan);
     let mut addresses: Vec<Address> = names.iter().enumerate().map(|(at, name)| isolated(at, name, &root)).collect();
     if !is_isolated {
         testbed.move_to_localhost(&mut addresses)?;
@@ -89,10 +89,10 @@ pub fn start_hosts(run: &ServerRun<'_>) -> Result<Hosts, Error> {
     let lines: String = addresses.iter().map(|Address { host, name, .. }| format!("{host} {name}\n")).collect();
     fs::write(&hosts_file, format!("127.0.0.1 localhost\n{lines}"))?;
 
-    let can_fill = spec.faults.iter().any(|fault| fault.kind() == Kind::DiskFull);
+    let can_fill = plan.faults.iter().any(|fault| fault.kind() == Kind::DiskFull);
     let mut all = Vec::new();
     for (at, Address { name, host: address, directory, .. }) in addresses.iter().cloned().enumerate() {
-        let is_node = at < spec.nodes.len();
+        let is_node = at < plan.nodes.len();
         let user = if is_node && definition.role_at(at).refuses_root { user } else { None };
         let copy = (is_node && has_sync_faults).then(|| directory.with_extension("copy"));
         for directory in copy.iter().chain([&directory]) {
@@ -107,7 +107,7 @@ pub fn start_hosts(run: &ServerRun<'_>) -> Result<Hosts, Error> {
     }
 
     if run.has_faketime {
-        for node in &addresses[..spec.nodes.len()] {
+        for node in &addresses[..plan.nodes.len()] {
             testbed.clocks.push(Clock::create(&node.directory.with_extension("clock"))?);
         }
     }
@@ -181,14 +181,14 @@ impl Testbed for KeptTestbed {
         self.recorder.block_on(main)
     }
 
-    fn prepare(&self, spec: &Plan, recipes: &mut [Recipe]) -> Result<(), Error> {
+    fn prepare(&self, plan: &Plan, recipes: &mut [Recipe]) -> Result<(), Error> {
         for (recipe, clock) in recipes.iter_mut().zip(&self.clocks) {
             let variables = clock.variables()?;
             recipe.servers.iter_mut().for_each(|server| server.env.extend(variables.clone()));
         }
 
         // The router has tasks of its own, so it can't start before the main one.
-        _ = self.router.set(Router::start(&self.recorder, spec, self.links.take())?);
+        _ = self.router.set(Router::start(&self.recorder, plan, self.links.take())?);
         Ok(())
     }
 

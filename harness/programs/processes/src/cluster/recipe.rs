@@ -105,8 +105,8 @@ pub fn check_fault(time: &dyn Time, kind: Kind) -> Result<(), Error> {
 }
 
 /// Checks that this machine can run a plan with these kinds of faults.
-pub fn check(definition: &Definition, spec: &Plan, kinds: &[Kind]) -> Result<(), Error> {
-    let time = time::of_plan(spec);
+pub fn check(definition: &Definition, plan: &Plan, kinds: &[Kind]) -> Result<(), Error> {
+    let time = time::of_plan(plan);
     if definition.needs_containers() && !time.has_containers() {
         return Err(
             Invalid("services and `volumes` exist only in simulated time: use `run --simulate`".to_owned()).into()
@@ -116,10 +116,10 @@ pub fn check(definition: &Definition, spec: &Plan, kinds: &[Kind]) -> Result<(),
     kinds.iter().try_for_each(|kind| time.check_fault(*kind))?;
     time.check_machine(kinds)?;
 
-    if let Some(name) = spec.nodes.iter().find(|name| name.starts_with('-')) {
+    if let Some(name) = plan.nodes.iter().find(|name| name.starts_with('-')) {
         return Err(Invalid(format!("a command would take the node {name} for an option")).into());
     }
-    for fault in &spec.faults {
+    for fault in &plan.faults {
         if let FaultKind::OwnCommand(planned) = &fault.fault
             && definition.commands.get(&planned.name).is_none_or(|known| known.stops() != planned.stops)
         {
@@ -128,10 +128,10 @@ pub fn check(definition: &Definition, spec: &Plan, kinds: &[Kind]) -> Result<(),
         }
     }
     let tests = Vec::from_iter(definition.tests.iter().map(|test| test.name.as_str()));
-    for start in spec.clients.iter().flat_map(|client| &client.operations).filter_map(Start::of) {
+    for start in plan.clients.iter().flat_map(|client| &client.operations).filter_map(Start::of) {
         definition::position("test", &start.test, &tests)?;
     }
-    Recipe::of_all(definition, &spec.system.mode, &nowhere(&spec.nodes), &Circumstances::default()).map(drop)
+    Recipe::of_all(definition, &plan.system.mode, &nowhere(&plan.nodes), &Circumstances::default()).map(drop)
 }
 
 /// A command with the client's environment, for a program that runs without a cluster.

@@ -37,13 +37,13 @@ type Packet = (usize, Vec<u8>);
 
 impl Router {
     /// Routes in tasks of its own, except that the caller must [`flush`](Router::flush) every millisecond.
-    pub fn start(recorder: &Rc<Recorder>, spec: &Plan, links: Vec<OwnedFd>) -> io::Result<Rc<Router>> {
+    pub fn start(recorder: &Rc<Recorder>, plan: &Plan, links: Vec<OwnedFd>) -> io::Result<Rc<Router>> {
         let register = |link: OwnedFd| {
             rustix::io::ioctl_fionbio(&link, true)?;
             Receiver::from_owned_fd_unchecked(link)
         };
         let (latencies, links) =
-            (latencies(spec, links.len()), links.into_iter().map(register).collect::<io::Result<_>>()?);
+            (latencies(plan, links.len()), links.into_iter().map(register).collect::<io::Result<_>>()?);
         let (arrivals, delayed) = Default::default();
         let router = Rc::new(Router { recorder: Rc::clone(recorder), links, latencies, arrivals, delayed });
         recorder.exchanges.set((!router.links.is_empty()).then(Exchanges::default));
@@ -124,13 +124,13 @@ fn has_data(packet: &[u8]) -> bool {
     packet[9] != TCP || segment.get(12).is_some_and(|offset| segment.len() > 4 * usize::from(offset >> 4))
 }
 
-fn latencies(spec: &Plan, hosts: usize) -> Vec<Vec<[u64; 2]>> {
-    let deployment = &spec.deployment;
-    let of_nodes = spec.nodes.iter().filter_map(|node| deployment.region_of(node));
+fn latencies(plan: &Plan, hosts: usize) -> Vec<Vec<[u64; 2]>> {
+    let deployment = &plan.deployment;
+    let of_nodes = plan.nodes.iter().filter_map(|node| deployment.region_of(node));
     let regions: Vec<usize> = of_nodes.chain(0..deployment.regions.len()).collect();
     let latency = |from: usize, to: usize| {
         let rtt = regions.get(from).zip(regions.get(to)).and_then(|(from, to)| deployment.rtt(*from, *to));
-        rtt.map_or(spec.latency_ms.map(|time| time * MILLISECOND), |rtt| [rtt * MILLISECOND / 2; 2])
+        rtt.map_or(plan.latency_ms.map(|time| time * MILLISECOND), |rtt| [rtt * MILLISECOND / 2; 2])
     };
     (0..hosts).map(|from| (0..hosts).map(|to| latency(from, to)).collect()).collect()
 }

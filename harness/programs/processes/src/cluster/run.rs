@@ -31,45 +31,45 @@ use crate::workloads::served::OWN;
 /// Runs a valid plan. If that is not possible, the run counts as aborted.
 pub fn execute(
     definition: &Definition,
-    spec: &Plan,
+    plan: &Plan,
     clients: &Arc<dyn Clients>,
     further: Option<FurtherLoad>,
     terms: &Terms,
 ) -> Ran {
     let stop = Stop::take_requested();
     on_own_thread(|| {
-        let mut shared = Shared::new(spec.clients.len() as u32, spec.stop_ms).with_open_load(spec.deployment.open_load);
-        if spec.workload.name == OWN {
+        let mut shared = Shared::new(plan.clients.len() as u32, plan.stop_ms).with_open_load(plan.deployment.open_load);
+        if plan.workload.name == OWN {
             // The protocol demands that this type changes nothing.
             shared = shared.with_repeats(Repeatable::Reads("read"));
-        } else if KEY_VALUE_WORKLOADS.contains(&spec.workload.name.as_str()) {
+        } else if KEY_VALUE_WORKLOADS.contains(&plan.workload.name.as_str()) {
             shared = shared.with_repeats(Repeatable::FailedWrites);
         }
-        if spec.timeline().is_some() {
+        if plan.timeline().is_some() {
             shared = shared.with_pace(Pace::Timeline);
         }
-        if spec.waits().is_some() {
+        if plan.waits().is_some() {
             shared = shared.with_further_steps(Box::new(move |client, done| {
                 further.as_ref().map(|load| load.after(client, done)).unwrap_or_default()
             }));
         }
 
-        let recorder = Rc::new(Recorder::new(spec, shared).with_secrets(&definition.secrets));
-        let driven = drive(definition, spec, clients, terms, &recorder, stop)
+        let recorder = Rc::new(Recorder::new(plan, shared).with_secrets(&definition.secrets));
+        let driven = drive(definition, plan, clients, terms, &recorder, stop)
             .inspect_err(|error| recorder.abort(error.to_string()));
 
         // The plans of a reduction have no windows, and come from a failure that has stood this trial.
-        if (spec.timeline().is_none() || spec.has_windows())
+        if (plan.timeline().is_none() || plan.has_windows())
             && recorder.findings.borrow().len() == 1
             && let Some(suspect) = recorder.suspect.take()
             && let Some(mistake) =
-                without_faults(definition, spec, async |servers| servers.find_mistake_in(suspect).await)
+                without_faults(definition, plan, async |servers| servers.find_mistake_in(suspect).await)
         {
             recorder.findings.take();
             recorder.abort(mistake);
         }
 
-        judge_rounds(definition, spec, &recorder);
+        judge_rounds(definition, plan, &recorder);
 
         let mut ran = recorder.finish();
         ran.facts.waited = recorder.nemesis.borrow().waited();
@@ -86,12 +86,12 @@ pub fn execute(
         ran.execution.figures.extend(counts.into_iter().filter(|(_, count)| *count > 0));
         // Other doubts would only be its symptoms.
         ran.doubt = if ran.is_cut_short { ran.doubt } else { too_calm(&recorder).or(ran.doubt) };
-        ran.doubt = ran.doubt.or_else(|| misaddressed(definition, spec));
-        ran.doubt = ran.doubt.or(discount(spec, &mut ran.execution.faults, recorder.spoiled.take()));
-        ran.doubt = ran.doubt.or_else(|| unreached_sites(spec, &ran.execution));
+        ran.doubt = ran.doubt.or_else(|| misaddressed(definition, plan));
+        ran.doubt = ran.doubt.or(discount(plan, &mut ran.execution.faults, recorder.spoiled.take()));
+        ran.doubt = ran.doubt.or_else(|| unreached_sites(plan, &ran.execution));
 
         let mut exercise = recorder.exercise.take();
-        if spec.has_windows() {
+        if plan.has_windows() {
             if ran.facts.waited.missed_service || recorder.has_lost_load.get() {
                 count_dropped(&ran.execution.faults, &mut exercise);
             }
@@ -99,11 +99,11 @@ pub fn execute(
         }
         ran.execution.figures.extend(exercise.figures().into_iter().map(|(name, count)| (interned(&name), count)));
 
-        let has_episodes = spec.has_windows() && !spec.faults.is_empty();
+        let has_episodes = plan.has_windows() && !plan.faults.is_empty();
         let downtimes = if has_episodes { Downtimes::throughout() } else { recorder.downtimes.take() };
-        ran.doubt = ran.doubt.or_else(|| doubts::first(&ran.execution, spec, &downtimes));
+        ran.doubt = ran.doubt.or_else(|| doubts::first(&ran.execution, plan, &downtimes));
 
-        let mut rigour = rigour::measure(spec, &ran.execution.faults);
+        let mut rigour = rigour::measure(plan, &ran.execution.faults);
         rigour.in_recovery = recorder.stops_in_recovery.get();
         rigour.switches = ran.execution.programs.switches.len() as u64;
         rigour.unswitched = recorder.unswitched.take();
@@ -113,13 +113,13 @@ pub fn execute(
 }
 
 /// Fails a run in which a server keeps exiting cleanly, unless it does the same without faults.
-fn judge_rounds(definition: &Definition, spec: &Plan, recorder: &Recorder) {
+fn judge_rounds(definition: &Definition, plan: &Plan, recorder: &Recorder) {
     let rounds = recorder.unproven_rounds.take();
     if rounds.is_empty() || recorder.has_failed() {
         return;
     }
 
-    match without_faults(definition, spec, async |servers| servers.refute_rounds(&rounds).await.ok()) {
+    match without_faults(definition, plan, async |servers| servers.refute_rounds(&rounds).await.ok()) {
         Some(None) => {}
         Some(Some((role, problem))) => {
             recorder.phases.borrow_mut().recovered = None;
@@ -133,25 +133,25 @@ fn judge_rounds(definition: &Definition, spec: &Plan, recorder: &Recorder) {
 }
 
 /// Tries whether the tests of a plan that has passed notice that all nodes have lost their data.
-pub fn erase_under_tests(definition: &Definition, spec: &Plan, passed: &Exercise) -> Erasure {
-    let erasure = without_faults(definition, spec, async |servers| servers.erase_under_tests(passed).await.ok());
+pub fn erase_under_tests(definition: &Definition, plan: &Plan, passed: &Exercise) -> Erasure {
+    let erasure = without_faults(definition, plan, async |servers| servers.erase_under_tests(passed).await.ok());
     erasure.unwrap_or(Erasure::Untried)
 }
 
 /// Gives a trial new servers. Returns `None` if it does not get to its end.
 fn without_faults<T: Send>(
     definition: &Definition,
-    spec: &Plan,
+    plan: &Plan,
     trial: impl AsyncFnOnce(&Servers<'_>) -> Option<T> + Send,
 ) -> Option<T> {
     let try_out = || -> Result<Option<T>, Error> {
-        let recorder = &Rc::new(Recorder::new(spec, Shared::new(0, 0)).with_secrets(&definition.secrets));
-        let evidence = Evidence::new(definition, &spec.name)?;
+        let recorder = &Rc::new(Recorder::new(plan, Shared::new(0, 0)).with_secrets(&definition.secrets));
+        let evidence = Evidence::new(definition, &plan.name)?;
         let hosts =
-            recorder.time.start_hosts(ServerRun { definition, spec, recorder, has_faketime: false, stop: None })?;
+            recorder.time.start_hosts(ServerRun { definition, plan, recorder, has_faketime: false, stop: None })?;
 
         let main = async {
-            let servers = Servers::new(definition, spec, recorder, &hosts, &evidence)?;
+            let servers = Servers::new(definition, plan, recorder, &hosts, &evidence)?;
             tokio::select! {
                 biased;
                 () = recorder.tick_until_aborted(drop, || {}) => Ok(None),
@@ -191,16 +191,16 @@ fn drop_left_out(faults: &mut Vec<FaultRecord>) {
 }
 
 /// The instructions that a plan lists may have moved in another build of the program.
-fn unreached_sites(spec: &Plan, execution: &Execution) -> Option<String> {
-    let first = spec.programs()?.switches.as_ref()?.sites.as_ref()?.first()?;
+fn unreached_sites(plan: &Plan, execution: &Execution) -> Option<String> {
+    let first = plan.programs()?.switches.as_ref()?.sites.as_ref()?.first()?;
     let reason = format!("no thread was parked at the instructions of the plan, such as {}", visible(first));
     execution.programs.switches.is_empty().then_some(reason)
 }
 
 /// An operation can reach only a node that has clients. Any other one goes to the node of its own client.
-fn misaddressed(definition: &Definition, spec: &Plan) -> Option<String> {
-    let serving = &spec.nodes[definition.serving_role().among(spec.nodes.len())];
-    let mut named = spec.clients.iter().flat_map(|client| &client.operations).filter_map(Step::node);
+fn misaddressed(definition: &Definition, plan: &Plan) -> Option<String> {
+    let serving = &plan.nodes[definition.serving_role().among(plan.nodes.len())];
+    let mut named = plan.clients.iter().flat_map(|client| &client.operations).filter_map(Step::node);
 
     let node = named.find(|node| serving.iter().all(|other| other != node))?;
     Some(format!(
@@ -212,15 +212,15 @@ fn misaddressed(definition: &Definition, spec: &Plan) -> Option<String> {
 
 /// Clears the effects of spoiled faults. Returns a reason if a power loss that the user has asked for was spoiled, or each use
 /// of a command: a cluster may refuse a command now and then.
-fn discount(spec: &Plan, faults: &mut [FaultRecord], mut spoiled: BTreeMap<u32, Option<String>>) -> Option<String> {
+fn discount(plan: &Plan, faults: &mut [FaultRecord], mut spoiled: BTreeMap<u32, Option<String>>) -> Option<String> {
     faults.iter_mut().filter(|fault| spoiled.contains_key(&fault.id)).for_each(|fault| fault.effects.clear());
 
     let command =
-        |at: usize| if let FaultKind::OwnCommand(own) = &spec.faults[at].fault { Some(&own.name) } else { None };
+        |at: usize| if let FaultKind::OwnCommand(own) = &plan.faults[at].fault { Some(&own.name) } else { None };
     let working: Vec<&String> = (0..faults.len()).filter(|at| faults[*at].took_effect()).filter_map(command).collect();
     let is_demanded = |at: &usize| match command(*at) {
         Some(name) => !working.contains(&name),
-        None => !spec.spares_unsynced(),
+        None => !plan.spares_unsynced(),
     };
     let mut others = (0..faults.len()).filter(is_demanded);
     others.find_map(|at| spoiled.remove(&faults[at].id).flatten())
@@ -233,24 +233,24 @@ struct Driven {
 
 fn drive(
     definition: &Definition,
-    spec: &Plan,
+    plan: &Plan,
     clients: &Arc<dyn Clients>,
     terms: &Terms,
     recorder: &Rc<Recorder>,
     stop: Option<Stop>,
 ) -> Result<Driven, Error> {
-    recipe::check(definition, spec, &spec.faults.iter().map(|fault| fault.kind()).collect::<Vec<_>>())?;
-    let evidence = Evidence::new(definition, &spec.name)?;
-    let run = ServerRun { definition, spec, recorder, has_faketime: terms.has_faketime, stop };
+    recipe::check(definition, plan, &plan.faults.iter().map(|fault| fault.kind()).collect::<Vec<_>>())?;
+    let evidence = Evidence::new(definition, &plan.name)?;
+    let run = ServerRun { definition, plan, recorder, has_faketime: terms.has_faketime, stop };
     let hosts = recorder.time.start_hosts(run)?;
 
     let main = async {
-        let servers = Servers::new(definition, spec, recorder, &hosts, &evidence)?;
-        if let Err(error) = (Driver { spec, recorder, nodes: &servers, clients, terms }).run().await {
+        let servers = Servers::new(definition, plan, recorder, &hosts, &evidence)?;
+        if let Err(error) = (Driver { plan, recorder, nodes: &servers, clients, terms }).run().await {
             recorder.abort(error.to_string());
         }
         if !definition.keep_folders.is_empty() {
-            hosts.testbed.keep_folders(&spec.name, Box::pin(servers.shut_down())).await?;
+            hosts.testbed.keep_folders(&plan.name, Box::pin(servers.shut_down())).await?;
         }
         if definition.keep_data && !hosts.testbed.has_failed() {
             servers.keep_data().await?;

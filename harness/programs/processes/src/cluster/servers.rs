@@ -38,7 +38,7 @@ const SHUTDOWN_LIMIT: Duration = Duration::from_secs(5);
 
 pub struct Servers<'a> {
     definition: &'a Definition,
-    spec: &'a Plan,
+    plan: &'a Plan,
     recorder: &'a Rc<Recorder>,
     evidence: &'a Evidence,
     nodes: Vec<Rc<Node>>,
@@ -55,34 +55,34 @@ pub struct Servers<'a> {
 impl<'a> Servers<'a> {
     pub fn new(
         definition: &'a Definition,
-        spec: &'a Plan,
+        plan: &'a Plan,
         recorder: &'a Rc<Recorder>,
         hosts: &'a Hosts,
         evidence: &'a Evidence,
     ) -> Result<Servers<'a>, Error> {
-        let count = spec.nodes.len();
-        let compared = spec.terms.map(|terms| definition.detecting_after(terms.policy.detect_ms));
+        let count = plan.nodes.len();
+        let compared = plan.terms.map(|terms| definition.detecting_after(terms.policy.detect_ms));
         let mut recipes = Recipe::of_all(
             compared.as_ref().unwrap_or(definition),
-            &spec.system.mode,
+            &plan.system.mode,
             &hosts.addresses[..count],
             &hosts.circumstances,
         )?;
-        hosts.testbed.prepare(spec, &mut recipes)?;
+        hosts.testbed.prepare(plan, &mut recipes)?;
 
         let programs =
             recipes.iter().enumerate().filter_map(|(at, recipe)| Some((at, recipe.client.clone()?))).collect();
         // A transaction on a new connection takes many round trips.
-        let rtt_ms = spec.deployment.rtt_ms.iter().map(|(.., rtt)| *rtt).max().unwrap_or(0);
+        let rtt_ms = plan.deployment.rtt_ms.iter().map(|(.., rtt)| *rtt).max().unwrap_or(0);
         let timeout = Duration::from_millis(
-            spec.terms.map_or(definition.client.timeout_ms + 10 * rtt_ms, |terms| terms.policy.timeout_ms),
+            plan.terms.map_or(definition.client.timeout_ms + 10 * rtt_ms, |terms| terms.policy.timeout_ms),
         );
         let mut pool =
-            ClientPool::new(recorder, spec, &hosts.all[count..], programs, timeout, definition.client.reconnects);
+            ClientPool::new(recorder, plan, &hosts.all[count..], programs, timeout, definition.client.reconnects);
 
         let mut nodes = Vec::new();
         for (at, recipe) in recipes.into_iter().enumerate() {
-            let log = evidence.add_node(&spec.nodes[at], &recipe)?;
+            let log = evidence.add_node(&plan.nodes[at], &recipe)?;
             nodes.push(Node::new(
                 at,
                 Rc::clone(&hosts.all[at]),
@@ -97,7 +97,7 @@ impl<'a> Servers<'a> {
             let log = evidence.log("tests.output")?;
             pool.tester = Some(Tester::new(
                 definition,
-                spec,
+                plan,
                 recorder,
                 &nodes,
                 &hosts.all[count..],
@@ -112,7 +112,7 @@ impl<'a> Servers<'a> {
 
         Ok(Servers {
             definition,
-            spec,
+            plan,
             recorder,
             evidence,
             unready: Cell::new(None),
@@ -222,7 +222,7 @@ impl<'a> Servers<'a> {
 
         // A power loss that takes the prepared tables hides all other losses, so some seeds have an older installation.
         let is_prepared = |node: &Rc<Node>| !node.recipe.prepare.is_empty() || node.recipe.migrate.is_some();
-        if self.spec.seed.is_multiple_of(2) && self.nodes.iter().any(is_prepared) {
+        if self.plan.seed.is_multiple_of(2) && self.nodes.iter().any(is_prepared) {
             try_join_all(self.nodes.iter().map(|node| node.host.ask(&Order::Settle))).await?;
         }
 
@@ -284,8 +284,8 @@ impl<'a> Servers<'a> {
         self.pool.prepare(0).await?;
 
         let mut others = JoinSet::new();
-        let is_idle = |client: usize| self.spec.timeline().is_some() && self.spec.clients[client].operations.is_empty();
-        for client in (1..self.spec.clients.len()).filter(|client| !is_idle(*client)) {
+        let is_idle = |client: usize| self.plan.timeline().is_some() && self.plan.clients[client].operations.is_empty();
+        for client in (1..self.plan.clients.len()).filter(|client| !is_idle(*client)) {
             let pool = Rc::clone(&self.pool);
             others.spawn_local(async move { pool.prepare(client as u32).await });
         }
@@ -294,7 +294,7 @@ impl<'a> Servers<'a> {
 
     /// Begins or ends a fault on one host, for the kinds whose work depends on their parameters.
     fn inject(&self, host: usize, fault: u32, begins: bool) {
-        let planned = self.spec.faults.iter().find(|planned| planned.id == fault).expect("the plan has the fault");
+        let planned = self.plan.faults.iter().find(|planned| planned.id == fault).expect("the plan has the fault");
         let seed = planned.seed;
         let harmless = SyncFault { delay_ms: 0, failure: 0.0, seed };
 
@@ -377,7 +377,7 @@ impl Nodes for Servers<'_> {
             let serving = self.nodes.iter().filter(|node| node.recipe.serves);
             let aftermath = Aftermath {
                 recovery,
-                quiet: Duration::from_millis(self.spec.quiet_ms),
+                quiet: Duration::from_millis(self.plan.quiet_ms),
                 nodes: serving.enumerate().filter(|(_, node)| !node.has_refused()).map(|(at, _)| at).collect(),
                 excuse: self.excuse_for_outage().or_else(|| self.suspect_gap()),
             };
@@ -412,8 +412,8 @@ impl Nodes for Servers<'_> {
 
     /// Each process of the client program belongs to one node. Under an open load, clients change their node.
     fn beyond_session_of(&self, client: u32) -> Vec<String> {
-        let mut nodes = self.spec.nodes.clone();
-        if !self.spec.deployment.open_load && !self.definition.has_only_tests() {
+        let mut nodes = self.plan.nodes.clone();
+        if !self.plan.deployment.open_load && !self.definition.has_only_tests() {
             nodes.remove(self.pool.home(client));
         }
         nodes
@@ -470,6 +470,6 @@ impl Nodes for Servers<'_> {
     }
 
     fn settle(&self, _: Instant) -> Local<'_, ()> {
-        Box::pin(sleep(Duration::from_millis(self.spec.quiet_ms)))
+        Box::pin(sleep(Duration::from_millis(self.plan.quiet_ms)))
     }
 }

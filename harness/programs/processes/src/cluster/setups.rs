@@ -66,10 +66,10 @@ fn run_alone(
     nodes: &[String],
     surroundings: Surroundings,
 ) -> Result<(Vec<u8>, Layer), Error> {
-    let spec = Plan { runner: Runner::Programs(SimulatedPrograms::default()), ..Plan::new(0, nodes.to_vec()) };
-    let recorder = Rc::new(Recorder::new(&spec, Shared::new(0, 0)));
-    let simulation = Simulation::start(&spec, &recorder, surroundings)?;
-    let hosts = Hosts::simulated(&spec, &simulation)?;
+    let plan = Plan { runner: Runner::Programs(SimulatedPrograms::default()), ..Plan::new(0, nodes.to_vec()) };
+    let recorder = Rc::new(Recorder::new(&plan, Shared::new(0, 0)));
+    let simulation = Simulation::start(&plan, &recorder, surroundings)?;
+    let hosts = Hosts::simulated(&plan, &simulation)?;
 
     let packed = hosts.testbed.block_on(async { timeout(LIMIT, run_and_pack(setup, &hosts.all[node])).await })?;
     let archive = packed.map_err(|_| Error::Program("the setup waits for other nodes".to_owned()))??;

@@ -69,8 +69,8 @@ pub fn directory() -> &'static Path {
     Path::new(shakedown_supervisor::DIRECTORY)
 }
 
-fn hosts_of(spec: &Plan) -> Vec<names::Entry> {
-    host_names(spec).iter().map(|name| name.to_string()).zip((0..).map(ProgramHosts::address)).collect()
+fn hosts_of(plan: &Plan) -> Vec<names::Entry> {
+    host_names(plan).iter().map(|name| name.to_string()).zip((0..).map(ProgramHosts::address)).collect()
 }
 
 pub struct Simulation {
@@ -127,22 +127,22 @@ impl Wake for Signal {
 }
 
 impl Simulation {
-    pub fn start(spec: &Plan, recorder: &Rc<Recorder>, surroundings: Surroundings) -> Result<Rc<Simulation>, Error> {
+    pub fn start(plan: &Plan, recorder: &Rc<Recorder>, surroundings: Surroundings) -> Result<Rc<Simulation>, Error> {
         check()?;
         let Surroundings { project, containers, shared, real, kept, layer, files_of_setups, earliest_date, stop } =
             surroundings;
-        let programs = spec.programs().expect("the plan asks for the simulation");
+        let programs = plan.programs().expect("the plan asks for the simulation");
 
         let setup = Setup {
-            seed: spec.seed,
-            hosts: hosts_of(spec),
+            seed: plan.seed,
+            hosts: hosts_of(plan),
             overlays: [&shared[..], &containers.bound].concat(),
-            mirrors_files: spec.faults.iter().any(|fault| fault.kind() == Kind::PowerLoss),
+            mirrors_files: plan.faults.iter().any(|fault| fault.kind() == Kind::PowerLoss),
         };
-        let cpus = vec![programs.cpus.unwrap_or(1).into(); spec.nodes.len()];
+        let cpus = vec![programs.cpus.unwrap_or(1).into(); plan.nodes.len()];
         let switches = programs.switches.clone().map(|SwitchSpec { longest_ms, sites, mappings }| Switches {
-            seed: ProgramHosts::seed_of_switches(spec),
-            hosts: spec.nodes.len(),
+            seed: ProgramHosts::seed_of_switches(plan),
+            hosts: plan.nodes.len(),
             longest_ms: longest_ms.into(),
             sites,
             mappings,
@@ -156,7 +156,7 @@ impl Simulation {
             real,
             kept,
             switches,
-            notes_files: !spec.has_windows(),
+            notes_files: !plan.has_windows(),
             stop_at: if let Some(Stop { at: StopAt::Position(position), .. }) = stop { Some(position) } else { None },
         };
         let mut supervisor = Supervisor::start_with(&setup, &machines)?;
@@ -165,7 +165,7 @@ impl Simulation {
 
         let docker = containers.published.as_ref().map(|_| DockerShim::install(&mut supervisor)).transpose()?;
 
-        let mut hosts = ProgramHosts::new(spec);
+        let mut hosts = ProgramHosts::new(plan);
         if let Some(published) = &containers.published {
             hosts.publish(published.clone().into_iter());
 
@@ -178,7 +178,7 @@ impl Simulation {
         Ok(Rc::new(Simulation {
             recorder: Rc::clone(recorder),
             supervisor: RefCell::new(supervisor),
-            disks: RefCell::new(Disks::new(&spec.nodes, &hosts.disks)),
+            disks: RefCell::new(Disks::new(&plan.nodes, &hosts.disks)),
             hosts: RefCell::new(hosts),
             slots: setup.hosts.into_iter().map(|(name, _)| Slot { name, ..Slot::default() }).collect(),
             pipes: RefCell::default(),
@@ -189,7 +189,7 @@ impl Simulation {
             containers,
             files_of_setups,
             stop,
-            gives_up_after: spec.timeline().and_then(|timeline| timeline.gives_up_after),
+            gives_up_after: plan.timeline().and_then(|timeline| timeline.gives_up_after),
             moved_date,
             has_failed: Cell::new(false),
             has_reached_limit: Cell::new(false),

@@ -24,7 +24,7 @@ use crate::verdict::Ran;
 /// A run of a system file that needs its [`Hosts`].
 pub struct ServerRun<'a> {
     pub definition: &'a Definition,
-    pub spec: &'a Plan,
+    pub plan: &'a Plan,
     pub recorder: &'a Rc<Recorder>,
     /// True if the servers read the date through libfaketime.
     pub has_faketime: bool,
@@ -44,7 +44,7 @@ pub struct Hosts {
 pub struct NodeRun<'a> {
     /// The directory of the program.
     pub project: &'a Path,
-    pub spec: &'a Plan,
+    pub plan: &'a Plan,
     pub recorder: &'a Rc<Recorder>,
     pub stop: Option<Stop>,
 }
@@ -67,7 +67,7 @@ pub trait Testbed {
     fn run(&self, main: Local<'_, ()>) -> io::Result<()>;
 
     /// Adds what the servers of a system file need to their recipes, and starts any tasks. The main task calls it first.
-    fn prepare(&self, spec: &Plan, recipes: &mut [Recipe]) -> Result<(), Error>;
+    fn prepare(&self, plan: &Plan, recipes: &mut [Recipe]) -> Result<(), Error>;
 
     /// Carries out an action on clocks or connections. Returns any other.
     fn perform(&self, action: Action) -> Option<Action>;

@@ -104,14 +104,14 @@ struct Test {
 impl Tester {
     pub fn new(
         definition: &Definition,
-        spec: &Plan,
+        plan: &Plan,
         recorder: &Rc<Recorder>,
         nodes: &[Rc<Node>],
         hosts: &[Rc<dyn Host>],
         testbed: Rc<dyn Testbed>,
         log: Log,
     ) -> Tester {
-        let chosen = definition.tests_of(spec);
+        let chosen = definition.tests_of(plan);
         let tests = definition.tests.iter().enumerate().map(|(nth, command)| Test {
             command: command.clone(),
             programs: nodes.iter().filter_map(|node| node.recipe.tests.get(nth).cloned()).collect(),
@@ -136,14 +136,14 @@ impl Tester {
 
         Tester {
             recorder: Rc::clone(recorder),
-            seed: Seed(spec.seed),
+            seed: Seed(plan.seed),
             tests: tests.collect(),
             nodes: nodes.to_vec(),
             hosts: hosts.to_vec(),
             testbed,
             is_whole_load: definition.has_only_tests(),
             advice_on_addresses: if definition.has_services() { USE_SERVICES } else { USE_PLACEHOLDERS },
-            has_faults: !spec.faults.is_empty(),
+            has_faults: !plan.faults.is_empty(),
             ready: Duration::from_millis(definition.ready_ms),
             turn: RwLock::new(()),
             log: RefCell::new(log),

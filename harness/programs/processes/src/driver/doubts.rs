@@ -21,14 +21,14 @@ const FOR_FEW: &str =
 pub const SET_BACK: &str = "disks set back";
 
 /// The first reason why a run of servers shows too little.
-pub fn first(execution: &Execution, spec: &Plan, downtimes: &Downtimes) -> Option<String> {
-    let of_operations = match spec.workload.name.as_str() {
+pub fn first(execution: &Execution, plan: &Plan, downtimes: &Downtimes) -> Option<String> {
+    let of_operations = match plan.workload.name.as_str() {
         crate::workloads::served::OWN => few_of_a_type(execution, downtimes),
         // They have their own demands.
         crate::protocol::starts::TESTS => None,
         _ => few_succeeded(execution, downtimes).or_else(|| ineffective(execution)),
     };
-    let of_power_losses = || if spec.spares_unsynced() { None } else { nothing_to_lose(execution) };
+    let of_power_losses = || if plan.spares_unsynced() { None } else { nothing_to_lose(execution) };
     of_operations.or_else(|| undisturbed(execution)).or_else(of_power_losses)
 }
 

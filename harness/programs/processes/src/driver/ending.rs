@@ -76,17 +76,17 @@ impl Driver<'_> {
         let convergence_ms =
             convergence_ms.unwrap_or_else(|| self.recorder.time.convergence_ms() + self.retransmission_ms());
         let mut steps = HealedNodes { driver: self, nodes, clients, problem: None, has_idled: false };
-        let open_work_ms = (self.spec.workload.name == OWN && !state.is_immediate()).then_some(longest_rest_ms);
+        let open_work_ms = (self.plan.workload.name == OWN && !state.is_immediate()).then_some(longest_rest_ms);
         let ending = Ending {
             state: state.clone(),
-            quiet_ms: self.spec.quiet_ms,
+            quiet_ms: self.plan.quiet_ms,
             convergence_ms,
             setting: "`converge_ms`",
             is_patient: true,
-            is_wary: self.recorder.time.is_wary_of_final_reads(self.spec),
-            suspects_replicas: self.terms.may_hide_replicas && !self.spec.deployment.open_load,
+            is_wary: self.recorder.time.is_wary_of_final_reads(self.plan),
+            suspects_replicas: self.terms.may_hide_replicas && !self.plan.deployment.open_load,
             open_work_ms,
-            late_ms: self.spec.ending.late_ms,
+            late_ms: self.plan.ending.late_ms,
             late_setting: "`converge_ms`",
         };
         let mut ended = ending.perform(&mut steps).await;
@@ -114,8 +114,8 @@ impl Driver<'_> {
     /// The time in which the nodes must serve again. Cuts on a timeline last for minutes, and TCP may then stay silent
     /// for as long as it was cut off.
     fn recovery_ms(&self) -> u64 {
-        if self.spec.timeline().is_none() {
-            return self.spec.recovery_ms;
+        if self.plan.timeline().is_none() {
+            return self.plan.recovery_ms;
         }
 
         let is_of_network =
@@ -123,7 +123,7 @@ impl Driver<'_> {
         let faults = self.recorder.nemesis.borrow().records();
         let cut_ns: u64 =
             faults.iter().filter(is_of_network).filter_map(|fault| fault.ended?.checked_sub(fault.began?)).sum();
-        self.spec.recovery_ms + LONGEST_RETRANSMISSION_MS.min(cut_ns / MILLISECOND)
+        self.plan.recovery_ms + LONGEST_RETRANSMISSION_MS.min(cut_ns / MILLISECOND)
     }
 
     /// The time for which TCP may stay silent after the healing. It doubles its pause after each loss, so the pause can
@@ -146,7 +146,7 @@ impl Driver<'_> {
             _ if let Some(excuse) = self.nodes.excuse_for_outage() => {
                 return Error::Inconclusive(format!("{excuse}; {problem}"));
             }
-            Recovery::Expected if self.nodes.has_lost_node() || self.spec.workload.name == TESTS => {
+            Recovery::Expected if self.nodes.has_lost_node() || self.plan.workload.name == TESTS => {
                 (None, problem.clone())
             }
             Recovery::Expected if self.recorder.clients.repeats.unanswered().is_some() => {
@@ -221,8 +221,8 @@ impl Steps for HealedNodes<'_> {
     /// Idle time is not free for programs that poll. As in the engine, every second seed may spend twice as much on it,
     /// every fourth four times, and so on.
     async fn idle(&mut self, milliseconds: u64) -> bool {
-        let Driver { recorder, spec, .. } = self.driver;
-        let last_turn = recorder.turns.get() + (IDLE_TURNS << spec.seed.trailing_ones().min(20));
+        let Driver { recorder, plan, .. } = self.driver;
+        let last_turn = recorder.turns.get() + (IDLE_TURNS << plan.seed.trailing_ones().min(20));
         _ = timeout(Duration::from_millis(milliseconds), until(|| recorder.turns.get() > last_turn)).await;
 
         self.has_idled = true;

@@ -36,11 +36,11 @@ pub enum Stage {
 }
 
 impl Notes {
-    pub fn new(spec: &Plan) -> Notes {
-        let planned: usize = spec.clients.iter().map(|client| client.operations.len()).sum();
+    pub fn new(plan: &Plan) -> Notes {
+        let planned: usize = plan.clients.iter().map(|client| client.operations.len()).sum();
         Notes {
             awaited: "its nodes".to_owned(),
-            run: visible(&spec.name),
+            run: visible(&plan.name),
             expected_starts: USUAL_STARTS.min(planned + LAST_STARTS) as u32,
             launched: Instant::now(),
             began: None,

@@ -154,15 +154,15 @@ pub struct Recorder {
 
 impl Recorder {
     /// Must be called on the thread that starts the hosts, so that their load is measured.
-    pub fn new(spec: &Plan, clients: Shared) -> Recorder {
-        let time = time::of_plan(spec);
+    pub fn new(plan: &Plan, clients: Shared) -> Recorder {
+        let time = time::of_plan(plan);
         let launched = Instant::now();
         Recorder {
             time,
-            nodes: spec.nodes.clone(),
+            nodes: plan.nodes.clone(),
             secrets: Arc::default(),
             clients: Rc::new(clients.recording_steps()),
-            nemesis: RefCell::new(Nemesis::of(spec)),
+            nemesis: RefCell::new(Nemesis::of(plan)),
             began: OnceCell::new(),
             trace: RefCell::default(),
             findings: RefCell::default(),
@@ -175,7 +175,7 @@ impl Recorder {
             exercise: RefCell::default(),
             has_lost_load: Cell::new(false),
             was_asked_for_calm: Cell::new(false),
-            kills: vec![Cell::new(0); spec.nodes.len()],
+            kills: vec![Cell::new(0); plan.nodes.len()],
             may_blame_load: Cell::new(false),
             suspect: Cell::new(None),
             unproven_rounds: RefCell::default(),
@@ -191,7 +191,7 @@ impl Recorder {
             charged_steps: Cell::new(0),
             stops_in_recovery: Cell::new(0),
             unswitched: RefCell::default(),
-            leader_interval: spec.timeline().map(|timeline| Duration::from_millis(timeline.leader_ms)),
+            leader_interval: plan.timeline().map(|timeline| Duration::from_millis(timeline.leader_ms)),
             ended: Cell::default(),
             moved: RefCell::default(),
             spoiled: RefCell::default(),
@@ -202,16 +202,16 @@ impl Recorder {
             stopped_by_test_at: Cell::new(None),
             refusals: Cell::new(0),
             downtimes: RefCell::default(),
-            hang_before_power_loss: time.hang_before_power_loss(spec),
+            hang_before_power_loss: time.hang_before_power_loss(plan),
             assumed_load: Cell::new(None),
-            client_count: spec.clients.len() as u32,
-            stop_ms: spec.stop_ms,
+            client_count: plan.clients.len() as u32,
+            stop_ms: plan.stop_ms,
             launched,
             stepped: Cell::default(),
             changed_at: Cell::new(0),
             disturbed_at: Cell::new(None),
             monitor: RefCell::new(time.start_monitor(launched)),
-            notes: RefCell::new(Notes::new(spec)),
+            notes: RefCell::new(Notes::new(plan)),
         }
     }
 

@@ -9,13 +9,13 @@ use shakedown_simulator::plan::Plan;
 const IMPORTANT: [Kind; 7] =
     [Kind::Kill, Kind::Pause, Kind::Partition, Kind::PowerLoss, Kind::FailingSync, Kind::DiskFull, Kind::ClockJump];
 
-pub fn measure(spec: &Plan, faults: &[FaultRecord]) -> Rigour {
+pub fn measure(plan: &Plan, faults: &[FaultRecord]) -> Rigour {
     let outage_of = |fault: &FaultRecord| match Kind::named(&fault.kind)? {
         kind if kind.has(Tag::Kills) => Some(Outage::Kill),
         Kind::Pause | Kind::Partition | Kind::OneWay => Some(Outage::Silence),
         _ => None,
     };
 
-    let important = IMPORTANT.iter().filter(|kind| kind.is_felt_by(spec.nodes.len()));
+    let important = IMPORTANT.iter().filter(|kind| kind.is_felt_by(plan.nodes.len()));
     Rigour { important: important.map(|kind| kind.name().to_owned()).collect(), ..Rigour::of_faults(faults, outage_of) }
 }

@@ -47,13 +47,13 @@ pub struct Recorded {
 }
 
 /// Runs a valid plan. If that is not possible, the run counts as aborted.
-pub fn execute(options: &Options, spec: &Plan, workload: &MaelstromWorkload) -> Recorded {
+pub fn execute(options: &Options, plan: &Plan, workload: &MaelstromWorkload) -> Recorded {
     let stop = Stop::take_requested();
     on_own_thread(|| {
         let clients = options.clients_with_readers() as u32;
-        let recorder = Rc::new(Recorder::new(spec, Shared::new(clients, spec.stop_ms).with_pace(Pace::Scheduled)));
-        let network = Rc::new(Network::new(Rc::clone(&recorder), options.clone(), spec.seed));
-        let driven = drive(&network, spec, workload, stop).inspect_err(|error| recorder.abort(error.to_string()));
+        let recorder = Rc::new(Recorder::new(plan, Shared::new(clients, plan.stop_ms).with_pace(Pace::Scheduled)));
+        let network = Rc::new(Network::new(Rc::clone(&recorder), options.clone(), plan.seed));
+        let driven = drive(&network, plan, workload, stop).inspect_err(|error| recorder.abort(error.to_string()));
 
         let mut ran = recorder.finish();
         let mut logs = Vec::new();
@@ -133,7 +133,7 @@ struct Driven {
 
 fn drive(
     network: &Rc<Network>,
-    spec: &Plan,
+    plan: &Plan,
     workload: &MaelstromWorkload,
     stop: Option<Stop>,
 ) -> Result<Driven, Error> {
@@ -141,19 +141,19 @@ fn drive(
     let launch = program::inspect(&options.bin)?;
 
     let project = options.bin.parent().unwrap_or(&options.bin);
-    let PlainHosts { all, testbed } = recorder.time.start_plain_hosts(NodeRun { project, spec, recorder, stop })?;
+    let PlainHosts { all, testbed } = recorder.time.start_plain_hosts(NodeRun { project, plan, recorder, stop })?;
     let mut nodes = Vec::new();
     for (position, host) in all.into_iter().enumerate() {
         nodes.push(create_node(network, position, launch, host));
     }
 
     let transport = Rc::new(MessageTransport::new(network, &nodes));
-    let cluster = MaelstromNodes { network, spec, workload, nodes: &nodes, transport };
+    let cluster = MaelstromNodes { network, plan, workload, nodes: &nodes, transport };
     let clients: Arc<dyn Clients> = Arc::new(workload.clone());
     // Maelstrom's final polls also get ten seconds after the recovery.
     let terms = &Terms { convergence_ms: Some(super::RECOVERY_MS), ..Terms::default() };
     let main = async {
-        let ended = Driver { spec, recorder, nodes: &cluster, clients: &clients, terms }.run().await;
+        let ended = Driver { plan, recorder, nodes: &cluster, clients: &clients, terms }.run().await;
         nodes.iter().for_each(|node| node.kill());
         ended
     };
@@ -181,7 +181,7 @@ fn create_node(network: &Rc<Network>, position: usize, launch: Launch, host: Pla
 
 struct MaelstromNodes<'a> {
     network: &'a Network,
-    spec: &'a Plan,
+    plan: &'a Plan,
     workload: &'a MaelstromWorkload,
     nodes: &'a [Rc<Node>],
     transport: Rc<MessageTransport>,
@@ -206,7 +206,7 @@ impl Nodes for MaelstromNodes<'_> {
         match action {
             Action::Stop { node, .. } => self.nodes[node].kill(),
             // A pause may hold up the start until the faults end.
-            Action::Start { node } => self.nodes[node].start(INIT_LIMIT + Duration::from_millis(self.spec.stop_ms)),
+            Action::Start { node } => self.nodes[node].start(INIT_LIMIT + Duration::from_millis(self.plan.stop_ms)),
             Action::Pause { node, suspended } => self.nodes[node].pause(suspended),
             other => self.network.recorder.abort(format!("these nodes do not support {other:?}")),
         }

@@ -78,16 +78,16 @@ fn on_services(definition: &Definition) -> Vec<String> {
 }
 
 /// The settings of a plan of real processes that its run does not use.
-pub fn unused_settings(spec: &Plan) -> Vec<&'static str> {
-    let is_maelstrom = spec.system.file.is_none();
+pub fn unused_settings(plan: &Plan) -> Vec<&'static str> {
+    let is_maelstrom = plan.system.file.is_none();
 
     let settings = [
-        ("healed", spec.nodes.iter().any(|node| !spec.healed.contains(node))),
-        ("timeout_factor", spec.deployment.timeout_factor != 1 && spec.terms.is_none()),
-        ("servers", !spec.system.servers.is_empty()),
-        ("latency_ms", is_maelstrom && spec.latency_ms != [0, 0]),
-        ("deployment", is_maelstrom && spec.deployment != Deployment::default()),
+        ("healed", plan.nodes.iter().any(|node| !plan.healed.contains(node))),
+        ("timeout_factor", plan.deployment.timeout_factor != 1 && plan.terms.is_none()),
+        ("servers", !plan.system.servers.is_empty()),
+        ("latency_ms", is_maelstrom && plan.latency_ms != [0, 0]),
+        ("deployment", is_maelstrom && plan.deployment != Deployment::default()),
     ];
     let own = settings.into_iter().filter(|(_, is_set)| *is_set).map(|(name, _)| name);
-    time::of_plan(spec).unused_settings(spec).into_iter().chain(own).chain(spec.ignored_by_programs()).collect()
+    time::of_plan(plan).unused_settings(plan).into_iter().chain(own).chain(plan.ignored_by_programs()).collect()
 }

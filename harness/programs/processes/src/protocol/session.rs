@@ -151,7 +151,7 @@ pub trait Clients: Send + Sync {
     /// See [`Programs::draw`].
     fn fill_by_search(&self, programs: &Programs, plan: &mut Plan, scenario: &Scenario);
 
-    fn steps(&self, spec: &Plan) -> Result<Vec<Vec<Step>>, PlanError>;
+    fn steps(&self, plan: &Plan) -> Result<Vec<Vec<Step>>, PlanError>;
 
     /// The operations that a seed gives a client at these positions.
     fn draw(&self, seed: u64, client: u32, clients: u32, positions: Range<usize>) -> Vec<Json>;
@@ -189,8 +189,8 @@ impl<W: Served> Clients for W {
         programs.draw(plan, scenario, self);
     }
 
-    fn steps(&self, spec: &Plan) -> Result<Vec<Vec<Step>>, PlanError> {
-        if self.name() == TESTS { steps_of::<W>(spec) } else { with_starts(spec, steps_of::<W>) }
+    fn steps(&self, plan: &Plan) -> Result<Vec<Vec<Step>>, PlanError> {
+        if self.name() == TESTS { steps_of::<W>(plan) } else { with_starts(plan, steps_of::<W>) }
     }
 
     fn draw(&self, seed: u64, client: u32, clients: u32, positions: Range<usize>) -> Vec<Json> {

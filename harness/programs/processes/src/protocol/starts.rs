@@ -47,16 +47,16 @@ struct Aside(Start);
 type Steps = Result<Vec<Vec<Step>>, PlanError>;
 
 /// Decodes the steps of a plan. `decode` gets it without the starts.
-pub fn with_starts(spec: &Plan, decode: fn(&Plan) -> Steps) -> Steps {
-    if spec.clients.iter().flat_map(|client| &client.operations).all(|step| Start::of(step).is_none()) {
-        return decode(spec);
+pub fn with_starts(plan: &Plan, decode: fn(&Plan) -> Steps) -> Steps {
+    if plan.clients.iter().flat_map(|client| &client.operations).all(|step| Start::of(step).is_none()) {
+        return decode(plan);
     }
 
-    let mut without = spec.clone();
+    let mut without = plan.clone();
     without.clients.iter_mut().for_each(|client| client.operations.retain(|step| Start::of(step).is_none()));
 
     let mut all = decode(&without)?;
-    for (steps, client) in all.iter_mut().zip(&spec.clients) {
+    for (steps, client) in all.iter_mut().zip(&plan.clients) {
         for (position, step) in client.operations.iter().enumerate() {
             if let Some(start) = Start::of(step) {
                 steps.insert(position, Step { after_ms: step.after_ms, at: None, operation: Box::new(Aside(start)) });

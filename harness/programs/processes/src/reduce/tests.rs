@@ -35,9 +35,9 @@ fn has_cause(plan: &Plan) -> bool {
 }
 
 /// The records of faults that began and ended as planned.
-fn punctual_faults(spec: &Plan) -> Vec<FaultRecord> {
-    let mut records = Nemesis::of(spec).records();
-    for (record, fault) in records.iter_mut().zip(&spec.faults) {
+fn punctual_faults(plan: &Plan) -> Vec<FaultRecord> {
+    let mut records = Nemesis::of(plan).records();
+    for (record, fault) in records.iter_mut().zip(&plan.faults) {
         let Moment::At { at_ms } = fault.begins else { continue };
         record.began = Some(at_ms * MILLISECOND);
         record.ended = Some((at_ms + fault.lasts_ms) * MILLISECOND);

@@ -121,12 +121,12 @@ impl Time for RealTime {
     fn adopt_timetable(&self, _: &mut Plan) {}
 
     /// Syncs and messages take the time that the machine gives them.
-    fn unused_settings(&self, spec: &Plan) -> Vec<&'static str> {
+    fn unused_settings(&self, plan: &Plan) -> Vec<&'static str> {
         let mut unused = Vec::new();
-        if spec.sync_ms != [0, 0] {
+        if plan.sync_ms != [0, 0] {
             unused.push("sync_ms");
         }
-        if spec.branch.is_some() {
+        if plan.branch.is_some() {
             unused.push("branch");
         }
         unused

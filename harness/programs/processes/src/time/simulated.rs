@@ -151,8 +151,8 @@ impl Time for SimulatedTime {
         true
     }
 
-    fn hang_before_power_loss(&self, spec: &Plan) -> Option<Duration> {
-        spec.programs()?.hangs_before_power_loss.then_some(Duration::from_millis(HANG_MS))
+    fn hang_before_power_loss(&self, plan: &Plan) -> Option<Duration> {
+        plan.programs()?.hangs_before_power_loss.then_some(Duration::from_millis(HANG_MS))
     }
 
     /// The supervisor answers syncs itself.
@@ -171,8 +171,8 @@ impl Time for SimulatedTime {
     }
 
     /// A plan with fixed times has a fixed ending too.
-    fn is_wary_of_final_reads(&self, spec: &Plan) -> bool {
-        spec.timeline().is_some()
+    fn is_wary_of_final_reads(&self, plan: &Plan) -> bool {
+        plan.timeline().is_some()
     }
 
     fn remark_on_progress(&self, since_launch: Duration) -> String {
@@ -199,9 +199,9 @@ impl Time for SimulatedTime {
     }
 
     /// Shrinking can't remove the probes of programs, so each client has one.
-    fn count_probes(&self, record: &mut RunRecord, spec: &Plan, history: &History) {
+    fn count_probes(&self, record: &mut RunRecord, plan: &Plan, history: &History) {
         if record.is_reduced() && fails_after_probes_began(record, history) {
-            record.set_probes(spec.clients.len());
+            record.set_probes(plan.clients.len());
         }
     }
 
@@ -212,13 +212,13 @@ impl Time for SimulatedTime {
         }
     }
 
-    fn add_observations(&self, record: &mut RunRecord, spec: &Plan, ran: &mut Ran) {
+    fn add_observations(&self, record: &mut RunRecord, plan: &Plan, ran: &mut Ran) {
         // A run that could not start has none.
         let Some(observations) = ran.observations.take() else { return };
 
         record.set_environment(observations.environment);
         if record.verdict == VerdictWord::Invalid && !ran.execution.passages.is_empty() {
-            observations.add_to(&mut ran.traffic, spec, &ran.secrets);
+            observations.add_to(&mut ran.traffic, plan, &ran.secrets);
         }
     }
 

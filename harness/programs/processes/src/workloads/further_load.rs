@@ -20,20 +20,20 @@ pub struct FurtherLoad {
 
 impl FurtherLoad {
     /// Returns `None` unless the plan has the operations of its seed. Further ones could repeat an edited value.
-    pub fn of(spec: &Plan, workload: &Arc<dyn Clients>) -> Option<FurtherLoad> {
-        if spec.waits()?.serve_ms == 0 || spec.deployment.open_load {
+    pub fn of(plan: &Plan, workload: &Arc<dyn Clients>) -> Option<FurtherLoad> {
+        if plan.waits()?.serve_ms == 0 || plan.deployment.open_load {
             return None;
         }
 
         // The last clients may be there only for the user's tests.
         let is_added = |client: &ClientPlan| {
             client.operations.first().and_then(Start::of).is_some()
-                && (spec.workload.name != TESTS || client.operations.len() == 1)
+                && (plan.workload.name != TESTS || client.operations.len() == 1)
         };
-        let clients = &spec.clients[..spec.clients.iter().rposition(|client| !is_added(client))? + 1];
+        let clients = &plan.clients[..plan.clients.iter().rposition(|client| !is_added(client))? + 1];
 
         let pauses = clients.iter().map(|client| client.operations.iter().map(|step| step.after_ms).collect());
-        let load = FurtherLoad { workload: Arc::clone(workload), seed: spec.seed, pauses: pauses.collect() };
+        let load = FurtherLoad { workload: Arc::clone(workload), seed: plan.seed, pauses: pauses.collect() };
 
         for (number, client) in clients.iter().enumerate() {
             let planned = &client.operations;

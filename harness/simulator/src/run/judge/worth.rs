@@ -10,13 +10,13 @@ use crate::faults::{Group, Kind};
 use crate::plan::Plan;
 use crate::run::runner::Execution;
 
-pub fn measure(spec: &Plan, mode: &ModeInfo, execution: &Execution) -> Worth {
+pub fn measure(plan: &Plan, mode: &ModeInfo, execution: &Execution) -> Worth {
     let Execution { history, phases, faults, .. } = execution;
     let mut worth = Worth::default();
 
     // An aborted run was never healed.
     let load = phases.begun..if phases.healed > 0 { phases.healed } else { phases.ended };
-    worth.operations_planned = spec.clients.iter().map(|client| client.operations.len() as u64).sum();
+    worth.operations_planned = plan.clients.iter().map(|client| client.operations.len() as u64).sum();
     for operation in history.operations().filter(|operation| !execution.is_held_read(operation.index())) {
         if worth.operations_planned > 0 && operation.invoked_at().is_some_and(|time| load.contains(&time)) {
             worth.operations_run += 1;
@@ -34,10 +34,10 @@ pub fn measure(spec: &Plan, mode: &ModeInfo, execution: &Execution) -> Worth {
     worth.writes_read_back = read_back::count(history, &times);
 
     let role = mode.roles.first().unwrap_or(&"leader");
-    let events = execution.landmarks().filter(|event| event.host < spec.nodes.len());
+    let events = execution.landmarks().filter(|event| event.host < plan.nodes.len());
     let leaders = Leaders::of(events, role, times.first().copied());
     worth.failovers = leaders.changes();
-    worth.faults_at_leader = effective.filter(|fault| hits_leader(fault, &leaders, &spec.nodes)).count() as u64;
+    worth.faults_at_leader = effective.filter(|fault| hits_leader(fault, &leaders, &plan.nodes)).count() as u64;
     worth
 }
 

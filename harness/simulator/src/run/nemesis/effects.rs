@@ -18,7 +18,7 @@ pub(super) const STANDING_STILL: &str = "milliseconds of standing still";
 
 impl Nemesis {
     pub(super) fn begin(&mut self, at: usize, actions: &mut Vec<Action>) {
-        let Fault { id, seed, fault, .. } = self.faults[at].spec.clone();
+        let Fault { id, seed, fault, .. } = self.faults[at].planned.clone();
         self.cluster.there = self.faults[at].there;
 
         let effect = fault.begin(&self.cluster);
@@ -104,7 +104,7 @@ impl Nemesis {
 
     /// Updates the periodic parts of a fault, `since` milliseconds after its start.
     pub(super) fn update_periodic(&mut self, at: usize, since: u64, actions: &mut Vec<Action>) {
-        let id = self.faults[at].spec.id;
+        let id = self.faults[at].planned.id;
         let Some(effect) = self.faults[at].effect.as_ref().filter(|effect| is_periodic(effect)) else { return };
         // An effect that is added here must be added to `is_periodic`, too.
         match effect.clone() {
@@ -149,11 +149,11 @@ impl Nemesis {
     pub(super) fn end(&mut self, at: usize, actions: &mut Vec<Action>) {
         let fault = &mut self.faults[at];
         fault.ended = Some(self.now);
-        let id = fault.spec.id;
+        let id = fault.planned.id;
         let held = std::mem::take(&mut fault.held);
         let gave_up = std::mem::take(&mut fault.gave_up);
         let note = Action::Note {
-            function: format!("stop-{}", fault.spec.kind().noted_as()),
+            function: format!("stop-{}", fault.planned.kind().noted_as()),
             value: fault.description.clone(),
         };
 
@@ -179,8 +179,8 @@ impl Nemesis {
 
     /// Ends the fault on these nodes.
     pub(super) fn end_on(&mut self, at: usize, nodes: Vec<Host>, actions: &mut Vec<Action>) {
-        let ActiveFault { spec, effect, began, .. } = &self.faults[at];
-        let (id, seed, effect) = (spec.id, spec.seed, effect.clone());
+        let ActiveFault { planned, effect, began, .. } = &self.faults[at];
+        let (id, seed, effect) = (planned.id, planned.seed, effect.clone());
         let since = self.now - began.unwrap_or(self.now);
         for node in nodes {
             match &effect {
@@ -225,7 +225,7 @@ impl Nemesis {
     /// Records the largest error of any single clock, not the sum over all nodes.
     fn record_skew(&mut self, id: u32, milliseconds: u64) {
         const SKEW: &str = "milliseconds of skew";
-        let fault = self.faults.iter().find(|fault| fault.spec.id == id);
+        let fault = self.faults.iter().find(|fault| fault.planned.id == id);
         let known = fault.and_then(|fault| fault.effects.get(SKEW)).copied().unwrap_or(0);
         self.count_effect(id, SKEW, milliseconds.saturating_sub(known));
     }

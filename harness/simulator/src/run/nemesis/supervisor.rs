@@ -19,7 +19,7 @@ impl Nemesis {
         let Some(sender) = self.in_grace.remove(&node) else { return false };
 
         // After its end, the fault no longer holds the node.
-        if let Some(fault) = self.faults.iter_mut().find(|fault| fault.spec.id == sender)
+        if let Some(fault) = self.faults.iter_mut().find(|fault| fault.planned.id == sender)
             && fault.held.extract_if(.., |held| *held == node).count() > 0
         {
             self.restart_after(node, restart_ms);
@@ -29,8 +29,8 @@ impl Nemesis {
 
     /// The time by which all processes that got SIGTERM, and still run, are killed.
     pub(crate) fn end_of_grace(&self) -> Option<u64> {
-        let senders = self.faults.iter().filter(|fault| self.in_grace.values().any(|id| *id == fault.spec.id));
-        senders.filter_map(|fault| Some(fault.began? + fault.spec.lasts_ms)).max()
+        let senders = self.faults.iter().filter(|fault| self.in_grace.values().any(|id| *id == fault.planned.id));
+        senders.filter_map(|fault| Some(fault.began? + fault.planned.lasts_ms)).max()
     }
 
     /// Starts a process that has [died](Nemesis::died) after this time, unless a fault keeps it down.

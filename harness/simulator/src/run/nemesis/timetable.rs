@@ -76,7 +76,7 @@ impl Timetable {
     /// True if the fault begins at this time, or its trigger is armed then.
     fn is_next(&self, fault: &ActiveFault, now: u64) -> bool {
         let mut armed = self.triggers.iter().filter(|trigger| trigger.after_ms + self.waited.total_ms == now);
-        fault.due == Some(now) || armed.any(|trigger| trigger.starts(&fault.spec.begins))
+        fault.due == Some(now) || armed.any(|trigger| trigger.starts(&fault.planned.begins))
     }
 
     /// Earlier writes no longer show that the system serves.
@@ -105,7 +105,7 @@ impl Timetable {
 
     fn needs_readiness(&self, next: &ActiveFault) -> bool {
         let may_wait = self.waits.serve_ms > 0 && !self.has_missed_readiness;
-        may_wait && !self.starting.is_empty() && !next.spec.seed.is_multiple_of(IMPATIENT)
+        may_wait && !self.starting.is_empty() && !next.planned.seed.is_multiple_of(IMPATIENT)
     }
 
     fn waits_for_leaders(&self) -> bool {
@@ -230,7 +230,7 @@ impl Nemesis {
     pub(super) fn postpone_faults(&mut self) {
         for fault in &mut self.faults {
             if fault.is_active() {
-                fault.spec.lasts_ms += 1;
+                fault.planned.lasts_ms += 1;
             } else if let Some(due) = &mut fault.due
                 && *due >= self.now
             {
@@ -256,7 +256,7 @@ impl Nemesis {
 
         let leader = timetable.old_leader?;
         for fault in self.faults.iter().filter(|fault| fault.is_active()) {
-            let end_ms = timetable.stop_ms.min(fault.began? + fault.spec.lasts_ms);
+            let end_ms = timetable.stop_ms.min(fault.began? + fault.planned.lasts_ms);
             if end_ms <= self.now && self.calls_for_failover(fault, leader) {
                 return Some(Condition::Leader);
             }

@@ -258,7 +258,8 @@ impl Nemesis {
         open.has_come = true;
 
         let end = Moment::At { at_ms: window.to_ms };
-        let faults = self.faults.iter().filter(|fault| fault.spec.begins == end).map(|fault| fault.spec.id).collect();
+        let faults =
+            self.faults.iter().filter(|fault| fault.planned.begins == end).map(|fault| fault.planned.id).collect();
 
         let nth = open.calls.iter().filter(|other| other.0 == boundary && other.1 == kind).count() as u32;
         let call = Some(ExactCall { kind, nth, within_ms: Some(self.now - open.since_ms) });
@@ -283,11 +284,11 @@ impl Nemesis {
 
     /// Turns a power loss into a kill, if its nodes are spared.
     pub(super) fn spare_unsynced_nodes(&mut self, at: usize) {
-        let fault = &self.faults[at].spec;
+        let fault = &self.faults[at].planned;
         if self.is_spared(fault)
             && let Some(kill) = fault.milder()
         {
-            self.faults[at].spec = kill;
+            self.faults[at].planned = kill;
         }
     }
 
@@ -298,11 +299,11 @@ impl Nemesis {
         if windows.timeline.windows.is_empty() || fault.began.is_some() || fault.due.is_none_or(|due| due > self.now) {
             return false;
         }
-        if self.is_aimless(fault) || fault.spec.kind() == Kind::SlowSync && self.is_spared(&fault.spec) {
+        if self.is_aimless(fault) || fault.planned.kind() == Kind::SlowSync && self.is_spared(&fault.planned) {
             return true;
         }
 
-        match fault.spec.fault.begin(&self.cluster) {
+        match fault.planned.fault.begin(&self.cluster) {
             Effect::Network(LinkRule::Cut(rows) | LinkRule::Flap { rows, .. }) => {
                 !windows.links.iter().any(|(from, to)| rows[*from].contains(*to))
             }
@@ -392,7 +393,7 @@ impl Nemesis {
                 None if is_over => fault.due = None,
                 None => fault.due = fault.due.map(|due| due.saturating_sub(by_ms)),
                 Some(_) if is_over => {}
-                Some(_) => fault.spec.lasts_ms = fault.spec.lasts_ms.saturating_sub(by_ms),
+                Some(_) => fault.planned.lasts_ms = fault.planned.lasts_ms.saturating_sub(by_ms),
             }
         }
     }

@@ -225,9 +225,9 @@ impl Execution {
     }
 
     /// Applies invariants again to the recorded trace, for callers that changed the trace.
-    pub fn observe(&mut self, spec: &Plan, invariants: Vec<Box<dyn Invariant>>) {
+    pub fn observe(&mut self, plan: &Plan, invariants: Vec<Box<dyn Invariant>>) {
         assert!(self.trace_file.is_none(), "the invariants need the whole trace");
-        let mut observers = Observers::new(invariants, spec);
+        let mut observers = Observers::new(invariants, plan);
 
         // The earlier findings of these invariants belong to the trace before its change.
         self.findings.retain(|finding| !observers.has_invariant(finding.name));
@@ -235,7 +235,7 @@ impl Execution {
         for event in &self.trace {
             observers.observe(event, &mut self.findings);
         }
-        if self.is_finished(spec) {
+        if self.is_finished(plan) {
             observers.finish(self.phases.ended, &mut self.findings);
         }
         observers.check_history(&self.history, self.phases.ended, &mut self.findings);
@@ -247,8 +247,8 @@ impl Execution {
     }
 
     /// True if all nodes were healed and the run reached its end.
-    fn is_finished(&self, spec: &Plan) -> bool {
-        self.phases.recovered.is_some() && self.quiet.is_some() && spec.healed.len() == spec.nodes.len()
+    fn is_finished(&self, plan: &Plan) -> bool {
+        self.phases.recovered.is_some() && self.quiet.is_some() && plan.healed.len() == plan.nodes.len()
     }
 }
 

@@ -42,11 +42,11 @@ pub(super) struct PhaseLimits {
 
 impl PhaseLimits {
     /// Takes the limits from a plan. `state` decides when the final reads count as right.
-    pub fn of(spec: &Plan, has_setup: bool, state: FinalState) -> PhaseLimits {
-        let Plan { stop_ms, recovery_ms, quiet_ms, .. } = *spec;
-        let EndingPlan { probes_first, ends_delays, patient, late_ms, .. } = spec.ending;
+    pub fn of(plan: &Plan, has_setup: bool, state: FinalState) -> PhaseLimits {
+        let Plan { stop_ms, recovery_ms, quiet_ms, .. } = *plan;
+        let EndingPlan { probes_first, ends_delays, patient, late_ms, .. } = plan.ending;
 
-        let setup_ms = if spec.harsh().is_some() { SETUP_MS.max(stop_ms) } else { recovery_ms };
+        let setup_ms = if plan.harsh().is_some() { SETUP_MS.max(stop_ms) } else { recovery_ms };
         let ending = Ending {
             state,
             quiet_ms,
@@ -64,11 +64,11 @@ impl PhaseLimits {
             setup_ms: if has_setup { Some(setup_ms) } else { None },
             stop_ms,
             recovery_ms,
-            healed: spec.healed.clone(),
+            healed: plan.healed.clone(),
             ending,
             probes_first,
             ends_delays,
-            final_reads_ms: FINAL_READS_MS * u64::from(spec.deployment.timeout_factor),
+            final_reads_ms: FINAL_READS_MS * u64::from(plan.deployment.timeout_factor),
         }
     }
 }

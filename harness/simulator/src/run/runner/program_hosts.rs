@@ -103,28 +103,28 @@ impl Wiretap {
 }
 
 impl ProgramHosts {
-    pub fn new(spec: &Plan) -> ProgramHosts {
-        let names = hosts::names(spec);
-        let nodes = spec.nodes.len();
-        let machines = spec.machines().cloned().unwrap_or_default();
-        let chooser = engine::chooser(spec, &machines, nodes);
+    pub fn new(plan: &Plan) -> ProgramHosts {
+        let names = hosts::names(plan);
+        let nodes = plan.nodes.len();
+        let machines = plan.machines().cloned().unwrap_or_default();
+        let chooser = engine::chooser(plan, &machines, nodes);
 
-        let network = Network::new(spec.seed, names.len());
+        let network = Network::new(plan.seed, names.len());
         kernel::install(Some(Kernel::new(network.addresses(), nodes, Arc::clone(&chooser))));
-        let mut fabric = hosts::fabric(spec, &names);
+        let mut fabric = hosts::fabric(plan, &names);
         fabric.tap = Some(Box::default());
 
-        boundaries::watch(watched_boundaries(spec), nodes);
+        boundaries::watch(watched_boundaries(plan), nodes);
 
         ProgramHosts {
             network,
             fabric,
             chooser,
-            clocks: names.iter().map(|name| clock_of(name, spec)).collect(),
+            clocks: names.iter().map(|name| clock_of(name, plan)).collect(),
             start_date: START_DATE,
             booted_at: vec![Duration::ZERO; names.len()],
-            disks: hosts::disks(spec, &names[..nodes]),
-            watches: RefCell::new(spec.search.triggers.iter().map(|trigger| Watch::of(trigger, spec)).collect()),
+            disks: hosts::disks(plan, &names[..nodes]),
+            watches: RefCell::new(plan.search.triggers.iter().map(|trigger| Watch::of(trigger, plan)).collect()),
             strikes: RefCell::default(),
             exchanges: Exchanges::default(),
             observed: 0,
@@ -406,9 +406,9 @@ impl ProgramHosts {
     }
 
     /// The seed that decides where threads are switched between two system calls.
-    pub fn seed_of_switches(spec: &Plan) -> u64 {
-        let branch_seed = spec.branch.map_or(0, |branch| branch.seed);
-        mix(&[Seed(spec.seed).below("switches").0, branch_seed])
+    pub fn seed_of_switches(plan: &Plan) -> u64 {
+        let branch_seed = plan.branch.map_or(0, |branch| branch.seed);
+        mix(&[Seed(plan.seed).below("switches").0, branch_seed])
     }
 
     /// The milliseconds since the load began. `None` before that.
@@ -445,15 +445,15 @@ impl Drop for ProgramHosts {
 }
 
 /// The boundaries at which a fault of this plan may begin.
-fn watched_boundaries(spec: &Plan) -> Vec<Boundary> {
+fn watched_boundaries(plan: &Plan) -> Vec<Boundary> {
     let mut watched = Vec::new();
-    for trigger in &spec.search.triggers {
+    for trigger in &plan.search.triggers {
         // Sends are always watched: some nodes have no files, so a trigger for the disk waits for a send at first.
         watched.extend([trigger.boundary, Boundary::Send]);
     }
 
     // The windows of a timeline can wait for calls too.
-    if spec.has_windows() {
+    if plan.has_windows() {
         watched.extend([Boundary::Send, Boundary::Receive, Boundary::Disk, Boundary::Connection]);
     }
     watched
@@ -472,10 +472,10 @@ fn since_load(passages: &[Passage], began: u64) -> Vec<Passage> {
 }
 
 /// Creates the clock of a host.
-fn clock_of(host: &str, spec: &Plan) -> Clock {
+fn clock_of(host: &str, plan: &Plan) -> Clock {
     // Some programs take their random seed from the date, so the dates differ, though by less than a step.
-    let skew = Seed(spec.seed).below(&format!("skew/{host}")).0 % MILLISECOND;
-    let clock = hosts::clock(spec);
+    let skew = Seed(plan.seed).below(&format!("skew/{host}")).0 % MILLISECOND;
+    let clock = hosts::clock(plan);
     clock.jump(HEADROOM.as_nanos() as i64 + skew as i64);
     clock
 }

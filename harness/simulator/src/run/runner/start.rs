@@ -42,40 +42,40 @@ pub(super) struct StartedRun {
 impl Run {
     /// Sets up the hosts, and starts their processes.
     pub(super) fn start(
-        spec: &Plan,
+        plan: &Plan,
         engine: EngineChoice<'_>,
         load: Load,
         cluster: &Rc<dyn Cluster>,
         supervisor: &Supervisor,
         options: Options<'_>,
     ) -> StartedRun {
-        let shared = Rc::new(Shared::of_simulation(spec, load.holds));
-        let size_limits = SizeLimits::install(&spec.search);
-        let names = hosts::names(spec);
+        let shared = Rc::new(Shared::of_simulation(plan, load.holds));
+        let size_limits = SizeLimits::install(&plan.search);
+        let names = hosts::names(plan);
 
         // The recording begins before the hosts exist, so that it misses nothing of their start.
         let recording = Recording::begin(names.to_vec());
         spans::begin(options.plan_hash);
         spans::ARE_WANTED.set(options.has_spans);
         if options.depth.is_some() {
-            content::begin_chronicle(&recording, spec);
+            content::begin_chronicle(&recording, plan);
         }
 
         // Mailboxes, disks and clocks are created apart from the processes, because they outlive a restart.
         let mailboxes = Arc::new(Mailboxes::new(Arc::clone(&names)));
-        let disks = hosts::disks(spec, &names);
-        let machines = hosts::machines(spec, &disks);
-        machine::set_machines(Seed(spec.seed), &names, machines.iter().map(|machine| machine.clock.clone()));
+        let disks = hosts::disks(plan, &names);
+        let machines = hosts::machines(plan, &disks);
+        machine::set_machines(Seed(plan.seed), &names, machines.iter().map(|machine| machine.clock.clone()));
         let mounted = mount(disks.clone());
 
         // The position of a process in the list is the number of its host: first the nodes, then the clients.
         // `own_nodes` counts the system's nodes without the stand-ins for the services on which it depends.
-        let own_nodes = spec.nodes.len().saturating_sub(cluster.stand_ins().len());
-        let factory = Processes::new(spec, cluster, &mailboxes, &names);
-        let mut processes = factory.of_nodes(spec, &machines);
-        processes.extend(factory.of_clients(spec, load.operations, &load.begin, &shared));
+        let own_nodes = plan.nodes.len().saturating_sub(cluster.stand_ins().len());
+        let factory = Processes::new(plan, cluster, &mailboxes, &names);
+        let mut processes = factory.of_nodes(plan, &machines);
+        processes.extend(factory.of_clients(plan, load.operations, &load.begin, &shared));
         let processes = factory.named_with_environment(supervisor, own_nodes, processes);
-        let StartedEngine { engine, driver } = engine.start(spec, processes, own_nodes, &mailboxes);
+        let StartedEngine { engine, driver } = engine.start(plan, processes, own_nodes, &mailboxes);
 
         let run = Box::new(Run {
             recording,
@@ -89,15 +89,15 @@ impl Run {
             _disks: mounted,
             mailboxes,
             engine,
-            fabric: hosts::fabric(spec, &names),
-            nemesis: nemesis(spec, Rc::clone(cluster)),
-            triggers: Triggers::watch(spec, own_nodes),
+            fabric: hosts::fabric(plan, &names),
+            nemesis: nemesis(plan, Rc::clone(cluster)),
+            triggers: Triggers::watch(plan, own_nodes),
             size_limits,
-            observers: Observers::new(cluster.invariants(), spec),
-            nodes: spec.nodes.clone(),
-            seed: spec.seed,
-            details: spec.details(),
-            client_count: spec.clients.len(),
+            observers: Observers::new(cluster.invariants(), plan),
+            nodes: plan.nodes.clone(),
+            seed: plan.seed,
+            details: plan.details(),
+            client_count: plan.clients.len(),
             may_block: cluster.may_block(),
             step: 0,
             skipped_ms: 0,
@@ -127,9 +127,9 @@ impl Run {
 }
 
 /// Refuses the faults that the simulation cannot inject.
-pub(super) fn check_faults(spec: &Plan, cluster: &dyn Cluster) -> Result<(), PlanError> {
-    for (at, fault) in spec.faults.iter().enumerate() {
-        if let Some(problem) = why_unsupported(fault, spec, cluster) {
+pub(super) fn check_faults(plan: &Plan, cluster: &dyn Cluster) -> Result<(), PlanError> {
+    for (at, fault) in plan.faults.iter().enumerate() {
+        if let Some(problem) = why_unsupported(fault, plan, cluster) {
             return Err(invalid_at(format!("faults[{at}].fault"), problem));
         }
     }
@@ -137,14 +137,14 @@ pub(super) fn check_faults(spec: &Plan, cluster: &dyn Cluster) -> Result<(), Pla
 }
 
 /// The reason for which the simulation cannot inject a fault, if there is one.
-fn why_unsupported(fault: &Fault, spec: &Plan, cluster: &dyn Cluster) -> Option<String> {
+fn why_unsupported(fault: &Fault, plan: &Plan, cluster: &dyn Cluster) -> Option<String> {
     let kind = fault.kind();
     if !kind.runs_in(Injector::Simulation) {
         return Some(format!("the simulation does not support {kind}"));
     }
 
     if kind.needs(Need::Signals) {
-        let names_all_nodes = fault.names().eq(spec.own_nodes(&cluster.stand_ins()));
+        let names_all_nodes = fault.names().eq(plan.own_nodes(&cluster.stand_ins()));
         if !names_all_nodes {
             return Some(format!(
                 "simulated nodes share their signals, so the fault `{kind}` must name all nodes, in their order"
@@ -155,6 +155,6 @@ fn why_unsupported(fault: &Fault, spec: &Plan, cluster: &dyn Cluster) -> Option<
 }
 
 /// Creates the nemesis of a plan, and tells it the system's versions and kinds of messages.
-fn nemesis(spec: &Plan, system: Rc<dyn Cluster>) -> Nemesis {
-    Nemesis::of(spec).with_versions(system.versions()).with_kinds(move |datagram| system.message_kind(datagram))
+fn nemesis(plan: &Plan, system: Rc<dyn Cluster>) -> Nemesis {
+    Nemesis::of(plan).with_versions(system.versions()).with_kinds(move |datagram| system.message_kind(datagram))
 }

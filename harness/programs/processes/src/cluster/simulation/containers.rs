@@ -31,10 +31,10 @@ pub struct Containers {
 }
 
 impl Containers {
-    pub fn new(spec: &Plan, recipes: &[Recipe], project: &Path) -> Containers {
-        let nodes = &spec.nodes;
-        let hosts = hosts_of(spec);
-        let aliases = (0..hosts.len()).map(|host| names::aliases_for(host, &hosts, recipes, spec.seed));
+    pub fn new(plan: &Plan, recipes: &[Recipe], project: &Path) -> Containers {
+        let nodes = &plan.nodes;
+        let hosts = hosts_of(plan);
+        let aliases = (0..hosts.len()).map(|host| names::aliases_for(host, &hosts, recipes, plan.seed));
 
         let mut containers = Containers { aliases: aliases.collect(), ..Containers::default() };
         let storage = Storage { nodes, recipes, project };

@@ -27,11 +27,11 @@ use crate::verdict::{OUT_OF_REACH, Observations, Ran};
 /// The number of files that a record names as out of reach.
 const MOST_NAMED: usize = 8;
 
-pub fn start_hosts(ServerRun { definition, spec, recorder, stop, .. }: ServerRun<'_>) -> Result<Hosts, Error> {
-    let nodes = &simulated_addresses(spec)[..spec.nodes.len()];
-    let recipes = Recipe::of_all(definition, &spec.system.mode, nodes, &simulated_circumstances(spec))?;
+pub fn start_hosts(ServerRun { definition, plan, recorder, stop, .. }: ServerRun<'_>) -> Result<Hosts, Error> {
+    let nodes = &simulated_addresses(plan)[..plan.nodes.len()];
+    let recipes = Recipe::of_all(definition, &plan.system.mode, nodes, &simulated_circumstances(plan))?;
     let earliest_date = certificates::valid_from(&definition.here, &recipes);
-    let setups = setups::run_all(&definition.here, &spec.nodes, &recipes, earliest_date);
+    let setups = setups::run_all(&definition.here, &plan.nodes, &recipes, earliest_date);
 
     let kept = definition.kept_folders();
     for folder in &kept {
@@ -40,35 +40,35 @@ pub fn start_hosts(ServerRun { definition, spec, recorder, stop, .. }: ServerRun
     }
 
     let surroundings = Surroundings {
-        containers: Containers::new(spec, &recipes, &definition.here.canonicalize()?),
+        containers: Containers::new(plan, &recipes, &definition.here.canonicalize()?),
         kept,
         layer: setups.layer.clone(),
         files_of_setups: setups.archives.clone(),
         earliest_date,
         ..Surroundings::of_run(&definition.here, stop)
     };
-    let simulation = Simulation::start(spec, recorder, surroundings)?;
+    let simulation = Simulation::start(plan, recorder, surroundings)?;
     if definition.sync_keeps_name == Some(true) {
         simulation.let_syncs_keep_names();
     }
 
-    Ok(Hosts::simulated(spec, &simulation)?)
+    Ok(Hosts::simulated(plan, &simulation)?)
 }
 
-pub fn start_plain_hosts(NodeRun { project, spec, recorder, stop }: NodeRun<'_>) -> Result<PlainHosts, Error> {
-    let simulation = Simulation::start(spec, recorder, Surroundings::of_run(project, stop))?;
+pub fn start_plain_hosts(NodeRun { project, plan, recorder, stop }: NodeRun<'_>) -> Result<PlainHosts, Error> {
+    let simulation = Simulation::start(plan, recorder, Surroundings::of_run(project, stop))?;
 
     let mut all = Vec::new();
-    for (position, name) in spec.nodes.iter().enumerate() {
+    for (position, name) in plan.nodes.iter().enumerate() {
         all.push(PlainHost { host: simulation.host(position), directory: directory().join(name) });
     }
     Ok(PlainHosts { all, testbed: simulation })
 }
 
 impl Hosts {
-    pub fn simulated(spec: &Plan, simulation: &Rc<Simulation>) -> io::Result<Hosts> {
-        let addresses = simulated_addresses(spec);
-        let circumstances = simulated_circumstances(spec);
+    pub fn simulated(plan: &Plan, simulation: &Rc<Simulation>) -> io::Result<Hosts> {
+        let addresses = simulated_addresses(plan);
+        let circumstances = simulated_circumstances(plan);
         simulation.write_file(&circumstances.password_file, &circumstances.password).map_err(io::Error::other)?;
 
         let all = (0..addresses.len()).map(|at| simulation.host(at)).collect();

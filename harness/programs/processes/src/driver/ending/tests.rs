@@ -89,16 +89,16 @@ fn end_with_job_after(delay: Duration, convergence_ms: Option<u64>) -> Ended {
     let terms = Terms { state: FinalState::of(&mode, &workload), convergence_ms, ..Terms::default() };
     let clients: Arc<dyn Clients> = Arc::new(workload);
 
-    let spec = Plan {
+    let plan = Plan {
         workload: WorkloadPlan::new(OWN, json!(null)),
         recovery_ms: 30_000,
         ..Plan::new(0, vec!["n1".to_owned()])
     };
-    let recorder = Recorder::new(&spec, Shared::new(1, spec.stop_ms));
+    let recorder = Recorder::new(&plan, Shared::new(1, plan.stop_ms));
     let run = async {
         tokio::time::pause();
         let worker = Worker { done_at: Instant::now() + delay };
-        let driver = Driver { spec: &spec, recorder: &recorder, nodes: &worker, clients: &clients, terms: &terms };
+        let driver = Driver { plan: &plan, recorder: &recorder, nodes: &worker, clients: &clients, terms: &terms };
         driver.through_all_phases().await.unwrap();
     };
     recorder.block_on(run).unwrap();

@@ -11,9 +11,9 @@ use crate::simulation::trace::tap::{Content, Cut, Depth, Tap};
 
 /// Starts the chronicle, which records what the hosts do in its exact order. Must be called before the hosts start, or
 /// the chronicle would miss their main tasks.
-pub(crate) fn begin_chronicle(recording: &Recording, spec: &Plan) {
+pub(crate) fn begin_chronicle(recording: &Recording, plan: &Plan) {
     chronicle::begin();
-    if spec.machines().is_some() {
+    if plan.machines().is_some() {
         recording.follow_tasks();
     }
 }

@@ -45,11 +45,11 @@ impl Observer {
 }
 
 impl Observers {
-    pub fn new(invariants: Vec<Box<dyn Invariant>>, spec: &Plan) -> Observers {
+    pub fn new(invariants: Vec<Box<dyn Invariant>>, plan: &Plan) -> Observers {
         Observers {
             observers: invariants.into_iter().map(|invariant| Observer { invariant, is_broken: false }).collect(),
-            nodes: spec.nodes.clone(),
-            slowdown: spec.slowdown(),
+            nodes: plan.nodes.clone(),
+            slowdown: plan.slowdown(),
             position: 0,
             evidence: Vec::new(),
         }

@@ -62,12 +62,12 @@ pub(super) struct OverdueTrigger {
 }
 
 impl Watch {
-    pub fn of(trigger: &Trigger, spec: &Plan) -> Watch {
-        let faults: Vec<_> = spec.faults.iter().filter(|fault| trigger.starts(&fault.begins)).collect();
+    pub fn of(trigger: &Trigger, plan: &Plan) -> Watch {
+        let faults: Vec<_> = plan.faults.iter().filter(|fault| trigger.starts(&fault.begins)).collect();
 
         // The first fault decides whose calls count.
         let node = match faults.first().map(|fault| &fault.begins) {
-            Some(Moment::On { node: Some(node), .. }) => spec.nodes.iter().position(|name| name == node),
+            Some(Moment::On { node: Some(node), .. }) => plan.nodes.iter().position(|name| name == node),
             _ => None,
         };
 

@@ -36,8 +36,8 @@ impl EngineChoice<'_> {
     ///
     /// # Errors
     /// If the plan asks for an engine that cannot run this system, or not on this platform.
-    pub fn of(spec: &Plan, shares_runtime: bool) -> Result<EngineChoice<'_>, PlanError> {
-        match &spec.runner {
+    pub fn of(plan: &Plan, shares_runtime: bool) -> Result<EngineChoice<'_>, PlanError> {
+        match &plan.runner {
             Runner::Mild { .. } if shares_runtime => Ok(EngineChoice::Shared),
             Runner::Mild { .. } => Ok(EngineChoice::Mild),
 
@@ -62,24 +62,24 @@ impl EngineChoice<'_> {
     /// Starts the processes, each of which comes with the name of its host.
     pub(super) fn start(
         self,
-        spec: &Plan,
+        plan: &Plan,
         processes: Vec<(Arc<str>, Process)>,
         own_nodes: usize,
         mailboxes: &Arc<Mailboxes>,
     ) -> StartedEngine {
         match self {
             EngineChoice::Harsh(harsh) => {
-                let chooser = chooser(spec, &harsh.machines, own_nodes);
-                let runtimes = Runtimes::new(spec.seed, processes, own_nodes, &chooser, harsh.closes_at_power_loss);
+                let chooser = chooser(plan, &harsh.machines, own_nodes);
+                let runtimes = Runtimes::new(plan.seed, processes, own_nodes, &chooser, harsh.closes_at_power_loss);
                 StartedEngine::without_driver(runtimes)
             }
             EngineChoice::Shared => {
                 let unnamed = processes.into_iter().map(|(_, process)| process).collect();
-                let (engine, driver) = SharedHost::new(spec.seed, unnamed);
+                let (engine, driver) = SharedHost::new(plan.seed, unnamed);
                 StartedEngine { engine: Box::new(engine), driver: Some(driver) }
             }
-            EngineChoice::Udp => StartedEngine::without_driver(UdpHosts::new(spec.seed, processes, mailboxes)),
-            EngineChoice::Mild => StartedEngine::without_driver(Turmoil::new(spec.seed, processes)),
+            EngineChoice::Udp => StartedEngine::without_driver(UdpHosts::new(plan.seed, processes, mailboxes)),
+            EngineChoice::Mild => StartedEngine::without_driver(Turmoil::new(plan.seed, processes)),
         }
     }
 }
@@ -89,13 +89,13 @@ fn refusal(problem: &str) -> PlanError {
 }
 
 /// Creates the source of the random choices that the harsh simulation makes while it runs, such as preemptions.
-pub(crate) fn chooser(spec: &Plan, machines: &Machines, own_nodes: usize) -> Arc<Chooser> {
+pub(crate) fn chooser(plan: &Plan, machines: &Machines, own_nodes: usize) -> Arc<Chooser> {
     // A branch of a plan has other message latencies from `at_ms` on. One that begins at 0 gets other choices too.
-    let branch_seed = match &spec.branch {
+    let branch_seed = match &plan.branch {
         Some(branch) if branch.at_ms == 0 => branch.seed,
         _ => 0,
     };
-    let seed = mix(&[Seed(spec.seed).below("choices").0, branch_seed]);
+    let seed = mix(&[Seed(plan.seed).below("choices").0, branch_seed]);
 
-    Arc::new(Chooser::new(seed, &super::hosts::names(spec), own_nodes, &machines.chances, &machines.choices))
+    Arc::new(Chooser::new(seed, &super::hosts::names(plan), own_nodes, &machines.chances, &machines.choices))
 }

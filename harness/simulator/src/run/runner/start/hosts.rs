@@ -19,40 +19,40 @@ const FIRST_VERSION: u32 = 1;
 
 /// The names of all hosts: the nodes, then the hosts of the clients. The clients share one host, unless each region has
 /// its own, or a fault treats the two halves of the clients differently.
-pub fn names(spec: &Plan) -> Arc<[Arc<str>]> {
-    let regions = &spec.deployment.regions;
+pub fn names(plan: &Plan) -> Arc<[Arc<str>]> {
+    let regions = &plan.deployment.regions;
     let of_clients: Vec<String> = if !regions.is_empty() {
         regions.iter().map(Region::clients).collect()
-    } else if spec.clients_are_apart() {
+    } else if plan.clients_are_apart() {
         HALVES.map(str::to_owned).into()
     } else {
         vec![CLIENTS.to_owned()]
     };
 
-    spec.nodes.iter().chain(&of_clients).map(|name| Arc::from(name.as_str())).collect()
+    plan.nodes.iter().chain(&of_clients).map(|name| Arc::from(name.as_str())).collect()
 }
 
 /// Creates the disks of all hosts.
-pub(crate) fn disks(spec: &Plan, hosts: &[Arc<str>]) -> Vec<Arc<SimulatedDisk>> {
+pub(crate) fn disks(plan: &Plan, hosts: &[Arc<str>]) -> Vec<Arc<SimulatedDisk>> {
     let mut disks = Vec::new();
     for (host, name) in hosts.iter().enumerate() {
-        let mut disk = SimulatedDisk::new(spec.sync_ms, Seed(spec.seed).below(&format!("disk/{name}")));
-        disk.is_of_clients = host >= spec.nodes.len();
-        disk.spec = spec.machines().map(|machines| machines.disk_of(name));
+        let mut disk = SimulatedDisk::new(plan.sync_ms, Seed(plan.seed).below(&format!("disk/{name}")));
+        disk.is_of_clients = host >= plan.nodes.len();
+        disk.spec = plan.machines().map(|machines| machines.disk_of(name));
         disks.push(Arc::new(disk));
     }
     disks
 }
 
 /// Creates the machines of the nodes.
-pub(crate) fn machines(spec: &Plan, disks: &[Arc<SimulatedDisk>]) -> Vec<Machine> {
-    let mut machines = Vec::with_capacity(spec.nodes.len());
-    for disk in &disks[..spec.nodes.len()] {
+pub(crate) fn machines(plan: &Plan, disks: &[Arc<SimulatedDisk>]) -> Vec<Machine> {
+    let mut machines = Vec::with_capacity(plan.nodes.len());
+    for disk in &disks[..plan.nodes.len()] {
         let clock =
-            if spec.machines().is_some() { Clock::driving_timers(time::elapsed) } else { Clock::new(time::elapsed) };
+            if plan.machines().is_some() { Clock::driving_timers(time::elapsed) } else { Clock::new(time::elapsed) };
         machines.push(Machine {
             disk: Arc::clone(disk),
-            clock: slowed(clock, spec),
+            clock: slowed(clock, plan),
             version: Rc::new(Cell::new(FIRST_VERSION)),
             second: Rc::default(),
         });
@@ -61,31 +61,31 @@ pub(crate) fn machines(spec: &Plan, disks: &[Arc<SimulatedDisk>]) -> Vec<Machine
 }
 
 /// Creates the clock of a machine, at the start of the run.
-pub(crate) fn clock(spec: &Plan) -> Clock {
-    slowed(Clock::new(time::elapsed), spec)
+pub(crate) fn clock(plan: &Plan) -> Clock {
+    slowed(Clock::new(time::elapsed), plan)
 }
 
 /// Slows a clock down, if the plan stretches the timeouts of the system.
-fn slowed(clock: Clock, spec: &Plan) -> Clock {
-    if let Some(rate) = spec.slowdown().rate() {
+fn slowed(clock: Clock, plan: &Plan) -> Clock {
+    if let Some(rate) = plan.slowdown().rate() {
         clock.speed_up(rate);
     }
     clock
 }
 
 /// Creates the network between the hosts.
-pub(crate) fn fabric(spec: &Plan, hosts: &[Arc<str>]) -> Fabric {
+pub(crate) fn fabric(plan: &Plan, hosts: &[Arc<str>]) -> Fabric {
     // A branch of a plan draws the latencies from another seed, from `at_ms` on.
-    let branch = spec.branch.map(|branch| (branch.at_ms, fabric_seed(branch.seed)));
-    let fabric = Fabric::new(fabric_seed(spec.seed), branch, hosts, spec.latency_ms);
+    let branch = plan.branch.map(|branch| (branch.at_ms, fabric_seed(branch.seed)));
+    let fabric = Fabric::new(fabric_seed(plan.seed), branch, hosts, plan.latency_ms);
 
-    let deployment = &spec.deployment;
+    let deployment = &plan.deployment;
     if deployment.regions.is_empty() {
         return fabric;
     }
 
     // The nodes are followed by one host of clients for each region, in the order of the regions.
-    let of_nodes = spec.nodes.iter().map(|node| deployment.region_of(node).expect("the plan is valid"));
+    let of_nodes = plan.nodes.iter().map(|node| deployment.region_of(node).expect("the plan is valid"));
     let of_clients = 0..deployment.regions.len();
     let regions: Vec<usize> = of_nodes.chain(of_clients).collect();
     fabric.with_round_trips(|from, to| deployment.rtt(regions[from], regions[to]))

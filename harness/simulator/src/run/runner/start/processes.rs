@@ -36,7 +36,7 @@ pub(super) struct Processes {
 
 impl Processes {
     pub fn new(
-        spec: &Plan,
+        plan: &Plan,
         cluster: &Rc<dyn Cluster>,
         mailboxes: &Arc<Mailboxes>,
         hosts: &Arc<[Arc<str>]>,
@@ -45,21 +45,21 @@ impl Processes {
             cluster: Rc::clone(cluster),
             mailboxes: Arc::clone(mailboxes),
             hosts: Arc::clone(hosts),
-            nodes: hosts[..spec.nodes.len()].into(),
-            seed: Seed(spec.seed),
-            terms: Arc::new(super::terms::of(spec)),
+            nodes: hosts[..plan.nodes.len()].into(),
+            seed: Seed(plan.seed),
+            terms: Arc::new(super::terms::of(plan)),
         }
     }
 
     /// Creates one process for each node.
-    pub fn of_nodes(&self, spec: &Plan, machines: &[Machine]) -> Vec<Process> {
+    pub fn of_nodes(&self, plan: &Plan, machines: &[Machine]) -> Vec<Process> {
         let mut processes: Vec<Process> = Vec::new();
         for (host, machine) in machines.iter().enumerate() {
             let node = Rc::new(NodeHost {
                 common: self.clone(),
                 host,
                 machine: machine.clone(),
-                twins_lie: spec.details().twins_lie,
+                twins_lie: plan.details().twins_lie,
                 starts: Cell::new(0),
             });
             processes.push(Box::new(move || Rc::clone(&node).start()));
@@ -70,32 +70,32 @@ impl Processes {
     /// Creates one process for each host of clients. These hosts are numbered after the nodes.
     pub fn of_clients(
         &self,
-        spec: &Plan,
+        plan: &Plan,
         operations: Vec<Vec<Step>>,
         begin: &Begin,
         shared: &Rc<Shared>,
     ) -> Vec<Process> {
         let stand_ins = self.cluster.stand_ins();
-        let own_nodes = spec.own_nodes(&stand_ins);
-        let routes: Rc<[Route]> = (0..spec.clients.len()).map(|client| self.route(spec, own_nodes, client)).collect();
+        let own_nodes = plan.own_nodes(&stand_ins);
+        let routes: Rc<[Route]> = (0..plan.clients.len()).map(|client| self.route(plan, own_nodes, client)).collect();
 
         // An operator polls in each step, so it runs only if a fault may need it.
-        let needs_operator = spec.has_fault_that_needs(Need::Operator) || spec.has_fault_that_needs(Need::Versions);
+        let needs_operator = plan.has_fault_that_needs(Need::Operator) || plan.has_fault_that_needs(Need::Versions);
 
         let mut processes: Vec<Process> = Vec::new();
         let first_host = self.nodes.len();
-        let tasks_of_hosts = self.distribute(spec, operations, &routes);
+        let tasks_of_hosts = self.distribute(plan, operations, &routes);
         for (host, tasks) in (first_host..).zip(tasks_of_hosts) {
             let clients = Rc::new(ClientHost {
                 common: self.clone(),
                 host,
-                clock: clock(spec),
+                clock: clock(plan),
                 routes: Rc::clone(&routes),
                 shared: Rc::clone(shared),
                 begin: Rc::clone(begin),
                 has_operator: host == first_host && self.cluster.has_operator() && needs_operator,
                 own_nodes: own_nodes.len(),
-                probes_first: spec.ending.probes_first,
+                probes_first: plan.ending.probes_first,
                 tasks: RefCell::new(tasks),
             });
             processes.push(Box::new(move || clients.start()));
@@ -104,12 +104,12 @@ impl Processes {
     }
 
     /// The order in which a client asks the nodes; the first one is its *home*. `None` leaves that order to the client.
-    fn route(&self, spec: &Plan, own_nodes: &[String], client: usize) -> Route {
-        if let Some(route) = spec.deployment.route(own_nodes, client as u32) {
+    fn route(&self, plan: &Plan, own_nodes: &[String], client: usize) -> Route {
+        if let Some(route) = plan.deployment.route(own_nodes, client as u32) {
             return Some(route.into());
         }
 
-        if let Some(harsh) = spec.harsh()
+        if let Some(harsh) = plan.harsh()
             && let Some(common_home) = &harsh.home
         {
             return self.route_from(common_home, own_nodes.len());
@@ -131,21 +131,21 @@ impl Processes {
 
     /// Creates the task of each client, and spreads the tasks over the hosts of clients, round-robin. Returns the tasks
     /// of each host.
-    fn distribute(&self, spec: &Plan, operations: Vec<Vec<Step>>, routes: &[Route]) -> Vec<Vec<Task>> {
+    fn distribute(&self, plan: &Plan, operations: Vec<Vec<Step>>, routes: &[Route]) -> Vec<Vec<Task>> {
         // The final reads go to the healed nodes, but not to the stand-ins for other services.
         let stand_ins = self.cluster.stand_ins();
-        let healed: Arc<[String]> = spec.healed.iter().filter(|node| !stand_ins.contains(node)).cloned().collect();
+        let healed: Arc<[String]> = plan.healed.iter().filter(|node| !stand_ins.contains(node)).cloned().collect();
 
         // Many clients contact only their home, the first node of their route. The final reads must reach every healed
         // node, so the clients open an extra session for each node that is nobody's home.
-        let own_nodes = spec.own_nodes(&stand_ins).len();
+        let own_nodes = plan.own_nodes(&stand_ins).len();
         let mut nodes_without_client = healed.to_vec();
         for (client, route) in routes.iter().enumerate() {
             let home = match route {
                 Some(route) => route[0],
                 None => client % own_nodes.max(1),
             };
-            nodes_without_client.retain(|node| *node != spec.nodes[home]);
+            nodes_without_client.retain(|node| *node != plan.nodes[home]);
         }
 
         let first_host = self.nodes.len();

@@ -11,32 +11,32 @@ use crate::simulation::host::host_context;
 
 /// The settings that a plan passes to the system's nodes and clients. A comparison of several systems gives them all
 /// the same tuning and the same client policy.
-pub(super) fn of(spec: &Plan) -> Terms {
-    let is_comparison = spec.terms.is_some();
-    let tuning = Tuning::of(if is_comparison { &Switch::COMPARED } else { &spec.search.tuning });
+pub(super) fn of(plan: &Plan) -> Terms {
+    let is_comparison = plan.terms.is_some();
+    let tuning = Tuning::of(if is_comparison { &Switch::COMPARED } else { &plan.search.tuning });
 
-    let has_zones = tuning.has(Switch::Zones) || spec.terms.is_some_and(|terms| terms.has_zones);
-    let zones = if has_zones { zones_of_nodes(spec) } else { Vec::new() };
+    let has_zones = tuning.has(Switch::Zones) || plan.terms.is_some_and(|terms| terms.has_zones);
+    let zones = if has_zones { zones_of_nodes(plan) } else { Vec::new() };
 
-    let faults: Vec<FaultName> = spec.faults.iter().filter_map(|fault| FaultName::named(fault.kind().name())).collect();
+    let faults: Vec<FaultName> = plan.faults.iter().filter_map(|fault| FaultName::named(fault.kind().name())).collect();
 
     // From the nodes' reports of the copies that they hold, a comparison computes which writes a kill puts at risk.
     let reports_copies = is_comparison && faults.contains(&FaultName::Kill);
     let mut terms = Terms { tuning, zones, faults, reports_copies, ..Terms::default() };
 
     // The clients' common policy holds only during the load, because its short timeout must not fail the final reads.
-    if let Some(equal_terms) = spec.terms.or(terms_of_clients(tuning)) {
+    if let Some(equal_terms) = plan.terms.or(terms_of_clients(tuning)) {
         let policy = client_policy(equal_terms);
-        let load_ends = spec.stop_ms * MILLISECOND;
+        let load_ends = plan.stop_ms * MILLISECOND;
         terms.policy = Some(Box::new(move || if host_context::now() < load_ends { Some(policy) } else { None }));
     }
     terms
 }
 
 /// The zone of a node is its region. Without regions, the nodes alternate between two zones.
-fn zones_of_nodes(spec: &Plan) -> Vec<usize> {
-    let nodes = spec.nodes.iter().enumerate();
-    nodes.map(|(number, node)| spec.deployment.region_of(node).unwrap_or(number % 2)).collect()
+fn zones_of_nodes(plan: &Plan) -> Vec<usize> {
+    let nodes = plan.nodes.iter().enumerate();
+    nodes.map(|(number, node)| plan.deployment.region_of(node).unwrap_or(number % 2)).collect()
 }
 
 /// The common client policy for a run that is no comparison. `None` unless [`Switch::EqualClients`] is on.

@@ -60,16 +60,16 @@ impl Waiting {
 
 impl Triggers {
     /// Creates the triggers of a plan, and starts to record the boundaries that they wait for.
-    pub fn watch(spec: &Plan, own_nodes: usize) -> Triggers {
+    pub fn watch(plan: &Plan, own_nodes: usize) -> Triggers {
         let mut watched = Vec::new();
-        for trigger in &spec.search.triggers {
+        for trigger in &plan.search.triggers {
             if !watched.contains(&trigger.boundary) {
                 watched.push(trigger.boundary);
             }
         }
 
         boundaries::watch(watched, own_nodes);
-        Triggers { watches_names: spec.search.watches_names, ..Triggers::new(&spec.search.triggers) }
+        Triggers { watches_names: plan.search.watches_names, ..Triggers::new(&plan.search.triggers) }
     }
 
     pub fn new(triggers: &[Trigger]) -> Triggers {
