@@ -58,28 +58,8 @@ pub use {
     sweep::{Sweep, SweepPoint},
 };
 
-/// The schema of a [`Comparison`].
-pub const COMPARISON_SCHEMA: &str = "shakedown/comparison/1";
-
-/// The figure of [`ModeRecord::undecided`], for which the released record has no field.
-const UNDECIDED_RUNS: &str = "undecided-runs";
-
-/// A comparison of modes that ran the same plans.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Comparison {
-    /// [`COMPARISON_SCHEMA`].
-    pub schema: String,
-    /// The version of Shakedown.
-    pub version: String,
-    /// The command that repeats the comparison.
-    pub command: String,
-    /// The number of plans that each mode ran.
-    pub seeds: usize,
-    /// The number of nodes.
-    pub nodes: u32,
-    /// The modes, in display order.
-    pub modes: Vec<ModeRecord>,
-}
+/// The schema of a [`Study`].
+pub const COMPARISON_SCHEMA: &str = "shakedown/comparison/2";
 
 /// The results of one mode.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -99,6 +79,8 @@ pub struct ModeRecord {
     pub runs: usize,
     /// The number of failed runs, whether by a broken claim, a violated invariant, a panic or a missing recovery.
     pub failed: usize,
+    /// The number of runs with the verdict `unknown`.
+    pub undecided: u64,
     /// The number of operations in all runs.
     pub operations: usize,
     /// The tested guarantees, strongest first.
@@ -146,6 +128,14 @@ pub struct ModeRecord {
     /// The holders of the lock, or the primaries, in the run of the first plan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeline: Option<TimelineRecord>,
+    /// The position of the situation that `timeline` shows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timeline_situation: Option<usize>,
+    /// Present for the workload of orders.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub orders: Option<OrderCounts>,
+    /// The harm that the mode rules out.
+    pub never: Exclusions,
     /// The medians of the system's own measurements.
     pub figures: BTreeMap<String, u64>,
     /// The maxima of the same measurements. They show what only few plans reach.
@@ -255,44 +245,10 @@ impl ModeRecord {
         self.guarantees.iter().find(|guarantee| guarantee.name == name)
     }
 
-    /// The number of runs with the verdict `unknown`.
-    #[doc(hidden)]
-    pub fn undecided(&self) -> u64 {
-        self.figures.get(UNDECIDED_RUNS).copied().unwrap_or(0)
-    }
-
-    #[doc(hidden)]
-    pub fn add_undecided(&mut self) {
-        *self.figures.entry(UNDECIDED_RUNS.to_owned()).or_default() += 1;
-    }
-
     fn broke(&self) -> String {
         let is_broken = |guarantee: &&GuaranteeRecord| guarantee.claimed && guarantee.broken > 0;
         let broken = self.guarantees.iter().find(is_broken).map_or("a guarantee", |broken| &broken.name);
         format!("{} broke {} in {} of {}", self.name(), visible(broken), self.failed, counted(self.runs as u64, "run"))
-    }
-}
-
-impl Comparison {
-    /// Renders the HTML page. The runs' reports are linked as `RUN/report.html`.
-    pub fn page(&self) -> String {
-        self.study().page()
-    }
-
-    /// Returns the answer, with a row for each mode.
-    pub fn summary(&self) -> String {
-        self.study().summary()
-    }
-
-    /// Returns every mode and figure as terminal text.
-    pub fn text(&self) -> String {
-        self.study().text()
-    }
-
-    fn study(&self) -> Study {
-        let Comparison { schema, version, command, seeds, nodes, modes } = self.clone();
-        let modes = modes.into_iter().map(|record| MeasuredMode { record, ..MeasuredMode::default() }).collect();
-        Study { schema, version, command, seeds, nodes, scenario: ScenarioRecord::default(), modes }
     }
 }
 

@@ -51,9 +51,9 @@ pub use record::trace::TraceLine;
 pub use record::versions::MixedVersions;
 #[doc(no_inline)]
 pub use record::{
-    AnomalyRecord, ClaimRecord, EdgeRecord, ExplanationRecord, FaultRecord, Fork, Messages, OrderRecord, Outcomes,
-    Phases, Place, PlantedBug, RUN_SCHEMA, RefusalRecord, RuledOut, RunRecord, ShrunkRecord, TurningPoint, VerdictWord,
-    ZoneRecord,
+    AnomalyRecord, ClaimRecord, EdgeRecord, ExplanationRecord, FaultRecord, Fork, Marks, Messages, OrderRecord,
+    Outcomes, Phases, Place, PlantedBug, RUN_SCHEMA, RefusalRecord, RuledOut, RunRecord, ShrunkRecord, TurningPoint,
+    VerdictWord, ZoneRecord,
 };
 #[doc(hidden)]
 pub use text::nouns::fault_noun;

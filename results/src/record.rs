@@ -5,12 +5,13 @@
 
 #[doc(inline)]
 pub use shakedown_record::{
-    AnomalyRecord, ClaimRecord, EdgeRecord, ExplanationRecord, FaultRecord, Fork, Messages, ONLY_MODE, OrderRecord,
-    Outcomes, Phases, Place, PlantedBug, RUN_SCHEMA, RefusalRecord, RuledOut, RunRecord, ShrunkRecord, TurningPoint,
-    VerdictWord, ZoneRecord, saturation, spans, tally, trace,
+    AnomalyRecord, ClaimRecord, EdgeRecord, ExplanationRecord, FaultRecord, Fork, Marks, Messages, ONLY_MODE,
+    OrderRecord, Outcomes, Phases, Place, PlantedBug, RUN_SCHEMA, RefusalRecord, RuledOut, RunRecord, ShrunkRecord,
+    TurningPoint, VerdictWord, ZoneRecord, saturation, spans, tally, trace,
 };
 #[doc(hidden)]
 pub use shakedown_record::{
-    STUCK_ADMINISTRATION, exercise, kept, names, nemesis, real, reduced_name, replay, rigour, step, traffic, worth,
+    STUCK_ADMINISTRATION, exercise, is_default, kept, migrate, names, nemesis, programs, reduced_name, replay, rigour,
+    step, traffic, worth,
 };
 pub(crate) use shakedown_record::{percentile, versions};

@@ -167,7 +167,7 @@ fn answer(
     }
 
     examples.extend(incidents.into_iter().filter_map(|incident| incident.add_to(&mut study)));
-    study.settle_leads(&mut ahead);
+    study.drop_broken_leads(&mut ahead);
     sweep.iter_mut().for_each(|sweep| sweep.disqualify_broken(&study));
     let unwritten = runs::save_examples(examples, &mut study.modes, &arguments.out);
 

@@ -172,28 +172,26 @@ impl Results<'_> {
 
         let promises = self.totals.promises;
         let mut record = self.totals.finish();
-        if let Some(situation) = self.timeline_situation {
-            record.set_timeline_situation(situation);
-        }
+        record.timeline_situation = self.timeline_situation;
         let headline = headline(self.mode, &record).unwrap_or_default();
         let Some((first, _)) = self.tests.first() else {
             return MeasuredMode { record, headline, ..MeasuredMode::default() };
         };
         record.client_waits_ms = Some(first.setting.policy.timeout_ms as f64);
         if first.load.requests == Requests::Orders {
-            self.orders.record_in(&mut record);
+            record.orders = Some(self.orders);
         }
 
-        let situations: Vec<Situation> =
+        let mut situations: Vec<Situation> =
             self.tests.iter().map(|(test, samples)| statistics::situation(samples, test)).collect();
         // Of two failures of one kind, the first one counts.
-        for ((test, samples), situation) in self.tests.iter().zip(&situations).rev() {
+        for ((test, samples), situation) in self.tests.iter().zip(&mut situations).rev() {
             add_merged_figures(&mut record, test, samples);
             add_outage(&mut record, test, situation);
-            add_risks(&mut record, test, samples);
+            add_risks(situation, test, samples);
         }
         if promises {
-            record.set_exclusions(table::exclusions(self.mode, first.design));
+            record.never = table::exclusions(self.mode, first.design);
         }
 
         let writes = |(test, samples): &(LoadTest<'_>, Vec<Sample>)| {
@@ -248,12 +246,10 @@ fn add_merged_figures(record: &mut ModeRecord, test: &LoadTest<'_>, samples: &[S
 }
 
 /// Adds the writes at risk, and the numbers of requests among which none may have been stale or lost.
-fn add_risks(record: &mut ModeRecord, test: &LoadTest<'_>, samples: &[Sample]) {
-    let situation = test.failure.to_string();
-    record.set_risks(&situation, &Vec::from_iter(samples.iter().filter_map(|sample| sample.risk)));
-
-    let reads = Selection::measured(samples, test).only(|request| request.is_read).answers();
-    record.set_answers(&situation, reads, samples.iter().map(|sample| sample.checked_writes).sum());
+fn add_risks(situation: &mut Situation, test: &LoadTest<'_>, samples: &[Sample]) {
+    situation.risks = samples.iter().filter_map(|sample| sample.risk).collect();
+    situation.answered_reads = Selection::measured(samples, test).only(|request| request.is_read).answers();
+    situation.checked_writes = samples.iter().map(|sample| sample.checked_writes).sum();
 }
 
 /// Adds the write outage of `leader` or `bridge`, unless it lasted for the whole failure, and the tolerated nodes.

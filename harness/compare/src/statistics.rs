@@ -237,6 +237,7 @@ pub fn situation(samples: &[Sample], test: &LoadTest<'_>) -> Situation {
         course: course(samples, test),
         read_percentiles_ms: reads.distribution(),
         write_percentiles_ms: writes.distribution(),
+        ..Situation::default()
     }
 }
 

@@ -8,7 +8,6 @@ use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_results::VerdictWord;
 use shakedown_results::comparison::{ModeRecord, ServiceRecord, TimelineRecord};
 use shakedown_results::record::spans::SpanKind;
-use shakedown_results::record::worth;
 use shakedown_simulator::run::runner::MILLISECOND;
 use shakedown_simulator::search::Rollout;
 
@@ -119,7 +118,7 @@ impl Measured {
         self.record.runs += 1;
         self.record.failed += usize::from(record.verdict == VerdictWord::Invalid && self.promises);
         if record.verdict == VerdictWord::Unknown {
-            self.record.add_undecided();
+            self.record.undecided += 1;
         }
         self.record.operations += record.operations.ok + record.operations.fail + record.operations.info;
         self.record.copies = self.copies.map(|copies| copies.min(plan.nodes.len()));
@@ -127,7 +126,7 @@ impl Measured {
         if let Some(harm) = &mut self.harm {
             harm.add(judged);
         }
-        for (name, count) in record.figures.iter().filter(|(name, _)| !name.starts_with(worth::PREFIX)) {
+        for (name, count) in &record.figures {
             let most = self.figures.entry(name.clone()).or_default().entry(plan.seed).or_default();
             let is_time = Measure::of_figure(name).unit == Unit::Nanoseconds;
             *most = (*most).max(if is_time { count / self.steps_per_ms } else { *count });

@@ -77,7 +77,7 @@ impl Examples {
 
         let seen = self
             .0
-            .entry((cause(record), has_passed || record.is_accepted(), harm::is_harmless_step(record)))
+            .entry((cause(record), has_passed || record.marks.is_accepted, harm::is_harmless_step(record)))
             .or_default();
         *seen += 1;
         *seen <= KEPT_PER_CAUSE
@@ -194,7 +194,7 @@ impl Campaign<'_> {
 
         if let Some(again) = again.filter(|again| judged.first_difference(again).is_some()) {
             judged.record.verdict = VerdictWord::Invalid;
-            judged.record.set_accepted(false);
+            judged.record.marks.is_accepted = false;
             judged.record.anomalies.insert(0, differs(&judged, &again));
         }
         judged.explain();

@@ -27,8 +27,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
-use shakedown_record::RunRecord;
 use shakedown_record::migrate::CourseChange;
+use shakedown_record::{RunRecord, is_default};
 
 use crate::faults::{HALVES, Kind, Need};
 
@@ -174,11 +174,6 @@ pub struct EndingPlan {
     /// The idle time after which the final reads are done once more. With 0, they are not.
     #[serde(skip_serializing_if = "is_default")]
     pub late_ms: u64,
-}
-
-/// Tells serde to leave a field out.
-pub fn is_default<T: Default + PartialEq>(value: &T) -> bool {
-    *value == T::default()
 }
 
 impl SystemPlan {

@@ -13,7 +13,7 @@ fn the_load_goes_on_until_another_node_leads_or_the_limit_is_reached() {
     let record = project.replayed();
     assert_eq!(record["verdict"], "valid", "{record}");
     assert!(record["figures"]["acknowledged"].as_u64() > Some(100), "{record}");
-    assert!(record["figures"]["real-missed-leader"].is_null(), "{record}");
+    assert!(record["programs"]["waited"]["missed_leader"] == false, "{record}");
     // The plan has gained operations, but nobody has edited it.
     assert!(record["run"].as_str().unwrap().ends_with("-replayed"), "{record}");
 
@@ -22,7 +22,7 @@ fn the_load_goes_on_until_another_node_leads_or_the_limit_is_reached() {
     project.expect(REPLAY, 0, "no new leader served within `failover_ms`");
 
     plan["runner"].as_object_mut().unwrap().remove("waits");
-    assert!(project.with_plan(&plan).replayed()["figures"]["real-waited-ms"].is_null());
+    assert_eq!(project.with_plan(&plan).replayed()["programs"]["waited"]["total_ms"], 0);
 }
 
 #[test]

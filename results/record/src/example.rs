@@ -2,9 +2,6 @@
 
 use crate::{AnomalyRecord, RunRecord};
 
-/// The figure of a run whose first anomaly is such an example. The released record has no field for it.
-const EXAMPLE: &str = "allowed-example";
-
 impl RunRecord {
     /// Makes this anomaly the subject of the run's page.
     #[doc(hidden)]
@@ -14,13 +11,13 @@ impl RunRecord {
 
         self.anomalies.retain(|other| !is_same(other));
         self.anomalies.insert(0, AnomalyRecord { claimed, ..anomaly });
-        self.figures.insert(EXAMPLE.to_owned(), 1);
+        self.marks.is_example = true;
     }
 
     /// The allowed anomaly that this run was kept for.
     #[doc(hidden)]
     pub fn example(&self) -> Option<&AnomalyRecord> {
-        self.figures.get(EXAMPLE).and(self.anomalies.first())
+        if self.marks.is_example { self.anomalies.first() } else { None }
     }
 
     /// The word that opens the result of this run.

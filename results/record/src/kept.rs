@@ -6,11 +6,6 @@ use crate::replay::ReplayCommand;
 use crate::text::visible;
 use crate::{RunRecord, VerdictWord};
 
-/// The figure of a run whose failures are all accepted.
-const ACCEPTED: &str = "accepted-failure";
-/// The figure of a run that a kept failure has led to.
-const KEPT: &str = "kept-failure";
-
 /// The result of one file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct KeptResult {
@@ -81,31 +76,14 @@ pub fn lines(results: &[KeptResult]) -> Vec<String> {
 
 #[doc(hidden)]
 impl RunRecord {
-    /// True if the run has failed, but only in ways that the user has accepted.
-    pub fn is_accepted(&self) -> bool {
-        self.figures.contains_key(ACCEPTED)
-    }
-
-    pub fn set_accepted(&mut self, is_accepted: bool) {
-        match is_accepted {
-            true => self.figures.insert(ACCEPTED.to_owned(), 1),
-            false => self.figures.remove(ACCEPTED),
-        };
-    }
-
     /// The effect on a campaign or a test, for which an accepted failure is a pass.
     pub fn effect(&self) -> VerdictWord {
-        if self.is_accepted() { VerdictWord::Valid } else { self.verdict }
-    }
-
-    pub fn set_kept(&mut self) {
-        self.figures.insert(KEPT.to_owned(), 1);
+        if self.marks.is_accepted { VerdictWord::Valid } else { self.verdict }
     }
 
     /// The command that keeps the failure, if a report should offer it. Real runs are reduced only on request.
     pub fn keep_command(&self, program: &str) -> Option<String> {
-        let is_new =
-            self.effect() == VerdictWord::Invalid && !self.figures.contains_key(KEPT) && self.example().is_none();
+        let is_new = self.effect() == VerdictWord::Invalid && !self.marks.is_kept && self.example().is_none();
         if is_new && (self.is_reduced() || self.has_programs()) { ReplayCommand::of(self).keep(program) } else { None }
     }
 }

@@ -25,8 +25,7 @@ pub mod nemesis;
 #[doc(hidden)]
 pub mod percentile;
 #[doc(hidden)]
-pub mod real;
-mod repetition;
+pub mod programs;
 #[doc(hidden)]
 pub mod replay;
 #[doc(hidden)]

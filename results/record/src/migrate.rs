@@ -4,5 +4,12 @@
 //! old names.
 
 mod plan;
+mod run;
 
 pub use plan::{CourseChange, MigratedPlan, MigrationError, PLAN_SCHEMA, plan};
+pub use run::run;
+
+/// True if the `build` of a campaign says that its first shard has results of kept failures. Later heads have a field.
+pub fn has_kept_results(build: &str) -> bool {
+    build.ends_with("-kept")
+}

@@ -1,26 +1,15 @@
-//! How hard a run of programs has tried. It is a part of its [`Worth`](super::worth::Worth), and stored among its figures.
+//! How hard a run of programs has tried. It is a part of its [`Worth`](super::worth::Worth).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::FaultRecord;
 use crate::text::{counted, grouped};
 
-const OVERLAPS: &str = "worth-faults-overlapping";
-const IN_RECOVERY: &str = "worth-faults-in-recovery";
-const LONGEST: &str = "worth-longest-fault-ms";
-const LONGEST_KILL: &str = "worth-longest-kill-ms";
-const LONGEST_SILENCE: &str = "worth-longest-silence-ms";
-const SWITCHES: &str = "worth-switches";
-/// The kind of fault follows.
-const IMPORTANT: &str = "worth-important:";
-/// The name of a file follows, with the reason.
-const UNSWITCHED: &str = "worth-unswitched:";
-
 /// Of one run, or of several.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rigour {
     /// The faults that began during another one.
     pub overlaps: u64,
@@ -64,34 +53,6 @@ impl Rigour {
             longest_silence_ms,
             ..Rigour::default()
         }
-    }
-
-    pub(super) fn decode(figures: &BTreeMap<String, u64>) -> Option<Rigour> {
-        let names = |prefix| figures.keys().filter_map(|name| name.strip_prefix(prefix)).map(str::to_owned).collect();
-        Some(Rigour {
-            overlaps: *figures.get(OVERLAPS)?,
-            in_recovery: *figures.get(IN_RECOVERY)?,
-            longest_outage_ms: *figures.get(LONGEST)?,
-            longest_kill_ms: figures.get(LONGEST_KILL).copied().unwrap_or(0),
-            longest_silence_ms: figures.get(LONGEST_SILENCE).copied().unwrap_or(0),
-            switches: *figures.get(SWITCHES)?,
-            important: names(IMPORTANT),
-            unswitched: names(UNSWITCHED),
-        })
-    }
-
-    pub fn figures(&self) -> impl Iterator<Item = (String, u64)> {
-        let counts = [
-            (OVERLAPS, self.overlaps),
-            (IN_RECOVERY, self.in_recovery),
-            (LONGEST, self.longest_outage_ms),
-            (LONGEST_KILL, self.longest_kill_ms),
-            (LONGEST_SILENCE, self.longest_silence_ms),
-            (SWITCHES, self.switches),
-        ];
-        let important = self.important.iter().map(|kind| format!("{IMPORTANT}{kind}"));
-        let names = important.chain(self.unswitched.iter().map(|file| format!("{UNSWITCHED}{file}")));
-        counts.into_iter().map(|(name, count)| (name.to_owned(), count)).chain(names.map(|name| (name, 1)))
     }
 
     pub(super) fn add(&mut self, run: Rigour) {

@@ -1,14 +1,17 @@
 //! The result of one run: `verdict.json`, and the lines printed by `run --format json`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::migrate;
+use crate::programs::ProgramFacts;
 use crate::text::grouped;
 use crate::versions::MixedVersions;
+use crate::worth::Worth;
 
 /// The schema of [`RunRecord`].
-pub const RUN_SCHEMA: &str = "shakedown/run/1";
+pub const RUN_SCHEMA: &str = "shakedown/run/2";
 
 /// The name of the mode in systems with a single mode. It isn't shown to users.
 pub const ONLY_MODE: &str = "only";
@@ -48,6 +51,7 @@ impl VerdictWord {
 
 /// The results of one run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub struct RunRecord {
     /// [`RUN_SCHEMA`].
     pub schema: String,
@@ -120,7 +124,15 @@ pub struct RunRecord {
     pub reach: BTreeMap<String, u64>,
     /// Network statistics.
     pub messages: Messages,
-    /// Additional measurements by name. Names ending in `-ns` are in nanoseconds.
+    /// The evidence behind the verdict. The record of a checked file has none, nor have those of early releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub worth: Option<Worth>,
+    /// Present if the nodes were unchanged programs, in real or in simulated time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub programs: Option<Box<ProgramFacts>>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub marks: Marks,
+    /// The measurements of invariants and workloads. Names ending in `-ns` are in nanoseconds.
     #[serde(default)]
     pub figures: BTreeMap<String, u64>,
     /// The origin of a shrunk plan.
@@ -132,6 +144,45 @@ pub struct RunRecord {
     /// The place in the user's files that requested this run, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub place: Option<Place>,
+}
+
+// `remote` has made the derived functions inherent ones, so that no reader can miss the migration.
+impl Serialize for RunRecord {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        RunRecord::serialize(self, serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for RunRecord {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<RunRecord, D::Error> {
+        RunRecord::deserialize(deserializer).map(migrate::run)
+    }
+}
+
+/// What a run was used for, beside its verdict.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Marks {
+    /// True if the run has failed, but only in ways that the user has accepted.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_accepted: bool,
+    /// True if a kept failure has led to the run.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_kept: bool,
+    /// True if the run was kept to show its first anomaly, which its mode allows.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_example: bool,
+    /// The kinds of the faults that have begun, although the mode promises nothing under them.
+    #[serde(skip_serializing_if = "is_default")]
+    pub excluded: BTreeSet<String>,
+    /// The clients whose probes a reduction has left.
+    #[serde(skip_serializing_if = "is_default")]
+    pub probes: usize,
+}
+
+/// Tells serde to leave a field out.
+pub fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 impl RunRecord {
@@ -153,32 +204,20 @@ impl RunRecord {
         self.shrunk.as_ref().map_or(self.is_reduced(), |shrunk| shrunk.is_minimal)
     }
 
-    /// Records the number of clients whose probes a reduction has left.
-    #[doc(hidden)]
-    pub fn set_probes(&mut self, clients: usize) {
-        self.figures.insert(PROBES.to_owned(), clients as u64);
-    }
-
     /// The parts of a reduced plan: `2 of 9 faults and 3 of 2,400 operations; 1 liveness check`.
     #[doc(hidden)]
     pub fn needs(&self) -> Option<String> {
         let size = self.shrunk.as_ref()?.size();
-        Some(match self.figures.get(PROBES) {
-            Some(&clients @ 1..) => format!("{size}; {}", crate::text::plural(clients as usize, "liveness check")),
-            _ => size,
+        Some(match self.marks.probes {
+            0 => size,
+            clients => format!("{size}; {}", crate::text::plural(clients, "liveness check")),
         })
-    }
-
-    /// Records that the run had a fault under which its mode promises nothing.
-    #[doc(hidden)]
-    pub fn add_excluded_fault(&mut self, kind: &str) {
-        self.figures.insert(format!("{EXCLUDED}{kind}"), 1);
     }
 
     /// For example ` (under loss, which the mode excludes)`. It is empty without such faults.
     #[doc(hidden)]
     pub fn exclusion(&self) -> String {
-        let kinds = Vec::from_iter(self.figures.keys().filter_map(|figure| figure.strip_prefix(EXCLUDED)));
+        let kinds = Vec::from_iter(self.marks.excluded.iter().map(String::as_str));
         if kinds.is_empty() {
             return String::new();
         }
@@ -191,7 +230,6 @@ impl RunRecord {
     }
 }
 
-const PROBES: &str = "reduced-probes";
 const REDUCED: &str = "-shrunk";
 
 /// The name of the run to which this one is reduced.
@@ -207,9 +245,6 @@ pub const GOODPUT_BEFORE: &str = "goodput-before";
 /// The name of the anomaly that an operator's command keeps failing after the faults.
 #[doc(hidden)]
 pub const STUCK_ADMINISTRATION: &str = "stuck-administration";
-
-/// Begins the name of a figure that marks an excluded fault.
-const EXCLUDED: &str = "excluded-";
 
 /// Returns true if the load did not wait for answers, so that the system could be overloaded.
 #[doc(hidden)]

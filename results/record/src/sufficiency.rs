@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use super::RunRecord;
 use super::exercise::{Erasure, Exercise, TestUse};
-use super::worth::Worth;
 use crate::text::{counted, visible};
 
 /// A single kill may come after the last request of a test.
@@ -38,8 +37,8 @@ struct Runs {
 impl Runs {
     fn add(&mut self, run: &RunRecord, is_cut_short: bool) {
         self.count += 1;
-        self.ended += u64::from(is_cut_short && run.is_accepted());
-        self.stalled += u64::from(is_cut_short && !run.is_accepted());
+        self.ended += u64::from(is_cut_short && run.marks.is_accepted);
+        self.stalled += u64::from(is_cut_short && !run.marks.is_accepted);
     }
 
     /// Most runs must be whole. `which` continues "runs".
@@ -60,10 +59,11 @@ impl Runs {
 
 impl Sufficiency {
     pub fn add(&mut self, run: &RunRecord) {
-        let Exercise { dropped_faults, last_faults, tests, erasure } = Exercise::decode(&run.figures);
-        self.all.add(run, dropped_faults > 0 || run.is_accepted() && run.undecided.is_some());
+        let Exercise { last_faults, tests, erasure } = run.programs.clone().unwrap_or_default().exercise;
+        let worth = run.worth.clone().unwrap_or_default();
+        self.all.add(run, worth.faults_dropped > 0 || run.marks.is_accepted && run.undecided.is_some());
 
-        for (kind, effective) in Worth::of(run).unwrap_or_default().faults_effective {
+        for (kind, effective) in worth.faults_effective {
             let is_last = last_faults.contains(&kind);
             if effective > 0 {
                 self.by_fault.entry(kind).or_default().add(run, is_last);

@@ -327,7 +327,7 @@ impl Kind {
         Kind {
             setup: setup(run),
             verdict: run.verdict,
-            is_accepted: run.is_accepted(),
+            is_accepted: run.marks.is_accepted,
             first: first.map(|anomaly| (anomaly.name.clone(), anomaly.breaks.clone())),
             allowed: allowed(run).into_iter().map(str::to_owned).collect(),
         }

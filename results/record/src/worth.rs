@@ -1,32 +1,20 @@
 //! The evidence behind a pass: the operations that ran, the faults that took effect, the failovers, and the writes that
-//! were read back. The released [`RunRecord`] has no field for it, so this file stores a [`Worth`] among its figures.
+//! were read back.
 
 use std::collections::BTreeMap;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
-use crate::RunRecord;
-use crate::exercise::Exercise;
 use crate::rigour::Rigour;
 use crate::text::{counted, grouped, visible, wrap_words};
-
-/// The beginning of the names of all these figures.
-pub const PREFIX: &str = "worth-";
-const PLANNED: &str = "worth-operations-planned";
-const RUN: &str = "worth-operations-run";
-const OK: &str = "worth-operations-ok";
-/// The kind of fault follows.
-const EFFECTIVE: &str = "worth-faults-effective:";
-const FAILOVERS: &str = "worth-failovers";
-const AT_LEADER: &str = "worth-faults-at-leader";
-const READ_BACK: &str = "worth-writes-read-back";
+use crate::{RunRecord, is_default};
 
 /// The number of effective kinds of faults that the terminal names. It counts more than these.
 const NAMED_KINDS: usize = 10;
 
 /// The evidence of one run, or the sum over several.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Worth {
     /// The number of runs in the sum.
     pub runs: u64,
@@ -36,7 +24,7 @@ pub struct Worth {
     pub operations_ok: u64,
     pub faults_planned: u64,
     /// Further faults, which programs never met because they had lost their service or failed.
-    #[serde(skip_serializing_if = "is_zero")]
+    #[serde(skip_serializing_if = "is_default")]
     pub faults_dropped: u64,
     /// For each planned kind, the number of faults that took effect.
     pub faults_effective: BTreeMap<String, u64>,
@@ -51,45 +39,9 @@ pub struct Worth {
 }
 
 impl Worth {
-    /// Returns `None` for the record of a checked file, or of an earlier release.
-    pub fn of(record: &RunRecord) -> Option<Worth> {
-        let figures = &record.figures;
-        let kinds = figures.iter().filter_map(|(name, count)| Some((name.strip_prefix(EFFECTIVE)?.to_owned(), *count)));
-
-        Some(Worth {
-            runs: 1,
-            operations_planned: *figures.get(PLANNED)?,
-            operations_run: *figures.get(RUN)?,
-            operations_ok: *figures.get(OK)?,
-            faults_planned: record.faults as u64,
-            faults_dropped: Exercise::decode(figures).dropped_faults,
-            faults_effective: kinds.collect(),
-            failovers: figures.get(FAILOVERS).copied(),
-            faults_at_leader: figures.get(AT_LEADER).copied().unwrap_or(0),
-            writes_read_back: figures.get(READ_BACK).copied(),
-            rigour: Rigour::decode(figures),
-        })
-    }
-
-    /// The figures that store the evidence of one run.
-    pub fn figures(&self) -> Vec<(String, u64)> {
-        let counts = [
-            (PLANNED, Some(self.operations_planned)),
-            (RUN, Some(self.operations_run)),
-            (OK, Some(self.operations_ok)),
-            (FAILOVERS, self.failovers),
-            (AT_LEADER, self.failovers.and(Some(self.faults_at_leader))),
-            (READ_BACK, self.writes_read_back),
-        ];
-
-        let counts = counts.into_iter().filter_map(|(name, count)| Some((name.to_owned(), count?)));
-        let kinds = self.faults_effective.iter().map(|(kind, count)| (format!("{EFFECTIVE}{kind}"), *count));
-        counts.chain(kinds).collect()
-    }
-
     /// Adds the evidence of a run, if its record has any.
     pub fn add(&mut self, record: &RunRecord) {
-        let Some(run) = Worth::of(record) else { return };
+        let Some(run) = record.worth.clone() else { return };
 
         self.runs += 1;
         increase(&mut self.operations_planned, run.operations_planned);
@@ -207,10 +159,6 @@ impl Worth {
         };
         Some(failovers.into_iter().chain([writes]).collect::<Vec<_>>().join("; "))
     }
-}
-
-fn is_zero(count: &u64) -> bool {
-    *count == 0
 }
 
 /// The figures of a journal may have any size.

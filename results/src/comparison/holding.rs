@@ -9,9 +9,6 @@
 use super::{HeldRecord, LateRecord, MeasuredMode, ModeRecord, Situation, Study, TimelineRecord, distinct};
 use crate::text::{clipped, visible};
 
-/// The figure with the index of the situation that the timeline shows. The released records have no field for it.
-const SITUATION: &str = "timeline-situation";
-
 /// The time for which a node held the role under one token or epoch.
 struct Tenure<'a> {
     node: &'a str,
@@ -69,17 +66,10 @@ pub(super) struct Bar {
     pub title: String,
 }
 
-impl ModeRecord {
-    #[doc(hidden)]
-    pub fn set_timeline_situation(&mut self, index: usize) {
-        self.figures.insert(SITUATION.to_owned(), index as u64);
-    }
-}
-
 impl MeasuredMode {
     fn timeline_situation(&self) -> Option<&Situation> {
         self.timeline.as_ref()?;
-        self.situations.get(*self.figures.get(SITUATION)? as usize)
+        self.situations.get(self.record.timeline_situation?)
     }
 }
 
@@ -269,7 +259,6 @@ fn overlaps(tenures: &[Tenure<'_>]) -> Vec<(f64, f64)> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Comparison;
     use super::*;
 
     fn held(node: &str, term: u64, from_ms: f64, to_ms: f64, paused: bool) -> HeldRecord {
@@ -287,7 +276,7 @@ mod tests {
             vec![held("n2", 1, 0.0, 2e3, false), held("n2", 1, 2e3, 4e3, true), held("n3", 2, 3e3, 6e3, false)];
         let apart = vec![held("n2", 1, 0.0, 2e3, false), held("n3", 2, 3e3, 6e3, false)];
         let modes = vec![mode("lease", overlapping), mode("stonith", apart), mode("other", Vec::new())];
-        let chart = Comparison { modes, ..Comparison::default() }.study().holding().unwrap();
+        let chart = Study::of_records(modes).holding().unwrap();
         let (lease, stonith) = (&chart.modes[0], &chart.modes[1]);
         assert_eq!(chart.modes.len(), 2);
         let rows = |lane: &Lane| {

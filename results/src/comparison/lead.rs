@@ -5,10 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::respects::predicate;
-use super::{MeasuredMode, ModeRecord, Study};
-
-/// The figure that marks a mode whose lead was not confirmed. The released record has no field for it.
-const UNCONFIRMED: &str = "lead-unconfirmed";
+use super::{MeasuredMode, Study};
 
 /// The result of repeating a comparison under other settings.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -24,15 +21,6 @@ pub enum Lead {
     Untested {
         reason: String,
     },
-}
-
-impl Lead {
-    pub(super) fn of_stored(mode: &ModeRecord) -> Lead {
-        match mode.figures.contains_key(UNCONFIRMED) {
-            true => Lead::Untested { reason: "other settings did not confirm it".to_owned() },
-            false => Lead::Confirmed,
-        }
-    }
 }
 
 impl Study {
@@ -60,18 +48,11 @@ impl Study {
         contests
     }
 
-    /// Drops the leads of modes that broke a promise, and keeps the stored study from naming an untested winner.
+    /// Drops the leads of modes that broke a promise.
     #[doc(hidden)]
-    pub fn settle_leads(&mut self, leads: &mut BTreeMap<String, Lead>) {
+    pub fn drop_broken_leads(&self, leads: &mut BTreeMap<String, Lead>) {
         for broken in self.modes.iter().filter(|mode| mode.failed > 0) {
             leads.remove(&broken.name());
-        }
-
-        for contest in self.contests() {
-            let winner = &mut self.modes[contest[0]].record;
-            if leads.get(&winner.name()) != Some(&Lead::Confirmed) {
-                winner.figures.insert(UNCONFIRMED.to_owned(), 1);
-            }
         }
     }
 

@@ -150,7 +150,6 @@ impl Study {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Comparison;
     use super::*;
 
     #[test]
@@ -174,7 +173,8 @@ mod tests {
             mode("deadlines", 495, [96, 95, 1]),
             mode("layered", 420, [88, 100, 12]),
         ];
-        let comparison = Comparison { modes, ..Comparison::default() }.study();
+        let comparison = Study::of_records(modes);
+        let comparison = super::super::Report::new(&comparison, vec![Vec::new(); comparison.modes.len()]);
         let text = comparison.summary();
         assert!(text.lines().all(|line| line.chars().count() <= 100), "{text}");
         let lines: Vec<&str> = text.lines().collect();

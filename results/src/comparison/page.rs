@@ -83,8 +83,8 @@ impl Report<'_> {
         let without_row = self.modes.iter().filter(|mode| !mode.has_row());
 
         let broken = self.modes.iter().filter(|mode| mode.failed > 0).map(|mode| mode.broke());
-        let undecided = self.modes.iter().filter(|mode| mode.undecided() > 0).map(|mode| {
-            format!("{} is undecided in {} of {}", mode.name(), mode.undecided(), counted(mode.runs as u64, "run"))
+        let undecided = self.modes.iter().filter(|mode| mode.undecided > 0).map(|mode| {
+            format!("{} is undecided in {} of {}", mode.name(), mode.undecided, counted(mode.runs as u64, "run"))
         });
 
         let page = Page {

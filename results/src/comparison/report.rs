@@ -1,5 +1,4 @@
-//! A study together with the sections that its modes appear in, which follow from the designs of their systems. A
-//! stored study has no field for them, so this module also derives them from its figures.
+//! A study together with the sections that its modes appear in, which follow from the designs of their systems.
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -106,11 +105,6 @@ impl<'a> Report<'a> {
         }
     }
 
-    fn of_stored(study: &'a Study) -> Report<'a> {
-        let ahead = study.modes.iter().map(|mode| (mode.name(), Lead::of_stored(mode))).collect();
-        Report { ahead, ..Report::new(study, study.modes.iter().map(|mode| mode.stored_sections()).collect()) }
-    }
-
     /// Returns true if one of the study's modes appears in a section.
     pub(super) fn is_in(&self, mode: &MeasuredMode, section: Section) -> bool {
         let mut modes = self.study.modes.iter().zip(&self.sections);
@@ -126,23 +120,6 @@ impl Deref for Report<'_> {
     }
 }
 
-impl Study {
-    /// Renders the HTML page. The runs' reports are linked as `RUN/report.html`.
-    pub fn page(&self) -> String {
-        Report::of_stored(self).page()
-    }
-
-    /// Returns the answer, with a row for each mode.
-    pub fn summary(&self) -> String {
-        Report::of_stored(self).summary()
-    }
-
-    /// Returns every mode and figure as terminal text.
-    pub fn text(&self) -> String {
-        Report::of_stored(self).text()
-    }
-}
-
 impl ModeRecord {
     /// Returns true if nodes competed for a lock.
     pub fn has_lock(&self) -> bool {
@@ -152,18 +129,6 @@ impl ModeRecord {
     /// Returns true if the system counts the acknowledged writes that its failovers lose.
     pub fn fails_over(&self) -> bool {
         self.figures.contains_key("writes-lost")
-    }
-
-    fn stored_sections(&self) -> Vec<Section> {
-        let signs = [
-            (Section::Orders, self.shows_half_done_orders().is_some()),
-            (Section::Holders, self.has_lock()),
-            (Section::Failovers, self.fails_over()),
-            (Section::Conflicts, self.figures.contains_key("conflicts")),
-            (Section::Clocks, self.figures.contains_key("pairs-effect-first")),
-            (Section::Agreement, self.figures.contains_key("leaders") && !self.fails_over()),
-        ];
-        signs.into_iter().filter_map(|(section, applies)| applies.then_some(section)).collect()
     }
 }
 
@@ -178,6 +143,5 @@ mod tests {
 
         let declared = Report::new(&study, vec![vec![Section::Clocks]]).text();
         assert!(declared.contains("Clocks") && !declared.contains("Conflicts"), "{declared}");
-        assert!(study.text().contains("Conflicts"));
     }
 }

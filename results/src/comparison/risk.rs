@@ -1,27 +1,17 @@
-//! The harm that a mode risks: writes at risk, lost writes and stale reads. The released records have no fields for
-//! these, so this file stores them among the figures of a mode, as `NAME:SITUATION`.
+//! The harm that a mode risks: writes at risk, lost writes and stale reads.
+
+use serde::{Deserialize, Serialize};
 
 use super::cell::{Cell, DASH, milliseconds, number};
-use super::{Figure, MeasuredMode, ModeRecord, Situation};
-use crate::percentile;
+use super::{Figure, MeasuredMode, Situation};
 use crate::text::grouped;
 
-const AT_RISK: &str = "writes-at-risk";
-const MEAN_AT_RISK: &str = "mean-thousandths-at-risk";
-const RPO: &str = "rpo-ns";
-const WITHOUT_COPY: &str = "writes-without-copy";
-const READS: &str = "answered-reads";
-const WRITES: &str = "checked-writes";
-const NEVER_STALE: &str = "never-stale";
-const NEVER_LOST: &str = "never-lost";
-/// The end of the name of an exclusion with that condition.
-const WHILE_CLOCKS_AGREE: &str = "-while-clocks-agree";
-
-/// The text of such an exclusion, and its footnote.
+/// The text of [`Exclusion::WhileClocksAgree`], and its footnote.
 pub(super) const NEVER_WITH_CLOCKS: [&str; 2] = ["never*", "* while clocks agree"];
 
 /// The acknowledged writes that only the failing nodes had, in the time before a failure.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "risk", rename_all = "kebab-case")]
 pub enum Risk {
     /// Every write reaches a surviving node in time.
     Bounded {
@@ -37,7 +27,7 @@ pub enum Risk {
 }
 
 /// The harm that cannot happen in a mode, as opposed to harm that no run showed.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Exclusions {
     /// The condition under which no read misses an acknowledged write. `None` if the mode allows stale reads.
     pub stale_reads: Option<Exclusion>,
@@ -46,7 +36,8 @@ pub struct Exclusions {
 }
 
 /// The condition under which a mode rules out stale reads or lost writes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Exclusion {
     /// Under all faults.
     Always,
@@ -54,67 +45,29 @@ pub enum Exclusion {
     WhileClocksAgree,
 }
 
-impl ModeRecord {
-    /// Stores the risks of a situation's plans.
-    #[doc(hidden)]
-    pub fn set_risks(&mut self, situation: &str, plans: &[Risk]) {
-        if plans.contains(&Risk::WithoutCopy) {
-            self.figures.insert(format!("{WITHOUT_COPY}:{situation}"), 1);
-            return;
-        }
-
-        let bounded = plans.iter().filter_map(|risk| match *risk {
-            Risk::Bounded { mean_thousandths, most, longest_ns } => Some([mean_thousandths, most, longest_ns]),
-            Risk::WithoutCopy => None,
-        });
-        for (at, name) in [MEAN_AT_RISK, AT_RISK, RPO].into_iter().enumerate() {
-            let mut values: Vec<u64> = bounded.clone().map(|figures| figures[at]).collect();
-            values.sort_unstable();
-            let name = format!("{name}:{situation}");
-            self.most.extend(values.last().map(|most| (name.clone(), *most)));
-            self.figures.extend(percentile(&values, 50).map(|median| (name, median)));
-        }
-    }
-
-    /// Stores the numbers of reads and writes among which stale and lost ones were counted.
-    #[doc(hidden)]
-    pub fn set_answers(&mut self, situation: &str, reads: u64, writes: u64) {
-        self.figures.extend([(format!("{READS}:{situation}"), reads), (format!("{WRITES}:{situation}"), writes)]);
-    }
-
-    #[doc(hidden)]
-    pub fn set_exclusions(&mut self, Exclusions { stale_reads, lost_writes }: Exclusions) {
-        for (name, exclusion) in [(NEVER_STALE, stale_reads), (NEVER_LOST, lost_writes)] {
-            let name = match exclusion {
-                Some(Exclusion::Always) => name.to_owned(),
-                Some(Exclusion::WhileClocksAgree) => format!("{name}{WHILE_CLOCKS_AGREE}"),
-                None => continue,
-            };
-            self.figures.insert(name, 1);
-        }
-    }
-
-    /// The risk in the worst plan of a situation, if it was measured.
+impl MeasuredMode {
+    /// The worst risks of the plans of a situation, if they were measured.
     pub(super) fn risk(&self, situation: &str) -> Option<Risk> {
-        if self.figures.contains_key(&format!("{WITHOUT_COPY}:{situation}")) {
-            return Some(Risk::WithoutCopy);
-        }
-        let most = |name: &str| self.most.get(&format!("{name}:{situation}")).copied();
-        Some(Risk::Bounded { mean_thousandths: most(MEAN_AT_RISK)?, most: most(AT_RISK)?, longest_ns: most(RPO)? })
-    }
-
-    fn exclusion(&self, name: &str) -> Option<Exclusion> {
-        if self.failed > 0 {
-            None
-        } else if self.figures.contains_key(name) {
-            Some(Exclusion::Always)
-        } else {
-            self.figures.get(&format!("{name}{WHILE_CLOCKS_AGREE}")).and(Some(Exclusion::WhileClocksAgree))
-        }
+        self.situations.iter().find(|known| known.name == situation)?.risks.iter().copied().reduce(Risk::worst)
     }
 }
 
 impl Risk {
+    fn worst(self, other: Risk) -> Risk {
+        let (
+            Risk::Bounded { mean_thousandths, most, longest_ns },
+            Risk::Bounded { mean_thousandths: other_mean, most: other_most, longest_ns: other_ns },
+        ) = (self, other)
+        else {
+            return Risk::WithoutCopy;
+        };
+        Risk::Bounded {
+            mean_thousandths: mean_thousandths.max(other_mean),
+            most: most.max(other_most),
+            longest_ns: longest_ns.max(other_ns),
+        }
+    }
+
     pub(super) fn is_none(self) -> bool {
         matches!(self, Risk::Bounded { most: 0, .. })
     }
@@ -139,15 +92,23 @@ impl Risk {
 pub(super) struct Harm {
     measure: fn(&Situation) -> Option<Figure>,
     pub show: fn(Option<Figure>) -> Cell,
-    /// The figures with the number of chances for it, and with its exclusion.
-    chances: &'static str,
-    exclusion: &'static str,
+    /// The number of chances for it.
+    chances: fn(&Situation) -> u64,
+    exclusion: fn(&Exclusions) -> Option<Exclusion>,
 }
 
-pub(super) const LOST_WRITES: Harm =
-    Harm { measure: |situation| situation.lost_writes, show: Cell::number, chances: WRITES, exclusion: NEVER_LOST };
-pub(super) const STALE_READS: Harm =
-    Harm { measure: |situation| situation.stale_reads, show: Cell::percent, chances: READS, exclusion: NEVER_STALE };
+pub(super) const LOST_WRITES: Harm = Harm {
+    measure: |situation| situation.lost_writes,
+    show: Cell::number,
+    chances: |situation| situation.checked_writes,
+    exclusion: |never| never.lost_writes,
+};
+pub(super) const STALE_READS: Harm = Harm {
+    measure: |situation| situation.stale_reads,
+    show: Cell::percent,
+    chances: |situation| situation.answered_reads,
+    exclusion: |never| never.stale_reads,
+};
 
 impl Harm {
     /// Returns the situation with the most harm, or `None` if no run showed any.
@@ -157,7 +118,11 @@ impl Harm {
     }
 
     pub fn is_excluded(&self, mode: &MeasuredMode) -> bool {
-        mode.exclusion(self.exclusion).is_some()
+        self.exclusion_in(mode).is_some()
+    }
+
+    fn exclusion_in(&self, mode: &MeasuredMode) -> Option<Exclusion> {
+        if mode.failed > 0 { None } else { (self.exclusion)(&mode.never) }
     }
 
     /// The worst of these situations. Without any harm, it says `never`, or among how many requests there was none.
@@ -166,16 +131,17 @@ impl Harm {
         let worst = figures.max_by(|one, other| one.mean.total_cmp(&other.mean));
         let cell = (self.show)(worst);
 
-        match (worst, mode.exclusion(self.exclusion)) {
+        match (worst, self.exclusion_in(mode)) {
             (None, _) => cell,
             (Some(figure), _) if figure.most > 0.0 => Cell { class: "reduced", ..cell },
             (_, Some(Exclusion::Always)) => Cell::text("never"),
             (_, Some(Exclusion::WhileClocksAgree)) => Cell::text(NEVER_WITH_CLOCKS[0]),
             (_, None) => {
                 let measured = situations.iter().filter(|situation| (self.measure)(situation).is_some());
-                let chances =
-                    measured.map(|situation| mode.figures.get(&format!("{}:{}", self.chances, situation.name)));
-                chances.sum::<Option<u64>>().map_or(cell, |chances| Cell::text(format!("0 of {}", grouped(chances))))
+                match measured.map(|situation| (self.chances)(situation)).sum() {
+                    0 => cell,
+                    chances => Cell::text(format!("0 of {}", grouped(chances))),
+                }
             }
         }
     }

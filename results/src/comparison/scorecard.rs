@@ -101,7 +101,7 @@ impl Row<'_> {
     /// Returns true if some run gave no verdict on the mode's strongest guarantee, or none tested it.
     fn is_unjudged(&self) -> bool {
         let promise = self.mode.guarantee(self.mode.promise());
-        self.mode.undecided() > 0 || promise.is_some_and(|promise| promise.held + promise.broken == 0)
+        self.mode.undecided > 0 || promise.is_some_and(|promise| promise.held + promise.broken == 0)
     }
 }
 

@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::Risk;
+
 use super::Copies;
 
 /// The least number of requests, over all plans, on which a figure may rest.
@@ -89,6 +91,13 @@ pub struct Situation {
     /// For each plan, the copies that the failure takes. Empty if a plan loses no node, or if their places are unknown.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub copies: Vec<Copies>,
+    /// For each plan, the writes that were at risk. Empty if they were not measured.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub risks: Vec<Risk>,
+    /// The reads among which stale ones were counted.
+    pub answered_reads: u64,
+    /// The writes among which lost ones were counted.
+    pub checked_writes: u64,
     /// For each plan, the region of the first leader, or without regions its name. Empty for systems without a leader.
     pub leaders: Vec<String>,
     /// For each plan with answers, their mean latency. All modes ran the same plans, so these compare in pairs.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{Figure, ModeRecord, Situation};
 use crate::text::counted;
 
-/// The result of `shakedown compare`. Its JSON is that of a [`Comparison`](super::Comparison), with more fields.
+/// The result of `shakedown compare`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Study {
     /// [`COMPARISON_SCHEMA`](super::COMPARISON_SCHEMA).
@@ -31,7 +31,7 @@ impl Study {
     /// Says whether the modes kept their promises: `1 broke a promise, 2 runs undecided`.
     pub(super) fn promises(&self) -> String {
         let failed = self.modes.iter().filter(|mode| mode.failed > 0).count();
-        let undecided = self.modes.iter().map(|mode| mode.undecided()).sum();
+        let undecided = self.modes.iter().map(|mode| mode.undecided).sum();
 
         match (failed, undecided) {
             (0, 0) if self.modes.len() == 1 => "it kept its guarantees".to_owned(),
@@ -40,6 +40,12 @@ impl Study {
             (_, 0) => format!("{failed} broke a guarantee"),
             _ => format!("{failed} broke a guarantee, {} undecided", counted(undecided, "run")),
         }
+    }
+
+    #[cfg(test)]
+    pub(super) fn of_records(records: Vec<ModeRecord>) -> Study {
+        let modes = records.into_iter().map(|record| MeasuredMode { record, ..MeasuredMode::default() }).collect();
+        Study { modes, ..Study::default() }
     }
 
     pub(super) fn has_real(&self) -> bool {

@@ -111,7 +111,7 @@ impl<'a> Reports<'a> {
 
             let mut status = match record.verdict {
                 VerdictWord::Valid => TestCaseStatus::success(),
-                VerdictWord::Invalid if record.is_accepted() => TestCaseStatus::skipped(),
+                VerdictWord::Invalid if record.marks.is_accepted => TestCaseStatus::skipped(),
                 VerdictWord::Invalid => TestCaseStatus::non_success(NonSuccessKind::Failure),
                 VerdictWord::Unknown => TestCaseStatus::non_success(NonSuccessKind::Error),
             };
@@ -255,7 +255,7 @@ impl<'a> Reports<'a> {
         let reductions = self.reductions(records);
         let mut failures: Vec<Failure<'a>> = records
             .iter()
-            .filter(|run| is_wanted(run) && !run.is_accepted())
+            .filter(|run| is_wanted(run) && !run.marks.is_accepted)
             .map(|run| reductions.failure(run))
             .collect();
         failures.shared_sort_by_key(|failure| {

@@ -10,7 +10,6 @@ use crate::explain::transactions::ShortNames;
 use crate::explain::verdict::is_precaution;
 use crate::record::names::{both_names, common_name_in};
 use crate::record::replay::ReplayCommand;
-use crate::record::worth::Worth;
 use crate::record::{AnomalyRecord, ClaimRecord, RunRecord, VerdictWord};
 use crate::text::{anomaly_words, clipped, counted, grouped, seconds, shortened, visible};
 
@@ -112,7 +111,9 @@ fn repetition(record: &RunRecord) -> String {
     match record.difference() {
         Some(difference) => format!("in simulated time, but this run does not repeat: {}", visible(difference)),
         None if record.is_real() => "real, so this run does not repeat".to_owned(),
-        None if record.has_repeated() => format!("in simulated time; {} was the same", record.second_run()),
+        None if let Some(second_run) = record.second_run() => {
+            format!("in simulated time; {} was the same", second_run.extent())
+        }
         None => "in simulated time".to_owned(),
     }
 }
@@ -145,7 +146,7 @@ fn identity(record: &RunRecord) -> Vec<Fact> {
 /// Counts the operations. Those of the workload stand apart, so that their number agrees with the rest of the report.
 fn size(record: &RunRecord, history: &History) -> Fact {
     let all = history.len() as u64;
-    let of_workload = match (Worth::of(record), &record.shrunk) {
+    let of_workload = match (record.worth.as_ref(), &record.shrunk) {
         (Some(worth), _) => all.min(worth.operations_run),
         (None, Some(shrunk)) => all.min(shrunk.operations[1] as u64),
         (None, None) => all,

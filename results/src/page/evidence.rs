@@ -7,7 +7,6 @@ use shakedown_checkers::history::NEVER;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, ValueId};
 
-use crate::record::worth::Worth;
 use crate::record::{FaultRecord, RunRecord};
 use crate::text;
 
@@ -35,7 +34,7 @@ impl Evidence {
         let (pairs, same_object) = overlapping_pairs(history);
         let (reach, never_reached) = reach(record);
         Evidence {
-            worth: Worth::of(record).map(|worth| worth.sentence(history.operations().count() as u64)),
+            worth: record.worth.as_ref().map(|worth| worth.sentence(history.operations().count() as u64)),
             functions: functions(history),
             pairs: text::grouped(pairs),
             same_object: text::grouped(same_object),

@@ -210,7 +210,7 @@ fn row(run: &RunRecord) -> Run {
     Run {
         class: run.verdict.as_str(),
         verdict: match run.verdict {
-            VerdictWord::Invalid if run.is_accepted() => "✗ accepted",
+            VerdictWord::Invalid if run.marks.is_accepted => "✗ accepted",
             VerdictWord::Invalid => "✗ failed",
             VerdictWord::Unknown => "? undecided",
             VerdictWord::Valid => "✓ passed",

@@ -3,7 +3,6 @@
 use shakedown_checkers::Level;
 
 use crate::explain::{cycle, verdict};
-use crate::record::worth::Worth;
 use crate::record::{AnomalyRecord, ClaimRecord, Outcomes, RunRecord, VerdictWord};
 use crate::text::{counted, grouped, shortened, visible};
 
@@ -51,7 +50,7 @@ pub fn sentence(record: &RunRecord, failing: Option<&AnomalyRecord>) -> String {
 /// Example: `2,400 operations on 3 nodes with 25 faults`.
 fn tested(record: &RunRecord) -> String {
     // The next sentence of the page has the numbers.
-    if Worth::of(record).is_some() {
+    if record.worth.as_ref().is_some() {
         return "The checks".to_owned();
     }
 

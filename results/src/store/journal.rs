@@ -40,6 +40,9 @@ pub struct CampaignRecord {
     pub version: String,
     /// A hash of the program. Another build makes another campaign.
     pub build: String,
+    /// True if the first shard of a divided campaign must have the results of the kept failures.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_kept_results: bool,
     /// The first seed, and the one after the last.
     pub seeds: [u64; 2],
     /// True if the campaign may end early, because of a time limit or a maximum number of failures.

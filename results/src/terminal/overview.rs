@@ -122,7 +122,7 @@ impl Overview<'_> {
         };
 
         let failing = self.runs.new_failures();
-        let accepted = self.runs.count(RunRecord::is_accepted);
+        let accepted = self.runs.count(|run| run.marks.is_accepted);
         let undecided = self.runs.with_verdict(VerdictWord::Unknown);
         let mut parts = Vec::new();
         parts.extend((failing > 0).then(|| format!("{failing} failing")));

@@ -102,7 +102,7 @@ mod tests {
     fn run(system: &str, mode: &str, workload: &str) -> RunRecord {
         let outcomes = r#"{"ok":90,"fail":3,"info":7}"#;
         let text = format!(
-            r#"{{"schema":"shakedown/run/1","run":"r","system":"{system}","mode":"{mode}","workload":"{workload}","seed":1,"defect":null,"verdict":"valid",
+            r#"{{"schema":"shakedown/run/2","run":"r","system":"{system}","mode":"{mode}","workload":"{workload}","seed":1,"defect":null,"verdict":"valid",
             "claims":[{{"claim":"strict-serializable","verdict":"valid"}},{{"claim":"atomic-commitment","verdict":"valid"}}],"fingerprint":[],"anomalies":[],
             "operations":{outcomes},"faults":0,"recovered":true,"simulated_seconds":1.0,"seconds":1.0,"plan_hash":"","events_hash":"","directory":null,
             "undecided":null,"replay":"","nodes":[],"applied_faults":[],"phases":{{"healed":0,"recovered":null,"ended":0}},"reach":{{"elected":1}},

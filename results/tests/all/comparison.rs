@@ -4,8 +4,8 @@ mod main_table;
 
 use serde_json::json;
 use shakedown_results::comparison::{
-    Comparison, Course, ExampleRecord, Figure, Group, GuaranteeRecord, Interval, LateRecord, LoadRecord, MeasuredMode,
-    ModeRecord, ScenarioRecord, Service, ServiceRecord, Situation, Study, TimelineRecord,
+    Course, ExampleRecord, Figure, Group, GuaranteeRecord, Interval, LateRecord, Lead, LoadRecord, MeasuredMode,
+    ModeRecord, Report, ScenarioRecord, Section, Service, ServiceRecord, Situation, Study, TimelineRecord,
 };
 use shakedown_results::{Phases, RunRecord};
 
@@ -74,6 +74,42 @@ fn study(need: &[&str], modes: Vec<MeasuredMode>) -> Study {
     let need = need.iter().map(|name| (*name).to_owned()).collect();
     let scenario = ScenarioRecord { need, deadline_ms: 400, failure_ms: 2_000, ..ScenarioRecord::default() };
     Study { seeds: 4, nodes: 5, scenario, modes, ..Study::default() }
+}
+
+/// Shows a study whose leads are confirmed, and whose modes are in the sections that their figures suggest.
+trait Shown {
+    fn report(&self) -> Report<'_>;
+
+    fn page(&self) -> String {
+        self.report().page()
+    }
+
+    fn summary(&self) -> String {
+        self.report().summary()
+    }
+
+    fn text(&self) -> String {
+        self.report().text()
+    }
+}
+
+impl Shown for Study {
+    fn report(&self) -> Report<'_> {
+        let mut report = Report::new(self, self.modes.iter().map(sections).collect());
+        report.ahead = self.modes.iter().map(|mode| (mode.name(), Lead::Confirmed)).collect();
+        report
+    }
+}
+
+fn sections(mode: &MeasuredMode) -> Vec<Section> {
+    let signs = [
+        (Section::Holders, "holders-overlapped"),
+        (Section::Failovers, "writes-lost"),
+        (Section::Conflicts, "conflicts"),
+        (Section::Clocks, "pairs-effect-first"),
+        (Section::Agreement, "leaders"),
+    ];
+    signs.into_iter().filter(|(_, figure)| mode.figures.contains_key(*figure)).map(|(section, _)| section).collect()
 }
 
 fn with_figures(mut mode: MeasuredMode, figures: &[(&str, u64)]) -> MeasuredMode {
@@ -395,8 +431,9 @@ fn names_cannot_inject_markup() {
 #[test]
 fn records_without_situations_show_their_totals() {
     let minority = ServiceRecord { asked: 1_000, served: 996, ..ServiceRecord::default() };
-    let modes = vec![ModeRecord { minority, ..weak("old").record }];
-    let comparison = Comparison { seeds: 4, nodes: 5, modes, ..Comparison::default() };
+    let record = ModeRecord { minority, ..weak("old").record };
+    let modes = vec![MeasuredMode { record, ..MeasuredMode::default() }];
+    let comparison = Study { seeds: 4, nodes: 5, modes, ..Study::default() };
     for text in [comparison.summary(), comparison.text(), comparison.page()] {
         assert_in_order(&text, &["minority", "old", "eventual", "99.6 %"]);
     }

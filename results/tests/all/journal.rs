@@ -20,6 +20,7 @@ fn campaign() -> CampaignRecord {
         version: "0.1.0".to_owned(),
         seeds: [0, 4],
         build: "b1".to_owned(),
+        has_kept_results: false,
         open_ended: false,
         part: None,
         subjects: vec![subject("log"), subject("lease")],

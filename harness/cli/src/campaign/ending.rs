@@ -229,7 +229,7 @@ impl<'a> Summary<'a> {
             runs: totals.runs,
             valid: tally.with_verdict(VerdictWord::Valid),
             invalid: tally.with_verdict(VerdictWord::Invalid),
-            accepted: tally.count(RunRecord::is_accepted),
+            accepted: tally.count(|run| run.marks.is_accepted),
             undecided: tally.with_verdict(VerdictWord::Unknown),
             interrupted: ending.interrupted,
             operations: totals.operations,

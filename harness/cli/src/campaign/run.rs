@@ -489,6 +489,7 @@ fn record_of(wanted: &[Selected<'_>], seeds: Range<u64>) -> Result<CampaignRecor
         schema: CAMPAIGN_SCHEMA.to_owned(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         build: format!("{:016x}", hash_of_program()?),
+        has_kept_results: false,
         seeds: [seeds.start, seeds.end],
         open_ended: false,
         subjects: wanted.iter().map(subject).collect(),

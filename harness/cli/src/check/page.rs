@@ -9,7 +9,7 @@ use shakedown_results::page::{self, RunPage, Source};
 use shakedown_results::record::{ONLY_MODE, nemesis};
 use shakedown_results::store::directory;
 use shakedown_results::{
-    AnomalyRecord, ClaimRecord, EXPECTED_TOTAL, Messages, Outcomes, Phases, RUN_SCHEMA, RunRecord, VerdictWord,
+    AnomalyRecord, ClaimRecord, EXPECTED_TOTAL, Marks, Messages, Outcomes, Phases, RUN_SCHEMA, RunRecord, VerdictWord,
 };
 use shakedown_simulator::run::judge;
 
@@ -176,6 +176,9 @@ fn unjudged_record(file: &str, model: &str, history: &History) -> RunRecord {
         phases: Phases::default(),
         reach: BTreeMap::new(),
         messages: Messages::default(),
+        worth: None,
+        programs: None,
+        marks: Marks::default(),
         figures: BTreeMap::new(),
         shrunk: None,
         turning_point: None,

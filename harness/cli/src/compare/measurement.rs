@@ -46,7 +46,7 @@ impl Incident {
         let name = record.name();
 
         record.runs += undecided.len();
-        undecided.iter().for_each(|_| record.add_undecided());
+        record.undecided += undecided.iter().count() as u64;
         let notes = &mut study.scenario.notes;
         notes.extend(
             undecided.first().map(|reason| format!("With {options}, a guarantee of {name} is undecided: {reason}")),

@@ -6,10 +6,10 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use shakedown_engine::failure::kept::KeptFile;
+use shakedown_results::Tally;
 use shakedown_results::record::kept::KeptResult;
 use shakedown_results::store::directory;
 use shakedown_results::store::journal::Journal;
-use shakedown_results::{RunRecord, Tally};
 
 use crate::output::{CliError, warn};
 
@@ -39,7 +39,7 @@ pub(crate) fn of_shards(shards: &[Journal]) -> Result<Vec<KeptFile>, CliError> {
 
 /// Fails each accepted file whose anomalies have become far more frequent.
 pub(crate) fn add_jumps(in_force: &[KeptFile], runs: &Tally, results: &mut Vec<KeptResult>) {
-    if runs.count(RunRecord::is_accepted) == 0 {
+    if runs.count(|run| run.marks.is_accepted) == 0 {
         return;
     }
     if in_force.is_empty() {

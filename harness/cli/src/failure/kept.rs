@@ -22,8 +22,6 @@ use crate::output::{CliError, program, warn};
 
 /// The file in the directory of a campaign.
 pub(crate) const RESULTS: &str = "kept-results.json";
-/// The end of the build of a divided campaign whose first shard must have that file.
-const WITH_RESULTS: &str = "-kept";
 /// The number of smaller plans to try for a failure.
 const SMALLER_PLANS: usize = 1_500;
 
@@ -70,7 +68,8 @@ impl Regressions {
         // The first shard runs the files for all.
         if campaign.part.is_some() && self.files.len() + self.unfit.len() > 0 {
             let failures: Vec<_> = self.files.iter().map(|file| &file.failure).collect();
-            campaign.build += &format!("-{:016x}{WITH_RESULTS}", xxh3_64(&serde_json::to_vec(&failures)?));
+            campaign.build += &format!("-{:016x}", xxh3_64(&serde_json::to_vec(&failures)?));
+            campaign.has_kept_results = true;
         }
         Ok(())
     }
@@ -178,7 +177,9 @@ pub(crate) fn store(results: &[KeptResult], campaign: &CampaignRecord, out: &Pat
 }
 
 fn must_have_results(campaign: &CampaignRecord) -> bool {
-    campaign.build.ends_with(WITH_RESULTS) && campaign.part.is_none_or(|[part, _]| part == 1)
+    let has_results =
+        campaign.has_kept_results || shakedown_results::record::migrate::has_kept_results(&campaign.build);
+    has_results && campaign.part.is_none_or(|[part, _]| part == 1)
 }
 
 /// Reads the results of a shard, and copies its failing runs.

@@ -301,7 +301,7 @@ fn warn_of_lucky_timing(pairing: &dyn Pairing, judged: &JudgedRun) {
 fn print_result(judged: &JudgedRun, folder: &Path, verbose: bool) {
     if judged.record.verdict == VerdictWord::Valid && judged.record.example().is_none() {
         print_line(format_args!("PASSED  {}", judged.record.run));
-        Worth::of(&judged.record).iter().flat_map(Worth::lines).for_each(print);
+        judged.record.worth.iter().flat_map(Worth::lines).for_each(print);
         still_overloaded(std::slice::from_ref(&judged.record)).into_iter().for_each(print);
     } else if verbose {
         print(judged.verbose_finding(crate::output::program()));

@@ -8,10 +8,8 @@ use shakedown_built_in::pairings_with;
 use shakedown_checkers::Claim;
 use shakedown_engine::campaign;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
-use shakedown_processes::{
-    ALLOWED_CRASHES, DEAD_THREAD, Definition, EXCUSED, INCLUDED, OUT_OF_REACH, Origin, Programs, REFUSALS, RESTARTS,
-    keep_open_logs, missing_namespaces,
-};
+use shakedown_processes::{Definition, INCLUDED, Origin, Programs, keep_open_logs, missing_namespaces};
+use shakedown_results::record::programs::{Excuses, ProgramFacts};
 use shakedown_results::record::worth::Worth;
 use shakedown_results::store::directory;
 use shakedown_results::terminal::wrapped;
@@ -195,8 +193,16 @@ pub(crate) fn notes(runs: &Tally) -> Vec<String> {
         lines.extend(reasons_for_undecided(runs));
         lines.extend(final_state(runs));
         lines.extend(exits(runs));
-        lines.extend(by_message(runs, DEAD_THREAD, "Threads these died of a panic or an uncaught exception:"));
-        lines.extend(by_message(runs, EXCUSED, "Excused these starts failed under faults, which `may_fail` allows:"));
+        lines.extend(by_message(
+            runs,
+            |excuses| &excuses.dead_threads,
+            "Threads these died of a panic or an uncaught exception:",
+        ));
+        lines.extend(by_message(
+            runs,
+            |excuses| &excuses.failed_starts,
+            "Excused these starts failed under faults, which `may_fail` allows:",
+        ));
         lines.extend(out_of_reach(runs));
         lines.extend(repetition(runs.iter().map(|(run, _)| *run)));
         let worst = runs.iter().rev().map(|(run, _)| *run).max_by_key(|run| run.verdict);
@@ -237,8 +243,9 @@ pub(crate) fn repetition<'a>(runs: impl Iterator<Item = &'a RunRecord> + Clone) 
         return Some(format!("Differs seed {seed} does not repeat: {}", visible(difference)));
     }
 
-    let run = runs.filter(|run| run.has_repeated()).min_by_key(|run| run.seed)?;
-    Some(format!("Repeats {} of seed {} made the same system calls", run.second_run(), run.seed))
+    let (seed, second_run) =
+        runs.filter_map(|run| Some((run.seed, run.second_run()?))).min_by_key(|(seed, _)| *seed)?;
+    Some(format!("Repeats {} of seed {seed} made the same system calls", second_run.extent()))
 }
 
 /// The line that leads to the files of the servers, for a kept run that did not pass.
@@ -255,12 +262,15 @@ pub(crate) fn keep_logs_of_open_runs(out: &Path) {
     }
 }
 
+fn facts<'a>(runs: &[(&'a RunRecord, usize)]) -> impl Iterator<Item = &'a ProgramFacts> {
+    runs.iter().filter_map(|(run, _)| run.programs.as_deref())
+}
+
 /// A line on the files that nodes changed, and that their power losses could not reach.
 fn out_of_reach(runs: &[(&RunRecord, usize)]) -> Option<String> {
     const SHOWN: usize = 3;
 
-    let figures = runs.iter().flat_map(|(run, _)| run.figures.keys());
-    let files: BTreeSet<&str> = figures.filter_map(|figure| figure.strip_prefix(OUT_OF_REACH)).collect();
+    let files: BTreeSet<&String> = facts(runs).flat_map(|facts| &facts.out_of_reach).collect();
     if files.is_empty() {
         return None;
     }
@@ -272,26 +282,32 @@ fn out_of_reach(runs: &[(&RunRecord, usize)]) -> Option<String> {
 
 /// Lines on the exits that did not fail a run.
 fn exits(runs: &[(&RunRecord, usize)]) -> impl Iterator<Item = String> {
-    let most =
-        |figure, noun| Some(plural(*runs.iter().filter_map(|(run, _)| run.figures.get(figure)).max()? as usize, noun));
-    let restarts = most(RESTARTS, "exit").map(|exits| format!("`restart` started a server again after {exits}"));
-    let refusals = most(REFUSALS, "node").map(|nodes| format!("{nodes} stayed down with damaged files"));
-    let crashes =
-        most(ALLOWED_CRASHES, "time").map(|times| format!("a child process crashed {times}, which is allowed"));
+    let most = |count: fn(&Excuses) -> u64, noun| match facts(runs).map(|facts| count(&facts.excuses)).max() {
+        None | Some(0) => None,
+        Some(most) => Some(plural(most as usize, noun)),
+    };
+    let restarts =
+        most(|excuses| excuses.restarts, "exit").map(|exits| format!("`restart` started a server again after {exits}"));
+    let refusals =
+        most(|excuses| excuses.refusals, "node").map(|nodes| format!("{nodes} stayed down with damaged files"));
+    let crashes = most(|excuses| excuses.child_crashes, "time")
+        .map(|times| format!("a child process crashed {times}, which is allowed"));
     restarts.into_iter().chain(refusals).chain(crashes).map(|text| format!("Exits   {text}, in the worst run"))
 }
 
-/// A heading, and a line for each message that the figures of this kind count. Rare messages come first, because the
+/// A heading, and a line for each message of this kind. Rare messages come first, because the
 /// common ones are the usual errors of an outage.
-fn by_message(runs: &[(&RunRecord, usize)], kind: &str, heading: &str) -> Vec<String> {
+fn by_message(
+    runs: &[(&RunRecord, usize)],
+    kind: fn(&Excuses) -> &BTreeMap<String, u64>,
+    heading: &str,
+) -> Vec<String> {
     const SHOWN: usize = 8;
     const LONGEST: usize = 100;
 
     let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
-    for (figure, count) in runs.iter().flat_map(|(run, _)| &run.figures) {
-        if let Some(message) = figure.strip_prefix(kind) {
-            *counts.entry(message).or_default() += count;
-        }
+    for (message, count) in facts(runs).flat_map(|facts| kind(&facts.excuses)) {
+        *counts.entry(message).or_default() += count;
     }
     if counts.is_empty() {
         return Vec::new();
@@ -304,7 +320,7 @@ fn by_message(runs: &[(&RunRecord, usize)], kind: &str, heading: &str) -> Vec<St
     );
     if sorted.len() > SHOWN {
         lines.push(format!(
-            "        and {} in the figures of the runs",
+            "        and {} in the records of the runs",
             plural(sorted.len() - SHOWN, "further message")
         ));
     }
@@ -359,7 +375,7 @@ fn missed_waits(runs: &[(&RunRecord, usize)], all: &str) -> Vec<String> {
     let mut without_leader = 0;
     let mut without_service = 0;
     for (run, count) in runs {
-        let waited = run.waited();
+        let waited = run.programs.as_ref().map(|facts| facts.waited).unwrap_or_default();
         without_leader += count * usize::from(waited.missed_leader);
         without_service += count * usize::from(waited.missed_service);
     }

@@ -4,9 +4,8 @@ use std::sync::LazyLock;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
-use shakedown_simulator::plan::{
-    Branch, ClientPlan, Details, EndingPlan, Fault, Plan, SearchSetting, Step, is_default,
-};
+use shakedown_results::record::is_default;
+use shakedown_simulator::plan::{Branch, ClientPlan, Details, EndingPlan, Fault, Plan, SearchSetting, Step};
 use shakedown_simulator::search::Scenario;
 
 use super::trial::Trial;

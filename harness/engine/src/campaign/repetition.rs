@@ -1,6 +1,7 @@
 //! Verifies that a run of simulated programs repeats. A program can learn things that the simulation does not control.
 
 use shakedown_results::VerdictWord;
+use shakedown_results::record::programs::SecondRun;
 
 use super::determinism::Recorded;
 use crate::catalogue::{JudgedRun, Pairing};
@@ -18,7 +19,7 @@ impl JudgedRun {
         }
 
         if self.record.verdict == VerdictWord::Valid && self.begins_alike_again(pairing) {
-            self.record.set_beginning_repeated();
+            self.record.edit_programs(|facts| facts.second_run = Some(SecondRun::SameBeginning));
         } else if let Ok(again) = pairing.run(self.plan.clone()) {
             self.record_repetition(&again);
         }
@@ -41,7 +42,8 @@ impl JudgedRun {
     /// The verdict stands in any case, because the programs did give these answers.
     pub(crate) fn record_repetition(&mut self, again: &JudgedRun) {
         if self.execution.system_calls.is_some() && !self.execution.programs.has_reached_limit {
-            self.record.set_second_run(self.first_difference(again));
+            let second_run = self.first_difference(again).map_or(SecondRun::Same, SecondRun::Differs);
+            self.record.edit_programs(|facts| facts.second_run = Some(second_run));
         }
     }
 

@@ -102,7 +102,7 @@ pub fn shrink_and_report(
     if shrunk.has_programs() {
         finish_programs(pairing, &mut shrunk, &best, needs, effort);
     } else {
-        shrunk.record.set_probes(left.probes().len());
+        shrunk.record.marks.probes = left.probes().len();
         match effort.is_interrupted() {
             true => shrunk.explain(),
             false => explain::investigate(pairing, &mut shrunk, effort.threads),
@@ -475,7 +475,7 @@ impl Attempt {
 
 fn stands_for(smaller: &JudgedRun, larger: &JudgedRun, failure: &Failure) -> bool {
     // The new failure of a program must not turn into one that the user has accepted.
-    let is_accepted = smaller.has_programs() && smaller.record.is_accepted() && !larger.record.is_accepted();
+    let is_accepted = smaller.has_programs() && smaller.record.marks.is_accepted && !larger.record.marks.is_accepted;
     let adds_error = smaller.record.abort_reason().is_some() && larger.record.abort_reason().is_none();
     failure.is_kept_by(smaller, larger) && !is_accepted && !adds_error
 }

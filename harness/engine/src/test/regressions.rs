@@ -74,7 +74,7 @@ impl Regressions {
         }
 
         let jump = self.files.iter().find_map(|file| file.jump(runs()));
-        match jump.zip(summary.runs.iter().find(|run| run.is_accepted())) {
+        match jump.zip(summary.runs.iter().find(|run| run.marks.is_accepted)) {
             Some((jump, run)) => Err(TestFailure::new(test.kind_of(run), jump.line()).of(run)),
             None => Ok(()),
         }

@@ -109,7 +109,7 @@ impl ErasedTest<'_> {
         _ = writeln!(io::stderr(), "replayed: {note}. Without {REPLAY}, the test tries all seeds");
 
         if passed.record.is_reduced()
-            && fails_nearby(self.pairing, &passed.plan, 1).is_some_and(|run| !run.record.is_accepted())
+            && fails_nearby(self.pairing, &passed.plan, 1).is_some_and(|run| !run.record.marks.is_accepted)
         {
             _ = writeln!(io::stderr(), "warning: the plan STILL FAILS with another timing. {KEEP} makes it a test");
         }

@@ -23,7 +23,7 @@ impl fmt::Display for Summary {
         let Some(first) = self.runs.first() else { return f.write_str("no runs") };
         let claims: Vec<&str> = first.claims.iter().map(|claim| claim.claim.as_str()).collect();
         let claims = if claims.is_empty() { "no guarantees".to_owned() } else { claims.join(", ") };
-        let accepted = self.runs.iter().filter(|run| run.is_accepted()).count();
+        let accepted = self.runs.iter().filter(|run| run.marks.is_accepted).count();
         let runs = plural(self.runs.len() - accepted, "run");
         write!(f, "{}: {runs} passed ({claims}), {:.1} s", first.system, self.took.as_secs_f64())?;
         if accepted > 0 {
@@ -49,7 +49,7 @@ impl Summary {
     /// True if the summary must be shown although the test has passed.
     pub(super) fn needs_attention(&self) -> bool {
         let has_claims = self.runs.iter().any(|run| !run.claims.is_empty());
-        let has_failed = self.runs.iter().any(RunRecord::is_accepted);
+        let has_failed = self.runs.iter().any(|run| run.marks.is_accepted);
         has_failed || !self.warnings().is_empty() || !has_claims && !self.unclaimed().is_empty()
     }
 

@@ -91,5 +91,3 @@ pub use protocol::dialogue::Dialogue;
 #[doc(hidden)]
 pub use protocol::own_model::own_model;
 pub use reduce::repeat::{Repeated, repeat, shrink};
-#[doc(hidden)]
-pub use verdict::{ALLOWED_CRASHES, DEAD_THREAD, EXCUSED, OUT_OF_REACH, REFUSALS, RESTARTS};

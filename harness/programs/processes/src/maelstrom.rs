@@ -185,7 +185,7 @@ impl Maelstrom {
         // The requests that were open when a test was aborted would look like lost ones.
         let checks = if ran.is_cut_short { Vec::new() } else { workload.checks() };
         let mut record = judge_by(&plan, plan.content_hash(), mode, &checks, &ran.execution);
-        record.set_first_client(plan.nodes.len());
+        ran.facts.first_client = Some(plan.nodes.len() as u64);
         // No probe measures the time of the recovery.
         record.phases.recovered = None;
 

@@ -16,7 +16,6 @@ use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::reproduce::Reproducer;
 use shakedown_history::internal::quoted;
 use shakedown_results::RunRecord;
-use shakedown_results::record::exercise::Exercise;
 use shakedown_simulator::faults::Kind;
 use shakedown_simulator::plan::{Plan, PlanError, Waits, WorkloadPlan};
 use shakedown_simulator::run::ending::FinalState;
@@ -265,10 +264,9 @@ impl<W: Served> Pairing for RealPair<W> {
     fn test_the_tests(&self, passed: &mut JudgedRun) {
         if self.definition.has_only_tests()
             && let Ok(definition) = self.definition.with_drawn(&passed.plan.workload.values.variables)
+            && let Some(facts) = &mut passed.record.programs
         {
-            let exercise = Exercise::decode(&passed.record.figures);
-            let erasure = Some(cluster::erase_under_tests(&definition, &passed.plan, &exercise));
-            passed.record.figures.extend(Exercise { erasure, ..Exercise::default() }.figures());
+            facts.exercise.erasure = Some(cluster::erase_under_tests(&definition, &passed.plan, &facts.exercise));
         }
     }
 }

@@ -19,6 +19,7 @@ use std::collections::BTreeSet;
 use shakedown_checkers::parallel;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::reproduce::{Effort, Reduction, Repetitions, RunError};
+use shakedown_results::record::programs;
 use shakedown_results::{RunRecord, ShrunkRecord, fault_noun};
 use shakedown_simulator::plan::Plan;
 
@@ -173,7 +174,9 @@ impl Search<'_> {
         facts.push(format!("This plan failed {failures} of {times} times"));
         facts.reverse();
 
-        run.record.set_repetitions(failures, times);
+        run.record.edit_programs(|facts| {
+            facts.repetitions = Some(programs::Repetitions { failed: failures as u64, all: times as u64 })
+        });
         run.add_facts(facts);
         Ok(run)
     }

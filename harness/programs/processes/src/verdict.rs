@@ -8,7 +8,8 @@ use std::sync::Arc;
 use shakedown_engine::catalogue::JudgedRun;
 use shakedown_engine::failure::capture::wiretap;
 use shakedown_results::explain::diagram::{Diagram, Listing};
-use shakedown_results::record::real::RealRun;
+use shakedown_results::record::programs::ProgramFacts;
+use shakedown_results::record::rigour::Rigour;
 pub use shakedown_results::record::traffic::STRUCK;
 use shakedown_results::record::traffic::{FileChange, Traffic};
 use shakedown_results::{RunRecord, VerdictWord};
@@ -24,28 +25,13 @@ use crate::time;
 /// The name of the finding that a server has ended without an excuse.
 pub const EXIT: &str = "failure";
 
-/// The figure that counts the exits after which a server's policy has started it again.
-pub const RESTARTS: &str = "real-restarts";
-
-/// The figure that counts the crashes of child processes which did not fail the run.
-pub const ALLOWED_CRASHES: &str = "real-allowed-crashes";
-
-/// The figure that counts the nodes which have refused their damaged files.
-pub const REFUSALS: &str = "real-refusals";
-
-/// The prefix of a figure that names a file which a node has changed, and which its power loss could not reach.
-pub const OUT_OF_REACH: &str = "real-out-of-reach:";
-
-/// The prefix of a figure that counts the lines with which a server has reported the death of a thread.
-pub const DEAD_THREAD: &str = "real-dead-thread:";
-
-/// The prefix of a figure that counts the failed starts with one message, which `may_fail` has excused.
-pub const EXCUSED: &str = "real-excused:";
-
 /// The recording of a real run.
 pub struct Ran {
     pub execution: Execution,
-    pub facts: RealRun,
+    pub facts: ProgramFacts,
+    /// The parts of the run's worth that only the driver knows.
+    pub dropped_faults: u64,
+    pub rigour: Option<Rigour>,
     /// True if the run ended with open requests.
     pub is_cut_short: bool,
     pub observations: Option<Observations>,
@@ -110,8 +96,12 @@ pub fn conclude(plan: Plan, mut record: RunRecord, mut ran: Ran) -> JudgedRun {
     }
     time.add_observations(&mut record, &plan, &mut ran);
 
-    let Ran { execution, facts, reach, listings, mut traffic, .. } = ran;
+    let Ran { execution, facts, dropped_faults, rigour, reach, listings, mut traffic, .. } = ran;
     facts.record_in(&mut record, &execution.history);
+    if let Some(worth) = &mut record.worth {
+        worth.faults_dropped = dropped_faults;
+        worth.rigour = rigour;
+    }
 
     for (state, times) in reach {
         *record.reach.entry(state).or_default() += times;

@@ -15,8 +15,10 @@ use shakedown_checkers::{
     Anomaly, Budget, Claim, Consistency, Fingerprint, History, Level, Operation, Question, Undecided, Verdict, check,
 };
 use shakedown_record::replay::ReplayCommand;
+use shakedown_record::worth::Worth;
 use shakedown_record::{
-    AnomalyRecord, ClaimRecord, ExplanationRecord, FaultRecord, Outcomes, RUN_SCHEMA, RuledOut, RunRecord, VerdictWord,
+    AnomalyRecord, ClaimRecord, ExplanationRecord, FaultRecord, Marks, Outcomes, RUN_SCHEMA, RuledOut, RunRecord,
+    VerdictWord,
 };
 use shakedown_system::ModeInfo;
 use shakedown_workloads::set::WRITES_KEPT;
@@ -98,10 +100,12 @@ fn record(
     let stays_overloaded = anomalies.iter().any(|anomaly| anomaly.name == "metastable-failure");
     let reached = |mark: &str| (mark.to_owned(), execution.reach.get(mark).copied().unwrap_or(0));
     let figures = judged.figures.iter().chain(figures).chain(&execution.figures);
-    let worth = worth::measure(plan, mode, execution);
+    let faults = if plan.has_windows() { execution.faults.len() } else { plan.faults.len() };
+    let worth = Worth { runs: 1, faults_planned: faults as u64, ..worth::measure(plan, mode, execution) };
+    let excluded = excluded_faults(plan, mode, execution).map(|kind| kind.name().to_owned()).collect();
     let run = plan.run_name(&plan_hash);
 
-    let mut record = RunRecord {
+    RunRecord {
         schema: RUN_SCHEMA.to_owned(),
         replay: ReplayCommand::new(run.as_ref()).to_string(),
         run,
@@ -118,7 +122,7 @@ fn record(
         mixed_versions: versions::mixture(&anomalies, execution, plan.own_nodes(&mode.stand_ins)),
         anomalies,
         operations: Outcomes { ok, fail, info },
-        faults: if plan.has_windows() { execution.faults.len() } else { plan.faults.len() },
+        faults,
         recovered: execution.phases.recovered.is_some() && !stays_overloaded,
         simulated_seconds: execution.phases.ended as f64 / 1e9,
         seconds: 0.0,
@@ -133,16 +137,15 @@ fn record(
         phases: execution.phases,
         reach: mode.marks.iter().map(|(mark, _)| reached(mark)).collect(),
         messages: execution.messages,
-        figures: figures.map(|(name, count)| ((*name).to_owned(), *count)).chain(worth.figures()).collect(),
+        worth: Some(worth),
+        programs: None,
+        marks: Marks { excluded, ..Marks::default() },
+        figures: figures.map(|(name, count)| ((*name).to_owned(), *count)).collect(),
         shrunk: None,
         turning_point: None,
         place: None,
         cause: None,
-    };
-    for kind in excluded_faults(plan, mode, execution) {
-        record.add_excluded_fault(kind.name());
     }
-    record
 }
 
 /// The kinds of the faults that have begun, although the mode promises nothing under them.

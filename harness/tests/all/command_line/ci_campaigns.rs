@@ -74,7 +74,7 @@ fn a_killed_campaign_resumes_and_merged_parts_equal_the_whole() {
     let before = lines(&journal("part-1")) - 1;
     let resumed = output(folder.path(), &campaign("part-1", &["--shard", "1/3", "--resume", "--format", "json"]));
     assert_eq!(resumed.status.code(), Some(0), "{}", text(&resumed.stderr));
-    let done_now = text(&resumed.stdout).lines().filter(|line| line.contains("shakedown/run/1")).count();
+    let done_now = text(&resumed.stdout).lines().filter(|line| line.contains("shakedown/run/2")).count();
     assert_eq!(before + done_now, lines(&journal("part-2")) - 1, "a run was done twice, or not at all");
 
     let merged = output(folder.path(), &merge);

@@ -7,7 +7,7 @@ mod survival;
 
 use std::fs;
 
-use shakedown_results::comparison::{Comparison, Figure, Group, MeasuredMode, Service, Situation, Study};
+use shakedown_results::comparison::{Figure, Group, MeasuredMode, Service, Situation, Study};
 
 use super::{folder, shakedown, text, trouble};
 
@@ -15,7 +15,6 @@ fn study(arguments: &str) -> Study {
     let arguments: Vec<&str> = ["compare", "--format", "json"].into_iter().chain(arguments.split(' ')).collect();
     let output = shakedown(folder().path(), &arguments);
     assert_eq!(output.status.code(), Some(0), "{arguments:?}: {}", text(&output.stderr));
-    serde_json::from_slice::<Comparison>(&output.stdout).expect("programs for the earlier fields can read it");
     serde_json::from_slice(&output.stdout).unwrap()
 }
 

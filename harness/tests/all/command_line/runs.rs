@@ -300,7 +300,7 @@ fn json_output_is_the_same_with_any_number_of_jobs() {
     let one = lines("1");
     // Four seeds of six workloads.
     assert_eq!(one.len(), 25);
-    assert!(one[..24].iter().all(|line| line["schema"] == "shakedown/run/1" && line["verdict"] == "valid"));
+    assert!(one[..24].iter().all(|line| line["schema"] == "shakedown/run/2" && line["verdict"] == "valid"));
     assert_eq!(one[24]["schema"], "shakedown/summary/1");
     assert_eq!(one[24]["runs"], 24);
     assert_eq!(strip(one), strip(lines("3")));

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use serde_json::{Value, json};
+use shakedown_results::RunRecord;
 use shakedown_simulator::plan::{Plan, Runner};
 use tempfile::TempDir;
 
@@ -115,4 +116,39 @@ fn an_edited_plan_stays_edited_and_keeps_its_course() {
     let replayed: Value = serde_json::from_str(&output(&here, &["replay", "edited", "--format", "json"], 0)).unwrap();
     assert_eq!(replayed["run"]["events_hash"], recorded["events_hash"]);
     assert!(replayed["run"]["run"].as_str().unwrap().contains("-edited-"), "{replayed}");
+}
+
+#[test]
+fn the_figures_of_old_records_become_fields() {
+    for run in ["compose", "programs", "real-time", "template"] {
+        let record: RunRecord =
+            serde_json::from_value(read(&Path::new(STORED).join(run).join("verdict.json"))).unwrap();
+        let left = Vec::from_iter(
+            record.figures.keys().filter(|name| name.starts_with("real-") || name.starts_with("worth-")),
+        );
+
+        assert!(left.is_empty() && record.worth.is_some(), "{run}: {left:?}");
+        assert_eq!(record.is_real(), run == "real-time");
+        assert_eq!(serde_json::from_value::<RunRecord>(json!(record)).unwrap(), record);
+    }
+}
+
+#[test]
+fn a_campaign_of_a_compose_project_keeps_its_summary_and_its_page() {
+    let here = copy_of("compose-campaign");
+    let printed = output(&here, &["merge", "compose-campaign", "--out", "merged"], 0);
+    for line in
+        ["still passed after all nodes were erased", "5 sh failed (exit status 52)", "Repeats the first quarter"]
+    {
+        assert!(printed.contains(line), "{printed}");
+    }
+
+    let recorded = read(&here.path().join("compose-campaign/summary.json"));
+    assert_eq!(read(&here.path().join("merged/summary.json"))["worth"], recorded["worth"]);
+
+    let here = copy_of("compose");
+    output(&here, &["report", "compose"], 0);
+    assert!(
+        fs::read_to_string(here.path().join("compose/report.html")).unwrap().contains("10 stops during a recovery")
+    );
 }

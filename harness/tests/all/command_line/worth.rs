@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use serde_json::Value as Json;
-use shakedown_results::comparison::{MeasuredMode, Study};
-use shakedown_results::record::worth::{PREFIX, Worth};
+use shakedown_results::comparison::{MeasuredMode, Report, Study};
+use shakedown_results::record::worth::Worth;
 use shakedown_results::{RunRecord, Tally};
 
 use super::{folder, shakedown, text};
@@ -26,7 +26,7 @@ fn a_run_its_replay_and_its_page_say_the_same() {
     let folder = folder();
     let run = format!("{RUN} --seed 1");
     let record = record(folder.path(), &run);
-    let worth = Worth::of(&record).unwrap();
+    let worth = record.worth.as_ref().unwrap();
     let lines = worth.lines().join("\n");
 
     assert!(lines.contains("took effect: kill"), "{lines}");
@@ -59,13 +59,12 @@ fn merged_shards_have_the_worth_of_the_whole_campaign() {
 #[test]
 fn only_planned_operations_count_and_earlier_records_have_no_worth() {
     let new = record(folder().path(), "run two-phase-commit --workload bank --faults none --operations 2 --seed 1");
-    let worth = Worth::of(&new).unwrap();
+    let worth = new.worth.as_ref().unwrap();
     assert_eq!([worth.operations_run, worth.operations_planned], [20, 20]);
     assert_eq!(worth.writes_read_back, None);
 
     let mut old = new.clone();
-    old.figures.retain(|name, _| !name.starts_with(PREFIX));
-    assert_eq!(Worth::of(&old), None);
+    old.worth = None;
     assert_eq!(Tally::from_iter([new, old]).worth(), None);
 }
 
@@ -87,9 +86,9 @@ fn a_leader_that_outlasts_its_faults_is_named() {
 fn a_comparison_with_an_undecided_run_keeps_no_promise() {
     let mut mode = MeasuredMode::default();
     mode.record.runs = 3;
-    mode.record.add_undecided();
-    let stored = serde_json::to_string(&Study { modes: vec![mode], ..Study::default() }).unwrap();
-    let study: Study = serde_json::from_str(&stored).unwrap();
+    mode.record.undecided = 1;
+    let study = Study { modes: vec![mode], ..Study::default() };
+    let study = Report::new(&study, vec![Vec::new()]);
 
     for text in [study.summary(), study.text()] {
         assert!(text.contains("1 run undecided") && !text.contains("every guarantee held"), "{text}");

@@ -1,21 +1,14 @@
 //! The table for orders, which sagas and two-phase commit both carry out: blocking, compensations and half-done states.
 
-use super::median;
+use serde::{Deserialize, Serialize};
+
 use crate::comparison::cell::Cell;
 use crate::comparison::table::Table;
 use crate::comparison::{Figure, MeasuredMode, ModeRecord, Study};
 use crate::text::listed;
 
-const ORDERS: &str = "calm-orders";
-const COMPENSATED: &str = "calm-orders-compensated";
-const PAYABLE: &str = "calm-orders-payable";
-const NOT_DONE: &str = "calm-orders-not-done";
-const READS: &str = "calm-reads";
-const HALF_DONE: &str = "calm-reads-half-done";
-
 /// The orders and their answered reads in all plans without a failure.
-#[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct OrderCounts {
     pub orders: u64,
     pub compensated: u64,
@@ -27,35 +20,22 @@ pub struct OrderCounts {
     pub half_done: u64,
 }
 
-impl OrderCounts {
-    pub fn record_in(self, mode: &mut ModeRecord) {
-        let counts = [
-            (ORDERS, self.orders),
-            (COMPENSATED, self.compensated),
-            (PAYABLE, self.payable),
-            (NOT_DONE, self.not_done),
-            (READS, self.reads),
-            (HALF_DONE, self.half_done),
-        ];
-        mode.figures.extend(counts.map(|(name, count)| (name.to_owned(), count)));
-    }
-}
-
 impl ModeRecord {
     /// Returns `None` for another workload than orders.
     pub(in crate::comparison) fn shows_half_done_orders(&self) -> Option<bool> {
-        self.figures.get(HALF_DONE).map(|reads| *reads > 0)
+        self.orders.map(|orders| orders.half_done > 0)
     }
 }
 
-fn share(mode: &ModeRecord, part: &str, whole: &str) -> Cell {
-    let whole = median(mode, whole);
-    Cell::percent(Figure::of((whole > 0).then(|| median(mode, part) as f64 / whole as f64)))
+/// `counts` returns a part and its whole.
+fn share(mode: &ModeRecord, counts: fn(OrderCounts) -> [u64; 2]) -> Cell {
+    let [part, whole] = counts(mode.orders.unwrap_or_default());
+    Cell::percent(Figure::of((whole > 0).then(|| part as f64 / whole as f64)))
 }
 
 pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> {
     let mut table = Table::new(study, "Orders", modes);
-    table.add_wrapped(["not", "done, %"], &|mode| share(mode, NOT_DONE, PAYABLE));
+    table.add_wrapped(["not", "done, %"], &|mode| share(mode, |all| [all.not_done, all.payable]));
     table.add_wrapped(["p99 if", "done, ms"], &|mode| {
         // The few popular items do not move the median.
         let tail = mode.situations.first().and_then(|calm| calm.all.writes.p99_ms);
@@ -65,8 +45,8 @@ pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> 
         Some(false) if mode.coordinator_blocks_ms.is_none() => Cell::text("no locks"),
         _ => Cell::seconds(mode.coordinator_blocks_ms),
     });
-    table.add_wrapped(["compensated", "orders, %"], &|mode| share(mode, COMPENSATED, ORDERS));
-    table.add_wrapped(["reads of half-", "done orders, %"], &|mode| share(mode, HALF_DONE, READS));
+    table.add_wrapped(["compensated", "orders, %"], &|mode| share(mode, |all| [all.compensated, all.orders]));
+    table.add_wrapped(["reads of half-", "done orders, %"], &|mode| share(mode, |all| [all.half_done, all.reads]));
 
     let exposed = modes.iter().filter(|mode| mode.shows_half_done_orders() == Some(true));
     let exposed: Vec<String> = exposed.map(|mode| study.label(mode)).collect();

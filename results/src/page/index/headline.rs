@@ -5,7 +5,7 @@ use litemap::LiteMap;
 use crate::page::bound;
 use crate::record::tally::Tally;
 use crate::record::worth::Worth;
-use crate::record::{RunRecord, VerdictWord, kept};
+use crate::record::{VerdictWord, kept};
 use crate::terminal::still_overloaded;
 use crate::text::{counted, grouped, visible};
 
@@ -32,7 +32,7 @@ impl Headline {
         let runs = counted(tally.totals().runs as u64, "run");
         let count = |verdict| tally.with_verdict(verdict) as u64;
         let share = |count| format!("{} of {runs}", grouped(count));
-        let accepted = tally.count(RunRecord::is_accepted) as u64;
+        let accepted = tally.count(|run| run.marks.is_accepted) as u64;
         let defect = tally.listed().iter().find_map(|run| run.defect.as_deref());
         let (verdict, word, line) = match (tally.new_failures() as u64, count(VerdictWord::Unknown)) {
             (0, _) if let Some((verdict, words)) = tally.kept_trouble() => {

@@ -2,7 +2,7 @@
 
 use shakedown_results::comparison::{Exclusion, Exclusions, Figure, Group, MeasuredMode, Risk, Situation};
 
-use super::{assert_in_order, guarantee, mode, page, study, weak, words};
+use super::{Shown, assert_in_order, guarantee, mode, page, study, weak, words};
 
 fn sentence(modes: Vec<MeasuredMode>) -> String {
     let summary = study(&[], modes).summary();
@@ -78,7 +78,7 @@ fn the_sentence_does_not_praise_a_mode_that_broke_its_promise() {
 fn a_row_says_what_the_mode_is_and_what_it_risks() {
     let mut mode = with_outages(weak("async"), &[250.0]);
     mode.record.summary = "writes wait for no replica; a failover loses the latest ones".to_owned();
-    mode.record.set_risks("leader", &[Risk::Bounded { mean_thousandths: 1_500, most: 6, longest_ns: 10_000_000 }]);
+    mode.situations[1].risks = vec![Risk::Bounded { mean_thousandths: 1_500, most: 6, longest_ns: 10_000_000 }];
     mode.situations[1].lost_writes = Figure::of([3.0]);
 
     let expected =
@@ -90,11 +90,11 @@ fn a_row_says_what_the_mode_is_and_what_it_risks() {
 fn only_an_excluded_harm_is_called_never() {
     let without_harm = |mut mode: MeasuredMode| {
         mode.situations[1].stale_reads = Figure::of([0.0]);
-        mode.record.set_answers("node", 700, 0);
+        mode.situations[1].answered_reads = 700;
         mode
     };
     let mut safe = without_harm(steady("safe", &[5.0]));
-    safe.record.set_exclusions(Exclusions { stale_reads: Some(Exclusion::Always), lost_writes: None });
+    safe.record.never = Exclusions { stale_reads: Some(Exclusion::Always), lost_writes: None };
     let study = study(&[], vec![safe, without_harm(weak("lucky"))]);
 
     assert_in_order(&words(&study), &["safe linearizable", "never lucky eventual", "0 of 700"]);

@@ -144,7 +144,7 @@ impl Adapter for Accepting<'_> {
             anomalies.shared_sort_by_key(|one| (!one.claimed, self.accepts(&Symptom::exact(one, &run), &run.plan)));
             run.record.anomalies = anomalies;
         } else {
-            run.record.set_accepted(true);
+            run.record.marks.is_accepted = true;
         }
         run
     }

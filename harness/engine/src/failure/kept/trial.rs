@@ -84,7 +84,7 @@ impl KeptFailure {
             |(nth, run)| {
                 trial.runs += usize::from(run.is_ok());
                 trial.finding = match run {
-                    Ok(run) if run.record.is_accepted() => {
+                    Ok(run) if run.record.marks.is_accepted => {
                         trial.finding = Finding::Accepted;
                         trial.is_too_wide |=
                             self.accepted.as_ref().is_some_and(|accepted| accepted.is_too_wide_for(&run));
@@ -194,7 +194,7 @@ impl KeptFile {
         let mut run = smaller.unwrap_or(run);
         run.verify_repetition(pairing, false);
 
-        run.record.set_kept();
+        run.record.marks.is_kept = true;
         run.record.replay = campaign::replay(&self.path);
         run
     }

@@ -27,7 +27,6 @@ use super::testbed::Testbed;
 use crate::driver::{Recorder, followed_by, until};
 use crate::error::Error;
 use crate::output::{Tail, gist, shortened};
-use crate::verdict::DEAD_THREAD;
 use commands::Stopper;
 use exits::{Exit, Symptoms};
 use restarts::Restarts;
@@ -377,7 +376,8 @@ impl Node {
     fn log(&self, line: &str) {
         self.log.borrow_mut().push(line);
         if exits::reports_dead_thread(line) {
-            self.recorder.count_message(DEAD_THREAD, &format!("{}: {}", self.role(), gist([line])));
+            self.recorder
+                .count_message(|excuses| &mut excuses.dead_threads, &format!("{}: {}", self.role(), gist([line])));
         }
 
         let mut state = self.state.borrow_mut();

@@ -11,7 +11,6 @@ use shakedown_simulator::plan::{Plan, Step};
 use shakedown_simulator::run::clients::{Pace, Repeatable, Shared};
 use shakedown_simulator::run::ending::NO_RECOVERY;
 use shakedown_simulator::run::runner::Execution;
-use shakedown_workloads::interned;
 
 use super::evidence::Evidence;
 use super::recipe;
@@ -24,7 +23,7 @@ use crate::driver::{Downtimes, Driver, Recorder, doubts, on_own_thread, rigour};
 use crate::error::Error;
 use crate::protocol::session::Clients;
 use crate::protocol::values::KEY_VALUE_WORKLOADS;
-use crate::verdict::{ALLOWED_CRASHES, REFUSALS, RESTARTS, Ran};
+use crate::verdict::Ran;
 use crate::workloads::further_load::FurtherLoad;
 use crate::workloads::served::OWN;
 
@@ -78,26 +77,23 @@ pub fn execute(
             ran.execution.server_files = Some(evidence.folder);
         }
 
-        let counts = [
-            (RESTARTS, recorder.restarts.get()),
-            (REFUSALS, recorder.refusals.get()),
-            (ALLOWED_CRASHES, recorder.allowed_crashes.get()),
-        ];
-        ran.execution.figures.extend(counts.into_iter().filter(|(_, count)| *count > 0));
+        ran.facts.excuses.restarts = recorder.restarts.get();
+        ran.facts.excuses.refusals = recorder.refusals.get();
+        ran.facts.excuses.child_crashes = recorder.allowed_crashes.get();
+
         // Other doubts would only be its symptoms.
         ran.doubt = if ran.is_cut_short { ran.doubt } else { too_calm(&recorder).or(ran.doubt) };
         ran.doubt = ran.doubt.or_else(|| misaddressed(definition, plan));
         ran.doubt = ran.doubt.or(discount(plan, &mut ran.execution.faults, recorder.spoiled.take()));
         ran.doubt = ran.doubt.or_else(|| unreached_sites(plan, &ran.execution));
 
-        let mut exercise = recorder.exercise.take();
+        ran.facts.exercise = recorder.exercise.take();
         if plan.has_windows() {
             if ran.facts.waited.missed_service || recorder.has_lost_load.get() {
-                count_dropped(&ran.execution.faults, &mut exercise);
+                ran.dropped_faults = count_dropped(&ran.execution.faults, &mut ran.facts.exercise);
             }
             drop_left_out(&mut ran.execution.faults);
         }
-        ran.execution.figures.extend(exercise.figures().into_iter().map(|(name, count)| (interned(&name), count)));
 
         let has_episodes = plan.has_windows() && !plan.faults.is_empty();
         let downtimes = if has_episodes { Downtimes::throughout() } else { recorder.downtimes.take() };
@@ -107,7 +103,7 @@ pub fn execute(
         rigour.in_recovery = recorder.stops_in_recovery.get();
         rigour.switches = ran.execution.programs.switches.len() as u64;
         rigour.unswitched = recorder.unswitched.take();
-        ran.execution.figures.extend(rigour.figures().map(|(name, count)| (interned(&name), count)));
+        ran.rigour = Some(rigour);
         ran
     })
 }
@@ -164,10 +160,9 @@ fn without_faults<T: Send>(
 }
 
 /// Counts the faults after the last one that began. Those of a timeline are in the order of their times.
-fn count_dropped(faults: &[FaultRecord], exercise: &mut Exercise) {
+fn count_dropped(faults: &[FaultRecord], exercise: &mut Exercise) -> u64 {
     let (reached, dropped) =
         faults.split_at(faults.iter().rposition(|fault| fault.began.is_some()).map_or(0, |at| at + 1));
-    exercise.dropped_faults = dropped.len() as u64;
 
     if let (Some(last), [_, ..]) = (reached.last(), dropped) {
         let overlapping = reached
@@ -175,6 +170,7 @@ fn count_dropped(faults: &[FaultRecord], exercise: &mut Exercise) {
             .filter(|fault| fault.began.is_some() && fault.ended.is_none_or(|end| Some(end) >= last.began));
         exercise.last_faults = overlapping.map(|fault| fault.kind.clone()).collect();
     }
+    dropped.len() as u64
 }
 
 fn too_calm(recorder: &Recorder) -> Option<String> {

@@ -39,7 +39,6 @@ use crate::definition::test_commands::{FAILED, HANGING, TESTS_PASS, TestCommand,
 use crate::driver::{Recorder, Suspect};
 use crate::error::Error;
 use crate::protocol::starts::Start;
-use crate::verdict::EXCUSED;
 use crate::workloads::served::draw_start;
 use attempt::{Attempt, End, Stakes};
 pub use ending::Aftermath;
@@ -232,7 +231,10 @@ impl Tester {
             _ if self.is_calm() => self.report(test, &attempt, " before any fault"),
             _ if test.command.may_fail => {
                 let message = attempt.message.headline().map(|line| format!(": {line}")).unwrap_or_default();
-                self.recorder.count_message(EXCUSED, &format!("{} {}{message}", test.name(), attempt.end));
+                self.recorder.count_message(
+                    |excuses| &mut excuses.failed_starts,
+                    &format!("{} {}{message}", test.name(), attempt.end),
+                );
             }
             // A test without timeouts waits for ever on a connection that a fault has broken.
             End::TimedOut(_) => {

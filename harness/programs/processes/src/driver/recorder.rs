@@ -13,7 +13,7 @@ use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{Claim, History};
 use shakedown_results::explain::diagram::Listing;
 use shakedown_results::record::exercise::Exercise;
-use shakedown_results::record::real::RealRun;
+use shakedown_results::record::programs::{Excuses, ProgramFacts};
 use shakedown_results::record::traffic::{Message, Traffic};
 use shakedown_results::{Messages, Phases, visible};
 use shakedown_simulator::faults::DiskLoss;
@@ -24,7 +24,6 @@ use shakedown_simulator::run::nemesis::{Action, Nemesis};
 use shakedown_simulator::run::runner::{Exchanges, Execution, Finding, MILLISECOND, TraceEvent};
 use shakedown_simulator::simulation::host::host_context::{self, FieldValue, Recording};
 use shakedown_supervisor::{MOST_PROCESSES, MOST_THREADS};
-use shakedown_workloads::interned;
 use tokio::task::LocalSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
@@ -128,7 +127,7 @@ pub struct Recorder {
     /// The crashes of child processes that the system file or a fault allows.
     pub allowed_crashes: Cell<u64>,
     /// The counts of messages, by the prefix of their figure.
-    messages_by_kind: RefCell<BTreeMap<&'static str, BTreeMap<String, u64>>>,
+    pub excuses: RefCell<Excuses>,
     /// The programs that tests have started in containers.
     pub launches: Cell<u64>,
     /// The time at which a test has last stopped a service.
@@ -197,7 +196,7 @@ impl Recorder {
             spoiled: RefCell::default(),
             restarts: Cell::new(0),
             allowed_crashes: Cell::new(0),
-            messages_by_kind: RefCell::default(),
+            excuses: RefCell::default(),
             launches: Cell::new(0),
             stopped_by_test_at: Cell::new(None),
             refusals: Cell::new(0),
@@ -271,9 +270,9 @@ impl Recorder {
     }
 
     /// Counts a message that fails no run, but that the summary shows.
-    pub fn count_message(&self, prefix: &'static str, message: &str) {
-        let mut by_kind = self.messages_by_kind.borrow_mut();
-        let counts = by_kind.entry(prefix).or_default();
+    pub fn count_message(&self, kind: fn(&mut Excuses) -> &mut BTreeMap<String, u64>, message: &str) {
+        let mut excuses = self.excuses.borrow_mut();
+        let counts = kind(&mut excuses);
         let has_room = counts.len() < MAX_MESSAGES || counts.contains_key(message);
         *counts.entry(if has_room { message } else { "other messages" }.to_owned()).or_default() += 1;
     }
@@ -474,11 +473,6 @@ impl Recorder {
         execution.programs.stop_ms = self.end_of_load_ms();
         execution.programs.may_blame_load = self.may_blame_load.get();
         execution.programs.reasons = self.reasons.take();
-        for (prefix, counts) in self.messages_by_kind.take() {
-            execution
-                .figures
-                .extend(counts.into_iter().map(|(message, count)| (interned(&format!("{prefix}{message}")), count)));
-        }
         execution.invoked_steps = self.clients.take_steps();
         execution.invoked_steps.shared_sort_by_key(|step| step.index);
 
@@ -489,7 +483,14 @@ impl Recorder {
         let mut messages = self.messages.take();
         messages.shared_sort_by_key(|message| message.sent);
         Ran {
-            facts: RealRun::new(startup_ns, self.error.get().is_some() && !self.is_unsupported.get()),
+            facts: ProgramFacts {
+                startup_ns,
+                is_aborted: self.error.get().is_some() && !self.is_unsupported.get(),
+                excuses: self.excuses.take(),
+                ..ProgramFacts::default()
+            },
+            dropped_faults: 0,
+            rigour: None,
             is_cut_short: self.error.get().is_some(),
             observations: None,
             supports: self.supports.get().copied(),

@@ -3,6 +3,7 @@
 use shakedown_checkers::parallel;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::reproduce::{Effort, Reduction, Repetitions, Replay, Reproducer, RunError, unless_aborted};
+use shakedown_results::record::programs;
 use shakedown_results::{RunRecord, VerdictWord};
 use shakedown_simulator::plan::{Plan, PlanError};
 
@@ -113,7 +114,9 @@ fn sample(pairing: &dyn Pairing, plan: &Plan, repetitions: Repetitions<'_>) -> R
     }
 
     let failures = records.iter().filter(|record| record.verdict == VerdictWord::Invalid).count();
-    worst.record.set_repetitions(failures, records.len());
+    worst.record.edit_programs(|facts| {
+        facts.repetitions = Some(programs::Repetitions { failed: failures as u64, all: records.len() as u64 })
+    });
     Ok(Repeated { run: worst, records })
 }
 

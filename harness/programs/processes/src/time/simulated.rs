@@ -201,7 +201,7 @@ impl Time for SimulatedTime {
     /// Shrinking can't remove the probes of programs, so each client has one.
     fn count_probes(&self, record: &mut RunRecord, plan: &Plan, history: &History) {
         if record.is_reduced() && fails_after_probes_began(record, history) {
-            record.set_probes(plan.clients.len());
+            record.marks.probes = plan.clients.len();
         }
     }
 
@@ -216,7 +216,7 @@ impl Time for SimulatedTime {
         // A run that could not start has none.
         let Some(observations) = ran.observations.take() else { return };
 
-        record.set_environment(observations.environment);
+        ran.facts.environment = Some(observations.environment.into());
         if record.verdict == VerdictWord::Invalid && !ran.execution.passages.is_empty() {
             observations.add_to(&mut ran.traffic, plan, &ran.secrets);
         }

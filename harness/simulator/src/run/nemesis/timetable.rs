@@ -10,7 +10,7 @@
 
 use std::collections::BTreeSet;
 
-use shakedown_record::real::Waited;
+use shakedown_record::programs::Waited;
 
 use super::{ActiveFault, Nemesis, Windows};
 use crate::faults::{Effect, LinkRule};

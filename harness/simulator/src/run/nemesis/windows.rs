@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use shakedown_record::real::Waited;
+use shakedown_record::programs::Waited;
 
 use super::calls::{Call, Calls};
 use super::changes::Changes;

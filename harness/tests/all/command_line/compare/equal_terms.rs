@@ -176,10 +176,12 @@ fn transactions_block_and_sagas_show_half_done_orders() {
         assert!((availability(situation(mode, "node").all.writes) - 0.4).abs() < 0.03, "{}", mode.name());
     }
     assert!(commit.coordinator_blocks_ms.unwrap().least > 1_900.0 && saga.coordinator_blocks_ms.is_none());
-    for figure in ["calm-orders-compensated", "calm-reads-half-done"] {
-        assert!(commit.figures[figure] == 0 && saga.figures[figure] > 20, "{figure}");
-    }
-    assert!(study.summary().contains("✗ breaks serializable: fractured read"), "{}", study.summary());
+    let [of_commit, of_saga] = [commit, saga].map(|mode| mode.orders.unwrap());
+    assert!(of_commit.compensated == 0 && of_commit.half_done == 0, "{of_commit:?}");
+    assert!(of_saga.compensated > 20 && of_saga.half_done > 20, "{of_saga:?}");
+
+    let summary = shakedown_results::comparison::Report::new(&study, vec![Vec::new(); 2]).summary();
+    assert!(summary.contains("✗ breaks serializable: fractured read"), "{summary}");
 }
 
 #[test]

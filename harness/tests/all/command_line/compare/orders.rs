@@ -12,7 +12,8 @@ fn median(service: Service) -> f64 {
 }
 
 fn not_done(mode: &MeasuredMode) -> f64 {
-    mode.figures["calm-orders-not-done"] as f64 / mode.figures["calm-orders-payable"] as f64
+    let orders = mode.orders.unwrap();
+    orders.not_done as f64 / orders.payable as f64
 }
 
 #[test]

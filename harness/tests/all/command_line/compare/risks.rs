@@ -1,5 +1,7 @@
 //! What a mode risks: its writes at risk, the harm that it excludes, and failures that aim at a role.
 
+use shakedown_results::comparison::Risk;
+
 use std::fs;
 
 use super::equal_terms::output;
@@ -15,10 +17,12 @@ fn words(arguments: &str) -> String {
 fn the_writes_at_risk_are_the_rate_times_the_distance_of_the_replica() {
     let places = format!("--regions a=1,b=1,c=1 {THREE_SITES} --leader a --witness b --lose region:a");
     let study = study(&format!("primary-replica/async {places} --rate 200 --reads 0% --time 500ms --seeds 1"));
-    let figure = |name: &str| study.modes[0].most[&format!("{name}:region:a")] as f64;
+    let [Risk::Bounded { mean_thousandths, longest_ns, .. }] = situation(&study.modes[0], "region:a").risks[..] else {
+        panic!("the one plan has a bounded risk")
+    };
 
-    assert_near(figure("rpo-ns") / 1e6, 29.0, "half a round trip to c, beside the primary's own sync");
-    assert_near(figure("mean-thousandths-at-risk") / 1e3, 200.0 * figure("rpo-ns") / 1e9, "Little's law");
+    assert_near(longest_ns as f64 / 1e6, 29.0, "half a round trip to c, beside the primary's own sync");
+    assert_near(mean_thousandths as f64 / 1e3, 200.0 * longest_ns as f64 / 1e9, "Little's law");
     assert!(situation(&study.modes[0], "region:a").write_outage_ms.unwrap().most < 2_000.0, "the witness survives");
 }
 

@@ -12,7 +12,6 @@ use shakedown_simulator::run::runner::SystemCalls;
 use shakedown_supervisor::Journal;
 use shakedown_supervisor::containers::Container;
 use shakedown_system::Local;
-use shakedown_workloads::interned;
 use tokio::sync::mpsc;
 
 use super::{Containers, Simulation, Surroundings, directory, file_uses, gaps};
@@ -22,7 +21,7 @@ use crate::cluster::recipe::Recipe;
 use crate::cluster::testbed::{Hosts, NodeRun, PlainHost, PlainHosts, ServerRun, Testbed};
 use crate::cluster::{certificates, docker, setups};
 use crate::error::Error;
-use crate::verdict::{OUT_OF_REACH, Observations, Ran};
+use crate::verdict::{Observations, Ran};
 
 /// The number of files that a record names as out of reach.
 const MOST_NAMED: usize = 8;
@@ -130,8 +129,7 @@ impl Testbed for Simulation {
             self.slots.iter().map(|slot| String::from_iter(slot.gaps.borrow().lines(&slot.name))).collect();
 
         for file in self.disks.borrow().out_of_reach(&self.containers.built).iter().take(MOST_NAMED) {
-            let figure = format!("{OUT_OF_REACH}{}", self.recorder.secrets.mask(&file.to_string_lossy()));
-            ran.execution.figures.extend([(interned(&figure), 1)]);
+            ran.facts.out_of_reach.insert(self.recorder.secrets.mask(&file.to_string_lossy()).to_string());
         }
 
         let environment = xxhash_rust::xxh3::xxh3_64(description.as_bytes()) as u32;
