@@ -386,8 +386,8 @@ fn missed_waits(runs: &[(&RunRecord, usize)], all: &str) -> Vec<String> {
         lines.push("    Raise it in the system file, or set it to 0 if the system has no failover.".to_owned());
     }
     if without_service > 0 {
-        lines.push(format!("Limit   no service within `ready_ms` between faults in {without_service} of {all}"));
-        lines.push("    A simulated run then leaves out its other faults.".to_owned());
+        lines.push(format!("Limit   no operation succeeded in time between faults in {without_service} of {all}"));
+        lines.push("    A simulated run then leaves out its other faults. `ready_ms` sets that time.".to_owned());
     }
     lines
 }

@@ -23,6 +23,7 @@ pub mod excuses;
 mod held;
 mod hits;
 mod links;
+mod start_delays;
 mod supervisor;
 mod timetable;
 mod twins;
@@ -82,6 +83,7 @@ pub struct Nemesis {
     timetable: Option<Timetable>,
     /// Present if the plan has a timeline.
     windows: Option<Windows>,
+    pub start_delays: start_delays::StartDelays,
     /// The end of the [calm] that programs have asked for.
     calm_until: u64,
     lost_to_calm: usize,
@@ -197,6 +199,7 @@ impl Nemesis {
             idle_until: 0,
             timetable: None,
             windows: None,
+            start_delays: Default::default(),
             calm_until: 0,
             lost_to_calm: 0,
         }

@@ -24,6 +24,26 @@ fn shrunk_plan(project: &Project) -> Plan {
 
 #[test]
 #[ignore = "needs Python and namespaces"]
+fn preemptions_do_not_turn_a_long_start_into_an_outage() {
+    let project =
+        starter("with open(Path(sys.argv[3], 'filler'), 'wb', 0) as file: [file.write(b'x') for _ in range(20000)]");
+    project.expect(&format!("{RUN} --seed 0 --time 1s --faults none"), 0, "every guarantee held");
+
+    let mut plan = Plan::read(&project.path(&project.run()).join("plan.json")).unwrap();
+    let chance = json!({"kind": "preemption", "percent": 10, "wait_ms": [50, 50]});
+    plan.edit_machines(|machines| machines.chances = vec![serde_json::from_value(chance).unwrap()]);
+    let crash =
+        json!({"id": 0, "seed": 0, "begins": {"at_ms": 1}, "lasts_ms": 0, "fault": {"kind": "crash", "nodes": ["n1"]}});
+    plan.faults = vec![serde_json::from_value(crash).unwrap()];
+    fs::write(project.path("edited.json"), json!(plan).to_string()).unwrap();
+
+    let line = project.expect("replay edited.json --system store/store.toml --format json", 0, "simulated_seconds");
+    let replay: Value = serde_json::from_str(line.lines().find(|line| line.starts_with('{')).unwrap()).unwrap();
+    assert_eq!(replay["run"]["programs"]["waited"]["missed_service"], false, "{replay}");
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
 fn a_pass_says_how_hard_it_tried() {
     let project = starter("Path(sys.argv[3], 'pid').write_text('1')");
     let output =

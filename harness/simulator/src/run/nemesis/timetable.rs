@@ -185,6 +185,7 @@ impl Nemesis {
 
     /// Observes that a node has started again, or that it is down.
     pub fn observe_start(&mut self, node: Host, is_starting: bool) {
+        self.start_delays.reset(node, is_starting);
         if let Some(windows) = &mut self.windows {
             windows.calls.observe_start(node, is_starting);
         }

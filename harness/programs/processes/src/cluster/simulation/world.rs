@@ -29,6 +29,9 @@ impl<'a> OfHost<'a> {
     }
 
     fn note_preemption(&self, nth: u32, switch: &Switch) {
+        let wait = self.hosts.preemption(self.host, split_point(nth)).unwrap_or_default();
+        self.simulation.recorder.nemesis.borrow_mut().start_delays.add(self.host, wait);
+
         let describe = || switch.fields();
         if let Some(listed) = self.hosts.record_preemption(self.host, split_point(nth), describe) {
             self.simulation.recorder.emit(self.host, listed.event, listed.fields);
@@ -73,6 +76,9 @@ impl World for OfHost<'_> {
     }
 
     fn preemption(&self, nth: u32) -> Option<Duration> {
+        if self.simulation.recorder.nemesis.borrow().start_delays.is_spent(self.host) {
+            return None;
+        }
         self.hosts.preemption(self.host, split_point(nth))
     }
 
