@@ -80,7 +80,7 @@ where
 
     /// The scope with as many nodes as the mode needs.
     fn sized(&self, mode: &str, scope: &Scope) -> Scope {
-        let least = self.info.mode(mode).map_or(0, |mode| mode.least_nodes as u8);
+        let least = self.info.mode(mode).map_or(0, |mode| mode.properties.least_nodes as u8);
         Scope { nodes: scope.nodes.max(least), ..*scope }
     }
 }

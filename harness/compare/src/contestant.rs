@@ -259,7 +259,7 @@ fn add_outage(record: &mut ModeRecord, test: &LoadTest<'_>, situation: &Situatio
         Failure::Bridge => "partial-partition-ns",
         _ => return,
     };
-    if test.mode.roles.is_empty() {
+    if test.mode.properties.roles.is_empty() {
         return;
     }
 

@@ -57,7 +57,7 @@ fn holders(judged: &JudgedRun, test: &LoadTest<'_>) -> Option<Vec<Vec<usize>>> {
         Some(Mechanism::AtomicCommit { .. } | Mechanism::Compensation) => {
             Some((0..nodes).map(|shard| vec![shard]).collect())
         }
-        _ => (test.mode.copies? >= nodes).then(|| vec![(0..nodes).collect()]),
+        _ => (test.mode.properties.copies? >= nodes).then(|| vec![(0..nodes).collect()]),
     }
 }
 

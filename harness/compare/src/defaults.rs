@@ -15,7 +15,7 @@ pub struct Row<'a> {
 impl Row<'_> {
     /// True if one node at a time has a role, other than that of holding a lock.
     pub(crate) fn has_leader(&self) -> bool {
-        !self.mode.roles.is_empty() && !self.design.has_lock()
+        !self.mode.properties.roles.is_empty() && !self.design.has_lock()
     }
 }
 
@@ -38,9 +38,9 @@ pub fn failures(design: Design, table: &[Row<'_>], setting: &Setting) -> Vec<Fai
 fn of_table(table: &[Row<'_>]) -> Vec<Failure> {
     let systems_differ = table.iter().any(|row| row.system != table[0].system);
 
-    if table.iter().all(|row| row.mode.compared_under == ComparedUnder::WrongClocks) {
+    if table.iter().all(|row| row.mode.properties.compared_under == ComparedUnder::WrongClocks) {
         Vec::new()
-    } else if table.iter().any(|row| matches!(row.mode.compared_under, ComparedUnder::Failovers { .. })) {
+    } else if table.iter().any(|row| matches!(row.mode.properties.compared_under, ComparedUnder::Failovers { .. })) {
         vec![Failure::Node(Target::Each), Failure::Node(Target::Leader)]
     } else if systems_differ && table.iter().all(Row::has_leader) {
         // Ways to agree on a log differ most when the leader is lost.
@@ -89,9 +89,9 @@ mod tests {
             for mode in &pairing.system().modes {
                 let design = pairing.design(&mode.name);
 
-                assert!(design.elected_role.is_none_or(|role| mode.roles.contains(&role)), "{}", mode.name);
+                assert!(design.elected_role.is_none_or(|role| mode.properties.roles.contains(&role)), "{}", mode.name);
                 if let Some(Failure::Coordinator { after }) = blocking(design) {
-                    assert!(mode.frequent_moments.contains(&after), "{}", mode.name);
+                    assert!(mode.properties.frequent_moments.contains(&after), "{}", mode.name);
                 }
             }
         }

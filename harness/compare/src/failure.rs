@@ -76,7 +76,7 @@ impl Target {
     fn in_plan(&self, mode: &ModeInfo, nodes: &[String], turn: usize) -> String {
         match self {
             Target::Each => nodes[turn].clone(),
-            Target::Leader => mode.roles.first().map_or_else(|| nodes[0].clone(), |role| (*role).to_owned()),
+            Target::Leader => mode.properties.roles.first().map_or_else(|| nodes[0].clone(), |role| (*role).to_owned()),
             Target::Follower => nodes[1].clone(),
             Target::Witness => nodes[nodes.len() - 1].clone(),
             Target::Named(node) => node.clone(),
@@ -280,7 +280,7 @@ impl Failure {
     /// True if the faults follow events that requests cause. The load then begins with the failure.
     pub fn follows_requests(&self, mode: &ModeInfo) -> bool {
         self.hits_coordinator()
-            || *self == Failure::Pause && matches!(mode.compared_under, ComparedUnder::Pauses { .. })
+            || *self == Failure::Pause && matches!(mode.properties.compared_under, ComparedUnder::Pauses { .. })
     }
 
     /// Places the nodes for a plan.
@@ -366,7 +366,7 @@ fn bridges<'a>(nodes: &'a [String], middle: &'a String) -> impl Iterator<Item = 
 /// Two pauses. If the system names an event, they begin shortly after it, when the holder has checked its lease.
 fn pauses(setting: &Setting, mode: &ModeInfo, leader: &str) -> [Timed; 2] {
     [0, 1].map(|nth| {
-        let (target, begins) = match mode.compared_under {
+        let (target, begins) = match mode.properties.compared_under {
             ComparedUnder::Pauses { role, after } => {
                 let plus_ms = setting.steps(setting.scaled(6));
                 (role, Moment::On { on: after.to_owned(), node: None, nth: 15 + 25 * nth, plus_ms })

@@ -51,7 +51,7 @@ impl LoadTest<'_> {
     fn preparation(&self, nodes: &[String], turn: usize) -> Vec<Timed> {
         let node = |nth: usize| vec![nodes[nth % nodes.len()].clone()];
         let from_start = |lasts_ms, fault| (Moment::At { at_ms: 0 }, lasts_ms, fault);
-        if self.mode.compared_under == ComparedUnder::WrongClocks {
+        if self.mode.properties.compared_under == ComparedUnder::WrongClocks {
             let ahead =
                 FaultKind::ClockJump(ClockJump { nodes: node(turn), by_ms: self.setting.steps(200).cast_signed() });
             let slow = FaultKind::ClockDrift(ClockDrift { nodes: node(turn + 1), rate: 0.95 });
@@ -130,7 +130,7 @@ pub struct SamePlans<'a>(pub &'a dyn Pairing);
 impl SamePlans<'_> {
     /// True if the system has faults of its own, because the common ones do not show how its modes differ.
     pub fn has_own_faults(&self) -> bool {
-        let is_own = |mode: &ModeInfo| mode.compared_under != ComparedUnder::CommonFaults;
+        let is_own = |mode: &ModeInfo| mode.properties.compared_under != ComparedUnder::CommonFaults;
         self.0.has_open_load() || self.0.system().modes.iter().any(is_own)
     }
 }

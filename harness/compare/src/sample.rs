@@ -243,7 +243,7 @@ fn minority(plan: &Plan, deployment: &Deployment) -> Vec<bool> {
 
 /// The node that last took the mode's leading role before the measurement began.
 fn leader<'a>(judged: &'a JudgedRun, test: &LoadTest<'_>) -> Option<&'a str> {
-    let role = *test.mode.roles.first()?;
+    let role = *test.mode.properties.roles.first()?;
     let begins = test.setting.steps(test.measured().start) * MILLISECOND;
     let before = judged.execution.trace.iter().take_while(|event| event.time < begins);
     let taken = before.filter(|event| event.event == "role" && event.text("role") == Some(role)).last()?;

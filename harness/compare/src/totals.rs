@@ -70,21 +70,22 @@ impl Measured {
     pub(super) fn under(pairing: &dyn Pairing, mode: &str, faults: &[&str], steps_per_ms: u64) -> Measured {
         let system = pairing.system();
         let info = system.mode(mode);
-        let promises = !info.is_some_and(|mode| faults.iter().any(|kind| mode.excludes.contains(kind)));
+        let promises =
+            !info.is_some_and(|mode| mode.properties.excludes.iter().any(|kind| faults.contains(&kind.name())));
         let record = ModeRecord {
             system: system.name.clone(),
             mode: mode.to_owned(),
             workload: pairing.workload().to_owned(),
             summary: info.map(|mode| mode.summary.clone()).unwrap_or_default(),
             unless: info.map(table::conditions).unwrap_or_default(),
-            client_waits_ms: info.and_then(|mode| mode.client_waits).map(|time| time.as_secs_f64() * 1e3),
+            client_waits_ms: info.and_then(|mode| mode.properties.client_waits).map(|time| time.as_secs_f64() * 1e3),
             ..ModeRecord::default()
         };
         Measured {
             record,
             guarantees: Guarantees::new(system, info, promises),
             promises,
-            copies: info.and_then(|mode| mode.copies),
+            copies: info.and_then(|mode| mode.properties.copies),
             busy: Traffic::default(),
             idle: Traffic::default(),
             firsts: Vec::new(),

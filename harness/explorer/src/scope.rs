@@ -180,13 +180,15 @@ impl Scope {
     pub fn applies_to(&self, mode: &ModeInfo) -> bool {
         let Bounds { held, isolated, clocks, replaced, pauses, transfers, has_lagging_node, .. } = self.bounds;
         let faults = [(held, "late-message"), (isolated, "partition"), (clocks, "clock-jump"), (replaced, "wipe")];
-        let is_excluded = faults.iter().any(|(count, fault)| *count > 0 && mode.excludes.contains(fault));
-        let applies = (replaced == 0 || mode.endures.contains(&"wipe"))
-            && (transfers == 0 || mode.operator.contains(&"transfer"))
+        let is_excluded = faults
+            .iter()
+            .any(|(count, fault)| *count > 0 && mode.properties.excludes.iter().any(|kind| kind.name() == *fault));
+        let applies = (replaced == 0 || mode.properties.endures.contains(&shakedown_system::FaultName::Wipe))
+            && (transfers == 0 || mode.properties.operator.contains(&"transfer"))
             // Nodes catch up with a leader.
-            && (!has_lagging_node || !mode.roles.is_empty())
+            && (!has_lagging_node || !mode.properties.roles.is_empty())
             // Each pause simulates a second, so only systems that are built against pauses get them.
-            && (pauses == 0 || matches!(mode.compared_under, ComparedUnder::Pauses { .. }));
+            && (pauses == 0 || matches!(mode.properties.compared_under, ComparedUnder::Pauses { .. }));
         applies && !is_excluded
     }
 

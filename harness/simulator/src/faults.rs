@@ -120,7 +120,7 @@ mod tests {
             let fault = example(kind);
             assert_eq!(json!(fault)["kind"], kind.name());
             assert_eq!(serde_json::from_value::<FaultKind>(json!(fault)).unwrap(), fault);
-            assert_eq!(Kind::named(kind.name()), Some(kind));
+            assert_eq!(Kind::named(kind.fault_name().name()), Some(kind));
         }
     }
 

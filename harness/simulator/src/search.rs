@@ -213,6 +213,7 @@ pub fn ordinary_kinds() -> Vec<&'static str> {
 
 #[cfg(test)]
 mod tests {
+    use shakedown_system::FaultName;
     use shakedown_systems::RaftKv;
 
     use super::*;
@@ -284,7 +285,7 @@ mod tests {
     #[test]
     fn plans_with_stand_ins_are_valid() {
         let mut system = SystemInfo::of_family::<RaftKv>();
-        system.modes[0].stand_ins = vec!["db".to_owned()];
+        system.modes[0].properties.stand_ins = vec!["db".to_owned()];
 
         for kind in ordinary_kinds() {
             let scenario =
@@ -317,13 +318,9 @@ mod tests {
             scenario.plan(&shakedown_workloads::Kv::default(), seed, &system)
         };
         for mode in &system.modes {
-            let named = mode.excludes.iter().chain(&mode.endures).chain(&mode.never_meets);
-            for name in named {
-                assert!(Kind::named(name).is_some(), "{} names {name}, which is no fault", mode.name);
-            }
             for seed in 0..40 {
                 let faults = plan(&mode.name, None, seed).faults;
-                assert!(faults.iter().all(|fault| !mode.excludes.contains(&fault.kind().name())), "{}", mode.name);
+                assert!(faults.iter().all(|fault| !fault.kind().is_in(&mode.properties.excludes)), "{}", mode.name);
             }
         }
         let asked = plan("lazy-sync", Some(vec!["power-loss"]), 1).faults;
@@ -333,9 +330,9 @@ mod tests {
     #[test]
     fn lasting_faults_and_clock_drift_respect_the_mode() {
         let mut system = SystemInfo::of_family::<RaftKv>();
-        system.modes[0].never_meets = vec!["one-way", "partition", "stall"];
-        system.modes[0].excludes = vec!["kill"];
-        system.modes[0].drift_bound = Some(0.1);
+        system.modes[0].properties.never_meets = vec![FaultName::OneWay, FaultName::Partition, FaultName::Stall];
+        system.modes[0].properties.excludes = vec![FaultName::Kill];
+        system.modes[0].properties.drift_bound = Some(0.1);
         for seed in 0..200 {
             let plan = Scenario::new("raft-kv", "log").plan(&shakedown_workloads::Kv::default(), seed, &system);
             let refused = ["one-way", "partition", "kill", "clock-freeze"];

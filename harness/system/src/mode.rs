@@ -74,48 +74,9 @@ pub struct ModeInfo {
     pub summary: String,
     /// The claimed guarantees.
     pub claims: Vec<Claim>,
-    /// See [`Properties::roles`].
-    pub roles: &'static [&'static str],
-    /// See [`Properties::moments`].
-    pub moments: &'static [&'static str],
-    /// See [`Properties::frequent_moments`].
-    pub frequent_moments: &'static [&'static str],
-    /// See [`Properties::marks`].
-    pub marks: &'static [(&'static str, &'static str)],
-    /// See [`Properties::message_kinds`].
-    pub message_kinds: Vec<&'static str>,
-    /// See [`Properties::least_nodes`].
-    pub least_nodes: usize,
-    /// See [`Properties::most_nodes`].
-    pub most_nodes: usize,
-    /// See [`Properties::recovery`].
-    pub recovery: Recovery,
-    /// See [`Properties::copies`].
-    pub copies: Option<usize>,
-    /// See [`Properties::client_waits`].
-    pub client_waits: Option<Duration>,
-    /// See [`Properties::compared_under`].
-    pub compared_under: ComparedUnder,
-    /// See [`Properties::timeouts`].
-    pub timeouts: &'static [Duration],
-    /// See [`Properties::tolerates`].
-    pub endures: Vec<&'static str>,
-    /// See [`Properties::never_meets`].
-    pub never_meets: Vec<&'static str>,
-    /// See [`Properties::excludes`].
-    pub excludes: Vec<&'static str>,
-    /// See [`Properties::drift_bound`].
-    pub drift_bound: Option<f64>,
-    /// See [`Properties::repeats`].
-    pub repeats: bool,
-    /// See [`Properties::operator`].
-    pub operator: &'static [&'static str],
-    /// See [`Properties::versions`].
-    pub versions: u32,
+    pub properties: Properties,
     /// See [`SystemWithModes::ROLLOUT_DEFECTS`].
     pub rollout_defects: &'static [&'static str],
-    /// See [`Properties::stand_ins`].
-    pub stand_ins: Vec<String>,
 }
 
 impl SystemInfo {
@@ -156,55 +117,12 @@ impl SystemInfo {
 impl ModeInfo {
     #[doc(hidden)]
     pub fn new(properties: Properties, name: &str, summary: &str, claims: &[Claim]) -> ModeInfo {
-        let Properties {
-            roles,
-            moments,
-            frequent_moments,
-            marks,
-            message_kinds,
-            least_nodes,
-            most_nodes,
-            recovery,
-            copies,
-            client_waits,
-            compared_under,
-            timeouts,
-            endures,
-            never_meets,
-            excludes,
-            drift_bound,
-            repeats,
-            operator,
-            versions,
-            stand_ins,
-            shares_runtime: _,
-        } = properties;
-        let names = |faults: Vec<FaultName>| faults.into_iter().map(FaultName::name).collect();
         ModeInfo {
             name: name.to_owned(),
             summary: summary.to_owned(),
             claims: claims.to_vec(),
-            roles,
-            moments,
-            frequent_moments,
-            marks,
-            message_kinds,
-            least_nodes,
-            most_nodes,
-            recovery,
-            copies,
-            client_waits,
-            compared_under,
-            timeouts,
-            endures: names(endures),
-            never_meets: names(never_meets),
-            excludes: names(excludes),
-            drift_bound,
-            repeats,
-            operator,
-            versions,
+            properties,
             rollout_defects: &[],
-            stand_ins,
         }
     }
 }

@@ -143,6 +143,7 @@ macro_rules! fault_names {
         /// The name of a kind of fault. `shakedown list faults` describes each.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         #[allow(missing_docs, reason = "`shakedown list faults` describes each")]
+        #[non_exhaustive]
         pub enum FaultName {
             $($fault,)+
         }
@@ -212,4 +213,8 @@ fault_names! {
     Upgrade "upgrade"
     Rollback "rollback"
     Flag "flag"
+    GracefulStop "graceful-stop"
+    Truncate "truncate"
+    PauseClients "pause-clients"
+    Command "command"
 }

@@ -55,7 +55,7 @@ pub(super) fn load(options: &mut Options) -> Result<Vec<Box<dyn Pairing>>, CliEr
 
     let named = named_modes(options);
     let modes = pairings.iter().flat_map(|pairing| &pairing.system().modes).filter(|mode| named.contains(&&*mode.name));
-    let least_nodes = modes.map(|mode| mode.least_nodes).max().unwrap_or(0);
+    let least_nodes = modes.map(|mode| mode.properties.least_nodes).max().unwrap_or(0);
     if least_nodes > NODES && options.nodes.is_none() && options.regions.is_none() {
         options.nodes = Some(least_nodes.to_string());
     }
@@ -247,7 +247,7 @@ fn check_nodes((pairing, mode): Mode<'_>, question: &Question) -> Result<(), Cli
         Some(Placement::Ring { copies, .. }) => copies,
         _ => 1,
     };
-    let possible = nodes.clamp(mode.least_nodes.max(copies), mode.most_nodes);
+    let possible = nodes.clamp(mode.properties.least_nodes.max(copies), mode.properties.most_nodes);
     if possible == nodes {
         return Ok(());
     }

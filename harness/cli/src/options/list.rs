@@ -267,9 +267,9 @@ fn mode_item((system, mode, workloads): (&SystemInfo, &ModeInfo, Vec<&'static st
 
 /// Lists the faults under which a mode claims nothing, if there are any.
 pub(crate) fn excluded_faults(mode: &ModeInfo) -> Option<String> {
-    let mut kinds: Vec<String> = mode.excludes.iter().map(|kind| (*kind).to_owned()).collect();
+    let mut kinds: Vec<String> = mode.properties.excludes.iter().map(|kind| kind.name().to_owned()).collect();
     let drift = |bound| format!("clock-drift beyond {:.0} %, clock-freeze", bound * 100.0);
-    kinds.extend(mode.drift_bound.map(drift));
+    kinds.extend(mode.properties.drift_bound.map(drift));
     (!kinds.is_empty()).then(|| kinds.join(", "))
 }
 
@@ -310,7 +310,7 @@ fn defect_item(system: &str, defect: &DefectInfo) -> Item {
 fn marks(systems: &[&SystemInfo]) -> Vec<Item> {
     let mut marks: Vec<Item> = Vec::new();
     for system in systems {
-        for (name, summary) in system.modes.iter().flat_map(|mode| mode.marks) {
+        for (name, summary) in system.modes.iter().flat_map(|mode| mode.properties.marks) {
             let mark = item("marks", &format!("{} {name}", system.name), summary);
             if marks.iter().all(|known| known.name != mark.name) {
                 marks.push(mark);

@@ -473,10 +473,10 @@ pub(crate) fn faults(
     let system = pairing.system();
     let mut kinds: Vec<Kind> = Vec::new();
     let mut of_system_file = Vec::new();
-    let has_system_file = Kind::Truncate.is_in(&mode.endures);
+    let has_system_file = Kind::Truncate.is_in(&mode.properties.endures);
     for name in list.split(',').map(str::trim) {
         // The system file checks its roles and its commands.
-        if has_system_file && (name.contains(':') || mode.operator.contains(&name)) {
+        if has_system_file && (name.contains(':') || mode.properties.operator.contains(&name)) {
             of_system_file.push(shakedown_workloads::interned(name));
             continue;
         }
@@ -486,7 +486,7 @@ pub(crate) fn faults(
                 Kind::ALL.iter().filter(|kind| kind.group() == *group && kind.refusal(system, mode).is_none());
             let supported = supported.filter(|kind| !has_system_file || is_in_groups_of_programs(**kind, pairing));
             // A group includes `twin` only for Byzantine systems. Other systems need `--faults twin`.
-            kinds.extend(supported.filter(|kind| **kind != Kind::Twin || kind.is_in(&mode.endures)));
+            kinds.extend(supported.filter(|kind| **kind != Kind::Twin || kind.is_in(&mode.properties.endures)));
             continue;
         }
 

@@ -77,18 +77,18 @@ fn plainest<'a>(trial: &Trial<'a>) -> Vec<&'a dyn Pairing> {
 fn aimed_fault(trial: &Trial<'_>, plan: &Plan, kind: &str, id: u32) -> Option<Fault> {
     let mode = trial.mode;
     let first = &plan.nodes[0];
-    let leader = match mode.compared_under {
+    let leader = match mode.properties.compared_under {
         ComparedUnder::Failovers { role } | ComparedUnder::Pauses { role, .. } => role.to_owned(),
         _ => trial.design.elected_role.unwrap_or(first).to_owned(),
     };
 
     let soon = Moment::At { at_ms: plan.stop_ms / 4 };
     let long = plan.stop_ms * 2 / 3;
-    let (begins, lasts_ms, fault) = match (kind, mode.compared_under) {
+    let (begins, lasts_ms, fault) = match (kind, mode.properties.compared_under) {
         ("partition", _) => {
             (soon, long, FaultKind::Partition(Partition { sides: vec![vec![leader, HALVES[1].to_owned()]] }))
         }
-        ("clock-drift", _) if mode.drift_bound.is_none() => {
+        ("clock-drift", _) if mode.properties.drift_bound.is_none() => {
             (soon, long, FaultKind::ClockDrift(ClockDrift { nodes: vec![leader], rate: 0.2 }))
         }
         ("clock-jump", _) => (

@@ -78,7 +78,7 @@ pub fn try_textbook(trial: &Trial<'_>, examples: &mut Examples) -> Vec<Kept> {
 }
 
 fn is_fair(trial: &Trial<'_>, kind: &str) -> bool {
-    !trial.mode.excludes.contains(&kind) || CONDITIONS.contains(&kind)
+    trial.mode.properties.excludes.iter().all(|excluded| excluded.name() != kind) || CONDITIONS.contains(&kind)
 }
 
 /// Looks for examples of the open guarantees. Returns the plans of the new examples.

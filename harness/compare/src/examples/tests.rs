@@ -22,7 +22,12 @@ fn rows(pairings: &[Box<dyn Pairing>]) -> Vec<ModeRecord> {
     for system in pairings.iter().map(|pairing| pairing.system()) {
         for mode in &system.modes {
             if rows.iter().all(|row| row.system != system.name || row.mode != mode.name) {
-                let guarantees = Guarantees::new(system, Some(mode), !mode.excludes.contains(&"partition")).finish();
+                let guarantees = Guarantees::new(
+                    system,
+                    Some(mode),
+                    !mode.properties.excludes.contains(&shakedown_system::FaultName::Partition),
+                )
+                .finish();
                 let (system, mode) = (system.name.clone(), mode.name.clone());
                 rows.push(ModeRecord { system, mode, guarantees, ..ModeRecord::default() });
             }

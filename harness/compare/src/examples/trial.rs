@@ -73,8 +73,8 @@ impl<'a> Trial<'a> {
 
     /// The size of the smallest cluster that has a minority and holds all replicas.
     pub fn least_nodes(&self) -> u32 {
-        let copies = self.mode.copies.filter(|copies| *copies <= self.mode.most_nodes);
-        self.mode.least_nodes.max(copies.unwrap_or(0)).max(3) as u32
+        let copies = self.mode.properties.copies.filter(|copies| *copies <= self.mode.properties.most_nodes);
+        self.mode.properties.least_nodes.max(copies.unwrap_or(0)).max(3) as u32
     }
 
     /// A scenario of the mode in which all faults end.
@@ -87,7 +87,7 @@ impl<'a> Trial<'a> {
     /// plan is invalid, or if the run breaks a promise: that shows a bug, not a trade-off, and is kept as [`Trial::failure`].
     pub fn run(&self, plan: Plan, wanted: &[String]) -> Option<JudgedRun> {
         let mut run = self.pairing(&plan.workload.name)?.run(plan).ok()?;
-        let is_excused = run.plan.faults.iter().any(|fault| self.mode.excludes.contains(&fault.kind().name()));
+        let is_excused = run.plan.faults.iter().any(|fault| fault.kind().is_in(&self.mode.properties.excludes));
         if run.record.verdict == VerdictWord::Invalid && !is_excused {
             self.failure.get_or_init(|| run);
             return None;

@@ -7,7 +7,7 @@ use shakedown_checkers::{Claim, Level};
 use shakedown_engine::catalogue::Pairing;
 use shakedown_results::comparison::{Exclusion, Exclusions};
 use shakedown_simulator::faults::Kind;
-use shakedown_system::{Design, Mechanism, ModeInfo, SystemInfo};
+use shakedown_system::{Design, FaultName, Mechanism, ModeInfo, SystemInfo};
 use shakedown_systems::stores::quorum_cache::staleness::BOUNDED;
 use shakedown_workloads::saga::SAGAS_WHOLE;
 
@@ -137,22 +137,22 @@ pub(super) fn implies(stronger: &str, weaker: &str) -> bool {
 
 pub(super) fn is_promised(mode: &ModeInfo, name: &str) -> bool {
     // A level does not make writes durable if it holds only while the power is on.
-    let is_volatile = name == WRITES_KEPT && mode.excludes.contains(&"power-loss");
+    let is_volatile = name == WRITES_KEPT && mode.properties.excludes.contains(&FaultName::PowerLoss);
     mode.claims.iter().any(|claim| if is_volatile { claim.name() == name } else { implies(claim.name(), name) })
 }
 
 /// The conditions under which a mode promises nothing, such as `power fails`.
 pub fn conditions(mode: &ModeInfo) -> Vec<String> {
-    let mut excluded = mode.excludes.clone();
+    let mut excluded = mode.properties.excludes.clone();
     let mut conditions = Vec::new();
     for (condition, kinds) in CONDITIONS {
         if kinds[0].is_in(&excluded) {
-            excluded.retain(|name| kinds.iter().all(|kind| kind.name() != *name));
+            excluded.retain(|name| kinds.iter().all(|kind| kind.fault_name() != *name));
             conditions.push((*condition).to_owned());
         }
     }
 
-    conditions.extend(mode.drift_bound.map(|bound| format!("clocks drift over {:.0} %", bound * 100.0)));
+    conditions.extend(mode.properties.drift_bound.map(|bound| format!("clocks drift over {:.0} %", bound * 100.0)));
     conditions
 }
 
@@ -173,10 +173,10 @@ pub fn implied(system: &SystemInfo, mode: &ModeInfo) -> Vec<&'static str> {
 
 /// The harm that the promises of a mode rule out.
 pub(crate) fn exclusions(mode: &ModeInfo, design: Design) -> Exclusions {
-    let depends_on_clocks = mode.drift_bound.is_some();
+    let depends_on_clocks = mode.properties.drift_bound.is_some();
     let of_mode = if depends_on_clocks { Exclusion::WhileClocksAgree } else { Exclusion::Always };
     // A mode that promises nothing under some faults cannot say "never".
-    let is_certain = |name| is_promised(mode, name) && mode.excludes.is_empty();
+    let is_certain = |name| is_promised(mode, name) && mode.properties.excludes.is_empty();
     let by_promise = |name| is_certain(name).then_some(of_mode);
 
     // Such a read meets each acknowledged write, but the clocks decide which of them is the latest.
@@ -244,7 +244,12 @@ mod tests {
             let stated = CONDITIONS.iter().filter(|(condition, _)| stated.iter().any(|words| words == condition));
             let covered: Vec<&str> = stated.flat_map(|(_, kinds)| *kinds).map(|kind| kind.name()).collect();
 
-            assert!(mode.excludes.iter().all(|kind| covered.contains(kind)), "{}: {:?}", mode.name, mode.excludes);
+            assert!(
+                mode.properties.excludes.iter().all(|kind| covered.contains(&kind.name())),
+                "{}: {:?}",
+                mode.name,
+                mode.properties.excludes
+            );
         }
     }
 }

@@ -16,7 +16,8 @@ pub fn check_scenario(scenario: &Scenario, pairing: &dyn Pairing) -> Result<(), 
         return Err(invalid_at("faults", needs_open_load(only, pairing.workload())));
     }
 
-    let is_of_rollouts = pairing.has_open_load() && pairing.system().modes.iter().any(|mode| mode.versions > 1);
+    let is_of_rollouts =
+        pairing.has_open_load() && pairing.system().modes.iter().any(|mode| mode.properties.versions > 1);
     if is_of_rollouts && only == Kind::Reconfigure && scenario.rollout().is_none() {
         let problem = format!("{} changes its members only with --rollout blue-green", pairing.system().name);
         return Err(invalid_at("faults", problem));
@@ -42,7 +43,9 @@ pub fn check_load(plan: &Plan, is_open: bool) -> Result<(), PlanError> {
 /// Rules out signals for a built-in system. It has no handlers, so a signal would interrupt Shakedown itself.
 pub fn without_signals(mut system: SystemInfo) -> SystemInfo {
     for mode in &mut system.modes {
-        mode.never_meets.extend(Kind::ALL.iter().filter(|kind| kind.needs(Need::Signals)).map(|kind| kind.name()));
+        mode.properties
+            .never_meets
+            .extend(Kind::ALL.iter().filter(|kind| kind.needs(Need::Signals)).map(|kind| kind.fault_name()));
     }
     system
 }

@@ -288,7 +288,7 @@ impl ErasedTest<'_> {
         let block = judged.block("shakedown");
         let plain = anstream::adapter::strip_str(&block).to_string();
         let says_roles = judged.execution.reach.contains_key("role");
-        let hint = match says_roles || self.pairing.system().modes.iter().all(|mode| mode.roles.is_empty()) {
+        let hint = match says_roles || self.pairing.system().modes.iter().all(|mode| mode.properties.roles.is_empty()) {
             true => String::new(),
             false => "  note     no node reported its role, so faults that target a role never started\n".to_owned(),
         };

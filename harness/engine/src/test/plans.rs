@@ -73,7 +73,7 @@ impl Adapter for Plans<'_> {
     }
 
     fn allows_kind(&self, kind: Kind) -> bool {
-        self.service.kinds.as_ref().is_none_or(|kinds| kind.is_in(kinds))
+        self.service.kinds.as_ref().is_none_or(|kinds| kinds.contains(&kind.name()))
     }
 
     fn plan(&self, scenario: &Scenario, seed: u64, _: &Profile) -> Result<Plan, PlanError> {

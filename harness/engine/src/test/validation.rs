@@ -23,8 +23,7 @@ impl<S: System, W: Workload> Test<S, W> {
             ));
         }
         if let Some(name) = self.system.excludes().iter().find(|name| FaultName::named(name).is_none()) {
-            let mut known = Kind::names(&Kind::of(Injector::Simulation));
-            known.retain(|name| FaultName::named(name).is_some());
+            let known = Kind::names(&Kind::of(Injector::Simulation));
             return Err(invalid_at(
                 "excludes",
                 format!("no fault {name:?} can be excluded; {}", offered(name, &known)),

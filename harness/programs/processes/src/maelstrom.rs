@@ -102,10 +102,8 @@ impl Maelstrom {
         options.bin = std::path::absolute(&options.bin).map_err(|error| DefinitionError::unreadable("--bin", error))?;
 
         let workload = load::workload(&options, options.nodes())?;
-        let mode = ModeInfo {
-            never_meets: Kind::missing_in(Injector::Maelstrom),
-            ..ModeInfo::new(Properties::default(), ONLY_MODE, "", &workload.claims())
-        };
+        let properties = Properties { never_meets: Kind::missing_in(Injector::Maelstrom), ..Properties::default() };
+        let mode = ModeInfo::new(properties, ONLY_MODE, "", &workload.claims());
         let name = options.bin.file_name().unwrap_or_default().to_string_lossy().into_owned();
         Ok(Maelstrom {
             options,

@@ -99,16 +99,20 @@ impl Definition {
         let mut endured = vec![Kind::Wipe, Kind::GracefulStop, Kind::Rot, Kind::Truncate, Kind::PauseClients];
         endured.extend((!self.commands.is_empty()).then_some(Kind::OwnCommand));
 
-        let usual = ModeInfo {
+        let properties = Properties {
             marks: Vec::from_iter(goals.iter().map(|goal| (goal.name, goal.summary))).leak(),
             operator: Vec::from_iter(self.commands.keys().map(|name| interned(name))).leak(),
             roles: if self.has_leader() { &["leader"] } else { &[] },
             least_nodes: self.least_nodes,
             most_nodes: self.most_nodes,
             client_waits: Some(Duration::from_millis(self.client.timeout_ms)),
-            endures: Kind::names(&endured),
-            never_meets: Kind::ALL.iter().filter(|kind| !meets_programs(**kind)).map(|kind| kind.name()).collect(),
-            ..ModeInfo::new(Properties::default(), "", "", &[])
+            endures: endured.into_iter().map(Kind::fault_name).collect(),
+            never_meets: Kind::ALL
+                .iter()
+                .filter(|kind| !meets_programs(**kind))
+                .map(|kind| kind.fault_name())
+                .collect(),
+            ..Properties::default()
         };
         let modes = self.modes().map(|(name, mode)| {
             let mut claims = self.claims(mode).unwrap_or_default();
@@ -122,7 +126,7 @@ impl Definition {
             if !claims.is_empty() && !mode.may_lose_writes && !self.is_included() {
                 claims.extend(missing_claim_of_kept_writes(&claims, checks));
             }
-            ModeInfo { name: name.to_owned(), summary: mode.summary.clone(), claims, ..usual.clone() }
+            ModeInfo::new(properties.clone(), name, &mode.summary, &claims)
         });
         let modes = modes.filter(|mode| !mode.claims.is_empty()).collect();
         SystemInfo { name: self.name.clone(), summary: self.summary.clone(), modes, defects: Vec::new() }

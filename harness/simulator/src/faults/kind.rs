@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use shakedown_system::{ModeInfo, SystemInfo};
+use shakedown_system::{FaultName, ModeInfo, SystemInfo};
 
 use super::{FaultFamily, Kind};
 
@@ -138,9 +138,14 @@ impl Kind {
         Kind::ALL.iter().copied().filter(|kind| kind.runs_in(injector)).collect()
     }
 
-    /// The names of the kinds that an injector cannot inject, for [`ModeInfo::never_meets`].
-    pub fn missing_in(injector: Injector) -> Vec<&'static str> {
-        Kind::ALL.iter().filter(|kind| !kind.runs_in(injector)).map(|kind| kind.name()).collect()
+    /// The names of the kinds that an injector cannot inject, for `Properties::never_meets`.
+    pub fn missing_in(injector: Injector) -> Vec<FaultName> {
+        Kind::ALL.iter().filter(|kind| !kind.runs_in(injector)).map(|kind| kind.fault_name()).collect()
+    }
+
+    /// The name under which a system declares this kind.
+    pub fn fault_name(self) -> FaultName {
+        FaultName::named(self.name()).expect("each kind is in the list of `FaultName`")
     }
 
     pub fn names(kinds: &[Kind]) -> Vec<&'static str> {
@@ -175,9 +180,9 @@ impl Kind {
         self.properties().tags.contains(&tag)
     }
 
-    /// True if a list of names, such as [`ModeInfo::excludes`], contains this kind.
-    pub fn is_in(self, names: &[&str]) -> bool {
-        names.contains(&self.name())
+    /// True if a list of names, such as `Properties::excludes`, contains this kind.
+    pub fn is_in(self, names: &[FaultName]) -> bool {
+        names.iter().any(|name| name.name() == self.name())
     }
 
     /// True if the fault has an effect on a cluster of this size.
@@ -192,24 +197,24 @@ impl Kind {
 
     /// Explains why no plan of a mode may have this fault.
     pub fn refusal(self, system: &SystemInfo, mode: &ModeInfo) -> Option<String> {
-        let has_system_file = Kind::Truncate.is_in(&mode.endures);
-        if has_system_file && self.is_in(&mode.never_meets) {
+        let has_system_file = Kind::Truncate.is_in(&mode.properties.endures);
+        if has_system_file && self.is_in(&mode.properties.never_meets) {
             return Some(format!("Shakedown can't inject {self} into the programs of a system file"));
         }
 
-        let problem = if self.needs(Need::Operator) && !self.is_in(mode.operator) {
+        let problem = if self.needs(Need::Operator) && !mode.properties.operator.contains(&self.name()) {
             format!("has no operator interface for {self}")
-        } else if self.needs(Need::Flag) && !mode.operator.contains(&"flag-on") {
+        } else if self.needs(Need::Flag) && !mode.properties.operator.contains(&"flag-on") {
             "has no flag".to_owned()
-        } else if self.needs(Need::Versions) && mode.versions < 2 {
+        } else if self.needs(Need::Versions) && mode.properties.versions < 2 {
             "has only one version".to_owned()
-        } else if self.is_in(&mode.never_meets) && self.group() != Group::Rollout
-            || self.needs(Need::SystemFile) && !self.is_in(&mode.endures)
+        } else if self.is_in(&mode.properties.never_meets) && self.group() != Group::Rollout
+            || self.needs(Need::SystemFile) && !self.is_in(&mode.properties.endures)
         {
             format!("does not support {self} ({})", self.summary())
-        } else if self.needs(Need::NoStreams) && !Kind::Stall.is_in(&mode.never_meets) {
+        } else if self.needs(Need::NoStreams) && !Kind::Stall.is_in(&mode.properties.never_meets) {
             format!("does not support {self}, because it can use streams")
-        } else if self.needs(Need::Tolerance) && !self.is_in(&mode.endures) {
+        } else if self.needs(Need::Tolerance) && !self.is_in(&mode.properties.endures) {
             format!("promises nothing under `{self}` in mode {}", mode.name)
         } else {
             return None;

@@ -1,6 +1,6 @@
 //! Checks that a system and a workload support what a plan asks for. Errors name the position and the alternatives.
 
-use shakedown_system::{ModeInfo, SystemInfo};
+use shakedown_system::{ModeInfo, Properties, SystemInfo};
 
 use super::{Fault, Plan};
 use crate::faults::{FaultKind, Group, Kind, LateMessage, THERE, is_of_clients};
@@ -45,7 +45,7 @@ impl Plan {
 
     fn check_nodes(&self, system: &SystemInfo, mode: &ModeInfo) -> Result<(), PlanError> {
         let found = self.nodes.len();
-        let ModeInfo { least_nodes, most_nodes, .. } = *mode;
+        let Properties { least_nodes, most_nodes, .. } = mode.properties;
         if !(least_nodes..=most_nodes).contains(&found) {
             let expected =
                 if found < least_nodes { format!("at least {least_nodes}") } else { format!("at most {most_nodes}") };
@@ -54,7 +54,7 @@ impl Plan {
         }
 
         let healed: Vec<usize> = (0..found).filter(|at| self.healed.contains(&self.nodes[*at])).collect();
-        if !mode.recovery.admits(found, &healed) {
+        if !mode.properties.recovery.admits(found, &healed) {
             let problem =
                 format!("{} does not guarantee recovery if only {} are healed", system.name, self.healed.join(", "));
             return Err(invalid_at("healed", problem));
@@ -68,17 +68,18 @@ impl Plan {
         }
 
         if let FaultKind::LateMessage(LateMessage { message: Some(message), .. }) = &fault.fault
-            && !mode.message_kinds.contains(&message.as_str())
+            && !mode.properties.message_kinds.contains(&message.as_str())
         {
             return Some(format!(
                 "{} sends no message {message:?}; {}",
                 system.name,
-                offered(message, &mode.message_kinds)
+                offered(message, &mode.properties.message_kinds)
             ));
         }
 
         let unknown = fault.names().find(|name| !self.can_target(fault, name, mode))?;
-        let known: Vec<&str> = self.nodes.iter().map(String::as_str).chain(mode.roles.iter().copied()).collect();
+        let known: Vec<&str> =
+            self.nodes.iter().map(String::as_str).chain(mode.properties.roles.iter().copied()).collect();
         Some(format!("there is no node {unknown:?}; the nodes are {}", known.join(", ")))
     }
 
@@ -86,7 +87,7 @@ impl Plan {
         if fault.kind() == Kind::PauseClients {
             return is_of_clients(name);
         }
-        if self.nodes.contains(name) || mode.roles.contains(&name.as_str()) {
+        if self.nodes.contains(name) || mode.properties.roles.contains(&name.as_str()) {
             return true;
         }
         if name == THERE {

@@ -78,7 +78,7 @@ pub fn judge_by(plan: &Plan, plan_hash: String, mode: &ModeInfo, checks: &[Check
 }
 
 pub(crate) fn checks_of<W: Workload>(mode: &ModeInfo, workload: &W) -> Vec<Check> {
-    if mode.repeats { workload.checks_with_repeats() } else { workload.checks() }
+    if mode.properties.repeats { workload.checks_with_repeats() } else { workload.checks() }
 }
 
 /// Builds the record of a run, independently of the workload's type.
@@ -119,7 +119,7 @@ fn record(
         claims,
         fingerprint: judged.fingerprint.strongest().into_iter().map(|level| level.name().to_owned()).collect(),
         ruled_out_by: ruled_out_by(&judged.fingerprint, history),
-        mixed_versions: versions::mixture(&anomalies, execution, plan.own_nodes(&mode.stand_ins)),
+        mixed_versions: versions::mixture(&anomalies, execution, plan.own_nodes(&mode.properties.stand_ins)),
         anomalies,
         operations: Outcomes { ok, fail, info },
         faults,
@@ -132,10 +132,10 @@ fn record(
         directory: None,
         undecided,
         nodes: plan.nodes.clone(),
-        roles: mode.roles.iter().map(|role| (*role).to_owned()).collect(),
+        roles: mode.properties.roles.iter().map(|role| (*role).to_owned()).collect(),
         applied_faults: with_operations(&execution.faults, history),
         phases: execution.phases,
-        reach: mode.marks.iter().map(|(mark, _)| reached(mark)).collect(),
+        reach: mode.properties.marks.iter().map(|(mark, _)| reached(mark)).collect(),
         messages: execution.messages,
         worth: Some(worth),
         programs: None,
@@ -150,10 +150,10 @@ fn record(
 
 /// The kinds of the faults that have begun, although the mode promises nothing under them.
 fn excluded_faults(plan: &Plan, mode: &ModeInfo, execution: &Execution) -> impl Iterator<Item = Kind> {
-    let is_excluded = |fault: &&Fault| match (&fault.fault, mode.drift_bound) {
+    let is_excluded = |fault: &&Fault| match (&fault.fault, mode.properties.drift_bound) {
         (FaultKind::ClockDrift(drift), Some(bound)) => drift.rate < 1.0 - bound || drift.rate > 1.0 + bound,
         (FaultKind::ClockFreeze(_), Some(_)) => true,
-        _ => fault.kind().is_in(&mode.excludes),
+        _ => fault.kind().is_in(&mode.properties.excludes),
     };
     let has_begun = |fault: &&Fault| execution.faults.iter().any(|it| it.id == fault.id && it.began.is_some());
     plan.faults.iter().filter(is_excluded).filter(has_begun).map(Fault::kind)

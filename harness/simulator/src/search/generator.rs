@@ -148,9 +148,11 @@ impl Generator<'_> {
 
     fn usual_nodes(&self) -> u32 {
         let chance = &mut self.seed.stream("nodes");
-        match self.mode.least_nodes {
+        match self.mode.properties.least_nodes {
             // Some code runs only if a node lacks a copy of the key.
-            ..=3 if self.searches() && matches!(self.mode.copies, Some(2..=4)) => pick(&[3, 3, 4, 5, 5], chance),
+            ..=3 if self.searches() && matches!(self.mode.properties.copies, Some(2..=4)) => {
+                pick(&[3, 3, 4, 5, 5], chance)
+            }
             ..=3 => pick(&NODES, chance),
             least => least as u32,
         }
@@ -164,7 +166,7 @@ impl Generator<'_> {
             stop_ms: self.scenario.stop_ms,
             recovery_ms: self.profile.recovery.map_or(5_000, |time| time.as_millis().min(LASTING_MS.into()) as u64),
             quiet_ms: self.profile.idle.map_or(800, |time| (time.as_millis() as u64).max(1)),
-            ..Plan::new(self.number, [&self.nodes[..], &self.mode.stand_ins].concat())
+            ..Plan::new(self.number, [&self.nodes[..], &self.mode.properties.stand_ins].concat())
         };
         self.draw_environment(&mut plan);
         if let Some(regions) = &self.profile.regions {
@@ -224,7 +226,9 @@ impl Generator<'_> {
             splits_broadcasts: kinds.iter().any(|kind| kind.has(Tag::Kills))
                 && (self.turn() == Turn::Messages || is_on("simulation/broadcasts")),
             keeps_unsynced_names: kinds.contains(&Kind::PowerLoss) && is_on("simulation/names"),
-            twins_lie: kinds.contains(&Kind::Twin) && Kind::Twin.is_in(&self.mode.endures) && is_on("simulation/lies"),
+            twins_lie: kinds.contains(&Kind::Twin)
+                && Kind::Twin.is_in(&self.mode.properties.endures)
+                && is_on("simulation/lies"),
         }
     }
 }
@@ -250,7 +254,7 @@ mod tests {
     #[test]
     fn the_plans_of_a_service_follow_its_profile_and_survive_their_files() {
         let mut system = crate::plan::tests::info();
-        system.modes[0].stand_ins = vec!["db".to_owned()];
+        system.modes[0].properties.stand_ins = vec!["db".to_owned()];
         let servers = [("db".to_owned(), ServerBuild { version: String::new(), template: String::new() })].into();
         let profile = Profile { servers, usage: Some(Usage { disk: true, ..Usage::default() }), ..Profile::default() };
         let scenario = Scenario { clients: 1, ..Scenario::new("raft-kv", "log") };

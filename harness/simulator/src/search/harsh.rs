@@ -96,7 +96,7 @@ impl Generator<'_> {
                 plan.latency_ms[1] = plan.latency_ms[0];
                 plan.steps_mut().for_each(|step| step.after_ms = 0);
                 if at_one_node && plan.deployment.regions.is_empty() {
-                    let own_healed = &plan.healed[..plan.healed.len() - self.mode.stand_ins.len()];
+                    let own_healed = &plan.healed[..plan.healed.len() - self.mode.properties.stand_ins.len()];
                     harsh.home = own_healed.choose(&mut seed.stream("home")).cloned();
                 }
             }
@@ -156,11 +156,11 @@ impl Generator<'_> {
         let own = match self.profile.recovery {
             Some(own) => own,
             // Such a system may use up the whole time in every run, so it gets more only after long outages.
-            None if self.mode.recovery == Recovery::Never && plan.stop_ms == self.scenario.stop_ms => {
+            None if self.mode.properties.recovery == Recovery::Never && plan.stop_ms == self.scenario.stop_ms => {
                 return plan.recovery_ms;
             }
             None => {
-                let timeouts = self.mode.timeouts.iter().map(|timeout| timeout.saturating_mul(4));
+                let timeouts = self.mode.properties.timeouts.iter().map(|timeout| timeout.saturating_mul(4));
                 // The service's own backoff may have grown as long as an outage.
                 let has_longest_outage = plan.faults.iter().any(|fault| fault.lasts_ms == outages::VERY_LONG_MS);
                 let least = if has_longest_outage { Duration::from_millis(outages::VERY_LONG_MS) } else { RECOVERY };
@@ -179,21 +179,21 @@ impl Generator<'_> {
     /// The kinds among these that the test allows, and that the service is exposed to.
     fn felt(&self, kinds: &[Kind]) -> Vec<Kind> {
         // The clients count as a host, since a partition can cut them off.
-        let possible = self.possible(self.nodes.len() + self.mode.stand_ins.len() + 1);
+        let possible = self.possible(self.nodes.len() + self.mode.properties.stand_ins.len() + 1);
         kinds.iter().copied().filter(|kind| possible.contains(kind) && is_exposed_to(self.usage(), *kind)).collect()
     }
 
     /// Draws a fault of one node. A partition separates it from hosts with which it talks.
     fn fault_of(&self, node: &String, kind: Kind, chance: &mut Xoshiro256PlusPlus) -> FaultKind {
-        let has_partners = self.usage().peers || !self.mode.stand_ins.is_empty();
-        let has_clients = !self.mode.stand_ins.contains(node);
+        let has_partners = self.usage().peers || !self.mode.properties.stand_ins.is_empty();
+        let has_clients = !self.mode.properties.stand_ins.contains(node);
         if kind == Kind::Partition && has_clients && (!has_partners || chance.random_ratio(1, 5)) {
             return FaultKind::Partition(Partition { sides: vec![vec![node.clone()], vec![CLIENTS.to_owned()]] });
         }
 
         let nodes = std::slice::from_ref(node);
         let focus = Focus::Alone(node.clone());
-        kind.draw(Draw { nodes, frail: &[], roles: &[], drift_bound: self.mode.drift_bound, focus, chance })
+        kind.draw(Draw { nodes, frail: &[], roles: &[], drift_bound: self.mode.properties.drift_bound, focus, chance })
     }
 }
 

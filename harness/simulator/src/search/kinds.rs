@@ -51,10 +51,10 @@ impl Generator<'_> {
 /// The default kinds, except for `twin`, which `twins.rs` adds.
 fn tolerated(mode: &ModeInfo, nodes: usize) -> Vec<Kind> {
     let mut kinds = Kind::ALL.to_vec();
-    kinds.retain(|kind| *kind != Kind::Twin && (!kind.has(Tag::BeyondMost) || kind.is_in(&mode.endures)));
+    kinds.retain(|kind| *kind != Kind::Twin && (!kind.has(Tag::BeyondMost) || kind.is_in(&mode.properties.endures)));
 
     // A replicated system restores lost data from another node.
-    if nodes == 1 && mode.copies.is_some_and(|copies| copies > 1) {
+    if nodes == 1 && mode.properties.copies.is_some_and(|copies| copies > 1) {
         kinds.retain(|kind| !kind.has(Tag::Damages));
     }
     kinds
@@ -68,18 +68,21 @@ fn dropped(kinds: &[Kind], mode: &ModeInfo) -> Vec<Kind> {
 
 fn is_excluded(kind: Kind, mode: &ModeInfo) -> bool {
     // A stopped clock exceeds any bound on drift.
-    kind.is_in(&mode.excludes) || kind == Kind::ClockFreeze && mode.drift_bound.is_some()
+    kind.is_in(&mode.properties.excludes) || kind == Kind::ClockFreeze && mode.properties.drift_bound.is_some()
 }
 
 fn can_meet(kind: Kind, mode: &ModeInfo) -> bool {
-    let is_offered = !kind.needs(Need::Operator) || kind.is_in(mode.operator);
-    is_offered && kind.runs_in(Injector::Simulation) && !kind.needs(Need::Signals) && !kind.is_in(&mode.never_meets)
+    let is_offered = !kind.needs(Need::Operator) || mode.properties.operator.contains(&kind.name());
+    is_offered
+        && kind.runs_in(Injector::Simulation)
+        && !kind.needs(Need::Signals)
+        && !kind.is_in(&mode.properties.never_meets)
 }
 
 fn suits_load(kind: Kind, mode: &ModeInfo, has_open_load: bool) -> bool {
     if has_open_load {
         // A service with several versions changes its members only as part of a rollout.
-        kind != Kind::Reconfigure || mode.versions < 2
+        kind != Kind::Reconfigure || mode.properties.versions < 2
     } else {
         !kind.needs(Need::OpenLoad)
     }
@@ -90,7 +93,8 @@ pub(super) fn any(kinds: &[Kind], mode: &ModeInfo, chance: &mut Xoshiro256PlusPl
     let mut groups = Vec::new();
     for (group, weight) in WEIGHTS {
         if kinds.iter().any(|kind| kind.group() == group) {
-            let reliance = if group == Group::Clock && mode.drift_bound.is_some() { CLOCK_WEIGHT } else { 1 };
+            let reliance =
+                if group == Group::Clock && mode.properties.drift_bound.is_some() { CLOCK_WEIGHT } else { 1 };
             groups.extend(std::iter::repeat_n(group, weight * reliance));
         }
     }

@@ -107,9 +107,9 @@ impl Rollout {
 
     /// Explains why a system does not support this strategy. Returns `None` if the strategy is supported.
     pub fn refusal(self, system: &str, mode: &ModeInfo) -> Option<String> {
-        let lacks = |command| !mode.operator.contains(&command);
+        let lacks = |command| !mode.properties.operator.contains(&command);
         match self {
-            _ if mode.versions < 2 => Some(format!("{system} has only one version")),
+            _ if mode.properties.versions < 2 => Some(format!("{system} has only one version")),
             Rollout::BlueGreen if lacks("reconfigure") => {
                 Some(format!("{system} has no operator interface to replace the nodes that serve"))
             }
@@ -202,14 +202,14 @@ pub fn faults(rollout: Rollout, setting: &Setting<'_>, first_id: u32, seed: Seed
     possible.retain(|rollout| !has_damage || rollout.allows_damage());
     let rollout = if rollout == Rollout::Any { possible.choose(&mut chance).copied() } else { Some(rollout) };
     let pause_ms = (until.saturating_sub(from) / (nodes.len() as u64 + 3)).max(1);
-    let has_flag = mode.operator.contains(&"flag-on");
+    let has_flag = mode.properties.operator.contains(&"flag-on");
     let mut planner = Planner { at_ms: from, pause_ms, has_flag, is_plain, chance, steps: Vec::new() };
-    let replaced = nodes.last().filter(|_| mode.moments.contains(&IS_REPLACED) && nodes.len() > 2);
+    let replaced = nodes.last().filter(|_| mode.properties.moments.contains(&IS_REPLACED) && nodes.len() > 2);
     let replaced = replaced.filter(|_| planner.happens(REPLACED) && !has_damage).cloned();
     match rollout {
         Some(rollout) if has_open_load => {
             // `least_nodes` counts the nodes with special roles plus one ordinary node. The special nodes come last.
-            let equals = (nodes.len() + 1).saturating_sub(mode.least_nodes).max(1);
+            let equals = (nodes.len() + 1).saturating_sub(mode.properties.least_nodes).max(1);
             planner.plan_until(until, rollout, &nodes, equals);
         }
         Some(rollout) => planner.plan(rollout, &nodes),

@@ -67,7 +67,7 @@ impl Generator<'_> {
     pub fn add_schedule(&self, plan: &mut Plan) {
         let Generator { ref scenario, ref nodes, mode, has_open_load, number, seed, .. } = *self;
         let possible = self.possible(nodes.len());
-        let mut frail = frail(nodes, mode.recovery, &mut seed.stream("frail"));
+        let mut frail = frail(nodes, mode.properties.recovery, &mut seed.stream("frail"));
         let first = (scenario.stop_ms / 4).min(300);
         let stop = scenario.stop_ms;
 
@@ -119,7 +119,8 @@ impl Generator<'_> {
     fn add_lasting(&self, plan: &mut Plan, possible: &[Kind]) {
         let Generator { nodes, mode, seed, .. } = self;
         let Scenario { stop_ms, heal_all, .. } = self.scenario;
-        let recovery = if heal_all || self.scenario.rollout().is_some() { Recovery::All } else { mode.recovery };
+        let recovery =
+            if heal_all || self.scenario.rollout().is_some() { Recovery::All } else { mode.properties.recovery };
         let healed = healed(nodes, recovery, &mut seed.stream("heal"));
 
         let others: Vec<String> = nodes.iter().filter(|node| !healed.contains(node)).cloned().collect();
@@ -133,10 +134,10 @@ impl Generator<'_> {
 
         let own = seed.below("fault/lasting");
         let mut chance = own.stream("what");
-        let begins = if mode.moments.is_empty() || chance.random_bool(0.5) {
+        let begins = if mode.properties.moments.is_empty() || chance.random_bool(0.5) {
             Moment::At { at_ms: chance.random_range(stop_ms / 2..=stop_ms * 3 / 4) }
         } else {
-            let on = one_of(mode.moments, &mut chance);
+            let on = one_of(mode.properties.moments, &mut chance);
             let nth = chance.random_range(2..=5);
             Moment::On { on, node: None, nth, plus_ms: chance.random_range(0..=20) }
         };
@@ -150,7 +151,7 @@ impl Generator<'_> {
         // Clients cannot reach unhealed nodes, so an unhealed node without a fault could remain the leader forever.
         if possible.contains(&fault.kind()) {
             plan.add_faults([Fault::new(0, own.0, begins, LASTING_MS, fault)]);
-            plan.healed = [healed, mode.stand_ins.clone()].concat();
+            plan.healed = [healed, mode.properties.stand_ins.clone()].concat();
         }
     }
 }
@@ -179,16 +180,25 @@ fn aim(planned: Vec<UnaimedFault>, nodes: &[String], frail: &[String], mode: &Mo
     let mut faults: Vec<Fault> = Vec::new();
     for (id, UnaimedFault { kind, begins, lasts_ms, focus }) in (0..).zip(planned) {
         // Two drifts of the same clock could exceed the bound.
-        if kind == Kind::ClockDrift && mode.drift_bound.is_some() && faults.iter().any(|fault| fault.kind() == kind) {
+        if kind == Kind::ClockDrift
+            && mode.properties.drift_bound.is_some()
+            && faults.iter().any(|fault| fault.kind() == kind)
+        {
             continue;
         }
 
         let fault_seed = seed.below(&format!("fault/{id}"));
         let chance = &mut fault_seed.stream("what");
-        let mut fault =
-            kind.draw(Draw { nodes, frail, roles: mode.roles, drift_bound: mode.drift_bound, focus, chance });
+        let mut fault = kind.draw(Draw {
+            nodes,
+            frail,
+            roles: mode.properties.roles,
+            drift_bound: mode.properties.drift_bound,
+            focus,
+            chance,
+        });
         if let FaultKind::LateMessage(late) = &mut fault {
-            late.message = choose_mostly_first(&mode.message_kinds, &mut fault_seed.stream("message"));
+            late.message = choose_mostly_first(&mode.properties.message_kinds, &mut fault_seed.stream("message"));
         }
 
         faults.push(Fault::new(id, fault_seed.0, begins, lasts_ms.max(least_ms(kind, mode)), fault));
@@ -199,10 +209,10 @@ fn aim(planned: Vec<UnaimedFault>, nodes: &[String], frail: &[String], mode: &Mo
 /// The shortest useful duration of a fault. In a mode without clock jumps, only a long freeze sets clocks further apart
 /// than the mode's timeouts.
 pub(super) fn least_ms(kind: Kind, mode: &ModeInfo) -> u64 {
-    if kind != Kind::ClockFreeze || !Kind::ClockJump.is_in(&mode.excludes) {
+    if kind != Kind::ClockFreeze || !Kind::ClockJump.is_in(&mode.properties.excludes) {
         return 0;
     }
-    mode.timeouts.iter().max().map_or(0, |longest| 2 * longest.as_millis() as u64)
+    mode.properties.timeouts.iter().max().map_or(0, |longest| 2 * longest.as_millis() as u64)
 }
 
 /// The possible faults and their times.

@@ -28,17 +28,17 @@ impl Generator<'_> {
         for planned in &mut plan.faults {
             // A ring has all nodes.
             if let FaultKind::Ring(ring) = &mut planned.fault {
-                ring.order.extend_from_slice(&mode.stand_ins);
+                ring.order.extend_from_slice(&mode.properties.stand_ins);
             }
         }
 
         let mut kinds = KINDS.to_vec();
-        kinds.retain(|kind| !kind.is_in(&mode.excludes) && !kind.is_in(&mode.never_meets));
+        kinds.retain(|kind| !kind.is_in(&mode.properties.excludes) && !kind.is_in(&mode.properties.never_meets));
         if let Some(wanted) = self.scenario.fault_kinds() {
             kinds.retain(|kind| wanted.contains(kind));
         }
 
-        for name in &mode.stand_ins {
+        for name in &mode.properties.stand_ins {
             if profile.servers.contains_key(name) {
                 self.add_faults_of_server(plan, name);
             } else {
@@ -86,7 +86,8 @@ impl Generator<'_> {
             let fault_seed = Seed(plan.seed).below(&format!("{stream}/{name}/{nth}"));
             let focus = Focus::Alone(name.clone());
             let chance = &mut fault_seed.stream("what");
-            let draw = Draw { nodes, frail: &[], roles: &[], drift_bound: self.mode.drift_bound, focus, chance };
+            let draw =
+                Draw { nodes, frail: &[], roles: &[], drift_bound: self.mode.properties.drift_bound, focus, chance };
             faults.push(Fault::new(0, fault_seed.0, Moment::At { at_ms }, lasts_ms, kind.draw(draw)));
         }
         faults

@@ -61,7 +61,7 @@ pub(super) struct Swarm {
 impl Swarm {
     pub fn draw(possible: &[Kind], mode: &ModeInfo, chance: &mut Xoshiro256PlusPlus) -> Swarm {
         let mut boundaries = vec![Boundary::Send, Boundary::Send, Boundary::Receive, Boundary::Disk, Boundary::Start];
-        let has_streams = !Kind::Stall.is_in(&mode.never_meets);
+        let has_streams = !Kind::Stall.is_in(&mode.properties.never_meets);
         if has_streams {
             boundaries.push(Boundary::Connection);
         }
@@ -91,7 +91,7 @@ fn background(possible: &[Kind], mode: &ModeInfo, chance: &mut Xoshiro256PlusPlu
     let mut kinds = Vec::new();
     for (kind, share) in BACKGROUND {
         // A system that states a bound has to work at that bound.
-        let share = if kind == Kind::ClockDrift && mode.drift_bound.is_some() { 0.7 } else { share };
+        let share = if kind == Kind::ClockDrift && mode.properties.drift_bound.is_some() { 0.7 } else { share };
         if possible.contains(&kind) && chance.random_bool(share) {
             kinds.push(kind);
         }
@@ -106,7 +106,7 @@ fn subset(possible: &[Kind], mode: &ModeInfo, chance: &mut Xoshiro256PlusPlus) -
         structural.extend([Kind::Wipe; 3]);
     }
 
-    let clocks = if mode.drift_bound.is_some() { 0.35 } else { 0.1 };
+    let clocks = if mode.properties.drift_bound.is_some() { 0.35 } else { 0.1 };
     let groups: [(&[Kind], f64); 6] = [
         (&STOPS, 0.65),
         (&CUTS, 0.6),
@@ -225,7 +225,7 @@ impl Generator<'_> {
         if !is_drawn || !self.has_usual_load || !self.possible(self.nodes.len()).contains(&Kind::SlowSync) {
             return None;
         }
-        Some((self.mode.client_waits?.as_millis() as u64 / SYNCS_IN_ATTEMPT).min(SLOWEST_SYNC_MS))
+        Some((self.mode.properties.client_waits?.as_millis() as u64 / SYNCS_IN_ATTEMPT).min(SLOWEST_SYNC_MS))
     }
 
     /// A quarter of the runs are tuned. Half of those have all switches on, as a comparison can have.

@@ -27,7 +27,7 @@ impl Generator<'_> {
             }
             twin => plan.add_faults(twin),
         }
-        if Kind::Twin.is_in(&self.mode.endures) {
+        if Kind::Twin.is_in(&self.mode.properties.endures) {
             add_accomplices(&self.nodes, &mut plan.faults, self.seed);
         }
     }
@@ -72,7 +72,8 @@ fn uneven(generator: &Generator, twin: &Fault) -> Vec<Fault> {
             break;
         }
         let lasts_ms = chance.random_range(200..800);
-        let message = mode.message_kinds.iter().take(DECIDING).choose(&mut chance).map(|kind| (*kind).to_owned());
+        let message =
+            mode.properties.message_kinds.iter().take(DECIDING).choose(&mut chance).map(|kind| (*kind).to_owned());
         let by_ms = chance.random_range(20..=150);
         let (from, to) = (Vec::new(), rest.clone());
         let late = LateMessage { message, from, to, nth: 1, count: None, by_ms, copy: false };
@@ -88,14 +89,15 @@ fn uneven(generator: &Generator, twin: &Fault) -> Vec<Fault> {
 fn fault(generator: &Generator, faults: &[Fault]) -> Option<Fault> {
     let Generator { scenario, nodes, mode, seed, .. } = generator;
     let mut chance = seed.stream("twin");
-    let is_drawn = scenario.kinds().is_none() && Kind::Twin.is_in(&mode.endures) && chance.random_bool(SHARE);
+    let is_drawn =
+        scenario.kinds().is_none() && Kind::Twin.is_in(&mode.properties.endures) && chance.random_bool(SHARE);
     // A node that never returns is faulty already.
     if !is_drawn || faults.iter().any(|fault| fault.lasts_ms == LASTING_MS) {
         return None;
     }
     let own = seed.below("fault/twin");
-    let frail = schedule::frail(nodes, mode.recovery, &mut seed.stream("frail"));
-    let (roles, focus, own_chance) = (mode.roles, Focus::Nobody, &mut own.stream("what"));
+    let frail = schedule::frail(nodes, mode.properties.recovery, &mut seed.stream("frail"));
+    let (roles, focus, own_chance) = (mode.properties.roles, Focus::Nobody, &mut own.stream("what"));
     let draw = Draw { nodes, frail: &frail, roles, drift_bound: None, focus, chance: own_chance };
     let begins = Moment::At { at_ms: chance.random_range(0..=scenario.stop_ms / 2) };
     let lasts_ms = chance.random_range(scenario.stop_ms / 4..=scenario.stop_ms);

@@ -442,7 +442,7 @@ fn run_in(pairing: &dyn Pairing, mode: &str, runs: &mut Vec<JudgedRun>) -> Resul
     };
     // Long forks only appear after many keys have been written.
     let (clients, operations) = if pairing.workload() == "long-fork" { (10, 60) } else { (2, 40) };
-    let least = pairing.system().mode(mode).map_or(1, |mode| mode.least_nodes);
+    let least = pairing.system().mode(mode).map_or(1, |mode| mode.properties.least_nodes);
     let scenario = Scenario {
         nodes: Some(least.max(3) as u32),
         clients,

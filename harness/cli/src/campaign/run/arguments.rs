@@ -200,7 +200,7 @@ impl RunArguments {
     /// Checks that some selected system has each required mark. The marks of a real system are its `sometimes` rules.
     pub fn required_marks(&self, wanted: &[Selected<'_>]) -> Result<Vec<String>, CliError> {
         let modes = wanted.iter().flat_map(|(pairing, _)| &pairing.system().modes);
-        let mut known: Vec<&str> = modes.flat_map(|mode| mode.marks).map(|(mark, _)| *mark).collect();
+        let mut known: Vec<&str> = modes.flat_map(|mode| mode.properties.marks).map(|(mark, _)| *mark).collect();
         known.sort_unstable();
         known.dedup();
         // The assertions of simulated programs are known only once they run.
@@ -211,8 +211,10 @@ impl RunArguments {
 
         let mut required = self.require_reach.clone();
         let real = wanted.iter().filter(|(pairing, _)| pairing.is_real());
-        required
-            .extend(real.flat_map(|(pairing, _)| pairing.system().modes[0].marks).map(|(goal, _)| (*goal).to_owned()));
+        required.extend(
+            real.flat_map(|(pairing, _)| pairing.system().modes[0].properties.marks)
+                .map(|(goal, _)| (*goal).to_owned()),
+        );
         Ok(IndexSet::<String>::from_iter(required).into_iter().collect())
     }
 }

@@ -22,11 +22,11 @@ pub(super) fn refusal(
         ));
     }
     let (found, mut subject) = (regions.nodes(), format!("{system}/{}", mode.name));
-    let mut least = mode.least_nodes;
+    let mut least = mode.properties.least_nodes;
     if let Some((defect, needed)) = defect.and_then(|defect| Some((defect, nodes_for_defect(defect)?))) {
         (subject, least) = (format!("the defect {defect}"), least.max(needed as usize));
     }
-    let most = mode.most_nodes;
+    let most = mode.properties.most_nodes;
     let expected = if found < least { format!("at least {least}") } else { format!("at most {most}") };
     (!(least..=most).contains(&found))
         .then(|| format!("--regions: found {} in all, expected {expected} for {subject}", plural(found, "node")))

@@ -177,7 +177,7 @@ impl Search<'_> {
     /// Removes nodes that no fault names.
     pub fn cut_nodes(&mut self) {
         let mode = self.pairing.system().mode(&self.plan.system.mode);
-        let stand_ins = mode.map_or(&[][..], |mode| &mode.stand_ins);
+        let stand_ins = mode.map_or(&[][..], |mode| &mode.properties.stand_ins);
 
         loop {
             let removable = removable_nodes(&self.plan, stand_ins);

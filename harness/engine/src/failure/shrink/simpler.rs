@@ -11,7 +11,7 @@ const MANY_TIMINGS: usize = 8;
 
 /// The milder form of a fault, unless the plan's mode guarantees nothing under that kind.
 pub(crate) fn milder(pairing: &dyn Pairing, plan: &Plan, fault: &Fault) -> Option<Fault> {
-    let excluded = &pairing.system().mode(&plan.system.mode)?.excludes;
+    let excluded = &pairing.system().mode(&plan.system.mode)?.properties.excludes;
     fault.milder().filter(|milder| !milder.kind().is_in(excluded))
 }
 

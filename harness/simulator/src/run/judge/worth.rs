@@ -33,7 +33,7 @@ pub fn measure(plan: &Plan, mode: &ModeInfo, execution: &Execution) -> Worth {
     times.sort_unstable();
     worth.writes_read_back = read_back::count(history, &times);
 
-    let role = mode.roles.first().unwrap_or(&"leader");
+    let role = mode.properties.roles.first().unwrap_or(&"leader");
     let events = execution.landmarks().filter(|event| event.host < plan.nodes.len());
     let leaders = Leaders::of(events, role, times.first().copied());
     worth.failovers = leaders.changes();

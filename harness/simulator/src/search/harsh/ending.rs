@@ -15,7 +15,7 @@ impl Generator<'_> {
     pub(super) fn complete_ending(&self, plan: &mut Plan) {
         plan.ending.patient = true;
 
-        let must_serve_all = plan.healed.len() == plan.nodes.len() && self.mode.recovery != Recovery::Never;
+        let must_serve_all = plan.healed.len() == plan.nodes.len() && self.mode.properties.recovery != Recovery::Never;
         if must_serve_all && !self.has_open_load {
             plan.ending.late_ms = self.late_ms();
             plan.ending.repeats.clone_from(&self.profile.repeatable);

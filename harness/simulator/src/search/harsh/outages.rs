@@ -131,8 +131,8 @@ fn end_faults(faults: &mut Vec<Fault>, end_ms: u64) {
 
 /// Nodes, or a role.
 fn targets(generator: &Generator, plan: &Plan, kind: Kind, chance: &mut Xoshiro256PlusPlus) -> Vec<String> {
-    if !generator.mode.roles.is_empty() && chance.random_bool(0.5) {
-        return vec![one_of(generator.mode.roles, chance)];
+    if !generator.mode.properties.roles.is_empty() && chance.random_bool(0.5) {
+        return vec![one_of(generator.mode.properties.roles, chance)];
     }
 
     let mut nodes = plan.nodes.clone();

@@ -39,7 +39,7 @@ impl Generator<'_> {
     pub fn fit_to_usage(&self, plan: &mut Plan) {
         for fault in &mut plan.faults {
             if let FaultKind::ClockDrift(drift) = &mut fault.fault {
-                let most = self.mode.drift_bound.unwrap_or(LARGEST_DRIFT);
+                let most = self.mode.properties.drift_bound.unwrap_or(LARGEST_DRIFT);
                 drift.rate = drift.rate.clamp(1.0 - most, 1.0 + most);
             }
         }
@@ -103,9 +103,11 @@ impl Generator<'_> {
         }
 
         // A single group is cut off from all other nodes.
-        let cuts_off_stand_ins =
-            fault.kind() == Kind::Partition && fault.fault.groups().len() == 1 && !self.mode.stand_ins.is_empty();
-        cuts_off_stand_ins || fault.names().any(|name| name.starts_with(CLIENTS) || self.mode.stand_ins.contains(name))
+        let cuts_off_stand_ins = fault.kind() == Kind::Partition
+            && fault.fault.groups().len() == 1
+            && !self.mode.properties.stand_ins.is_empty();
+        cuts_off_stand_ins
+            || fault.names().any(|name| name.starts_with(CLIENTS) || self.mode.properties.stand_ins.contains(name))
     }
 }
 

@@ -132,7 +132,9 @@ impl Script<'_> {
     /// A new trigger, or one of the events that the system recommends.
     fn next_boundary(&mut self, swarm: &Swarm, after_ms: u64) -> Moment {
         let mode = self.bounds.mode;
-        for (events, most, share) in [(mode.moments, 12, 0.15), (mode.frequent_moments, 500, 0.05)] {
+        for (events, most, share) in
+            [(mode.properties.moments, 12, 0.15), (mode.properties.frequent_moments, 500, 0.05)]
+        {
             if !events.is_empty() && self.chance.random_bool(share) {
                 let on = one_of(events, &mut self.chance);
                 return Moment::On { on, node: None, nth: spread(1..=most, &mut self.chance) as u32, plus_ms: 0 };

@@ -75,7 +75,7 @@ fn add_command(script: &mut Script, subject: &str, rest_ms: u64) {
             let begins_ms = script.chance.random_range(0..LEAD_MS);
             add_stop(script, subject, begins_ms, stop_ms);
         }
-        3 if let Some(event) = script.bounds.mode.moments.choose(&mut script.chance) => {
+        3 if let Some(event) = script.bounds.mode.properties.moments.choose(&mut script.chance) => {
             let nth = spread(1..=30, &mut script.chance) as u32;
             script.origin = Moment::On { on: (*event).to_owned(), node: None, nth, plus_ms: 0 };
             add_stop(script, THERE, 0, stop_ms);

@@ -62,7 +62,7 @@ fn repeat_messages(script: &mut Script, changes: &[Kind]) {
     }
 
     let share = pick(&[0.5, 1.0], &mut script.chance);
-    for message in mode.message_kinds.iter().map(Some).chain([None]) {
+    for message in mode.properties.message_kinds.iter().map(Some).chain([None]) {
         if script.chance.random_bool(share) {
             let cue = pick(&cues, &mut script.chance);
             add_waiting(script, LateMessage { copy: true, ..every(message) }, cue, stop);
@@ -102,7 +102,7 @@ fn change_node(script: &mut Script, kind: Kind, target: String, at_ms: u64, hold
     }
 
     // One step of what the change sets off stalls.
-    let stalled = every(mode.message_kinds.choose(&mut script.chance));
+    let stalled = every(mode.properties.message_kinds.choose(&mut script.chance));
     let stalls_ms = window_ms + spread(20..=400, &mut script.chance);
     add_waiting(script, stalled, Cue::NewRound, stalls_ms);
     lasts_ms

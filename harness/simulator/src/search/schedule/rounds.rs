@@ -24,7 +24,7 @@ pub(super) fn draw(script: &mut Script) {
     let cut = pick(&[0.5, 0.9, 0.9], &mut script.chance);
     let further = pick(&[0.5, 0.6, 0.7], &mut script.chance);
     // A round must be long enough for an election.
-    let mean_ms = spread(if mode.roles.is_empty() { 30..=300 } else { 120..=500 }, &mut script.chance);
+    let mean_ms = spread(if mode.properties.roles.is_empty() { 30..=300 } else { 120..=500 }, &mut script.chance);
 
     let mut at_ms = first;
     while at_ms < stop {

@@ -43,8 +43,8 @@ impl<'a> Script<'a> {
     /// A node, or a role.
     pub fn any_subject(&mut self) -> String {
         let Bounds { mode, nodes, .. } = self.bounds;
-        if !mode.roles.is_empty() && self.chance.random_bool(0.5) {
-            one_of(mode.roles, &mut self.chance)
+        if !mode.properties.roles.is_empty() && self.chance.random_bool(0.5) {
+            one_of(mode.properties.roles, &mut self.chance)
         } else {
             pick(nodes, &mut self.chance)
         }

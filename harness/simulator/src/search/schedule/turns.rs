@@ -44,7 +44,7 @@ impl Generator<'_> {
         }
 
         match TURNS[(self.number % TURNS.len() as u64) as usize] {
-            Turn::Messages if self.mode.message_kinds.is_empty() => Turn::Rounds,
+            Turn::Messages if self.mode.properties.message_kinds.is_empty() => Turn::Rounds,
             turn => turn,
         }
     }
@@ -92,7 +92,7 @@ impl Generator<'_> {
 
         let mut script = Script::new(bounds, self.seed, search);
         // A system that states a bound has to work at that bound. Other clocks run fast, so that long timers expire.
-        if script.chance.random_bool(if self.mode.drift_bound.is_some() { 0.7 } else { 0.1 }) {
+        if script.chance.random_bool(if self.mode.properties.drift_bound.is_some() { 0.7 } else { 0.1 }) {
             script.add_background(Kind::ClockDrift);
         }
         draw(&mut script);

@@ -23,12 +23,12 @@ pub fn add_timetable(plan: &mut Plan, definition: &Definition, mode: &ModeInfo, 
     }
 
     let usual_ms = definition.fault_ms.unwrap_or((plan.stop_ms / 2).clamp(10, USUAL_FAULT_MS));
-    let mut faults = faults(plan, mode.roles, usual_ms, |turn, chance| {
+    let mut faults = faults(plan, mode.properties.roles, usual_ms, |turn, chance| {
         // The first kind takes turns with the others, so that a few runs are enough to see it.
         if turn.is_multiple_of(2) { choices.first().copied() } else { any(choices, chance) }
     });
     if definition.overlaps(&mode.name) == Some(true) {
-        add_overlapping(&mut faults, plan, mode.roles, choices);
+        add_overlapping(&mut faults, plan, mode.properties.roles, choices);
     }
 
     if !faults.is_empty() {

@@ -16,7 +16,7 @@ impl Script<'_> {
         let alone = [target.to_owned()];
 
         let fault = match kind {
-            Kind::ClockDrift if mode.drift_bound.is_some() => return self.add_drifts(plus_ms),
+            Kind::ClockDrift if mode.properties.drift_bound.is_some() => return self.add_drifts(plus_ms),
             Kind::LateMessage => return self.delay_messages(target, plus_ms, lasts_ms),
             Kind::Remove if let Some(leaver) = &self.bounds.leaver => {
                 FaultKind::Remove(Remove { nodes: vec![leaver.clone()] })
@@ -69,7 +69,7 @@ impl Script<'_> {
         let by_ms = spread(40..=1_500, &mut self.chance);
         let echo = LateMessage { message: None, from, to, nth: 1, count: None, by_ms, copy: true };
 
-        match (self.chance.random_range(0..3), self.bounds.mode.message_kinds.choose(&mut self.chance)) {
+        match (self.chance.random_range(0..3), self.bounds.mode.properties.message_kinds.choose(&mut self.chance)) {
             (0, Some(kind)) => {
                 LateMessage { message: Some((*kind).to_owned()), from: Vec::new(), to: Vec::new(), copy: false, ..echo }
             }
@@ -87,7 +87,7 @@ impl Script<'_> {
 
         let Bounds { nodes, first, stop, mode, .. } = *self.bounds;
         let mut fast = nodes.to_vec();
-        let rate = match mode.drift_bound {
+        let rate = match mode.properties.drift_bound {
             Some(bound) => {
                 let slow = fast.remove(self.chance.random_range(0..fast.len()));
                 self.add(
@@ -97,7 +97,7 @@ impl Script<'_> {
                 );
                 1.0 + bound
             }
-            None if Kind::Stall.is_in(&mode.never_meets) => pick(&[2.0, 3.0, 5.0], &mut self.chance),
+            None if Kind::Stall.is_in(&mode.properties.never_meets) => pick(&[2.0, 3.0, 5.0], &mut self.chance),
             // The timers of tokio follow the clock of a service, and its timeouts must still outlast a retransmission.
             None => 1.1,
         };
@@ -124,7 +124,7 @@ impl Script<'_> {
             );
         }
 
-        let message = choose_mostly_first(&self.bounds.mode.message_kinds, &mut self.chance);
+        let message = choose_mostly_first(&self.bounds.mode.properties.message_kinds, &mut self.chance);
         let late = match self.chance.random_range(0..3) {
             0 => late,
             1 => LateMessage { message, ..late },
@@ -146,7 +146,7 @@ impl Script<'_> {
 
     pub fn duration(&mut self, kind: Kind) -> u64 {
         let Bounds { mode, stop, .. } = *self.bounds;
-        let lasts_ms = match mode.timeouts.choose(&mut self.chance) {
+        let lasts_ms = match mode.properties.timeouts.choose(&mut self.chance) {
             // Messages for the old process reach the new one only after a quick restart.
             _ if kind.has(Tag::Kills) && self.chance.random_bool(0.65) => spread(1..=15, &mut self.chance),
             Some(timeout) if self.chance.random_bool(0.2) => {
@@ -161,7 +161,7 @@ impl Script<'_> {
 
     /// Like [`Script::duration`], but a node that stands still mostly does so until the others have given it up.
     pub fn decisive_duration(&mut self, kind: Kind) -> u64 {
-        match (kind, self.bounds.mode.timeouts.first()) {
+        match (kind, self.bounds.mode.properties.timeouts.first()) {
             (Kind::Pause | Kind::SlowSync, Some(timeout)) if self.chance.random_bool(0.7) => {
                 let timeout_ms = (timeout.as_millis() as u64).min(self.bounds.stop / 3).max(1);
                 self.chance.random_range(timeout_ms..=2 * timeout_ms)
@@ -175,8 +175,8 @@ impl Script<'_> {
         kind.draw(Draw {
             nodes,
             frail,
-            roles: mode.roles,
-            drift_bound: mode.drift_bound,
+            roles: mode.properties.roles,
+            drift_bound: mode.properties.drift_bound,
             focus,
             chance: &mut self.chance,
         })
