@@ -9,11 +9,13 @@
 //! | `consensus` | Raft, Paxos and PBFT |
 //! | `runtime` | the node loop, the journal, packets and the tuning |
 //! | `clients`, `invariants`, `description` | parts that several systems share |
+//! | `explorer` | tries every order of events in a small cluster |
 
 mod clients;
 #[doc(hidden)]
 pub mod consensus;
 mod description;
+pub mod explorer;
 mod invariants;
 mod runtime;
 #[doc(hidden)]

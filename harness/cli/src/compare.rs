@@ -14,11 +14,11 @@ mod sweep;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use crate::comparison::contestant::Contestant;
+use crate::comparison::guarantees::table;
+use crate::comparison::load::MOST_REQUESTS;
 use clap::Args;
 use shakedown_checkers::{Level, parallel};
-use shakedown_compare::contestant::Contestant;
-use shakedown_compare::guarantees::table;
-use shakedown_compare::load::MOST_REQUESTS;
 use shakedown_engine::catalogue::Pairing;
 use shakedown_results::comparison::{Report, Study, Sweep, SweepPoint};
 use shakedown_results::store::directory;

@@ -13,10 +13,12 @@
 //! | `setup` | `init`, `new` and `ci` |
 //! | `commands` | the list of subcommands, and [`main`] |
 
+pub mod built_in;
 mod campaign;
 mod check;
 mod commands;
 mod compare;
+pub mod comparison;
 mod failure;
 mod learn;
 mod options;

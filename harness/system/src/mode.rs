@@ -1,10 +1,8 @@
 //! Systems with several modes, each with its own claims.
 
-use std::time::Duration;
-
 use shakedown_checkers::Claim;
 
-use super::{ComparedUnder, Defect, DefectInfo, FaultName, Properties, Recovery, System};
+use super::{Defect, DefectInfo, FaultName, Properties, System};
 
 /// A system with modes and planted defects, as listed on the command line. Each entry of [`Self::MODES`] and
 /// [`Self::DEFECTS`] contains the value that the system's code matches on.

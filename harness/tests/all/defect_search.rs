@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
-use shakedown_built_in::pairings;
+use shakedown_cli::built_in::pairings;
 use shakedown_engine::campaign::{self, Campaign, Job};
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_results::{RunRecord, VerdictWord};

@@ -8,7 +8,7 @@ use rand::SeedableRng;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown::kv::KvOperation;
 use shakedown::prelude::*;
-use shakedown_built_in::pairings;
+use shakedown_cli::built_in::pairings;
 use shakedown_engine::catalogue::{JudgedRun, Pairing, pair_of};
 use shakedown_results::{FaultRecord, VerdictWord};
 use shakedown_simulator::faults::{ClockDrift, ClockFreeze, ClockJump, Draw, FaultKind, Focus, Kind};

@@ -2,12 +2,12 @@
 
 use std::path::PathBuf;
 
+use crate::built_in::explore::scope::Scope;
+use crate::built_in::explore::search::{Coverage, Found};
+use crate::built_in::explore::{Explorer, explorers, judged, scopes};
 use clap::Args;
 use comfy_table::{Table, presets};
 use serde_json::json;
-use shakedown_built_in::explore::scope::Scope;
-use shakedown_built_in::explore::search::{Coverage, Found};
-use shakedown_built_in::explore::{Explorer, explorers, judged, scopes};
 use shakedown_engine::campaign;
 use shakedown_results::store::directory;
 use shakedown_system::ModeInfo;

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use crate::comparison::{examples, guarantees};
 use shakedown_checkers::parallel;
-use shakedown_compare::{examples, guarantees};
 use shakedown_engine::campaign;
 use shakedown_engine::catalogue::Pairing;
 use shakedown_results::comparison::ModeRecord;
@@ -75,7 +75,7 @@ pub(crate) fn link_examples(guarantees: &Guarantees, page: &Path) {
 
 fn pairings(runs: &Tally) -> Vec<Box<dyn Pairing>> {
     let modes: Vec<&str> = runs.listed().iter().map(|run| run.mode.as_str()).collect();
-    shakedown_built_in::pairings_with(&modes).unwrap_or_default()
+    crate::built_in::pairings_with(&modes).unwrap_or_default()
 }
 
 /// The row of a run's mode. A broken promise links to a run of the campaign.

@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use crate::built_in::{modes_of_defects, pairings_with};
 use clap::Args;
 use comfy_table::{CellAlignment, Table, presets};
 use cpu_time::ProcessTime;
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
-use shakedown_built_in::{modes_of_defects, pairings_with};
 use shakedown_checkers::parallel;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_engine::campaign::{self, Campaign, Job};

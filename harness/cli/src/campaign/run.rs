@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use shakedown_built_in::explore::explorers;
+use crate::built_in::explore::explorers;
 use shakedown_checkers::parallel;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_engine::campaign::{self, Campaign, Job, cause};
@@ -221,7 +221,7 @@ fn use_turmoil_for_main_systems(wanted: &mut [Selected<'_>]) {
 
 /// The default suite also runs some modes under the one fault that exercises a guarantee of theirs.
 fn add_aimed_runs(wanted: &mut Vec<Selected<'_>>) {
-    for (system, mode, fault) in shakedown_built_in::AIMED_RUNS {
+    for (system, mode, fault) in crate::built_in::AIMED_RUNS {
         let is_usual =
             |scenario: &Scenario| scenario.system == system && scenario.mode == mode && scenario.faults.is_none();
         let usual = wanted.iter().find(|(_, scenario)| is_usual(scenario)).cloned();

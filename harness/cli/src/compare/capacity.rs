@@ -1,7 +1,7 @@
 //! Finds a rate that this machine carries with real servers, so that their figures do not show its limits.
 
-use shakedown_compare::contestant::Contestant;
-use shakedown_compare::failure::Failure;
+use crate::comparison::contestant::Contestant;
+use crate::comparison::failure::Failure;
 
 use super::measurement::{Incident, Measurement};
 use super::{Stop, runs};

@@ -1,9 +1,9 @@
 //! Refuses the options that have no effect on the chosen modes. The figures would seem to answer a question that was
 //! never measured.
 
-use shakedown_compare::contestant::Contestant;
-use shakedown_compare::failure::Failure;
-use shakedown_compare::setting::Setting;
+use crate::comparison::contestant::Contestant;
+use crate::comparison::failure::Failure;
+use crate::comparison::setting::Setting;
 use shakedown_system::Mechanism;
 
 use super::measurement::Measurement;

@@ -1,6 +1,6 @@
 //! Reads the round trips and the duration of a sync, and rounds them to the steps of the simulation.
 
-use shakedown_compare::setting::Hardware;
+use crate::comparison::setting::Hardware;
 
 use super::options::Options;
 use crate::options::durations::exact_milliseconds;

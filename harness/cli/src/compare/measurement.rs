@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use shakedown_compare::contestant::Contestant;
-use shakedown_compare::guarantees::table;
-use shakedown_compare::setting::Setting;
-use shakedown_compare::{guarantees, variations};
+use crate::comparison::contestant::Contestant;
+use crate::comparison::guarantees::table;
+use crate::comparison::setting::Setting;
+use crate::comparison::{guarantees, variations};
 use shakedown_engine::catalogue::JudgedRun;
 use shakedown_results::comparison::{COMPARISON_SCHEMA, Lead, Method, Report, Study};
 use shakedown_simulator::plan::{NextNode, Policy};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use shakedown_compare::contestant::Contestant;
+use crate::comparison::contestant::Contestant;
 use shakedown_results::comparison::{LEAST_REQUESTS, MeasuredMode};
 use shakedown_results::plural;
 use shakedown_system::Mechanism;

@@ -4,9 +4,9 @@ use std::fmt::Display;
 use std::ops::{Range, RangeInclusive};
 use std::str::FromStr;
 
-use shakedown_compare::failure::Failure;
-use shakedown_compare::load::{Load, MOST_RATE, Requests};
-use shakedown_compare::setting::Setting;
+use crate::comparison::failure::Failure;
+use crate::comparison::load::{Load, MOST_RATE, Requests};
+use crate::comparison::setting::Setting;
 use shakedown_results::comparison::{LEAST_REQUESTS, LoadRecord, ScenarioRecord, Times};
 use shakedown_simulator::plan::{MOST_NODES, MOST_RETRIES, NextNode, Policy, Regions, offered};
 

@@ -5,9 +5,9 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
+use crate::comparison::contestant::Contestant;
+use crate::comparison::examples;
 use shakedown_checkers::parallel;
-use shakedown_compare::contestant::Contestant;
-use shakedown_compare::examples;
 use shakedown_engine::campaign::{self, Campaign, Job};
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_results::comparison::PathRecords;

@@ -1,12 +1,12 @@
 //! Selects the modes of a comparison, each with its workload and its failures.
 
-use shakedown_built_in::QUORUM_FORMS;
-use shakedown_compare::SamePlans;
-use shakedown_compare::contestant::Contestant;
-use shakedown_compare::defaults::{self, Row};
-use shakedown_compare::failure::{Failure, Target};
-use shakedown_compare::load::Requests;
-use shakedown_compare::plans::node_names;
+use crate::built_in::QUORUM_FORMS;
+use crate::comparison::SamePlans;
+use crate::comparison::contestant::Contestant;
+use crate::comparison::defaults::{self, Row};
+use crate::comparison::failure::{Failure, Target};
+use crate::comparison::load::Requests;
+use crate::comparison::plans::node_names;
 use shakedown_engine::catalogue::Pairing;
 use shakedown_processes::ComposeName;
 use shakedown_simulator::plan::offered;

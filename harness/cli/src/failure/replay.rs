@@ -2,11 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::comparison::examples;
 use clap::Args;
 use serde_json::json;
 use shakedown_checkers::history::write_json_lines;
 use shakedown_checkers::parallel;
-use shakedown_compare::examples;
 use shakedown_engine::campaign;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::failure::explain::investigate;
@@ -444,7 +444,7 @@ mod tests {
 
     #[test]
     fn the_run_of_another_plan_is_not_replaced() {
-        let pairings = shakedown_built_in::pairings();
+        let pairings = crate::built_in::pairings();
         let pairing = pairings.iter().find(|pairing| pairing.system().name == "raft-kv").expect("raft-kv is built in");
         let scenario = Scenario { operations: Some(3), ..Scenario::new("raft-kv", "log") };
         let plan = pairing.draw(&scenario, 1).expect("a valid plan");

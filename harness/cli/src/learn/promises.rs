@@ -1,6 +1,6 @@
 //! The promises of the modes that a lesson is about, from the table of guarantees.
 
-use shakedown_compare::guarantees::table;
+use crate::comparison::guarantees::table;
 use shakedown_results::terminal::listed;
 
 /// For each topic, its systems or modes.
@@ -44,7 +44,7 @@ pub fn text(topic: &str) -> Option<String> {
 /// Each mode that a name stands for, with its promise.
 fn promises(name: &str) -> Vec<(String, String)> {
     let mut promises: Vec<(String, String)> = Vec::new();
-    for pairing in shakedown_built_in::pairings() {
+    for pairing in crate::built_in::pairings() {
         let system = pairing.system();
         for mode in &system.modes {
             let whole = format!("{}/{}", system.name, mode.name);

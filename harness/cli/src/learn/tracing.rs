@@ -1,6 +1,6 @@
 //! Runs a service whose database has a slow disk, and shows the trace of its slowest request.
 
-use shakedown_built_in::pairings;
+use crate::built_in::pairings;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{Operation, Outcome};
 use shakedown_results::terminal::waterfall;

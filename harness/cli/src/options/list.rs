@@ -3,17 +3,17 @@
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
 
+use crate::built_in::{QUORUM_FORMS, pairings};
+use crate::comparison::guarantees::table;
 use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
 use clap::{Arg, Args, Command, ValueEnum};
 use serde_json::json;
-use shakedown_built_in::{QUORUM_FORMS, pairings};
 use shakedown_checkers::invariants::Invariant;
 use shakedown_checkers::levels::Level;
 use shakedown_checkers::model::ModelName;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::transactions::Workload;
 use shakedown_checkers::{Claim, Rule};
-use shakedown_compare::guarantees::table;
 use shakedown_engine::catalogue::Pairing;
 use shakedown_results::terminal::listed;
 use shakedown_simulator::faults::{Group, Kind, Need, Tag};

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use crate::built_in::pairings_with;
 use serde_json::json;
-use shakedown_built_in::pairings_with;
 use shakedown_checkers::Claim;
 use shakedown_engine::campaign;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};

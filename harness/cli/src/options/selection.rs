@@ -161,7 +161,7 @@ impl ScenarioArguments {
     pub(crate) fn modes(&self) -> Vec<&str> {
         let mut modes = Vec::from_iter(self.named_mode());
         if self.defect.is_some() {
-            modes.extend(shakedown_built_in::modes_of_defects());
+            modes.extend(crate::built_in::modes_of_defects());
         }
         modes
     }
@@ -509,7 +509,7 @@ pub(crate) fn faults(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shakedown_built_in::pairings;
+    use crate::built_in::pairings;
 
     #[test]
     fn the_workloads_of_defects_judge_their_modes() {

@@ -6,7 +6,7 @@ use shakedown::kv::Operation;
 use shakedown::net::TcpStream;
 use shakedown::prelude::*;
 use shakedown::stand_ins::{Cache, ObjectStore, StandIn};
-use shakedown_built_in::pairings;
+use shakedown_cli::built_in::pairings;
 use shakedown_engine::catalogue::{JudgedRun, Pairing, pair_of};
 use shakedown_engine::failure::capture;
 use shakedown_results::record::traffic::Traffic;

@@ -3,9 +3,9 @@
 mod first_screen;
 mod kept;
 
-use shakedown_built_in::{modes_of_defects, pairings, pairings_with};
 use shakedown_checkers::transactions::{self, NO_DEPENDENCY, Options, Workload};
 use shakedown_checkers::{Budget, Level, parallel};
+use shakedown_cli::built_in::{modes_of_defects, pairings, pairings_with};
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::failure::shrink::{Effort, Failure, shrink};
 use shakedown_engine::failure::{experiments, explain};

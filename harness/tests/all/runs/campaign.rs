@@ -4,7 +4,7 @@ use std::sync::atomic::AtomicBool;
 
 use shakedown::kv::KvOperation;
 use shakedown::prelude::*;
-use shakedown_built_in::pairings;
+use shakedown_cli::built_in::pairings;
 use shakedown_engine::campaign::{self, Campaign, Job};
 use shakedown_engine::catalogue::{Pairing, pair_of};
 use shakedown_results::{RunRecord, VerdictWord};

@@ -12,7 +12,7 @@ use shakedown::net::{TcpListener, TcpStream};
 use shakedown::prelude::*;
 use shakedown::stand_ins::StandIn;
 use shakedown::system::Local;
-use shakedown_built_in::pairings;
+use shakedown_cli::built_in::pairings;
 use shakedown_engine::catalogue::{Deployed, Pairing};
 use shakedown_engine::failure::shrink::{Effort, shrink};
 use shakedown_results::VerdictWord;

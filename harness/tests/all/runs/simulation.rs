@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use shakedown_built_in::pairings;
+use shakedown_cli::built_in::pairings;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_results::VerdictWord;
 use shakedown_simulator::faults::{FaultKind, Kill};

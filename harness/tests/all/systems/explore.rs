@@ -1,8 +1,8 @@
 //! The exhaustive search over event orders finds defects that random runs miss, and reports nothing without a defect.
 
-use shakedown_built_in::explore::scope::{SCOPES, Scope};
-use shakedown_built_in::explore::search::{Bounds, Coverage};
-use shakedown_built_in::explore::{explorers, scopes};
+use shakedown_cli::built_in::explore::scope::{SCOPES, Scope};
+use shakedown_cli::built_in::explore::search::{Bounds, Coverage};
+use shakedown_cli::built_in::explore::{explorers, scopes};
 
 fn explore(system: &str, mode: &str, defect: Option<&str>, scope: &Scope, states: usize) -> Coverage {
     let explorers = explorers();

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use shakedown_built_in::LOCK_SERVER;
+use shakedown_cli::built_in::LOCK_SERVER;
 use shakedown_results::VerdictWord;
 use shakedown_simulator::faults::{Bridge, ClockDrift, ClockJump, FaultKind, Kill, LateMessage, Partition, Pause};
 use shakedown_simulator::plan::{Fault, Plan};

@@ -1,6 +1,6 @@
 //! Tests of the list of built-in systems and workloads.
 
-use shakedown_built_in::pairings;
+use shakedown_cli::built_in::pairings;
 use shakedown_engine::catalogue::plan_text;
 use shakedown_simulator::plan::Plan;
 use shakedown_simulator::search::Scenario;

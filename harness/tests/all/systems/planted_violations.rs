@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use shakedown_built_in::pairings;
 use shakedown_checkers::Value;
+use shakedown_cli::built_in::pairings;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_results::VerdictWord;
 use shakedown_simulator::run::runner::{Execution, TraceEvent};

@@ -2,7 +2,7 @@
 //! Each passes, and each that has a planted defect harms a client with it.
 
 use serde_json::{Value as Json, json};
-use shakedown_built_in::pairings_with;
+use shakedown_cli::built_in::pairings_with;
 use shakedown_engine::catalogue::JudgedRun;
 use shakedown_results::{TraceLine, VerdictWord};
 

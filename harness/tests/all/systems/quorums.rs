@@ -1,6 +1,6 @@
 //! Tests of the modes of quorum-cache that are named by their numbers, such as `n5-r2-w4`.
 
-use shakedown_built_in::{pairings, pairings_with};
+use shakedown_cli::built_in::{pairings, pairings_with};
 use shakedown_engine::catalogue::Pairing;
 use shakedown_results::VerdictWord;
 use shakedown_simulator::faults::{FaultKind, Kill};

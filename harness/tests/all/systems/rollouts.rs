@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use shakedown_compare::{Measured, SamePlans};
+use shakedown_cli::comparison::{Measured, SamePlans};
 use shakedown_engine::catalogue::Pairing;
 use shakedown_results::VerdictWord;
 use shakedown_simulator::faults::{FaultKind, Flag, Rollback, Upgrade, Wipe};

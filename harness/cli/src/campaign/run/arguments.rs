@@ -220,7 +220,7 @@ impl RunArguments {
 }
 
 fn is_system(name: &str) -> bool {
-    let is_built_in = shakedown_built_in::pairings().iter().any(|pairing| pairing.system().name == split_name(name).0);
+    let is_built_in = crate::built_in::pairings().iter().any(|pairing| pairing.system().name == split_name(name).0);
     is_built_in || real::origin(name, &[]).is_some()
 }
 

@@ -2,7 +2,7 @@
 
 use cluster::{CLIENTS, NODES, OPERATIONS, report, seeds};
 use cpu_time::ProcessTime;
-use shakedown_built_in::pairings;
+use shakedown_cli::built_in::pairings;
 use shakedown_simulator::run::runner;
 use shakedown_simulator::search::Scenario;
 use shakedown_system::SystemWithModes;
