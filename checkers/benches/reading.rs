@@ -1,7 +1,7 @@
 //! Measures how fast histories are read: 100,000 operations on 1,000 keys by 30 clients in each format, and 200,000
 //! transactions on lists.
 
-#![allow(missing_docs, clippy::unwrap_used, reason = "a bench")]
+#![allow(clippy::unwrap_used, reason = "a bench")]
 
 use std::fmt::Write as _;
 use std::io::Write as _;

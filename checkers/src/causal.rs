@@ -75,7 +75,6 @@ use violation::Violation;
 use witness::Steps;
 
 /// The levels that this module decides.
-#[doc(hidden)]
 pub const DECIDED: [Level; 9] = [
     Level::ReadYourWrites,
     Level::MonotonicReads,
@@ -116,7 +115,6 @@ fn find(level: Level, sessions: &Sessions, limits: &Limits, found: &mut Vec<Viol
 ///
 /// # Errors
 /// If an operation is neither a register operation nor a transaction on registers.
-#[doc(hidden)]
 pub fn check(
     history: &History,
     level: Level,
@@ -127,7 +125,6 @@ pub fn check(
 }
 
 /// A history compiled once, to check several levels.
-#[doc(hidden)]
 pub struct Case<'h> {
     history: &'h History,
     /// The reason if the budget ran out during compilation.

@@ -45,14 +45,15 @@ use crate::verdict::{Anomaly, Budget, Undecided, Verdict};
 use crate::{Fingerprint, History, causal, convergence};
 
 pub use crate::linearizability::settled;
-#[doc(hidden)]
-pub use admission::values_exceed;
+pub(crate) use admission::values_exceed;
 pub use first::{AllWrong, Wrong, all_wrong};
 pub use initial_by_key::InitialByKey;
-pub use last_reads::with_last_reads_only;
-pub use question::{Question, check, check_by_commits};
+pub(crate) use last_reads::with_last_reads_only;
+pub(crate) use question::check_by_commits;
+pub use question::{Question, check};
 pub(crate) use refused::RegisterWithResults;
-pub use subject::{Consistency, Subject, Unclear};
+pub(crate) use subject::Unclear;
+pub use subject::{Consistency, Subject};
 pub use unconfirmed::Unconfirmed;
 
 /// The verdict on a [`Question`], and everything decided along the way.
@@ -85,6 +86,9 @@ pub enum DoesNotFit {
     /// Lists always start empty, so an initial value is not allowed.
     #[error("the lists of {} always start empty: expected no initial value", .0.name())]
     Initial(Workload),
+    /// The question names a program as its model, but has none.
+    #[error("an external model needs its program")]
+    NoExternalModel,
 }
 
 impl Fingerprint {

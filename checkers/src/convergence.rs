@@ -25,8 +25,7 @@ use difference::{Changes, Difference, different};
 
 /// The event after the last fault began or ended, according to the nemesis entries of the history, or 0 if there were
 /// no faults. Pass it to [`check`] as `quiet`.
-#[doc(hidden)]
-pub fn after_faults(history: &History) -> EventPosition {
+pub(crate) fn after_faults(history: &History) -> EventPosition {
     history.nemesis().last().map_or(0, |fault| fault.position.saturating_add(1))
 }
 
@@ -35,7 +34,6 @@ pub fn after_faults(history: &History) -> EventPosition {
 ///
 /// Understands `read` (or `get`), `write` and `cas`. If other functions change a key, its reads must agree, but may
 /// return any value. `initial` is the first value of each key; nil is always allowed too.
-#[doc(hidden)]
 pub fn check(history: &History, initial: Option<&Value>, quiet: EventPosition) -> Verdict {
     let mut places: FxHashMap<Option<ValueId>, usize> = FxHashMap::default();
     let mut objects: Vec<Object<'_>> = Vec::new();

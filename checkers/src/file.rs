@@ -37,7 +37,6 @@ pub use options::{CheckOptions, Limits};
 use request::Request;
 
 /// Items that only the command uses. They may change in any release.
-#[doc(hidden)]
 pub mod internal {
     pub use super::checked::VerdictKind;
     pub use super::doubts::{Reading, unreadable};

@@ -29,8 +29,7 @@ pub struct Fingerprint {
 impl Fingerprint {
     /// Adds the verdict of an analysis on each transactional level. Real-time levels need a history with real-time
     /// order.
-    #[doc(hidden)]
-    pub fn add_analysis(&mut self, history: &History, analysis: &Analysis) {
+    pub(crate) fn add_analysis(&mut self, history: &History, analysis: &Analysis) {
         let decided =
             |level: &Level| level.is_transactional() && (history.has_real_time() || !level.is_about_real_time());
         for level in Level::ALL.into_iter().filter(decided) {

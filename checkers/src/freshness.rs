@@ -6,5 +6,5 @@
 mod reads;
 mod writes;
 
-pub use reads::{Miss, Reads};
+pub use reads::Reads;
 pub use writes::Writes;

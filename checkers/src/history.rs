@@ -10,20 +10,21 @@
 //! [`History`] describes the representation. The items are defined in `shakedown-history`, and the readers, which need
 //! the feature `read`, in `shakedown-readers`.
 
-#[doc(hidden)]
-pub use shakedown_history::internal::{StoreFunction, write_value};
+pub(crate) use shakedown_history::Interner;
+pub(crate) use shakedown_history::internal::StoreFunction;
+pub use shakedown_history::internal::write_value;
 #[doc(inline)]
 pub use shakedown_history::{
-    BrokenRule, Client, Event, EventPosition, EventType, History, HistoryBuilder, Interner, Item, Items, Limit, List,
-    NEVER, NemesisEvent, Operation, OperationId, Outcome, Place, Process, ReadError, Value, ValueId, write_edn,
-    write_json_lines,
+    Client, Event, EventPosition, EventType, History, HistoryBuilder, Item, Limit, List, NEVER, NemesisEvent,
+    Operation, OperationId, Outcome, Place, Process, ReadError, Value, ValueId, write_edn, write_json_lines,
 };
 #[cfg(feature = "read")]
 #[doc(inline)]
 pub use shakedown_readers::{
-    Account, EventOrder, Format, Look, Mapping, MappingError, Next, Pattern, ReadOptions, Reader, Renaming, SoFar,
-    Suspect, follow_file, read, read_file, read_file_with, read_growing, read_joined, read_with,
+    Account, EventOrder, Format, Look, Mapping, MappingError, Next, Pattern, ReadOptions, Reader, SoFar, Suspect, read,
+    read_file, read_growing, read_with,
 };
 #[cfg(feature = "read")]
-#[doc(hidden)]
-pub use shakedown_readers::{OpenQuestion, Pipe, RAW_CALL, Stake, Target};
+pub(crate) use shakedown_readers::{OpenQuestion, Pipe, Stake};
+#[cfg(feature = "read")]
+pub use shakedown_readers::{RAW_CALL, Target};

@@ -96,7 +96,6 @@ pub struct Options {
 
 /// A verdict with statistics.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Report {
     /// The verdict.
     pub verdict: Verdict,
@@ -125,7 +124,6 @@ pub struct InvariantMismatch {
 ///
 /// # Errors
 /// If an operation does not belong to the workload of the invariant.
-#[doc(hidden)]
 pub fn check(history: &History, invariant: Invariant, options: &Options) -> Result<Verdict, InvariantMismatch> {
     judge(history, invariant, options).map(|report| report.verdict)
 }
@@ -134,7 +132,6 @@ pub fn check(history: &History, invariant: Invariant, options: &Options) -> Resu
 ///
 /// # Errors
 /// If an operation does not belong to the workload of the invariant.
-#[doc(hidden)]
 pub fn judge(history: &History, invariant: Invariant, options: &Options) -> Result<Report, InvariantMismatch> {
     if let Some(first_mismatch) = first_mismatch(history, invariant) {
         return Err(first_mismatch);

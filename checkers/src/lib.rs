@@ -27,6 +27,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+#![warn(unreachable_pub)]
 #![warn(missing_docs)]
 #![cfg_attr(not(feature = "read"), allow(dead_code, reason = "only the checks of files use some functions"))]
 
@@ -34,26 +35,36 @@
 #[cfg(test)]
 extern crate self as shakedown_checkers;
 
+#[doc(hidden)]
 pub mod causal;
+#[doc(hidden)]
 pub mod check;
-pub mod claim;
+mod claim;
 mod components;
+#[doc(hidden)]
 pub mod convergence;
 #[cfg(test)]
 #[path = "../tests/effort/mod.rs"]
 mod effort;
 #[cfg(feature = "read")]
+#[doc(hidden)]
 pub mod file;
-pub mod fingerprint;
+mod fingerprint;
 #[doc(hidden)]
 pub mod freshness;
+#[doc(hidden)]
 pub mod history;
+#[doc(hidden)]
 pub mod invariants;
+#[doc(hidden)]
 pub mod levels;
+#[doc(hidden)]
 pub mod linearizability;
+#[doc(hidden)]
 pub mod locks;
 #[doc(hidden)]
 pub mod measure;
+#[doc(hidden)]
 pub mod model;
 #[doc(hidden)]
 pub mod parallel;
@@ -61,13 +72,15 @@ pub mod parallel;
 pub mod read_back;
 #[doc(hidden)]
 pub mod read_rounds;
+#[doc(hidden)]
 pub mod requests;
 #[doc(hidden)]
 pub mod sorting;
 #[doc(hidden)]
 pub mod states;
+#[doc(hidden)]
 pub mod transactions;
-pub mod verdict;
+mod verdict;
 mod words;
 
 #[doc(inline)]
@@ -79,7 +92,7 @@ pub use self::{
     levels::Level,
     linearizability::check_keys_with,
     model::{Call, Model, ModelMismatch, ModelName},
-    verdict::{Anomaly, Budget, Edge, Undecided, Verdict},
+    verdict::{Anomaly, Budget, Edge, PartialOrder, Undecided, Verdict, Zone},
 };
 #[cfg(feature = "read")]
 #[doc(inline)]

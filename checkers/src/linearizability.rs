@@ -80,7 +80,6 @@ use search::{Found, Spent, search};
 use strings::Strings;
 
 pub(crate) use external::check_external;
-#[doc(hidden)]
 pub use pruning::settled;
 pub(crate) use sentence::{had_done, not_restored};
 pub(crate) use stores::check_any_store;
@@ -94,7 +93,6 @@ pub(crate) use tied::undecided as undecided_ties;
 ///
 /// # Errors
 /// If an operation does not fit the model.
-#[doc(hidden)]
 pub fn check(
     history: &History,
     model: ModelName,
@@ -143,7 +141,6 @@ pub(crate) fn check_multi_register(
 
 /// Returns the number of reads that [`check`] ignores because their values were not recorded: reads of nil, where
 /// registers had an initial value and nothing wrote nil.
-#[doc(hidden)]
 pub fn unrecorded_reads(history: &History, model: ModelName, initial: Option<&Value>) -> usize {
     let is_plain_register = model.is_register() && VersionedRegister::of(history, None).is_none();
     let starts_with_value = initial.is_some_and(|initial| *initial != Value::Nil);

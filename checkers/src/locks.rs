@@ -129,12 +129,7 @@ pub fn successor_waits(log: &[LockEntry]) -> Option<Breach> {
 }
 
 /// Decides [`ONE_HOLDER`], and returns the first violation. Holders whose lease never ends are not judged, since they may
-/// have crashed.
-pub fn one_holder(log: &[LockEntry]) -> Option<Breach> {
-    two_holders(log, &|_| false)
-}
-
-/// Like [`one_holder`], but the acquisitions at the indices for which `is_shared` holds may overlap each other.
+/// have crashed. The acquisitions at the indices for which `is_shared` holds may overlap each other.
 fn two_holders(log: &[LockEntry], is_shared: &dyn Fn(usize) -> bool) -> Option<Breach> {
     // All acquisitions and the exclusive ones, by the index of their entry.
     let mut acquired: [Vec<(&str, usize)>; 2] = Default::default();

@@ -39,11 +39,10 @@ use crate::history::{Operation, Outcome, Value};
 pub use counter::Counter;
 pub use etcd::Etcd;
 pub(crate) use external::{Answers, Limit};
-#[doc(hidden)]
 pub use external::{External, ModelError, Oracle, Traits};
 pub use fifo_queue::FifoQueue;
 pub(crate) use fifo_queue::is_empty_answer;
-pub use fit::NoModel;
+pub(crate) use fit::NoModel;
 pub(crate) use fit::{Fit, fit};
 pub use multi_register::MultiRegister;
 pub(crate) use multi_register::without_unrecorded;
@@ -52,11 +51,10 @@ pub use name::ModelName;
 pub(crate) use numbered_set::NumberedSet;
 pub use owned_mutex::OwnedMutex;
 pub use priority_queue::PriorityQueue;
-#[doc(hidden)]
 pub use row::{Initial, ModelKind};
 pub use semaphore::Semaphore;
 pub use set::Set;
-pub use stack::{Pile, Stack};
+pub use stack::Stack;
 pub use string_kv::StringKv;
 pub use unordered_queue::UnorderedQueue;
 pub(crate) use versioned_register::{Observed, VersionedRegister};

@@ -72,7 +72,7 @@ impl<'a> Start<'a> {
     }
 
     /// The value that was given for all keys.
-    pub fn value(&self) -> Option<&'a Value> {
+    pub(crate) fn value(&self) -> Option<&'a Value> {
         match self {
             Start::Same(value) => *value,
             Start::Unknown | Start::ByKey(_) => None,

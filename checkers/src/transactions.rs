@@ -53,7 +53,6 @@ mod list_append;
 mod micro;
 mod neighbours;
 mod order;
-#[doc(hidden)]
 pub mod phenomena;
 mod polygraph;
 mod rw_register;
@@ -72,7 +71,6 @@ use polygraph::versions::KnownOrder;
 
 /// The results for a history of transactions.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Analysis {
     /// The anomalies that were found: first direct ones, then cycles. Only a few of each kind are included.
     pub anomalies: Vec<Anomaly>,
@@ -148,14 +146,12 @@ impl Analysis {
 
 /// The anomaly that reports that no transaction depends on another, so that there can be no cycles. It is only a hint
 /// and rules out no level.
-#[doc(hidden)]
 pub const NO_DEPENDENCY: &str = "empty-transaction-graph";
 
 /// Decides whether a history of transactions satisfies a level.
 ///
 /// # Errors
 /// If it holds other operations, or if the level is one for single operations.
-#[doc(hidden)]
 pub fn check(
     history: &History,
     workload: Workload,
@@ -171,7 +167,6 @@ pub fn check(
 ///
 /// # Errors
 /// If the history holds other operations.
-#[doc(hidden)]
 pub fn analyse(
     history: &History,
     workload: Workload,
@@ -204,8 +199,7 @@ pub(crate) fn analyse_from(
 ///
 /// # Errors
 /// If the history holds other operations, or if the level is one for single operations.
-#[doc(hidden)]
-pub fn analyse_for(
+pub(crate) fn analyse_for(
     history: &History,
     workload: Workload,
     level: Level,

@@ -5,7 +5,7 @@
 //! ```
 
 #[path = "../tests/fixtures/mod.rs"]
-#[allow(missing_docs, clippy::unwrap_used, reason = "made for tests")]
+#[allow(clippy::unwrap_used, reason = "made for tests")]
 mod fixtures;
 
 use std::path::PathBuf;
@@ -33,8 +33,5 @@ fn main() -> std::io::Result<()> {
         record.run = format!("{}-{}-kv-{seed}", record.system, record.mode);
         records.push(record);
     }
-    std::fs::write(
-        directory.join("index.html"),
-        shakedown_results::page::index::render_index(&records, &Default::default()),
-    )
+    std::fs::write(directory.join("index.html"), fixtures::index_page(&records, &Default::default()))
 }

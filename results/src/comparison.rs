@@ -47,8 +47,8 @@ pub(crate) use matrix::Matrices;
 pub use rollouts::RolloutRecord;
 pub use situation::{Course, Figure, Group, Interval, LEAST_REQUESTS, Service, Situation};
 pub use study::{LoadRecord, MeasuredMode, ScenarioRecord, Study};
-pub use timeline::{HeldRecord, LateRecord, TimelineRecord};
-#[doc(hidden)]
+pub(crate) use timeline::HeldRecord;
+pub use timeline::{LateRecord, TimelineRecord};
 pub use {
     lead::Lead,
     own::OrderCounts,
@@ -216,7 +216,6 @@ impl GuaranteeRecord {
 impl ModeRecord {
     /// Returns the service without faults, on the majority and on the minority side of a partition, and with one node
     /// down.
-    #[doc(hidden)]
     pub fn services(&mut self) -> [&mut ServiceRecord; 4] {
         [&mut self.calm, &mut self.majority, &mut self.minority, &mut self.one_dead]
     }

@@ -4,10 +4,8 @@
 pub mod cause;
 pub(crate) mod client_labels;
 pub(crate) mod cycle;
-#[doc(hidden)]
 pub mod diagram;
 pub(crate) mod events;
-#[doc(hidden)]
 pub mod explanation;
 pub(crate) mod long_values;
 pub(crate) mod nearest;

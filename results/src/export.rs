@@ -5,10 +5,9 @@ mod drawing;
 pub mod jepsen;
 pub mod openmetrics;
 pub mod otlp;
-pub mod perfetto;
+pub(crate) mod perfetto;
 pub mod shiviz;
 
-pub use ci::{Reports, annotations, code_quality, in_markdown, junit, junit_of, markdown, markdown_of, sarif};
-#[doc(hidden)]
+pub use ci::{Reports, code_quality, in_markdown, sarif};
 pub use ci::{annotations_of_evidence, annotations_of_kept};
 pub use drawing::{Drawing, draw, draw_final_metrics, trace_of};

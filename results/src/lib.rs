@@ -17,6 +17,7 @@
 //!
 //! Start with [`record`], which defines the result of a run.
 
+#![warn(unreachable_pub)]
 #![cfg_attr(not(feature = "exports"), allow(dead_code, reason = "only exports use some functions"))]
 
 #[cfg(feature = "exports")]
@@ -33,16 +34,10 @@ pub mod terminal;
 
 use shakedown_record::text;
 
-#[doc(hidden)]
 pub use explain::events::{describe_events, event_words};
-#[doc(hidden)]
 pub use explain::verdict::TESTS_PASS;
-pub use explain::witness::letter;
-#[doc(hidden)]
 pub use kept_junit::kept_junit;
-#[doc(hidden)]
 pub use page::totals::EXPECTED_TOTAL;
-#[doc(hidden)]
 pub use record::percentile::percentile;
 #[doc(no_inline)]
 pub use record::tally::Tally;
@@ -55,10 +50,8 @@ pub use record::{
     Outcomes, Phases, Place, PlantedBug, RUN_SCHEMA, RefusalRecord, RuledOut, RunRecord, ShrunkRecord, TurningPoint,
     VerdictWord, ZoneRecord,
 };
-#[doc(hidden)]
 pub use text::nouns::fault_noun;
 pub use text::visible;
-#[doc(hidden)]
 pub use text::{plural, prefix};
 
 /// The level for traces and pages. With the default of 6, compression is the largest part of writing a run.

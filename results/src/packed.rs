@@ -10,14 +10,14 @@ use flate2::write::DeflateEncoder;
 use crate::COMPRESSION;
 
 /// Returns text that can be embedded in a script element.
-pub fn packed(text: &str) -> String {
+pub(crate) fn packed(text: &str) -> String {
     let mut deflated = DeflateEncoder::new(Vec::new(), COMPRESSION);
     let done = deflated.write_all(text.as_bytes()).and_then(|()| deflated.finish());
     STANDARD.encode(done.expect("writing to memory does not fail"))
 }
 
 /// Returns `None` for damaged text, and for more than any page has.
-pub fn unpacked(packed: &str) -> Option<String> {
+pub(crate) fn unpacked(packed: &str) -> Option<String> {
     const MOST_BYTES: u64 = 256 << 20;
 
     let mut text = String::new();

@@ -145,19 +145,8 @@ struct Report {
 }
 
 /// Renders `report.html`. The same input produces the same bytes.
-pub fn render(page: &RunPage<'_>) -> String {
-    render_explained(page, None)
-}
-
-/// Like [`render`], with the stored explanation of a failure.
-pub(crate) fn render_explained(page: &RunPage<'_>, explanation: Option<&Explanation>) -> String {
+pub fn render(page: &RunPage<'_>, explanation: Option<&Explanation>) -> String {
     html(&report(page, explanation, Source::History(None)))
-}
-
-/// Renders the page of a checked file. `reading` says how the file was understood. `has_skipped` is true if the verdict
-/// ignores something that was not understood.
-pub fn render_checked(page: &RunPage<'_>, reading: &[String], has_skipped: bool) -> String {
-    render_answered(page, Source::History(None), reading, has_skipped)
 }
 
 /// The origin of the operations of a page.
@@ -177,7 +166,6 @@ impl Source<'_> {
 }
 
 /// Like [`render_checked`], for any kind of file.
-#[doc(hidden)]
 pub fn render_answered(page: &RunPage<'_>, source: Source<'_>, reading: &[String], has_skipped: bool) -> String {
     let mut report = report(page, None, source);
     report.reading = reading.iter().map(|line| visible(line)).collect();

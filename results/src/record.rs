@@ -9,7 +9,6 @@ pub use shakedown_record::{
     OrderRecord, Outcomes, Phases, Place, PlantedBug, RUN_SCHEMA, RefusalRecord, RuledOut, RunRecord, ShrunkRecord,
     TurningPoint, VerdictWord, ZoneRecord, saturation, spans, tally, trace,
 };
-#[doc(hidden)]
 pub use shakedown_record::{
     STUCK_ADMINISTRATION, exercise, is_default, kept, migrate, names, nemesis, programs, reduced_name, replay, rigour,
     step, traffic, worth,

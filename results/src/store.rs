@@ -2,5 +2,4 @@
 
 pub mod directory;
 pub mod journal;
-#[doc(hidden)]
 pub mod owned;

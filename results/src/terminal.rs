@@ -30,16 +30,13 @@ use crate::text::nouns::causal_noun;
 use crate::{plural, visible};
 use proof_rows::ProofRow;
 
-#[doc(hidden)]
 pub use crate::text::wrap_words;
-#[doc(hidden)]
-pub use finding::explained_finding;
-#[doc(hidden)]
+pub use finding::finding;
+pub use finding::headline;
 pub use finding::what_failed;
-pub use finding::{finding, headline};
 pub use overview::{LINES, Overview, rows, still_overloaded};
 #[cfg(feature = "exports")]
-pub use table::{table, table_of};
+pub use table::table;
 pub use waterfall::waterfall;
 
 const BAD: Style = AnsiColor::Red.on_default().bold();
@@ -47,13 +44,7 @@ const GOOD: Style = AnsiColor::Green.on_default().bold();
 const UNSURE: Style = AnsiColor::Yellow.on_default().bold();
 const DIM: Style = Style::new().dimmed();
 
-/// Returns the summary of a failed or undecided run. `program` is the command name to show in the replay command.
-pub fn failure(record: &RunRecord, history: Option<(&History, &[TraceLine])>, program: &str) -> String {
-    explained_failure(record, history, None, Depth::Moments, program)
-}
-
 /// The level of detail at which the terminal describes a failure.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Depth {
     Moments,
@@ -61,9 +52,8 @@ pub enum Depth {
     Steps,
 }
 
-/// Like [`failure`], with the results of experiments.
-#[doc(hidden)]
-pub fn explained_failure(
+/// Returns the summary of a failed or undecided run. `program` is the command name to show in the replay command.
+pub fn failure(
     record: &RunRecord,
     events: Option<(&History, &[TraceLine])>,
     explanation: Option<&Explanation>,
@@ -199,7 +189,6 @@ pub fn anomaly(history: &History, anomaly: &Anomaly) -> String {
 }
 
 /// Like [`anomaly`], under its `names` in the literature, and with its common name.
-#[doc(hidden)]
 pub fn named_anomaly(history: &History, anomaly: &Anomaly, names: &str, common: Option<&str>) -> String {
     let values = long_values_of(history, anomaly);
     let clipped = |text: &str, limit| clipped(&values.apply(text), limit);

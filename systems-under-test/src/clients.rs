@@ -1,4 +1,4 @@
 //! What the clients of all systems share: the choice of a node, and the wait for its answer.
 
-pub mod asker;
-pub mod route;
+pub(crate) mod asker;
+pub(crate) mod route;

@@ -2,7 +2,7 @@
 
 pub(crate) mod backoff;
 pub(crate) mod node_set;
-pub mod paxos;
-pub mod pbft;
-pub mod raft;
-pub mod replicated_log;
+pub(crate) mod paxos;
+pub(crate) mod pbft;
+pub(crate) mod raft;
+pub(crate) mod replicated_log;

@@ -4,5 +4,5 @@ pub(crate) mod by_node;
 pub(crate) mod catch_up;
 pub(crate) mod events;
 pub(crate) mod log;
-pub mod read_ages;
-pub mod twins;
+pub(crate) mod read_ages;
+pub(crate) mod twins;

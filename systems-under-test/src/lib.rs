@@ -11,18 +11,16 @@
 //! | `clients`, `invariants`, `description` | parts that several systems share |
 //! | `explorer` | tries every order of events in a small cluster |
 
+#![warn(unreachable_pub)]
+
 mod clients;
-#[doc(hidden)]
-pub mod consensus;
+mod consensus;
 mod description;
 pub mod explorer;
 mod invariants;
 mod runtime;
-#[doc(hidden)]
 pub mod services;
-#[doc(hidden)]
 pub mod stores;
-#[doc(hidden)]
 pub mod transactions;
 
 #[doc(no_inline)]

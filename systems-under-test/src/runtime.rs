@@ -11,11 +11,11 @@
 mod context;
 pub(crate) mod decide;
 pub(crate) mod driver;
-pub mod epoch;
-pub mod journal;
-pub mod link;
-pub mod packet;
-pub mod process;
+pub(crate) mod epoch;
+pub(crate) mod journal;
+pub(crate) mod link;
+pub(crate) mod packet;
+pub(crate) mod process;
 pub(crate) mod proof;
 mod protocol;
 mod recorder;

@@ -1,4 +1,4 @@
 //! Services that are no stores: a lock with its resource, and tiers that call each other.
 
 pub mod lock_service;
-pub mod service_tiers;
+pub(crate) mod service_tiers;

@@ -1,15 +1,15 @@
 //! The checks for the history of a workload.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
 use shakedown_checkers::{
-    Budget, Claim, Consistency, History, Level, Model, Operation, OperationId, Outcome, Question, Rule, Subject,
-    Undecided, Value, Verdict, check, invariants, linearizability, read_rounds,
+    Budget, Claim, Consistency, History, Level, Model, Operation, OperationId, Question, Rule, Subject, Undecided,
+    Value, Verdict, check, invariants, linearizability, read_rounds,
 };
 
-use crate::final_state::{self, EarlierReads, is_read};
+use crate::final_state::{self, EarlierReads};
 
 /// One check of the history of a run.
 #[derive(Clone)]
@@ -69,7 +69,7 @@ impl Check {
     /// Creates a claim that holds if the answer to this question is valid for each key separately, with transactions
     /// reduced to their operations on that key. Stores keep this promise even if a transaction may commit at one shard
     /// and abort at another.
-    pub fn on_each_key(claim: impl Into<Claim>, question: Question) -> Check {
+    pub(crate) fn on_each_key(claim: impl Into<Claim>, question: Question) -> Check {
         Check::claim(claim, move |history, budget| judge_each_key(history, &question, budget))
     }
 
@@ -83,7 +83,7 @@ impl Check {
 impl Check {
     /// Sets the levels that imply the claim. Systems that promise one of them, or a stronger one, are checked for it.
     #[must_use]
-    pub fn following_from(self, levels: &'static [Level]) -> Check {
+    pub(crate) fn following_from(self, levels: &'static [Level]) -> Check {
         match self {
             Check::Claim { claim, judge, .. } => Check::Claim { claim, judge, follows_from: levels },
             Check::Levels(_) => self,
@@ -103,17 +103,11 @@ impl Check {
         }
     }
 
-    /// Restricts the judge to the final state: for each key, it sees only the last successful read.
-    #[must_use]
-    pub fn in_the_end(self) -> Check {
-        self.map_judge(|judge| move |history: &History, budget: &Budget| judge_last_reads(&judge, history, budget))
-    }
-
     /// Restricts the judge to the final state, as read after all faults were healed. Earlier reads may be stale if the
     /// mode allows it, and say nothing about the final state. The judge sees one read of each key at a time, and must
     /// accept the answers of all nodes.
     #[must_use]
-    pub fn in_the_last_look(self) -> Check {
+    pub(crate) fn in_the_last_look(self) -> Check {
         self.on_each_final_answer(EarlierReads::Hidden)
     }
 
@@ -179,14 +173,6 @@ fn restricted_to_key(history: &History, key: &Value) -> (History, Vec<OperationI
         other => other.clone(),
     });
     (of_key, kept)
-}
-
-/// Judges a history reduced to the last successful read of each key.
-fn judge_last_reads(judge: &Judge, history: &History, budget: &Budget) -> Verdict {
-    let reads = history.operations().filter(|operation| is_read(operation) && operation.outcome() == Outcome::Ok);
-    let last: BTreeMap<Option<&Value>, OperationId> = reads.map(|read| (read.key(), read.id())).collect();
-
-    judge_part(judge, history, budget, &|one| !is_read(one) || last.get(&one.key()) == Some(&one.id()))
 }
 
 /// Judges some operations of a history.

@@ -3,7 +3,6 @@
 
 /// The place of an operation among those that share their objects.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Era {
     /// From 0.
     pub number: u32,

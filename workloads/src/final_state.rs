@@ -20,18 +20,18 @@ use crate::{Check, Judge};
 
 /// The treatment of the reads before the last round.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum EarlierReads {
+pub(crate) enum EarlierReads {
     Hidden,
     /// For judges that take the last read as the final state, and learn from the others which writes took effect.
     Shown,
 }
 
-pub fn is_read(operation: &Operation<'_>) -> bool {
+pub(crate) fn is_read(operation: &Operation<'_>) -> bool {
     matches!(operation.function(), "read" | "get")
 }
 
 /// Judges the writes together with one final read of each key, until each distinct answer has had its turn.
-pub fn judge_each_answer(judge: &Judge, history: &History, budget: &Budget, earlier: EarlierReads) -> Verdict {
+pub(crate) fn judge_each_answer(judge: &Judge, history: &History, budget: &Budget, earlier: EarlierReads) -> Verdict {
     let Some(round) = read_rounds::last(history) else {
         return unknown_verdict("the run ended before the final reads");
     };
@@ -61,7 +61,7 @@ pub fn judge_each_answer(judge: &Judge, history: &History, budget: &Budget, earl
 ///
 /// The earlier reads show which writes of unknown outcome took effect. So if the search gives up without them, an order
 /// that explains them too may still be easy to find.
-pub fn explained_by(question: Question) -> Check {
+pub(crate) fn explained_by(question: Question) -> Check {
     Check::question(WRITES_KEPT, question).map_judge(|judge| {
         move |history: &History, budget: &Budget| {
             let verdict = judge_each_answer(&judge, history, budget, EarlierReads::Hidden);
@@ -91,13 +91,13 @@ fn distinct_answers<'a>(
 }
 
 /// [`explained_by`] for objects of a model.
-pub fn explained_by_some_order(model: ModelName) -> Check {
+pub(crate) fn explained_by_some_order(model: ModelName) -> Check {
     explained_by(Question::new(Subject::Objects(model), Consistency::Level(Level::Linearizable)))
 }
 
 /// Checks acknowledged writes in stores that may repeat them. `is_consistent` receives the argument of a write and the result
 /// of a later read of the same key, and returns true if the read is consistent with the write.
-pub fn with_repeated_writes(is_consistent: fn(&Value, &Value) -> bool) -> Check {
+pub(crate) fn with_repeated_writes(is_consistent: fn(&Value, &Value) -> bool) -> Check {
     let judge = move |history: &History, _: &Budget| {
         let mut writes: BTreeMap<Option<&Value>, Vec<Operation<'_>>> = BTreeMap::new();
         for write in history.operations().filter(|o| !is_read(o) && o.outcome() == Outcome::Ok) {

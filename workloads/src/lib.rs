@@ -12,6 +12,8 @@
 //! workload if its client implements [`Invoke`] for it. See [`kv`] for an example; [`txn`] explains how a store
 //! supports all transactional workloads with a single function. For operations of your own, start with [`Operations`].
 
+#![warn(unreachable_pub)]
+
 pub mod append;
 pub mod bank;
 pub mod cart;
@@ -22,7 +24,6 @@ mod final_state;
 mod interned;
 pub mod kv;
 pub mod long_fork;
-#[doc(hidden)]
 pub mod lost_commits;
 pub mod operations;
 mod reader;
@@ -45,14 +46,11 @@ pub use cart::{Cart, CartOperation};
 pub use check::{Check, Judge, LAST_LOOK};
 pub use comments::Comments;
 pub use counter::{Counter, CounterOperation};
-#[doc(hidden)]
 pub use era::Era;
-#[doc(hidden)]
 pub use interned::interned;
 pub use kv::{Kv, KvOperation};
 pub use long_fork::LongFork;
 pub use operations::Operations;
-#[doc(hidden)]
 pub use reader::Reader;
 pub use registers::{Registers, RegistersOperation};
 pub use requests::{RequestOperation, Requests};
@@ -60,6 +58,5 @@ pub use saga::{Saga, SagaAnswer, SagaOperation};
 pub use set::{Set, SetOperation};
 pub use transactional::{ListAppend, RwRegister};
 pub use workload::{FINAL_READ_ATTEMPTS, FinalRead, Invocation, Invoke, OpenLoad, Outcome, Workload};
-#[doc(hidden)]
-pub use workload::{final_reads_at_each, nodes_read_last, unique, unique_for_probe};
+pub use workload::{nodes_read_last, unique, unique_for_probe};
 pub use write_skew::{WriteSkew, WriteSkewOperation};

@@ -27,7 +27,6 @@ use calls::Log;
 
 pub use calls::{Call, Calls};
 pub use draw::Draw;
-#[doc(hidden)]
 pub use printed::rule_of;
 
 type Drawing<O> = Arc<dyn Fn(&mut Draw) -> O + Send + Sync>;

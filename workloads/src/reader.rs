@@ -8,7 +8,6 @@ use crate::{FinalRead, nodes_read_last};
 
 /// A client at the beginning of a round.
 #[derive(Clone, Copy)]
-#[doc(hidden)]
 pub struct Reader<'a> {
     pub client: u32,
     pub clients: u32,
@@ -20,7 +19,7 @@ pub struct Reader<'a> {
 impl<'a> Reader<'a> {
     /// This client's part in performing each read at every node. Clients stay at their own node, because many can't
     /// contact another one.
-    pub fn share_of<P: Clone>(self, reads: &[P]) -> Vec<FinalRead<P>> {
+    pub(crate) fn share_of<P: Clone>(self, reads: &[P]) -> Vec<FinalRead<P>> {
         let Reader { client, clients, nodes, .. } = self;
         // A single node has two teams, because agreement takes two reads.
         let teams = (nodes.len() as u32).max(2).min(clients);

@@ -18,9 +18,7 @@ use crate::reader::numbers;
 use crate::workload::Rounds;
 use crate::{Check, FinalRead, Invocation, LAST_LOOK, Reader, Workload};
 
-#[doc(hidden)]
 pub use isolation::{shows_compensation, shows_half_done};
-#[doc(hidden)]
 pub use transaction::REFUSED;
 
 /// The promise of a saga, in place of isolation.

@@ -10,7 +10,7 @@ use shakedown_checkers::{Budget, Consistency, Fingerprint, History, Level, Quest
 use crate::{Check, LAST_LOOK, Outcome, Workload};
 
 /// Returns the operations of four clients, 300 each, with the first two probes of each client.
-pub fn planned<W: Workload>(workload: &W) -> Vec<W::Planned> {
+pub(crate) fn planned<W: Workload>(workload: &W) -> Vec<W::Planned> {
     let of = |client: u32| {
         let mut planned = workload.plan(client, 4, 300, &mut Xoshiro256PlusPlus::seed_from_u64(client.into()));
         assert_eq!(planned.len(), 300);
@@ -21,13 +21,13 @@ pub fn planned<W: Workload>(workload: &W) -> Vec<W::Planned> {
 }
 
 /// Returns true if all items are distinct.
-pub fn all_differ<T: Ord>(items: impl IntoIterator<Item = T>) -> bool {
+pub(crate) fn all_differ<T: Ord>(items: impl IntoIterator<Item = T>) -> bool {
     let mut seen = BTreeSet::new();
     items.into_iter().all(|item| seen.insert(item))
 }
 
 /// Checks that plans and parameters survive serialisation, and that the parameters of another workload are rejected.
-pub fn round_trips_through_json<W: Workload>(workload: &W) {
+pub(crate) fn round_trips_through_json<W: Workload>(workload: &W) {
     for planned in planned(workload) {
         let text = serde_json::to_string(&planned).unwrap();
         let back: W::Planned = serde_json::from_str(&text).unwrap();
@@ -39,14 +39,14 @@ pub fn round_trips_through_json<W: Workload>(workload: &W) {
 }
 
 /// Returns the number of distinct final reads that some clients perform at five nodes.
-pub fn distinct_final_reads<W: Workload>(workload: &W, clients: u32) -> usize {
+pub(crate) fn distinct_final_reads<W: Workload>(workload: &W, clients: u32) -> usize {
     let nodes: Vec<String> = (1..=5).map(|n| format!("n{n}")).collect();
     let looks = (0..clients).flat_map(|client| workload.last_look(client, clients, &nodes));
     looks.map(|look| (look.at, serde_json::to_string(&look.operation).unwrap())).collect::<BTreeSet<_>>().len()
 }
 
 /// An operation with its process and its outcome.
-pub type Ran<W> = (u32, <W as Workload>::Operation, Outcome<<W as Workload>::Value>);
+pub(crate) type Ran<W> = (u32, <W as Workload>::Operation, Outcome<<W as Workload>::Value>);
 
 /// Builds the history of operations that ran one after the other. The reads at its end are the reads of the final
 /// state.
@@ -94,14 +94,14 @@ fn history<W: Workload>(ran: &[Ran<W>]) -> History {
 
 /// The result of a workload's checks.
 #[derive(Debug, Default)]
-pub struct Judged {
+pub(crate) struct Judged {
     pub levels: Fingerprint,
     /// Each rule with the names of its anomalies; empty if it holds.
     pub rules: Vec<(&'static str, Vec<&'static str>)>,
 }
 
 impl Judged {
-    pub fn of<W: Workload>(workload: &W, ran: &[Ran<W>]) -> Judged {
+    pub(crate) fn of<W: Workload>(workload: &W, ran: &[Ran<W>]) -> Judged {
         let (history, budget) = (history::<W>(ran), Budget::default());
         let mut judged = Judged::default();
         for one in workload.checks() {
@@ -127,12 +127,12 @@ impl Judged {
     }
 
     /// Returns true if a level holds.
-    pub fn holds(&self, level: Level) -> bool {
+    pub(crate) fn holds(&self, level: Level) -> bool {
         self.levels.holds(level)
     }
 
     /// Returns the names of all anomalies.
-    pub fn broken(&self) -> Vec<&'static str> {
+    pub(crate) fn broken(&self) -> Vec<&'static str> {
         self.rules.iter().flat_map(|(_, names)| names).copied().collect()
     }
 }

@@ -41,7 +41,6 @@ pub struct FinalRead<P> {
 }
 
 /// The least number of times that a client tries a final read. A failed read observes nothing.
-#[doc(hidden)]
 pub const FINAL_READ_ATTEMPTS: usize = 3;
 
 /// An open load: operations arrive at planned times, like the requests of many users, and do not wait for the answers
@@ -265,13 +264,11 @@ pub trait Workload: Clone + Send + Sync + 'static {
 }
 
 /// Returns a number that no other client uses: the `nth` one of this client, starting from 1.
-#[doc(hidden)]
 pub fn unique(client: u32, clients: u32, nth: usize) -> i64 {
     nth as i64 * i64::from(clients) + i64::from(client) + 1
 }
 
 /// Returns a number for a probe that no other client, attempt or plan uses.
-#[doc(hidden)]
 pub fn unique_for_probe(client: u32, attempt: u32) -> i64 {
     (i64::from(attempt) + 1) * 1_000_000_000 + i64::from(client)
 }
@@ -283,7 +280,6 @@ pub(crate) fn probed_key(client: u32, keys: u32) -> u32 {
 }
 
 /// Returns the nodes at which one client performs the final reads. The clients together cover all nodes.
-#[doc(hidden)]
 pub fn nodes_read_last(client: u32, clients: u32, nodes: &[String]) -> impl Iterator<Item = &String> {
     let readers = (clients as usize).min(nodes.len()).max(1);
     nodes.iter().skip(client as usize % readers).step_by(readers)
@@ -291,8 +287,7 @@ pub fn nodes_read_last(client: u32, clients: u32, nodes: &[String]) -> impl Iter
 
 /// Returns the final reads of one client: pairs of a node and an object. The clients together read each object once at
 /// every node.
-#[doc(hidden)]
-pub fn final_reads_at_each(
+pub(crate) fn final_reads_at_each(
     client: u32,
     clients: u32,
     nodes: &[String],
@@ -315,18 +310,18 @@ pub(crate) struct Rounds {
 impl Rounds {
     /// Creates the assignment for `all` objects and `clients` clients with `operations` operations each. A round has at
     /// least two operations, because clients would otherwise only create objects and never read them.
-    pub fn new(all: u32, clients: u32, operations: usize) -> Rounds {
+    pub(crate) fn new(all: u32, clients: u32, operations: usize) -> Rounds {
         Rounds { all, clients, length: (operations * clients as usize / all as usize).max(2) }
     }
 
     /// Returns the object that this client creates in the round of its `nth` operation, if any are left.
-    pub fn own(self, client: u32, nth: usize) -> Option<u32> {
+    pub(crate) fn own(self, client: u32, nth: usize) -> Option<u32> {
         let object = (nth / self.length) as u32 * self.clients + client;
         (object < self.all).then_some(object)
     }
 
     /// Returns the object that another client creates in the current round, or the last object.
-    pub fn current(self, other: u32, nth: usize) -> u32 {
+    pub(crate) fn current(self, other: u32, nth: usize) -> u32 {
         self.own(other, nth).unwrap_or(self.all - 1)
     }
 }

@@ -20,7 +20,6 @@ pub struct HistoryBuilder {
 
 /// A client event with interned function, key and value.
 #[derive(Clone, Debug)]
-#[allow(missing_docs, reason = "the fields are those of `Event`")]
 pub struct ClientEvent {
     pub index: Option<u64>,
     pub time: Option<u64>,
@@ -84,202 +83,9 @@ impl HistoryBuilder {
         self.history
     }
 
-    /// Interns the name of a function.
-    #[doc(hidden)]
-    pub fn function(&mut self, name: &str) -> ValueId {
-        if let Some(&id) = self.functions.get(name) {
-            return id;
-        }
-        let id = self.history.values.intern(Value::text(name));
-        self.functions.insert(name.into(), id);
-        id
-    }
-
-    /// The number of a node's name. `None` for a new name after the first 65,535.
-    #[doc(hidden)]
-    pub fn node(&mut self, name: &str) -> Option<NodeNumber> {
-        self.history.nodes.number(name)
-    }
-
-    /// The interner of the history under construction.
-    #[inline]
-    #[doc(hidden)]
-    pub fn values(&mut self) -> &mut Interner {
-        &mut self.history.values
-    }
-
-    /// The open operation of a process.
-    #[doc(hidden)]
-    #[inline]
-    pub fn open_operation(&self, process: u32) -> Option<Operation<'_>> {
-        self.open.of(process).map(|id| self.history.operation(id))
-    }
-
-    /// The incomplete history. Its errors are not sorted yet.
-    #[doc(hidden)]
-    #[inline]
-    pub fn so_far(&self) -> &History {
-        &self.history
-    }
-
-    /// The history so far, in a state that checkers can judge.
-    #[doc(hidden)]
-    pub fn for_checking(&mut self) -> &History {
-        self.history.sort_errors();
-        &self.history
-    }
-
-    /// Changes the function of all nemesis events that have the old one.
-    #[doc(hidden)]
-    pub fn rename_notes(&mut self, old: &str, new: &str) {
-        for note in self.history.nemesis.iter_mut().filter(|note| note.function == old) {
-            note.function = new.to_owned();
-        }
-    }
-
-    /// Discards all events, but keeps interned values and functions.
-    #[doc(hidden)]
-    pub fn without_events(self) -> HistoryBuilder {
-        let nodes = self.history.nodes.with_rows(&[]);
-        let history = History { values: self.history.values, nodes, ..History::default() };
-        HistoryBuilder { history, functions: self.functions, ..HistoryBuilder::default() }
-    }
-
-    /// The number of events so far, including removed ones.
-    #[doc(hidden)]
-    pub fn events(&self) -> u64 {
-        self.history.number_of(self.history.events)
-    }
-
-    /// Removes the operations whose rows are `settled`, all nemesis events, and unused values. The remaining operations
-    /// keep their order and index, and open ones are always kept.
-    #[doc(hidden)]
-    pub fn forget(&mut self, settled: &[bool]) {
-        let old = std::mem::take(&mut self.history);
-        let stays = |row: &usize| !settled[*row] || old.completed[*row] == NEVER;
-        let rows: Vec<usize> = (0..old.len()).filter(stays).collect();
-        // Renumber the remaining events without gaps.
-        let positions = rows.iter().flat_map(|&row| [old.invoked[row], old.completed[row]]);
-        let mut stay: Vec<EventPosition> = positions.filter(|position| *position != NEVER).collect();
-        stay.sort_unstable();
-        stay.dedup();
-        let place = |position: EventPosition| stay.binary_search(&position).map_or(NEVER, |place| place as u32);
-        let mut values = Interner::default();
-        let mut value = |id: ValueId| if id == NO_KEY { id } else { values.intern_item(old.values.item(id)) };
-        let mut new = History {
-            events: stay.len() as u32,
-            forgotten: old.forgotten + u64::from(old.events) - stay.len() as u64,
-            numbers: stay.iter().map(|position| old.number_of(*position)).collect(),
-            completions_alone: old.completions_alone,
-            ..History::default()
-        };
-        self.open = OpenOperations::default();
-        self.functions.clear();
-        for (id, &row) in (0..).map(OperationId).zip(&rows) {
-            new.process.push(old.process[row]);
-            new.function.push(value(old.function[row]));
-            new.key.push(value(old.key[row]));
-            new.argument.push(value(old.argument[row]));
-            new.result.push(value(old.result[row]));
-            new.outcome.push(old.outcome[row]);
-            new.invoked.push(place(old.invoked[row]));
-            new.completed.push(place(old.completed[row]));
-            new.invoked_at.push(old.invoked_at[row]);
-            new.completed_at.push(old.completed_at[row]);
-            new.index.push(old.index[row]);
-            if old.completed[row] == NEVER {
-                self.open.begin(old.process[row], id);
-            }
-        }
-        let kept = |(id, error): &(OperationId, ValueId)| Some((rows.binary_search(&id.row()).ok()?, *error));
-        new.errors =
-            old.errors.iter().filter_map(kept).map(|(at, error)| (OperationId(at as u32), value(error))).collect();
-        new.finals = old.finals_among(&rows);
-        new.nodes = old.nodes.with_rows(&rows);
-        new.values = values;
-        self.history = new;
-    }
-
-    /// The memory used so far, in bytes.
-    #[doc(hidden)]
-    pub fn bytes(&self) -> usize {
-        self.history.bytes()
-    }
-
-    /// Replaces the timestamps of all events so far.
-    #[doc(hidden)]
-    pub fn change_times(&mut self, change: impl Fn(u64) -> u64) {
-        let History { invoked_at, completed_at, nemesis, .. } = &mut self.history;
-        let times = invoked_at.iter_mut().chain(completed_at).filter(|time| **time != NO_TIME);
-        times.for_each(|time| *time = change(*time));
-        nemesis.iter_mut().for_each(|event| event.time = event.time.map(&change));
-    }
-
-    /// Adds a nemesis event. Its position must be the next one.
-    #[doc(hidden)]
-    pub fn push_nemesis(&mut self, event: NemesisEvent) -> Result<EventPosition, BrokenRule> {
-        let position = self.claim_position()?;
-        assert_eq!(event.position, position, "the nemesis acts at the next position");
-        self.history.nemesis.push(event);
-        self.history.events += 1;
-        Ok(position)
-    }
-
-    /// Adds a client event.
-    #[inline(always)]
-    #[doc(hidden)]
-    pub fn push_client(&mut self, event: ClientEvent) -> Result<EventPosition, BrokenRule> {
-        let position = self.claim_position()?;
-        match event.event_type {
-            EventType::Invoke => self.invoke(event)?,
-            EventType::Ok | EventType::Fail | EventType::Info => self.complete(event)?,
-        }
-        self.history.events += 1;
-        Ok(position)
-    }
-
-    /// Adds an operation without an invocation, which has no order relative to other processes.
-    #[doc(hidden)]
-    pub fn push_alone(&mut self, event: ClientEvent) -> Result<EventPosition, BrokenRule> {
-        let position = self.claim_position()?;
-        let history = &mut self.history;
-        history.completions_alone = true;
-        let id = OperationId(history.process.len() as u32);
-        history.process.push(event.process);
-        history.function.push(event.function);
-        history.key.push(event.key.unwrap_or(NO_KEY));
-        history.argument.push(event.value);
-        history.result.push(event.value);
-        history.outcome.push(outcome_of(event.event_type));
-        history.invoked.push(position);
-        history.completed.push(position);
-        history.invoked_at.push(NO_TIME);
-        history.completed_at.push(stored_time(event.time));
-        history.index.push(event.index.unwrap_or(history.number_of(position)));
-        if let Some(error) = event.error {
-            history.errors.push((id, history.values.intern(*error)));
-        }
-        history.nodes.set(id.row(), event.node);
-        if event.is_final {
-            history.finals.insert(id);
-        }
-        history.events += 1;
-        Ok(position)
-    }
-
     #[inline]
     fn claim_position(&self) -> Result<EventPosition, BrokenRule> {
         if self.history.events == NEVER - 1 { Err(BrokenRule::TooLong) } else { Ok(self.history.events) }
-    }
-
-    /// The name of a function.
-    #[doc(hidden)]
-    #[inline]
-    pub fn name_of(&self, function: ValueId) -> &str {
-        match self.history.value(function) {
-            Value::Text(name) => name,
-            _ => "",
-        }
     }
 
     #[inline(always)]
@@ -368,6 +174,186 @@ impl HistoryBuilder {
             history.errors.push((id, history.values.intern(*error)));
         }
         Ok(())
+    }
+}
+
+#[doc(hidden)]
+impl HistoryBuilder {
+    /// Interns the name of a function.
+    pub fn function(&mut self, name: &str) -> ValueId {
+        if let Some(&id) = self.functions.get(name) {
+            return id;
+        }
+        let id = self.history.values.intern(Value::text(name));
+        self.functions.insert(name.into(), id);
+        id
+    }
+
+    /// The number of a node's name. `None` for a new name after the first 65,535.
+    pub fn node(&mut self, name: &str) -> Option<NodeNumber> {
+        self.history.nodes.number(name)
+    }
+
+    /// The interner of the history under construction.
+    #[inline]
+    pub fn values(&mut self) -> &mut Interner {
+        &mut self.history.values
+    }
+
+    /// The open operation of a process.
+    #[inline]
+    pub fn open_operation(&self, process: u32) -> Option<Operation<'_>> {
+        self.open.of(process).map(|id| self.history.operation(id))
+    }
+
+    /// The incomplete history. Its errors are not sorted yet.
+    #[inline]
+    pub fn so_far(&self) -> &History {
+        &self.history
+    }
+
+    /// The history so far, in a state that checkers can judge.
+    pub fn for_checking(&mut self) -> &History {
+        self.history.sort_errors();
+        &self.history
+    }
+
+    /// Changes the function of all nemesis events that have the old one.
+    pub fn rename_notes(&mut self, old: &str, new: &str) {
+        for note in self.history.nemesis.iter_mut().filter(|note| note.function == old) {
+            note.function = new.to_owned();
+        }
+    }
+
+    /// Discards all events, but keeps interned values and functions.
+    pub fn without_events(self) -> HistoryBuilder {
+        let nodes = self.history.nodes.with_rows(&[]);
+        let history = History { values: self.history.values, nodes, ..History::default() };
+        HistoryBuilder { history, functions: self.functions, ..HistoryBuilder::default() }
+    }
+
+    /// The number of events so far, including removed ones.
+    pub fn events(&self) -> u64 {
+        self.history.number_of(self.history.events)
+    }
+
+    /// Removes the operations whose rows are `settled`, all nemesis events, and unused values. The remaining operations
+    /// keep their order and index, and open ones are always kept.
+    pub fn forget(&mut self, settled: &[bool]) {
+        let old = std::mem::take(&mut self.history);
+        let stays = |row: &usize| !settled[*row] || old.completed[*row] == NEVER;
+        let rows: Vec<usize> = (0..old.len()).filter(stays).collect();
+        // Renumber the remaining events without gaps.
+        let positions = rows.iter().flat_map(|&row| [old.invoked[row], old.completed[row]]);
+        let mut stay: Vec<EventPosition> = positions.filter(|position| *position != NEVER).collect();
+        stay.sort_unstable();
+        stay.dedup();
+        let place = |position: EventPosition| stay.binary_search(&position).map_or(NEVER, |place| place as u32);
+        let mut values = Interner::default();
+        let mut value = |id: ValueId| if id == NO_KEY { id } else { values.intern_item(old.values.item(id)) };
+        let mut new = History {
+            events: stay.len() as u32,
+            forgotten: old.forgotten + u64::from(old.events) - stay.len() as u64,
+            numbers: stay.iter().map(|position| old.number_of(*position)).collect(),
+            completions_alone: old.completions_alone,
+            ..History::default()
+        };
+        self.open = OpenOperations::default();
+        self.functions.clear();
+        for (id, &row) in (0..).map(OperationId).zip(&rows) {
+            new.process.push(old.process[row]);
+            new.function.push(value(old.function[row]));
+            new.key.push(value(old.key[row]));
+            new.argument.push(value(old.argument[row]));
+            new.result.push(value(old.result[row]));
+            new.outcome.push(old.outcome[row]);
+            new.invoked.push(place(old.invoked[row]));
+            new.completed.push(place(old.completed[row]));
+            new.invoked_at.push(old.invoked_at[row]);
+            new.completed_at.push(old.completed_at[row]);
+            new.index.push(old.index[row]);
+            if old.completed[row] == NEVER {
+                self.open.begin(old.process[row], id);
+            }
+        }
+        let kept = |(id, error): &(OperationId, ValueId)| Some((rows.binary_search(&id.row()).ok()?, *error));
+        new.errors =
+            old.errors.iter().filter_map(kept).map(|(at, error)| (OperationId(at as u32), value(error))).collect();
+        new.finals = old.finals_among(&rows);
+        new.nodes = old.nodes.with_rows(&rows);
+        new.values = values;
+        self.history = new;
+    }
+
+    /// The memory used so far, in bytes.
+    pub fn bytes(&self) -> usize {
+        self.history.bytes()
+    }
+
+    /// Replaces the timestamps of all events so far.
+    pub fn change_times(&mut self, change: impl Fn(u64) -> u64) {
+        let History { invoked_at, completed_at, nemesis, .. } = &mut self.history;
+        let times = invoked_at.iter_mut().chain(completed_at).filter(|time| **time != NO_TIME);
+        times.for_each(|time| *time = change(*time));
+        nemesis.iter_mut().for_each(|event| event.time = event.time.map(&change));
+    }
+
+    /// Adds a nemesis event. Its position must be the next one.
+    pub fn push_nemesis(&mut self, event: NemesisEvent) -> Result<EventPosition, BrokenRule> {
+        let position = self.claim_position()?;
+        assert_eq!(event.position, position, "the nemesis acts at the next position");
+        self.history.nemesis.push(event);
+        self.history.events += 1;
+        Ok(position)
+    }
+
+    /// Adds a client event.
+    #[inline(always)]
+    pub fn push_client(&mut self, event: ClientEvent) -> Result<EventPosition, BrokenRule> {
+        let position = self.claim_position()?;
+        match event.event_type {
+            EventType::Invoke => self.invoke(event)?,
+            EventType::Ok | EventType::Fail | EventType::Info => self.complete(event)?,
+        }
+        self.history.events += 1;
+        Ok(position)
+    }
+
+    /// Adds an operation without an invocation, which has no order relative to other processes.
+    pub fn push_alone(&mut self, event: ClientEvent) -> Result<EventPosition, BrokenRule> {
+        let position = self.claim_position()?;
+        let history = &mut self.history;
+        history.completions_alone = true;
+        let id = OperationId(history.process.len() as u32);
+        history.process.push(event.process);
+        history.function.push(event.function);
+        history.key.push(event.key.unwrap_or(NO_KEY));
+        history.argument.push(event.value);
+        history.result.push(event.value);
+        history.outcome.push(outcome_of(event.event_type));
+        history.invoked.push(position);
+        history.completed.push(position);
+        history.invoked_at.push(NO_TIME);
+        history.completed_at.push(stored_time(event.time));
+        history.index.push(event.index.unwrap_or(history.number_of(position)));
+        if let Some(error) = event.error {
+            history.errors.push((id, history.values.intern(*error)));
+        }
+        history.nodes.set(id.row(), event.node);
+        if event.is_final {
+            history.finals.insert(id);
+        }
+        history.events += 1;
+        Ok(position)
+    }
+
+    /// The name of a function.
+    #[inline]
+    pub fn name_of(&self, function: ValueId) -> &str {
+        match self.history.value(function) {
+            Value::Text(name) => name,
+            _ => "",
+        }
     }
 }
 

@@ -40,8 +40,8 @@ pub struct Unjudged {
     pub is_dropped: bool,
 }
 
+#[doc(hidden)]
 impl History {
-    #[doc(hidden)]
     #[inline]
     pub fn columns_mut(&mut self) -> ColumnsMut<'_> {
         let History {
@@ -51,52 +51,43 @@ impl History {
     }
 
     /// The part of the source that rules out a pass.
-    #[doc(hidden)]
     pub fn unjudged(&self) -> Option<&Unjudged> {
         self.unjudged.as_ref()
     }
 
-    #[doc(hidden)]
     pub fn set_unjudged(&mut self, unjudged: Option<Unjudged>) {
         self.unjudged = unjudged;
     }
 
     /// Names two calls of one client that have no order. The processes are then only parts of its session.
-    #[doc(hidden)]
     pub fn overlap(&self) -> Option<&str> {
         self.overlap.as_deref()
     }
 
-    #[doc(hidden)]
     pub fn set_overlap(&mut self, overlap: Option<String>) {
         self.overlap = overlap;
     }
 
     /// The value that a missing key reads as, if the user has declared it.
-    #[doc(hidden)]
     pub fn missing(&self) -> Option<&crate::Value> {
         self.missing.as_ref()
     }
 
-    #[doc(hidden)]
     pub fn set_missing(&mut self, missing: Option<crate::Value>) {
         self.missing = missing;
     }
 
     /// The errors of operations. They are sorted by operation only after [`History::sort_errors`].
-    #[doc(hidden)]
     pub fn errors(&self) -> &[(OperationId, ValueId)] {
         &self.errors
     }
 
     /// Sorts the errors, so that [`Operation::error`](super::Operation::error) finds them.
-    #[doc(hidden)]
     pub fn sort_errors(&mut self) {
         self.errors.sort_unstable_by_key(|(id, _)| *id);
     }
 
     /// If two operations have the same index, numbers all by the position of their invocation and returns true.
-    #[doc(hidden)]
     pub fn renumber_duplicates(&mut self) -> bool {
         let has_duplicates = super::write::has_duplicates(&self.index);
         if has_duplicates {

@@ -157,7 +157,6 @@ impl Interner {
     }
 
     /// The memory used, in bytes.
-    #[doc(hidden)]
     pub fn bytes(&self) -> usize {
         self.heap
             + self.packed.len()
@@ -168,7 +167,6 @@ impl Interner {
     }
 
     /// The memory that all lists and maps take once [`Interner::get`] has built them. *Cost:* linear in their items.
-    #[doc(hidden)]
     pub fn unpacked_bytes(&self) -> usize {
         fn of(item: Item<'_>) -> usize {
             size_of::<Value>()
@@ -183,13 +181,11 @@ impl Interner {
     }
 
     /// An upper bound of [`Interner::unpacked_bytes`] that costs nothing: each item takes at least one packed byte.
-    #[doc(hidden)]
     pub fn most_unpacked_bytes(&self) -> usize {
         self.packed.len() * (size_of::<Value>() + 8)
     }
 
     /// True if some value is a list or a map.
-    #[doc(hidden)]
     pub fn has_nested(&self) -> bool {
         !self.packed.is_empty()
     }
@@ -231,7 +227,6 @@ impl Interner {
     }
 
     /// Returns the id of a packed list or map with this [`hash_of_packed`], adding it if necessary.
-    #[doc(hidden)]
     pub fn intern_packed(&mut self, bytes: &[u8], hash: u32) -> ValueId {
         let Interner { values, packed, others, .. } = self;
         let is_it = |other: &Other| other.hash == hash && values[other.id as usize].has_bytes(bytes, packed);

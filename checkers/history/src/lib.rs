@@ -9,6 +9,8 @@
 //!
 //! [`requests`] and [`locks`] have the records of the two kinds of logs that are not histories.
 
+#![warn(unreachable_pub)]
+
 mod build;
 mod columns;
 mod error;
@@ -48,7 +50,6 @@ pub use write::write_json_lines;
 pub use write_edn::write_edn;
 
 /// Items that only Shakedown's readers and checkers use. Like the hidden methods, they may change in any release.
-#[doc(hidden)]
 pub mod internal {
     pub use crate::build::{ClientEvent, number_in};
     pub use crate::columns::{ColumnsMut, NO_KEY, Unjudged};
@@ -361,16 +362,6 @@ impl History {
         last.filter(|&time| time != NO_TIME).max().is_some_and(|latest| latest < 1_000_000)
     }
 
-    /// The time of an event for display: `1.204 s`, or `event 17` if it has none.
-    #[doc(hidden)]
-    pub fn moment(&self, time: Option<u64>, position: EventPosition) -> String {
-        match time {
-            Some(ticks) if self.has_ticks() => format!("tick {ticks}"),
-            Some(time) => self.written_time(time).unwrap_or_else(|| format!("{:.3} s", time as f64 / 1e9)),
-            None => format!("event {}", self.number_of(position)),
-        }
-    }
-
     /// The original position of an event, before [`HistoryBuilder::forget`] removed others.
     #[inline]
     fn number_of(&self, position: EventPosition) -> u64 {
@@ -395,12 +386,6 @@ impl History {
         self
     }
 
-    /// Moves an operation to another process, which must have no other operation at that time.
-    #[doc(hidden)]
-    pub fn set_process(&mut self, id: OperationId, process: u32) {
-        self.process[id.row()] = process;
-    }
-
     /// Replaces the timestamps of all events, in nanoseconds.
     #[must_use]
     pub fn with_times(mut self, time: impl Fn(EventPosition) -> u64) -> History {
@@ -409,5 +394,22 @@ impl History {
         self.invoked_at = self.invoked.iter().map(time).collect();
         self.completed_at = self.completed.iter().map(time).collect();
         self
+    }
+}
+
+#[doc(hidden)]
+impl History {
+    /// The time of an event for display: `1.204 s`, or `event 17` if it has none.
+    pub fn moment(&self, time: Option<u64>, position: EventPosition) -> String {
+        match time {
+            Some(ticks) if self.has_ticks() => format!("tick {ticks}"),
+            Some(time) => self.written_time(time).unwrap_or_else(|| format!("{:.3} s", time as f64 / 1e9)),
+            None => format!("event {}", self.number_of(position)),
+        }
+    }
+
+    /// Moves an operation to another process, which must have no other operation at that time.
+    pub fn set_process(&mut self, id: OperationId, process: u32) {
+        self.process[id.row()] = process;
     }
 }

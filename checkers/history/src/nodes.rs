@@ -18,7 +18,7 @@ pub(crate) struct Nodes {
 
 impl Nodes {
     /// Returns `None` for a new name after the first 65,535.
-    pub fn number(&mut self, name: &str) -> Option<NodeNumber> {
+    pub(crate) fn number(&mut self, name: &str) -> Option<NodeNumber> {
         if let Some(&known) = self.numbers.get(name) {
             return Some(known);
         }
@@ -29,28 +29,28 @@ impl Nodes {
     }
 
     #[inline]
-    pub fn set(&mut self, row: usize, node: Option<NodeNumber>) {
+    pub(crate) fn set(&mut self, row: usize, node: Option<NodeNumber>) {
         if node.is_some() {
             self.of_row.resize(self.of_row.len().max(row + 1), None);
             self.of_row[row] = node;
         }
     }
 
-    pub fn of(&self, row: usize) -> Option<NodeNumber> {
+    pub(crate) fn of(&self, row: usize) -> Option<NodeNumber> {
         self.of_row.get(row).copied().flatten()
     }
 
-    pub fn name(&self, node: NodeNumber) -> &str {
+    pub(crate) fn name(&self, node: NodeNumber) -> &str {
         &self.names[usize::from(node.get()) - 1]
     }
 
     /// The nodes of these rows, with the same numbers.
-    pub fn with_rows(&self, rows: &[usize]) -> Nodes {
+    pub(crate) fn with_rows(&self, rows: &[usize]) -> Nodes {
         let of_row = if self.of_row.is_empty() { Vec::new() } else { rows.iter().map(|&row| self.of(row)).collect() };
         Nodes { names: self.names.clone(), numbers: self.numbers.clone(), of_row }
     }
 
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.of_row.len() * size_of::<Option<NodeNumber>>()
     }
 }

@@ -19,7 +19,7 @@ const NONE_OPEN: u32 = u32::MAX;
 
 impl OpenOperations {
     #[inline]
-    pub fn of(&self, process: u32) -> Option<OperationId> {
+    pub(crate) fn of(&self, process: u32) -> Option<OperationId> {
         if process < LOW {
             self.low.get(process as usize).filter(|&&id| id != NONE_OPEN).map(|&id| OperationId(id))
         } else {
@@ -28,7 +28,7 @@ impl OpenOperations {
     }
 
     #[inline]
-    pub fn begin(&mut self, process: u32, id: OperationId) {
+    pub(crate) fn begin(&mut self, process: u32, id: OperationId) {
         if process >= LOW {
             self.high.insert(process, id);
             return;
@@ -41,7 +41,7 @@ impl OpenOperations {
     }
 
     #[inline]
-    pub fn end(&mut self, process: u32) {
+    pub(crate) fn end(&mut self, process: u32) {
         if process < LOW {
             self.low[process as usize] = NONE_OPEN;
         } else {

@@ -60,7 +60,6 @@ impl<'a> Item<'a> {
     }
 
     /// Borrows a value other than a list or map; returns `None` for those two.
-    #[doc(hidden)]
     #[inline]
     pub fn of_plain(value: &'a Value) -> Option<Item<'a>> {
         Some(match value {
@@ -75,7 +74,6 @@ impl<'a> Item<'a> {
 
     /// Decodes a packed value.
     #[inline]
-    #[doc(hidden)]
     pub fn of_packed(mut bytes: &'a [u8]) -> Item<'a> {
         next_item(&mut bytes)
     }

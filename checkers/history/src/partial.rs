@@ -12,8 +12,21 @@ impl History {
         history.forgetting(|id| self.completed[id.row()] >= event)
     }
 
+    /// Treats the outcome of some operations as unknown.
+    #[must_use]
+    pub fn forgetting(mut self, is_forgotten: impl Fn(OperationId) -> bool) -> History {
+        for row in (0..self.len()).filter(|&row| is_forgotten(OperationId(row as u32))) {
+            self.outcome[row] = Outcome::Info;
+            self.result[row] = ValueId::NIL;
+            (self.completed[row], self.completed_at[row]) = (NEVER, NO_TIME);
+        }
+        self
+    }
+}
+
+#[doc(hidden)]
+impl History {
     /// The same operations, each with the key, argument and result that `change` returns for it.
-    #[doc(hidden)]
     #[must_use]
     pub fn rewritten(&self, mut change: impl FnMut(Operation<'_>) -> (Option<Value>, [Value; 2])) -> History {
         let mut history = self.clone();
@@ -27,22 +40,10 @@ impl History {
     }
 
     /// The same operations with other keys, one for each.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_keys(mut self, keys: Vec<Option<Value>>) -> History {
         assert_eq!(keys.len(), self.len());
         self.key = keys.into_iter().map(|key| key.map_or(NO_KEY, |key| self.values.intern(key))).collect();
-        self
-    }
-
-    /// Treats the outcome of some operations as unknown.
-    #[must_use]
-    pub fn forgetting(mut self, is_forgotten: impl Fn(OperationId) -> bool) -> History {
-        for row in (0..self.len()).filter(|&row| is_forgotten(OperationId(row as u32))) {
-            self.outcome[row] = Outcome::Info;
-            self.result[row] = ValueId::NIL;
-            (self.completed[row], self.completed_at[row]) = (NEVER, NO_TIME);
-        }
         self
     }
 }

@@ -49,27 +49,6 @@ enum Third {
 const WHOLE: u64 = 1 << 31;
 
 impl History {
-    /// True if some operations of a process overlap by position, although each `ok` one precedes the later rows.
-    #[doc(hidden)]
-    pub fn has_ties(&self) -> bool {
-        self.has_ties
-    }
-
-    /// Returns the history with its events in the order of their times. The operations of one process keep their order,
-    /// and an event without a time keeps its place behind the previous one.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn in_order_of_times(&self) -> History {
-        let (events, has_ties) = self.events_by_time(TieOrder::OfOne(&|_| None));
-        History { has_ties, ..self.with_events(&events).0 }
-    }
-
-    /// Returns a history whose positions are its whole order, and the present id of each of its operations.
-    #[doc(hidden)]
-    pub fn without_ties(&self, order: TieOrder<'_>) -> (History, Vec<OperationId>) {
-        self.with_events(&self.events_by_time(order).0)
-    }
-
     /// For files of events: a client continues as a new process at each tie that positions cannot express.
     pub(super) fn split_at_ties(&self) -> History {
         let (mut history, _) = self.without_ties(TieOrder::OfOne(&|processes| processes.first().copied()));
@@ -164,6 +143,27 @@ impl History {
         history.nemesis.iter_mut().for_each(|event| event.position = moved(event.position));
         history.nemesis.sort_by_key(|event| event.position);
         (history, rows.into_iter().map(|row| OperationId(row as u32)).collect())
+    }
+}
+
+#[doc(hidden)]
+impl History {
+    /// True if some operations of a process overlap by position, although each `ok` one precedes the later rows.
+    pub fn has_ties(&self) -> bool {
+        self.has_ties
+    }
+
+    /// Returns the history with its events in the order of their times. The operations of one process keep their order,
+    /// and an event without a time keeps its place behind the previous one.
+    #[must_use]
+    pub fn in_order_of_times(&self) -> History {
+        let (events, has_ties) = self.events_by_time(TieOrder::OfOne(&|_| None));
+        History { has_ties, ..self.with_events(&events).0 }
+    }
+
+    /// Returns a history whose positions are its whole order, and the present id of each of its operations.
+    pub fn without_ties(&self, order: TieOrder<'_>) -> (History, Vec<OperationId>) {
+        self.with_events(&self.events_by_time(order).0)
     }
 }
 

@@ -28,7 +28,6 @@ pub const STORE_ANSWERS: &[&str] =
     &["value", "previous", "existed", "applied", "etag", "version", "mod_revision", "revision"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the manual describes the model")]
 pub enum StoreFunction {
     Get,
     Exists,

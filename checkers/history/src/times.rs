@@ -16,15 +16,21 @@ pub trait TimeNotation: Debug + Send + Sync + RefUnwindSafe {
 }
 
 impl History {
+    /// A timestamp as the source writes it, if the notation is known.
+    pub(super) fn written_time(&self, time: u64) -> Option<String> {
+        Some(self.notation.as_ref()?.write(time.saturating_add(self.beginning)))
+    }
+}
+
+#[doc(hidden)]
+impl History {
     /// The first timestamp of a client event.
-    #[doc(hidden)]
     pub fn beginning(&self) -> Option<u64> {
         let times = self.invoked_at.iter().chain(&self.completed_at).copied();
         times.min().filter(|&first| first != NO_TIME)
     }
 
     /// Converts timestamps in units of this many nanoseconds.
-    #[doc(hidden)]
     pub fn in_units_of(mut self, unit: u64) -> History {
         if unit != 1 {
             let times = self.invoked_at.iter_mut().chain(&mut self.completed_at).filter(|time| **time != NO_TIME);
@@ -35,7 +41,6 @@ impl History {
     }
 
     /// Makes calendar timestamps relative to the first event, because seconds since 1970 are unreadable in reports.
-    #[doc(hidden)]
     pub fn since(mut self, beginning: Option<u64>) -> History {
         if let Some(first) = beginning.filter(|first| *first >= CALENDAR) {
             self.beginning = first;
@@ -47,7 +52,6 @@ impl History {
     }
 
     /// Keeps the first notation that `recognise` returns for one of the first times, given as in the source.
-    #[doc(hidden)]
     pub fn with_notation(mut self, recognise: &dyn Fn(u64) -> Option<Arc<dyn TimeNotation>>) -> History {
         /// The reader's sample is one of the first times, but the operations may be in another order.
         const SEARCHED: usize = 200;
@@ -58,13 +62,7 @@ impl History {
     }
 
     /// True if times are displayed as the source writes them.
-    #[doc(hidden)]
     pub fn has_own_times(&self) -> bool {
         self.notation.is_some() && !self.has_ticks()
-    }
-
-    /// A timestamp as the source writes it, if the notation is known.
-    pub(super) fn written_time(&self, time: u64) -> Option<String> {
-        Some(self.notation.as_ref()?.write(time.saturating_add(self.beginning)))
     }
 }

@@ -35,35 +35,6 @@ impl Value {
         Value::List(Box::new([first, second]))
     }
 
-    /// Creates a map with sorted entries, or returns a key that appears twice.
-    #[doc(hidden)]
-    pub fn map(mut entries: Vec<(Value, Value)>) -> Result<Value, Value> {
-        entries.sort_unstable();
-        match entries.windows(2).position(|pair| pair[0].0 == pair[1].0) {
-            Some(twice) => Err(entries.swap_remove(twice).0),
-            None => Ok(Value::Map(entries.into_boxed_slice())),
-        }
-    }
-
-    /// Creates an integer of more than 64 bits from its digits.
-    #[doc(hidden)]
-    pub fn large(digits: &str) -> Value {
-        let (sign, digits) = digits.strip_prefix('-').map_or(("", digits), |digits| ("-", digits));
-        let digits = digits.trim_start_matches(['+', '0']);
-        Value::Decimal(format!("{sign}{digits}").into())
-    }
-
-    /// Converts a float. Integral values become integers (`100.0` and `1e2` are 100), others get their shortest decimal
-    /// form. Returns `None` from 2^63 on, where floats cannot represent all integers.
-    #[doc(hidden)]
-    pub fn decimal(number: f64) -> Option<Value> {
-        let fits = number.abs() < 9_223_372_036_854_775_808.0;
-        fits.then(|| match number.fract() == 0.0 {
-            true => Value::Int(number as i64),
-            false => Value::Decimal(format!("{number:?}").into()),
-        })
-    }
-
     /// The two elements of a list of length two.
     #[inline]
     pub fn as_pair(&self) -> Option<(&Value, &Value)> {
@@ -76,8 +47,48 @@ impl Value {
         }
     }
 
+    /// A description of the type for messages: `a number`.
+    pub fn kind(&self) -> &'static str {
+        match self {
+            Value::Nil => "nil",
+            Value::Bool(_) => "a boolean",
+            Value::Int(_) | Value::Decimal(_) => "a number",
+            Value::Text(_) => "text",
+            Value::List(_) => "a list",
+            Value::Map(_) => "a map",
+        }
+    }
+}
+
+#[doc(hidden)]
+impl Value {
+    /// Creates a map with sorted entries, or returns a key that appears twice.
+    pub fn map(mut entries: Vec<(Value, Value)>) -> Result<Value, Value> {
+        entries.sort_unstable();
+        match entries.windows(2).position(|pair| pair[0].0 == pair[1].0) {
+            Some(twice) => Err(entries.swap_remove(twice).0),
+            None => Ok(Value::Map(entries.into_boxed_slice())),
+        }
+    }
+
+    /// Creates an integer of more than 64 bits from its digits.
+    pub fn large(digits: &str) -> Value {
+        let (sign, digits) = digits.strip_prefix('-').map_or(("", digits), |digits| ("-", digits));
+        let digits = digits.trim_start_matches(['+', '0']);
+        Value::Decimal(format!("{sign}{digits}").into())
+    }
+
+    /// Converts a float. Integral values become integers (`100.0` and `1e2` are 100), others get their shortest decimal
+    /// form. Returns `None` from 2^63 on, where floats cannot represent all integers.
+    pub fn decimal(number: f64) -> Option<Value> {
+        let fits = number.abs() < 9_223_372_036_854_775_808.0;
+        fits.then(|| match number.fract() == 0.0 {
+            true => Value::Int(number as i64),
+            false => Value::Decimal(format!("{number:?}").into()),
+        })
+    }
+
     /// The heap memory of the value, in bytes.
-    #[doc(hidden)]
     pub fn heap_bytes(&self) -> usize {
         match self {
             Value::Nil | Value::Bool(_) | Value::Int(_) => 0,
@@ -90,18 +101,6 @@ impl Value {
                     |(key, value): &(Value, Value)| size_of::<(Value, Value)>() + key.heap_bytes() + value.heap_bytes();
                 ALLOCATION + entries.iter().map(entry).sum::<usize>()
             }
-        }
-    }
-
-    /// A description of the type for messages: `a number`.
-    pub fn kind(&self) -> &'static str {
-        match self {
-            Value::Nil => "nil",
-            Value::Bool(_) => "a boolean",
-            Value::Int(_) | Value::Decimal(_) => "a number",
-            Value::Text(_) => "text",
-            Value::List(_) => "a list",
-            Value::Map(_) => "a map",
         }
     }
 }

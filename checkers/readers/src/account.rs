@@ -54,7 +54,6 @@ pub struct Account {
 }
 
 /// What a history has beyond one argument for each write and one result for each read.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct BeyondPlain {
@@ -104,41 +103,31 @@ impl Account {
         Some(ReadError::Malformed { file, place, problem })
     }
 
-    /// The first line that was not understood.
-    pub fn first_unreadable_line(&self) -> Option<usize> {
-        self.first_unreadable.as_ref().map(|(_, place, _)| place.line)
-    }
-
     /// The names of the fields that were not used.
     pub fn ignored(&self) -> impl Iterator<Item = &str> {
         self.ignored.iter().map(|field| &*field.name).chain(self.survey.names())
     }
 
     /// What had to be assumed about a history.
-    #[doc(hidden)]
     pub fn questions(&self) -> &[OpenQuestion] {
         &self.survey.questions
     }
 
     /// The meanings that the ignored fields of a history could have.
-    #[doc(hidden)]
     pub fn alternatives(&self) -> &[OpenQuestion] {
         &self.survey.alternatives
     }
 
-    #[doc(hidden)]
     pub fn beyond_plain(&self) -> &BeyondPlain {
         &self.beyond_plain
     }
 
     /// True if the source names its clients, and answered calls of one overlap.
-    #[doc(hidden)]
     pub fn has_overlapping_client(&self) -> bool {
         self.has_overlapping_client
     }
 
     /// True if the rules of a mapping have left no read.
-    #[doc(hidden)]
     pub fn has_skipped_all_reads(&self) -> bool {
         self.has_skipped_all_reads
     }
@@ -214,7 +203,6 @@ impl Account {
     }
 
     /// Names the model and its first values in the proposal.
-    #[doc(hidden)]
     pub fn propose_model(&mut self, name: Option<&str>, initial: Option<&Value>, missing: Option<Value>) {
         self.inferred.missing = missing;
         self.inferred.model = name.map(str::to_owned);

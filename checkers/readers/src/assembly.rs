@@ -130,7 +130,7 @@ type EventError = (Place, String);
 
 impl Assembly {
     /// Creates a history without events.
-    pub fn new(rules: FormatRules, renaming: &Renaming) -> Assembly {
+    pub(crate) fn new(rules: FormatRules, renaming: &Renaming) -> Assembly {
         let may_have_pairs = renaming
             .mapping()
             .map_or(renaming.target != Target::Raw, |mapping| mapping.keys_in_pairs && renaming.target != Target::Raw);
@@ -168,17 +168,22 @@ impl Assembly {
     }
 
     /// Keeps the order of the lines and ignores indices.
-    pub fn in_order_of_lines(self, is_so: bool) -> Assembly {
+    pub(crate) fn in_order_of_lines(self, is_so: bool) -> Assembly {
         if is_so { Assembly { order: Order::Lines, ..self } } else { self }
     }
 
     /// Collects the events of several files and orders them after all were read.
-    pub fn of_several_files(self) -> Assembly {
+    pub(crate) fn of_several_files(self) -> Assembly {
         Assembly { order: Order::Joined(Joined::default()), ..self }
     }
 
     /// Adds the whole operations of a text.
-    pub fn add_operations(&mut self, text: Text<'_>, decoder: Decoder, whole: &Whole<'_>) -> Result<(), ReadError> {
+    pub(crate) fn add_operations(
+        &mut self,
+        text: Text<'_>,
+        decoder: Decoder,
+        whole: &Whole<'_>,
+    ) -> Result<(), ReadError> {
         let converted = calls::events(text, decoder, whole, &mut self.account);
         let converted = converted.map_err(|error| self.account.first_error(error, whole.origin))?;
         self.written_time = self.written_time.take().or(converted.time);
@@ -202,14 +207,14 @@ impl Assembly {
     }
 
     /// Marks the start of the next file.
-    pub fn begin_next_file(&mut self) {
+    pub(crate) fn begin_next_file(&mut self) {
         if let Order::Joined(joined) = &mut self.order {
             joined.begin_next_file();
         }
     }
 
     /// Adds the events of several files in their common order.
-    pub fn join(&mut self) -> Result<(), WrongInFile> {
+    pub(crate) fn join(&mut self) -> Result<(), WrongInFile> {
         if let Order::Joined(joined) = std::mem::replace(&mut self.order, Order::Lines) {
             let is_by_client = joined.has_one_process_per_file();
             let (events, has_indices) = joined.into_order()?;
@@ -229,14 +234,14 @@ impl Assembly {
     }
 
     /// The history so far, as if no more events followed.
-    pub fn so_far(&self) -> (History, Account) {
+    pub(crate) fn so_far(&self) -> (History, Account) {
         let mut account = self.account.clone();
         let draft = self.completed(self.history.so_far().clone(), &mut account);
         (notation::conclude(draft, &mut account, &self.renaming), account)
     }
 
     /// Removes completed operations, given by row, and all nemesis events.
-    pub fn forget(&mut self, settled: &[bool]) {
+    pub(crate) fn forget(&mut self, settled: &[bool]) {
         self.beginning = self.beginning.or_else(|| self.history.so_far().beginning());
         let next_index = match &self.order {
             Order::Positions => Some(self.history.events()),
@@ -254,7 +259,7 @@ impl Assembly {
     }
 
     /// True if an index is missing or came late, so that the order is known only at the end.
-    pub fn awaits_events(&self) -> bool {
+    pub(crate) fn awaits_events(&self) -> bool {
         match &self.order {
             Order::Increasing(indices) => indices
                 .last()
@@ -265,7 +270,7 @@ impl Assembly {
     }
 
     /// The number of events so far.
-    pub fn events(&self) -> u64 {
+    pub(crate) fn events(&self) -> u64 {
         match &self.order {
             Order::Collected(collected) => collected.events.len() as u64,
             Order::Joined(joined) => joined.len() as u64,
@@ -274,21 +279,21 @@ impl Assembly {
     }
 
     /// The first event whose time contradicts the order of the lines, unless indices give the order.
-    pub fn late_event(&self) -> Option<Place> {
+    pub(crate) fn late_event(&self) -> Option<Place> {
         self.clock.late.filter(|_| self.has_indices != Some(true))
     }
 
-    pub fn calls_may_touch(&self) -> bool {
+    pub(crate) fn calls_may_touch(&self) -> bool {
         self.clock.calls_may_touch()
     }
 
     /// The memory used so far, in bytes.
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.history.bytes() + self.order.bytes()
     }
 
     /// Adds the events of a batch and clears it. `place` converts their offsets to places.
-    pub fn add(
+    pub(crate) fn add(
         &mut self,
         batch: &mut Batch,
         origin: Origin<'_>,

@@ -3,7 +3,7 @@
 /// Parses the decimal integer at the start of a text, and returns it with its length. Returns `None` without a digit, for
 /// a leading zero, and for more than 18 digits, which could overflow.
 #[inline(always)]
-pub fn integer(text: &[u8]) -> Option<(u64, usize)> {
+pub(crate) fn integer(text: &[u8]) -> Option<(u64, usize)> {
     const POWERS: [u64; 9] = [1, 10, 100, 1_000, 10_000, 100_000, 1_000_000, 10_000_000, 100_000_000];
     let (mut number, mut length) = eight_digits(text);
     if length < 8 {

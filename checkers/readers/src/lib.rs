@@ -11,6 +11,8 @@
 //! EDN, Jepsen's logs and the formats of other checkers have parsers of their own in `formats/`. A [`Reader`] returns an
 //! [`Account`] of each line with what it read.
 
+#![warn(unreachable_pub)]
+
 mod account;
 mod assembly;
 mod edn;
@@ -39,13 +41,9 @@ pub use account::{Account, Suspect};
 pub use formats::layout::Format;
 pub use mapping::{Mapping, MappingError};
 pub use origin::ReadOptions;
-pub use reader::{
-    Look, Next, SoFar, follow_file, read, read_file, read_file_with, read_growing, read_joined, read_with,
-};
+pub use reader::{Look, Next, SoFar, read, read_file, read_growing, read_with};
 pub use records::Pattern;
-pub use renaming::Renaming;
 pub use settings::{EventOrder, Reader};
-#[doc(hidden)]
 pub use {
     account::BeyondPlain,
     question::{OpenQuestion, Stake, Unjudged},

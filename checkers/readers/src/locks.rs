@@ -76,14 +76,6 @@ pub enum Mark {
     Revived,
 }
 
-/// Reads the log in a file; `-` is standard input. See [`read_lock_log`].
-///
-/// # Errors
-/// The same as [`read_lock_log`]; also if the file cannot be opened.
-pub fn read_lock_log_file(path: &Path, options: &LogOptions) -> Result<LockEvents, ReadError> {
-    Reader::new(&options.renamed).lock_events(path, &options.limits()).and_then(whole)
-}
-
 /// Reads a log of locks, uncompressed or compressed with gzip or zstd.
 ///
 /// # Errors
@@ -96,10 +88,10 @@ pub fn read_lock_log(name: &str, mut source: impl Read + Send, options: &LogOpti
 }
 
 impl Reader {
-    /// Like [`read_lock_log_file`], but accounts for lines that it does not understand. `LockLog::read` calls it.
+    /// Reads the log in a file; `-` is standard input. See [`read_lock_log`].
     ///
     /// # Errors
-    /// The same as [`read_lock_log_file`], except for those lines.
+    /// The same as [`read_lock_log`]; also if the file cannot be opened.
     #[doc(hidden)]
     pub fn lock_events(&self, path: &Path, options: &ReadOptions) -> Result<(LockEvents, Account), ReadError> {
         let name = path.display().to_string();

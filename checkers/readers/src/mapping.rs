@@ -141,15 +141,15 @@ pub(crate) enum Test {
 pub(crate) const WHOLE: &str = ".";
 
 impl Test {
-    pub fn is(word: &str) -> Test {
+    pub(crate) fn is(word: &str) -> Test {
         Test::OneOf(vec![word.to_owned()])
     }
 
-    pub fn compares_text(&self) -> bool {
+    pub(crate) fn compares_text(&self) -> bool {
         matches!(self, Test::OneOf(_) | Test::Prefix(_) | Test::Contains(_))
     }
 
-    pub fn holds(&self, cell: Option<&Cell<'_>>) -> bool {
+    pub(crate) fn holds(&self, cell: Option<&Cell<'_>>) -> bool {
         let text = || cell.map_or(Cow::Borrowed(""), Cell::text);
         match self {
             Test::OneOf(words) => cell.is_some() && words.iter().any(|word| *word == text()),
@@ -164,7 +164,7 @@ impl Test {
 }
 
 impl Take {
-    pub fn of(slot: Slot, path: &str) -> Take {
+    pub(crate) fn of(slot: Slot, path: &str) -> Take {
         Take { slot, part: None, paths: vec![path.to_owned()] }
     }
 }

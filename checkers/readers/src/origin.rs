@@ -42,7 +42,7 @@ pub(super) struct Whole<'a> {
 
 impl Whole<'_> {
     /// Reads a whole text, within the memory limit.
-    pub fn bytes_of(&self, Text { mut head, rest }: Text<'_>) -> Result<Vec<u8>, ReadError> {
+    pub(crate) fn bytes_of(&self, Text { mut head, rest }: Text<'_>) -> Result<Vec<u8>, ReadError> {
         // Reading one extra byte shows that the limit is exceeded.
         let allowed = self.options.max_bytes.map_or(u64::MAX, |allowed| allowed.saturating_sub(head.len() as u64));
         if let Err(error) = io::Read::read_to_end(&mut io::Read::take(rest, allowed.saturating_add(1)), &mut head) {
@@ -55,7 +55,7 @@ impl Whole<'_> {
     }
 
     /// An error at a byte offset of the text.
-    pub fn malformed(&self, text: &[u8], at: usize, problem: impl fmt::Display) -> ReadError {
+    pub(crate) fn malformed(&self, text: &[u8], at: usize, problem: impl fmt::Display) -> ReadError {
         let before = &text[..at.min(text.len())];
         let column = before.iter().rev().take_while(|byte| **byte != b'\n').count() + 1;
         let line = bytecount::count(before, b'\n') + 1;
@@ -63,7 +63,7 @@ impl Whole<'_> {
     }
 
     /// Checks that the memory limit allows this many bytes.
-    pub fn fits(&self, bytes: usize) -> Result<(), ReadError> {
+    pub(crate) fn fits(&self, bytes: usize) -> Result<(), ReadError> {
         let allowed = self.options.max_bytes.filter(|&allowed| bytes as u64 > allowed);
         let over = allowed.map(|allowed| Limit::Memory { allowed });
         match over {

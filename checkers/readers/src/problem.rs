@@ -12,17 +12,17 @@ pub(crate) struct Problem {
 }
 
 impl Problem {
-    pub fn new(at: usize, sentence: impl fmt::Display) -> Problem {
+    pub(crate) fn new(at: usize, sentence: impl fmt::Display) -> Problem {
         Problem { at, sentence: sentence.to_string(), advice: Vec::new() }
     }
 
     /// Shifts the problem by the offset of the text that contains it.
-    pub fn shifted(self, offset: usize) -> Problem {
+    pub(crate) fn shifted(self, offset: usize) -> Problem {
         Problem { at: self.at + offset, ..self }
     }
 
     /// Adds a renaming that may help.
-    pub fn or_rename(mut self, names: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> Problem {
+    pub(crate) fn or_rename(mut self, names: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> Problem {
         self.advice.push(names.into_iter().map(|(old, new)| (old.to_string(), new.to_string())).collect());
         self
     }

@@ -82,33 +82,33 @@ pub(crate) struct Proposer {
 }
 
 impl Proposer {
-    pub fn new(renaming: &Renaming, has_operations: bool) -> Proposer {
+    pub(crate) fn new(renaming: &Renaming, has_operations: bool) -> Proposer {
         Proposer { renaming: renaming.clone(), has_operations, ..Proposer::default() }
     }
 
-    pub fn recognise(&mut self, tool: Tool) {
+    pub(crate) fn recognise(&mut self, tool: Tool) {
         if self.tool.replace(tool) != Some(tool) {
             self.mapping = None;
         }
     }
 
     /// Takes the outermost `v` for the version of a logger's format.
-    pub fn dismiss_version(&mut self) {
+    pub(crate) fn dismiss_version(&mut self) {
         self.catalogue.has_logger_version = true;
     }
 
     /// True while a mapping is proposed to the user.
-    pub fn needs_all_records(&self) -> bool {
+    pub(crate) fn needs_all_records(&self) -> bool {
         self.renaming.is_proposing
     }
 
     /// The name of each outermost field that the last record left unused, and the place at which it is counted.
-    pub fn unused(&self) -> impl Iterator<Item = (&str, Counter)> {
+    pub(crate) fn unused(&self) -> impl Iterator<Item = (&str, Counter)> {
         self.unused.iter().map(|(field, counter)| (&*self.catalogue.fields[*field].path, *counter))
     }
 
     /// A mapping for the last record, which usually is that for all records so far.
-    pub fn mapping(&mut self) -> Arc<Mapping> {
+    pub(crate) fn mapping(&mut self) -> Arc<Mapping> {
         // Writing the rules of all functions again for each new one would take quadratic time.
         if self.mapping.is_none()
             && self.partial_mappings + FEW_FUNCTIONS < self.functions.len()
@@ -124,13 +124,13 @@ impl Proposer {
     }
 
     /// Begins a new survey, and returns the last.
-    pub fn take_survey(&mut self) -> Survey {
+    pub(crate) fn take_survey(&mut self) -> Survey {
         self.shapes.clear();
         std::mem::take(&mut self.survey)
     }
 
     /// Extends the mapping to a record. `at` is its place in questions.
-    pub fn observe(&mut self, tree: &mut Tree<'_>, at: usize) -> Result<(), Rejection> {
+    pub(crate) fn observe(&mut self, tree: &mut Tree<'_>, at: usize) -> Result<(), Rejection> {
         self.unused.clear();
         if self.recognise_shape(tree) {
             return Ok(());

@@ -20,8 +20,7 @@ mod pipe;
 mod read;
 mod turns;
 
-pub use growing::{follow_file, read_growing};
-pub use join::read_joined;
+pub use growing::read_growing;
 pub use look::{Look, Next, SoFar};
 pub use pipe::Pipe;
-pub use read::{read, read_file, read_file_with, read_with};
+pub use read::{read, read_file, read_with};

@@ -290,8 +290,9 @@ mod tests {
         });
         let names = renaming(&[("who", "process"), ("store", "write")]);
         let options = ReadOptions::default();
-        assert_eq!(told(&names.read_joined(&files, &options).unwrap()), ["0 write  0 0", "1 write  1 1"]);
+        let reader = crate::Reader::from(&names);
+        assert_eq!(told(&reader.joined(&files, &options).unwrap().0), ["0 write  0 0", "1 write  1 1"]);
         let look = &mut |_: &crate::SoFar<'_>| crate::Next::GoOn;
-        assert_eq!(told(&names.follow_file(&files[1], &options, &|_| true, look).unwrap()), ["1 write  1 1"]);
+        assert_eq!(told(&reader.follow(&files[1], &options, &|_| true, look).unwrap().0), ["1 write  1 1"]);
     }
 }

@@ -96,19 +96,11 @@ impl LogOptions {
     }
 }
 
-/// Reads the log in a file, or the history in the directory of a run; `-` is standard input. See [`read_log`].
-///
-/// # Errors
-/// The same as [`read_log`]; also if the file cannot be opened.
-pub fn read_log_file(path: &Path, options: &LogOptions) -> Result<RequestLog, ReadError> {
-    Reader::new(&options.renamed).requests(path, &options.limits()).and_then(whole)
-}
-
 impl Reader {
-    /// Like [`read_log_file`], but accounts for lines that it does not understand.
+    /// Reads the log in a file, or the history in the directory of a run; `-` is standard input. See [`read_log`].
     ///
     /// # Errors
-    /// The same as [`read_log_file`], except for those lines.
+    /// The same as [`read_log`]; also if the file cannot be opened.
     pub fn requests(&self, path: &Path, options: &ReadOptions) -> Result<(RequestLog, Account), ReadError> {
         let path = if path.is_dir() { &path.join("history.jsonl") } else { path };
         let name = path.display().to_string();

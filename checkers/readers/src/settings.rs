@@ -64,9 +64,11 @@ impl Reader {
         let names: Vec<(String, String)> = earlier.chain(names.iter().cloned()).collect();
         Reader { renaming: Renaming::new(&names), ..self.clone() }.with_target(self.renaming.target)
     }
+}
 
+#[doc(hidden)]
+impl Reader {
     /// Returns a reader that translates operations into this notation.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_target(mut self, target: Target) -> Reader {
         self.renaming.target = target;
@@ -74,7 +76,6 @@ impl Reader {
     }
 
     /// True if the user has said that a field means nothing.
-    #[doc(hidden)]
     pub fn dismisses(&self, field: &str) -> bool {
         let path = field.split_once(':').map_or(field, |(_, path)| path);
         let name = path.rsplit('.').next().unwrap_or(path);

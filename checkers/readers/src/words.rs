@@ -17,7 +17,7 @@ pub(crate) enum Answer {
 
 impl Answer {
     /// The outcome that a status names.
-    pub fn named(status: &str) -> Option<Answer> {
+    pub(crate) fn named(status: &str) -> Option<Answer> {
         if status == "ok" {
             return Some(Answer::Ok);
         }
@@ -58,7 +58,7 @@ impl Answer {
         })
     }
 
-    pub fn event_type(self) -> EventType {
+    pub(crate) fn event_type(self) -> EventType {
         match self {
             Answer::Ok | Answer::NotFound | Answer::NotApplied => EventType::Ok,
             Answer::Failed => EventType::Fail,

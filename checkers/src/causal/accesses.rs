@@ -82,7 +82,7 @@ impl KeyNumbers {
 }
 
 impl Accesses {
-    pub fn of(history: &History, limits: &Limits) -> Result<Result<Accesses, Exhausted>, ModelMismatch> {
+    pub(crate) fn of(history: &History, limits: &Limits) -> Result<Result<Accesses, Exhausted>, ModelMismatch> {
         if Workload::guess(history) == Some(Workload::ListAppend) {
             return Accesses::of_lists(history, limits);
         }
@@ -180,11 +180,11 @@ impl Accesses {
         }))
     }
 
-    pub fn row(&self, row: u32) -> &[Access] {
+    pub(crate) fn row(&self, row: u32) -> &[Access] {
         &self.all[self.starts[row as usize] as usize..self.starts[row as usize + 1] as usize]
     }
 
-    pub fn value<'a>(&'a self, history: &'a History, id: u32) -> &'a Value {
+    pub(crate) fn value<'a>(&'a self, history: &'a History, id: u32) -> &'a Value {
         match &self.interner {
             Some(interner) => interner.get(ValueId(id)),
             None => history.value(ValueId(id)),
@@ -192,7 +192,7 @@ impl Accesses {
     }
 
     /// Returns the id of a value, or [`NONE`] if no operation has it.
-    pub fn id_of(&self, history: &History, value: &Value) -> u32 {
+    pub(crate) fn id_of(&self, history: &History, value: &Value) -> u32 {
         let id = match &self.interner {
             Some(interner) => interner.find(value),
             None => history.id_of(value),

@@ -82,7 +82,7 @@ const MOST_NEAR: usize = 2_000;
 
 impl ChoiceSearch<'_> {
     /// Returns an anomaly if no choice satisfies the level.
-    pub fn refuted(&self) -> Result<Option<Anomaly>, Exhausted> {
+    pub(crate) fn refuted(&self) -> Result<Option<Anomaly>, Exhausted> {
         let mut refutations = Vec::new();
         let Some(mut rows) = self.solve(None, self.limits, &mut refutations)? else { return Ok(None) };
         let mut unreduced = rows.len() > MOST_REDUCED;

@@ -27,7 +27,7 @@ impl Clocks {
     }
 
     /// Returns the past of a node, including the node itself.
-    pub fn of(&self, node: Node) -> &[Node] {
+    pub(crate) fn of(&self, node: Node) -> &[Node] {
         let start = self.slot[node as usize] as usize * self.width;
         &self.rows[start..start + self.width]
     }

@@ -17,7 +17,7 @@ pub(super) struct Conflict {
 }
 
 impl Conflict {
-    pub fn inference(self) -> Inference {
+    pub(crate) fn inference(self) -> Inference {
         Inference { from: self.from, to: self.to, why: StepReason::Conflict { key: self.key, reader: self.reader } }
     }
 }

@@ -48,7 +48,7 @@ pub(super) struct Choice {
 impl Choice {
     /// Returns the possible sources, likeliest first: earlier writers from newest to oldest, the initial value, then
     /// later writers.
-    pub fn candidates<'a>(&self, lists: &'a [Vec<u32>]) -> impl Iterator<Item = u32> + use<'a> {
+    pub(crate) fn candidates<'a>(&self, lists: &'a [Vec<u32>]) -> impl Iterator<Item = u32> + use<'a> {
         let (before, after) = lists[self.list as usize].split_at(self.nearest as usize);
         let (row, initial) = (self.row, self.or_initial.then_some(NONE));
         let all = before.iter().rev().copied().chain(initial).chain(after.iter().copied());
@@ -103,7 +103,7 @@ pub(super) struct Execution {
 
 impl Execution {
     /// Adds the rows whose reads show that the given ones happened.
-    pub fn add_evidence(&self, rows: &mut Vec<u32>) {
+    pub(crate) fn add_evidence(&self, rows: &mut Vec<u32>) {
         let mut at = 0;
         while let Some(row) = rows.get(at) {
             if let Some(&(_, reader)) = self.evidence.get(row)
@@ -117,7 +117,7 @@ impl Execution {
 }
 
 impl ReadsFrom {
-    pub fn of(history: &History, accesses: Accesses, mut reads: Reads) -> ReadsFrom {
+    pub(crate) fn of(history: &History, accesses: Accesses, mut reads: Reads) -> ReadsFrom {
         if reads.choices.is_empty() {
             let execution = sessions(history, &accesses, &mut reads, None);
             return ReadsFrom { execution, reads: Reads::default(), accesses: None };
@@ -128,31 +128,31 @@ impl ReadsFrom {
     }
 
     /// The reads with several possible sources.
-    pub fn choices(&self) -> &[Choice] {
+    pub(crate) fn choices(&self) -> &[Choice] {
         &self.reads.choices
     }
 
     /// The accesses of all rows, if some read has several possible sources.
-    pub fn ambiguous_accesses(&self) -> Option<&Accesses> {
+    pub(crate) fn ambiguous_accesses(&self) -> Option<&Accesses> {
         self.accesses.as_ref()
     }
 
-    pub fn candidates(&self, choice: usize) -> impl Iterator<Item = u32> {
+    pub(crate) fn candidates(&self, choice: usize) -> impl Iterator<Item = u32> {
         self.reads.choices[choice].candidates(&self.reads.lists)
     }
 
     /// Returns the index of the choice that belongs to a read, if it has several possible sources.
-    pub fn choice_of(&self, read: u32) -> Option<usize> {
+    pub(crate) fn choice_of(&self, read: u32) -> Option<usize> {
         self.reads.choices.binary_search_by_key(&read, |choice| choice.read).ok()
     }
 
     /// Returns the indices of the reads of a row.
-    pub fn reads_of(&self, row: u32) -> Range<u32> {
+    pub(crate) fn reads_of(&self, row: u32) -> Range<u32> {
         self.reads.starts[row as usize]..self.reads.starts[row as usize + 1]
     }
 
     /// Rebuilds the sessions of a part of the history for the given choices.
-    pub fn with(&self, history: &History, chosen: &[u32], part: Part<'_>) -> Execution {
+    pub(crate) fn with(&self, history: &History, chosen: &[u32], part: Part<'_>) -> Execution {
         let accesses = self.accesses.as_ref().expect("there are choices");
         let mut reads = Reads::default();
         let members = part.members(history.len());

@@ -31,12 +31,12 @@ pub(super) struct Reduction {
 }
 
 impl Explainer<'_> {
-    pub fn explain(&self, found: Violation) -> Anomaly {
+    pub(crate) fn explain(&self, found: Violation) -> Anomaly {
         self.describe(self.reduced(found))
     }
 
     /// Removes operations from a violation as long as the rest still shows one.
-    pub fn reduced(&self, found: Violation) -> Reduction {
+    pub(crate) fn reduced(&self, found: Violation) -> Reduction {
         let mut kept = found.nodes();
         let (mut reduction, mut reduced) = (None, true);
         let mut tried = 0;
@@ -84,7 +84,7 @@ impl Explainer<'_> {
     }
 
     /// Describes a violation in words.
-    pub fn describe(&self, reduction: Reduction) -> Anomaly {
+    pub(crate) fn describe(&self, reduction: Reduction) -> Anomaly {
         let Reduction { kept, alone, found, reduced } = reduction;
         let sessions = alone.as_ref().unwrap_or(self.sessions);
         let description = Description { history: self.history, keys: self.keys, sessions, found: &found };

@@ -33,7 +33,7 @@ enum Resource {
 }
 
 impl Limits {
-    pub fn of(budget: &Budget) -> Limits {
+    pub(crate) fn of(budget: &Budget) -> Limits {
         Limits {
             configurations: budget.configurations,
             bytes: budget.bytes.unwrap_or(u64::MAX),
@@ -42,12 +42,12 @@ impl Limits {
         }
     }
 
-    pub fn is_late(&self) -> bool {
+    pub(crate) fn is_late(&self) -> bool {
         self.deadline.is_some_and(|deadline| Instant::now() > deadline)
     }
 
     /// Starts a phase of `of` steps. Messages use its name as "while {phase}".
-    pub fn start_phase(&self, phase: &'static str, of: usize) -> Progress<'_> {
+    pub(crate) fn start_phase(&self, phase: &'static str, of: usize) -> Progress<'_> {
         Progress { limits: self, phase, of: of as u64, done: 0, left: 1 }
     }
 }
@@ -64,13 +64,13 @@ pub(super) struct Progress<'a> {
 
 impl Progress<'_> {
     /// Counts one step.
-    pub fn step(&mut self) -> Result<(), Exhausted> {
+    pub(crate) fn step(&mut self) -> Result<(), Exhausted> {
         self.done += 1;
         self.pause()
     }
 
     /// Checks the time limit at every 256th call.
-    pub fn pause(&mut self) -> Result<(), Exhausted> {
+    pub(crate) fn pause(&mut self) -> Result<(), Exhausted> {
         self.left -= 1;
         if self.left > 0 { Ok(()) } else { self.look() }
     }
@@ -82,19 +82,19 @@ impl Progress<'_> {
     }
 
     /// Fails if `bytes` exceeds the memory budget.
-    pub fn check_bytes(&self, bytes: u64) -> Result<(), Exhausted> {
+    pub(crate) fn check_bytes(&self, bytes: u64) -> Result<(), Exhausted> {
         let most = self.limits.bytes;
         if bytes <= most { Ok(()) } else { Err(self.over(Resource::Bytes { needed: bytes, most })) }
     }
 
     /// Fails if `configurations` exceeds the budget.
-    pub fn check_configurations(&self, configurations: u64) -> Result<(), Exhausted> {
+    pub(crate) fn check_configurations(&self, configurations: u64) -> Result<(), Exhausted> {
         let most = self.limits.configurations;
         if configurations <= most { Ok(()) } else { Err(self.over(Resource::Configurations(most))) }
     }
 
     /// Sets the progress of the phase.
-    pub fn reach(&mut self, done: usize) {
+    pub(crate) fn reach(&mut self, done: usize) {
         self.done = done as u64;
     }
 
@@ -105,7 +105,7 @@ impl Progress<'_> {
 
 impl Exhausted {
     /// Describes the exhausted resource, the progress and what would help.
-    pub fn reason(&self) -> String {
+    pub(crate) fn reason(&self) -> String {
         let mebibytes = |bytes: u64| format!("{} MiB", bytes.div_ceil(1 << 20));
         let (what, helps) = match self.what {
             Resource::Time => ("the time limit was reached".to_owned(), "more time (--max-seconds)"),

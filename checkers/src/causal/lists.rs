@@ -33,7 +33,7 @@ type Micro<'a> = (bool, &'a Value, &'a Value);
 type ElementAccess<'a> = (bool, u32, &'a Value);
 
 impl<'a> Elements<'a> {
-    pub fn of(history: &'a History) -> Result<Elements<'a>, ModelMismatch> {
+    pub(crate) fn of(history: &'a History) -> Result<Elements<'a>, ModelMismatch> {
         let mut elements = Elements::default();
         for operation in history.operations() {
             for (appends, list, value) in micro_operations(operation)? {
@@ -57,7 +57,7 @@ impl<'a> Elements<'a> {
 
     /// Returns the accesses of an operation to elements, in program order. Reads count only if the operation ended
     /// `ok`.
-    pub fn accesses(&mut self, operation: Operation<'a>) -> Result<Vec<ElementAccess<'a>>, ModelMismatch> {
+    pub(crate) fn accesses(&mut self, operation: Operation<'a>) -> Result<Vec<ElementAccess<'a>>, ModelMismatch> {
         let mut accesses = Vec::new();
         for (appends, list, value) in micro_operations(operation)? {
             if appends {
@@ -83,7 +83,7 @@ impl<'a> Elements<'a> {
     }
 
     /// Returns the list and the element of each register, as a map of one entry. See [`element_of`].
-    pub fn names(&self) -> Vec<Option<Value>> {
+    pub(crate) fn names(&self) -> Vec<Option<Value>> {
         let name = |(list, element): &(&Value, &Value)| Value::Map([((*list).clone(), (*element).clone())].into());
         self.names.iter().map(|names| Some(name(names))).collect()
     }

@@ -24,7 +24,7 @@ pub(super) struct Edges {
 }
 
 impl Edges {
-    pub fn into_nodes(nodes: usize, pairs: &[(Node, Node)]) -> Edges {
+    pub(crate) fn into_nodes(nodes: usize, pairs: &[(Node, Node)]) -> Edges {
         let mut starts = vec![0_u32; nodes + 2];
         for &(_, to) in pairs {
             starts[to as usize + 2] += 1;
@@ -43,7 +43,7 @@ impl Edges {
     }
 
     /// Returns the sources of the edges into a node.
-    pub fn before(&self, node: Node) -> &[Node] {
+    pub(crate) fn before(&self, node: Node) -> &[Node] {
         &self.from[self.starts[node as usize] as usize..self.starts[node as usize + 1] as usize]
     }
 }
@@ -61,11 +61,11 @@ pub(super) struct Relation<'a> {
 
 impl<'a> Relation<'a> {
     /// Causal order: process order and reads-from.
-    pub fn causal(sessions: &'a Sessions) -> Relation<'a> {
+    pub(crate) fn causal(sessions: &'a Sessions) -> Relation<'a> {
         Relation { sessions, process: true, reader: None, inferred: None }
     }
 
-    pub fn with(self, inferred: &'a Edges) -> Relation<'a> {
+    pub(crate) fn with(self, inferred: &'a Edges) -> Relation<'a> {
         Relation { inferred: Some(inferred), ..self }
     }
 
@@ -88,7 +88,7 @@ impl<'a> Relation<'a> {
         }
     }
 
-    pub fn edges_into(&self, node: Node) -> impl Iterator<Item = (Node, EdgeKind)> {
+    pub(crate) fn edges_into(&self, node: Node) -> impl Iterator<Item = (Node, EdgeKind)> {
         let before = self.process.then(|| (self.sessions.before(node), EdgeKind::Process));
         let reads = self.reads(node).iter().map(|read| (read.source, EdgeKind::Reads));
         let inferred = self.inferred(node).iter().map(|from| (*from, EdgeKind::Inferred));
@@ -112,7 +112,7 @@ impl<'a> Relation<'a> {
     /// # Errors
     /// [`Stopped::Cycle`] with a cycle in which each node comes before the next and the last before the first, or the
     /// error of a visit.
-    pub fn walk(
+    pub(crate) fn walk(
         &self,
         roots: impl IntoIterator<Item = Node>,
         mut visit: impl FnMut(Node) -> Result<(), Exhausted>,
@@ -147,7 +147,7 @@ impl<'a> Relation<'a> {
     }
 
     /// Returns the number of the strongly connected component of each node.
-    pub fn components(&self) -> Vec<u32> {
+    pub(crate) fn components(&self) -> Vec<u32> {
         let mut component = vec![NONE; self.sessions.len()];
         let mut count = 0;
         let number = |members: &[Node]| {
@@ -165,7 +165,7 @@ impl<'a> Relation<'a> {
     ///
     /// This is a backward breadth-first search. The nodes that were reached in a session are always all nodes below a
     /// certain one, so each node is visited only once.
-    pub fn path(&self, from: Node, to: Node) -> Option<Vec<(Node, Node, EdgeKind)>> {
+    pub(crate) fn path(&self, from: Node, to: Node) -> Option<Vec<(Node, Node, EdgeKind)>> {
         struct Reached {
             top: Node,
             low: Node,

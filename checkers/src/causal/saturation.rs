@@ -38,7 +38,7 @@ pub(super) struct Saturated {
 impl Saturated {
     /// No inferences.
     #[cfg(test)]
-    pub fn nothing(sessions: &Sessions) -> Saturated {
+    pub(crate) fn nothing(sessions: &Sessions) -> Saturated {
         Saturated {
             edges: Edges::into_nodes(sessions.len(), &[]),
             pasts: Vec::new(),
@@ -48,7 +48,7 @@ impl Saturated {
         }
     }
 
-    pub fn past(&self, node: Node) -> &[Node] {
+    pub(crate) fn past(&self, node: Node) -> &[Node] {
         &self.pasts[node as usize * self.width..][..self.width]
     }
 }
@@ -81,7 +81,7 @@ impl Readers {
     }
 
     /// Returns the last readers of the version that `source` wrote ([`NONE`]: the initial value).
-    pub fn of_version(&self, sessions: &Sessions, key: u32, source: Node) -> &[Node] {
+    pub(crate) fn of_version(&self, sessions: &Sessions, key: u32, source: Node) -> &[Node] {
         let slot = slot(sessions, key, source) as usize;
         debug_assert!(slot < self.write_slots + sessions.keys());
         &self.nodes[self.starts[slot] as usize..self.starts[slot + 1] as usize]

@@ -73,7 +73,7 @@ pub(super) struct NodeSpec<'a> {
 
 impl Sessions {
     /// Builds sessions from nodes in order, the `starts` and `forks` of the sessions, and a name for each key.
-    pub fn build<'a>(
+    pub(crate) fn build<'a>(
         specs: impl Iterator<Item = NodeSpec<'a>>,
         starts: Vec<Node>,
         forks: Vec<Node>,
@@ -133,33 +133,33 @@ impl Sessions {
     }
 
     /// Number of nodes.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.operation.len()
     }
 
     /// Number of sessions.
-    pub fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.forks.len()
     }
 
     /// Number of keys.
-    pub fn keys(&self) -> usize {
+    pub(crate) fn keys(&self) -> usize {
         self.key_names.len()
     }
 
     /// Returns a dense index, below [`write_slots`](Sessions::write_slots), for the write of a node to a key.
-    pub fn write_slot(&self, node: Node, key: u32) -> usize {
+    pub(crate) fn write_slot(&self, node: Node, key: u32) -> usize {
         let at = self.writes(node).binary_search(&key);
         self.write_starts[node as usize] as usize + at.expect("the node wrote the key")
     }
 
     /// Number of writes of all nodes.
-    pub fn write_slots(&self) -> usize {
+    pub(crate) fn write_slots(&self) -> usize {
         self.writes.len()
     }
 
     /// Counts the reads of each [write](Sessions::write_slot), and of the initial value of each key.
-    pub fn readers_of_writes(&self) -> (Vec<u32>, Vec<u32>) {
+    pub(crate) fn readers_of_writes(&self) -> (Vec<u32>, Vec<u32>) {
         let (mut of_writes, mut of_initial) = (vec![0; self.write_slots()], vec![0; self.keys()]);
         for read in (0..self.len() as Node).flat_map(|node| self.reads(node)) {
             match read.source {
@@ -171,21 +171,21 @@ impl Sessions {
     }
 
     /// The key number in the data that these sessions were built from.
-    pub fn key_name(&self, key: u32) -> u32 {
+    pub(crate) fn key_name(&self, key: u32) -> u32 {
         self.key_names[key as usize]
     }
 
-    pub fn session(&self, node: Node) -> usize {
+    pub(crate) fn session(&self, node: Node) -> usize {
         self.session_of[node as usize] as usize
     }
 
-    pub fn nodes(&self, session: usize) -> std::ops::Range<Node> {
+    pub(crate) fn nodes(&self, session: usize) -> std::ops::Range<Node> {
         self.starts[session]..self.starts[session + 1]
     }
 
     /// Returns the operations that a session knows as its own: its nodes, preceded for a fork by what its process had
     /// done before.
-    pub fn view(&self, session: usize) -> impl Iterator<Item = Node> + use<> {
+    pub(crate) fn view(&self, session: usize) -> impl Iterator<Item = Node> + use<> {
         let before = match self.forks[session] {
             NONE => 0..0,
             fork => self.starts[self.session(fork)]..fork + 1,
@@ -194,29 +194,29 @@ impl Sessions {
     }
 
     /// True if a node belongs to a session's [view](Sessions::view).
-    pub fn is_in_view(&self, node: Node, session: usize) -> bool {
+    pub(crate) fn is_in_view(&self, node: Node, session: usize) -> bool {
         let fork = self.forks[session];
         self.session(node) == session || fork != NONE && node <= fork && self.session(node) == self.session(fork)
     }
 
     /// Returns the previous operation of the same process, or [`NONE`].
-    pub fn before(&self, node: Node) -> Node {
+    pub(crate) fn before(&self, node: Node) -> Node {
         let session = self.session(node);
         if node > self.starts[session] { node - 1 } else { self.forks[session] }
     }
 
     /// Returns the reads of a node from other operations.
-    pub fn reads(&self, node: Node) -> &[Read] {
+    pub(crate) fn reads(&self, node: Node) -> &[Read] {
         &self.reads[self.read_starts[node as usize] as usize..self.read_starts[node as usize + 1] as usize]
     }
 
     /// Returns the keys that a node writes, in ascending order.
-    pub fn writes(&self, node: Node) -> &[u32] {
+    pub(crate) fn writes(&self, node: Node) -> &[u32] {
         &self.writes[self.write_starts[node as usize] as usize..self.write_starts[node as usize + 1] as usize]
     }
 
     /// Returns the writers of a key, grouped by session.
-    pub fn writers(&self, key: u32) -> impl Iterator<Item = (usize, &[Node])> {
+    pub(crate) fn writers(&self, key: u32) -> impl Iterator<Item = (usize, &[Node])> {
         let groups =
             &self.groups[self.group_starts[key as usize] as usize..self.group_starts[key as usize + 1] as usize + 1];
         groups
@@ -224,7 +224,7 @@ impl Sessions {
             .map(|pair| (pair[0].session as usize, &self.writers[pair[0].start as usize..pair[1].start as usize]))
     }
 
-    pub fn writers_in(&self, key: u32, session: usize) -> &[Node] {
+    pub(crate) fn writers_in(&self, key: u32, session: usize) -> &[Node] {
         let groups =
             &self.groups[self.group_starts[key as usize] as usize..self.group_starts[key as usize + 1] as usize];
         match groups.binary_search_by_key(&(session as u32), |group| group.session) {
@@ -237,7 +237,7 @@ impl Sessions {
     }
 
     /// Counts for each node the reads from it and the sessions forked from it.
-    pub fn readers(&self) -> Vec<u32> {
+    pub(crate) fn readers(&self) -> Vec<u32> {
         let mut readers = vec![0; self.len()];
         let sources = self.reads.iter().map(|read| read.source);
         for source in sources.chain(self.forks.iter().copied()).filter(|&source| source != NONE) {
@@ -261,7 +261,7 @@ impl Sessions {
 
     /// Keeps only the given nodes, which must be in ascending order. Reads whose source is removed are dropped, so that
     /// a missing write does not look like a violation.
-    pub fn restricted_to(&self, kept: &[Node]) -> Sessions {
+    pub(crate) fn restricted_to(&self, kept: &[Node]) -> Sessions {
         let new_of: FxHashMap<Node, Node> = kept.iter().zip(0..).map(|(&old, new)| (old, new)).collect();
         let mut keys: FxHashMap<u32, u32> = FxHashMap::default();
         let mut dense = |key: u32| {

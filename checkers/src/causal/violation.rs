@@ -45,7 +45,7 @@ pub(super) struct Violation {
 impl Violation {
     /// Builds a violation from a cycle and its support. If the support is too expensive to compute, the proof includes
     /// all operations.
-    pub fn resting_on(
+    pub(crate) fn resting_on(
         name: &'static str,
         cycle: Vec<Step>,
         support: Option<Vec<Step>>,
@@ -56,7 +56,7 @@ impl Violation {
     }
 
     /// Returns all nodes of the proof, sorted.
-    pub fn nodes(&self) -> Vec<Node> {
+    pub(crate) fn nodes(&self) -> Vec<Node> {
         let steps = self.cycle.iter().chain(&self.support);
         let beside = |step: &Step| match step.why {
             StepReason::Conflict { reader, .. } => reader,
@@ -87,7 +87,7 @@ pub(super) struct Inferences<'a> {
 }
 
 impl<'a> Inferences<'a> {
-    pub fn of(all: &'a [Inference]) -> Inferences<'a> {
+    pub(crate) fn of(all: &'a [Inference]) -> Inferences<'a> {
         let mut first = FxHashMap::default();
         for (at, inference) in all.iter().enumerate() {
             first.entry((inference.from, inference.to)).or_insert(at);
@@ -98,7 +98,7 @@ impl<'a> Inferences<'a> {
     /// Collects the steps that justify the inferred steps of a cycle, transitively. `known` returns the number of
     /// inferences known when the given one was made, and `path` finds a path from one node to another over those.
     /// Returns `None` if this would take too long.
-    pub fn support(
+    pub(crate) fn support(
         &self,
         cycle: &[Step],
         limits: &Limits,

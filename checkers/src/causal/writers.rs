@@ -41,7 +41,7 @@ pub(super) struct Writers {
 }
 
 impl Writers {
-    pub fn of(history: &History, accesses: &Accesses, initial: u32) -> Writers {
+    pub(crate) fn of(history: &History, accesses: &Accesses, initial: u32) -> Writers {
         let nobody = (NONE, WriteRecord { row: NONE, failed: true, momentary: false, repeated: false });
         let mut writers = Writers {
             first: vec![nobody; accesses.values],
@@ -131,7 +131,7 @@ impl Writers {
     }
 
     /// Returns the first writer of a value with the highest precedence: remaining, intermediate, failed.
-    pub fn of_value(&self, key: u32, value: u32) -> Option<WriteRecord> {
+    pub(crate) fn of_value(&self, key: u32, value: u32) -> Option<WriteRecord> {
         let (first, written) = self.first[value as usize];
         let found = if first == key { Some(written) } else { self.others.get(&(key, value)).copied() };
         found.filter(|written| written.row != NONE)
@@ -139,17 +139,17 @@ impl Writers {
 
     /// Returns all rows that may have left the value in the key, in order of invocation; empty unless the value is
     /// [repeated](WriteRecord::repeated).
-    pub fn all_of(&self, key: u32, value: u32) -> &[u32] {
+    pub(crate) fn all_of(&self, key: u32, value: u32) -> &[u32] {
         self.repeated.get(&(key, value)).map_or(&[], |rows| rows)
     }
 
-    pub fn is_impossible(&self, row: u32) -> bool {
+    pub(crate) fn is_impossible(&self, row: u32) -> bool {
         !self.impossible.is_empty() && self.impossible.contains(&row)
     }
 
     /// Returns a row's position in time, to guess which writer a read saw: its completion, or its invocation if it did
     /// not end `ok`.
-    pub fn moment(history: &History, row: u32) -> u32 {
+    pub(crate) fn moment(history: &History, row: u32) -> u32 {
         let operation = history.operation(OperationId(row));
         if operation.outcome() == Outcome::Ok { operation.completed() } else { operation.invoked() }
     }

@@ -33,7 +33,7 @@ pub(super) fn refusal(history: &History, question: &Question, budget: &Budget) -
 
 /// Returns the reason if the lists and maps of a history exceed the budget once they are unpacked. Everything that
 /// looks at the values of operations unpacks them, except for the checks of transactions.
-pub fn values_exceed(history: &History, budget: &Budget) -> Option<String> {
+pub(crate) fn values_exceed(history: &History, budget: &Budget) -> Option<String> {
     exceeds(history, 0, 1, budget)
 }
 

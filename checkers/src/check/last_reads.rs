@@ -46,7 +46,7 @@ pub(super) fn judge(history: &History, initial: Option<&Value>) -> Verdict {
 /// The history without reads that replicas may have answered before they converged. Use it for objects that promise
 /// convergence only, such as the counters of Maelstrom.
 #[must_use]
-pub fn with_last_reads_only(history: &History) -> History {
+pub(crate) fn with_last_reads_only(history: &History) -> History {
     let reads = reads_when_quiet(history, convergence::after_faults(history));
     let early: FxHashSet<OperationId> = reads.values().flat_map(|reads| early(reads)).collect();
     let last: FxHashSet<OperationId> =

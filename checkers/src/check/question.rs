@@ -57,7 +57,7 @@ pub fn check(history: &History, question: &Question, budget: &Budget) -> Result<
 ///
 /// # Errors
 /// If the history does not match the subject, or the question does not name a transactional level.
-pub fn check_by_commits(history: &History, question: &Question) -> Result<Answer, DoesNotFit> {
+pub(crate) fn check_by_commits(history: &History, question: &Question) -> Result<Answer, DoesNotFit> {
     question.validate()?;
     if let Some((history, question)) = initial_by_key::translated(history, question) {
         return check_by_commits(&history, &question);
@@ -125,6 +125,7 @@ impl Question {
                     |history: &History, budget: &Budget| linearizability::check_external(history, model, *budget);
                 known.add(Level::Linearizable, ties::linearizable(history, budget, &check)?);
             }
+            (Subject::Objects(ModelName::External), _) => return Err(DoesNotFit::NoExternalModel),
             (Subject::Invariant(invariant), _) => {
                 let mut report = ties::invariant(history, invariant, &self.invariants, budget)?;
                 if matches!(invariant, Invariant::Monotonic | Invariant::Kafka) {

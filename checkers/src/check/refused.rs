@@ -63,7 +63,7 @@ pub(crate) struct RegisterWithResults {
 }
 
 impl RegisterWithResults {
-    pub fn of(history: &History, initial: Option<&Value>) -> RegisterWithResults {
+    pub(crate) fn of(history: &History, initial: Option<&Value>) -> RegisterWithResults {
         let initial = initial.cloned().unwrap_or_default();
         let may_hold_nil = initial == Value::Nil || history.operations().any(writes_nil);
         RegisterWithResults { initial, may_hold_nil }

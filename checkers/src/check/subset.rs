@@ -16,14 +16,14 @@ pub(super) struct Subset {
 }
 
 impl Subset {
-    pub fn of(history: &History, keeps: impl Fn(OperationId) -> bool) -> Subset {
+    pub(crate) fn of(history: &History, keeps: impl Fn(OperationId) -> bool) -> Subset {
         let ids: Vec<OperationId> =
             history.operations().map(|operation| operation.id()).filter(|id| keeps(*id)).collect();
         Subset { history: history.restricted_to(keeps), ids, positions: Vec::new() }
     }
 
     /// All operations, with their events in another order.
-    pub fn without_ties(whole: &History, order: TieOrder<'_>) -> Subset {
+    pub(crate) fn without_ties(whole: &History, order: TieOrder<'_>) -> Subset {
         let (history, ids) = whole.without_ties(order);
         let mut positions = Vec::from_iter(0..whole.event_count());
         for (moved, id) in history.operations().zip(&ids) {
@@ -40,12 +40,12 @@ impl Subset {
     }
 
     /// Translates an operation of the subset to the whole history.
-    pub fn id(&self, id: OperationId) -> OperationId {
+    pub(crate) fn id(&self, id: OperationId) -> OperationId {
         self.ids[id.row()]
     }
 
     /// Translates the operations of a verdict to the whole history.
-    pub fn translate(&self, verdict: Verdict) -> Verdict {
+    pub(crate) fn translate(&self, verdict: Verdict) -> Verdict {
         match verdict {
             Verdict::Invalid(anomalies) => {
                 Verdict::Invalid(anomalies.into_iter().map(|anomaly| self.anomaly(anomaly)).collect())

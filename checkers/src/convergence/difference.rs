@@ -58,7 +58,7 @@ enum Kind {
 
 impl<'a> Changes<'a> {
     /// Records an operation that changed the object, or may have.
-    pub fn record(&mut self, change: Operation<'a>) {
+    pub(crate) fn record(&mut self, change: Operation<'a>) {
         if !self.functions.contains(&change.function()) {
             self.functions.push(change.function());
         }
@@ -71,7 +71,7 @@ impl<'a> Changes<'a> {
     }
 
     /// True if no other functions changed the object.
-    pub fn are_limited_to(&self, functions: &[&str]) -> bool {
+    pub(crate) fn are_limited_to(&self, functions: &[&str]) -> bool {
         self.functions.iter().all(|function| functions.contains(function))
     }
 
@@ -95,7 +95,7 @@ impl<'a> Changes<'a> {
     }
 
     /// Compares reads with pairwise different results.
-    pub fn compare(&self, reads: &[Operation<'a>]) -> Difference<'a> {
+    pub(crate) fn compare(&self, reads: &[Operation<'a>]) -> Difference<'a> {
         let kind = self.kind(reads);
         if kind == Kind::Set && reads.iter().all(|read| elements_read(read) == elements_read(&reads[0])) {
             return Difference::Nothing;

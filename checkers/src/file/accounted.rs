@@ -28,12 +28,12 @@ pub(super) struct Check<'a> {
 }
 
 impl<'a> Check<'a> {
-    pub fn new(request: &'a Request, file: &'a Path, begun: Instant) -> Check<'a> {
+    pub(crate) fn new(request: &'a Request, file: &'a Path, begun: Instant) -> Check<'a> {
         Check { request, file, begun, before: &operation_counts::NONE }
     }
 
     /// Judges what was read, unless the verdict depends on something that was not understood.
-    pub fn settled(self, read: Read, again: Again<'_>) -> Result<Checked, CheckError> {
+    pub(crate) fn settled(self, read: Read, again: Again<'_>) -> Result<Checked, CheckError> {
         let mut questions = Vec::new();
         let mut checked = self.under_fitting_model(read, &mut questions).map_err(|error| {
             let settlement = Settlement::of(&questions, VerdictKind::Unknown, None);

@@ -25,7 +25,12 @@ pub(super) struct Prepared {
 
 impl Request {
     /// Judges a history. `before` counts operations that were judged earlier and dropped.
-    pub fn judge(&self, history: History, before: &OperationCounts, budget: Budget) -> Result<Checked, CheckError> {
+    pub(crate) fn judge(
+        &self,
+        history: History,
+        before: &OperationCounts,
+        budget: Budget,
+    ) -> Result<Checked, CheckError> {
         let Prepared { history, question, earlier_reads } = self.prepare(history)?;
         let counts = OperationCounts::of(&history, question.subject, |_| true).and(before);
 
@@ -56,7 +61,7 @@ impl Request {
     }
 
     /// The result for a history that exceeds a limit before it is judged.
-    pub fn unjudged(&self, reason: String) -> Checked {
+    pub(crate) fn unjudged(&self, reason: String) -> Checked {
         Checked {
             answer: Answer::undecided(reason),
             history: History::default(),
@@ -73,7 +78,7 @@ impl Request {
         }
     }
 
-    pub fn prepare(&self, history: History) -> Result<Prepared, CheckError> {
+    pub(crate) fn prepare(&self, history: History) -> Result<Prepared, CheckError> {
         let (mut history, subject, external) = match &self.options.model_program {
             Some(program) => {
                 let StartedModel { model, history } =

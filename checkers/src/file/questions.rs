@@ -28,7 +28,7 @@ pub(super) struct Settlement<'q> {
 }
 
 impl<'q> Settlement<'q> {
-    pub fn of(questions: &'q [OpenQuestion], verdict: VerdictKind, trial: Option<Trial<'_>>) -> Settlement<'q> {
+    pub(crate) fn of(questions: &'q [OpenQuestion], verdict: VerdictKind, trial: Option<Trial<'_>>) -> Settlement<'q> {
         let with_stake = |wanted| questions.iter().filter(move |question| stake(question, verdict) == wanted);
         let mut settlement = Settlement::default();
         settlement.open.extend(with_stake(Stake::Open).map(|question| (question, with_choices(question))));
@@ -82,12 +82,12 @@ impl<'q> Settlement<'q> {
     }
 
     /// Asks about an ignored field, with whose new name the history is valid.
-    pub fn ask_about(&mut self, field: &'q OpenQuestion, names: &Names) {
+    pub(crate) fn ask_about(&mut self, field: &'q OpenQuestion, names: &Names) {
         self.open.push((field, format!("{}; it reads as valid with {}", field.finding, option(names))));
     }
 
     /// Warns if the names that confirm the reading would change it: a field may be unused only in some records.
-    pub fn try_confirmation(&mut self, verdict: VerdictKind, trial: Trial<'_>) {
+    pub(crate) fn try_confirmation(&mut self, verdict: VerdictKind, trial: Trial<'_>) {
         if verdict != Unknown {
             self.confirmed = trial(&self.confirmation()).filter(|other| *other != verdict);
         }
@@ -97,11 +97,11 @@ impl<'q> Settlement<'q> {
         self.open.iter().map(|(question, _)| pair(question, question.assumed)).collect()
     }
 
-    pub fn is_open(&self) -> bool {
+    pub(crate) fn is_open(&self) -> bool {
         !self.open.is_empty()
     }
 
-    pub fn sentences(&self) -> impl Iterator<Item = String> {
+    pub(crate) fn sentences(&self) -> impl Iterator<Item = String> {
         self.open.iter().map(|(question, sentence)| match question.line {
             0 => printable(sentence).into_owned(),
             line => format!("line {line}: {}", printable(sentence)),
@@ -110,7 +110,7 @@ impl<'q> Settlement<'q> {
 
     /// One message with all open questions. `outcome` says what the file gave as it was read, and `refused` has
     /// the fields that `--strict` refuses.
-    pub fn error(&self, file: &Path, outcome: &str, refused: &Names) -> CheckError {
+    pub(crate) fn error(&self, file: &Path, outcome: &str, refused: &Names) -> CheckError {
         let mut confirmation = self.confirmation();
 
         let mut lines =
@@ -138,7 +138,7 @@ impl<'q> Settlement<'q> {
     }
 
     /// The message for the parts that a mapping takes, but that the check cannot use.
-    pub fn error_of_mapping(&self, file: &Path) -> CheckError {
+    pub(crate) fn error_of_mapping(&self, file: &Path) -> CheckError {
         let mut lines = vec![format!("{}: the check does not use all that the mapping takes", file.display())];
         lines.extend(self.sentences());
         lines.push(

@@ -25,7 +25,7 @@ pub(super) struct Request {
 }
 
 impl Request {
-    pub fn new(options: &CheckOptions) -> Result<Request, CheckError> {
+    pub(crate) fn new(options: &CheckOptions) -> Result<Request, CheckError> {
         let mut options = options.clone();
         if let Some(mapping) = options.reader.mapping()
             && options.model_program.is_none()
@@ -61,38 +61,38 @@ impl Request {
         Ok(request)
     }
 
-    pub fn reader(&self) -> &Reader {
+    pub(crate) fn reader(&self) -> &Reader {
         &self.options.reader
     }
 
     /// The options for reading a file, with the time counted from `begun`.
-    pub fn reading(&self, begun: Instant) -> ReadOptions {
+    pub(crate) fn reading(&self, begun: Instant) -> ReadOptions {
         ReadOptions { whole_lines: self.options.partial, ..self.options.limits.reading(begun) }
     }
 
-    pub fn renaming(&self, names: &Names) -> Request {
+    pub(crate) fn renaming(&self, names: &Names) -> Request {
         let mut request = self.clone();
         request.options.reader = self.reader().renaming(names);
         request
     }
 
-    pub fn with_partial(&self, partial: bool) -> Request {
+    pub(crate) fn with_partial(&self, partial: bool) -> Request {
         let mut request = self.clone();
         request.options.partial = partial;
         request
     }
 
-    pub fn has_mapping(&self) -> bool {
+    pub(crate) fn has_mapping(&self) -> bool {
         self.reader().mapping().is_some()
     }
 
     /// True if a history needs the model `store`, although the user did not ask for it.
-    pub fn needs_store(&self, history: &History, account: &Account) -> bool {
+    pub(crate) fn needs_store(&self, history: &History, account: &Account) -> bool {
         stores::is_needed(history, account, self)
     }
 
     /// The request and the history for a model that uses every part: the model `store`, if the others do not.
-    pub fn fitted(&self, history: History, account: &mut Account) -> (Request, History) {
+    pub(crate) fn fitted(&self, history: History, account: &mut Account) -> (Request, History) {
         let mut request = self.clone();
         let mut history = if self.needs_store(&history, account) {
             request.subject = Some(Subject::Objects(ModelName::Store));
@@ -114,13 +114,13 @@ impl Request {
     }
 
     /// What had to be assumed or left out. A mapping settles the assumptions.
-    pub fn questions(&self, account: &Account) -> Vec<OpenQuestion> {
+    pub(crate) fn questions(&self, account: &Account) -> Vec<OpenQuestion> {
         let all = account.questions().iter().chain(&account.beyond_plain().dropped);
         all.filter_map(|question| self.unsettled(question)).collect()
     }
 
     /// Adds a question for each argument or result that a check has not used.
-    pub fn add_unused_parts(
+    pub(crate) fn add_unused_parts(
         &self,
         questions: &mut Vec<OpenQuestion>,
         account: &Account,
@@ -148,17 +148,17 @@ impl Request {
     }
 
     /// True if real time alone orders the operations, so that it does not matter which client made them.
-    pub fn needs_no_processes(&self) -> bool {
+    pub(crate) fn needs_no_processes(&self) -> bool {
         let has_owners = self.subject.is_some_and(|subject| subject.name().ends_with("-mutex"));
         matches!(self.consistency(), Consistency::Level(Level::Linearizable | Level::StrictSerializable)) && !has_owners
     }
 
-    pub fn guess(&self, history: &History) -> Result<Subject, Unclear> {
+    pub(crate) fn guess(&self, history: &History) -> Result<Subject, Unclear> {
         Subject::guess(history, self.options.consistency)
     }
 
     /// Says which parts of the request had to be guessed.
-    pub fn guessed(&self) -> Option<&'static str> {
+    pub(crate) fn guessed(&self) -> Option<&'static str> {
         match (self.subject, self.options.consistency) {
             _ if self.has_become_store => Some("its operations need that model"),
             _ if self.options.model_program.is_some() => None,
@@ -170,18 +170,18 @@ impl Request {
     }
 
     /// True if the user named neither the model nor the level.
-    pub fn guessed_all(&self) -> bool {
+    pub(crate) fn guessed_all(&self) -> bool {
         self.subject.is_none() && self.options.consistency.is_none()
     }
 
     /// The requested guarantee, or the usual one for the model.
-    pub fn consistency(&self) -> Consistency {
+    pub(crate) fn consistency(&self) -> Consistency {
         let usual = self.subject.map_or(Consistency::Level(Level::Linearizable), |subject| subject.usual(true));
         self.options.consistency.unwrap_or(usual)
     }
 
     /// Builds the question for the checkers.
-    pub fn question(&self, subject: Subject, has_real_time: bool) -> Question {
+    pub(crate) fn question(&self, subject: Subject, has_real_time: bool) -> Question {
         let mut question = Question::new(subject, self.options.consistency.unwrap_or(subject.usual(has_real_time)));
         question.initial = self.options.initial.clone();
         // Only a store tells a missing key from one that has its initial value.
@@ -197,7 +197,7 @@ impl Request {
     }
 
     /// Rejects options that do not apply to the subject and would be ignored.
-    pub fn refuse_unused_options(&self, subject: Subject) -> Result<(), CheckError> {
+    pub(crate) fn refuse_unused_options(&self, subject: Subject) -> Result<(), CheckError> {
         let CheckOptions { initial, transactions, invariants: given, max_lost, .. } = &self.options;
         let of = |invariants: &[Invariant]| matches!(subject, Subject::Invariant(one) if invariants.contains(&one));
         let of_registers = subject == Subject::Transactions(Workload::RwRegister);

@@ -66,7 +66,6 @@ impl<'a> Reads<'a> {
 
     /// Finds the first read of a set that breaks writes-follow-reads: it has an element, but lacks another one that
     /// the writer of that element had read before.
-    #[doc(hidden)]
     pub fn first_missing_cause(&self) -> Option<Anomaly> {
         self.reads.iter().find_map(|read| {
             let mut seen = self.writes.iter().filter(|addition| elements(*read).contains(addition.argument()));

@@ -154,16 +154,7 @@ pub fn check(trace: &[Entry]) -> Commitments {
     commitments
 }
 
-/// Returns the first violation of AC1 to AC4, for a trace that still grows. Only its end can show a violation of AC5.
-pub fn first_breach_so_far(trace: &[Entry]) -> Option<Breach> {
-    let (transactions, failures) = by_transaction(trace);
-    transactions.iter().find_map(|(name, transaction)| {
-        Some(named(*name, transaction.wrong_decisions(&failures, &participant).next()?))
-    })
-}
-
-/// Like [`first_breach_so_far`] for the trace of a single transaction, with the caller's names for participants.
-#[doc(hidden)]
+/// Returns the first violation of AC1 to AC4, for the growing trace of a single transaction. Only its end can show a violation of AC5.
 pub fn first_breach_among(trace: &[Entry], name: &dyn Fn(u32) -> String) -> Option<Breach> {
     let (transactions, failures) = by_transaction(trace);
     transactions.values().find_map(|transaction| transaction.wrong_decisions(&failures, name).next())

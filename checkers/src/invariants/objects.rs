@@ -16,12 +16,12 @@ pub(super) struct Object<'a> {
 
 impl<'a> Object<'a> {
     /// Returns the suffix ` of key 7` for messages, or an empty string.
-    pub fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         self.key.map_or_else(String::new, |key| format!(" of key {}", self.history.value(key)))
     }
 
     /// Returns the operations with this function that ended `ok`.
-    pub fn completed(&self, function: &'a str) -> impl Iterator<Item = Operation<'a>> {
+    pub(crate) fn completed(&self, function: &'a str) -> impl Iterator<Item = Operation<'a>> {
         self.operations.iter().copied().filter(move |o| o.outcome() == Outcome::Ok && o.function() == function)
     }
 }

@@ -70,7 +70,6 @@ pub fn check(trace: &[Entry]) -> Sagas {
 }
 
 /// Like [`check`], with a name for each saga in the sentences: `order 7`.
-#[doc(hidden)]
 pub fn check_named(trace: &[Entry], name_of: &dyn Fn(u64) -> String) -> Sagas {
     let mut sagas: BTreeMap<u64, Saga> = BTreeMap::new();
     let mut found = Sagas::default();

@@ -91,7 +91,7 @@ pub(super) enum Effect {
 
 impl Effect {
     /// The value that the operation leaves, if it writes one.
-    pub fn writes(self) -> Option<State> {
+    pub(crate) fn writes(self) -> Option<State> {
         match self {
             Effect::Read(_) => None,
             Effect::Write(value) | Effect::Cas(_, value) => Some(value),
@@ -99,7 +99,7 @@ impl Effect {
     }
 
     /// The value that the operation requires, if any.
-    pub fn needs(self) -> Option<State> {
+    pub(crate) fn needs(self) -> Option<State> {
         match self {
             Effect::Write(_) => None,
             Effect::Read(value) | Effect::Cas(value, _) => Some(value),

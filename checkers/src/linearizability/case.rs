@@ -19,12 +19,12 @@ pub(super) struct Case<'a> {
 
 impl Case<'_> {
     /// Returns the effect of an operation on a register, or `None` for other objects.
-    pub fn effect(&self, id: OperationId) -> Option<Effect> {
+    pub(crate) fn effect(&self, id: OperationId) -> Option<Effect> {
         let at = self.calls.binary_search_by_key(&id, |call| call.operation).ok()?;
         self.automaton.effect(self.calls[at].class)
     }
 
-    pub fn operation(&self, id: OperationId) -> Operation<'_> {
+    pub(crate) fn operation(&self, id: OperationId) -> Operation<'_> {
         self.history.operation(id)
     }
 }

@@ -51,13 +51,13 @@ pub(super) struct Suspicion {
 
 impl Case<'_> {
     /// Explains why there is no legal order.
-    pub fn explain(self, suspects: Suspects) -> Anomaly {
+    pub(crate) fn explain(self, suspects: Suspects) -> Anomaly {
         let calls = self.calls;
         self.explain_part_of(calls, suspects)
     }
 
     /// Like [`Case::explain`], if the case has only some of the calls of its object. The states depend on `all`.
-    pub fn explain_part_of(mut self, all: &[Call], suspects: Suspects) -> Anomaly {
+    pub(crate) fn explain_part_of(mut self, all: &[Call], suspects: Suspects) -> Anomaly {
         // Drops the states of the search that found no order.
         self.automaton.forget();
         let impossible_by = match &suspects {

@@ -32,7 +32,7 @@ impl<'a, M: Model> Modelled<'a, M> {
     ///
     /// # Errors
     /// The first operation that the model refuses, or a history without real-time order.
-    pub fn compile(history: &'a History, model: &'a M) -> Result<Modelled<'a, M>, ModelMismatch> {
+    pub(crate) fn compile(history: &'a History, model: &'a M) -> Result<Modelled<'a, M>, ModelMismatch> {
         let problem = ModelMismatch::without_real_time(history).or_else(|| ModelMismatch::first(history, model));
         if let Some(problem) = problem {
             return Err(problem);

@@ -14,7 +14,7 @@ pub(super) struct Object {
 
 impl Object {
     /// The calls that need a place in the order, given the class of each operation of the history.
-    pub fn calls(&self, history: &History, classes: &[Class], observes: impl Fn(Class) -> bool) -> Vec<Call> {
+    pub(crate) fn calls(&self, history: &History, classes: &[Class], observes: impl Fn(Class) -> bool) -> Vec<Call> {
         let call = |&id: &OperationId| {
             let operation = history.operation(id);
             let class = classes[id.row()];
@@ -29,12 +29,12 @@ impl Object {
     }
 
     /// Treats the whole history as one object.
-    pub fn whole(history: &History) -> Vec<Object> {
+    pub(crate) fn whole(history: &History) -> Vec<Object> {
         vec![Object { key: None, operations: history.operations().map(|operation| operation.id()).collect() }]
     }
 
     /// Groups operations by key, in the order in which the keys first occur.
-    pub fn by_key(history: &History) -> Vec<Object> {
+    pub(crate) fn by_key(history: &History) -> Vec<Object> {
         const NONE: u32 = u32::MAX;
         let mut objects: Vec<Object> = Vec::new();
         let mut places = vec![NONE; history.values().len()];

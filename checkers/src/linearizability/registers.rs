@@ -38,7 +38,7 @@ impl<'a> Registers<'a> {
     ///
     /// # Errors
     /// The first operation that does not belong to this model.
-    pub fn compile(
+    pub(crate) fn compile(
         history: &'a History,
         model: ModelName,
         initial: Option<&Value>,
@@ -116,7 +116,7 @@ impl<'a> Registers<'a> {
     }
 
     /// Number of reads that are ignored because their values were not recorded.
-    pub fn unrecorded_reads(&self) -> usize {
+    pub(crate) fn unrecorded_reads(&self) -> usize {
         let unrecorded = |operation: &Operation<'_>| {
             Some(operation.function_id()) == self.read
                 && operation.outcome() == Outcome::Ok
@@ -127,7 +127,7 @@ impl<'a> Registers<'a> {
 
     /// Returns one register with all operations that happened, and those of unknown outcome whose effect may have been
     /// observed.
-    pub fn register(&self, object: &Object) -> Register<'_> {
+    pub(crate) fn register(&self, object: &Object) -> Register<'_> {
         let mut numbering = Numbering::new(self, object.operations.len());
         let mut accesses = Vec::with_capacity(object.operations.len());
         let rows = object.operations.chunks(ROWS_AT_ONCE).flat_map(|ids| Row::load(self.history, ids));
@@ -168,7 +168,7 @@ impl<'a> Registers<'a> {
     }
 
     /// Returns the operations on an object that write `value`, including failed ones.
-    pub fn writers_of<'s>(&'s self, object: &'s Object, value: u32) -> impl Iterator<Item = Operation<'a>> + 's {
+    pub(crate) fn writers_of<'s>(&'s self, object: &'s Object, value: u32) -> impl Iterator<Item = Operation<'a>> + 's {
         object.operations.iter().map(|&id| self.history.operation(id)).filter(move |operation| {
             let function = Some(operation.function_id());
             if function == self.read {
@@ -319,13 +319,13 @@ fn leaves_one_of(effect: Effect, observed: &FxHashSet<State>) -> bool {
 
 impl<'a> Register<'a> {
     /// Returns the same register with more states. `olds[new]` is the old state of each new one.
-    pub fn with(&self, accesses: Vec<Access>, olds: &[State]) -> Register<'a> {
+    pub(crate) fn with(&self, accesses: Vec<Access>, olds: &[State]) -> Register<'a> {
         let values = olds.iter().map(|&old| self.values[old as usize]).collect();
         Register { registers: self.registers, values, accesses }
     }
 
     /// Returns the accesses as calls for the search, and the automaton that interprets their classes.
-    pub fn calls(&self) -> (Vec<Call>, RegisterAutomaton<'_>) {
+    pub(crate) fn calls(&self) -> (Vec<Call>, RegisterAutomaton<'_>) {
         let mut effects: IndexSet<Effect, FxBuildHasher> = IndexSet::default();
         let calls = self
             .accesses
@@ -342,7 +342,7 @@ impl<'a> Register<'a> {
     }
 
     /// Returns the register as it was known after an event. Accesses that had not completed by then become optional.
-    pub fn until(&self, event: EventPosition) -> Register<'a> {
+    pub(crate) fn until(&self, event: EventPosition) -> Register<'a> {
         let begun = self.accesses.iter().take_while(|access| access.invoked <= event);
         let known = |access: &Access| match access.completed <= event {
             true => *access,
@@ -362,7 +362,7 @@ impl<'a> Register<'a> {
 
     /// If the access with this completion needs a value, returns the latest access that wrote a different value before
     /// it began, and the access itself.
-    pub fn written_over_before(&self, completion: EventPosition) -> Option<[u32; 2]> {
+    pub(crate) fn written_over_before(&self, completion: EventPosition) -> Option<[u32; 2]> {
         let late = self.accesses.iter().rposition(|access| access.must && access.completed == completion)?;
         let Access { effect, invoked, .. } = self.accesses[late];
         let needs = effect.needs()?;
@@ -373,14 +373,14 @@ impl<'a> Register<'a> {
     }
 
     /// Returns the values that these accesses need or leave.
-    pub fn shown_by(&self, accesses: &[u32]) -> Vec<State> {
+    pub(crate) fn shown_by(&self, accesses: &[u32]) -> Vec<State> {
         let effects = accesses.iter().map(|&at| self.accesses[at as usize].effect);
         effects.flat_map(|effect| [effect.needs(), effect.writes()]).flatten().collect()
     }
 
     /// Returns the completion by which an access certainly happened: its own, or that of an operation that observed its
     /// value.
-    pub fn certain_by(&self, at: usize) -> EventPosition {
+    pub(crate) fn certain_by(&self, at: usize) -> EventPosition {
         let access = self.accesses[at];
         if access.must {
             return access.completed;
@@ -390,7 +390,7 @@ impl<'a> Register<'a> {
     }
 
     /// Returns the operations that observe or leave one of these values, or one that led to them.
-    pub fn leading_to(&self, states: &[State]) -> Vec<OperationId> {
+    pub(crate) fn leading_to(&self, states: &[State]) -> Vec<OperationId> {
         let effects = self.accesses.iter().map(|access| access.effect);
         let values = origins(states.iter().copied().collect(), effects);
         let touches =
@@ -399,7 +399,7 @@ impl<'a> Register<'a> {
     }
 
     /// Formats a state for messages.
-    pub fn describe(&self, state: State) -> String {
+    pub(crate) fn describe(&self, state: State) -> String {
         self.registers.value(self.values[state as usize]).to_string()
     }
 }

@@ -54,7 +54,7 @@ impl Strings {
     ///
     /// # Errors
     /// The first operation that does not belong to the model, or a history without real-time order.
-    pub fn compile(history: &History) -> Result<Strings, ModelMismatch> {
+    pub(crate) fn compile(history: &History) -> Result<Strings, ModelMismatch> {
         match ModelMismatch::without_real_time(history).or_else(|| ModelMismatch::first(history, &StringKv)) {
             Some(problem) => Err(problem),
             None => Ok(Strings),

@@ -20,12 +20,12 @@ pub(super) struct Member {
 
 impl Member {
     /// True if the call is legal in every state, and the state after it does not depend on the state before it.
-    pub fn is_write(&self) -> bool {
+    pub(crate) fn is_write(&self) -> bool {
         matches!(self.effect, Some(Effect::Write(_)))
     }
 
     /// True if no later operation can observe the state before this call.
-    pub fn overwrites(&self) -> bool {
+    pub(crate) fn overwrites(&self) -> bool {
         self.is_write() || self.growth == Some(Growth::Overwrites)
     }
 
@@ -71,7 +71,7 @@ pub(super) struct Timeline {
 
 impl Timeline {
     /// Builds the timeline of `calls`, which are sorted by invocation, for a search from any of the states `from`.
-    pub fn of<A: Automaton + ?Sized>(calls: &[Call], from: &[State], automaton: &A) -> Timeline {
+    pub(crate) fn of<A: Automaton + ?Sized>(calls: &[Call], from: &[State], automaton: &A) -> Timeline {
         let mut closings: Vec<(EventPosition, u32)> = calls
             .iter()
             .enumerate()
@@ -142,18 +142,18 @@ impl Timeline {
     }
 
     /// If no legal order overwrites this value now, returns the completion of the operation that still needs it.
-    pub fn must_stay(&self, value: State, now: EventPosition) -> Option<EventPosition> {
+    pub(crate) fn must_stay(&self, value: State, now: EventPosition) -> Option<EventPosition> {
         let demand = self.demand.get(value as usize)?;
         (demand.needed > now && (demand.writers <= 1 || demand.written < now)).then_some(demand.needed_by)
     }
 
     /// True if an operation that is invoked after `now` could observe this value.
-    pub fn is_used_after(&self, value: State, now: EventPosition) -> bool {
+    pub(crate) fn is_used_after(&self, value: State, now: EventPosition) -> bool {
         self.demand.get(value as usize).is_some_and(|demand| demand.used > now)
     }
 
     /// Memory in use.
-    pub fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         let events = self.events.capacity() * size_of::<TimelineEvent>();
         let members = self.members.capacity() * size_of::<Member>();
         (events + members + self.demand.capacity() * size_of::<Demand>()) as u64
@@ -177,7 +177,7 @@ pub(super) struct Cursor<'t, S> {
 }
 
 impl<'t, S: Slots> Cursor<'t, S> {
-    pub fn new(timeline: &'t Timeline) -> Cursor<'t, S> {
+    pub(crate) fn new(timeline: &'t Timeline) -> Cursor<'t, S> {
         let empty = S::empty(timeline.slots);
         Cursor {
             timeline,
@@ -191,20 +191,20 @@ impl<'t, S: Slots> Cursor<'t, S> {
     }
 
     /// Returns the open call in a slot and its index.
-    pub fn member(&self, slot: u32) -> (u32, &'t Member) {
+    pub(crate) fn member(&self, slot: u32) -> (u32, &'t Member) {
         let at = self.member_at[slot as usize];
         (at, &self.timeline.members[at as usize])
     }
 
     /// Moves past the next event.
-    pub fn forward(&mut self) {
+    pub(crate) fn forward(&mut self) {
         let event = self.timeline.events[self.event];
         self.event += 1;
         self.set(event.member, event.opens);
     }
 
     /// Moves back to an earlier event.
-    pub fn back_to(&mut self, event: usize) {
+    pub(crate) fn back_to(&mut self, event: usize) {
         while self.event > event {
             self.event -= 1;
             let event = self.timeline.events[self.event];

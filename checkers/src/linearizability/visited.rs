@@ -57,13 +57,13 @@ impl<S: Slots> Default for Visited<S> {
 
 impl<S: Slots> Visited<S> {
     /// Number of visited configurations.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.all.len()
     }
 
     /// Records a configuration at the event of the cursor. Returns false instead if the search can skip it, because an
     /// earlier configuration was *as free*: a legal order continues that one whenever one continues this one.
-    pub fn insert(&mut self, current: &Configuration<S>, cursor: &Cursor<'_, S>) -> bool {
+    pub(crate) fn insert(&mut self, current: &Configuration<S>, cursor: &Cursor<'_, S>) -> bool {
         // Of the calls that have taken effect, the key holds only the *bound* ones, which every order must include and
         // no write can absorb. Whether a call was absorbed no longer matters once it has taken effect.
         let mut bound = current.taken.clone();
@@ -92,7 +92,7 @@ impl<S: Slots> Visited<S> {
 
     /// Memory in bytes, including the peak of a collection that is about to grow. `heap_per_set` is the heap memory of
     /// one set of slots.
-    pub fn bytes(&self, heap_per_set: usize) -> usize {
+    pub(crate) fn bytes(&self, heap_per_set: usize) -> usize {
         // The table counts as full from seven eighths of its capacity on. Each place has one control byte.
         let is_table_full = self.latest.len() * 8 > self.latest.capacity() * 7;
         let place = size_of::<(Key<S>, u32)>() + 1;

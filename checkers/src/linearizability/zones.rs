@@ -72,7 +72,7 @@ pub(super) struct Zone {
 
 impl Zone {
     /// True if the register held the block from the first completion to the last invocation.
-    pub fn is_forward(&self) -> bool {
+    pub(crate) fn is_forward(&self) -> bool {
         self.completed.0 < self.invoked.0
     }
 }

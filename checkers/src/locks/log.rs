@@ -46,14 +46,6 @@ pub struct LockLog {
     renewals: BTreeMap<u32, Renewal>,
 }
 
-/// Reads the log in a file; `-` is standard input. See [`read_lock_log`].
-///
-/// # Errors
-/// The same as [`read_lock_log`]; also if the file cannot be opened.
-pub fn read_lock_log_file(path: &Path, options: &LogOptions) -> Result<LockLog, ReadError> {
-    locks::read_lock_log_file(path, options).map(LockLog::of)
-}
-
 /// Reads a log of locks, uncompressed or compressed with gzip or zstd.
 ///
 /// # Errors
@@ -178,10 +170,10 @@ impl LockLog {
         LockLog { entries, lines, other_lines, locks, lacks_tokens, marks, has_roles, plain_reads, renewals }
     }
 
-    /// Like [`read_lock_log_file`], but accounts for lines that the reader does not understand.
+    /// Reads the log in a file; `-` is standard input. See [`read_lock_log`].
     ///
     /// # Errors
-    /// The same as [`read_lock_log_file`], except for those lines.
+    /// The same as [`read_lock_log`]; also if the file cannot be opened.
     pub fn read(reader: &Reader, path: &Path, options: &ReadOptions) -> Result<(LockLog, Account), ReadError> {
         reader.lock_events(path, options).map(|(events, account)| (LockLog::of(events), account))
     }

@@ -57,7 +57,6 @@ impl Etcd {
     }
 
     /// The same operations in a short notation for people.
-    #[doc(hidden)]
     pub fn readable(history: &History) -> History {
         history.rewritten(|operation| (None, Etcd::words(operation.argument(), operation.result())))
     }

@@ -180,7 +180,7 @@ impl fmt::Debug for External {
 }
 
 impl Answers {
-    pub fn classes<'a>(&mut self, operations: impl Iterator<Item = Operation<'a>>) -> Vec<Id> {
+    pub(crate) fn classes<'a>(&mut self, operations: impl Iterator<Item = Operation<'a>>) -> Vec<Id> {
         let classes = operations.map(|one| self.operations.insert_full(self.oracle.encode(one)).0 as Id).collect();
 
         let new: Vec<&str> = self.operations[self.traits.len()..].iter().map(String::as_str).collect();
@@ -195,23 +195,23 @@ impl Answers {
         classes
     }
 
-    pub fn is_read_only(&self, operation: Id) -> bool {
+    pub(crate) fn is_read_only(&self, operation: Id) -> bool {
         self.traits[operation as usize].is_read_only
     }
 
     /// False after an error, and once a limit is reached.
-    pub fn may_ask(&self) -> bool {
+    pub(crate) fn may_ask(&self) -> bool {
         self.error.is_none() && self.exhausted.is_none()
     }
 
     /// Adds these steps to the next question, in place of earlier ones. They cause no question by themselves.
-    pub fn announce(&mut self, steps: &[(Id, Id)]) {
+    pub(crate) fn announce(&mut self, steps: &[(Id, Id)]) {
         self.announced.clear();
         self.announced.extend_from_slice(steps);
     }
 
     /// Asks at once for all of these steps of sets that are not known.
-    pub fn prepare(&mut self, steps: &[(Id, Id)]) {
+    pub(crate) fn prepare(&mut self, steps: &[(Id, Id)]) {
         let mut unknown = Vec::new();
         for (set, operation) in steps {
             let steps = self.sets[*set as usize].iter().map(|state| (*state, *operation));
@@ -234,7 +234,7 @@ impl Answers {
         }
     }
 
-    pub fn limit_to(&mut self, budget: Option<Budget>) {
+    pub(crate) fn limit_to(&mut self, budget: Option<Budget>) {
         self.budget = budget;
         self.exhausted = self.reached_limit(Instant::now());
     }
@@ -247,7 +247,7 @@ impl Answers {
         }
     }
 
-    pub fn step(&mut self, set: Id, operation: Id) -> Option<Id> {
+    pub(crate) fn step(&mut self, set: Id, operation: Id) -> Option<Id> {
         if self.sets[set as usize].iter().any(|state| !self.steps.contains_key(&(*state, operation))) {
             let mut steps = std::mem::take(&mut self.announced);
             steps.push((set, operation));
@@ -267,7 +267,7 @@ impl Answers {
         (!self.sets[next as usize].is_empty()).then_some(next)
     }
 
-    pub fn describe(&mut self, set: Id) -> String {
+    pub(crate) fn describe(&mut self, set: Id) -> String {
         const SHOWN: usize = 4;
         let states = &self.sets[set as usize];
         let mut texts = Vec::new();

@@ -24,7 +24,7 @@ impl OwnedMutex {
     /// Only the holder releases it.
     pub const OWNER: OwnedMutex = OwnedMutex { depth: 1, fenced: false };
     /// The holder may acquire it any number of times.
-    pub const REENTRANT: OwnedMutex = OwnedMutex { depth: u32::MAX, fenced: false };
+    pub(crate) const REENTRANT: OwnedMutex = OwnedMutex { depth: u32::MAX, fenced: false };
     /// Not reentrant, with tokens.
     pub const FENCED: OwnedMutex = OwnedMutex { depth: 1, fenced: true };
     /// Reentrant, with tokens.

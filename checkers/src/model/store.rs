@@ -44,7 +44,7 @@ pub(crate) struct Store {
 
 impl Store {
     /// Reads a history in the notation of the model `store`.
-    pub fn of(history: &History, initial: Option<&Value>) -> Result<Store, ModelMismatch> {
+    pub(crate) fn of(history: &History, initial: Option<&Value>) -> Result<Store, ModelMismatch> {
         let notation = notation::Notation::of(history);
         let mut requests = requests_of(history, "store", |operation| notation.request(operation))?;
 
@@ -75,7 +75,7 @@ impl Store {
 
     /// The stores that a history may come from, the more likely one first. Unless all keys have an initial value, a
     /// missing key may either meet or fail all conditions on the value that it reads as.
-    pub fn alternatives(
+    pub(crate) fn alternatives(
         history: &History,
         initial: Option<&Value>,
     ) -> Result<impl Iterator<Item = Store>, ModelMismatch> {
@@ -95,13 +95,13 @@ impl Store {
     }
 
     /// True if the operations on each key can be ordered alone.
-    pub fn has_independent_keys(&self, history: &History) -> bool {
+    pub(crate) fn has_independent_keys(&self, history: &History) -> bool {
         let is_single = |one: Operation<'_>| notation::has_one_key(one.function());
         !self.rules.revisions.are_used() && history.operations().all(is_single)
     }
 
     /// For each request, what an answer may have noticed of it.
-    pub fn traces(&self) -> Vec<Trace> {
+    pub(crate) fn traces(&self) -> Vec<Trace> {
         let mut values = FxHashSet::default();
         let mut probed_keys = FxHashSet::default();
         for request in &self.requests {

@@ -32,7 +32,7 @@ const SAMPLE: usize = 1000;
 
 impl VersionedRegister {
     /// Returns the model if the operations of a history have versions.
-    pub fn of(history: &History, initial: Option<&Value>) -> Option<VersionedRegister> {
+    pub(crate) fn of(history: &History, initial: Option<&Value>) -> Option<VersionedRegister> {
         let sample = || history.operations().take(SAMPLE);
         let has_condition = |one: Operation<'_>| {
             let Item::Map(fields) = history.item(one.argument_id()) else { return false };
@@ -49,7 +49,7 @@ impl VersionedRegister {
     }
 
     /// The history with keys of their own, if its values are `[key [version value]]`.
-    pub fn with_keys(&self, history: &History) -> Option<History> {
+    pub(crate) fn with_keys(&self, history: &History) -> Option<History> {
         let is_keyed = |one: Operation<'_>| key_and_rest(history.item(one.argument_id())).is_some();
         (self.notation == Notation::Pairs && history.operations().take(SAMPLE).any(is_keyed)).then(|| {
             history.rewritten(|one| {
@@ -61,7 +61,7 @@ impl VersionedRegister {
     }
 
     /// The version and the value that a successful call read or left, if it shows the version.
-    pub fn observed<'a>(&self, call: Call<'a>) -> Option<Observed<'a>> {
+    pub(crate) fn observed<'a>(&self, call: Call<'a>) -> Option<Observed<'a>> {
         match self.access(call)? {
             Access::Read(version, value) => Some(Observed { version: version?, value, is_change: false }),
             Access::Change { before, new, .. } => {

@@ -9,10 +9,10 @@ use super::{
     breaker_opens, deadline_kept, isolated, recovers, retries_bounded,
 };
 
-pub const MS: u64 = 1_000_000;
+pub(crate) const MS: u64 = 1_000_000;
 
 /// Returns an attempt of the client, with times in milliseconds.
-pub fn attempt(request: u64, start: u64, end: u64, outcome: AttemptOutcome) -> Attempt {
+pub(crate) fn attempt(request: u64, start: u64, end: u64, outcome: AttemptOutcome) -> Attempt {
     Attempt {
         request,
         caller: "client".into(),
@@ -28,7 +28,7 @@ pub fn attempt(request: u64, start: u64, end: u64, outcome: AttemptOutcome) -> A
 }
 
 /// Returns the name of the anomaly, or the verdict.
-pub fn name(judgement: &Judgement) -> &'static str {
+pub(crate) fn name(judgement: &Judgement) -> &'static str {
     judgement.verdict.anomalies().first().map_or_else(|| judgement.verdict.word(), |anomaly| anomaly.name)
 }
 

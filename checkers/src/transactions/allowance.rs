@@ -29,7 +29,7 @@ const MOST: u64 = 500_000_000;
 pub(super) const SHORTER: u64 = 2_000_000;
 
 impl Allowance {
-    pub fn of(budget: &Budget) -> Allowance {
+    pub(crate) fn of(budget: &Budget) -> Allowance {
         Allowance {
             visits: budget.configurations.saturating_mul(EDGES).min(MOST),
             bytes: budget.bytes.unwrap_or(u64::MAX),
@@ -40,51 +40,51 @@ impl Allowance {
     }
 
     /// Returns a share of the remaining time and visits, for a trial.
-    pub fn part(&self, parts: u32) -> Allowance {
+    pub(crate) fn part(&self, parts: u32) -> Allowance {
         let now = Instant::now();
         let deadline = self.deadline.map(|deadline| now + deadline.saturating_duration_since(now) / parts);
         Allowance { visits: self.visits / u64::from(parts), deadline, skipped: Vec::new(), ..*self }
     }
 
     /// Adds what was skipped in a phase that had an allowance of its own.
-    pub fn join(&mut self, other: Allowance) {
+    pub(crate) fn join(&mut self, other: Allowance) {
         self.skipped.extend(other.skipped);
     }
 
     /// Returns the number of threads for phases that need this much memory at once.
-    pub fn threads_within(&self, bytes: usize) -> usize {
+    pub(crate) fn threads_within(&self, bytes: usize) -> usize {
         if bytes as u64 > self.bytes { 1 } else { self.threads }
     }
 
     /// Accounts for memory that stays in use.
-    pub fn hold(&mut self, bytes: usize) {
+    pub(crate) fn hold(&mut self, bytes: usize) {
         self.bytes = self.bytes.saturating_sub(bytes as u64);
     }
 
     /// Returns the budget for a phase during which this many bytes are in use.
-    pub fn beside(&self, bytes: usize) -> Allowance {
+    pub(crate) fn beside(&self, bytes: usize) -> Allowance {
         let mut rest = self.part(1);
         rest.hold(bytes);
         rest
     }
 
     /// The memory that is left.
-    pub fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    pub fn is_late(&self) -> bool {
+    pub(crate) fn is_late(&self) -> bool {
         self.deadline.is_some_and(|deadline| Instant::now() > deadline)
     }
 
     /// Checks the time limit. Call it at each step of a long loop; it reads the clock only at some of them.
-    pub fn check_time(&self, step: usize) -> Result<(), Late> {
+    pub(crate) fn check_time(&self, step: usize) -> Result<(), Late> {
         if step.is_multiple_of(1 << 12) && self.is_late() { Err(Late) } else { Ok(()) }
     }
 
     /// Returns true if a phase that needs this much memory may start. Otherwise records the levels that it leaves
     /// undecided.
-    pub fn may_begin(&mut self, phase: &str, bytes: usize, weakest: &'static [Level]) -> bool {
+    pub(crate) fn may_begin(&mut self, phase: &str, bytes: usize, weakest: &'static [Level]) -> bool {
         let reason = if self.is_late() {
             format!("time ran out before {phase}; allow more time")
         } else if bytes as u64 > self.bytes {
@@ -97,12 +97,12 @@ impl Allowance {
     }
 
     /// Records what was not looked for.
-    pub fn skip(&mut self, weakest: &'static [Level], reason: String) {
+    pub(crate) fn skip(&mut self, weakest: &'static [Level], reason: String) {
         self.skipped.push((weakest, reason));
     }
 
     /// Records that the search for an anomaly was stopped.
-    pub fn skip_anomaly(&mut self, name: &'static str, visits: u64) {
+    pub(crate) fn skip_anomaly(&mut self, name: &'static str, visits: u64) {
         let why = if self.is_late() { "time ran out".to_owned() } else { format!("{visits} edges had been visited") };
         let reason =
             format!("the search for {name} stopped when {why}, in a component that may contain one; allow more time");
@@ -111,7 +111,7 @@ impl Allowance {
 
     /// Returns the levels that the skipped searches could still rule out, and the reason. `named` are the weakest
     /// levels that are ruled out already.
-    pub fn open(&self, named: &[Level]) -> (Vec<Level>, Option<Undecided>) {
+    pub(crate) fn open(&self, named: &[Level]) -> (Vec<Level>, Option<Undecided>) {
         let is_open = |level: &Level, weakest: &[Level]| {
             !named.iter().any(|weak| level.implies(*weak)) && weakest.iter().any(|weak| level.implies(*weak))
         };

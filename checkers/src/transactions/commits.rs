@@ -66,7 +66,7 @@ struct Commits<'a, 'h> {
 ///
 /// # Errors
 /// If it holds other operations.
-pub fn check_by_commits(
+pub(crate) fn check_by_commits(
     history: &History,
     workload: Workload,
     level: Level,

@@ -106,7 +106,7 @@ pub(super) fn find_of_writes(cyclic: &Cyclic, allowance: &mut Allowance) -> Vec<
 
 impl Cyclic {
     /// Returns the shortest cycle for each rule. All rules use the same kinds of edges.
-    pub fn shortest(&self, allowed: &[Kind], rules: &[Rule], allowance: &mut Allowance) -> Vec<Cycle> {
+    pub(crate) fn shortest(&self, allowed: &[Kind], rules: &[Rule], allowance: &mut Allowance) -> Vec<Cycle> {
         let Some(whole) = self.part(allowed) else { return Vec::new() };
         let mut separated = None;
         let mut cycles = Vec::new();
@@ -126,14 +126,14 @@ impl Cyclic {
     }
 
     /// Returns the subgraph that contains all cycles of these kinds of edges, or `None` if there are no cycles.
-    pub fn part(&self, allowed: &[Kind]) -> Option<Part> {
+    pub(crate) fn part(&self, allowed: &[Kind]) -> Option<Part> {
         let mask = allowed.iter().fold(Kind::Onward.bit(), |mask, kind| mask | kind.bit());
         let may = |edge: &&Dependency| edge.kind.bit() & mask != 0;
         let edges: Vec<Dependency> = self.inside.edges.iter().filter(may).copied().collect();
         Part::of(&edges, &self.inside.nodes)
     }
 
-    pub fn transactions(&self) -> u32 {
+    pub(crate) fn transactions(&self) -> u32 {
         self.writing.len() as u32
     }
 }
@@ -165,7 +165,7 @@ impl Part {
     /// cycles of the copies are exactly the closed walks without two adjacent rw. In a busy store that satisfies
     /// snapshot isolation, write skew connects nearly all transactions, but the copies have no cycle. A search from
     /// each transaction would take quadratic time to find that out.
-    pub fn without_adjacent(&self) -> Option<Part> {
+    pub(crate) fn without_adjacent(&self) -> Option<Part> {
         let copies = |edge: &Dependency| {
             let (from, to) = (2 * edge.from, 2 * edge.to);
             let ends = match edge.kind {

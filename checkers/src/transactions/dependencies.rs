@@ -23,7 +23,7 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Kind::WriteWrite => "ww",
             Kind::WriteRead => "wr",
@@ -35,7 +35,7 @@ impl Kind {
         }
     }
 
-    pub fn bit(self) -> u8 {
+    pub(crate) fn bit(self) -> u8 {
         1 << self as u8
     }
 }
@@ -59,7 +59,7 @@ pub(super) struct Graph {
 }
 
 impl Graph {
-    pub fn new(nodes: usize, edges: &[&[Dependency]]) -> Graph {
+    pub(crate) fn new(nodes: usize, edges: &[&[Dependency]]) -> Graph {
         let mut first = vec![0_u32; nodes + 1];
         let all = || edges.iter().copied().flatten();
         for edge in all() {
@@ -79,20 +79,20 @@ impl Graph {
         Graph { first, to, kind, key }
     }
 
-    pub fn nodes(&self) -> usize {
+    pub(crate) fn nodes(&self) -> usize {
         self.first.len() - 1
     }
 
-    pub fn edges(&self, node: u32) -> std::ops::Range<u32> {
+    pub(crate) fn edges(&self, node: u32) -> std::ops::Range<u32> {
         self.first[node as usize]..self.first[node as usize + 1]
     }
 
-    pub fn to(&self, edge: u32) -> u32 {
+    pub(crate) fn to(&self, edge: u32) -> u32 {
         self.to[edge as usize]
     }
 
     /// Returns the strongly connected components with more than one node.
-    pub fn components(&self) -> Vec<Vec<u32>> {
+    pub(crate) fn components(&self) -> Vec<Vec<u32>> {
         let mut found = Vec::new();
         let next_target = |_, edges: &mut std::ops::Range<u32>| edges.next().map(|edge| self.to(edge));
         let keep = |members: &[u32]| {
@@ -104,11 +104,11 @@ impl Graph {
         found
     }
 
-    pub fn kind(&self, edge: u32) -> Kind {
+    pub(crate) fn kind(&self, edge: u32) -> Kind {
         self.kind[edge as usize]
     }
 
-    pub fn key(&self, edge: u32) -> u32 {
+    pub(crate) fn key(&self, edge: u32) -> u32 {
         self.key[edge as usize]
     }
 }

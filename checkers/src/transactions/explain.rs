@@ -16,13 +16,13 @@ pub(super) struct Explainer<'a, 'h> {
 }
 
 impl Explainer<'_, '_> {
-    pub fn cycle(&self, cycle: &Cycle) -> Anomaly {
+    pub(crate) fn cycle(&self, cycle: &Cycle) -> Anomaly {
         self.cycle_seen(cycle, |_| NONE)
     }
 
     /// Explains a cycle with [`Kind::Seen`] steps. `reader` returns the observing transaction for such a step,
     /// otherwise [`NONE`].
-    pub fn cycle_seen(&self, cycle: &Cycle, reader: impl Fn(&Dependency) -> u32) -> Anomaly {
+    pub(crate) fn cycle_seen(&self, cycle: &Cycle, reader: impl Fn(&Dependency) -> u32) -> Anomaly {
         let readers: Vec<u32> = cycle.steps.iter().map(reader).collect();
         let edge = |(step, reader): (&Dependency, &u32)| Edge {
             from: OperationId(step.from),
@@ -58,7 +58,7 @@ impl Explainer<'_, '_> {
     }
 
     /// Says why one transaction came before the other.
-    pub fn reason(&self, step: &Dependency, reader: u32) -> String {
+    pub(crate) fn reason(&self, step: &Dependency, reader: u32) -> String {
         let (from, to) = (self.name(step.from), self.name(step.to));
         let verb = match self.workload {
             Workload::ListAppend => "appended",
@@ -102,13 +102,13 @@ impl Explainer<'_, '_> {
         }
     }
 
-    pub fn name(&self, row: u32) -> String {
+    pub(crate) fn name(&self, row: u32) -> String {
         let operation = self.history.operation(OperationId(row));
         let kind = if operation.function() == "txn" { "transaction" } else { "operation" };
         format!("{kind} #{}", operation.index())
     }
 
-    pub fn key(&self, key: u32) -> &Value {
+    pub(crate) fn key(&self, key: u32) -> &Value {
         self.micro.key_value(key)
     }
 
@@ -121,7 +121,7 @@ impl Explainer<'_, '_> {
     }
 
     /// Formats the first value that a transaction read from a key.
-    pub fn value_read(&self, row: u32, key: u32) -> String {
+    pub(crate) fn value_read(&self, row: u32, key: u32) -> String {
         self.value_read_where(row, key, |_| true)
     }
 
@@ -150,7 +150,7 @@ impl Explainer<'_, '_> {
     }
 
     /// Formats the value of a read.
-    pub fn value_at(&self, at: usize) -> String {
+    pub(crate) fn value_at(&self, at: usize) -> String {
         let value = self.micro.value[at];
         match self.workload {
             Workload::RwRegister => self.micro.element(value).to_string(),

@@ -21,7 +21,7 @@ pub(super) struct Fans<'a> {
 
 impl Fans<'_> {
     /// Puts each reader before each writer other than itself. The writers are sorted and unique.
-    pub fn add(&mut self, readers: &[u32], writers: &[u32], key: u32) {
+    pub(crate) fn add(&mut self, readers: &[u32], writers: &[u32], key: u32) {
         let rw = |from, to| Dependency { from, to, kind: Kind::ReadWrite, key };
         if readers.len() <= 2 || writers.len() <= 4 {
             for &reader in readers {

@@ -11,7 +11,7 @@ pub(super) struct Found(pub Vec<Anomaly>);
 const REPORTED: usize = 5;
 
 impl Found {
-    pub fn add(&mut self, name: &'static str, rows: &[u32], sentence: impl FnOnce() -> String) {
+    pub(crate) fn add(&mut self, name: &'static str, rows: &[u32], sentence: impl FnOnce() -> String) {
         if self.0.iter().filter(|anomaly| anomaly.name == name).count() >= REPORTED {
             return;
         }
@@ -22,7 +22,12 @@ impl Found {
     }
 
     /// Adds a read of an aborted or intermediate write. Blames the reader, even if the writer ends later.
-    pub fn add_read(&mut self, name: &'static str, [reader, writer]: [u32; 2], sentence: impl FnOnce() -> String) {
+    pub(crate) fn add_read(
+        &mut self,
+        name: &'static str,
+        [reader, writer]: [u32; 2],
+        sentence: impl FnOnce() -> String,
+    ) {
         let known = self.0.len();
         self.add(name, &[reader, writer], sentence);
         if let Some(added) = self.0.get_mut(known).filter(|_| reader != writer) {

@@ -155,7 +155,7 @@ pub(super) struct LevelResults {
 
 impl LevelResults {
     /// The result if only the anomalies are known. All other levels are undecided for the same reason.
-    pub fn unknown(named: Vec<Level>, reason: &str) -> LevelResults {
+    pub(crate) fn unknown(named: Vec<Level>, reason: &str) -> LevelResults {
         let all = Level::ALL.into_iter().filter(|level| level.is_transactional());
         LevelResults {
             named,
@@ -164,24 +164,24 @@ impl LevelResults {
         }
     }
 
-    pub fn is_ruled_out(&self, level: Level) -> bool {
+    pub(crate) fn is_ruled_out(&self, level: Level) -> bool {
         self.named.iter().any(|weak| level.implies(*weak))
             || self.broken.iter().any(|(broken, _)| level.implies(*broken))
     }
 
-    pub fn is_proved(&self, level: Level) -> bool {
+    pub(crate) fn is_proved(&self, level: Level) -> bool {
         self.proved.iter().any(|proved| proved.implies(level)) && !self.is_ruled_out(level)
     }
 
     /// Returns the anomaly of a decision that rules out a level.
-    pub fn anomaly(&self, level: Level) -> Option<&Anomaly> {
+    pub(crate) fn anomaly(&self, level: Level) -> Option<&Anomaly> {
         let own = self.broken.iter().find(|(broken, _)| *broken == level);
         let any = || self.broken.iter().find(|(broken, _)| level.implies(*broken));
         own.or_else(any).map(|(_, anomaly)| anomaly)
     }
 
     /// Returns the anomalies of all decisions, without duplicates.
-    pub fn anomalies(&self) -> Vec<Anomaly> {
+    pub(crate) fn anomalies(&self) -> Vec<Anomaly> {
         let mut all: Vec<Anomaly> = Vec::new();
         for (_, anomaly) in &self.broken {
             if !all.contains(anomaly) {
@@ -192,7 +192,7 @@ impl LevelResults {
     }
 
     /// Returns the reason why a level is undecided.
-    pub fn undecided(&self, level: Level) -> Option<Undecided> {
+    pub(crate) fn undecided(&self, level: Level) -> Option<Undecided> {
         if self.is_ruled_out(level) || self.is_proved(level) {
             return None;
         }

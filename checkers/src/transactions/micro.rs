@@ -54,7 +54,7 @@ pub(super) struct MicroOperations<'h> {
 
 impl<'h> MicroOperations<'h> {
     /// Approximate memory in bytes.
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         let columns = 4 * size_of::<u32>() + size_of::<Kind>() + size_of::<bool>();
         self.kind.capacity() * columns
             + self.lists.capacity() * size_of::<List<'h>>()
@@ -62,7 +62,7 @@ impl<'h> MicroOperations<'h> {
             + self.elements.bytes()
     }
 
-    pub fn read(
+    pub(crate) fn read(
         history: &'h History,
         workload: Workload,
         initial: Option<&Value>,
@@ -214,7 +214,7 @@ impl<'h> MicroOperations<'h> {
     }
 
     /// Returns the value of an element.
-    pub fn element(&self, number: u32) -> &Value {
+    pub(crate) fn element(&self, number: u32) -> &Value {
         match &self.initial {
             Some((initial, _)) if number == 0 => initial,
             Some((_, nil)) if number == *nil => &Value::Nil,
@@ -286,51 +286,51 @@ impl<'h> MicroOperations<'h> {
     }
 
     /// The micro-operations of a transaction.
-    pub fn of(&self, row: u32) -> std::ops::Range<usize> {
+    pub(crate) fn of(&self, row: u32) -> std::ops::Range<usize> {
         self.first[row as usize] as usize..self.first[row as usize + 1] as usize
     }
 
     /// Returns the transaction of a micro-operation.
-    pub fn row_of(&self, at: u32) -> u32 {
+    pub(crate) fn row_of(&self, at: u32) -> u32 {
         self.first.partition_point(|&first| first <= at) as u32 - 1
     }
 
     /// The number of transactions.
-    pub fn rows(&self) -> u32 {
+    pub(crate) fn rows(&self) -> u32 {
         self.first.len() as u32 - 1
     }
 
     /// Upper bound of the key ids, exclusive.
-    pub fn key_bound(&self) -> usize {
+    pub(crate) fn key_bound(&self) -> usize {
         self.keys.len()
     }
 
-    pub fn key_value(&self, key: u32) -> &Value {
+    pub(crate) fn key_value(&self, key: u32) -> &Value {
         self.keys.get(ValueId(key))
     }
 
     /// Returns a micro-operation that writes this element to this key.
-    pub fn writer(&self, key: u32, element: u32) -> Option<u32> {
+    pub(crate) fn writer(&self, key: u32, element: u32) -> Option<u32> {
         self.writes.get(key, element)
     }
 
     /// Returns all writes of this element to this key that did not fail, if there are several.
-    pub fn writers_of_repeated(&self, key: u32, element: u32) -> Option<&[u32]> {
+    pub(crate) fn writers_of_repeated(&self, key: u32, element: u32) -> Option<&[u32]> {
         self.repeated.get(&pair(key, element)).map(Vec::as_slice)
     }
 
     /// True if several transactions may have written this element to this key.
-    pub fn is_repeated(&self, key: u32, element: u32) -> bool {
+    pub(crate) fn is_repeated(&self, key: u32, element: u32) -> bool {
         !self.repeated.is_empty() && self.repeated.contains_key(&pair(key, element))
     }
 
     /// True if any value was written to a key more than once.
-    pub fn repeats(&self) -> bool {
+    pub(crate) fn repeats(&self) -> bool {
         !self.repeated.is_empty()
     }
 
     /// Returns the first of the longest reads of a list.
-    pub fn longest_read(&self, key: u32) -> Option<usize> {
+    pub(crate) fn longest_read(&self, key: u32) -> Option<usize> {
         let longest_reads = self.longest_reads.get_or_init(|| {
             let length = |at: u32| self.lists[self.value[at as usize] as usize].len();
             let mut longest = vec![NONE; self.key_bound()];
@@ -346,7 +346,7 @@ impl<'h> MicroOperations<'h> {
     }
 
     /// True if the transaction does not write to this key again.
-    pub fn is_final(&self, at: u32) -> bool {
+    pub(crate) fn is_final(&self, at: u32) -> bool {
         self.is_final[at as usize]
     }
 }

@@ -48,7 +48,7 @@ pub(super) enum Shape {
 
 impl Shape {
     /// True if two rw may be adjacent in the cycle.
-    pub fn may_have_adjacent(self) -> bool {
+    pub(crate) fn may_have_adjacent(self) -> bool {
         matches!(self, Shape::Adjacent | Shape::Update)
     }
 

@@ -16,7 +16,7 @@ pub(super) struct Writes {
 
 impl Writes {
     #[inline]
-    pub fn get(&self, key: u32, element: u32) -> Option<u32> {
+    pub(crate) fn get(&self, key: u32, element: u32) -> Option<u32> {
         match *self.first.get(element as usize)? {
             (first, write) if first == key => Some(write),
             _ => self.further.get(&pair(key, element)).copied(),
@@ -25,7 +25,7 @@ impl Writes {
 
     /// Returns the known write, after storing this one if there was none.
     #[inline]
-    pub fn get_or_insert(&mut self, key: u32, element: u32, write: u32) -> &mut u32 {
+    pub(crate) fn get_or_insert(&mut self, key: u32, element: u32, write: u32) -> &mut u32 {
         if self.first.len() <= element as usize {
             self.first.resize(element as usize + 1, (NONE, NONE));
         }
@@ -37,7 +37,7 @@ impl Writes {
     }
 
     /// Approximate memory in bytes.
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.first.capacity() * size_of::<(u32, u32)>() + self.further.capacity() * (size_of::<(u64, u32)>() + 1)
     }
 }

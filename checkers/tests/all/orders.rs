@@ -1,10 +1,10 @@
 //! Tests that the orders of a proof are true: the whole history can reach each state, and refuses the operation there.
 
+use shakedown_checkers::PartialOrder;
 use shakedown_checkers::model::{
     Call, Counter, FifoQueue, Model, MultiRegister, OwnedMutex, PriorityQueue, Semaphore, Set, Stack, StringKv,
     UnorderedQueue,
 };
-use shakedown_checkers::verdict::PartialOrder;
 use shakedown_checkers::{
     Anomaly, Budget, History, ModelName, Operation, OperationId, Outcome, Value, linearizability,
 };

@@ -12,7 +12,7 @@ use super::{Op, State, initial, successors};
 
 /// The properties of a generated history.
 #[derive(Clone, Copy, Debug)]
-pub struct Shape {
+pub(crate) struct Shape {
     pub model: ModelName,
     /// Maximum number of operations.
     pub operations: u64,
@@ -28,7 +28,7 @@ pub struct Shape {
 
 impl Shape {
     /// Eight operations of three processes on one object, with repeated values.
-    pub fn of(model: ModelName) -> Shape {
+    pub(crate) fn of(model: ModelName) -> Shape {
         Shape { model, operations: 8, processes: 3, keys: 1, distinct: false, unknown: 2, without: &[] }
     }
 }
@@ -42,7 +42,7 @@ impl Chance {
 }
 
 /// Generates the history of a seed.
-pub fn generate(shape: Shape, seed: u64) -> Vec<Op> {
+pub(crate) fn generate(shape: Shape, seed: u64) -> Vec<Op> {
     let mut chance = Chance(Xoshiro256PlusPlus::seed_from_u64(seed));
     let operations = 2 + chance.below(shape.operations - 1);
     // Some processes are faster than others. Otherwise nearly all operations would overlap.
@@ -58,7 +58,7 @@ pub fn generate(shape: Shape, seed: u64) -> Vec<Op> {
 }
 
 /// Generates a linearizable history of exactly `shape.operations` operations, in which all processes are always busy.
-pub fn long(shape: Shape, seed: u64) -> Vec<Op> {
+pub(crate) fn long(shape: Shape, seed: u64) -> Vec<Op> {
     simulate(shape, shape.operations, 1, &mut Chance(Xoshiro256PlusPlus::seed_from_u64(seed)))
 }
 

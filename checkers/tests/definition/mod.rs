@@ -12,12 +12,12 @@ use rustc_hash::FxHashSet;
 use shakedown_checkers::history::{Event, EventType, HistoryBuilder, NEVER, Process};
 use shakedown_checkers::{History, ModelName, Outcome, Value};
 
-pub use generate::{Shape, generate, long};
-pub use sequential::{PERMITS, State, initial, successors};
+pub(crate) use generate::{Shape, generate, long};
+pub(crate) use sequential::{PERMITS, State, initial, successors};
 
 /// An operation. The meaning of its numbers depends on the model: see `value`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Op {
+pub(crate) struct Op {
     pub process: u32,
     pub function: &'static str,
     pub key: i64,
@@ -31,7 +31,7 @@ pub struct Op {
 }
 
 /// Returns true if each key has a legal order.
-pub fn is_linearizable(model: ModelName, ops: &[Op]) -> bool {
+pub(crate) fn is_linearizable(model: ModelName, ops: &[Op]) -> bool {
     let mut keys: Vec<i64> = ops.iter().map(|op| op.key).collect();
     keys.sort_unstable();
     keys.dedup();
@@ -67,7 +67,7 @@ fn has_order(model: ModelName, ops: &[&Op], placed: u32, state: &State, visited:
 }
 
 /// Converts the history to the crate's format. The n-th operation in order of invocation keeps its number n.
-pub fn history(model: ModelName, ops: &[Op], keyed: bool) -> History {
+pub(crate) fn history(model: ModelName, ops: &[Op], keyed: bool) -> History {
     let mut events: Vec<(u32, usize, bool)> = Vec::new();
     for (at, op) in ops.iter().enumerate() {
         events.push((op.invoked, at, true));

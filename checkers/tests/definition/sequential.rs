@@ -6,15 +6,15 @@ use shakedown_checkers::{ModelName, Outcome};
 use super::Op;
 
 /// The complete state of an object, as numbers.
-pub type State = Vec<i64>;
+pub(crate) type State = Vec<i64>;
 
 /// From below the first token, by the maximum number of operations, to above every token of a generated history.
 const TOKENS: std::ops::Range<i64> = -10..30;
 
 /// Number of permits of a semaphore.
-pub const PERMITS: i64 = 2;
+pub(crate) const PERMITS: i64 = 2;
 
-pub fn initial(model: ModelName) -> State {
+pub(crate) fn initial(model: ModelName) -> State {
     use ModelName::*;
     match model {
         // Holder (-1 for none), number of acquisitions, last token, and token of the current holder.
@@ -25,7 +25,7 @@ pub fn initial(model: ModelName) -> State {
     }
 }
 
-pub fn successors(model: ModelName, state: &State, op: &Op) -> Vec<State> {
+pub(crate) fn successors(model: ModelName, state: &State, op: &Op) -> Vec<State> {
     use ModelName::*;
     let answer = (op.outcome == Outcome::Ok).then_some(op.answer.as_slice());
     let unless = |wrong: bool, next: State| if wrong { vec![] } else { vec![next] };

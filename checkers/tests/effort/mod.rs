@@ -6,7 +6,7 @@ fn is_sample() -> bool {
 }
 
 /// The number of histories for one test: `SHAKEDOWN_HISTORIES`, or else the test's own default.
-pub fn histories(default: u64) -> u64 {
+pub(crate) fn histories(default: u64) -> u64 {
     match std::env::var("SHAKEDOWN_HISTORIES") {
         Ok(count) => count.parse().expect("SHAKEDOWN_HISTORIES is a number"),
         Err(_) if is_sample() => default.div_ceil(10),

@@ -4,8 +4,7 @@
 pub mod explore;
 mod pairings;
 
-pub use pairings::AIMED_RUNS;
+pub(crate) use pairings::AIMED_RUNS;
 pub use pairings::{modes_of_defects, pairings, pairings_with};
 pub use shakedown_systems::services::lock_service::LOCK_SERVER;
-pub use shakedown_systems::stores::quorum_cache::quorums::FORMS as QUORUM_FORMS;
-pub use shakedown_systems::stores::quorum_cache::quorums::ModeError;
+pub(crate) use shakedown_systems::stores::quorum_cache::quorums::FORMS as QUORUM_FORMS;

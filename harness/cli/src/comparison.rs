@@ -11,22 +11,22 @@
 //! without a failure shows what consistency costs (Abadi 2012).
 
 mod arithmetic;
-pub mod contestant;
+pub(crate) mod contestant;
 mod copies;
 pub mod defaults;
 pub mod examples;
 pub mod failure;
-pub mod guarantees;
+pub(crate) mod guarantees;
 pub mod load;
 mod orders;
-pub mod plans;
+pub(crate) mod plans;
 mod risk;
 mod rollouts;
 mod sample;
-pub mod setting;
+pub(crate) mod setting;
 mod statistics;
 mod totals;
-pub mod variations;
+pub(crate) mod variations;
 
 pub use plans::SamePlans;
 pub use totals::Measured;

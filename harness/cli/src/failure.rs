@@ -11,5 +11,4 @@ pub(crate) mod shrink;
 #[cfg(unix)]
 mod stop;
 pub(crate) mod stored;
-#[doc(hidden)]
-pub mod turning;
+pub(crate) mod turning;

@@ -13,6 +13,8 @@
 //! | `setup` | `init`, `new` and `ci` |
 //! | `commands` | the list of subcommands, and [`main`] |
 
+#![warn(unreachable_pub)]
+
 pub mod built_in;
 mod campaign;
 mod check;
@@ -26,4 +28,4 @@ mod output;
 mod setup;
 
 pub use commands::main;
-pub use output::{CliError, Status};
+pub use output::Status;

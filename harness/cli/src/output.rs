@@ -15,7 +15,8 @@ use shakedown_history::internal::quoted;
 use shakedown_results::store::directory::WriteError;
 use shakedown_results::visible;
 
-pub use status::{CliError, Status};
+pub(crate) use status::CliError;
+pub use status::Status;
 
 static UNWRITTEN: OnceLock<String> = OnceLock::new();
 

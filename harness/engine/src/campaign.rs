@@ -1,8 +1,6 @@
 //! Runs many plans on all cores. The results are ordered by job, so that they do not depend on the number of threads.
 
-#[doc(hidden)]
 pub mod determinism;
-#[doc(hidden)]
 pub mod harm;
 mod repetition;
 

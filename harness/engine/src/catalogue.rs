@@ -33,9 +33,7 @@ mod lines;
 mod plan_text;
 mod trace_folder;
 
-#[doc(hidden)]
 pub use adapter::Adapter;
-#[doc(hidden)]
 pub use deployed::{Deployed, Network};
 pub(crate) use plan_text::break_lines;
 pub use plan_text::plan_text;
@@ -53,47 +51,38 @@ pub trait Pairing: Send + Sync {
         false
     }
     /// False for a kind of fault that the user has ruled out, so that a reduction must not bring it in.
-    #[doc(hidden)]
     fn allows(&self, _kind: shakedown_simulator::faults::Kind) -> bool {
         true
     }
     /// The options that `shakedown run` needs to select a real system, if any, such as ` --system store.toml`.
-    #[doc(hidden)]
     fn real_options(&self) -> Option<String> {
         None
     }
     /// True if a plan always gives the same run.
-    #[doc(hidden)]
     fn repeats(&self) -> bool {
         self.sampler().is_none_or(Reproducer::is_exact)
     }
     /// True if the nodes are real programs, so that a run takes seconds.
-    #[doc(hidden)]
     fn is_real(&self) -> bool {
         self.sampler().is_some()
     }
     /// Replays and reduces the plans of real programs.
-    #[doc(hidden)]
     fn sampler(&self) -> Option<&dyn Reproducer> {
         None
     }
     /// The design that the system declares for a mode.
-    #[doc(hidden)]
     fn design(&self, _mode: &str) -> Design {
         Design::default()
     }
     /// A sentence for each setting that the runs of a scenario can't follow as it was given.
-    #[doc(hidden)]
     fn notes(&self, _scenario: &Scenario) -> Vec<String> {
         Vec::new()
     }
     /// The name of a seed's run.
-    #[doc(hidden)]
     fn run_name(&self, scenario: &Scenario, seed: &str) -> String {
         scenario.run_name(self.workload(), seed)
     }
     /// The command that runs a seed.
-    #[doc(hidden)]
     fn command(&self, scenario: &Scenario, seed: &str) -> String {
         scenario.command(self.workload(), seed)
     }
@@ -120,13 +109,11 @@ pub trait Pairing: Send + Sync {
     /// Like [`Pairing::run`], for a plan that [`Pairing::draw`] has just returned. With `traces`, the beginning of a long
     /// trace moves to a file in that directory, and only [`JudgedRun::trace`] has all of it. Unless the run `is_kept`, it may
     /// lack its spans if it passes.
-    #[doc(hidden)]
     fn run_drawn(&self, plan: Plan, traces: Option<&Path>, is_kept: bool) -> Result<JudgedRun, PlanError> {
         _ = (traces, is_kept);
         self.run(plan)
     }
     /// If the user's own tests have judged this run, records whether they would notice lost data. That takes another run.
-    #[doc(hidden)]
     fn test_the_tests(&self, _passed: &mut JudgedRun) {}
     /// Judges a recorded execution as if this plan had produced it. This allows changing the mode or what the clients
     /// observed.
@@ -157,7 +144,6 @@ impl JudgedRun {
     }
 
     /// Like [`JudgedRun::block`], with the steps that led to the failure.
-    #[doc(hidden)]
     pub fn verbose_block(&self, program: &str) -> String {
         self.block_at(Depth::Steps, program)
     }
@@ -165,7 +151,7 @@ impl JudgedRun {
     fn block_at(&self, depth: Depth, program: &str) -> String {
         let trace = self.trace();
         let events = Some((&self.execution.history, &trace[..]));
-        terminal::explained_failure(&self.record, events, self.explanation(), depth, program)
+        terminal::failure(&self.record, events, self.explanation(), depth, program)
     }
 
     /// Like [`JudgedRun::block`], but only a few lines of 80 columns.
@@ -174,7 +160,6 @@ impl JudgedRun {
     }
 
     /// Like [`JudgedRun::finding`], with the steps that led to the failure.
-    #[doc(hidden)]
     pub fn verbose_finding(&self, program: &str) -> String {
         self.finding_at(Depth::Steps, program)
     }
@@ -182,7 +167,7 @@ impl JudgedRun {
     fn finding_at(&self, depth: Depth, program: &str) -> String {
         let trace = self.trace();
         let events = Some((&self.execution.history, &trace[..]));
-        terminal::explained_finding(&self.record, events, self.explanation(), depth, program)
+        terminal::finding(&self.record, events, self.explanation(), depth, program)
     }
 
     /// Records the directory of the run and the command that replays it.
@@ -221,7 +206,7 @@ impl JudgedRun {
         let server_files = execution.server_files.as_ref().map(|folder| folder.path());
         #[cfg(not(unix))]
         let server_files = None;
-        directory::write_explained(out, &run, &self.spans(), self.explanation(), server_files)
+        directory::write(out, &run, &self.spans(), self.explanation(), server_files)
     }
 }
 
@@ -327,7 +312,6 @@ where
 }
 
 /// Pairs a built-in system with a workload, for some of its modes.
-#[doc(hidden)]
 pub fn pair_in<F, W>(workload: W, serves: impl Fn(&ModeInfo) -> bool) -> Box<dyn Pairing>
 where
     F: SystemWithModes,
@@ -352,7 +336,6 @@ where
 
 /// Pairs a built-in system with a workload, in a mode that was created at run time. `build` plants a defect of
 /// that mode.
-#[doc(hidden)]
 pub fn pair_mode<F, W>(
     build: impl Fn(Option<F::Bug>) -> F + Send + Sync + 'static,
     (name, summary): (&str, &str),

@@ -10,15 +10,10 @@
 //! | `kept` | stores a failure as a regression test |
 //! | `reproduction` | replays and reduces the plans of any pairing |
 
-#[doc(hidden)]
 pub mod capture;
-#[doc(hidden)]
 pub mod experiments;
-#[doc(hidden)]
 pub mod explain;
-#[doc(hidden)]
 pub mod kept;
 pub mod reproduction;
-#[doc(hidden)]
 pub mod shrink;
 pub(crate) mod variants;

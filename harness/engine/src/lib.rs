@@ -18,6 +18,8 @@
 //! | `failure` | reduces, explains and keeps a failing run |
 //! | `test` | [`Test`], which does all this for your own system |
 
+#![warn(unreachable_pub)]
+
 pub mod campaign;
 pub mod catalogue;
 pub mod failure;

@@ -50,7 +50,6 @@ pub struct Effort {
 }
 
 impl Effort {
-    #[doc(hidden)]
     pub fn is_interrupted(&self) -> bool {
         self.interrupted.is_some_and(|interrupted| interrupted.load(Ordering::Relaxed))
     }

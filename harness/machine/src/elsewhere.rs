@@ -11,7 +11,7 @@ pub fn begin(_: &'static Answers) {}
 
 pub fn finish() {}
 
-pub fn run_others() {}
+pub(crate) fn run_others() {}
 
 pub fn take_turns() {}
 

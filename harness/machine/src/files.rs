@@ -69,7 +69,6 @@ pub trait File: Send + Sync {
 
 /// The options of an open call.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names are those of `std::fs::OpenOptions`")]
 pub struct Access {
     pub read: bool,
     pub write: bool,

@@ -13,6 +13,8 @@
 //!
 //! Defining such functions requires unsafe code. No other package that a user's test compiles has any.
 
+#![warn(unreachable_pub)]
+
 use std::any::Any;
 use std::cell::Cell;
 use std::marker::PhantomData;
@@ -28,7 +30,6 @@ use rustix as _;
 mod allocator;
 mod apart;
 mod files;
-#[doc(hidden)]
 pub mod kernel;
 #[cfg(unix)]
 #[cfg_attr(
@@ -37,8 +38,6 @@ pub mod kernel;
 )]
 mod namespaces;
 mod process;
-#[doc(hidden)]
-#[allow(missing_docs, reason = "only the packages of Shakedown use it")]
 pub mod rights;
 mod sockets;
 #[cfg(unix)]
@@ -49,10 +48,8 @@ mod sockets;
     ),
     path = "no_sync_filter.rs"
 )]
-#[doc(hidden)]
 pub mod sync_filter;
 #[cfg(unix)]
-#[doc(hidden)]
 pub mod unix;
 
 // `--cfg shakedown_no_interception` selects the second branch on Linux too, so that CI compiles it.
@@ -68,10 +65,8 @@ pub use allocator::Unsimulated;
 pub use apart::apart;
 pub use files::{Access, Change, File, Files, Metadata};
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(shakedown_no_interception)))]
-#[doc(hidden)]
 pub use linux::{OptionPolicy, StoredOptions, error_number};
 #[cfg(unix)]
-#[doc(hidden)]
 pub use namespaces::Namespaces;
 pub use process::Process;
 pub use sockets::{Network, Socket};
@@ -134,7 +129,6 @@ pub fn simulate(answers: &'static Answers) -> Simulating {
 }
 
 /// True if a simulation answers the calls of this thread.
-#[doc(hidden)]
 pub fn is_simulating() -> bool {
     IS_SUPPORTED && ANSWERS.get().is_some()
 }
@@ -175,7 +169,6 @@ pub fn start_process(owner: usize, process: Process) {
 
 /// Describes each feature of this standard library that bypasses the simulation. Their use can't be seen, so a run must
 /// report all of them.
-#[doc(hidden)]
 pub fn refused_features() -> Vec<String> {
     platform::refused_features()
 }

@@ -11,7 +11,7 @@ macro_rules! forwarded {
         /// # Safety
         /// As for the function of the C library.
         #[unsafe(no_mangle)]
-        pub unsafe extern "C" fn $name $arguments -> $result {
+        pub(crate) unsafe extern "C" fn $name $arguments -> $result {
             // SAFETY: the manual defines this function as that call, so both expect the same of their arguments.
             unsafe { $call }
         }
@@ -33,30 +33,31 @@ mod threads;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 pub use errno::number as error_number;
-pub use process::{send_sigterm, start_process};
-pub use sockets::{OptionPolicy, StoredOptions, close_in_order};
-pub use threads::{
-    on_thread_ready, reset_thread_clocks, run_others, share, shared, suspend_threads, take_turns, threads_due_in,
-    unsimulated,
+pub(crate) use process::{send_sigterm, start_process};
+pub(crate) use sockets::close_in_order;
+pub use sockets::{OptionPolicy, StoredOptions};
+pub(crate) use threads::run_others;
+pub(crate) use threads::{
+    on_thread_ready, reset_thread_clocks, share, shared, suspend_threads, take_turns, threads_due_in, unsimulated,
 };
 
 use crate::{ANSWERS, Answers, Opened};
 
-pub const IS_SUPPORTED: bool = true;
+pub(crate) const IS_SUPPORTED: bool = true;
 
 /// Begins a simulation on this thread.
-pub fn begin(answers: &'static Answers) {
+pub(crate) fn begin(answers: &'static Answers) {
     link();
     threads::begin(answers);
 }
 
 /// See [`refused_features`](crate::refused_features).
-pub fn refused_features() -> Vec<String> {
+pub(crate) fn refused_features() -> Vec<String> {
     assumptions::CALLS.refusals()
 }
 
 /// Ends the threads of one simulated machine.
-pub fn end_threads(owner: usize) {
+pub(crate) fn end_threads(owner: usize) {
     threads::end_of(|known| known == owner);
     files::release_locks(|known| known == owner);
 }
@@ -67,7 +68,7 @@ fn end_threads_of_all() {
 }
 
 /// Ends the threads of the current simulation, and closes the files that they left open.
-pub fn finish() {
+pub(crate) fn finish() {
     end_threads_of_all();
     files::close_all(threads::simulation());
     sockets::close_all();

@@ -1,7 +1,5 @@
 //! The interface of `namespaces.rs`, on a Unix without namespaces.
 
-#![allow(missing_docs, reason = "`namespaces.rs` describes the items")]
-
 use std::io;
 use std::net::Ipv4Addr;
 use std::os::fd::OwnedFd;

@@ -1,7 +1,5 @@
 //! The interface of `sync_filter.rs`, on a Unix without seccomp.
 
-#![allow(missing_docs, reason = "`sync_filter.rs` describes the items")]
-
 use std::io;
 
 #[derive(Debug)]

@@ -19,17 +19,14 @@ pub trait Network: fmt::Debug + Sync {
     fn wakes_tasks(&self);
 
     /// True if the current reactor must never wait, and calls [`Network::reactor_polled`] instead.
-    #[doc(hidden)]
     fn steps_reactor(&self) -> bool {
         false
     }
 
     /// Reports how long the reactor would wait now. `None` is forever.
-    #[doc(hidden)]
     fn reactor_polled(&self, _idle_for: Option<Duration>) {}
 
     /// Explains why the current task may never be woken if it blocks its thread now.
-    #[doc(hidden)]
     fn reason_for_deadlock(&self) -> Option<&'static str> {
         None
     }

@@ -36,12 +36,13 @@ pub use clients::{Burst, Churn};
 pub use clock::{ClockDrift, ClockFreeze, ClockJump, ClockStrobe};
 pub use cluster::{Cluster, THERE, is_of_clients};
 pub use disk::{DiskFull, FailingSync, LostEntry, LyingSync, Misread, Rot, SlowSync};
-pub use draw::{Draw, Focus, largest_minority, one_of};
+pub(crate) use draw::one_of;
+pub use draw::{Draw, Focus, largest_minority};
 pub(crate) use effect::Effect;
-pub use effect::{ClockFault, DiskLoss, LinkRule, Release};
-pub use host_set::HostSet;
+pub(crate) use effect::{ClockFault, LinkRule};
+pub use effect::{DiskLoss, Release};
+pub(crate) use host_set::HostSet;
 pub use kind::Group;
-#[doc(hidden)]
 pub use kind::{Injector, Need, Tag};
 pub use network::delay::Delay;
 pub use network::flapping::Flapping;

@@ -19,7 +19,7 @@
 //! | [`stand_ins`] | the services on which a tested one depends |
 //! | [`run`] | executes one plan, and judges it |
 
-#![doc(hidden)]
+#![warn(unreachable_pub)]
 
 pub mod faults;
 pub mod plan;

@@ -38,16 +38,20 @@ pub use clients::{ClientPlan, Step};
 pub use deployment::{Deployment, Region};
 pub use error::{PlanError, invalid_at};
 pub use fault::{Fault, LASTING_MS, Moment};
-pub use file::Schema;
+pub(crate) use file::Schema;
 pub use regions::{Regions, RegionsError};
 pub use runner::{Details, DiskSpec, Harsh, Machines, Runner, SimulatedPrograms, SwitchSpec, Waits};
-pub use search::{CallKind, Cue, ExactCall, Hit, Hold, MessageRelease, SearchSetting, Trigger};
+pub use search::{CallKind, ExactCall, Hit, Hold, SearchSetting, Trigger};
+pub(crate) use search::{Cue, MessageRelease};
 pub use server_build::ServerBuild;
-pub use terms::{EqualTerms, MOST_RETRIES, NextNode, Policy, Slowdown};
-pub use timeline::{Aim, Timeline, Until, Window};
+pub(crate) use terms::Slowdown;
+pub use terms::{EqualTerms, MOST_RETRIES, NextNode, Policy};
+pub use timeline::Timeline;
+pub(crate) use timeline::{Aim, Until, Window};
 pub(crate) use timeline::{LEAST_ROUNDS, LONGEST_TIMELINE_MS};
 pub use validation::refusal;
-pub use values::{Offer, Values};
+pub use values::Offer;
+pub(crate) use values::Values;
 
 /// Everything that a run depends on.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -269,7 +273,7 @@ impl Plan {
     }
 
     /// True if a fault names one half of the clients, so that each half needs its own host.
-    pub fn clients_are_apart(&self) -> bool {
+    pub(crate) fn clients_are_apart(&self) -> bool {
         self.faults.iter().flat_map(Fault::names).any(|name| HALVES.contains(&name.as_str()))
     }
 

@@ -6,7 +6,6 @@ mod kinds;
 mod load;
 pub mod programs;
 pub(crate) mod regions;
-#[doc(hidden)]
 pub mod rollouts;
 mod schedule;
 mod stand_ins;
@@ -28,7 +27,6 @@ use generator::Generator;
 
 pub use generator::LONGEST_GRACE;
 pub use generator::Profile;
-#[doc(hidden)]
 pub use kinds::is_damaging;
 pub use rollouts::Rollout;
 pub use schedule::FaultSchedule;
@@ -121,7 +119,6 @@ impl Scenario {
     }
 
     /// Like [`Scenario::command`], with more options.
-    #[doc(hidden)]
     pub fn command_with(&self, workload: &str, more: &str, seed: impl Display) -> String {
         let [system, mode, workload] = [&*self.system, &*self.mode, workload].map(quoted);
         let options = self.arguments() + more;
@@ -166,7 +163,6 @@ impl Scenario {
 }
 
 /// The random stream from which a workload draws the operations of a client.
-#[doc(hidden)]
 pub fn operations_stream(seed: Seed, client: u32) -> Xoshiro256PlusPlus {
     seed.stream(&format!("client/{client}"))
 }

@@ -13,7 +13,7 @@
 
 pub mod chance;
 pub mod disk;
-pub mod engines;
+pub(crate) mod engines;
 pub mod host;
 pub mod network;
 pub mod scheduling;

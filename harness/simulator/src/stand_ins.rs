@@ -1,11 +1,8 @@
 //! Dependencies of the service under test, such as an object store or a cache. Each runs as a node with its own faults.
 
 #[cfg(unix)]
-#[doc(hidden)]
 pub mod installed;
-#[doc(hidden)]
 mod listener;
-#[doc(hidden)]
 pub mod migrations;
 mod servers;
 
@@ -13,10 +10,8 @@ use std::sync::Arc;
 
 use shakedown_system::{Client, Command, Failure, Glossary, Invariant, Local, Node, Properties, System, WholeMessage};
 
-#[doc(hidden)]
 pub use listener::{Listener, Stream};
 pub use servers::{STUCK, Servers};
-#[doc(hidden)]
 pub use {crate::plan::ServerBuild, servers::ServerEvent};
 
 /// A dependency of the service under test. Add it with `Test::with`.
@@ -38,7 +33,6 @@ pub trait StandIn: Send + Sync + 'static {
 }
 
 /// The event for something that a stand-in or the simulation does not support. Its field `what` describes that.
-#[doc(hidden)]
 pub const UNSUPPORTED: &str = "unsupported";
 
 /// Reports a request that a stand-in refuses although the real service would serve it. The test fails with this
@@ -48,11 +42,9 @@ pub fn unsupported(what: &str) {
 }
 
 /// Creates an invariant for each run.
-#[doc(hidden)]
 pub type NewInvariant = Arc<dyn Fn() -> Box<dyn Invariant> + Send + Sync>;
 
 /// A system together with its versions and the stand-ins that it needs.
-#[doc(hidden)]
 pub struct Surrounded<S> {
     pub system: S,
     /// The versions that nodes run. If the list is empty, nodes run the system itself.

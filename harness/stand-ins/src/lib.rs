@@ -2,6 +2,8 @@
 //!
 //! Tests use them through `shakedown::stand_ins`. Each has a Cargo feature, so that a test compiles only those it uses.
 
+#![warn(unreachable_pub)]
+
 #[cfg(feature = "cache")]
 mod cache;
 #[cfg(feature = "object-store")]

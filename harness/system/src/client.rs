@@ -38,24 +38,6 @@ impl Client {
         Client { number, session, cluster, clock, chance, route: None, terms: Arc::default(), backend }
     }
 
-    /// Sets [`Client::route`]. Only the simulation calls this.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_route(self, route: Option<Arc<[usize]>>) -> Client {
-        Client { route, ..self }
-    }
-
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_terms(self, terms: Arc<Terms>) -> Client {
-        Client { terms, ..self }
-    }
-
-    #[doc(hidden)]
-    pub fn terms(&self) -> &Arc<Terms> {
-        &self.terms
-    }
-
     /// The node assigned to this client: one in its own region, or else the nearest. Without regions, clients are spread
     /// over the nodes round-robin, except in the seeds that send all of them to one node.
     pub fn home(&self) -> &Arc<str> {
@@ -79,5 +61,23 @@ impl Client {
     /// If the port is taken.
     pub fn bind(&self, port: u16) -> io::Result<Socket> {
         self.backend.bind(port)
+    }
+}
+
+#[doc(hidden)]
+impl Client {
+    /// Sets [`Client::route`]. Only the simulation calls this.
+    #[must_use]
+    pub fn with_route(self, route: Option<Arc<[usize]>>) -> Client {
+        Client { route, ..self }
+    }
+
+    #[must_use]
+    pub fn with_terms(self, terms: Arc<Terms>) -> Client {
+        Client { terms, ..self }
+    }
+
+    pub fn terms(&self) -> &Arc<Terms> {
+        &self.terms
     }
 }

@@ -60,12 +60,6 @@ impl Clock {
         Clock::create(elapsed, None, false)
     }
 
-    /// Like [`Clock::new`], for a machine whose tokio runtime reads this clock.
-    #[doc(hidden)]
-    pub fn driving_timers(elapsed: fn() -> Duration) -> Clock {
-        Clock::create(elapsed, None, true)
-    }
-
     /// Creates a clock without offset or drift, for a simulator without tokio's timers.
     pub fn with_sleep(elapsed: fn() -> Duration, sleep: fn(Duration) -> Sent<'static, ()>) -> Clock {
         Clock::create(elapsed, Some(sleep), false)
@@ -112,19 +106,6 @@ impl Clock {
         }
     }
 
-    /// Converts a duration on this clock to true time.
-    #[doc(hidden)]
-    pub fn true_time(&self, duration: Duration) -> Duration {
-        true_time(duration, self.state().rate)
-    }
-
-    /// Completes when the clock is next set or changes its rate. `None` unless it sleeps on tokio's timers, and
-    /// those run in true time.
-    #[doc(hidden)]
-    pub fn next_change(&self) -> Option<tokio::sync::futures::OwnedNotified> {
-        (self.0.sleep.is_none() && !self.0.drives_timers).then(|| Arc::clone(&self.0.changed).notified_owned())
-    }
-
     async fn sleep_at_present_rate(&self, duration: Duration) {
         match self.0.sleep {
             Some(sleep) => sleep(self.true_time(duration)).await,
@@ -166,6 +147,25 @@ impl Clock {
             true => *self.0.state.lock().unwrap_or_else(PoisonError::into_inner),
             false => State::CORRECT,
         }
+    }
+}
+
+#[doc(hidden)]
+impl Clock {
+    /// Like [`Clock::new`], for a machine whose tokio runtime reads this clock.
+    pub fn driving_timers(elapsed: fn() -> Duration) -> Clock {
+        Clock::create(elapsed, None, true)
+    }
+
+    /// Converts a duration on this clock to true time.
+    pub fn true_time(&self, duration: Duration) -> Duration {
+        true_time(duration, self.state().rate)
+    }
+
+    /// Completes when the clock is next set or changes its rate. `None` unless it sleeps on tokio's timers, and
+    /// those run in true time.
+    pub fn next_change(&self) -> Option<tokio::sync::futures::OwnedNotified> {
+        (self.0.sleep.is_none() && !self.0.drives_timers).then(|| Arc::clone(&self.0.changed).notified_owned())
     }
 }
 

@@ -57,7 +57,6 @@ pub type Messages<M> = Vec<(Party, M)>;
 pub type Ended<W> = Outcome<<W as Workload>::Value>;
 
 /// What a system's proof remembers of the steps that led to a state of the cluster.
-#[doc(hidden)]
 #[derive(Clone, Default)]
 pub struct Ledger {
     pub facts: Option<Rc<dyn Any>>,
@@ -97,7 +96,6 @@ pub trait Explored {
     );
 
     /// Like [`Explored::begin`], and judges the start.
-    #[doc(hidden)]
     fn judged_begin(
         &self,
         begin: Begin,
@@ -109,7 +107,6 @@ pub trait Explored {
     }
 
     /// Like [`Explored::step`], and judges the step.
-    #[doc(hidden)]
     fn judged_step(
         &self,
         node: &mut Self::Node,

@@ -41,8 +41,15 @@ impl Glossary {
         self
     }
 
+    /// The description of an invariant, if it has one.
+    pub fn meaning(&self, invariant: &str) -> Option<&Meaning> {
+        self.invariants.iter().find(|meaning| meaning.invariant == invariant)
+    }
+}
+
+#[doc(hidden)]
+impl Glossary {
     /// Adds rules for causes that show only in the statistics of many events.
-    #[doc(hidden)]
     #[must_use]
     pub fn causes(mut self, rules: &[CauseRule]) -> Glossary {
         self.causes.extend(rules);
@@ -52,29 +59,20 @@ impl Glossary {
     /// Names the variables that tell most about the protocol, the most telling one first. Each has a value, or `""` for
     /// any, and a template for the change to that value. `{key}` and `{value}` stand for the changed row of a table. A
     /// variable with an empty template is only shown.
-    #[doc(hidden)]
     #[must_use]
     pub fn headlines(mut self, headlines: &[(&'static str, &'static str, &'static str)]) -> Glossary {
         self.headlines.extend(headlines);
         self
     }
 
-    /// The description of an invariant, if it has one.
-    pub fn meaning(&self, invariant: &str) -> Option<&Meaning> {
-        self.invariants.iter().find(|meaning| meaning.invariant == invariant)
-    }
-
-    #[doc(hidden)]
     pub fn descriptions(&self) -> &[(&'static str, &'static str)] {
         &self.events
     }
 
-    #[doc(hidden)]
     pub fn declared_headlines(&self) -> &[(&'static str, &'static str, &'static str)] {
         &self.headlines
     }
 
-    #[doc(hidden)]
     pub fn rules(&self) -> &[CauseRule] {
         &self.causes
     }
@@ -114,11 +112,9 @@ impl Meaning {
 }
 
 /// Returns a sentence about a failure, if the events prove it.
-#[doc(hidden)]
 pub type CauseRule = fn(&FailedRun<'_>) -> Option<String>;
 
 /// The input of a [`CauseRule`]. Times are in simulated nanoseconds.
-#[doc(hidden)]
 pub struct FailedRun<'a> {
     /// The broken claim, or the name of a failure that breaks none, such as `no-recovery`.
     pub breaks: &'a str,

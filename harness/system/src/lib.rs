@@ -12,6 +12,8 @@
 //! Inside a run, use only these: code that reads the host's clock, random numbers, disk or network makes the run
 //! irreproducible.
 
+#![warn(unreachable_pub)]
+
 mod client;
 mod clock;
 mod contract;
@@ -26,13 +28,10 @@ mod mode;
 mod network;
 mod node;
 mod operator;
-#[doc(hidden)]
 pub mod paths;
 mod properties;
 mod rng;
-#[doc(hidden)]
 pub mod steps;
-#[doc(hidden)]
 pub mod tuning;
 
 use std::future::Future;
@@ -42,16 +41,13 @@ pub use client::Client;
 pub use clock::Clock;
 pub use contract::{Failure, Recovery, System};
 pub use defect::{Defect, DefectInfo};
-#[doc(hidden)]
 pub use design::{Consensus, Constant, Design, Mechanism};
 pub use disk::{Disk, Files};
-#[doc(hidden)]
 pub use glossary::{CauseRule, FailedRun};
 pub use glossary::{Glossary, Meaning};
 pub use invariant::{Invariant, Observation, Violation};
 pub use limits::{LimitsGuard, limit};
 pub use mode::{Mode, ModeInfo, SystemInfo, SystemWithModes};
-#[doc(hidden)]
 pub use network::WholeMessage;
 pub use network::{Address, Datagrams, MessageSummary, Socket};
 pub use node::{Backend, Node};

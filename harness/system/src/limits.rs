@@ -25,7 +25,6 @@ pub fn limit(name: &'static str, usual: usize) -> usize {
 }
 
 /// Answers the calls of [`limit`] on this thread until it is dropped. Only the simulation creates one.
-#[doc(hidden)]
 pub struct LimitsGuard(());
 
 impl LimitsGuard {

@@ -113,7 +113,6 @@ impl SystemInfo {
 }
 
 impl ModeInfo {
-    #[doc(hidden)]
     pub fn new(properties: Properties, name: &str, summary: &str, claims: &[Claim]) -> ModeInfo {
         ModeInfo {
             name: name.to_owned(),

@@ -85,7 +85,6 @@ impl MessageSummary {
 }
 
 /// A summary with the whole content of its datagram.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct WholeMessage {
     pub summary: MessageSummary,

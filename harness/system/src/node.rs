@@ -62,28 +62,10 @@ impl Node {
         }
     }
 
-    /// Sets [`Node::is_liar`]. Only the simulation calls this.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_lies(self, is_liar: bool) -> Node {
-        Node { is_liar, ..self }
-    }
-
     /// True if this process counts as faulty and is asked to break the protocol on purpose, for example to forge
     /// messages. Only the second process under the fault `twin` is, in half of the plans of systems that tolerate it.
     pub fn is_liar(&self) -> bool {
         self.is_liar
-    }
-
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_terms(self, terms: Arc<Terms>) -> Node {
-        Node { terms, ..self }
-    }
-
-    #[doc(hidden)]
-    pub fn terms(&self) -> &Arc<Terms> {
-        &self.terms
     }
 
     /// The node's index in the cluster.
@@ -113,6 +95,24 @@ impl Node {
     #[track_caller]
     pub fn spawn(&self, task: impl Future<Output = ()> + 'static) {
         self.backend.spawn(Box::pin(task));
+    }
+}
+
+#[doc(hidden)]
+impl Node {
+    /// Sets [`Node::is_liar`]. Only the simulation calls this.
+    #[must_use]
+    pub fn with_lies(self, is_liar: bool) -> Node {
+        Node { is_liar, ..self }
+    }
+
+    #[must_use]
+    pub fn with_terms(self, terms: Arc<Terms>) -> Node {
+        Node { terms, ..self }
+    }
+
+    pub fn terms(&self) -> &Arc<Terms> {
+        &self.terms
     }
 }
 

@@ -142,7 +142,6 @@ macro_rules! fault_names {
     ($($fault:ident $name:literal)+) => {
         /// The name of a kind of fault. `shakedown list faults` describes each.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-        #[allow(missing_docs, reason = "`shakedown list faults` describes each")]
         #[non_exhaustive]
         pub enum FaultName {
             $($fault,)+

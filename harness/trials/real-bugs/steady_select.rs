@@ -12,7 +12,6 @@ pub fn begin_anew() {
     DRAWN.set(0);
 }
 
-#[doc(hidden)]
 pub fn shuffle<T>(slice: &mut [T]) {
     for last in (1..slice.len()).rev() {
         let drawn = DRAWN.get().wrapping_add(0x9e37_79b9_7f4a_7c15);

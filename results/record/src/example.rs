@@ -4,7 +4,6 @@ use crate::{AnomalyRecord, RunRecord};
 
 impl RunRecord {
     /// Makes this anomaly the subject of the run's page.
-    #[doc(hidden)]
     pub fn make_example(&mut self, anomaly: AnomalyRecord) {
         let is_same = |other: &AnomalyRecord| other.breaks == anomaly.breaks && other.sentence == anomaly.sentence;
         let claimed = self.anomalies.iter().any(|other| other.claimed && is_same(other));
@@ -15,13 +14,11 @@ impl RunRecord {
     }
 
     /// The allowed anomaly that this run was kept for.
-    #[doc(hidden)]
     pub fn example(&self) -> Option<&AnomalyRecord> {
         if self.marks.is_example { self.anomalies.first() } else { None }
     }
 
     /// The word that opens the result of this run.
-    #[doc(hidden)]
     pub fn heading(&self) -> &'static str {
         if self.example().is_some() { "ALLOWED" } else { self.verdict.heading() }
     }

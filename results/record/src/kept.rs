@@ -74,7 +74,6 @@ pub fn lines(results: &[KeptResult]) -> Vec<String> {
     lines
 }
 
-#[doc(hidden)]
 impl RunRecord {
     /// The effect on a campaign or a test, for which an accepted failure is a pass.
     pub fn effect(&self) -> VerdictWord {

@@ -10,41 +10,28 @@
 //!
 //! Each other module reads one kind of fact from a record, such as how hard its faults struck.
 
-#![doc(hidden)]
+#![warn(unreachable_pub)]
 
 mod example;
-#[doc(hidden)]
 pub mod exercise;
-#[doc(hidden)]
 pub mod kept;
 pub mod migrate;
-#[doc(hidden)]
 pub mod names;
-#[doc(hidden)]
 pub mod nemesis;
-#[doc(hidden)]
 pub mod percentile;
-#[doc(hidden)]
 pub mod programs;
-#[doc(hidden)]
 pub mod replay;
-#[doc(hidden)]
 pub mod rigour;
 mod run;
 pub mod saturation;
 pub mod spans;
-#[doc(hidden)]
 pub mod step;
 mod sufficiency;
 pub mod tally;
-#[doc(hidden)]
 pub mod text;
 pub mod trace;
-#[doc(hidden)]
 pub mod traffic;
-#[doc(hidden)]
 pub mod versions;
-#[doc(hidden)]
 pub mod worth;
 
 pub use run::*;

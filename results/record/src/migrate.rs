@@ -6,7 +6,7 @@
 mod plan;
 mod run;
 
-pub use plan::{CourseChange, MigratedPlan, MigrationError, PLAN_SCHEMA, plan};
+pub use plan::{CourseChange, PLAN_SCHEMA, plan};
 pub use run::run;
 
 /// True if the `build` of a campaign says that its first shard has results of kept failures. Later heads have a field.

@@ -10,7 +10,7 @@ use crate::{AnomalyRecord, EdgeRecord, RunRecord};
 /// Returns the common name of an anomaly, if its edges alone prove it.
 ///
 /// A write skew and a lost update differ only in their keys, which edges lack. [`common_name_in`] names those too.
-pub fn common_name(anomaly: &AnomalyRecord) -> Option<&'static str> {
+pub(crate) fn common_name(anomaly: &AnomalyRecord) -> Option<&'static str> {
     match &*anomaly.name {
         "G1a" | "G1b" => return Some("dirty read"),
         "G-cursor" | "lost-update" => return Some("lost update"),
@@ -57,7 +57,6 @@ pub fn both_names(anomaly: &AnomalyRecord, history: &History) -> String {
 }
 
 /// True for a stale read whose write the final reads lack too. That write is not late, but lost.
-#[doc(hidden)]
 pub fn is_lost_write(record: &RunRecord, anomaly: &AnomalyRecord) -> bool {
     let [.., write, _read] = anomaly.operations[..] else { return false };
     let misses_write_at_end = |other: &AnomalyRecord| {

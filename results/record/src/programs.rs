@@ -164,13 +164,11 @@ impl RunRecord {
     }
 
     /// True if such a mistake ended the run before it had shown a failure.
-    #[doc(hidden)]
     pub fn is_void(&self) -> bool {
         self.abort_reason().is_some() && self.effect() != VerdictWord::Invalid
     }
 
     /// True if the run began a fault before such a mistake ended it. Other seeds may then get further.
-    #[doc(hidden)]
     pub fn is_aborted_after_fault(&self) -> bool {
         self.abort_reason().is_some() && self.applied_faults.iter().any(|fault| fault.began.is_some())
     }

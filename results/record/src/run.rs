@@ -39,7 +39,6 @@ impl VerdictWord {
     }
 
     /// Returns the word that opens a result, in the terminal and on a page.
-    #[doc(hidden)]
     pub fn heading(self) -> &'static str {
         match self {
             VerdictWord::Valid => "PASSED",
@@ -205,7 +204,6 @@ impl RunRecord {
     }
 
     /// The parts of a reduced plan: `2 of 9 faults and 3 of 2,400 operations; 1 liveness check`.
-    #[doc(hidden)]
     pub fn needs(&self) -> Option<String> {
         let size = self.shrunk.as_ref()?.size();
         Some(match self.marks.probes {
@@ -215,7 +213,6 @@ impl RunRecord {
     }
 
     /// For example ` (under loss, which the mode excludes)`. It is empty without such faults.
-    #[doc(hidden)]
     pub fn exclusion(&self) -> String {
         let kinds = Vec::from_iter(self.marks.excluded.iter().map(String::as_str));
         if kinds.is_empty() {
@@ -224,7 +221,6 @@ impl RunRecord {
         format!(" (under {}, which the mode excludes)", crate::text::visible(&crate::text::listed(&kinds)))
     }
 
-    #[doc(hidden)]
     pub fn has_open_load(&self) -> bool {
         has_open_load(&self.figures)
     }
@@ -233,21 +229,17 @@ impl RunRecord {
 const REDUCED: &str = "-shrunk";
 
 /// The name of the run to which this one is reduced.
-#[doc(hidden)]
 pub fn reduced_name(original: &str) -> String {
     format!("{original}{REDUCED}")
 }
 
 /// The figure with the number of requests answered per second before a fault.
-#[doc(hidden)]
 pub const GOODPUT_BEFORE: &str = "goodput-before";
 
 /// The name of the anomaly that an operator's command keeps failing after the faults.
-#[doc(hidden)]
 pub const STUCK_ADMINISTRATION: &str = "stuck-administration";
 
 /// Returns true if the load did not wait for answers, so that the system could be overloaded.
-#[doc(hidden)]
 pub fn has_open_load(figures: &BTreeMap<String, u64>) -> bool {
     figures.contains_key(GOODPUT_BEFORE)
 }
@@ -326,7 +318,6 @@ impl ShrunkRecord {
         self.size() + self.minimality()
     }
 
-    #[doc(hidden)]
     pub fn minimality(&self) -> &'static str {
         match self.faults[1] + self.operations[1] {
             0 => "",
@@ -507,7 +498,6 @@ pub struct FaultRecord {
 
 impl FaultRecord {
     /// True if the times are those of an operator's requests, which the cluster carries out later or never.
-    #[doc(hidden)]
     pub fn is_request(&self) -> bool {
         matches!(&*self.kind, "remove" | "reconfigure" | "transfer" | "flag" | "snapshot" | "compact" | "empty-cache")
     }
@@ -518,7 +508,6 @@ impl FaultRecord {
     }
 
     /// Returns true if the fault had an effect, even between two operations.
-    #[doc(hidden)]
     pub fn took_effect(&self) -> bool {
         self.effects.values().any(|&count| count > 0)
     }

@@ -52,7 +52,7 @@ pub(crate) struct States {
 }
 
 impl States {
-    pub fn add(&mut self, run: &RunRecord) {
+    pub(crate) fn add(&mut self, run: &RunRecord) {
         let marks: Vec<&String> = run.reach.iter().filter(|(_, times)| **times > 0).map(|(mark, _)| mark).collect();
         let state = BuildHasherDefault::<DefaultHasher>::new().hash_one((&run.system, &run.mode, marks));
         let (seen, first) = self.reached.entry(state).or_insert((0, run.seed));
@@ -61,11 +61,11 @@ impl States {
         self.runs += 1;
     }
 
-    pub fn has_seed(&self, seed: u64) -> bool {
+    pub(crate) fn has_seed(&self, seed: u64) -> bool {
         self.seeds.contains(&seed)
     }
 
-    pub fn saturation(&self) -> Option<Saturation> {
+    pub(crate) fn saturation(&self) -> Option<Saturation> {
         const ENOUGH: usize = 20;
         let States { reached, seeds, runs } = self;
         if *runs < ENOUGH {

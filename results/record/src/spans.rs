@@ -105,7 +105,6 @@ impl SpanContext {
 }
 
 /// The operation to which a trace belongs, by the index of its invocation. `None` for work that no client requested.
-#[doc(hidden)]
 pub fn operation(trace: &str) -> Option<u64> {
     SpanId::parse(trace.get(16..)?).filter(|root| root.is_operation()).map(SpanId::number)
 }

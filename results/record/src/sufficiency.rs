@@ -58,7 +58,7 @@ impl Runs {
 }
 
 impl Sufficiency {
-    pub fn add(&mut self, run: &RunRecord) {
+    pub(crate) fn add(&mut self, run: &RunRecord) {
         let Exercise { last_faults, tests, erasure } = run.programs.clone().unwrap_or_default().exercise;
         let worth = run.worth.clone().unwrap_or_default();
         self.all.add(run, worth.faults_dropped > 0 || run.marks.is_accepted && run.undecided.is_some());
@@ -78,7 +78,7 @@ impl Sufficiency {
 
     /// The first reason why the runs have tested too little, with its remedy.
     /// Other shards may have run the final commands that a shard lacks.
-    pub fn shortfall(&self, is_shard: bool) -> Option<String> {
+    pub(crate) fn shortfall(&self, is_shard: bool) -> Option<String> {
         let mut of_kinds =
             self.by_fault.iter().filter_map(|(kind, runs)| runs.shortfall(&format!(" with {}", visible(kind))));
         let of_faults = self.all.shortfall("").or_else(|| of_kinds.next());
@@ -92,12 +92,12 @@ impl Sufficiency {
         of_faults.or(of_finals)
     }
 
-    pub fn is_blind(&self) -> bool {
+    pub(crate) fn is_blind(&self) -> bool {
         self.erasure == Some(Erasure::Unnoticed)
     }
 
     /// The reasons to distrust the tests, each with its remedy.
-    pub fn weaknesses(&self) -> impl Iterator<Item = String> {
+    pub(crate) fn weaknesses(&self) -> impl Iterator<Item = String> {
         // A final command that no run has started may have failed in that trial for any reason.
         let has_untried_final = self.tests.values().any(|used| used.as_final > 0 && used.starts == 0);
         let erasure = match self.erasure {

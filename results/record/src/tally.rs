@@ -144,30 +144,25 @@ impl Tally {
     }
 
     /// The number of failing runs that are not accepted.
-    #[doc(hidden)]
     pub fn new_failures(&self) -> usize {
         self.count(|run| run.effect() == VerdictWord::Invalid)
     }
 
     /// Adds the results of the kept failures, which are not counted as runs.
-    #[doc(hidden)]
     pub fn with_kept(self, kept: Vec<KeptResult>) -> Tally {
         Tally { kept, ..self }
     }
 
     /// Says whether these runs are only a shard of their campaign.
-    #[doc(hidden)]
     pub fn of_shard(self, is_shard: bool) -> Tally {
         Tally { is_shard, ..self }
     }
 
-    #[doc(hidden)]
     pub fn kept(&self) -> &[KeptResult] {
         &self.kept
     }
 
     /// The worst effect of the kept failures, with their number in words, unless it is a pass.
-    #[doc(hidden)]
     pub fn kept_trouble(&self) -> Option<(VerdictWord, String)> {
         let worst = self.kept.iter().map(KeptResult::verdict).max()?;
         let files = plural(self.kept.iter().filter(|kept| kept.verdict() == worst).count(), "kept failure");
@@ -179,7 +174,6 @@ impl Tally {
     }
 
     /// True if a kept failure has failed, in an accepted way.
-    #[doc(hidden)]
     pub fn has_accepted_kept(&self) -> bool {
         self.kept.iter().any(|kept| kept.status == KeptStatus::Accepted)
     }
@@ -195,14 +189,12 @@ impl Tally {
     }
 
     /// The evidence of all runs. `None` if a record has none, as those of earlier releases.
-    #[doc(hidden)]
     pub fn worth(&self) -> Option<&Worth> {
         (self.worth.runs == self.totals.runs as u64).then_some(&self.worth)
     }
 
     /// The sums over one system or all, as the terminal counts them: the operations of the load without those of the
     /// ending, and the faults that took effect.
-    #[doc(hidden)]
     pub fn tested(&self, system: Option<&str>) -> Totals {
         let (totals, worth) = match system.and_then(|system| self.systems.get(system)) {
             Some((totals, worth)) => (*totals, worth),
@@ -222,7 +214,6 @@ impl Tally {
     }
 
     /// The states of all runs with the same system, mode, workload and defect as this one.
-    #[doc(hidden)]
     pub fn reach_like(&self, run: &RunRecord) -> impl Iterator<Item = Reached> {
         self.reach.get(&setup(run)).into_iter().flat_map(|marks| marks.values().copied())
     }
@@ -243,20 +234,17 @@ impl Tally {
     }
 
     /// The reasons why a campaign without a new failure or an undecided run has tested too little to pass.
-    #[doc(hidden)]
     pub fn shortfalls(&self) -> Vec<String> {
         self.unless_troubled(|sufficiency| Vec::from_iter(sufficiency.shortfall(self.is_shard)))
     }
 
     /// True if the runs with the setup of this one have tested too little.
-    #[doc(hidden)]
     pub fn has_shortfall_like(&self, run: &RunRecord) -> bool {
         run.has_programs()
             && self.sufficiency.get(&setup(run)).is_some_and(|sums| sums.shortfall(self.is_shard).is_some())
     }
 
     /// The reasons why the tests of such a campaign prove less than they seem to.
-    #[doc(hidden)]
     pub fn weaknesses(&self) -> Vec<String> {
         self.unless_troubled(|sufficiency| sufficiency.weaknesses().collect())
     }
@@ -280,7 +268,6 @@ impl Tally {
     }
 
     /// The words for a pass that has [weaknesses](Tally::weaknesses).
-    #[doc(hidden)]
     pub fn weak_pass(&self) -> Option<&'static str> {
         if self.weaknesses().is_empty() {
             None
@@ -345,7 +332,6 @@ fn allowed(run: &RunRecord) -> BTreeSet<&str> {
 
 /// Some of the [weighted](Tally::weighted) runs, such as those of one mode.
 #[derive(Default)]
-#[doc(hidden)]
 pub struct Group<'a>(pub Vec<(&'a RunRecord, usize)>);
 
 impl<'a> Group<'a> {

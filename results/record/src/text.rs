@@ -230,7 +230,6 @@ pub fn listed<S: AsRef<str>>(names: &[S]) -> String {
 }
 
 /// Joins words into lines of up to `columns`. The first line begins at the column `start`, and the others at `indent`.
-#[doc(hidden)]
 pub fn wrap_words(words: &[String], start: usize, indent: usize, columns: usize) -> String {
     let mut lines = String::new();
     let mut at = start;

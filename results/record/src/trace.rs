@@ -31,13 +31,11 @@ pub struct TraceLine {
 
 impl TraceLine {
     /// Returns a field with a text.
-    #[doc(hidden)]
     pub fn text(&self, field: &str) -> Option<&str> {
         self.fields.get(field)?.as_str()
     }
 
     /// Returns a field with a number that isn't negative.
-    #[doc(hidden)]
     pub fn number(&self, field: &str) -> Option<u64> {
         self.fields.get(field)?.as_u64()
     }

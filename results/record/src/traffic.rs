@@ -21,18 +21,13 @@ pub const TASK_YIELDED: &str = "task-yielded";
 /// The event of a thread whose turn the plan ends. Its fields are `when`, `call`, `file` and `wait_ms`.
 pub const THREAD_PREEMPTED: &str = "thread-preempted";
 /// The field of that event with which a replay of programs can stop at it.
-#[doc(hidden)]
 pub const POSITION: &str = "position";
 /// The events of a command of the user's tests. Their fields are `test`, and `seed` or `result`.
-#[doc(hidden)]
 pub const TEST_STARTED: &str = "test-started";
-#[doc(hidden)]
 pub const TEST_ENDED: &str = "test-ended";
 /// The event of a fault that begins right before the `call` of a program.
-#[doc(hidden)]
 pub const STRUCK: &str = "met-fault-before";
 /// The [`FileChange::action`] that changes nothing.
-#[doc(hidden)]
 pub const READ_FILE: &str = "read";
 /// The event of a write that the plan splits. Its fields are `bytes`, `after` and `wait_ms`.
 pub const WRITE_SPLIT: &str = "write-split";
@@ -244,7 +239,6 @@ pub struct Label {
 
 impl Label {
     /// Replaces a detail that was cut by the whole content.
-    #[doc(hidden)]
     pub fn restore_detail(&mut self) {
         if self.detail.contains('…') {
             self.detail = self.content().to_owned();

@@ -32,7 +32,6 @@ impl MixedVersions {
     }
 
     /// Describes the state in a sentence about the failure.
-    #[doc(hidden)]
     pub fn sentence(&self) -> String {
         let when = if self.until.is_some() { "Before the failure" } else { "At the failure" };
         format!("{when}, nodes ran different versions: {}.", self.describe())

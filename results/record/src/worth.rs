@@ -167,7 +167,6 @@ fn increase(sum: &mut u64, count: u64) {
 }
 
 /// Wraps a text at 80 columns, behind a label of up to seven letters.
-#[doc(hidden)]
 pub fn labelled(label: &str, text: &str) -> Vec<String> {
     let words: Vec<String> = text.split(' ').map(str::to_owned).collect();
     format!("{label:<8}{}", wrap_words(&words, 8, 8, 80)).lines().map(str::to_owned).collect()

@@ -7,7 +7,7 @@ pub(super) struct Bar {
 
 impl Bar {
     /// Creates a bar that is filled to `share` of its length.
-    pub fn new(share: f64, text: String) -> Bar {
+    pub(crate) fn new(share: f64, text: String) -> Bar {
         Bar { width: (share.clamp(0.0, 1.0) * 60.0).round() as u32, text }
     }
 }

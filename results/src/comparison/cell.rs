@@ -26,27 +26,27 @@ pub(super) struct Cell {
 }
 
 impl Cell {
-    pub fn text(text: impl Into<String>) -> Cell {
+    pub(crate) fn text(text: impl Into<String>) -> Cell {
         Cell { text: text.into(), ..Cell::default() }
     }
 
     /// Shows a single value, or a dash.
-    pub fn value(value: Option<f64>) -> Cell {
+    pub(crate) fn value(value: Option<f64>) -> Cell {
         Cell::text(value.map_or(DASH.to_owned(), number))
     }
 
     /// Shows a time or a count with its spread.
-    pub fn number(figure: Option<Figure>) -> Cell {
+    pub(crate) fn number(figure: Option<Figure>) -> Cell {
         Cell::of(figure, (1.0, f64::INFINITY), number)
     }
 
     /// Like [`Cell::number`], for latencies, which may be fractions of a millisecond.
-    pub fn latency(figure: Option<Figure>) -> Cell {
+    pub(crate) fn latency(figure: Option<Figure>) -> Cell {
         Cell::of(figure, (1.0, f64::INFINITY), milliseconds)
     }
 
     /// Shows milliseconds as seconds.
-    pub fn seconds(figure: Option<Figure>) -> Cell {
+    pub(crate) fn seconds(figure: Option<Figure>) -> Cell {
         let seconds =
             |value: f64| if value > 0.0 && value < 0.995 { format!("{:.2}", value.max(0.01)) } else { number(value) };
         let cell = Cell::of(figure, (1e-3, f64::INFINITY), seconds);
@@ -54,7 +54,7 @@ impl Cell {
     }
 
     /// Leaves only what reads without a legend: the mean, or else the range in words.
-    pub fn simplify(&mut self) {
+    pub(crate) fn simplify(&mut self) {
         self.spread.clear();
         if let Some(range) = self.wide_range.take() {
             self.text = range;
@@ -62,12 +62,12 @@ impl Cell {
     }
 
     /// Shows a share in percent, with its spread.
-    pub fn percent(figure: Option<Figure>) -> Cell {
+    pub(crate) fn percent(figure: Option<Figure>) -> Cell {
         Cell::of(figure, (100.0, 100.0), percent)
     }
 
     /// Like [`Cell::percent`], but coloured if many requests got no answer, on average or in the worst plan.
-    pub fn availability(figure: Option<Figure>) -> Cell {
+    pub(crate) fn availability(figure: Option<Figure>) -> Cell {
         let class = match figure {
             Some(figure) if figure.least < 0.5 => "poor",
             Some(figure) if figure.mean < 0.95 => "reduced",
@@ -103,7 +103,7 @@ impl Cell {
         Cell { text, spread, range, wide_range: is_wide.then(|| format!("{least} to {most}")), class: "" }
     }
 
-    pub fn is_dash(&self) -> bool {
+    pub(crate) fn is_dash(&self) -> bool {
         self.text == DASH
     }
 }

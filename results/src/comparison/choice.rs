@@ -24,7 +24,7 @@ pub(super) struct Rank {
 }
 
 impl Rank {
-    pub fn of(study: &Study, mode: &MeasuredMode, table: &[&MeasuredMode]) -> Rank {
+    pub(crate) fn of(study: &Study, mode: &MeasuredMode, table: &[&MeasuredMode]) -> Rank {
         let positions = |holds: fn(&Study, &MeasuredMode, &MeasuredMode) -> bool| {
             let positions = (0..table.len()).filter(|at| holds(study, mode, table[*at]));
             positions.map(|at| at.to_string()).collect::<Vec<_>>().join(" ")
@@ -51,7 +51,7 @@ pub(super) struct Objection {
 
 impl Objection {
     /// Says why a mode lacks any of these guarantees. A reason that applies to several of them appears once.
-    pub fn all(study: &Study, mode: &ModeRecord, guarantees: &[&str]) -> Vec<Objection> {
+    pub(crate) fn all(study: &Study, mode: &ModeRecord, guarantees: &[&str]) -> Vec<Objection> {
         let mut objections: Vec<Objection> = Vec::new();
         for &name in guarantees {
             let Some(text) = mode.lacks(name) else { continue };

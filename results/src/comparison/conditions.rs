@@ -19,12 +19,12 @@ impl ModeRecord {
 }
 
 impl Conditions {
-    pub fn of<'a>(modes: impl IntoIterator<Item = &'a ModeRecord>) -> Conditions {
+    pub(crate) fn of<'a>(modes: impl IntoIterator<Item = &'a ModeRecord>) -> Conditions {
         Conditions(distinct(modes.into_iter().filter_map(ModeRecord::condition)))
     }
 
     /// Returns the strongest guarantee that a mode promises, with the mark of its condition: `linearizable¹`.
-    pub fn promise(&self, mode: &MeasuredMode) -> String {
+    pub(crate) fn promise(&self, mode: &MeasuredMode) -> String {
         if mode.failed > 0 {
             return "BROKEN".to_owned();
         }
@@ -38,7 +38,7 @@ impl Conditions {
     }
 
     /// Returns each mark with its explanation: `¹ unless power fails`.
-    pub fn footnotes(&self) -> impl Iterator<Item = String> {
+    pub(crate) fn footnotes(&self) -> impl Iterator<Item = String> {
         self.0.iter().enumerate().map(|(at, words)| format!("{} {words}", mark(at)))
     }
 }

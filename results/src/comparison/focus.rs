@@ -22,7 +22,7 @@ pub(super) struct Focus<'a> {
 
 impl<'a> Focus<'a> {
     /// Returns `None` for records without situations.
-    pub fn of(modes: &[&'a MeasuredMode]) -> Option<Focus<'a>> {
+    pub(crate) fn of(modes: &[&'a MeasuredMode]) -> Option<Focus<'a>> {
         let situations = situations(modes);
         let (calm, all) = situations.split_first()?;
         let failures: Vec<&Situation> = all.iter().copied().filter(|failure| !pools_roles(failure, all)).collect();
@@ -38,13 +38,13 @@ impl<'a> Focus<'a> {
     }
 
     /// Returns the failures that the main table does not show.
-    pub fn other_failures(&self) -> Vec<&'a Situation> {
+    pub(crate) fn other_failures(&self) -> Vec<&'a Situation> {
         let shown: Vec<&Situation> = self.outage.into_iter().chain(self.service).chain(self.slow.clone()).collect();
         self.failures.iter().copied().filter(|failure| shown.iter().all(|one| one.name != failure.name)).collect()
     }
 
     /// Returns the kinds of requests that the load has.
-    pub fn kinds(&self) -> Vec<Kind> {
+    pub(crate) fn kinds(&self) -> Vec<Kind> {
         let is_sent = |service: Service| service.requests > 0;
         Kind::BOTH.into_iter().filter(|kind| is_sent(kind.of(&self.calm.all))).collect()
     }

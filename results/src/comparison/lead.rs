@@ -10,7 +10,6 @@ use super::{MeasuredMode, Study};
 /// The result of repeating a comparison under other settings.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(tag = "lead", rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum Lead {
     Confirmed,
     /// With this option, the mode is not ahead.
@@ -25,7 +24,6 @@ pub enum Lead {
 
 impl Study {
     /// For each table in which a mode beats all others that qualify, the indices of these modes. The winner is first.
-    #[doc(hidden)]
     pub fn contests(&self) -> Vec<Vec<usize>> {
         let mut contests = Vec::new();
         for workload in self.workloads() {
@@ -49,7 +47,6 @@ impl Study {
     }
 
     /// Drops the leads of modes that broke a promise.
-    #[doc(hidden)]
     pub fn drop_broken_leads(&self, leads: &mut BTreeMap<String, Lead>) {
         for broken in self.modes.iter().filter(|mode| mode.failed > 0) {
             leads.remove(&broken.name());
@@ -57,7 +54,6 @@ impl Study {
     }
 
     /// Given other measurements of two of the modes, says why the first is not ahead, unless it is.
-    #[doc(hidden)]
     pub fn challenge(&self, mode: &MeasuredMode, rival: &MeasuredMode) -> Option<String> {
         if self.beats(mode, rival) {
             return None;

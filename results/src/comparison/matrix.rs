@@ -56,7 +56,7 @@ impl GuaranteeRecord {
 }
 
 impl Entry {
-    pub fn of(mode: &ModeRecord, name: &str) -> Entry {
+    pub(crate) fn of(mode: &ModeRecord, name: &str) -> Entry {
         let Some(guarantee) = mode.guarantee(name) else {
             return Entry { class: "open", text: "not tested", ..Entry::default() };
         };
@@ -98,7 +98,7 @@ impl<'a> Row<'a> {
 
 impl<'a> Matrices<'a> {
     /// `has_examples` is true if each guarantee that has an example links to its page.
-    pub fn of(modes: &[&'a ModeRecord], has_examples: bool) -> Matrices<'a> {
+    pub(crate) fn of(modes: &[&'a ModeRecord], has_examples: bool) -> Matrices<'a> {
         let entry = if has_examples { Entry::of } else { Entry::with_command };
 
         let matrix = |system: &String| {
@@ -110,7 +110,7 @@ impl<'a> Matrices<'a> {
         Matrices { all: distinct(modes.iter().map(|mode| &mode.system)).into_iter().map(matrix).collect() }
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.all.is_empty()
     }
 

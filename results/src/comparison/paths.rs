@@ -10,7 +10,6 @@ const KINDS: [&str; 2] = ["reads", "writes"];
 
 /// A path is absent if it had too few answers.
 #[derive(Clone, Debug, Serialize)]
-#[doc(hidden)]
 pub struct PathRecords {
     pub reads: Option<PathRecord>,
     pub writes: Option<PathRecord>,
@@ -18,7 +17,6 @@ pub struct PathRecords {
 
 /// Its times are means over the answered requests without a failure.
 #[derive(Clone, Debug, Serialize)]
-#[doc(hidden)]
 pub struct PathRecord {
     pub words: String,
     /// The sum of the round trips and syncs, without and with the steps that only some requests need.

@@ -29,7 +29,6 @@ pub enum Section {
 
 /// The terms that all modes had, and the choices in which their systems still differ.
 #[derive(Clone, Debug, Serialize)]
-#[doc(hidden)]
 pub struct Method {
     pub timeout_ms: u64,
     pub retries: u32,
@@ -44,7 +43,6 @@ pub struct Method {
 
 /// The times of the network and the disks, with their fractions of a millisecond.
 #[derive(Clone, Debug, Serialize)]
-#[doc(hidden)]
 pub struct Times {
     /// The steps of the simulation in a millisecond.
     pub steps_per_ms: u64,
@@ -86,7 +84,6 @@ pub struct Report<'a> {
     pub paths: BTreeMap<String, PathRecords>,
     /// True if the user chose the failures. The summary then shows all of them.
     #[serde(skip)]
-    #[doc(hidden)]
     pub are_failures_named: bool,
 }
 

@@ -112,12 +112,12 @@ pub(super) const STALE_READS: Harm = Harm {
 
 impl Harm {
     /// Returns the situation with the most harm, or `None` if no run showed any.
-    pub fn worst<'a>(&self, mode: &'a MeasuredMode) -> Option<(&'a Situation, Figure)> {
+    pub(crate) fn worst<'a>(&self, mode: &'a MeasuredMode) -> Option<(&'a Situation, Figure)> {
         let figures = mode.situations.iter().filter_map(|situation| Some((situation, (self.measure)(situation)?)));
         figures.filter(|(_, figure)| figure.most > 0.0).max_by(|one, other| one.1.mean.total_cmp(&other.1.mean))
     }
 
-    pub fn is_excluded(&self, mode: &MeasuredMode) -> bool {
+    pub(crate) fn is_excluded(&self, mode: &MeasuredMode) -> bool {
         self.exclusion_in(mode).is_some()
     }
 
@@ -126,7 +126,7 @@ impl Harm {
     }
 
     /// The worst of these situations. Without any harm, it says `never`, or among how many requests there was none.
-    pub fn cell(&self, mode: &MeasuredMode, situations: &[&Situation]) -> Cell {
+    pub(crate) fn cell(&self, mode: &MeasuredMode, situations: &[&Situation]) -> Cell {
         let figures = situations.iter().filter_map(|situation| (self.measure)(situation));
         let worst = figures.max_by(|one, other| one.mean.total_cmp(&other.mean));
         let cell = (self.show)(worst);

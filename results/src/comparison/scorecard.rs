@@ -47,7 +47,7 @@ struct Example {
 
 impl<'a> Scorecard<'a> {
     /// Creates the table of one workload. Its rows say why they lack any of the `guarantees`.
-    pub fn of(report: &Report<'_>, table: &[&'a MeasuredMode], guarantees: &[&str]) -> Scorecard<'a> {
+    pub(crate) fn of(report: &Report<'_>, table: &[&'a MeasuredMode], guarantees: &[&str]) -> Scorecard<'a> {
         let modes = report.chosen_first(table);
         let strongest = super::sentence::strongest_promise(&modes);
         let row = |mode: &&'a MeasuredMode| Row {

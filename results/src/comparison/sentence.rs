@@ -26,7 +26,7 @@ pub(super) struct Phrase {
 
 impl Sentence {
     /// Returns false if the user needs only other guarantees. `compare.js` has the same rule.
-    pub fn is_relevant(&self, need: &[String]) -> bool {
+    pub(crate) fn is_relevant(&self, need: &[String]) -> bool {
         need.is_empty() || need.contains(&self.guarantee)
     }
 

@@ -21,16 +21,16 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    pub const BOTH: [Kind; 2] = [Kind::Read, Kind::Write];
+    pub(crate) const BOTH: [Kind; 2] = [Kind::Read, Kind::Write];
 
     /// Returns the kinds that have columns for a group of clients.
-    pub fn shown_for(group: &Group) -> Vec<Kind> {
+    pub(crate) fn shown_for(group: &Group) -> Vec<Kind> {
         let kinds: &[Kind] =
             if group.accepted.is_some() { &[Kind::Read, Kind::Accepted, Kind::Done] } else { &Kind::BOTH };
         kinds.iter().copied().filter(|kind| kind.of(group).requests > 0).collect()
     }
 
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Kind::Read => "read",
             Kind::Write => "write",
@@ -39,7 +39,7 @@ impl Kind {
         }
     }
 
-    pub fn of(self, group: &Group) -> Service {
+    pub(crate) fn of(self, group: &Group) -> Service {
         match self {
             Kind::Read => group.reads,
             Kind::Write | Kind::Done => group.writes,

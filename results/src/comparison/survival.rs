@@ -152,7 +152,6 @@ fn losses<'a>(failures: impl IntoIterator<Item = &'a Situation>) -> Option<Strin
 
 impl MeasuredMode {
     /// The failures that stop it in at least one plan. Example: `the loss of eu`.
-    #[doc(hidden)]
     pub fn fatal_failures(&self) -> Option<String> {
         losses(self.failures().iter().filter(|failure| failure.is_fatal() || failure.stops_in_some_plans()))
     }

@@ -10,7 +10,6 @@ use super::{Figure, Group, Lead, MeasuredMode, Report, Service, Study, distinct}
 use crate::text::{listed, visible};
 
 #[derive(Serialize)]
-#[doc(hidden)]
 pub struct Sweep {
     /// The name of the option, such as `rate`.
     pub option: &'static str,
@@ -19,7 +18,6 @@ pub struct Sweep {
 }
 
 #[derive(Serialize)]
-#[doc(hidden)]
 pub struct SweepPoint {
     /// The value as it would be typed.
     value: String,

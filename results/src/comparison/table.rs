@@ -100,12 +100,12 @@ impl Column {
 }
 
 impl<'a> Table<'a> {
-    pub fn new(study: &Study, title: impl Into<String>, modes: &[&'a MeasuredMode]) -> Table<'a> {
+    pub(crate) fn new(study: &Study, title: impl Into<String>, modes: &[&'a MeasuredMode]) -> Table<'a> {
         let rows = modes.iter().map(|mode| Row { mode, name: study.label(mode) }).collect();
         Table { title: title.into(), rows, columns: Vec::new(), legend: Vec::new(), result: None, note: "" }
     }
 
-    pub fn add(&mut self, topic: Topic<'_>, group: &str, name: &str, cell: &dyn Fn(&MeasuredMode) -> Cell) {
+    pub(crate) fn add(&mut self, topic: Topic<'_>, group: &str, name: &str, cell: &dyn Fn(&MeasuredMode) -> Cell) {
         self.columns.push(Column {
             topic: topic.map(str::to_owned),
             group: group.to_owned(),
@@ -116,13 +116,13 @@ impl<'a> Table<'a> {
     }
 
     /// Adds a column whose name takes two lines in the terminal, and one on the page.
-    pub fn add_wrapped(&mut self, [above, below]: [&str; 2], cell: &dyn Fn(&MeasuredMode) -> Cell) {
+    pub(crate) fn add_wrapped(&mut self, [above, below]: [&str; 2], cell: &dyn Fn(&MeasuredMode) -> Cell) {
         self.add(NO_TOPIC, above, below, cell);
         self.columns.last_mut().expect("a column was just added").is_wrapped = true;
     }
 
     /// Adds a column unless it has only dashes, and returns true if it did.
-    pub fn add_measured(&mut self, group: &str, name: &str, cell: &dyn Fn(&MeasuredMode) -> Cell) -> bool {
+    pub(crate) fn add_measured(&mut self, group: &str, name: &str, cell: &dyn Fn(&MeasuredMode) -> Cell) -> bool {
         let is_measured = self.rows.iter().any(|row| !cell(row.mode).is_dash());
         if is_measured {
             self.add(NO_TOPIC, group, name, cell);
@@ -131,17 +131,17 @@ impl<'a> Table<'a> {
     }
 
     /// Removes the legend, and the notation that needs one.
-    pub fn simplified(mut self) -> Table<'a> {
+    pub(crate) fn simplified(mut self) -> Table<'a> {
         self.columns.iter_mut().flat_map(|column| &mut column.cells).for_each(Cell::simplify);
         Table { legend: Vec::new(), ..self }
     }
 
-    pub fn has_column(&self, name: &str) -> bool {
+    pub(crate) fn has_column(&self, name: &str) -> bool {
         self.columns.iter().any(|column| column.name == name)
     }
 
     /// Adds the strongest promise of each mode as the first column, with its condition in the legend.
-    pub fn with_promises(mut self) -> Table<'a> {
+    pub(crate) fn with_promises(mut self) -> Table<'a> {
         let conditions = Conditions::of(self.rows.iter().map(|row| &row.mode.record));
         let class = |mode: &MeasuredMode| if mode.failed > 0 { "invalid" } else { "" };
         self.add(NO_TOPIC, "", "promises", &|mode| Cell { class: class(mode), ..Cell::text(conditions.promise(mode)) });
@@ -152,7 +152,7 @@ impl<'a> Table<'a> {
     }
 
     /// Returns the legend, which also explains dashes and footnotes.
-    pub fn explanations(&self) -> Vec<String> {
+    pub(crate) fn explanations(&self) -> Vec<String> {
         let is_used = |sign: &str| self.columns.iter().flat_map(|column| &column.cells).any(|cell| cell.text == sign);
         self.legend.iter().cloned().chain(meanings(is_used)).collect()
     }
@@ -199,13 +199,13 @@ impl<'a> Table<'a> {
     }
 
     /// Returns the blocks, the legend and the result.
-    pub fn text(&self, width: usize) -> String {
+    pub(crate) fn text(&self, width: usize) -> String {
         let below = self.explanations().into_iter().chain(self.result.clone()).map(|text| paragraph(&text));
         std::iter::once(self.blocks(width).join("\n\n")).chain(below).collect::<Vec<_>>().join("\n")
     }
 
     /// Returns the rows in blocks of at most `width` columns. Columns stand closer if that saves a block.
-    pub fn blocks(&self, width: usize) -> Vec<String> {
+    pub(crate) fn blocks(&self, width: usize) -> Vec<String> {
         let [airy, close] = [3, 2].map(|gap| self.packed(width, gap));
         if close.len() < airy.len() { close } else { airy }
     }

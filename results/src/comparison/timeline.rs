@@ -85,7 +85,6 @@ impl TimelineRecord {
     }
 
     /// Converts the times of a run whose simulation had this many steps in a millisecond.
-    #[doc(hidden)]
     pub fn in_true_time(mut self, steps_per_ms: u64) -> TimelineRecord {
         let held = self.held.iter_mut().flat_map(|held| [&mut held.from_ms, &mut held.to_ms]);
         let late = self.late.iter_mut().map(|late| &mut late.at_ms);

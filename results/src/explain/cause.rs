@@ -27,7 +27,6 @@ use crate::text::{anomaly_words, seconds, shortened, visible};
 const SYMPTOM: usize = 300;
 
 /// The facts about a failure that one run gives, without experiments.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Cause {
@@ -171,7 +170,6 @@ pub(crate) fn harm_in(record: &RunRecord) -> Option<String> {
 }
 
 /// Returns the operation to blame: the last one of the proof to complete, preferring those that ended `ok`.
-#[doc(hidden)]
 pub fn wrong_operation<'h>(anomaly: &AnomalyRecord, history: &'h History) -> Option<Operation<'h>> {
     let proves = |operation: &Operation<'_>| {
         anomaly.operations.contains(&operation.index()) && !anomaly.sources.contains(&operation.index())

@@ -8,10 +8,10 @@ use super::long_values::LongValue;
 use super::witness::client_words;
 
 /// The columns beside a lane, in the picture of a proof and in the timeline.
-pub const LANE: usize = 12;
+pub(crate) const LANE: usize = 12;
 
 /// The labels of the processes that have names.
-pub fn client_labels(history: &History, columns: usize) -> HashMap<u32, String> {
+pub(crate) fn client_labels(history: &History, columns: usize) -> HashMap<u32, String> {
     let named = history.operations().map(Operation::process).filter(|process| history.client_name(*process).is_some());
     let processes = HashSet::<u32>::from_iter(named);
     let names = Vec::from_iter(processes.iter().map(|process| client_words(history, *process)));

@@ -11,7 +11,7 @@ use crate::text::{clipped, shortened};
 /// The maximum number of edges shown for one anomaly.
 const MOST: usize = 40;
 
-pub struct EdgeRow {
+pub(crate) struct EdgeRow {
     /// Starts at 1.
     pub number: usize,
     /// Unique on the page, with the number of the witness: `1-3`.
@@ -25,7 +25,7 @@ pub struct EdgeRow {
 }
 
 /// One end of an edge.
-pub struct End {
+pub(crate) struct End {
     /// The index of the operation's invocation.
     pub index: u64,
     /// The operation's letter, or its index if the history doesn't contain it.
@@ -48,7 +48,7 @@ struct Edges<'a> {
 }
 
 /// Returns the edges of an anomaly, up to a limit. `nth` is the number of the witness.
-pub fn rows(anomaly: &AnomalyRecord, witness: &Witness, nth: usize) -> Vec<EdgeRow> {
+pub(crate) fn rows(anomaly: &AnomalyRecord, witness: &Witness, nth: usize) -> Vec<EdgeRow> {
     let end = |index: u64| {
         let proof = witness.proofs.iter().find(|proof| proof.index == index);
         End { index, name: proof.map_or_else(|| format!("#{index}"), |proof| proof.letter.clone()) }
@@ -68,7 +68,7 @@ pub fn rows(anomaly: &AnomalyRecord, witness: &Witness, nth: usize) -> Vec<EdgeR
 }
 
 /// Returns the operations of a cycle in order: `#6 → #2 → #4 → #6`. Returns `None` if the edges don't form one.
-pub fn path(anomaly: &AnomalyRecord) -> Option<String> {
+pub(crate) fn path(anomaly: &AnomalyRecord) -> Option<String> {
     let edges = &anomaly.explanation.edges;
     let is_closed = edges.iter().zip(edges.iter().cycle().skip(1)).all(|(edge, next)| edge.to == next.from);
     let first = edges.first().filter(|_| is_closed && edges.len() <= MOST)?;
@@ -77,7 +77,7 @@ pub fn path(anomaly: &AnomalyRecord) -> Option<String> {
 }
 
 /// Renders the sentences and the legend. Returns an empty string if there are no edges.
-pub fn sentences(anomaly: &AnomalyRecord, rows: &[EdgeRow]) -> String {
+pub(crate) fn sentences(anomaly: &AnomalyRecord, rows: &[EdgeRow]) -> String {
     if rows.is_empty() {
         return String::new();
     }

@@ -41,13 +41,10 @@ use crate::explain::explanation::Explanation;
 use crate::record::RunRecord;
 use crate::record::trace::TraceLine;
 use crate::record::traffic::Traffic;
-#[doc(hidden)]
 pub use listing::Listing;
-#[doc(hidden)]
 pub use outline::SourceLine;
 pub(crate) use outline::{Moment, Outline, Picture};
 use scene::Scene;
-#[doc(hidden)]
 pub use steps::PlaceOfStep;
 use values::Values;
 use view::View;
@@ -277,14 +274,12 @@ impl Diagram {
     }
 
     /// True for a run of programs that is small enough for a story with all that its operations did.
-    #[doc(hidden)]
     pub fn is_whole(record: &RunRecord, history: &History) -> bool {
         let planned = history.operations().filter(|operation| operation.invoked_at() < Some(record.phases.healed));
         record.environment().is_some() && planned.count() <= whole::FEW_OPERATIONS
     }
 
     /// Adds stacks or the output of programs. What a listing shows leaves the rows, so a traceback is printed once.
-    #[doc(hidden)]
     pub fn add_listings(&mut self, listings: Vec<Listing>) {
         for listing in listings {
             if self.listings.contains(&listing) {
@@ -302,7 +297,6 @@ impl Diagram {
     }
 
     /// Adds the code at the places of the moments. `lines_at` gets a place such as `src/raft.rs:12`.
-    #[doc(hidden)]
     pub fn add_source_lines(&mut self, lines_at: &dyn Fn(&str) -> Vec<SourceLine>) {
         self.outline.iter_mut().for_each(|outline| outline.add_source_lines(lines_at));
     }
@@ -316,7 +310,6 @@ impl Diagram {
     }
 
     /// The place of the step that the page shows with this number.
-    #[doc(hidden)]
     pub fn place_of_step(&self, number: usize) -> Option<PlaceOfStep> {
         steps::place(&self.steps, number)
     }

@@ -14,7 +14,7 @@ use crate::record::trace::TraceLine;
 use crate::record::{RunRecord, VerdictWord};
 
 /// The schema of [`Explanation`].
-pub const EXPLANATION_SCHEMA: &str = "shakedown/explanation/1";
+pub(crate) const EXPLANATION_SCHEMA: &str = "shakedown/explanation/1";
 
 /// Everything that is known about a failure beyond its verdict.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -54,7 +54,7 @@ pub struct Timings {
 
 impl Timings {
     /// False if the plan passes after almost any change, so that a pass without a fault says nothing about that fault.
-    pub fn can_show_causes(self) -> bool {
+    pub(crate) fn can_show_causes(self) -> bool {
         self.failed > (self.tried / 5).max(1)
     }
 }
@@ -86,7 +86,7 @@ impl Explanation {
     }
 
     /// True if clients saw harm in the original run, but not in this reduced one.
-    pub fn has_lost_harm(&self, record: &RunRecord) -> bool {
+    pub(crate) fn has_lost_harm(&self, record: &RunRecord) -> bool {
         self.original.as_ref().is_some_and(|original| original.harm.is_some()) && seen_by_clients(record).is_none()
     }
 
@@ -96,7 +96,7 @@ impl Explanation {
     }
 
     /// True if a claim was broken before reduction.
-    pub fn was_broken(&self, claim: &str) -> bool {
+    pub(crate) fn was_broken(&self, claim: &str) -> bool {
         self.original.as_ref().is_some_and(|original| original.broken.iter().any(|broken| broken == claim))
     }
 }

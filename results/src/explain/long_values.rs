@@ -23,7 +23,7 @@ const SHORT: usize = 24;
 /// Where there is room, so does a value with this many. It still fits on a line of a terminal.
 const READABLE: usize = 88;
 /// The bytes that stay on each side of a difference, if there is room.
-pub const CONTEXT: usize = 12;
+pub(crate) const CONTEXT: usize = 12;
 /// A shorter gap saves too little to be worth an ellipsis.
 const MIN_GAP: usize = 4;
 /// Numbers and characters of up to this many bytes are never split.
@@ -37,7 +37,7 @@ const MAX_OPERATIONS: usize = 40;
 const MAX_STRINGS: usize = 64;
 const MAX_ELEMENTS: usize = 64;
 
-pub struct LongValue {
+pub(crate) struct LongValue {
     pub text: String,
     /// The offsets of the first bytes that differ from similar values, in ascending order.
     differences: Vec<usize>,
@@ -45,7 +45,7 @@ pub struct LongValue {
 
 impl LongValue {
     /// Compares the texts with each other. Returns the distinct ones in sorted order.
-    pub fn all(mut texts: Vec<String>) -> Vec<LongValue> {
+    pub(crate) fn all(mut texts: Vec<String>) -> Vec<LongValue> {
         texts.shared_sort_by(Ord::cmp);
         texts.dedup();
 
@@ -63,7 +63,7 @@ impl LongValue {
     }
 
     /// Returns the longest form that takes at most `columns`. Most characters of East Asian scripts take two.
-    pub fn within(&self, columns: usize) -> String {
+    pub(crate) fn within(&self, columns: usize) -> String {
         let mut forms = (1..=CONTEXT).rev().map(|context| self.abbreviated(context));
         if self.text.width() <= columns {
             return self.text.clone();
@@ -78,7 +78,7 @@ impl LongValue {
     }
 
     /// Keeps the start, the end, and about `context` bytes on each side of a difference.
-    pub fn abbreviated(&self, context: usize) -> String {
+    pub(crate) fn abbreviated(&self, context: usize) -> String {
         let end = self.text.len();
         let differences = self.differences.iter().map(|at| at.saturating_sub(context)..at + context);
         let mut parts = Vec::from_iter(differences.chain([0..context, end.saturating_sub(context / 2)..end]));
@@ -181,7 +181,7 @@ fn running_minima<'a>(numbers: impl Iterator<Item = &'a usize>) -> impl Iterator
 
 /// The long values that the texts about one anomaly may contain.
 #[derive(Default)]
-pub struct LongValues {
+pub(crate) struct LongValues {
     /// The longest one first, since it may contain others.
     values: Vec<LongValue>,
 }
@@ -192,14 +192,17 @@ enum Piece<'a> {
 }
 
 impl LongValues {
-    pub fn new(texts: Vec<String>) -> LongValues {
+    pub(crate) fn new(texts: Vec<String>) -> LongValues {
         let mut values = LongValue::all(texts);
         values.shared_sort_by_key(|value| Reverse(value.text.len()));
         LongValues { values }
     }
 
     /// The keys and values of some operations. A long key is also told apart from the other keys of the history.
-    pub fn in_operations<'a>(history: &'a History, operations: impl IntoIterator<Item = Operation<'a>>) -> LongValues {
+    pub(crate) fn in_operations<'a>(
+        history: &'a History,
+        operations: impl IntoIterator<Item = Operation<'a>>,
+    ) -> LongValues {
         let mut texts = Vec::new();
         let mut keys = Vec::new();
         for operation in operations.into_iter().take(MAX_OPERATIONS) {
@@ -225,18 +228,18 @@ impl LongValues {
         LongValues { values }
     }
 
-    pub fn in_anomaly(history: &History, anomaly: &AnomalyRecord) -> LongValues {
+    pub(crate) fn in_anomaly(history: &History, anomaly: &AnomalyRecord) -> LongValues {
         let wanted = HashSet::<&u64>::from_iter(&anomaly.operations);
         LongValues::in_operations(history, history.operations().filter(|one| wanted.contains(&one.index())))
     }
 
     /// Shortens the values in a sentence that are too long to read.
-    pub fn apply(&self, text: &str) -> String {
+    pub(crate) fn apply(&self, text: &str) -> String {
         joined(&self.pieces(text), READABLE, CONTEXT)
     }
 
     /// Like [`clipped`], but takes the room from the values first.
-    pub fn fitted(&self, text: &str, limit: usize) -> String {
+    pub(crate) fn fitted(&self, text: &str, limit: usize) -> String {
         let pieces = self.pieces(text);
         let mut short = joined(&pieces, READABLE, CONTEXT);
 
@@ -306,7 +309,7 @@ fn add_strings(value: &Value, limit: usize, texts: &mut Vec<String>) {
 }
 
 /// Returns a copy of a record whose anomalies have readable values in all their sentences.
-pub fn with_readable_sentences(record: &RunRecord, history: &History) -> RunRecord {
+pub(crate) fn with_readable_sentences(record: &RunRecord, history: &History) -> RunRecord {
     let mut record = record.clone();
     let of_anomalies = record.anomalies.iter().flat_map(|anomaly| &anomaly.operations);
     let wanted =

@@ -5,14 +5,14 @@ use crate::explain::explanation::{Action, Change, Explanation};
 use crate::record::RunRecord;
 use crate::text::{clipped, seconds, shortened};
 
-pub struct Nearest {
+pub(crate) struct Nearest {
     /// Example: `Without the kill (n2, 0.300..0.310 s)`.
     pub change: String,
     pub differences: Vec<Divergence>,
 }
 
 /// The next actions of one node in both runs.
-pub struct Divergence {
+pub(crate) struct Divergence {
     pub node: String,
     pub failing: Vec<Row>,
     pub passing: Vec<Row>,
@@ -20,19 +20,19 @@ pub struct Divergence {
 
 impl Divergence {
     /// Both runs, each with its CSS class and its label.
-    pub fn sides(&self) -> [(&str, &str, &[Row]); 2] {
+    pub(crate) fn sides(&self) -> [(&str, &str, &[Row]); 2] {
         [("invalid", "fails", &self.failing), ("valid", "passes", &self.passing)]
     }
 }
 
-pub struct Row {
+pub(crate) struct Row {
     /// In seconds.
     pub time: String,
     pub words: String,
 }
 
 impl Nearest {
-    pub fn of(record: &RunRecord, explanation: &Explanation) -> Option<Nearest> {
+    pub(crate) fn of(record: &RunRecord, explanation: &Explanation) -> Option<Nearest> {
         let nearest = explanation.nearest.as_ref().filter(|nearest| !nearest.differences.is_empty())?;
         let is_of_fault = !matches!(nearest.change, Change::Retimed { .. } | Change::WithoutOperation { .. });
         if is_of_fault && explanation.timings.is_some_and(|control| !control.can_show_causes()) {

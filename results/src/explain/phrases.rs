@@ -11,7 +11,7 @@ use crate::text::operation_words;
 const LONGEST_VALUE: usize = 60;
 const LONGEST: usize = 140;
 
-pub enum Phrase {
+pub(crate) enum Phrase {
     Read {
         key: String,
         value: String,
@@ -31,7 +31,7 @@ impl fmt::Display for Phrase {
 }
 
 /// If a transaction has steps on the `contended` keys, its other steps are left out.
-pub fn phrase(operation: Operation<'_>, contended: &[&Value], values: &LongValues) -> Phrase {
+pub(crate) fn phrase(operation: Operation<'_>, contended: &[&Value], values: &LongValues) -> Phrase {
     let is_answered = operation.outcome() == Outcome::Ok;
     let argument = operation.argument();
     let result = operation.result();
@@ -58,7 +58,7 @@ pub fn phrase(operation: Operation<'_>, contended: &[&Value], values: &LongValue
 }
 
 /// The keys that one of the transactions changes and another one uses.
-pub fn contended_keys<'a>(transactions: &[Operation<'a>]) -> Vec<&'a Value> {
+pub(crate) fn contended_keys<'a>(transactions: &[Operation<'a>]) -> Vec<&'a Value> {
     let all = Vec::from_iter(transactions.iter().map(|one| steps(one.argument()).unwrap_or_default()));
     let users = |key: &Value| all.iter().filter(|steps| steps.iter().any(|step| step.key == key)).count();
     all.iter().flatten().filter(|step| !step.is_read() && users(step.key) > 1).map(|step| step.key).collect()

@@ -12,7 +12,7 @@ use crate::text::visible;
 
 /// The state of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum State<'a> {
+pub(crate) enum State<'a> {
     /// Running, without a reported role.
     Up,
     /// In a role that at most one node should have at a time: `leader`, `primary`.
@@ -31,7 +31,7 @@ pub enum State<'a> {
 
 impl State<'_> {
     /// Returns the text shown on the page.
-    pub fn word(self) -> String {
+    pub(crate) fn word(self) -> String {
         match self {
             State::Up => "up".to_owned(),
             State::Holds(role) | State::Passes(role) | State::Usual(role) => visible(role),
@@ -46,7 +46,7 @@ impl State<'_> {
     }
 
     /// Returns the CSS class.
-    pub fn class(self) -> &'static str {
+    pub(crate) fn class(self) -> &'static str {
         match self {
             State::Up => "up",
             State::Holds(_) | State::HoldsStill(_) => "leader",
@@ -59,7 +59,7 @@ impl State<'_> {
 
 /// A time range in which a node kept its state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Band<'a> {
+pub(crate) struct Band<'a> {
     /// In simulated nanoseconds.
     pub from: u64,
     /// In simulated nanoseconds.
@@ -72,19 +72,19 @@ pub struct Band<'a> {
 
 impl Band<'_> {
     /// Example: `v2 leader`.
-    pub fn word(&self) -> String {
+    pub(crate) fn word(&self) -> String {
         let version = self.version.map(|version| format!("v{version} ")).unwrap_or_default();
         version + &self.state.word()
     }
 
     /// Returns `term 3` for a leader, and `as of term 3` for other nodes, which may not report a later term.
-    pub fn epoch_words(&self) -> Option<String> {
+    pub(crate) fn epoch_words(&self) -> Option<String> {
         let is_exclusive = matches!(self.state, State::Holds(_) | State::HoldsStill(_));
         self.epoch.map(|epoch| if is_exclusive { epoch.to_string() } else { format!("as of {epoch}") })
     }
 
     /// Example: `v2 leader, term 3`.
-    pub fn words(&self) -> String {
+    pub(crate) fn words(&self) -> String {
         let epoch = self.epoch_words().map(|epoch| format!(", {epoch}")).unwrap_or_default();
         self.word() + &epoch
     }
@@ -95,7 +95,7 @@ const TERM_NAMES: [&str; 3] = ["ballot", "epoch", "view"];
 
 /// The number of a leadership period, such as `term 3`, or of the token of a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Epoch {
+pub(crate) struct Epoch {
     /// The word for it: `term`, `token`, or one of [`TERM_NAMES`].
     pub name: &'static str,
     pub number: u64,
@@ -108,7 +108,7 @@ impl fmt::Display for Epoch {
 }
 
 impl Epoch {
-    pub fn of(line: &TraceLine) -> Option<Epoch> {
+    pub(crate) fn of(line: &TraceLine) -> Option<Epoch> {
         let (field, number) = ["term", "epoch"].into_iter().find_map(|field| Some((field, line.number(field)?)))?;
         let own_name = TERM_NAMES.into_iter().find(|name| line.text("term_name") == Some(name));
 
@@ -119,7 +119,7 @@ impl Epoch {
 }
 
 /// Returns the states of each node in order, up to `end`.
-pub fn bands<'a>(record: &'a RunRecord, trace: &'a [TraceLine], end: u64) -> Vec<(&'a str, Vec<Band<'a>>)> {
+pub(crate) fn bands<'a>(record: &'a RunRecord, trace: &'a [TraceLine], end: u64) -> Vec<(&'a str, Vec<Band<'a>>)> {
     let rows: HashMap<&str, usize> = record.nodes.iter().enumerate().map(|(row, node)| (node.as_str(), row)).collect();
     let mut bands: Vec<Vec<Band<'a>>> = vec![Vec::new(); record.nodes.len()];
     let changes_versions = trace.iter().any(|line| line.event == "installed");
@@ -197,7 +197,7 @@ fn usual<'a>(bands: &[Vec<Band<'a>>]) -> Option<&'a str> {
 
 /// The node that answered an operation, with the role it believed to have.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Answer<'a> {
+pub(crate) struct Answer<'a> {
     pub node: &'a str,
     pub role: Option<&'a str>,
     pub epoch: Option<Epoch>,
@@ -205,7 +205,7 @@ pub struct Answer<'a> {
 
 impl Answer<'_> {
     /// Example: `n1, leader of term 2`.
-    pub fn words(&self) -> String {
+    pub(crate) fn words(&self) -> String {
         let node = visible(self.node);
         match (self.role, self.epoch) {
             (Some(role), Some(epoch)) => format!("{node}, {} of {epoch}", visible(role)),
@@ -217,13 +217,13 @@ impl Answer<'_> {
 }
 
 /// Returns the nodes that a checked file names, with the index of each operation.
-pub fn recorded_answers(history: &History) -> impl Iterator<Item = (u64, Answer<'_>)> {
+pub(crate) fn recorded_answers(history: &History) -> impl Iterator<Item = (u64, Answer<'_>)> {
     let answer = |node| Answer { node, role: None, epoch: None };
     history.operations().filter_map(move |operation| Some((operation.index(), answer(operation.node()?))))
 }
 
 /// Returns the last answer to each operation, by the operation's index.
-pub fn answers(trace: &[TraceLine]) -> HashMap<u64, Answer<'_>> {
+pub(crate) fn answers(trace: &[TraceLine]) -> HashMap<u64, Answer<'_>> {
     trace
         .iter()
         .filter(|line| line.event == "answered")

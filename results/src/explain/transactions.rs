@@ -100,12 +100,12 @@ pub(crate) fn transaction_of<'t, 'a>(line: &TraceLine, all: &'t [Transaction<'a>
 pub(crate) struct ShortNames(HashMap<u64, String>);
 
 impl ShortNames {
-    pub fn of(all: &[Transaction<'_>]) -> ShortNames {
+    pub(crate) fn of(all: &[Transaction<'_>]) -> ShortNames {
         ShortNames(all.iter().map(|transaction| (transaction.id, transaction.name.clone())).collect())
     }
 
     /// Replaces each identifier that follows the word `transaction`, or is too long to be any other number.
-    pub fn apply(&self, text: &str) -> String {
+    pub(crate) fn apply(&self, text: &str) -> String {
         if self.0.is_empty() {
             return text.to_owned();
         }
@@ -160,7 +160,7 @@ pub(crate) fn longest_blocked<'t, 'a>(
 impl Blocked<'_, '_> {
     /// Example: `T1 was blocked for 526 ms: its coordinator n1 stopped before it had decided, and n2 and n3 kept their
     /// locks.`
-    pub fn sentence(&self) -> String {
+    pub(crate) fn sentence(&self) -> String {
         let Blocked { transaction, coordinator, waiting, lasted } = self;
         format!(
             "{} was blocked for {} ms: its coordinator {coordinator} stopped before it had decided, and {} kept {} locks.",
@@ -175,14 +175,14 @@ impl Blocked<'_, '_> {
 impl<'a> Transaction<'a> {
     /// Returns the times between which its chart shows what happened: from its first step to the anomaly, or to its last
     /// step if the time of the anomaly is unknown. Some time follows, so that there is room for the outcomes.
-    pub fn span(&self, at: Option<u64>) -> (u64, u64) {
+    pub(crate) fn span(&self, at: Option<u64>) -> (u64, u64) {
         let [first, last] = [self.steps.first(), self.steps.last()].map(|step| step.map_or(0, |step| step.time));
         let end = at.unwrap_or(last).max(first);
         (first, end + (end - first) / 5)
     }
 
     /// Returns the nodes that took a step, without repetitions.
-    pub fn nodes(&self, kind: StepKind) -> Vec<&'a str> {
+    pub(crate) fn nodes(&self, kind: StepKind) -> Vec<&'a str> {
         let mut nodes = Vec::new();
         for step in self.steps.iter().filter(|step| step.kind == kind) {
             if !nodes.contains(&step.node) {
@@ -193,7 +193,7 @@ impl<'a> Transaction<'a> {
     }
 
     /// Returns the states of each participant, and those of the coordinator before them.
-    pub fn lanes(&self, trace: &[TraceLine]) -> Vec<(String, Vec<Stretch>)> {
+    pub(crate) fn lanes(&self, trace: &[TraceLine]) -> Vec<(String, Vec<Stretch>)> {
         let name = &self.name;
         let mut lanes: Vec<(String, Vec<Stretch>)> = Vec::new();
         let mut enter = |lane: String, from: u64, words: String, class: &'static str| {

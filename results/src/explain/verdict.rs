@@ -12,7 +12,7 @@ pub const TESTS_PASS: Rule =
 
 /// Returns the anomaly that made the run fail, which is the first that violates a claim. For an example, it is the
 /// anomaly that the mode allows.
-pub fn failing(record: &RunRecord) -> Option<&AnomalyRecord> {
+pub(crate) fn failing(record: &RunRecord) -> Option<&AnomalyRecord> {
     match record.verdict {
         _ if let Some(example) = record.example() => Some(example),
         VerdictWord::Invalid => record.anomalies.iter().find(|anomaly| anomaly.claimed).or(record.anomalies.first()),
@@ -22,7 +22,7 @@ pub fn failing(record: &RunRecord) -> Option<&AnomalyRecord> {
 
 /// Returns the verdict and the rest of the headline: `raft-kv in mode leader-local claims linearizable; it is not
 /// (stale read)`.
-pub fn line(record: &RunRecord) -> (&'static str, String) {
+pub(crate) fn line(record: &RunRecord) -> (&'static str, String) {
     let subject = subject(record);
     let rest = match record.verdict {
         _ if let Some(example) = record.example() => allowed(record, example, &subject),
@@ -34,7 +34,7 @@ pub fn line(record: &RunRecord) -> (&'static str, String) {
 }
 
 /// The rest of the page calls the anomaly a failure, so this says by which guarantee it is one.
-pub fn allowed(record: &RunRecord, example: &AnomalyRecord, subject: &str) -> String {
+pub(crate) fn allowed(record: &RunRecord, example: &AnomalyRecord, subject: &str) -> String {
     let guarantee = visible(&example.breaks);
     match record.verdict {
         VerdictWord::Invalid => {
@@ -45,7 +45,7 @@ pub fn allowed(record: &RunRecord, example: &AnomalyRecord, subject: &str) -> St
 }
 
 /// Returns true if the anomaly broke an invariant that protects its claim, and no client has seen the claim broken.
-pub fn is_precaution(record: &RunRecord, anomaly: &AnomalyRecord) -> bool {
+pub(crate) fn is_precaution(record: &RunRecord, anomaly: &AnomalyRecord) -> bool {
     let is_harm = |other: &AnomalyRecord| {
         other.claimed && other.breaks == anomaly.breaks && (!other.operations.is_empty() || other.name == other.breaks)
     };
@@ -54,7 +54,7 @@ pub fn is_precaution(record: &RunRecord, anomaly: &AnomalyRecord) -> bool {
 }
 
 /// Example: `raft-kv in mode log`. The mode is omitted in systems with a single one.
-pub fn subject(record: &RunRecord) -> String {
+pub(crate) fn subject(record: &RunRecord) -> String {
     match record.mode.as_str() {
         ONLY_MODE => clipped(&record.system, 80),
         mode => format!("{} in mode {}", clipped(&record.system, 40), clipped(mode, 40)),
@@ -66,7 +66,7 @@ fn promises(record: &RunRecord) -> &'static str {
     if record.nodes.is_empty() { "was checked for" } else { "promises" }
 }
 
-pub fn no_recovery(record: &RunRecord) -> &'static str {
+pub(crate) fn no_recovery(record: &RunRecord) -> &'static str {
     match record.applied_faults.iter().any(|fault| fault.began.is_some()) {
         true => "did not recover after the faults had ended",
         false => "was unavailable without any fault",
@@ -105,7 +105,7 @@ fn broken(record: &RunRecord, subject: &str) -> String {
 }
 
 /// Returns the metastable failure of a run, if the mode allows it.
-pub fn allowed_overload(record: &RunRecord) -> Option<&AnomalyRecord> {
+pub(crate) fn allowed_overload(record: &RunRecord) -> Option<&AnomalyRecord> {
     record.anomalies.iter().find(|anomaly| !anomaly.claimed && anomaly.name == "metastable-failure")
 }
 

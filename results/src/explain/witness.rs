@@ -22,7 +22,7 @@ const SHORT: u64 = 20_000_000;
 
 /// One operation of a witness.
 #[derive(Clone)]
-pub struct Proof {
+pub(crate) struct Proof {
     /// Example: `A`. Letters follow the order of the record. Operations that sentences name by number have it here: `#6`.
     pub letter: String,
     pub id: OperationId,
@@ -50,20 +50,20 @@ pub struct Proof {
 
 impl Proof {
     /// Example: `0.871..0.902`.
-    pub fn span(&self) -> String {
+    pub(crate) fn span(&self) -> String {
         match self.to {
             Some(to) => format!("{}..{}", seconds(self.from), seconds(to)),
             None => format!("{}..never", seconds(self.from)),
         }
     }
 
-    pub fn outcome(&self) -> &'static str {
+    pub(crate) fn outcome(&self) -> &'static str {
         outcome_word(self.outcome)
     }
 }
 
 /// An anomaly with its operations from the history.
-pub struct Witness {
+pub(crate) struct Witness {
     /// The operations, in the order of the record.
     pub proofs: Vec<Proof>,
     /// Indices in the record that the history doesn't contain.
@@ -83,7 +83,11 @@ pub struct Witness {
 
 impl Witness {
     /// Finds the operations of an anomaly. Returns `None` for an anomaly without operations and time.
-    pub fn of(anomaly: &AnomalyRecord, history: &History, answers: &HashMap<u64, Answer<'_>>) -> Option<Witness> {
+    pub(crate) fn of(
+        anomaly: &AnomalyRecord,
+        history: &History,
+        answers: &HashMap<u64, Answer<'_>>,
+    ) -> Option<Witness> {
         let named = named(anomaly);
         let wanted: HashMap<u64, usize> = named.iter().enumerate().map(|(place, &index)| (index, place)).collect();
         let mut found: Vec<(usize, OperationId)> = history
@@ -114,7 +118,7 @@ impl Witness {
     }
 
     /// Moves a witness without operations to the event of the mistake. Some rules are only checked at the end of the run.
-    pub fn centred(mut self, mistake: Option<&TraceLine>) -> Witness {
+    pub(crate) fn centred(mut self, mistake: Option<&TraceLine>) -> Witness {
         if let Some(at) = mistake.map(|event| event.time).filter(|_| self.proofs.is_empty()) {
             (self.from, self.to, self.at) = (at.saturating_sub(AROUND), at + SHORT, Some(at));
         }
@@ -122,7 +126,7 @@ impl Witness {
     }
 
     /// Widens the chart to these times, except those after the witness or too long before it.
-    pub fn including(mut self, times: &[u64]) -> Witness {
+    pub(crate) fn including(mut self, times: &[u64]) -> Witness {
         let most = WIDEST * (self.to - self.from).max(SHORT);
         let near = || times.iter().copied().filter(|time| (self.to.saturating_sub(most)..=self.to).contains(time));
         self.included = near().min().zip(near().max());
@@ -130,13 +134,13 @@ impl Witness {
     }
 
     /// Returns the times of the operations, or those just before an anomaly without operations.
-    pub fn mistake(&self) -> (u64, u64) {
+    pub(crate) fn mistake(&self) -> (u64, u64) {
         let (from, to) = self.at.filter(|_| self.proofs.is_empty()).map_or((self.from, self.to), |at| (at, at));
         if to - from < SHORT { (from.saturating_sub(SHORT), to) } else { (from, to) }
     }
 
     /// Returns the faults that were active during the witness.
-    pub fn faults<'a>(&self, faults: &'a [FaultRecord]) -> Vec<&'a FaultRecord> {
+    pub(crate) fn faults<'a>(&self, faults: &'a [FaultRecord]) -> Vec<&'a FaultRecord> {
         faults
             .iter()
             .filter(|fault| {
@@ -148,7 +152,7 @@ impl Witness {
 
 /// Returns true if operations are named by their numbers, as the checkers name transactions and the ends of edges:
 /// `#6 → #2 → #6`.
-pub fn is_numbered(anomaly: &AnomalyRecord, history: &History) -> bool {
+pub(crate) fn is_numbered(anomaly: &AnomalyRecord, history: &History) -> bool {
     let first = history.operations().find(|operation| anomaly.operations.first() == Some(&operation.index()));
     !anomaly.explanation.edges.is_empty() || first.is_some_and(|first| first.function() == "txn")
 }
@@ -189,7 +193,7 @@ fn proof(
 }
 
 /// The name of a client in its history, or `process 3`.
-pub fn client_words(history: &History, process: u32) -> String {
+pub(crate) fn client_words(history: &History, process: u32) -> String {
     match history.client_name(process) {
         Some(name) => visible(&Value::text(name).to_string()),
         None => format!("process {process}"),
@@ -202,7 +206,7 @@ fn inside(words: &str) -> &str {
 }
 
 /// Returns the letter for an operation of a witness: `A` to `Z`, then `AA`.
-pub fn letter(mut n: usize) -> String {
+pub(crate) fn letter(mut n: usize) -> String {
     let mut letters = Vec::new();
     loop {
         letters.push(b'A' + (n % 26) as u8);
@@ -216,7 +220,7 @@ pub fn letter(mut n: usize) -> String {
 }
 
 /// A row of a fault table.
-pub struct FaultRow {
+pub(crate) struct FaultRow {
     pub id: u32,
     pub kind: String,
     pub description: String,
@@ -229,7 +233,7 @@ pub struct FaultRow {
 
 impl FaultRow {
     /// Returns the row of a fault in a checked file, whose effects are unknown.
-    pub fn recorded(fault: &FaultRecord) -> FaultRow {
+    pub(crate) fn recorded(fault: &FaultRecord) -> FaultRow {
         let effects = format!("during {}", crate::text::counted(fault.operations, "operation"));
         FaultRow { effects, felt: fault.operations > 0, ..FaultRow::from(fault) }
     }

@@ -21,34 +21,7 @@ use crate::record::{ONLY_MODE, Place, RunRecord, VerdictWord};
 use crate::store::journal::JOURNAL;
 use crate::text::{counted, plural};
 use crate::visible;
-#[doc(hidden)]
 pub use description::Reports;
-
-/// Returns a JUnit report with a suite for each system, mode and workload, and a test case for each run. Undecided runs
-/// are errors, not failures.
-pub fn junit(records: &[RunRecord]) -> String {
-    Reports::default().junit_report(records, std::iter::empty(), Vec::new())
-}
-
-/// Like [`junit`], for a campaign of any length. Runs that are not listed share one test case for each kind.
-pub fn junit_of(tally: &Tally) -> String {
-    Reports::default().junit(tally)
-}
-
-/// Returns a Markdown summary of a campaign: the verdict, the failures, and how to replay them.
-pub fn markdown(records: &[RunRecord]) -> String {
-    markdown_of(&records.iter().cloned().collect())
-}
-
-/// Like [`markdown`], for a campaign of any length.
-pub fn markdown_of(tally: &Tally) -> String {
-    Reports::default().markdown(tally)
-}
-
-/// Returns GitHub annotations, one error for each cause.
-pub fn annotations(records: &[RunRecord]) -> Vec<String> {
-    Reports::default().annotations(records)
-}
 
 /// Returns a SARIF 2.1.0 report for code scanning, with a result for each cause. Undecided runs are warnings. A run
 /// without a place points at the journal, because GitHub rejects a report if one result has no file.
@@ -76,7 +49,6 @@ const BLOCKS: usize = 3;
 const ANNOTATIONS: usize = 9;
 
 impl<'a> Reports<'a> {
-    /// Like [`junit_of`], with the reduced failures.
     pub fn junit(&self, tally: &'a Tally) -> String {
         let unlisted = tally.weighted().filter(|(_, runs)| *runs > 1);
         let unlisted = unlisted.map(|(like, runs)| TestedRuns::Later(runs - 1, like));
@@ -139,7 +111,6 @@ impl<'a> Reports<'a> {
         report.to_string().expect("a report has an XML form").replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}")
     }
 
-    /// Like [`markdown_of`], with the reduced failures.
     pub fn markdown(&self, tally: &'a Tally) -> String {
         let failed = tally.new_failures();
         let undecided = tally.with_verdict(VerdictWord::Unknown);
@@ -183,7 +154,6 @@ impl<'a> Reports<'a> {
         text
     }
 
-    /// Like [`annotations`], with the reduced failures.
     pub fn annotations(&self, records: &'a [RunRecord]) -> Vec<String> {
         let causes = self.causes(records, |run| run.verdict == VerdictWord::Invalid);
         let annotation = |failure: &Failure<'_>| {
@@ -315,7 +285,6 @@ fn suite_of_evidence(tally: &Tally) -> TestSuite {
 }
 
 /// Returns a GitHub annotation for each shortfall of a campaign, and for each weakness of its tests.
-#[doc(hidden)]
 pub fn annotations_of_evidence(tally: &Tally) -> impl Iterator<Item = String> {
     let errors = tally.shortfalls().into_iter().map(|sentence| ("error title=too little was tested", sentence));
     let warnings = tally.weaknesses().into_iter().map(|sentence| ("warning title=weak tests", sentence));
@@ -323,7 +292,6 @@ pub fn annotations_of_evidence(tally: &Tally) -> impl Iterator<Item = String> {
 }
 
 /// Returns a GitHub annotation for each kept failure that needs attention.
-#[doc(hidden)]
 pub fn annotations_of_kept(results: &[KeptResult]) -> impl Iterator<Item = String> {
     results.iter().filter_map(|result| {
         let level = match result.status {

@@ -50,7 +50,7 @@ pub fn draw(folder: &Path, drawing: Drawing) -> Result<PathBuf, ReadError> {
     let (name, text) = match drawing {
         Drawing::Page => {
             let page = RunPage { record: &record, history: &history, trace: &trace, messages: &messages, plan: &plan };
-            ("report.html", page::render_explained(&page, read_explanation(folder)?.as_ref()))
+            ("report.html", page::render(&page, read_explanation(folder)?.as_ref()))
         }
         Drawing::Perfetto => ("trace.perfetto.json", perfetto::trace(&record, &history, &trace)),
         Drawing::Shiviz => ("trace.shiviz", shiviz::log(&record, &history, &trace, &messages)),

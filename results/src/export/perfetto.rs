@@ -19,7 +19,7 @@ const FAULTS: usize = 2;
 const FIRST_NODE: usize = 3;
 
 /// Returns the trace as JSON.
-pub fn trace(record: &RunRecord, history: &History, trace: &[TraceLine]) -> String {
+pub(crate) fn trace(record: &RunRecord, history: &History, trace: &[TraceLine]) -> String {
     let end = record.phases.ended;
     let mut events = vec![named("process_name", CLIENTS, 0, "clients"), named("process_name", FAULTS, 0, "faults")];
     for (nth, (node, bands)) in roles::bands(record, trace, end).into_iter().enumerate() {

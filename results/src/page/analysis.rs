@@ -16,7 +16,7 @@ use crate::record::{AnomalyRecord, VerdictWord};
 /// The shortest time, in nanoseconds, after which a passing page mentions a blocked transaction.
 const LONG_BLOCK: u64 = 100_000_000;
 
-pub struct Analysis<'a> {
+pub(crate) struct Analysis<'a> {
     pub page: RunPage<'a>,
     /// The anomaly that made the run fail.
     pub failing: Option<&'a AnomalyRecord>,
@@ -32,7 +32,7 @@ pub struct Analysis<'a> {
 }
 
 /// The anomalies of a run that have operations or a time.
-pub struct Witnesses<'a> {
+pub(crate) struct Witnesses<'a> {
     /// The failure comes first. The others follow in the order of the record.
     pub anomalies: Vec<&'a AnomalyRecord>,
     /// The witness of each anomaly. The address of the first one is `#w=1`.
@@ -41,18 +41,18 @@ pub struct Witnesses<'a> {
 }
 
 impl Witnesses<'_> {
-    pub fn first(&self) -> Option<&Witness> {
+    pub(crate) fn first(&self) -> Option<&Witness> {
         self.all.first()
     }
 
     /// Returns the witness of the failure, or for a real run without one, of its first anomaly.
-    pub fn main(&self) -> Option<&Witness> {
+    pub(crate) fn main(&self) -> Option<&Witness> {
         self.first().filter(|_| self.has_main)
     }
 }
 
 impl<'a> Analysis<'a> {
-    pub fn of(page: RunPage<'a>, explanation: Option<&'a Explanation>) -> Analysis<'a> {
+    pub(crate) fn of(page: RunPage<'a>, explanation: Option<&'a Explanation>) -> Analysis<'a> {
         let RunPage { record, history, trace, .. } = page;
         let end = end(&page);
         let mut answers: HashMap<_, _> = roles::recorded_answers(history).chain(roles::answers(trace)).collect();
@@ -75,7 +75,7 @@ impl<'a> Analysis<'a> {
     }
 
     /// Finds the operations of all anomalies.
-    pub fn witnesses(&self) -> Witnesses<'a> {
+    pub(crate) fn witnesses(&self) -> Witnesses<'a> {
         let RunPage { record, history, .. } = self.page;
         let is_failing = |anomaly: &AnomalyRecord| self.failing.is_some_and(|failing| std::ptr::eq(failing, anomaly));
         let others = record.anomalies.iter().filter(|anomaly| !is_failing(anomaly));
@@ -96,13 +96,13 @@ impl<'a> Analysis<'a> {
     }
 
     /// The event that broke an invariant.
-    pub fn trigger(&self) -> Option<&'a TraceLine> {
+    pub(crate) fn trigger(&self) -> Option<&'a TraceLine> {
         self.explanation?.cause.trigger.as_ref()
     }
 
     /// Returns the event of the mistake: the one that broke an invariant, or the last one before clients got no more
     /// answers.
-    pub fn mistake(&self) -> Option<&'a TraceLine> {
+    pub(crate) fn mistake(&self) -> Option<&'a TraceLine> {
         let RunPage { history, trace, .. } = self.page;
         self.trigger().or_else(|| {
             let last =
@@ -112,21 +112,21 @@ impl<'a> Analysis<'a> {
     }
 
     /// The starts of the faults of a reduced run.
-    pub fn needed_faults(&self) -> Vec<u64> {
+    pub(crate) fn needed_faults(&self) -> Vec<u64> {
         let record = self.page.record;
         record.applied_faults.iter().filter(|_| record.is_reduced()).filter_map(|fault| fault.began).collect()
     }
 
     /// Returns the transaction that was blocked for the longest time in a run that passed, if that time is worth
     /// mentioning.
-    pub fn blocked(&self) -> Option<Blocked<'_, 'a>> {
+    pub(crate) fn blocked(&self) -> Option<Blocked<'_, 'a>> {
         let is_valid = self.page.record.verdict == VerdictWord::Valid && self.failing.is_none();
         longest_blocked(&self.transactions, self.page.trace, self.end)
             .filter(|blocked| is_valid && blocked.lasted >= LONG_BLOCK)
     }
 
     /// Returns the data that the charts show around the operations.
-    pub fn scene(&self) -> Scene<'_> {
+    pub(crate) fn scene(&self) -> Scene<'_> {
         let named = self.trigger().and_then(|trigger| transaction_of(trigger, &self.transactions));
         Scene {
             record: self.page.record,

@@ -14,7 +14,7 @@ use crate::record::{AnomalyRecord, ClaimRecord, RunRecord, VerdictWord};
 use crate::text::{anomaly_words, clipped, counted, grouped, seconds, shortened, visible};
 
 /// The content of the column.
-pub struct Aside {
+pub(crate) struct Aside {
     pub replay: String,
     /// True if the command runs a test of the user's own service, which `shakedown replay` does not know.
     pub replays_test: bool,
@@ -28,7 +28,7 @@ pub struct Aside {
 }
 
 impl Aside {
-    pub fn of(analysis: &Analysis<'_>) -> Aside {
+    pub(crate) fn of(analysis: &Analysis<'_>) -> Aside {
         let RunPage { record, history, trace, plan, .. } = analysis.page;
         let named = analysis.failing.filter(|anomaly| common_name_in(anomaly, history).is_some());
         let name = named.map(|anomaly| Fact::new("anomaly", both_names(anomaly, history)));
@@ -47,7 +47,7 @@ impl Aside {
     }
 }
 
-pub struct Fact {
+pub(crate) struct Fact {
     pub name: &'static str,
     pub value: String,
     pub code: bool,
@@ -63,7 +63,7 @@ impl Fact {
     }
 }
 
-pub struct Claim {
+pub(crate) struct Claim {
     pub claim: String,
     pub summary: String,
     pub class: &'static str,
@@ -71,7 +71,7 @@ pub struct Claim {
 }
 
 /// An additional anomaly.
-pub struct Other {
+pub(crate) struct Other {
     pub name: String,
     pub breaks: String,
     pub claimed: bool,
@@ -85,7 +85,7 @@ pub struct Other {
 }
 
 /// A guarantee just above those that held.
-pub struct Above {
+pub(crate) struct Above {
     pub level: String,
     pub anomaly: String,
     pub sentence: String,

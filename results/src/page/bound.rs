@@ -12,7 +12,7 @@ fn excluded(runs: usize) -> f64 {
 }
 
 /// Describes the strength of a pass with at least this many runs for each mode and workload.
-pub fn sentence(runs: usize) -> String {
+pub(crate) fn sentence(runs: usize) -> String {
     let tested = format!("With {} per mode and workload", counted(runs as u64, "seed"));
     if runs < SMOKE_TEST {
         let missed = 100.0 * 0.9_f64.powf(runs as f64);

@@ -9,7 +9,7 @@ use crate::text::seconds;
 /// The number of earlier faults listed if none was active at the time.
 const EARLIER: usize = 4;
 
-pub struct Circumstances<'a> {
+pub(crate) struct Circumstances<'a> {
     pub title: String,
     /// In order of time.
     pub faults: Vec<&'a FaultRecord>,
@@ -18,7 +18,7 @@ pub struct Circumstances<'a> {
 }
 
 impl<'a> Circumstances<'a> {
-    pub fn of(record: &'a RunRecord, witness: &Witness) -> Circumstances<'a> {
+    pub(crate) fn of(record: &'a RunRecord, witness: &Witness) -> Circumstances<'a> {
         let began = || record.applied_faults.iter().filter(|fault| fault.began.is_some());
         // Those of a reduced plan belong to the failure even if they had ended.
         if record.is_reduced() {

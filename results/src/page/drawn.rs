@@ -14,7 +14,7 @@ use crate::text::{shortened, visible};
 const DRAWN: usize = 4;
 
 /// An additional anomaly with a picture.
-pub struct Drawn {
+pub(crate) struct Drawn {
     /// The number of its witness.
     pub nth: usize,
     pub name: String,
@@ -28,7 +28,7 @@ pub struct Drawn {
 impl Drawn {
     /// Returns the additional anomalies with ordering constraints, and the number of those left out. A cycle is drawn
     /// only once, even if it breaks several guarantees.
-    pub fn all(scene: &Scene<'_>, witnesses: &Witnesses<'_>) -> (Vec<Drawn>, usize) {
+    pub(crate) fn all(scene: &Scene<'_>, witnesses: &Witnesses<'_>) -> (Vec<Drawn>, usize) {
         let anomalies = witnesses.anomalies.iter().zip(&witnesses.all).zip(1..);
         let mut seen: HashSet<Vec<u64>> = HashSet::from([Vec::new()]);
         let mut distinct: Vec<(&AnomalyRecord, &Witness, usize)> = Vec::new();
@@ -68,7 +68,7 @@ fn constrained(anomaly: &AnomalyRecord) -> Vec<u64> {
 }
 
 /// Returns the picture of an anomaly, and its edges in words.
-pub fn drawing(scene: &Scene<'_>, anomaly: &AnomalyRecord, witness: &Witness, nth: usize) -> (String, String) {
+pub(crate) fn drawing(scene: &Scene<'_>, anomaly: &AnomalyRecord, witness: &Witness, nth: usize) -> (String, String) {
     let edges = cycle::rows(anomaly, witness, nth);
     let picture = picture::of_witness(scene, witness, &anomaly.explanation.zones, &edges);
     (picture, cycle::sentences(anomaly, &edges))

@@ -11,7 +11,7 @@ use crate::record::{FaultRecord, RunRecord};
 use crate::text;
 
 /// The activity that makes a pass meaningful.
-pub struct Evidence {
+pub(crate) struct Evidence {
     pub worth: Option<String>,
     pub functions: Vec<FunctionRow>,
     /// The number of pairs of concurrent operations.
@@ -30,7 +30,7 @@ pub struct Evidence {
 }
 
 impl Evidence {
-    pub fn of(record: &RunRecord, history: &History) -> Evidence {
+    pub(crate) fn of(record: &RunRecord, history: &History) -> Evidence {
         let (pairs, same_object) = overlapping_pairs(history);
         let (reach, never_reached) = reach(record);
         Evidence {
@@ -50,7 +50,7 @@ impl Evidence {
 }
 
 /// The operations of one function, by outcome.
-pub struct FunctionRow {
+pub(crate) struct FunctionRow {
     /// Example: `read`.
     pub function: String,
     /// The numbers of `ok`, `fail` and `info`.
@@ -105,7 +105,7 @@ fn overlapping_pairs(history: &History) -> (u64, u64) {
 }
 
 /// The faults of one kind.
-pub struct KindRow {
+pub(crate) struct KindRow {
     /// Example: `partition`.
     pub kind: String,
     pub planned: usize,
@@ -141,7 +141,7 @@ fn kinds(faults: &[FaultRecord]) -> Vec<KindRow> {
 }
 
 /// A notable state that the run reached.
-pub struct ReachRow {
+pub(crate) struct ReachRow {
     pub mark: String,
     pub count: String,
 }

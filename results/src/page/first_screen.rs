@@ -8,7 +8,7 @@ use crate::text::visible;
 /// A longer symptom stands only in its moment.
 const SHORT_SYMPTOM: usize = 160;
 
-pub struct FirstScreen {
+pub(crate) struct FirstScreen {
     /// Example: `Stale read`.
     pub title: String,
     pub symptom: Option<String>,
@@ -23,7 +23,7 @@ pub struct FirstScreen {
 
 impl FirstScreen {
     /// Returns `None` if the run didn't fail, and for a history file.
-    pub fn of(analysis: &Analysis<'_>) -> Option<FirstScreen> {
+    pub(crate) fn of(analysis: &Analysis<'_>) -> Option<FirstScreen> {
         let explanation = analysis.explanation?;
         let record = analysis.page.record;
         let outline = explanation.outline(record, Some((analysis.page.history, analysis.page.trace)))?;

@@ -12,7 +12,7 @@ use crate::text::visible;
 /// The number of operations linked after the harm that clients saw.
 const LINKS: usize = 4;
 
-pub struct Headline {
+pub(crate) struct Headline {
     pub word: &'static str,
     /// The CSS class of the verdict.
     pub class: &'static str,
@@ -38,7 +38,7 @@ pub struct Headline {
 }
 
 impl Headline {
-    pub fn of(analysis: &Analysis<'_>) -> Headline {
+    pub(crate) fn of(analysis: &Analysis<'_>) -> Headline {
         let (record, failing, explanation) = (analysis.page.record, analysis.failing, analysis.explanation);
         let cause = explanation.map(|explanation| &explanation.cause);
         let (word, mut line) = verdict::line(record);

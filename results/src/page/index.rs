@@ -12,7 +12,6 @@ use shakedown_checkers::sorting::SharedSort;
 
 use crate::comparison::{Matrices, ModeRecord};
 use crate::explain::verdict::{failing, subject};
-#[doc(hidden)]
 pub use crate::page::failures::folder_of;
 use crate::page::policy;
 use crate::record::kept::KeptResult;
@@ -21,7 +20,6 @@ use crate::record::{RunRecord, VerdictWord};
 use crate::terminal::what_failed;
 use crate::text::{anomaly_words, clipped, counted, grouped, shortened, visible};
 use causes::CauseRow;
-#[doc(hidden)]
 pub use headline::Gaps;
 use headline::Headline;
 use systems::SystemRow;
@@ -67,7 +65,6 @@ pub struct Again {
 }
 
 /// The rows of the matrix of guarantees.
-#[doc(hidden)]
 #[derive(Default)]
 pub struct Guarantees {
     pub modes: Vec<ModeRecord>,
@@ -101,23 +98,8 @@ struct Reach {
 }
 
 /// Renders `index.html`. The runs' reports are linked as `RUN/report.html`. Its table has the runs that a [`Tally`] lists.
-pub fn render_index(runs: &[RunRecord], again: &Again) -> String {
-    render_index_after(runs, &[], again)
-}
-
-/// Renders `index.html`, and lists the runs of earlier campaigns in the same directory at the end. They aren't counted.
-pub fn render_index_after(runs: &[RunRecord], earlier: &[RunRecord], again: &Again) -> String {
-    let (shrunk, whole): (Vec<RunRecord>, Vec<RunRecord>) = runs.iter().cloned().partition(|run| run.shrunk.is_some());
-    render_tally(&whole.into_iter().collect(), &shrunk, earlier, again)
-}
-
-/// Like [`render_index_after`], for a campaign of any length. The `shrunk` runs are listed, but not counted.
-pub fn render_tally(tally: &Tally, shrunk: &[RunRecord], earlier: &[RunRecord], again: &Again) -> String {
-    render_campaign(tally, shrunk, earlier, again, &Gaps::default(), &Guarantees::default())
-}
-
-/// Like [`render_tally`], for a campaign that may be incomplete.
-#[doc(hidden)]
+///
+/// The `shrunk` runs are listed, but not counted. The `earlier` ones are those of other campaigns in the directory.
 pub fn render_campaign(
     tally: &Tally,
     shrunk: &[RunRecord],
@@ -130,7 +112,6 @@ pub fn render_campaign(
 }
 
 /// The page of the shards that could be merged. `missing` says which one could not.
-#[doc(hidden)]
 pub fn render_incomplete(
     tally: &Tally,
     shrunk: &[RunRecord],

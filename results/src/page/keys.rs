@@ -12,7 +12,7 @@ use crate::text::{grouped, visible};
 /// The maximum number of keys listed.
 const MOST: usize = 40;
 
-pub struct KeyRow {
+pub(crate) struct KeyRow {
     pub key: String,
     /// The key as it appears in the timeline's data.
     pub link: String,
@@ -34,7 +34,7 @@ struct Seen {
 }
 
 /// Returns the keys and their total number. Keys of the witness come first, then those with the most operations.
-pub fn rows(history: &History, witness: Option<&Witness>) -> (Vec<KeyRow>, usize) {
+pub(crate) fn rows(history: &History, witness: Option<&Witness>) -> (Vec<KeyRow>, usize) {
     let mut keys: BTreeMap<ValueId, Seen> = BTreeMap::new();
     for operation in history.operations() {
         let Some(key) = operation.key_id() else { continue };

@@ -14,7 +14,7 @@ use shakedown_checkers::{History, Outcome};
 const MANY: usize = 40;
 
 /// The processes of one lane, in order of time.
-pub type Lane = Vec<u32>;
+pub(crate) type Lane = Vec<u32>;
 
 struct Life {
     process: u32,
@@ -24,7 +24,7 @@ struct Life {
 }
 
 /// Returns the lanes of a history, ordered by their lowest process number.
-pub fn lanes(history: &History) -> Vec<Lane> {
+pub(crate) fn lanes(history: &History) -> Vec<Lane> {
     let lives = lives(history);
     let clients = most_at_once(&lives).max(1);
     let mut lanes: Vec<Vec<&Life>> = Vec::new();

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 /// The pages around a run, as paths from its directory: `../index.html`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Links {
+pub(crate) struct Links {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub campaign: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -23,7 +23,7 @@ pub struct Links {
 
 impl Links {
     /// Returns the page of the run in `folder` with those links whose targets exist.
-    pub fn fill(&self, page: &str, folder: &Path) -> String {
+    pub(crate) fn fill(&self, page: &str, folder: &Path) -> String {
         let anchor = |path: &Option<String>, name: &str| {
             // An edited `links.json` must not turn a link into an address on the network.
             let path = path.as_ref().filter(|path| path.starts_with("../") && folder.join(path).is_file())?;
@@ -56,7 +56,7 @@ fn fill_slot(page: &mut String, slot: &str, content: &str) {
 }
 
 /// Encodes a relative path as a URI.
-pub fn in_uri(path: &str) -> String {
+pub(crate) fn in_uri(path: &str) -> String {
     let encoded = |byte: u8| match byte {
         byte if byte.is_ascii_alphanumeric() || b"-._~/".contains(&byte) => char::from(byte).to_string(),
         byte => format!("%{byte:02X}"),

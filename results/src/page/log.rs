@@ -12,10 +12,10 @@ use crate::record::trace::TraceLine;
 use crate::text;
 
 /// The maximum number of trace lines on a page.
-pub const LINES: usize = 500;
+pub(crate) const LINES: usize = 500;
 
 /// The section of the page that shows the trace.
-pub struct LogSection {
+pub(crate) struct LogSection {
     pub rows: Vec<LogRow>,
     /// Example: `216 lines`.
     pub total: String,
@@ -26,7 +26,7 @@ pub struct LogSection {
 }
 
 impl LogSection {
-    pub fn of(trace: &[TraceLine], witness: Option<&Witness>, transactions: &[Transaction<'_>]) -> LogSection {
+    pub(crate) fn of(trace: &[TraceLine], witness: Option<&Witness>, transactions: &[Transaction<'_>]) -> LogSection {
         let (first, mut rows) = around(trace, witness);
         name_transactions(&mut rows, transactions);
 
@@ -42,7 +42,7 @@ impl LogSection {
     }
 }
 
-pub struct LogRow {
+pub(crate) struct LogRow {
     /// Example: `1.204`.
     pub time: String,
     /// Example: `n1`.
@@ -57,7 +57,7 @@ pub struct LogRow {
 }
 
 impl LogRow {
-    pub fn of(line: &TraceLine, mark: Option<String>) -> LogRow {
+    pub(crate) fn of(line: &TraceLine, mark: Option<String>) -> LogRow {
         LogRow {
             time: text::seconds(line.time),
             node: text::clipped(&line.node, 40),
@@ -69,7 +69,7 @@ impl LogRow {
 }
 
 /// Replaces the identifiers of transactions by their short names, which the headline uses.
-pub fn name_transactions(rows: &mut [LogRow], transactions: &[Transaction<'_>]) {
+pub(crate) fn name_transactions(rows: &mut [LogRow], transactions: &[Transaction<'_>]) {
     let names = ShortNames::of(transactions);
     rows.iter_mut().for_each(|row| row.fields = names.apply(&row.fields));
 }
@@ -113,7 +113,7 @@ fn all(trace: &[TraceLine]) -> Option<String> {
 }
 
 /// Returns the last `count` lines between two times.
-pub fn between(trace: &[TraceLine], after: u64, to: u64, count: usize) -> Vec<LogRow> {
+pub(crate) fn between(trace: &[TraceLine], after: u64, to: u64, count: usize) -> Vec<LogRow> {
     let first = trace.partition_point(|line| line.time <= after);
     let last = trace.partition_point(|line| line.time <= to);
     trace[first.max(last.saturating_sub(count))..last].iter().map(|line| LogRow::of(line, None)).collect()

@@ -8,7 +8,7 @@ use crate::record::trace::TraceLine;
 use crate::record::traffic::LEMMA_BROKEN;
 use crate::text::{clipped, seconds, visible};
 
-pub struct NextSteps {
+pub(crate) struct NextSteps {
     /// The time range of the mistake, for a link to its events: `0.607..0.676`.
     pub during: String,
     /// The command that searches for the turning point, unless the record has one.
@@ -27,7 +27,7 @@ pub struct NextSteps {
 
 impl NextSteps {
     /// Returns `None` for a history file, which has no nodes to examine. `witness` is that of the failure.
-    pub fn of(analysis: &Analysis<'_>, witness: &Witness) -> Option<NextSteps> {
+    pub(crate) fn of(analysis: &Analysis<'_>, witness: &Witness) -> Option<NextSteps> {
         let (record, cause) = (analysis.page.record, &analysis.explanation?.cause);
         let (from, to) = witness.mistake();
         let from = analysis.needed_faults().into_iter().fold(from, u64::min);
@@ -47,7 +47,7 @@ impl NextSteps {
     }
 }
 
-pub fn replay_note(record: &RunRecord) -> &'static str {
+pub(crate) fn replay_note(record: &RunRecord) -> &'static str {
     if record.is_real() {
         "A real run does not repeat, so this counts how often the plan fails."
     } else if record.difference().is_some() {
@@ -62,7 +62,7 @@ pub fn replay_note(record: &RunRecord) -> &'static str {
 }
 
 /// The command that stops a replay of simulated programs, without its step.
-pub fn stop(record: &RunRecord) -> Option<String> {
+pub(crate) fn stop(record: &RunRecord) -> Option<String> {
     record.environment()?;
     ReplayCommand::of(record).stop().as_deref().map(visible)
 }

@@ -7,7 +7,7 @@ use crate::record::FaultRecord;
 use crate::text::{grouped, visible};
 
 /// The operations invoked while faults of one kind were active.
-pub struct PaceRow {
+pub(crate) struct PaceRow {
     /// The kind of fault, or `no fault`.
     pub during: String,
     /// The number of operations invoked.
@@ -22,7 +22,7 @@ pub struct PaceRow {
 
 /// Returns a row for the time without faults and one for each kind. A run without faults needs no table, since the
 /// chart shows everything.
-pub fn rows(history: &History, faults: &[FaultRecord], end: u64) -> Vec<PaceRow> {
+pub(crate) fn rows(history: &History, faults: &[FaultRecord], end: u64) -> Vec<PaceRow> {
     let mut kinds: LiteMap<&str, Vec<(u64, u64)>> = LiteMap::new();
     for fault in faults {
         let Some(began) = fault.began else { continue };
@@ -55,13 +55,13 @@ fn row(during: &str, history: &History, is_meant: impl Fn(u64) -> bool) -> PaceR
 }
 
 /// Returns a quantile of sorted values.
-pub fn quantile(sorted: &[u64], share: f64) -> Option<u64> {
+pub(crate) fn quantile(sorted: &[u64], share: f64) -> Option<u64> {
     let last = sorted.len().checked_sub(1)?;
     sorted.get((last as f64 * share).round() as usize).copied()
 }
 
 /// Formats nanoseconds as milliseconds, with a precision that depends on the size.
-pub fn milliseconds(nanoseconds: u64) -> String {
+pub(crate) fn milliseconds(nanoseconds: u64) -> String {
     let milliseconds = nanoseconds as f64 / 1e6;
     match milliseconds {
         10.0.. => format!("{milliseconds:.0}"),

@@ -41,7 +41,7 @@ const STRIP: f64 = 18.0;
 const AXIS: f64 = 22.0;
 const DENSITY: f64 = 46.0;
 /// The maximum number of operations in the chart. The timeline shows all of them.
-pub const OPERATIONS: usize = 40;
+pub(crate) const OPERATIONS: usize = 40;
 /// The maximum number of rows for faults. Further ones are merged into a single row.
 const FAULT_STRIPS: usize = 5;
 /// Average character widths, measured in the fonts of the style sheet and rounded up.
@@ -49,7 +49,7 @@ const CHARACTER: f64 = 7.3;
 const SMALL_CHARACTER: f64 = 6.4;
 
 /// The data shown around the operations.
-pub struct Scene<'a> {
+pub(crate) struct Scene<'a> {
     pub record: &'a RunRecord,
     pub history: &'a History,
     /// The roles of the nodes.
@@ -68,7 +68,7 @@ pub struct Scene<'a> {
 
 /// Draws a witness, with the time ranges of conflicting values and the ordering constraints. The first chart of a page is
 /// also drawn for phones, unless it has arrows, which need the room.
-pub fn of_witness(scene: &Scene<'_>, witness: &Witness, zones: &[ZoneRecord], edges: &[EdgeRow]) -> String {
+pub(crate) fn of_witness(scene: &Scene<'_>, witness: &Witness, zones: &[ZoneRecord], edges: &[EdgeRow]) -> String {
     let wide = witness_chart(scene, witness, zones, edges, WIDTH);
     match scene.first && edges.is_empty() {
         true => wide + &witness_chart(scene, witness, zones, edges, NARROW),
@@ -112,7 +112,7 @@ fn witness_chart(scene: &Scene<'_>, witness: &Witness, zones: &[ZoneRecord], edg
 }
 
 /// Draws a whole run: outcomes of operations, with faults and roles. Under a constant load, it draws curves.
-pub fn of_run(scene: &Scene<'_>, history: &History) -> String {
+pub(crate) fn of_run(scene: &Scene<'_>, history: &History) -> String {
     let Scene { record, end, .. } = *scene;
     if record.has_open_load() {
         return of_load(scene, history);
@@ -142,13 +142,13 @@ pub fn of_run(scene: &Scene<'_>, history: &History) -> String {
 }
 
 /// Returns the time of the last answer to a client.
-pub fn last_answer(history: &History) -> Option<u64> {
+pub(crate) fn last_answer(history: &History) -> Option<u64> {
     let answered = history.operations().filter(|operation| operation.outcome() == Outcome::Ok);
     answered.filter_map(|operation| operation.completed_at()).max()
 }
 
 /// Draws a run under a constant load until the load ends: answers, attempts, waiting times and latency.
-pub fn of_load(scene: &Scene<'_>, history: &History) -> String {
+pub(crate) fn of_load(scene: &Scene<'_>, history: &History) -> String {
     let axis = Axis::new(0.0, scene.record.phases.healed.max(1_000_000) as f64);
     let faults: Vec<&FaultRecord> = scene.record.applied_faults.iter().filter(|fault| fault.began.is_some()).collect();
     let mut canvas = Canvas::begin(axis, scene, &faults);
@@ -159,7 +159,7 @@ pub fn of_load(scene: &Scene<'_>, history: &History) -> String {
 }
 
 /// Draws the total of a bank at the time of each read, and the expected one.
-pub fn of_totals(scene: &Scene<'_>, totals: &[(u64, i64)], expected: i64) -> String {
+pub(crate) fn of_totals(scene: &Scene<'_>, totals: &[(u64, i64)], expected: i64) -> String {
     let axis = Axis::new(0.0, scene.end.max(1_000_000) as f64);
     let faults: Vec<&FaultRecord> = scene.record.applied_faults.iter().filter(|fault| fault.began.is_some()).collect();
     let mut canvas = Canvas::begin(axis, &Scene { first: false, ..*scene }, &faults);

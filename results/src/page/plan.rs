@@ -16,7 +16,7 @@ const ITEMS: usize = 200;
 const OPERATIONS: usize = 60;
 
 /// The section of the page that shows the plan.
-pub struct PlanSection {
+pub(crate) struct PlanSection {
     pub faults: Vec<FaultRow>,
     /// Faults of the original plan that the shrunk one doesn't need.
     pub left_out: Vec<FaultRow>,
@@ -26,7 +26,7 @@ pub struct PlanSection {
 }
 
 impl PlanSection {
-    pub fn of(record: &RunRecord, plan: &Json) -> PlanSection {
+    pub(crate) fn of(record: &RunRecord, plan: &Json) -> PlanSection {
         let (text, left_out) = shown(plan);
         PlanSection {
             faults: record.applied_faults.iter().map(FaultRow::from).collect(),

@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-pub const STYLE: &str = concat!(
+pub(crate) const STYLE: &str = concat!(
     include_str!("../../templates/page.css"),
     include_str!("../../templates/picture.css"),
     include_str!("../../templates/index.css"),
@@ -15,13 +15,13 @@ pub const STYLE: &str = concat!(
     include_str!("../../templates/viewer.css")
 );
 
-pub const INDEX_SCRIPT: &str =
+pub(crate) const INDEX_SCRIPT: &str =
     concat!(include_str!("../../templates/switches.js"), include_str!("../../templates/index.js"));
 
-pub const COMPARISON_SCRIPT: &str =
+pub(crate) const COMPARISON_SCRIPT: &str =
     concat!(include_str!("../../templates/switches.js"), include_str!("../../templates/compare.js"));
 
-pub const REPORT_SCRIPT: &str = concat!(
+pub(crate) const REPORT_SCRIPT: &str = concat!(
     include_str!("../../templates/switches.js"),
     include_str!("../../templates/edges.js"),
     include_str!("../../templates/payload.js"),
@@ -35,7 +35,7 @@ pub const REPORT_SCRIPT: &str = concat!(
 );
 
 /// Returns the content security policy that allows exactly this style and this script, by their hashes.
-pub fn content_security_policy(style: &str, script: &str) -> String {
+pub(crate) fn content_security_policy(style: &str, script: &str) -> String {
     format!(
         "default-src 'none'; style-src 'sha256-{}'; script-src 'sha256-{}'; img-src data:; base-uri 'none'; form-action 'none'",
         hash(style),

@@ -18,7 +18,7 @@ const UNTIMED: &str =
     "The history contains no times of a millisecond or more, so its events are shown a millisecond apart.";
 
 #[derive(Default)]
-pub struct AnomalyProof {
+pub(crate) struct AnomalyProof {
     pub picture: String,
     pub edges: String,
     pub proofs: Vec<Proof>,
@@ -38,7 +38,7 @@ pub struct AnomalyProof {
 }
 
 /// A legal order of the witness, and an operation that can't follow.
-pub struct OrderRow {
+pub(crate) struct OrderRow {
     pub taken: Vec<String>,
     pub refused: String,
     pub why: String,
@@ -47,7 +47,7 @@ pub struct OrderRow {
 impl AnomalyProof {
     /// Shows the whole run if there is no anomaly to prove. `is_untimed` is true if the
     /// times are not those of the history.
-    pub fn of(analysis: &Analysis<'_>, witnesses: &Witnesses<'_>, is_untimed: bool) -> AnomalyProof {
+    pub(crate) fn of(analysis: &Analysis<'_>, witnesses: &Witnesses<'_>, is_untimed: bool) -> AnomalyProof {
         let witness = witnesses.main();
         let notes = notes(analysis, witness, is_untimed);
         match (witnesses.anomalies.first(), witness) {

@@ -7,7 +7,7 @@ use crate::record::{AnomalyRecord, ClaimRecord, Outcomes, RunRecord, VerdictWord
 use crate::text::{counted, grouped, shortened, visible};
 
 /// Returns the meaning of the promise that a failure broke: `linearizable: each operation takes effect …`.
-pub fn promise(record: &RunRecord, failing: &AnomalyRecord) -> Option<String> {
+pub(crate) fn promise(record: &RunRecord, failing: &AnomalyRecord) -> Option<String> {
     let is_it = |claim: &&ClaimRecord| claim.claim == failing.breaks && !claim.summary.is_empty();
     let of_level = || record.example().and(Level::from_name(&failing.breaks)).map(Level::summary);
     let summary = record.claims.iter().find(is_it).map(|claim| claim.summary.as_str()).or_else(of_level)?;
@@ -17,7 +17,7 @@ pub fn promise(record: &RunRecord, failing: &AnomalyRecord) -> Option<String> {
     Some(format!("{link}{}: {}{}", visible(&failing.breaks), first, visible(letters.as_str())))
 }
 
-pub fn sentence(record: &RunRecord, failing: Option<&AnomalyRecord>) -> String {
+pub(crate) fn sentence(record: &RunRecord, failing: Option<&AnomalyRecord>) -> String {
     match (failing, record.verdict) {
         // The sentence of a cycle repeats those of its edges, which are listed below anyway.
         (Some(anomaly), _) => match cycle::path(anomaly) {

@@ -15,7 +15,7 @@ const LONGEST_HISTORY: usize = 20_000;
 
 /// Returns the values of the keys, first those of the witness. Returns nothing if no model of single keys fits, or if
 /// the history is long.
-pub fn of(
+pub(crate) fn of(
     record: &RunRecord,
     history: &History,
     question: Option<&Question>,
@@ -37,7 +37,7 @@ pub fn of(
 }
 
 /// Returns the reason why the page lacks the values of some keys, if it is the size of the history.
-pub fn missing(history: &History, states: &[KeyStates]) -> Option<String> {
+pub(crate) fn missing(history: &History, states: &[KeyStates]) -> Option<String> {
     let limit = if history.len() > LONGEST_HISTORY {
         format!("histories of up to {} operations", grouped(LONGEST_HISTORY as u64))
     } else if !states.is_empty() && history.len() > OPERATIONS {

@@ -126,7 +126,7 @@ struct NodeBands {
 }
 
 /// The section of the page that shows the timeline.
-pub struct TimelineSection {
+pub(crate) struct TimelineSection {
     /// The text for screen readers.
     pub summary: String,
     pub operations: usize,
@@ -143,7 +143,7 @@ pub struct TimelineSection {
 }
 
 impl TimelineSection {
-    pub fn new(analysis: &Analysis<'_>, witnesses: &Witnesses<'_>, source: Source<'_>) -> TimelineSection {
+    pub(crate) fn new(analysis: &Analysis<'_>, witnesses: &Witnesses<'_>, source: Source<'_>) -> TimelineSection {
         let RunPage { record, history, .. } = analysis.page;
         let states = match source {
             Source::History(question) => states::of(record, history, question, witnesses.first()),

@@ -12,14 +12,14 @@ use crate::text::{counted, grouped};
 pub const EXPECTED_TOTAL: &str = "expected-total";
 
 /// The section of the page that plots the total.
-pub struct Totals {
+pub(crate) struct Totals {
     pub sentence: String,
     pub picture: String,
 }
 
 impl Totals {
     /// Returns `None` unless the history is that of a bank, and a read succeeded.
-    pub fn of(analysis: &Analysis<'_>) -> Option<Totals> {
+    pub(crate) fn of(analysis: &Analysis<'_>) -> Option<Totals> {
         let (record, history) = (analysis.page.record, analysis.page.history);
         if record.workload != "bank" {
             return None;

@@ -10,7 +10,7 @@ use crate::text::{counted, seconds};
 const BETWEEN: usize = 14;
 
 /// The results of the alternative continuations of a run.
-pub struct Turning {
+pub(crate) struct Turning {
     pub sentence: String,
     /// The time range in which the failure became likely, if there is one: `1.583..1.612`.
     pub stretch: Option<String>,
@@ -20,7 +20,7 @@ pub struct Turning {
 }
 
 /// A moment from which alternative continuations were tried.
-pub struct ForkRow {
+pub(crate) struct ForkRow {
     /// Example: `1.583`.
     pub at: String,
     /// The width of the bar, at most 60.
@@ -30,7 +30,7 @@ pub struct ForkRow {
 }
 
 impl Turning {
-    pub fn of(turning: &TurningPoint, trace: &[TraceLine], transactions: &[Transaction<'_>]) -> Turning {
+    pub(crate) fn of(turning: &TurningPoint, trace: &[TraceLine], transactions: &[Transaction<'_>]) -> Turning {
         let TurningPoint { futures, moments } = turning;
         let row = |fork: &crate::record::Fork| ForkRow {
             at: seconds(fork.at),

@@ -28,9 +28,7 @@ use crate::store::owned::{self, Folder, Origin};
 pub(crate) mod links;
 mod places;
 
-#[doc(hidden)]
 pub use links::{link_campaign, link_comparison, link_reduction, reduction_of};
-#[doc(hidden)]
 pub use places::{LATEST, newest, written_at};
 pub use places::{copy, copy_as, find, place};
 
@@ -107,21 +105,7 @@ pub const GROWING_TRACE: &str = ".trace.part";
 ///
 /// # Errors
 /// If it can't be written. No partial directory is left behind.
-pub fn write(root: &Path, run: &Run<'_>) -> Result<PathBuf, WriteError> {
-    write_with_spans(root, run, &[])
-}
-
-/// Writes the directory of a run with its spans.
-///
-/// # Errors
-/// If it can't be written. No partial directory is left behind.
-pub fn write_with_spans(root: &Path, run: &Run<'_>, spans: &[SpanLine]) -> Result<PathBuf, WriteError> {
-    write_explained(root, run, spans, None, None)
-}
-
-/// Like [`write_with_spans`], with the explanation of a failure.
-#[doc(hidden)]
-pub fn write_explained(
+pub fn write(
     root: &Path,
     run: &Run<'_>,
     spans: &[SpanLine],
@@ -154,7 +138,7 @@ pub fn write_explained(
 
     let plan = serde_json::from_slice(run.plan.as_bytes()).unwrap_or_default();
     let Run { record, history, trace, messages, .. } = *run;
-    let page = page::render_explained(&RunPage { record, history, trace, messages, plan: &plan }, explanation);
+    let page = page::render(&RunPage { record, history, trace, messages, plan: &plan }, explanation);
     file(REPORT, &|out| out.write_all(page.as_bytes()))?;
 
     owned::adopt(part.path()).map_err(WriteError::at(&target))?;
@@ -191,7 +175,6 @@ pub fn read_record(folder: &Path) -> Result<RunRecord, ReadError> {
 ///
 /// # Errors
 /// If `explanation.json` is damaged.
-#[doc(hidden)]
 pub fn read_explanation(folder: &Path) -> Result<Option<Explanation>, ReadError> {
     let path = folder.join(EXPLANATION);
     path.exists().then(|| read_json(&path)).transpose()
@@ -200,13 +183,12 @@ pub fn read_explanation(folder: &Path) -> Result<Option<Explanation>, ReadError>
 /// Returns the text that the terminal shows for a failing run, with the details from its directory if that was kept.
 /// `program` is the command that calls Shakedown.
 #[cfg(feature = "exports")]
-#[doc(hidden)]
 pub fn finding(record: &RunRecord, program: &str) -> String {
     let folder = record.directory.as_deref().map(Path::new);
     let events = folder.and_then(|folder| read_events(folder).ok());
     let explanation = folder.and_then(|folder| read_explanation(folder).ok().flatten());
     let events = events.as_ref().map(|(history, trace)| (history, &trace[..]));
-    crate::terminal::explained_finding(record, events, explanation.as_ref(), crate::terminal::Depth::Moments, program)
+    crate::terminal::finding(record, events, explanation.as_ref(), crate::terminal::Depth::Moments, program)
 }
 
 /// Reads the history and the trace of a run.
@@ -214,7 +196,7 @@ pub fn finding(record: &RunRecord, program: &str) -> String {
 /// # Errors
 /// If one of the files is missing or damaged.
 #[cfg(feature = "exports")]
-pub fn read_events(folder: &Path) -> Result<(History, Vec<TraceLine>), ReadError> {
+pub(crate) fn read_events(folder: &Path) -> Result<(History, Vec<TraceLine>), ReadError> {
     let history = read_file(&folder.join("history.jsonl")).map_err(|error| ReadError(error.to_string()))?;
     let path = folder.join("trace.jsonl");
     let text = fs::read_to_string(&path).map_err(|error| unreadable(&path, &error))?;

@@ -21,7 +21,7 @@ use crate::record::RunRecord;
 use crate::store::directory::WriteError;
 
 pub use earlier::{earlier, keep_earlier};
-pub use takeover::{EARLIER_SUMMARY, INDEX, JUNIT, SUMMARY, Takeover, set_aside};
+pub use takeover::{EARLIER_SUMMARY, INDEX, JUNIT, SUMMARY, Takeover};
 pub use writer::{Lock, Writer, write_whole};
 
 /// The schema of a [`CampaignRecord`].
@@ -70,7 +70,6 @@ impl Subject {
     }
 
     /// Returns the command that executes the run of a seed.
-    #[doc(hidden)]
     pub fn command_for(&self, seed: u64) -> String {
         self.command.replace("{seed}", &seed.to_string())
     }

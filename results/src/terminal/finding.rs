@@ -22,13 +22,7 @@ const LABEL: usize = 8;
 
 /// Returns the failure of a run in a few lines of 80 columns. Only the replay command may be longer, so that it can be
 /// copied.
-pub fn finding(record: &RunRecord, history: Option<(&History, &[TraceLine])>, program: &str) -> String {
-    explained_finding(record, history, None, Depth::Moments, program)
-}
-
-/// Like [`finding`], with the results of experiments.
-#[doc(hidden)]
-pub fn explained_finding(
+pub fn finding(
     record: &RunRecord,
     events: Option<(&History, &[TraceLine])>,
     explanation: Option<&Explanation>,

@@ -91,7 +91,6 @@ impl Overview<'_> {
     }
 
     /// Like [`Overview::text`], for a campaign that is complete and has passed.
-    #[doc(hidden)]
     pub fn passed(&self) -> String {
         format!("{GOOD}PASSED{GOOD:#}  {}", self.text())
     }

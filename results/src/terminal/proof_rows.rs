@@ -19,7 +19,7 @@ const MAX_CLIENT: usize = 24;
 const MIN_WORDS: usize = 18;
 const MAX_WORDS: usize = 40;
 
-pub struct ProofRow {
+pub(crate) struct ProofRow {
     letter: String,
     index: u64,
     process: u32,
@@ -33,7 +33,7 @@ pub struct ProofRow {
 }
 
 impl ProofRow {
-    pub fn new(
+    pub(crate) fn new(
         letter: &str,
         operation: Operation<'_>,
         values: &LongValues,
@@ -68,7 +68,7 @@ impl ProofRow {
 }
 
 /// Each column is as wide as its widest cell.
-pub fn aligned(history: &History, rows: &[ProofRow]) -> Vec<String> {
+pub(crate) fn aligned(history: &History, rows: &[ProofRow]) -> Vec<String> {
     let labels = client_labels(history, MAX_CLIENT);
     let client =
         |row: &ProofRow| labels.get(&row.process).cloned().unwrap_or_else(|| client_words(history, row.process));

@@ -4,7 +4,7 @@ use comfy_table::{CellAlignment, ColumnConstraint, ContentArrangement, Table, pr
 use shakedown_checkers::sorting::SharedSort;
 
 use crate::record::tally::{Group, Tally};
-use crate::record::{ONLY_MODE, RunRecord, VerdictWord};
+use crate::record::{ONLY_MODE, VerdictWord};
 use crate::visible;
 
 /// The width of tables that aren't written to a terminal.
@@ -16,12 +16,7 @@ const WIDE: u16 = 100;
 const SEEN: usize = 2;
 
 /// Returns the table of a campaign, with a row for each system, mode and workload.
-pub fn table(records: &[RunRecord]) -> String {
-    table_of(&records.iter().cloned().collect())
-}
-
-/// Like [`table`], for a campaign of any length.
-pub fn table_of(tally: &Tally) -> String {
+pub fn table(tally: &Tally) -> String {
     table_in(tally, Table::new().width().unwrap_or(WIDTH))
 }
 
@@ -98,6 +93,7 @@ fn seen(group: &Group<'_>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::RunRecord;
 
     fn run(system: &str, mode: &str, workload: &str) -> RunRecord {
         let outcomes = r#"{"ok":90,"fail":3,"info":7}"#;

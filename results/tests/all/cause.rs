@@ -128,7 +128,7 @@ fn a_reduced_run_reports_the_harm_of_the_original_one() {
     reduced.anomalies[0].operations.clear();
     reduced.fingerprint = vec!["linearizable".to_owned()];
     let explanation = Explanation { original: Some(Original::of(&original)), ..Explanation::default() };
-    let text = terminal::explained_failure(&reduced, None, Some(&explanation), terminal::Depth::Moments, "shakedown");
+    let text = terminal::failure(&reduced, None, Some(&explanation), terminal::Depth::Moments, "shakedown");
     assert!(text.contains("Harm: in the original run, it read 3") && !text.contains("held"), "{text}");
 }
 
@@ -136,6 +136,12 @@ fn a_reduced_run_reports_the_harm_of_the_original_one() {
 fn faults_that_had_ended_are_not_denied() {
     let (mut record, _) = stale_read(vec![power_loss()]);
     record.anomalies[0].at = Some(5_000_000_000);
-    assert!(terminal::finding(&record, None, "shakedown").contains("1 fault had ended before"));
-    assert!(terminal::failure(&record, None, "shakedown").contains(" 1 fault\n"));
+    assert!(
+        terminal::finding(&record, None, None, shakedown_results::terminal::Depth::Moments, "shakedown")
+            .contains("1 fault had ended before")
+    );
+    assert!(
+        terminal::failure(&record, None, None, shakedown_results::terminal::Depth::Moments, "shakedown")
+            .contains(" 1 fault\n")
+    );
 }

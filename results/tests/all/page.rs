@@ -11,7 +11,7 @@ use crate::fixtures;
 
 use crate::fixtures::Fixture;
 use serde_json::Value as Json;
-use shakedown_results::page::index::{Again, render_index, render_index_after};
+use shakedown_results::page::index::{Again, render_campaign};
 use shakedown_results::{ExplanationRecord, MixedVersions, VerdictWord};
 
 /// Returns everything above the timeline.
@@ -322,7 +322,7 @@ fn three_thousand_operations_make_a_small_page() {
 fn the_index_lists_failures_first_and_links_stored_runs() {
     let mut records = [fixtures::valid().record, fixtures::unknown().record, fixtures::invalid().record];
     records[2].directory = Some("kept".to_owned());
-    let html = render_index(&records, &Again::default());
+    let html = fixtures::index_page(&records, &Again::default());
     assert!(html.contains("Failed: 1 of 3 runs, and 1 undecided"));
     let order = ["✗ failed", "? undecided", "✓ passed"].map(|word| html.find(word).unwrap());
     assert!(order.is_sorted());
@@ -332,13 +332,20 @@ fn the_index_lists_failures_first_and_links_stored_runs() {
     let reached = html.find("a request is retried").unwrap();
     assert!(never < reached);
     assert!(html.contains("<td class=\"right\">123</td>"), "reach is summed over the runs");
-    assert_eq!(html, render_index(&records, &Again::default()));
+    assert_eq!(html, fixtures::index_page(&records, &Again::default()));
 }
 
 #[test]
 fn the_index_lists_runs_of_earlier_campaigns_without_counting_them() {
     let (now, earlier) = (fixtures::valid().record, fixtures::invalid().record);
-    let html = render_index_after(&[now], &[earlier], &Again::default());
+    let html = render_campaign(
+        &[now].into_iter().collect(),
+        &[],
+        &[earlier],
+        &Again::default(),
+        &Default::default(),
+        &Default::default(),
+    );
     assert!(html.contains("Passed: every guarantee held in 1 run"));
     assert!(html.contains("The table ends with 1 run of earlier campaigns"));
     assert!(html.contains("(earlier campaign)"));
@@ -347,11 +354,11 @@ fn the_index_lists_runs_of_earlier_campaigns_without_counting_them() {
 
 #[test]
 fn the_index_handles_no_runs_and_escapes_text() {
-    assert!(render_index(&[], &Again::default()).contains("No runs"));
+    assert!(fixtures::index_page(&[], &Again::default()).contains("No runs"));
     let mut record = fixtures::hostile().record;
     record.directory = Some("kept".to_owned());
     let again = Again { command: "shakedown run </script>".to_owned(), options: String::new() };
-    let html = render_index(&[record], &again);
+    let html = fixtures::index_page(&[record], &again);
     assert_eq!(html.matches("<script").count(), 1);
     assert!(html.contains("href=\"./%3C%2Fscript%3E"));
     assert!(!html.contains("http:") && !html.contains("https:"));
@@ -380,7 +387,7 @@ fn a_service_that_stays_overloaded_says_so_first() {
     allowed.record.cause = None;
     allowed.record.anomalies.truncate(1);
     allowed.record.anomalies[0].claimed = false;
-    let campaign = render_index(std::slice::from_ref(&allowed.record), &Again::default());
+    let campaign = fixtures::index_page(std::slice::from_ref(&allowed.record), &Again::default());
     assert!(campaign.contains("<title>Passed: "), "{campaign}");
     assert!(campaign.contains("<p class=\"note\">Allowed by design: lasting overload in "), "{campaign}");
     let page = allowed.markup();

@@ -1,6 +1,6 @@
 //! Tests of the summaries of a campaign that is too long to list all its runs.
 
-use shakedown_results::page::index::{Again, render_tally};
+use shakedown_results::page::index::{Again, render_campaign};
 use shakedown_results::record::saturation::Saturation;
 use shakedown_results::record::tally::LISTED;
 use shakedown_results::{AnomalyRecord, RunRecord, Tally, VerdictWord, export, terminal};
@@ -67,13 +67,13 @@ fn a_late_run_of_a_new_kind_is_listed() {
 #[test]
 fn summaries_include_the_runs_that_are_not_listed() {
     let tally: Tally = long_campaign().into_iter().collect();
-    let page = render_tally(&tally, &[], &[], &Again::default());
+    let page = render_campaign(&tally, &[], &[], &Again::default(), &Default::default(), &Default::default());
     assert!(page.contains("Failed: 250 of 6,000 runs") && page.contains("leaves out 990 later runs"));
-    let markdown = export::markdown_of(&tally);
+    let markdown = export::Reports::default().markdown(&tally);
     assert!(markdown.contains("6000 runs, 250 failed") && markdown.contains("\n| 250 | "), "{markdown}");
-    let junit = export::junit_of(&tally);
+    let junit = export::Reports::default().junit(&tally);
     assert!(junit.contains("750 later runs like seed 0") && junit.contains("240 later runs like seed 5000"));
-    let table = terminal::table_of(&tally);
+    let table = terminal::table(&tally);
     let cells: Vec<&str> = table.split_whitespace().collect();
     assert!(cells.windows(4).any(|cells| cells == ["6000", "5750", "250", "0"]) && cells.contains(&"1/1"), "{table}");
 }

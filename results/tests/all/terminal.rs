@@ -17,7 +17,13 @@ fn a_write_is_never_marked_as_wrong() {
         let term = if line.time < 1_000_000_000 { 0 } else { 99 };
         line.fields.extend([("role".to_owned(), "leader".into()), ("term".to_owned(), term.into())]);
     }
-    let text = plain(&finding(&fixture.record, Some((&fixture.history, &fixture.trace)), "shakedown"));
+    let text = plain(&finding(
+        &fixture.record,
+        Some((&fixture.history, &fixture.trace)),
+        None,
+        shakedown_results::terminal::Depth::Moments,
+        "shakedown",
+    ));
     let stale: Vec<&str> = text.lines().filter(|line| line.contains("WRONG")).collect();
     assert!(matches!(stale[..], [line] if line.contains("process 103: key 7 is 4")), "{text}");
 }
@@ -25,7 +31,13 @@ fn a_write_is_never_marked_as_wrong() {
 #[test]
 fn a_finding_names_the_anomaly_the_operations_and_the_replay_command() {
     let fixture = fixtures::invalid();
-    let text = finding(&fixture.record, Some((&fixture.history, &fixture.trace)), "shakedown");
+    let text = finding(
+        &fixture.record,
+        Some((&fixture.history, &fixture.trace)),
+        None,
+        shakedown_results::terminal::Depth::Moments,
+        "shakedown",
+    );
     let expected = "\
 FAILED  stale read: raft-kv/leader-local is not linearizable
         process 103 read 4 from key 7 at 1.204 s, although process 102 had
@@ -42,7 +54,13 @@ Why     This run is not shrunk, so its faults need not be causes.
 Replay  shakedown replay results/runs/raft-kv-leader-local-kv-4711";
     assert_eq!(plain(&text), expected);
     let cause = Some("Stale read: n1, cut off and deposed, still answered as leader".to_owned());
-    let text = finding(&RunRecord { cause, ..fixture.record }, None, "shakedown");
+    let text = finding(
+        &RunRecord { cause, ..fixture.record },
+        None,
+        None,
+        shakedown_results::terminal::Depth::Moments,
+        "shakedown",
+    );
     assert!(
         plain(&text).contains("\nWhy     Stale read: n1, cut off and deposed, still answered as leader.\n"),
         "{text}"
@@ -60,7 +78,13 @@ fn each_half_of_the_clients_has_one_meaning_on_either_side_of_a_partition() {
             fault.description = sides.to_owned();
         }
 
-        let text = plain(&finding(&fixture.record, Some((&fixture.history, &fixture.trace)), "shakedown"));
+        let text = plain(&finding(
+            &fixture.record,
+            Some((&fixture.history, &fixture.trace)),
+            None,
+            shakedown_results::terminal::Depth::Moments,
+            "shakedown",
+        ));
 
         assert!(Vec::from_iter(text.split_whitespace()).join(" ").contains(expected), "{text}");
     }
@@ -95,7 +119,13 @@ fn many_failures_fit_on_one_screen() {
     let failure = |at: usize| RunRecord { mode: format!("mode-{at}"), ..fixture.record.clone() };
     let runs: Vec<RunRecord> = (0..30).map(failure).collect();
     let failures: Vec<&RunRecord> = runs.iter().collect();
-    let finding = finding(&runs[0], Some((&fixture.history, &fixture.trace)), "shakedown");
+    let finding = finding(
+        &runs[0],
+        Some((&fixture.history, &fixture.trace)),
+        None,
+        shakedown_results::terminal::Depth::Moments,
+        "shakedown",
+    );
     let notes = ["Report  results/runs/index.html".to_owned()];
     let text =
         Overview { runs: &runs.iter().cloned().collect(), failures: &failures, finding: Some(&finding), notes: &notes }

@@ -12,7 +12,7 @@ use crate::system::{Address, Client, Socket};
 use crate::runtime::packet;
 
 /// A client's socket, opened for the first request.
-pub struct Asker {
+pub(crate) struct Asker {
     context: Client,
     port: u16,
     socket: Option<Socket>,
@@ -20,13 +20,13 @@ pub struct Asker {
 
 impl Asker {
     /// Creates the network side of a client whose nodes listen on this port.
-    pub fn new(context: &Client, port: u16) -> Asker {
+    pub(crate) fn new(context: &Client, port: u16) -> Asker {
         Asker { context: context.clone(), port, socket: None }
     }
 
     /// Sends a packet to a node, given by its index. Passes each packet that arrives to `accept`, also late responses
     /// to earlier requests, and returns the first result. Returns `None` after `patience`.
-    pub async fn ask<P: Serialize + DeserializeOwned, T>(
+    pub(crate) async fn ask<P: Serialize + DeserializeOwned, T>(
         &mut self,
         node: usize,
         question: &P,
@@ -37,12 +37,12 @@ impl Asker {
     }
 
     /// Drops all packets that have arrived and were not read.
-    pub fn discard_received(&mut self) {
+    pub(crate) fn discard_received(&mut self) {
         while self.socket.as_ref().and_then(Socket::try_receive).is_some() {}
     }
 
     /// Sends packets to several nodes, and waits as [`Asker::ask`] does.
-    pub async fn ask_all<P: Serialize + DeserializeOwned, T>(
+    pub(crate) async fn ask_all<P: Serialize + DeserializeOwned, T>(
         &mut self,
         questions: &[(usize, &P)],
         patience: Duration,
@@ -52,7 +52,7 @@ impl Asker {
     }
 
     /// Like [`Asker::ask_all`], but also passes the index of each sender to `accept`.
-    pub async fn ask_nodes<P: Serialize + DeserializeOwned, T>(
+    pub(crate) async fn ask_nodes<P: Serialize + DeserializeOwned, T>(
         &mut self,
         questions: &[(usize, &P)],
         patience: Duration,

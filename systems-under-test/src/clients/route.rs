@@ -55,13 +55,13 @@ impl Route {
     }
 
     /// Notes that a node is reachable but cannot serve the current operation, for example during an election.
-    pub fn declined_by(&mut self, node: NodeId) {
+    pub(crate) fn declined_by(&mut self, node: NodeId) {
         self.declined = self.nodes.iter().copied().find(|known| *known == node || Some(*known) == self.declined);
     }
 
     /// Takes the nearest node that declined the last operation. The next operation starts there, since a short outage
     /// would otherwise leave the client at a far node for good.
-    pub fn take_declined(&mut self) -> Option<NodeId> {
+    pub(crate) fn take_declined(&mut self) -> Option<NodeId> {
         self.declined.take()
     }
 }

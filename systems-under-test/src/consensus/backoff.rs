@@ -5,6 +5,6 @@
 const ORDINARY_FAILURES: u64 = 3;
 
 /// The factor for a time limit after this many failed attempts in a row.
-pub fn factor(failures: u64, max_doublings: u64) -> u32 {
+pub(crate) fn factor(failures: u64, max_doublings: u64) -> u32 {
     1 << failures.saturating_sub(ORDINARY_FAILURES).min(max_doublings)
 }

@@ -6,7 +6,7 @@ use crate::runtime::process::NodeId;
 
 /// A set of nodes, with one bit for each.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
-pub struct NodeSet([u64; (1 << NodeId::BITS) / 64]);
+pub(crate) struct NodeSet([u64; (1 << NodeId::BITS) / 64]);
 
 /// The index of a node's word, and its bit in that word.
 fn place(node: NodeId) -> (usize, u64) {
@@ -14,33 +14,33 @@ fn place(node: NodeId) -> (usize, u64) {
 }
 
 impl NodeSet {
-    pub fn contains(&self, node: NodeId) -> bool {
+    pub(crate) fn contains(&self, node: NodeId) -> bool {
         let (word, bit) = place(node);
         self.0[word] & bit != 0
     }
 
     /// Returns true if the node was not in the set.
-    pub fn insert(&mut self, node: NodeId) -> bool {
+    pub(crate) fn insert(&mut self, node: NodeId) -> bool {
         let ((word, bit), is_new) = (place(node), !self.contains(node));
         self.0[word] |= bit;
         is_new
     }
 
-    pub fn remove(&mut self, node: NodeId) {
+    pub(crate) fn remove(&mut self, node: NodeId) {
         let (word, bit) = place(node);
         self.0[word] &= !bit;
     }
 
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.0.iter().map(|word| word.count_ones() as usize).sum()
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         *self == NodeSet::default()
     }
 
     /// The nodes that are not in `other`.
-    pub fn without(self, other: NodeSet) -> NodeSet {
+    pub(crate) fn without(self, other: NodeSet) -> NodeSet {
         NodeSet(std::array::from_fn(|word| self.0[word] & !other.0[word]))
     }
 
@@ -50,7 +50,7 @@ impl NodeSet {
     }
 
     /// The nodes in ascending order.
-    pub fn iter(mut self) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn iter(mut self) -> impl Iterator<Item = NodeId> {
         std::iter::from_fn(move || {
             let word = self.0.iter().position(|word| *word != 0)?;
             let node = (64 * word as u32 + self.0[word].trailing_zeros()) as NodeId;

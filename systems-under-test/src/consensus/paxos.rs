@@ -36,12 +36,14 @@ mod output;
 mod preparation;
 pub(crate) mod proposals;
 
-pub use crate::runtime::process::NodeId;
-pub use bug::Bug;
-pub use election::CONTACT;
-pub use memory::{Memory, Record};
-pub use message::{Ballot, Members, Message, Slot, Snapshot, Value, Vote};
-pub use output::{Output, PaxosEvent};
+pub(crate) use crate::runtime::process::NodeId;
+pub(crate) use bug::Bug;
+pub(crate) use election::CONTACT;
+pub(crate) use memory::{Memory, Record};
+pub(crate) use message::{Ballot, Members};
+pub(crate) use message::{Message, Slot, Snapshot, Value, Vote};
+pub(crate) use output::Output;
+pub(crate) use output::PaxosEvent;
 
 use election::Election;
 use preparation::Preparation;
@@ -49,18 +51,18 @@ use proposals::Proposals;
 
 /// The shortest time without a leader after which a node stands for election. The actual time is random, up to twice as
 /// long, and grows if several ballots fail in a row.
-pub const ELECTION_TIMEOUT: Duration = Duration::from_millis(150);
+pub(crate) const ELECTION_TIMEOUT: Duration = Duration::from_millis(150);
 /// The interval at which leaders and candidates repeat their messages.
-pub const HEARTBEAT: Duration = Duration::from_millis(30);
+pub(crate) const HEARTBEAT: Duration = Duration::from_millis(30);
 
 /// A command that can be replicated.
-pub trait Command: Clone + PartialEq {}
+pub(crate) trait Command: Clone + PartialEq {}
 
 impl<C: Clone + PartialEq> Command for C {}
 
 /// The initial state of a node.
 #[derive(Clone, Debug)]
-pub struct Start<C> {
+pub(crate) struct Start<C> {
     /// The node.
     pub me: NodeId,
     /// The number of nodes.
@@ -87,7 +89,7 @@ enum Role<C> {
 
 /// A node, which is proposer, acceptor and learner at once (PMS §2.5).
 #[derive(Clone, Debug, Hash)]
-pub struct Paxos<C> {
+pub(crate) struct Paxos<C> {
     me: NodeId,
     nodes: NodeId,
     memory: Memory<C>,
@@ -105,7 +107,7 @@ pub struct Paxos<C> {
 
 impl<C: Command> Paxos<C> {
     /// Starts a node.
-    pub fn new(start: Start<C>, now: Duration) -> Paxos<C> {
+    pub(crate) fn new(start: Start<C>, now: Duration) -> Paxos<C> {
         let Start { me, nodes, memory, needs_connection, bug, seed } = start;
         Paxos {
             me,
@@ -122,22 +124,22 @@ impl<C: Command> Paxos<C> {
     }
 
     /// The state that is also on disk.
-    pub fn memory(&self) -> &Memory<C> {
+    pub(crate) fn memory(&self) -> &Memory<C> {
         &self.memory
     }
 
     /// Returns true if the node considers itself the leader.
-    pub fn leads(&self) -> bool {
+    pub(crate) fn leads(&self) -> bool {
         matches!(self.role, Role::Leader(_))
     }
 
     /// Returns true while values that this leader found in phase 1 may not be chosen yet.
-    pub fn has_unfinished_values(&self) -> bool {
+    pub(crate) fn has_unfinished_values(&self) -> bool {
         matches!(&self.role, Role::Leader(proposals) if self.memory.learned < proposals.found)
     }
 
     /// The node that this node considers the leader.
-    pub fn leader(&self) -> Option<NodeId> {
+    pub(crate) fn leader(&self) -> Option<NodeId> {
         match self.role {
             Role::Follower { leader } => leader,
             Role::Candidate(_) => None,
@@ -146,7 +148,7 @@ impl<C: Command> Paxos<C> {
     }
 
     /// The latest time at which [`Paxos::tick`] must be called next.
-    pub fn deadline(&self) -> Duration {
+    pub(crate) fn deadline(&self) -> Duration {
         match self.role {
             Role::Follower { .. } | Role::Candidate(_) => self.beat.min(self.election.deadline()),
             Role::Leader(_) => self.beat,
@@ -154,7 +156,7 @@ impl<C: Command> Paxos<C> {
     }
 
     /// Handles expired timers.
-    pub fn tick(&mut self, now: Duration, out: &mut Vec<Output<C>>) {
+    pub(crate) fn tick(&mut self, now: Duration, out: &mut Vec<Output<C>>) {
         if now >= self.beat {
             self.beat = now + HEARTBEAT;
             match &self.role {
@@ -185,7 +187,7 @@ impl<C: Command> Paxos<C> {
     }
 
     /// Handles a message from another node.
-    pub fn receive(&mut self, from: NodeId, message: Message<C>, now: Duration, out: &mut Vec<Output<C>>) {
+    pub(crate) fn receive(&mut self, from: NodeId, message: Message<C>, now: Duration, out: &mut Vec<Output<C>>) {
         match message {
             Message::Prepare { ballot, .. } | Message::Accept { ballot, .. } if ballot < self.memory.promised => {
                 let promised = self.memory.promised;
@@ -280,7 +282,7 @@ impl<C: Command> Paxos<C> {
     }
 
     /// The nodes that decide about the next slots.
-    pub fn members(&self) -> &BTreeSet<NodeId> {
+    pub(crate) fn members(&self) -> &BTreeSet<NodeId> {
         let accepted = || {
             self.memory.votes.values().rev().find_map(|vote| match &vote.value {
                 Value::Members(members) => Some(&members.nodes),

@@ -32,11 +32,11 @@ pub(crate) mod resending;
 mod tests;
 pub(crate) mod view_change;
 
-pub use message::{
-    Batch, Certificate, Checkpoint, Digest, Message, NewView, Proposal, Sequence, Stable, Status, View, ViewChange,
-    Vote, digest,
-};
-pub use output::{Bug, Output, PbftEvent, Record};
+pub(crate) use message::{Batch, Digest, Message, Stable, Status, digest};
+pub(crate) use message::{Checkpoint, NewView, Sequence, ViewChange};
+pub(crate) use message::{Proposal, View};
+pub(crate) use output::PbftEvent;
+pub(crate) use output::{Bug, Output, Record};
 
 use crate::consensus::raft::Time;
 use crate::runtime::process::NodeId;
@@ -46,10 +46,10 @@ use agreement::{Slot, Waiting};
 use resending::STATUS;
 
 /// The time after which a backup suspects the primary. It doubles with each view change until a request is executed.
-pub const TIMEOUT: Duration = Duration::from_millis(200);
+pub(crate) const TIMEOUT: Duration = Duration::from_millis(200);
 
 /// A deterministic service: replicas that execute the same batches have the same state.
-pub trait Service {
+pub(crate) trait Service {
     /// A request of a client.
     type Request: Clone + PartialEq + Serialize;
 
@@ -75,7 +75,7 @@ pub struct Size(pub NodeId);
 
 impl Size {
     /// The largest number of faulty nodes that the cluster tolerates: f.
-    pub fn faulty(self) -> usize {
+    pub(crate) fn faulty(self) -> usize {
         usize::from(self.0.saturating_sub(1) / 3)
     }
 
@@ -85,14 +85,14 @@ impl Size {
     }
 
     /// The primary of a view.
-    pub fn primary(self, view: View) -> NodeId {
+    pub(crate) fn primary(self, view: View) -> NodeId {
         (view % u64::from(self.0)) as NodeId
     }
 }
 
 /// The parameters of a starting replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Start {
+pub(crate) struct Start {
     /// The node.
     pub me: NodeId,
     /// The cluster.
@@ -103,7 +103,7 @@ pub struct Start {
 
 /// A replica of a service.
 #[derive(Clone, Debug, Hash)]
-pub struct Replica<S: Service> {
+pub(crate) struct Replica<S: Service> {
     me: NodeId,
     size: Size,
     bug: Option<Bug>,
@@ -141,7 +141,7 @@ pub struct Replica<S: Service> {
 
 impl<S: Service> Replica<S> {
     /// Starts a replica from the records on its disk.
-    pub fn new(start: Start, service: S, records: Vec<Record<S::Request>>) -> Replica<S> {
+    pub(crate) fn new(start: Start, service: S, records: Vec<Record<S::Request>>) -> Replica<S> {
         let Start { me, size, bug } = start;
         let mut replica = Replica {
             me,
@@ -210,7 +210,7 @@ impl<S: Service> Replica<S> {
     }
 
     /// Everything that the replica must not forget, as the shortest list of records.
-    pub fn records(&self) -> Vec<Record<S::Request>> {
+    pub(crate) fn records(&self) -> Vec<Record<S::Request>> {
         let state = self.states.get(&self.stable.checkpoint.sequence);
         let stable = state.map(|state| Record::Stable(self.stable.clone(), state.clone()));
         let enters = self.new_view.clone().map(Record::Enters);
@@ -223,7 +223,7 @@ impl<S: Service> Replica<S> {
     }
 
     /// Handles a message from another node.
-    pub fn handle(
+    pub(crate) fn handle(
         &mut self,
         from: NodeId,
         message: Message<S::Request>,
@@ -246,12 +246,12 @@ impl<S: Service> Replica<S> {
     }
 
     /// The time of the next [`Replica::tick`].
-    pub fn deadline(&self) -> Duration {
+    pub(crate) fn deadline(&self) -> Duration {
         self.suspects_at().map_or(self.next_status, |at| at.min(self.next_status))
     }
 
     /// Handles timeouts.
-    pub fn tick(&mut self, now: Duration, out: &mut Vec<Output<S::Request>>) {
+    pub(crate) fn tick(&mut self, now: Duration, out: &mut Vec<Output<S::Request>>) {
         self.now = now;
         if now >= self.next_status {
             self.next_status = now + STATUS;
@@ -263,12 +263,12 @@ impl<S: Service> Replica<S> {
     }
 
     /// The replicated service.
-    pub fn service(&mut self) -> &mut S {
+    pub(crate) fn service(&mut self) -> &mut S {
         &mut self.service
     }
 
     /// False after a restart, until the service has again executed everything that clients may have seen.
-    pub fn is_current(&self) -> bool {
+    pub(crate) fn is_current(&self) -> bool {
         self.executed >= self.executed_before
     }
 
@@ -278,12 +278,12 @@ impl<S: Service> Replica<S> {
     }
 
     /// The current view.
-    pub fn view(&self) -> View {
+    pub(crate) fn view(&self) -> View {
         self.view
     }
 
     /// True if the replica is the primary of the current view.
-    pub fn leads(&self) -> bool {
+    pub(crate) fn leads(&self) -> bool {
         self.is_active && self.size.primary(self.view) == self.me
     }
 

@@ -59,12 +59,14 @@ mod snapshot;
 mod term;
 mod transfer;
 
-pub use bug::Bug;
-pub use configuration::{Change, Configuration, Refusal};
-pub use log::{Log, Place};
-pub use message::{Body, Entry, Index, Life, Message, NodeId, Payload, Snapshot, SnapshotHead, Term};
-pub use output::{Output, RaftEvent};
-pub use reads::DRIFT_BOUND;
+pub(crate) use bug::Bug;
+pub(crate) use configuration::{Change, Configuration, Refusal};
+pub(crate) use log::{Log, Place};
+pub(crate) use message::{Body, Entry, Index, Message, NodeId, Snapshot};
+pub(crate) use message::{Life, Payload, SnapshotHead, Term};
+pub(crate) use output::Output;
+pub(crate) use output::RaftEvent;
+pub(crate) use reads::DRIFT_BOUND;
 
 use election::{Campaign, LogEnd, VoteRequest};
 use progress::Progress;
@@ -75,11 +77,11 @@ use transfer::Transfer;
 
 /// The shortest time without a leader after which a follower starts an election. The actual timeout is random, up to
 /// twice as long, and grows if several elections fail in a row.
-pub const ELECTION_TIMEOUT: Duration = Duration::from_millis(150);
+pub(crate) const ELECTION_TIMEOUT: Duration = Duration::from_millis(150);
 /// The interval at which a leader sends heartbeats and a candidate repeats its requests.
-pub const HEARTBEAT: Duration = Duration::from_millis(30);
+pub(crate) const HEARTBEAT: Duration = Duration::from_millis(30);
 /// The time without contact to a majority after which a leader steps down (thesis §6.2).
-pub const QUORUM_TIMEOUT: Duration = Duration::from_millis(400);
+pub(crate) const QUORUM_TIMEOUT: Duration = Duration::from_millis(400);
 /// One process in this many [compacts eagerly](Raft::compacts_eagerly).
 const EAGER_ONE_IN: u64 = 3;
 
@@ -273,7 +275,7 @@ impl<C: Command> Raft<C> {
 
     /// Returns true if this process keeps few entries before a snapshot, and should take snapshots often. A third of
     /// all processes do, so that followers need snapshots even in short runs.
-    pub fn compacts_eagerly(&self) -> bool {
+    pub(crate) fn compacts_eagerly(&self) -> bool {
         self.chance.0.is_eager
     }
 

@@ -27,7 +27,7 @@ pub enum Record<C> {
 
 /// The state recovered from the disk.
 #[derive(Clone, Debug, Hash)]
-pub struct Kept<C> {
+pub(crate) struct Kept<C> {
     state: HardState,
     snapshot: Option<Snapshot>,
     log: Log<C>,
@@ -41,7 +41,7 @@ impl<C> Default for Kept<C> {
 
 impl<C: Command> Kept<C> {
     /// Applies a record. Records must come in order.
-    pub fn replay(&mut self, record: &Record<C>) {
+    pub(crate) fn replay(&mut self, record: &Record<C>) {
         match record {
             Record::State(term, vote, life) => self.state = HardState { term: *term, vote: *vote, life: *life },
             Record::Entry(entry) => _ = self.log.push(entry.clone()),
@@ -65,7 +65,7 @@ impl<C: Command> Kept<C> {
 
 /// An effect of a step. Records must be durable before any later message is sent.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Effect<C> {
+pub(crate) enum Effect<C> {
     /// Write a record.
     Write(Record<C>),
     /// Send a message to another node.
@@ -76,14 +76,14 @@ pub enum Effect<C> {
 
 /// A node's replica of the log.
 #[derive(Clone, Debug, Hash)]
-pub struct ReplicatedLog<C> {
+pub(crate) struct ReplicatedLog<C> {
     raft: Raft<C>,
     state: HardState,
 }
 
 impl<C: Command> ReplicatedLog<C> {
     /// Creates a replica from the state recovered from its disk. `seed` determines its election timeouts.
-    pub fn new((me, nodes): (NodeId, NodeId), kept: Kept<C>, seed: u64, now: Duration) -> ReplicatedLog<C> {
+    pub(crate) fn new((me, nodes): (NodeId, NodeId), kept: Kept<C>, seed: u64, now: Duration) -> ReplicatedLog<C> {
         let Kept { state, snapshot, log } = kept;
         let start = Start { me, nodes, state, snapshot, log, is_joining: false, lease: false, bug: None, seed };
         ReplicatedLog { raft: Raft::new(start, time(now)), state }
@@ -94,12 +94,12 @@ impl<C: Command> ReplicatedLog<C> {
     }
 
     /// The consensus module.
-    pub fn raft(&self) -> &Raft<C> {
+    pub(crate) fn raft(&self) -> &Raft<C> {
         &self.raft
     }
 
     /// Returns records that replace all earlier ones.
-    pub fn records(&self) -> Vec<Record<C>> {
+    pub(crate) fn records(&self) -> Vec<Record<C>> {
         let (log, HardState { term, vote, life }) = (self.raft.log(), self.state);
         let Place { index, term: last, chain } = log.base();
         let entries = (index + 1..=log.last_index()).filter_map(|at| log.get(at)).cloned().map(Record::Entry);
@@ -112,18 +112,13 @@ impl<C: Command> ReplicatedLog<C> {
     }
 
     /// Handles a message from another node.
-    pub fn receive(&mut self, from: NodeId, message: Message<C>, now: Duration) -> Vec<Effect<C>> {
+    pub(crate) fn receive(&mut self, from: NodeId, message: Message<C>, now: Duration) -> Vec<Effect<C>> {
         self.step(|raft, out| raft.receive(from, message, time(now), out))
     }
 
     /// Handles expired timers.
-    pub fn tick(&mut self, now: Duration) -> Vec<Effect<C>> {
+    pub(crate) fn tick(&mut self, now: Duration) -> Vec<Effect<C>> {
         if now >= self.raft.deadline() { self.step(|raft, out| raft.tick(time(now), out)) } else { Vec::new() }
-    }
-
-    /// Reports that all records written so far are durable.
-    pub fn synced(&mut self) -> Vec<Effect<C>> {
-        self.synced_up_to(self.end())
     }
 
     pub(crate) fn end(&self) -> Index {
@@ -136,7 +131,7 @@ impl<C: Command> ReplicatedLog<C> {
     }
 
     /// Runs another step of the consensus module.
-    pub fn step(&mut self, step: impl FnOnce(&mut Raft<C>, &mut Vec<Output<C>>)) -> Vec<Effect<C>> {
+    pub(crate) fn step(&mut self, step: impl FnOnce(&mut Raft<C>, &mut Vec<Output<C>>)) -> Vec<Effect<C>> {
         let mut out = Vec::new();
         step(&mut self.raft, &mut out);
         let effect = |output| match output {

@@ -16,7 +16,7 @@ const GREETINGS: Constant = Behaviour("a connection greets each node before its 
 const WRITES_ONCE: Constant = Behaviour("a write that got no answer is not repeated, since it could take effect twice");
 const SHARDS: Constant = Behaviour("shards have one copy, and messages between them wait for all earlier syncs");
 
-pub const RAFT: &[Constant] = &[
+pub(crate) const RAFT: &[Constant] = &[
     Time("heartbeats every", raft::HEARTBEAT),
     Count("bytes in a batch", raft::progress::BATCH_BYTES as u64),
     Time("a leader without a majority steps down after", raft::QUORUM_TIMEOUT),
@@ -26,7 +26,7 @@ pub const RAFT: &[Constant] = &[
     Time("modes that answer before they sync do so within", LAZY_SYNC),
 ];
 
-pub const PAXOS: &[Constant] = &[
+pub(crate) const PAXOS: &[Constant] = &[
     Time("heartbeats every", paxos::HEARTBEAT),
     Time("proposals are repeated after", paxos::proposals::RESEND),
     Behaviour("a node that lags gets all missing entries in one message"),
@@ -37,7 +37,7 @@ pub const PAXOS: &[Constant] = &[
     REDIRECTS,
 ];
 
-pub const BFT: &[Constant] = &[
+pub(crate) const BFT: &[Constant] = &[
     Time("status messages every", pbft::resending::STATUS),
     Count("batches between checkpoints, for whose syncs a node waits", pbft::checkpoints::COMPARED_INTERVAL),
     Count("doublings of the timeout after failed view changes", pbft::view_change::MAX_DOUBLINGS as u64),
@@ -45,7 +45,7 @@ pub const BFT: &[Constant] = &[
     Behaviour("a retry goes to all nodes"),
 ];
 
-pub const PRIMARY_REPLICA: &[Constant] = &[
+pub(crate) const PRIMARY_REPLICA: &[Constant] = &[
     Time("heartbeats every", primary_replica::replica::BEAT),
     Count("bytes in a batch", primary_replica::replica::BATCH.1 as u64),
     Time("the witness waits for newer logs for", primary_replica::witness::PATIENCE),
@@ -56,7 +56,7 @@ pub const PRIMARY_REPLICA: &[Constant] = &[
     REDIRECTS,
 ];
 
-pub const QUORUM_CACHE: &[Constant] = &[
+pub(crate) const QUORUM_CACHE: &[Constant] = &[
     Time("a coordinator repeats requests after", quorum_cache::operation::RETRY_INTERVAL),
     Time("it turns to fallback nodes after", quorum_cache::operation::FALLBACK_AFTER),
     Time("it gives up after", quorum_cache::operation::PATIENCE),
@@ -68,7 +68,7 @@ pub const QUORUM_CACHE: &[Constant] = &[
     WRITES_ONCE,
 ];
 
-pub const MULTI_PRIMARY: &[Constant] = &[
+pub(crate) const MULTI_PRIMARY: &[Constant] = &[
     Time("unconfirmed writes are repeated after", multi_primary::outbox::REPEAT),
     Time("proposals to certify are repeated after", multi_primary::certifying::REPEAT),
     Count("lost certifications after which a write fails", CONFLICTS as u64),
@@ -78,7 +78,7 @@ pub const MULTI_PRIMARY: &[Constant] = &[
     WRITES_ONCE,
 ];
 
-pub const TWO_PHASE_COMMIT: &[Constant] = &[
+pub(crate) const TWO_PHASE_COMMIT: &[Constant] = &[
     Time("a coordinator repeats messages after", two_phase_commit::coordinator::AGAIN),
     Behaviour("it gives up a step after three quarters of the client's timeout, and the transaction fails"),
     Time("it gives up the votes after", two_phase_commit::coordinator::VOTES),
@@ -95,7 +95,7 @@ pub const TWO_PHASE_COMMIT: &[Constant] = &[
     SHARDS,
 ];
 
-pub const SAGA: &[Constant] = &[
+pub(crate) const SAGA: &[Constant] = &[
     Time("an orchestrator repeats commands after", saga::orchestrator::AGAIN),
     Time("it gives up a step after", saga::orchestrator::PATIENCE),
     Behaviour("the nearest node orchestrates, and an order is repeated only at the same node"),
@@ -104,7 +104,7 @@ pub const SAGA: &[Constant] = &[
     SHARDS,
 ];
 
-pub const LOCK_SERVICE: &[Constant] = &[
+pub(crate) const LOCK_SERVICE: &[Constant] = &[
     Time("a lease lasts for", lock_service::LEASE),
     Time("it is renewed every", lock_service::candidate::RENEWAL),
     Time("a candidate waits for votes for", lock_service::candidate::PATIENCE),
@@ -115,4 +115,4 @@ pub const LOCK_SERVICE: &[Constant] = &[
     Behaviour("a node receives nothing while it syncs"),
 ];
 
-pub const CLOCKS: &[Constant] = &[Time("nodes gossip every", clocks::node::REPEAT), WRITES_ONCE];
+pub(crate) const CLOCKS: &[Constant] = &[Time("nodes gossip every", clocks::node::REPEAT), WRITES_ONCE];

@@ -5,11 +5,10 @@ macro_rules! defects {
     ($($variant:ident, $name:literal in $mode:literal, $difficulty:literal: $wrong:literal ($source:literal);)*) => {
         /// A planted defect.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-        #[allow(missing_docs, reason = "each is described in LIST")]
         pub enum Bug { $($variant),* }
 
         /// All planted defects with their descriptions.
-        pub const LIST: &[$crate::system::Defect<Bug>] = &[$($crate::system::Defect {
+        pub(crate) const LIST: &[$crate::system::Defect<Bug>] = &[$($crate::system::Defect {
             info: $crate::system::DefectInfo {
                 name: $name,
                 wrong: $wrong,

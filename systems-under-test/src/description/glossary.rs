@@ -3,7 +3,7 @@
 use shakedown_system::Meaning;
 
 /// Events of a node's disk.
-pub const DISK: &[(&str, &str)] = &[
+pub(crate) const DISK: &[(&str, &str)] = &[
     ("recovered-from-disk", "found entries up to {entries} on its disk"),
     ("recovered-from-disk", "found {records|record} on its disk"),
     ("torn-record-found", "dropped a record on its disk as only partly written"),
@@ -14,7 +14,7 @@ pub const DISK: &[(&str, &str)] = &[
 ];
 
 /// Events of a replicated log, and of reads from it.
-pub const LOG: &[(&str, &str)] = &[
+pub(crate) const LOG: &[(&str, &str)] = &[
     ("appended", "added entry {index} of term {term} to its log"),
     ("acknowledged", "acknowledged entry {index}[ of term {term}]"),
     ("log-truncated", "removed its log from entry {from} on"),
@@ -31,19 +31,19 @@ pub const LOG: &[(&str, &str)] = &[
 ];
 
 /// Events of elections.
-pub const ELECTIONS: &[(&str, &str)] = &[
+pub(crate) const ELECTIONS: &[(&str, &str)] = &[
     ("voted", "voted for {candidate}[ in term {term}]"),
     ("votes-for", "chose {candidate} for its vote[ in term {term}]"),
     ("elected", "won the election of term {term}"),
     ("leader-stepped-down", "stepped down as leader[ of term {term}]"),
 ];
 
-pub const CATCH_UP: Meaning =
+pub(crate) const CATCH_UP: Meaning =
     Meaning::untitled("catch-up", "the cluster has one copy fewer, and tolerates fewer failures")
         .with_rule("every node must catch up once the faults have ended");
 
 /// Invariants of replicated logs.
-pub const LOG_INVARIANTS: &[Meaning] = &[
+pub(crate) const LOG_INVARIANTS: &[Meaning] = &[
     Meaning::untitled("election-safety", "both can accept writes, and those of one of them can be lost")
         .with_rule("a term may have only one leader"),
     Meaning::untitled(

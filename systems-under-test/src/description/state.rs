@@ -54,12 +54,12 @@ struct Known {
 }
 
 impl ShownState {
-    pub fn new(host: &Host) -> ShownState {
+    pub(crate) fn new(host: &Host) -> ShownState {
         ShownState { nodes: host.cluster.iter().map(ToString::to_string).collect(), ..ShownState::default() }
     }
 
     /// Returns the variables that have changed since the last call.
-    pub fn update(&mut self, owner: &dyn ShowState) -> Vec<Variable> {
+    pub(crate) fn update(&mut self, owner: &dyn ShowState) -> Vec<Variable> {
         let before = self.listed;
         self.renamed = owner.renamed_fields();
         owner.show_state(self);
@@ -70,13 +70,13 @@ impl ShownState {
         std::mem::take(&mut self.changed)
     }
 
-    pub fn field(&mut self, field: &'static str, value: &dyn Shown) {
+    pub(crate) fn field(&mut self, field: &'static str, value: &dyn Shown) {
         let position = self.position_of(field);
         self.set(position, "", &"", value);
     }
 
     /// `key_name` is the name that messages have for the keys, such as `index`.
-    pub fn table<K: Shown, V: Shown>(
+    pub(crate) fn table<K: Shown, V: Shown>(
         &mut self,
         field: &'static str,
         key_name: &'static str,

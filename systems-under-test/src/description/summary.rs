@@ -13,13 +13,13 @@ use crate::system::{MessageSummary, WholeMessage};
 
 use crate::runtime::packet;
 use texts::{Texts, are_numbers, is_abort, is_data};
-pub use tree::Tree;
+pub(crate) use tree::Tree;
 use tree::{Compound, Shape};
 
 /// For a struct or variant, the names of its first fields, separated by spaces. `_` leaves a field out, and `.` shows
 /// it without a name. Fields without an entry keep the name that they have in the code. An entry in lower case renames
 /// a field in all types: `("term", "ballot")`.
-pub type FieldNames = &'static [(&'static str, &'static str)];
+pub(crate) type FieldNames = &'static [(&'static str, &'static str)];
 
 /// The names for the types that several systems share.
 const SHARED_NAMES: FieldNames = &[
@@ -68,7 +68,7 @@ const BOOKKEEPING: &[&str] = &[
 const LIST_LENGTH: usize = 64;
 
 /// Summarises a datagram that holds a packet of type `P`. A reduction may leave gaps in the names of the `nodes`.
-pub fn of_datagram<P: Serialize + DeserializeOwned>(
+pub(crate) fn of_datagram<P: Serialize + DeserializeOwned>(
     datagram: &[u8],
     names: FieldNames,
     nodes: &[String],
@@ -83,12 +83,12 @@ pub fn of_datagram<P: Serialize + DeserializeOwned>(
 }
 
 /// Summarises a variable of a node's state.
-pub fn of_value(value: &Tree, renamed: FieldNames, nodes: &[String]) -> String {
+pub(crate) fn of_value(value: &Tree, renamed: FieldNames, nodes: &[String]) -> String {
     Summary { names: STATE_NAMES, renamed, texts: Texts { nodes }, kind: None, words: Vec::new() }.part(value)
 }
 
 /// Returns the kind and the content of a journal's record.
-pub fn of_record(record: &Tree, renamed: FieldNames, nodes: &[String]) -> (String, String) {
+pub(crate) fn of_record(record: &Tree, renamed: FieldNames, nodes: &[String]) -> (String, String) {
     if !matches!(record, Tree::Compound(Compound { shape: Shape::Variant, .. })) {
         return (record.kind().to_owned(), of_value(record, renamed, nodes));
     }
@@ -100,7 +100,7 @@ pub fn of_record(record: &Tree, renamed: FieldNames, nodes: &[String]) -> (Strin
 }
 
 /// Like [`of_value`], for the key of a table. An identifier is one word, as in messages.
-pub fn of_key(key: &Tree, nodes: &[String]) -> String {
+pub(crate) fn of_key(key: &Tree, nodes: &[String]) -> String {
     let texts = Texts { nodes };
     match key {
         Tree::Compound(tuple) if tuple.name.is_empty() => {

@@ -49,7 +49,7 @@ pub enum Move {
 }
 
 /// The possible next moves, each with the remaining bounds and its number of disturbances.
-pub fn moves<E: Explored>(
+pub(crate) fn moves<E: Explored>(
     system: &E,
     world: &World<E>,
     left: Bounds,

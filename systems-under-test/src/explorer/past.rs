@@ -8,7 +8,7 @@ use shakedown_workloads::Invocation;
 use crate::explorer::world::hash_of;
 
 #[derive(Clone, Default)]
-pub struct Past(Option<Rc<Link>>);
+pub(crate) struct Past(Option<Rc<Link>>);
 
 /// The latest event, linked to the earlier ones.
 struct Link {
@@ -18,7 +18,12 @@ struct Link {
 }
 
 impl Past {
-    pub fn record(&mut self, process: u32, event_type: EventType, Invocation { function, key, value }: Invocation) {
+    pub(crate) fn record(
+        &mut self,
+        process: u32,
+        event_type: EventType,
+        Invocation { function, key, value }: Invocation,
+    ) {
         let hash = hash_of(&(self.hash(), process, event_type.name(), function, format!("{key:?} {value:?}")));
         let (process, function) = (Process::Client(process), function.to_owned());
         let event = Event { index: None, time: None, process, event_type, function, key, value, error: None };
@@ -26,11 +31,11 @@ impl Past {
     }
 
     /// Identifies the history.
-    pub fn hash(&self) -> u64 {
+    pub(crate) fn hash(&self) -> u64 {
         self.0.as_ref().map_or(0, |link| link.hash)
     }
 
-    pub fn history(&self) -> History {
+    pub(crate) fn history(&self) -> History {
         let links: Vec<&Rc<Link>> = std::iter::successors(self.0.as_ref(), |link| link.before.0.as_ref()).collect();
         let mut history = HistoryBuilder::new();
         for link in links.into_iter().rev() {

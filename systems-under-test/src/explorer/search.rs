@@ -182,7 +182,7 @@ const WARM_UP: Duration = Duration::from_secs(1);
 
 /// Runs a new cluster until its first leader has committed an entry. A leader that has just been elected does not yet
 /// know that a node is absent, and so still counts on it.
-pub fn await_first_commit<E: Explored>(system: &E, world: &mut World<E>) {
+pub(crate) fn await_first_commit<E: Explored>(system: &E, world: &mut World<E>) {
     while world.time() < WARM_UP && world.committed(system) == 0 {
         world.make(system, Move::Tick);
         world.settle(system);
@@ -190,7 +190,7 @@ pub fn await_first_commit<E: Explored>(system: &E, world: &mut World<E>) {
 }
 
 /// Runs a new cluster until it has a leader and is idle.
-pub fn warm_up<E: Explored>(system: &E, world: &mut World<E>) {
+pub(crate) fn warm_up<E: Explored>(system: &E, world: &mut World<E>) {
     // Nodes that started together have timers that fire together. A search that begins between two such timers would
     // spend its timer budget on the remaining ones.
     while world.time() < WARM_UP || world.has_due_timer(system) {
@@ -200,7 +200,7 @@ pub fn warm_up<E: Explored>(system: &E, world: &mut World<E>) {
 }
 
 /// A cluster in which each client has completed an operation.
-pub fn begun<E: Explored>(system: &E, mut world: World<E>, clients: u8) -> World<E> {
+pub(crate) fn begun<E: Explored>(system: &E, mut world: World<E>, clients: u8) -> World<E> {
     for client in 0..clients {
         world.make(system, Move::Invoke(client, 0));
         world.settle(system);
@@ -216,7 +216,7 @@ pub fn begun<E: Explored>(system: &E, mut world: World<E>, clients: u8) -> World
 const MISSED: usize = 3;
 
 /// The moves with which a node misses some writes, and is then connected again.
-pub fn falling_behind<E: Explored>(system: &E, mut world: World<E>, node: u8) -> Vec<Move> {
+pub(crate) fn falling_behind<E: Explored>(system: &E, mut world: World<E>, node: u8) -> Vec<Move> {
     let (mut moves, mut writes) = (Vec::new(), 0);
     let mut step = Move::Isolate(node);
     loop {

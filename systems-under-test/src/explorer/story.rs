@@ -16,7 +16,7 @@ fn name(party: Party) -> String {
 }
 
 /// Describes the moves from the start, and the outcome of each operation.
-pub fn describe<E: Explored>(system: &E, mut world: World<E>, moves: &[Move]) -> Vec<String> {
+pub(crate) fn describe<E: Explored>(system: &E, mut world: World<E>, moves: &[Move]) -> Vec<String> {
     let mut lines = Vec::new();
     if let Some(node) = world.isolated() {
         lines.push(format!("n{} has been cut off from its peers since the start", node + 1));

@@ -170,7 +170,7 @@ impl<E: Explored> World<E> {
     }
 
     /// Makes the clock of one node slow and all others fast, by the fraction `bound`.
-    pub fn drift(&mut self, slow: u8, bound: f64) {
+    pub(crate) fn drift(&mut self, slow: u8, bound: f64) {
         let time = self.time;
         let drifting = (0..).zip(&*self.courses).map(|(node, course)| Course {
             since: time,
@@ -205,7 +205,7 @@ impl<E: Explored> World<E> {
     }
 
     /// The node that has lost a disk.
-    pub fn replaced(&self) -> Option<u8> {
+    pub(crate) fn replaced(&self) -> Option<u8> {
         self.replaced
     }
 
@@ -219,7 +219,7 @@ impl<E: Explored> World<E> {
     }
 
     /// True after a [`Move::Kill`].
-    pub fn has_been_killed(&self) -> bool {
+    pub(crate) fn has_been_killed(&self) -> bool {
         self.has_been_killed
     }
 
@@ -239,7 +239,7 @@ impl<E: Explored> World<E> {
     }
 
     /// The first broken invariant.
-    pub fn broken(&self) -> Option<&str> {
+    pub(crate) fn broken(&self) -> Option<&str> {
         self.ledger.broken.as_deref()
     }
 
@@ -260,7 +260,7 @@ impl<E: Explored> World<E> {
     }
 
     /// Identifies the history.
-    pub fn history_hash(&self) -> u64 {
+    pub(crate) fn history_hash(&self) -> u64 {
         self.past.hash()
     }
 
@@ -528,7 +528,7 @@ impl<E: Explored> World<E> {
     }
 
     /// True if a timer is due now.
-    pub fn has_due_timer(&self, system: &E) -> bool {
+    pub(crate) fn has_due_timer(&self, system: &E) -> bool {
         self.next_timer(system).is_some_and(|(due, _)| due <= self.time)
     }
 

@@ -4,14 +4,14 @@ use rustc_hash::FxHashMap;
 
 /// A value for each name of a node. It has no iterator, so that nothing depends on the order of the table.
 #[derive(Default)]
-pub struct ByNode<T> {
+pub(crate) struct ByNode<T> {
     places: FxHashMap<String, usize>,
     values: Vec<T>,
 }
 
 impl<T: Default> ByNode<T> {
     /// The value of a node, which starts as the default.
-    pub fn of(&mut self, node: &str) -> &mut T {
+    pub(crate) fn of(&mut self, node: &str) -> &mut T {
         let place = self.places.get(node).copied().unwrap_or_else(|| {
             self.places.insert(node.to_owned(), self.values.len());
             self.values.push(T::default());

@@ -10,7 +10,7 @@ const GRACE: u64 = 500_000_000;
 
 /// **Catch-up:** at the end, each running member has applied the entries that another one applied a while ago.
 #[derive(Default)]
-pub struct CatchUp {
+pub(crate) struct CatchUp {
     replicas: Vec<Replica>,
     /// The nodes that receive the log. `None` until the members change.
     members: Option<BTreeSet<String>>,
@@ -71,7 +71,7 @@ impl Replica {
 
 impl CatchUp {
     /// Checks only the runs without this event.
-    pub fn unless(event: &'static str) -> CatchUp {
+    pub(crate) fn unless(event: &'static str) -> CatchUp {
         CatchUp { waived_by: Some(event), ..CatchUp::default() }
     }
 

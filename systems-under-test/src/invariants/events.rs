@@ -5,7 +5,7 @@ use crate::system::Observation;
 /// Returns integer fields, if this is the event with that name and it has all of them. Every invariant sees every event,
 /// so it pays to compare the name before any field is looked up.
 #[inline]
-pub fn numbers_of<const N: usize>(seen: &dyn Observation, event: &str, fields: [&str; N]) -> Option<[u64; N]> {
+pub(crate) fn numbers_of<const N: usize>(seen: &dyn Observation, event: &str, fields: [&str; N]) -> Option<[u64; N]> {
     if seen.event() != event {
         return None;
     }
@@ -18,7 +18,7 @@ pub fn numbers_of<const N: usize>(seen: &dyn Observation, event: &str, fields: [
 
 /// An event for tests of invariants: the node, the name and the integer fields.
 #[cfg(test)]
-pub struct TestEvent(pub &'static str, pub &'static str, pub &'static [(&'static str, u64)]);
+pub(crate) struct TestEvent(pub &'static str, pub &'static str, pub &'static [(&'static str, u64)]);
 
 #[cfg(test)]
 impl Observation for TestEvent {

@@ -26,19 +26,19 @@ mod state_machine_safety;
 
 use crate::system::Observation;
 
-pub use applies_in_order::AppliesInOrder;
-pub use current_reads::CurrentReads;
-pub use election_safety::ElectionSafety;
-pub use leader_completeness::LeaderCompleteness;
-pub use log_matching::LogMatching;
-pub use persistent_state::PersistentState;
-pub use prefix_reads::{PREFIX_READS, PrefixReads};
-pub use state_machine_safety::StateMachineSafety;
+pub(crate) use applies_in_order::AppliesInOrder;
+pub(crate) use current_reads::CurrentReads;
+pub(crate) use election_safety::ElectionSafety;
+pub(crate) use leader_completeness::LeaderCompleteness;
+pub(crate) use log_matching::LogMatching;
+pub(crate) use persistent_state::PersistentState;
+pub(crate) use prefix_reads::{PREFIX_READS, PrefixReads};
+pub(crate) use state_machine_safety::StateMachineSafety;
 
 // The claim that several of these invariants decide. A client gets its response when the entry is applied, so an
 // acknowledged write is lost if a later leader lacks an applied entry, or if another entry replaces it. Modes that
 // acknowledge entries before they are synced do not make this claim.
-pub use shakedown_workloads::set::WRITES_KEPT;
+pub(crate) use shakedown_workloads::set::WRITES_KEPT;
 
 /// Returns the term in which a node has become the leader, if the event reports that.
 pub(crate) fn term_won(seen: &dyn Observation) -> Option<u64> {

@@ -3,16 +3,16 @@
 
 /// For each read, the time since another node applied the first write that the answering node lacked, in nanoseconds.
 #[derive(Default)]
-pub struct ReadAges(Vec<u64>);
+pub(crate) struct ReadAges(Vec<u64>);
 
 impl ReadAges {
     /// Adds a read.
-    pub fn add(&mut self, nanoseconds: u64) {
+    pub(crate) fn add(&mut self, nanoseconds: u64) {
         self.0.push(nanoseconds);
     }
 
     /// The median and the 99th percentile.
-    pub fn figures(&self) -> Vec<(&'static str, u64)> {
+    pub(crate) fn figures(&self) -> Vec<(&'static str, u64)> {
         let mut ages = self.0.clone();
         ages.sort_unstable();
         let at = |percent: usize| ages.get((ages.len().max(1) - 1) * percent / 100).copied().unwrap_or(0);

@@ -10,16 +10,16 @@ use crate::system::{Invariant, Observation, Violation};
 /// other, so their node counts as faulty. If `HEARD`, the invariant still sees the events of such a node, but ignores
 /// violations at that node.
 #[derive(Default)]
-pub struct OfOneProcess<I, const HEARD: bool> {
+pub(crate) struct OfOneProcess<I, const HEARD: bool> {
     invariant: I,
     twinned: BTreeSet<String>,
 }
 
 /// An invariant between correct nodes. It does not see the events of faulty ones.
-pub type OfCorrectNodes<I> = OfOneProcess<I, false>;
+pub(crate) type OfCorrectNodes<I> = OfOneProcess<I, false>;
 
 /// An invariant of a system whose nodes trust each other. It counts the votes and copies of faulty nodes.
-pub type OfTrustingNodes<I> = OfOneProcess<I, true>;
+pub(crate) type OfTrustingNodes<I> = OfOneProcess<I, true>;
 
 impl<I: Invariant, const HEARD: bool> Invariant for OfOneProcess<I, HEARD> {
     fn name(&self) -> &'static str {

@@ -35,7 +35,7 @@ thread_local! {
 /// Marks the decision to send a packet that contains this message.
 #[track_caller]
 #[inline(always)]
-pub fn send<T: Serialize>(message: T) -> T {
+pub(crate) fn send<T: Serialize>(message: T) -> T {
     if steps::are_recorded() {
         add(Decision::Send(Pattern::Content(Tree::of(&message))));
     }
@@ -45,7 +45,7 @@ pub fn send<T: Serialize>(message: T) -> T {
 /// Marks the decision to write a record that contains this value.
 #[track_caller]
 #[inline(always)]
-pub fn write<T: Serialize>(record: T) -> T {
+pub(crate) fn write<T: Serialize>(record: T) -> T {
     if steps::are_recorded() {
         add(Decision::Write(Pattern::Content(Tree::of(&record))));
     }
@@ -55,7 +55,7 @@ pub fn write<T: Serialize>(record: T) -> T {
 /// Like [`send`], for a packet whose content is not complete yet. `kind` is the name of its variant.
 #[track_caller]
 #[inline]
-pub fn send_kind(kind: &'static str) {
+pub(crate) fn send_kind(kind: &'static str) {
     if steps::are_recorded() {
         add(Decision::Send(Pattern::Kind(kind)));
     }
@@ -64,7 +64,7 @@ pub fn send_kind(kind: &'static str) {
 /// Like [`write()`], for a record that another layer builds. `kind` is the name of its variant or type.
 #[track_caller]
 #[inline]
-pub fn write_kind(kind: &'static str) {
+pub(crate) fn write_kind(kind: &'static str) {
     if steps::are_recorded() {
         add(Decision::Write(Pattern::Kind(kind)));
     }
@@ -72,7 +72,7 @@ pub fn write_kind(kind: &'static str) {
 
 /// Assigns a message to the current step, without naming a line.
 #[inline]
-pub fn forward(message: &impl Serialize) {
+pub(crate) fn forward(message: &impl Serialize) {
     if steps::are_recorded() {
         add(Decision::Forward(Pattern::Content(Tree::of(message))));
     }
@@ -80,7 +80,7 @@ pub fn forward(message: &impl Serialize) {
 
 /// Takes back the mark of a message that will not leave, such as one to the node itself.
 #[inline]
-pub fn withdraw(message: &impl Serialize) {
+pub(crate) fn withdraw(message: &impl Serialize) {
     if steps::are_recorded() {
         add(Decision::Withdraw(Pattern::Content(Tree::of(message))));
     }
@@ -89,7 +89,7 @@ pub fn withdraw(message: &impl Serialize) {
 /// Marks any other decision.
 #[track_caller]
 #[inline]
-pub fn here() {
+pub(crate) fn here() {
     if steps::are_recorded() {
         add(Decision::Other);
     }

@@ -96,7 +96,7 @@ fn send<P: Serialize + DeserializeOwned>(
     transport.send(to, packet);
 }
 
-pub fn time_on(clock: &Clock) -> Time {
+pub(crate) fn time_on(clock: &Clock) -> Time {
     Time { now: clock.monotonic(), wall: clock.now() }
 }
 

@@ -13,7 +13,7 @@ const EPOCHS: &str = "epochs";
 ///
 /// # Errors
 /// If the disk fails or is full.
-pub async fn begin(disk: &Disk) -> io::Result<u32> {
+pub(crate) async fn begin(disk: &Disk) -> io::Result<u32> {
     let is_known = disk.list().iter().any(|name| name == EPOCHS);
     let earlier = if is_known { disk.read(EPOCHS)?.len() } else { 0 };
     disk.append(EPOCHS, &[1])?;

@@ -23,14 +23,14 @@ use thiserror::Error;
 use crate::runtime::packet::checksum::checksum;
 use crate::system::{Disk, limit};
 
-pub mod frame;
+pub(crate) mod frame;
 mod header;
 mod sync;
 
 use sync::RunningSync;
 
 /// The length in bytes above which a new segment should begin.
-pub const SEGMENT: u64 = 4 * 1024;
+pub(crate) const SEGMENT: u64 = 4 * 1024;
 /// A marker file: the node has discarded the rest of its disk. It stays until the next segment is durable, so that a
 /// restarted process does not mistake the disk for a new one.
 const GIVEN_UP: &str = "given-up";
@@ -67,7 +67,7 @@ pub enum Flaw {
 }
 
 /// The result of opening a journal.
-pub struct Opened<R> {
+pub(crate) struct Opened<R> {
     /// The journal, ready for further records.
     pub journal: Journal<R>,
     /// The segments with their records, oldest first. Empty for a new disk; call [`Journal::roll`] before writing then.
@@ -77,7 +77,7 @@ pub struct Opened<R> {
 }
 
 /// A write-ahead log. A disk holds at most one.
-pub struct Journal<R> {
+pub(crate) struct Journal<R> {
     disk: Disk,
     flaw: Option<Flaw>,
     /// The remaining segments; the last is the current one.
@@ -112,7 +112,7 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
     ///
     /// # Errors
     /// If the disk fails, or synced data is damaged or missing.
-    pub async fn open(disk: Disk, flaw: Option<Flaw>) -> Result<Opened<R>, Corruption> {
+    pub(crate) async fn open(disk: Disk, flaw: Option<Flaw>) -> Result<Opened<R>, Corruption> {
         let has_given_up = disk.list().iter().any(|name| name == GIVEN_UP);
         if has_given_up {
             give_up(&disk).await?;
@@ -246,7 +246,7 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
     ///
     /// # Errors
     /// If the disk fails or is full.
-    pub fn write(&mut self, records: &[R]) -> io::Result<()> {
+    pub(crate) fn write(&mut self, records: &[R]) -> io::Result<()> {
         self.encoded.clear();
         records.iter().for_each(|record| frame::put(record, &mut self.encoded));
         if self.encoded.is_empty() {
@@ -259,12 +259,12 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
     }
 
     /// Returns true if the disk is empty because [`give_up`] discarded its data, not because it is new.
-    pub fn has_given_up(&self) -> bool {
+    pub(crate) fn has_given_up(&self) -> bool {
         self.has_given_up
     }
 
     /// Returns true if the current segment has reached its maximum length.
-    pub fn is_long(&self) -> bool {
+    pub(crate) fn is_long(&self) -> bool {
         self.length > limit("segment", SEGMENT as usize) as u64
     }
 
@@ -273,7 +273,7 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
     ///
     /// # Errors
     /// If the disk fails or is full.
-    pub async fn roll(&mut self, first: &[R]) -> io::Result<u32> {
+    pub(crate) async fn roll(&mut self, first: &[R]) -> io::Result<u32> {
         self.sync().await?;
         self.segments.push(self.current() + 1);
         self.names = FileNames::of(self.current());
@@ -294,7 +294,7 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
     }
 
     /// Deletes all segments before this one.
-    pub fn keep_from(&mut self, segment: u32) {
+    pub(crate) fn keep_from(&mut self, segment: u32) {
         let count = self.segments.iter().take_while(|older| **older < segment).count();
         for older in self.segments.drain(..count).collect::<Vec<_>>() {
             self.delete_segment(older);
@@ -345,7 +345,7 @@ fn numbers(disk: &Disk, prefix: &str) -> Vec<u32> {
 ///
 /// # Errors
 /// If the disk fails.
-pub async fn give_up(disk: &Disk) -> io::Result<()> {
+pub(crate) async fn give_up(disk: &Disk) -> io::Result<()> {
     disk.append(GIVEN_UP, &[1])?;
     disk.sync(GIVEN_UP).await?;
     disk.sync_directory().await?;
@@ -356,7 +356,7 @@ pub async fn give_up(disk: &Disk) -> io::Result<()> {
 }
 
 /// The file name of a segment.
-pub fn segment_name(segment: u32) -> String {
+pub(crate) fn segment_name(segment: u32) -> String {
     format!("wal-{segment:08}")
 }
 

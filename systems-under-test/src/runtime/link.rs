@@ -46,7 +46,7 @@ pub trait Parted: Serialize + DeserializeOwned {
 }
 
 /// A socket for packets.
-pub struct Link<P> {
+pub(crate) struct Link<P> {
     pub(super) socket: Socket,
     /// The number of the last packet sent in parts.
     last: u32,
@@ -56,12 +56,12 @@ pub struct Link<P> {
 
 impl<P: Parted> Link<P> {
     /// Wraps a socket.
-    pub fn new(socket: Socket) -> Link<P> {
+    pub(crate) fn new(socket: Socket) -> Link<P> {
         Link { socket, last: 0, incomplete: Incomplete::default(), packets: PhantomData }
     }
 
     /// Sends a packet, in parts if necessary.
-    pub fn send(&mut self, to: &Address, packet: &P) {
+    pub(crate) fn send(&mut self, to: &Address, packet: &P) {
         packet::with_encoded(packet, |bytes| {
             if bytes.len() <= MAX_DATAGRAM {
                 return self.socket.send(to, bytes);
@@ -74,12 +74,12 @@ impl<P: Parted> Link<P> {
     }
 
     /// Waits until a datagram can be received.
-    pub async fn readable(&self) {
+    pub(crate) async fn readable(&self) {
         self.socket.readable().await;
     }
 
     /// Returns the next complete packet if one has arrived.
-    pub fn try_receive(&mut self) -> Option<(Address, P)> {
+    pub(crate) fn try_receive(&mut self) -> Option<(Address, P)> {
         while let Some((from, bytes)) = self.socket.try_receive() {
             let packet = match packet::decode(&bytes).map(P::into_part) {
                 Some(Ok(part)) => self.incomplete.add(&from, part),
@@ -94,7 +94,7 @@ impl<P: Parted> Link<P> {
     }
 
     /// Waits for the next packet.
-    pub async fn receive(&mut self) -> (Address, P) {
+    pub(crate) async fn receive(&mut self) -> (Address, P) {
         loop {
             if let Some(received) = self.try_receive() {
                 return received;

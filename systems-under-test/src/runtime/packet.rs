@@ -14,17 +14,17 @@ use checksum::checksum;
 const CHECKSUM: usize = 4;
 
 /// Encodes a packet and sends it as one datagram.
-pub fn send(socket: &Socket, to: &Address, packet: &impl Serialize) {
+pub(crate) fn send(socket: &Socket, to: &Address, packet: &impl Serialize) {
     with_encoded(packet, |bytes| socket.send(to, bytes));
 }
 
 /// Encodes a packet, preceded by its checksum.
-pub fn encode(packet: &impl Serialize) -> Vec<u8> {
+pub(crate) fn encode(packet: &impl Serialize) -> Vec<u8> {
     with_encoded(packet, <[u8]>::to_vec)
 }
 
 /// Like [`encode`], but only lends the bytes.
-pub fn with_encoded<R>(packet: &impl Serialize, take: impl FnOnce(&[u8]) -> R) -> R {
+pub(crate) fn with_encoded<R>(packet: &impl Serialize, take: impl FnOnce(&[u8]) -> R) -> R {
     bytewise::with_encoded(&([0_u8; CHECKSUM], packet), |bytes| {
         let (head, body) = bytes.split_at_mut(CHECKSUM);
         head.copy_from_slice(&checksum(body).to_le_bytes());
@@ -33,7 +33,7 @@ pub fn with_encoded<R>(packet: &impl Serialize, take: impl FnOnce(&[u8]) -> R) -
 }
 
 /// Decodes a packet. Returns `None` if the bytes are corrupted or malformed.
-pub fn decode<P: DeserializeOwned>(bytes: &[u8]) -> Option<P> {
+pub(crate) fn decode<P: DeserializeOwned>(bytes: &[u8]) -> Option<P> {
     let (head, body) = bytes.split_at_checked(CHECKSUM)?;
     if checksum(body).to_le_bytes() != head {
         return None;

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 pub type NodeId = u8;
 
 /// The largest cluster of the built-in systems. Some keep a bit for each node in an integer.
-pub const MOST_NODES: usize = 63;
+pub(crate) const MOST_NODES: usize = 63;
 
 /// One process of a node. A message about it does not apply to a later process on the same machine, which may have lost
 /// some of the state.
@@ -21,7 +21,7 @@ pub struct Process {
 impl Process {
     /// The number before that of the first request of this process. Different processes of a node use different
     /// numbers, so a late response to an earlier process matches no request.
-    pub fn first_number(self) -> u32 {
+    pub(crate) fn first_number(self) -> u32 {
         self.start << 16
     }
 }

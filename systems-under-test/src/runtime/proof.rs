@@ -85,7 +85,7 @@ impl<'a> Step<'a> {
 
     /// Records a violation. The node is the subject of the `fact`.
     #[cold]
-    pub fn breaks(&mut self, lemma: &'static Lemma, fact: fmt::Arguments) {
+    pub(crate) fn breaks(&mut self, lemma: &'static Lemma, fact: fmt::Arguments) {
         self.broken.push(Broken { lemma, fact: format!("{} {fact}", self.host.name(self.host.me)) });
     }
 }
@@ -111,7 +111,7 @@ pub(crate) struct Promise {
 
 impl Promise {
     /// `what` names the record: `its vote`.
-    pub fn relies_on(&mut self, position: Position, what: &'static str) {
+    pub(crate) fn relies_on(&mut self, position: Position, what: &'static str) {
         if position > self.position {
             *self = Promise { position, what };
         }
@@ -156,11 +156,11 @@ pub(super) struct Judged<P: Protocol> {
 }
 
 impl<P: Protocol> Judged<P> {
-    pub fn start(proof: &mut P::Proof, found: &Found<P>, step: &mut Step) -> Judged<P> {
+    pub(crate) fn start(proof: &mut P::Proof, found: &Found<P>, step: &mut Step) -> Judged<P> {
         Judged { process: proof.start(found, step), written: 0 }
     }
 
-    pub fn judge(&mut self, proof: &mut P::Proof, node: &P, effects: &mut [Effect<P>], step: &mut Step) {
+    pub(crate) fn judge(&mut self, proof: &mut P::Proof, node: &P, effects: &mut [Effect<P>], step: &mut Step) {
         let position = self.written;
         self.written += effects.iter().filter(|effect| effect.changes_disk()).count() as Position;
         proof.judge(&mut self.process, node, Acts { effects: effects.iter_mut(), position }, step);

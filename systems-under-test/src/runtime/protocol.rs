@@ -11,7 +11,7 @@ use crate::description::state::ShowState;
 use crate::system::{Address, SeededRng};
 
 /// The delay of a [lazy](Durability::Lazy) sync.
-pub const LAZY_SYNC: Duration = Duration::from_millis(250);
+pub(crate) const LAZY_SYNC: Duration = Duration::from_millis(250);
 
 pub(crate) type Record<P> = <<P as Protocol>::Storage as Storage>::Record;
 pub(crate) type Save<P> = <<P as Protocol>::Storage as Storage>::Save;
@@ -88,7 +88,7 @@ pub(crate) struct Boot<P: Protocol> {
 
 /// What must be on the disk before an output leaves. It covers the output's own batch and all earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Needs {
+pub(crate) enum Needs {
     /// The output leaves at once.
     Nothing,
     /// The records are written, but not synced.
@@ -105,7 +105,7 @@ pub enum Needs {
 
 /// When a record is synced. The strictest record of a batch decides for all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Durability {
+pub(crate) enum Durability {
     /// With the next sync. The protocol tolerates its loss, so no output waits for it.
     Unforced,
     /// Within [`LAZY_SYNC`]. No output waits for it.

@@ -12,7 +12,7 @@ use crate::description::summary::{self, Tree};
 use crate::system::Address;
 use crate::system::steps::{self, Exchange, Input, Line, Note, StepId};
 
-pub struct Recorder {
+pub(crate) struct Recorder {
     process: StepId,
     current: StepId,
     batch: Vec<StepId>,
@@ -32,7 +32,7 @@ pub struct Recorder {
 
 /// The step that made a decision, or passed an effect to the driver.
 #[derive(Clone, Copy, Default)]
-pub struct Origin {
+pub(crate) struct Origin {
     step: StepId,
     wakeup: usize,
 }
@@ -47,7 +47,7 @@ struct Intent {
 
 impl Recorder {
     /// Begins the first step. Returns `None` if nobody listens.
-    pub fn start(host: &Host, durable: u64) -> Option<Box<Recorder>> {
+    pub(crate) fn start(host: &Host, durable: u64) -> Option<Box<Recorder>> {
         if !steps::are_recorded() {
             return None;
         }
@@ -79,7 +79,7 @@ impl Recorder {
     }
 
     /// Begins a batch.
-    pub fn wake(&mut self, is_timer_due: bool, holds_outputs: bool) {
+    pub(crate) fn wake(&mut self, is_timer_due: bool, holds_outputs: bool) {
         self.batch.clear();
         self.is_timer_due = is_timer_due;
         self.wakeups += 1;
@@ -88,7 +88,7 @@ impl Recorder {
         self.sends.retain(|intent| holds_outputs && !intent.is_carried_out);
     }
 
-    pub fn receive(&mut self, host: &Host, from: &Address, packet: &Tree) {
+    pub(crate) fn receive(&mut self, host: &Host, from: &Address, packet: &Tree) {
         self.begin(
             Input::Packet { node: host.node_at(from).map(usize::from), exchange: exchange(from, packet) },
             Vec::new(),
@@ -97,11 +97,11 @@ impl Recorder {
     }
 
     /// A deadline that a packet of this batch has brought forward is no timer.
-    pub fn tick(&mut self) {
+    pub(crate) fn tick(&mut self) {
         if self.is_timer_due { self.begin(Input::Timer, Vec::new()) } else { self.settle() }
     }
 
-    pub fn settle(&mut self) {
+    pub(crate) fn settle(&mut self) {
         if self.batch.len() != 1 {
             let after = std::mem::take(&mut self.batch);
             self.begin(Input::Batch, after);
@@ -109,7 +109,7 @@ impl Recorder {
     }
 
     /// Comes before each call of the protocol. Clients and judges pass marks too, and so does a step that panics.
-    pub fn discard_marks(&self) {
+    pub(crate) fn discard_marks(&self) {
         decide::take();
     }
 
@@ -118,7 +118,7 @@ impl Recorder {
     }
 
     /// Notes the decisions and the changes since the last call. `effects` counts the driver's pending effects.
-    pub fn observe(&mut self, protocol: &dyn ShowState, effects: usize) {
+    pub(crate) fn observe(&mut self, protocol: &dyn ShowState, effects: usize) {
         self.effects.resize(effects, self.origin());
         self.take_decisions();
         for variable in self.state.update(protocol) {
@@ -153,19 +153,19 @@ impl Recorder {
     }
 
     /// Returns the origin of the oldest pending effect.
-    pub fn take_effect(&mut self) -> Origin {
+    pub(crate) fn take_effect(&mut self) -> Origin {
         self.effects.pop_front().unwrap_or(self.origin())
     }
 
-    pub fn queue_record(&mut self, origin: Origin) {
+    pub(crate) fn queue_record(&mut self, origin: Origin) {
         self.records.push_back(origin);
     }
 
-    pub fn set_emitting(&mut self, origin: Option<Origin>) {
+    pub(crate) fn set_emitting(&mut self, origin: Option<Origin>) {
         self.emitting = origin;
     }
 
-    pub fn send(&mut self, to: &Address, packet: &Tree) {
+    pub(crate) fn send(&mut self, to: &Address, packet: &Tree) {
         self.take_decisions();
         let origin = self.emitting.unwrap_or(self.origin());
         let (step, line) = carry_out(&mut self.sends, packet, origin);
@@ -173,7 +173,7 @@ impl Recorder {
     }
 
     /// `write` is the number of the journal's write that has the record.
-    pub fn write(&mut self, record: &Tree, write: u64) {
+    pub(crate) fn write(&mut self, record: &Tree, write: u64) {
         let origin = self.records.pop_front().unwrap_or(self.origin());
         let (step, _) = carry_out(&mut self.writes, record, origin);
         let (kind, content) = summary::of_record(record, self.state.renamed, &self.state.nodes);
@@ -182,7 +182,7 @@ impl Recorder {
     }
 
     /// Begins a step if the journal has become more durable.
-    pub fn sync(&mut self, durable: u64) {
+    pub(crate) fn sync(&mut self, durable: u64) {
         if std::mem::replace(&mut self.durable, durable) >= durable {
             return;
         }
@@ -197,7 +197,7 @@ impl Recorder {
     }
 
     /// Begins the step after the wait for a snapshot or a checkpoint.
-    pub fn saved(&mut self) {
+    pub(crate) fn saved(&mut self) {
         self.batch.clear();
         self.begin(Input::Batch, vec![self.current]);
     }

@@ -51,11 +51,16 @@ impl<P: Protocol + Hash, O: Hash> Hash for Stepped<P, O> {
 
 impl<P: Protocol, O: Observer<P>> Stepped<P, O> {
     /// Starts a process on the disk of an earlier one, or on an empty disk.
-    pub fn begin(config: P::Config, begin: Begin, earlier: Option<&Self>, sent: &mut Messages<P::Packet>) -> Self {
+    pub(crate) fn begin(
+        config: P::Config,
+        begin: Begin,
+        earlier: Option<&Self>,
+        sent: &mut Messages<P::Packet>,
+    ) -> Self {
         Self::judged_begin(config, begin, earlier, sent, &mut Ledger::default())
     }
 
-    pub fn judged_begin(
+    pub(crate) fn judged_begin(
         config: P::Config,
         begin: Begin,
         earlier: Option<&Self>,
@@ -87,11 +92,11 @@ impl<P: Protocol, O: Observer<P>> Stepped<P, O> {
         node
     }
 
-    pub fn step(&mut self, input: Input<'_, P::Packet>, clocks: Clocks, sent: &mut Messages<P::Packet>) {
+    pub(crate) fn step(&mut self, input: Input<'_, P::Packet>, clocks: Clocks, sent: &mut Messages<P::Packet>) {
         self.judged_step(input, clocks, sent, &mut Ledger::default());
     }
 
-    pub fn judged_step(
+    pub(crate) fn judged_step(
         &mut self,
         input: Input<'_, P::Packet>,
         clocks: Clocks,

@@ -85,7 +85,10 @@ impl<R: Clone + Send + Serialize + DeserializeOwned> From<Opened<R>> for Recover
 }
 
 /// Opens a journal, and begins the first segment of a new one.
-pub async fn open<R: Serialize + DeserializeOwned>(disk: &Disk, flaw: Option<Flaw>) -> Result<Opened<R>, Corruption> {
+pub(crate) async fn open<R: Serialize + DeserializeOwned>(
+    disk: &Disk,
+    flaw: Option<Flaw>,
+) -> Result<Opened<R>, Corruption> {
     let mut opened = Journal::open(disk.clone(), flaw).await?;
     if opened.segments.is_empty() {
         opened.journal.roll(&[]).await?;
@@ -94,7 +97,7 @@ pub async fn open<R: Serialize + DeserializeOwned>(disk: &Disk, flaw: Option<Fla
 }
 
 /// Opens a storage. If synced data is damaged, it discards the whole disk and opens the empty one, which counts as new.
-pub async fn open_or_discard<T, F>(node: &mut Node, open: impl Fn(Disk) -> F) -> Result<T, Corruption>
+pub(crate) async fn open_or_discard<T, F>(node: &mut Node, open: impl Fn(Disk) -> F) -> Result<T, Corruption>
 where
     F: Future<Output = Result<T, Corruption>>,
 {

@@ -6,7 +6,7 @@ use crate::runtime::link::{Link, MAX_DATAGRAM, Parted};
 use crate::runtime::packet;
 use crate::system::{Address, Socket};
 
-pub trait Transport<P: Serialize + DeserializeOwned> {
+pub(crate) trait Transport<P: Serialize + DeserializeOwned> {
     fn socket(&self) -> &Socket;
 
     fn send(&mut self, to: &Address, packet: &P) {
@@ -45,7 +45,7 @@ impl<P: Parted> Transport<P> for Link<P> {
 }
 
 /// A socket that drops packets above the size of a UDP datagram, for a protocol that splits its own messages.
-pub struct Bounded(pub Socket);
+pub(crate) struct Bounded(pub Socket);
 
 impl<P: Serialize + DeserializeOwned> Transport<P> for Bounded {
     fn socket(&self) -> &Socket {

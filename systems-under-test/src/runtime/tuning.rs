@@ -3,47 +3,47 @@
 use std::time::Duration;
 
 use crate::system::tuning::{ClientPolicy, Terms};
-pub use crate::system::tuning::{Switch, Tuning};
+pub(crate) use crate::system::tuning::{Switch, Tuning};
 
 /// Under an open load, writes that start over without a limit would multiply the load.
-pub const CONFLICTS: usize = 8;
+pub(crate) const CONFLICTS: usize = 8;
 
 /// The client policy in force. Each method takes a system's own value, which holds without a policy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Retries(Option<ClientPolicy>);
+pub(crate) struct Retries(Option<ClientPolicy>);
 
 impl Retries {
-    pub fn current(terms: &Terms) -> Retries {
+    pub(crate) fn current(terms: &Terms) -> Retries {
         Retries(terms.policy.as_ref().and_then(|policy| policy()))
     }
 
-    pub fn has_policy(self) -> bool {
+    pub(crate) fn has_policy(self) -> bool {
         self.0.is_some()
     }
 
-    pub fn shuffles_nodes(self) -> bool {
+    pub(crate) fn shuffles_nodes(self) -> bool {
         self.0.is_some_and(|policy| policy.shuffles_nodes)
     }
 
-    pub fn timeout(self, own: Duration) -> Duration {
+    pub(crate) fn timeout(self, own: Duration) -> Duration {
         self.0.map_or(own, |policy| policy.timeout)
     }
 
     /// The time after which a node gives up a request, so that its client still hears of that.
-    pub fn before_timeout(self, own: Duration) -> Duration {
+    pub(crate) fn before_timeout(self, own: Duration) -> Duration {
         self.0.map_or(own, |policy| policy.timeout * 3 / 4)
     }
 
-    pub fn patience(self, own: Duration) -> Duration {
+    pub(crate) fn patience(self, own: Duration) -> Duration {
         self.0.map_or(own, |policy| policy.patience)
     }
 
-    pub fn pause(self, own: Duration) -> Duration {
+    pub(crate) fn pause(self, own: Duration) -> Duration {
         self.0.map_or(own, |policy| policy.pause)
     }
 
     /// The number of lost conflicts after which a write fails.
-    pub fn conflicts(self) -> usize {
+    pub(crate) fn conflicts(self) -> usize {
         self.0.map_or(usize::MAX, |_| CONFLICTS)
     }
 }

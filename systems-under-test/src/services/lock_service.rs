@@ -19,20 +19,20 @@
 //! `invariants` turns the trace into a log of holders, and judges it with the checkers' rules for locks.
 
 pub mod call;
-pub mod candidate;
+pub(crate) mod candidate;
 pub mod client;
 pub mod explored;
-pub mod fence;
+pub(crate) mod fence;
 mod glossary;
 pub mod invariants;
 mod layout;
 pub mod message;
 pub mod node;
-pub mod policy;
-pub mod resource;
+pub(crate) mod policy;
+pub(crate) mod resource;
 mod server;
-pub mod voter;
-pub mod worker;
+pub(crate) mod voter;
+pub(crate) mod worker;
 
 use std::future::Future;
 use std::time::Duration;
@@ -62,9 +62,9 @@ use policy::{Policy, Voters};
 /// The UDP port that nodes listen on.
 pub const PORT: u16 = 7000;
 /// The time for which a voter grants the lock.
-pub const LEASE: Duration = Duration::from_millis(300);
+pub(crate) const LEASE: Duration = Duration::from_millis(300);
 /// The time for which a holder uses the lock. It is shorter than [`LEASE`] to allow for clock drift.
-pub const HOLD: Duration = Duration::from_millis(240);
+pub(crate) const HOLD: Duration = Duration::from_millis(240);
 
 /// The role of the node that holds the lock.
 const HOLDER: &str = "holder";

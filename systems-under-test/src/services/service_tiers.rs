@@ -22,23 +22,23 @@
 //!   invariants, spread  turn the trace into attempts, and judge them with the checkers' rules for requests
 //! ```
 
-pub mod breaker;
-pub mod caller;
-pub mod canary;
+pub(crate) mod breaker;
+pub(crate) mod caller;
+pub(crate) mod canary;
 mod causes;
-pub mod charges;
-pub mod client;
-pub mod features;
+pub(crate) mod charges;
+pub(crate) mod client;
+pub(crate) mod features;
 mod glossary;
-pub mod invariants;
-pub mod message;
-pub mod node;
-pub mod operator;
-pub mod policy;
-pub mod queue;
-pub mod server;
-pub mod serving;
-pub mod spread;
+pub(crate) mod invariants;
+pub(crate) mod message;
+pub(crate) mod node;
+pub(crate) mod operator;
+pub(crate) mod policy;
+pub(crate) mod queue;
+pub(crate) mod server;
+pub(crate) mod serving;
+pub(crate) mod spread;
 
 use std::future::Future;
 
@@ -63,7 +63,7 @@ use policy::Policy;
 use spread::RETRIES_SPREAD;
 
 /// The UDP port that nodes listen on.
-pub const PORT: u16 = 7000;
+pub(crate) const PORT: u16 = 7000;
 
 defects! {
     RetriesMultiply, "retries-multiply" in "retry-budget", 1:

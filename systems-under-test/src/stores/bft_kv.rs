@@ -20,14 +20,14 @@
 //!   invariants  correct nodes execute the same batches, and only requests of clients; no view loses a committed batch
 //! ```
 
-pub mod client;
-pub mod explored;
+pub(crate) mod client;
+pub(crate) mod explored;
 mod glossary;
-pub mod invariants;
+pub(crate) mod invariants;
 mod liar;
-pub mod message;
-pub mod node;
-pub mod store;
+pub(crate) mod message;
+pub(crate) mod node;
+pub(crate) mod store;
 
 use std::future::Future;
 
@@ -55,7 +55,7 @@ use crate::system::{
 use client::EqualAnswers;
 use message::{ClientRequest, Packet};
 
-pub use crate::stores::store::client::PORT;
+pub(crate) use crate::stores::store::client::PORT;
 
 defects! {
     SmallQuorum, "small-quorum" in "ordered", 1:

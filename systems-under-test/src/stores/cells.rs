@@ -13,9 +13,9 @@
 pub mod call;
 pub mod cell;
 pub mod client;
-pub mod explored;
-pub mod message;
-pub mod version;
+pub(crate) mod explored;
+pub(crate) mod message;
+pub(crate) mod version;
 
 /// The data type of the keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -11,15 +11,15 @@
 //! clock orders wrongly. Messages also carry the number of writes that may have influenced them, so the true order is
 //! known in every mode.
 
-pub mod client;
-pub mod explored;
+pub(crate) mod client;
+pub(crate) mod explored;
 mod glossary;
 mod gossip;
-pub mod invariants;
-pub mod message;
-pub mod node;
-pub mod stamp;
-pub mod store;
+pub(crate) mod invariants;
+pub(crate) mod message;
+pub(crate) mod node;
+pub(crate) mod stamp;
+pub(crate) mod store;
 
 use std::time::Duration;
 
@@ -45,7 +45,7 @@ use message::Packet;
 use stamp::Kind;
 
 /// The UDP port that nodes listen on.
-pub const PORT: u16 = 7000;
+pub(crate) const PORT: u16 = 7000;
 
 defects! {
     ReceiptsIgnored, "receipts-ignored" in "lamport", 1:

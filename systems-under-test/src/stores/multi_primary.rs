@@ -21,17 +21,17 @@
 //!
 //! The values, the client and its messages are those of quorum-cache (`stores::cells`).
 
-pub mod asynchronous;
-pub mod certifying;
-pub mod clients;
-pub mod explored;
+pub(crate) mod asynchronous;
+pub(crate) mod certifying;
+pub(crate) mod clients;
+pub(crate) mod explored;
 mod glossary;
-pub mod invariants;
-pub mod message;
-pub mod node;
-pub mod outbox;
-pub mod primary;
-pub mod values;
+pub(crate) mod invariants;
+pub(crate) mod message;
+pub(crate) mod node;
+pub(crate) mod outbox;
+pub(crate) mod primary;
+pub(crate) mod values;
 
 use std::future::Future;
 
@@ -55,8 +55,6 @@ use crate::system::{
 
 use invariants::{Conflicts, LATER_WRITES_WIN, LaterWritesWin, STRONG_CONVERGENCE, Staleness, StrongConvergence};
 use message::Packet;
-
-pub use crate::stores::cells::client::PORT;
 
 defects! {
     OneSideWins, "one-side-wins" in "lww", 2:

@@ -13,12 +13,12 @@
 //! `invariants` checks that a slot has one chosen value, that this value was proposed, and that no later ballot
 //! proposes another.
 
-pub mod explored;
+pub(crate) mod explored;
 mod glossary;
-pub mod invariants;
-pub mod message;
-pub mod node;
-pub mod server;
+pub(crate) mod invariants;
+pub(crate) mod message;
+pub(crate) mod node;
+pub(crate) mod server;
 
 use std::future::Future;
 
@@ -46,7 +46,7 @@ use crate::system::{
 use invariants::Agreement;
 use message::Packet;
 
-pub use crate::stores::store::client::PORT;
+pub(crate) use crate::stores::store::client::PORT;
 
 defects! {
     ReadIgnoresAccepted, "read-ignores-accepted" in "multi-paxos", 3:

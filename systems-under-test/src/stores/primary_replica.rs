@@ -23,16 +23,16 @@
 //!
 //! A restarted primary needs a new epoch, because it may have lost entries that replicas already have.
 
-pub mod explored;
+pub(crate) mod explored;
 mod glossary;
-pub mod invariants;
-pub mod leading;
+pub(crate) mod invariants;
+pub(crate) mod leading;
 mod lost_writes;
-pub mod message;
-pub mod node;
-pub mod policy;
-pub mod replica;
-pub mod witness;
+pub(crate) mod message;
+pub(crate) mod node;
+pub(crate) mod policy;
+pub(crate) mod replica;
+pub(crate) mod witness;
 
 use std::future::Future;
 use std::sync::Arc;
@@ -63,7 +63,7 @@ use invariants::{COPIED_KEPT, LOSS_BOUNDED, Losses, ONE_PRIMARY, OnePrimary, SHO
 use message::Packet;
 use policy::{Policy, Reads};
 
-pub use crate::stores::store::client::PORT;
+pub(crate) use crate::stores::store::client::PORT;
 
 defects! {
     OldPrimaryUnfenced, "old-primary-unfenced" in "async", 1:

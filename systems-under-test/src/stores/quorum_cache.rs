@@ -35,16 +35,16 @@
 //! ```
 
 pub mod cache;
-pub mod collector;
+pub(crate) mod collector;
 pub mod defects;
-pub mod epoch;
+pub(crate) mod epoch;
 pub mod explored;
 mod glossary;
 pub mod hints;
 mod levels;
-pub mod merkle;
+pub(crate) mod merkle;
 pub mod message;
-pub mod mint;
+pub(crate) mod mint;
 mod node;
 pub mod operation;
 mod operator;
@@ -53,7 +53,7 @@ mod proof;
 pub mod quorums;
 mod record;
 mod refills;
-pub mod replica;
+pub(crate) mod replica;
 mod replicas;
 pub mod ring;
 pub mod server;
@@ -84,10 +84,11 @@ use message::{Message, Packet};
 use staleness::Staleness;
 
 pub use crate::stores::cells::client::PORT;
-pub use crate::stores::cells::{Holds, call, cell, client, version};
+pub(crate) use crate::stores::cells::version;
+pub use crate::stores::cells::{Holds, call, cell, client};
 
 /// The number of replicas of each key in the listed modes, in a cluster of at least that size.
-pub const COPIES: usize = 3;
+pub(crate) const COPIES: usize = 3;
 
 /// The largest difference between clock rates, as a fraction, if cache entries expire by time. On the slowest such
 /// clock, an entry still expires within [`staleness::BOUNDED`].

@@ -17,8 +17,8 @@ mod glossary;
 pub mod invariants;
 pub mod message;
 pub mod node;
-pub mod orchestrator;
-pub mod shard;
+pub(crate) mod orchestrator;
+pub(crate) mod shard;
 
 use std::future::Future;
 

@@ -35,7 +35,7 @@
 
 pub mod call;
 pub mod client;
-pub mod coordinator;
+pub(crate) mod coordinator;
 pub mod defects;
 pub mod explored;
 mod glossary;
@@ -45,12 +45,12 @@ pub mod message;
 pub mod modes;
 pub mod node;
 pub mod output;
-pub mod participant;
+pub(crate) mod participant;
 mod paths;
-pub mod paxos_commit;
-pub mod presumption;
+pub(crate) mod paxos_commit;
+pub(crate) mod presumption;
 mod proof;
-pub mod replicated;
+pub(crate) mod replicated;
 pub mod server;
 pub mod store;
 #[cfg(test)]
@@ -74,7 +74,8 @@ use crate::system::{
 use client::TwoPhaseCommitClient;
 use defects::Bug;
 use message::{Body, Decision, NodeId, Packet};
-pub use modes::{ATOMIC_COMMITMENT, Isolation, Protocol, Settings};
+pub(crate) use modes::Isolation;
+pub use modes::{ATOMIC_COMMITMENT, Protocol, Settings};
 
 /// The UDP port that nodes listen on.
 pub const PORT: u16 = 7000;

@@ -36,7 +36,7 @@ impl<S: Clone + Eq + Hash + Debug, O, R: PartialEq> Model for Typed<'_, S, O, R>
 }
 
 /// Judges the calls of each object apart.
-pub fn judge<S, O, R>(
+pub(crate) fn judge<S, O, R>(
     history: &History,
     calls: &Calls<'_, O, R>,
     objects: impl Iterator<Item = Vec<OperationId>>,

@@ -10,7 +10,7 @@ use super::{Call, Calls, unknown};
 use crate::Outcome;
 
 /// Applies a rule. The proof of a violation consists of the calls that the error needs, and of those in `also`.
-pub fn judge<O, R>(
+pub(crate) fn judge<O, R>(
     rule: Rule,
     calls: &Calls<'_, O, R>,
     also: &[Call<'_, O, R>],
@@ -46,7 +46,7 @@ fn needed<'a, O, R>(calls: &Calls<'a, O, R>, fails: impl Fn(&Calls<'a, O, R>) ->
 }
 
 /// Applies a rule to the final reads of each client at each of its nodes. `own` has the positions of the rule's reads.
-pub fn judge_final<O: Debug, R>(
+pub(crate) fn judge_final<O: Debug, R>(
     rule: Rule,
     history: &History,
     calls: &Calls<'_, O, R>,
@@ -103,7 +103,7 @@ fn why_incomplete<O: Debug, R>(rule: Rule, attempts: &[Call<'_, O, R>]) -> Strin
 }
 
 /// The time, in nanoseconds, from which the completed calls reach a goal. Returns `None` if those of the whole run don't.
-pub fn reached_at<O, R>(calls: &Calls<'_, O, R>, is_reached: &dyn Fn(&Calls<'_, O, R>) -> bool) -> Option<u64> {
+pub(crate) fn reached_at<O, R>(calls: &Calls<'_, O, R>, is_reached: &dyn Fn(&Calls<'_, O, R>) -> bool) -> Option<u64> {
     if !is_reached(calls) {
         return None;
     }

@@ -22,7 +22,7 @@ pub(super) struct Load {
 }
 
 impl Load {
-    pub fn of(history: &History) -> Load {
+    pub(crate) fn of(history: &History) -> Load {
         let is_end = |function: &str| function == "heal" || read_rounds::is_note(function);
         let notes = history.nemesis();
         let until = notes.iter().find(|note| is_end(&note.function)).map_or(u32::MAX, |note| note.position);

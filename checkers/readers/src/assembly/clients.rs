@@ -23,7 +23,7 @@ const FIRST_NAMED: u32 = 1 << 31;
 impl Clients {
     /// Records a client with a number.
     #[inline]
-    pub fn number(&mut self, number: u32) -> u32 {
+    pub(crate) fn number(&mut self, number: u32) -> u32 {
         self.greatest = self.greatest.max(Some(number));
         number
     }
@@ -31,7 +31,7 @@ impl Clients {
     /// Returns the number of a named process, or `None` if it is not a client. Jepsen logs all nemesis events as
     /// `info`, even at the start of an operation, whereas the first event of a client is `invoke`, or a completion of a
     /// transaction in histories without invocations.
-    pub fn name(&mut self, name: &str, event_type: EventType, function: &str) -> Option<u32> {
+    pub(crate) fn name(&mut self, name: &str, event_type: EventType, function: &str) -> Option<u32> {
         if let Some(place) = self.named.get(name) {
             return Some(FIRST_NAMED + place);
         }
@@ -44,12 +44,12 @@ impl Clients {
     }
 
     /// True if a client has a name.
-    pub fn have_names(&self) -> bool {
+    pub(crate) fn have_names(&self) -> bool {
         !self.named.is_empty()
     }
 
     /// The final number of a client. Named clients follow the numbered ones.
-    pub fn renumbered(&self, process: u32) -> u32 {
+    pub(crate) fn renumbered(&self, process: u32) -> u32 {
         match process.checked_sub(FIRST_NAMED) {
             Some(place) if place < self.named.len() as u32 => {
                 self.greatest.map_or(place, |greatest| greatest.saturating_add(1 + place))
@@ -59,12 +59,12 @@ impl Clients {
     }
 
     /// The names of clients by their final number.
-    pub fn names(&self) -> BTreeMap<u32, Box<str>> {
+    pub(crate) fn names(&self) -> BTreeMap<u32, Box<str>> {
         self.named.iter().map(|(name, place)| (self.renumbered(FIRST_NAMED + place), name.clone())).collect()
     }
 
     /// Replaces the temporary numbers of named clients in a message by their names.
-    pub fn with_names(&self, sentence: String) -> String {
+    pub(crate) fn with_names(&self, sentence: String) -> String {
         let named = |place: u32| self.named.iter().find(|(_, known)| **known == place).map(|(name, _)| name);
         let mut parts = sentence.split("process ");
         let mut renamed = parts.next().unwrap_or_default().to_owned();

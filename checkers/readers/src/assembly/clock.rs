@@ -40,7 +40,7 @@ impl Clock {
 
     /// Records the timestamp of the next event.
     #[inline]
-    pub fn record(&mut self, time: Option<u64>, process: u32, event_type: EventType, place: impl Fn() -> Place) {
+    pub(crate) fn record(&mut self, time: Option<u64>, process: u32, event_type: EventType, place: impl Fn() -> Place) {
         self.is_disordered |= time.is_none();
         let Some(time) = time else { return };
         if event_type == EventType::Invoke {
@@ -64,27 +64,27 @@ impl Clock {
     }
 
     /// True if two calls touch, or would if the next event had the latest time.
-    pub fn calls_may_touch(&self) -> bool {
+    pub(crate) fn calls_may_touch(&self) -> bool {
         self.has_touching_calls || self.range.is_some_and(|(_, _, latest)| self.last_completion == Some(latest))
     }
 
-    pub fn change_times(&mut self, change: fn(u64) -> u64) {
+    pub(crate) fn change_times(&mut self, change: fn(u64) -> u64) {
         self.range = self.range.map(|(first, least, latest)| (change(first), change(least), change(latest)));
         self.last_completion = self.last_completion.map(change);
     }
 
     /// True if clients wrote both events of an operation when it had ended. Lines and times then agree, but only the
     /// times show when operations began.
-    pub fn shows_late_invocations(&self) -> bool {
+    pub(crate) fn shows_late_invocations(&self) -> bool {
         self.late.is_some() && !self.is_disordered && self.awaited.is_none()
     }
 
-    pub fn has_serial_dates(&self) -> bool {
+    pub(crate) fn has_serial_dates(&self) -> bool {
         self.range
             .is_some_and(|(_, least, greatest)| moment::are_serial_dates(least as f64 / 1e9, greatest as f64 / 1e9))
     }
 
-    pub fn mixes_units(&self) -> bool {
+    pub(crate) fn mixes_units(&self) -> bool {
         self.range.is_some_and(|(_, least, greatest)| moment::mixes_units(least, greatest))
     }
 }

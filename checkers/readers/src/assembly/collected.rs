@@ -29,7 +29,7 @@ pub(crate) enum ParsedEvent {
 
 impl CollectedEvents {
     /// Collects the events of an existing history with these indices.
-    pub fn of(history: &History, indices: &[u64], names_process: bool, place: Place) -> CollectedEvents {
+    pub(crate) fn of(history: &History, indices: &[u64], names_process: bool, place: Place) -> CollectedEvents {
         let mut events: Vec<CollectedEvent> = Vec::with_capacity(indices.len());
         let index = |position: u32| indices[position as usize];
         let mut errors = history.errors().to_vec();
@@ -86,19 +86,19 @@ impl CollectedEvents {
     }
 
     /// The memory used, in bytes.
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         // Includes half an operation for each event, which the final history needs.
         let event = size_of::<CollectedEvent>() + 32;
         self.events.capacity() * event + self.known.capacity() * (size_of::<u64>() + 1)
     }
 
     /// Sorts the events by index.
-    pub fn sort(&mut self) {
+    pub(crate) fn sort(&mut self) {
         self.events.sort_unstable_by_key(|collected| collected.index);
     }
 
     /// Adds another event.
-    pub fn add(&mut self, index: u64, event: ParsedEvent, place: Place) -> Result<(), DuplicateIndex> {
+    pub(crate) fn add(&mut self, index: u64, event: ParsedEvent, place: Place) -> Result<(), DuplicateIndex> {
         if self.known.insert(index) {
             self.events.push(CollectedEvent { index, place, event });
             return Ok(());
@@ -115,7 +115,7 @@ impl CollectedEvents {
     }
 
     /// Replaces the timestamps of all collected events.
-    pub fn change_times(&mut self, change: impl Fn(u64) -> u64) {
+    pub(crate) fn change_times(&mut self, change: impl Fn(u64) -> u64) {
         for collected in &mut self.events {
             let (ParsedEvent::Client(ClientEvent { time, .. }, _) | ParsedEvent::Nemesis(NemesisEvent { time, .. })) =
                 &mut collected.event;

@@ -25,7 +25,7 @@ const LATE_INVOCATIONS: &str =
 
 impl Assembly {
     /// Builds the history from all events.
-    pub fn finish(mut self, origin: Origin<'_>) -> Result<(History, Account), ReadError> {
+    pub(crate) fn finish(mut self, origin: Origin<'_>) -> Result<(History, Account), ReadError> {
         let built = self.build().map_err(|(place, problem)| origin.malformed(place, problem));
         let built = built.map_err(|error| self.account.first_error(error, origin))?;
         let mut account = self.account.clone();

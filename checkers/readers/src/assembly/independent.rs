@@ -135,7 +135,7 @@ fn split<'a>(value: Item<'a>, function: &str) -> Option<(Item<'a>, Rest<'a>)> {
 
 impl IndependentKeys {
     /// False once no further event can change the meaning of pairs, or contradict it.
-    pub fn needs_events(&self) -> bool {
+    pub(crate) fn needs_events(&self) -> bool {
         self.pairs != Pairs::Other
     }
 
@@ -144,7 +144,7 @@ impl IndependentKeys {
     /// # Errors
     /// If reads with and without keys are mixed.
     #[inline]
-    pub fn record(
+    pub(crate) fn record(
         &mut self,
         event: &ClientEvent,
         value: Item<'_>,
@@ -184,12 +184,12 @@ impl IndependentKeys {
     }
 
     /// The first event that contradicts the rest, if pairs contain keys as far as known.
-    pub fn misfit(&self) -> Option<(Place, String)> {
+    pub(crate) fn misfit(&self) -> Option<(Place, String)> {
         self.misfit.clone().filter(|_| self.pairs == Pairs::Tuples && !self.has_other_operations)
     }
 
     /// Splits all pairs of the history into keys and values, and returns true, if they contain keys.
-    pub fn split_pairs(&self, history: &mut History) -> bool {
+    pub(crate) fn split_pairs(&self, history: &mut History) -> bool {
         if self.pairs != Pairs::Tuples || self.misfit.is_some() {
             return false;
         }

@@ -25,7 +25,7 @@ pub(crate) type WrongInFile = (usize, Place, String);
 
 impl Joined {
     /// Adds an event of the current file.
-    pub fn add(&mut self, index: Option<u64>, parsed: ParsedEvent, place: Place) {
+    pub(crate) fn add(&mut self, index: Option<u64>, parsed: ParsedEvent, place: Place) {
         let time = match &parsed {
             ParsedEvent::Client(event, _) => event.time,
             ParsedEvent::Nemesis(event) => event.time,
@@ -36,21 +36,21 @@ impl Joined {
         self.files.last_mut().expect("there is a file").push(JoinedEvent { index, time, place, parsed });
     }
 
-    pub fn begin_next_file(&mut self) {
+    pub(crate) fn begin_next_file(&mut self) {
         self.files.push(Vec::new());
     }
 
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.files.iter().map(Vec::len).sum()
     }
 
     /// The memory used, in bytes.
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.files.iter().map(|events| events.capacity() * size_of::<JoinedEvent>()).sum()
     }
 
     /// True if the lines say nothing about the order of different processes.
-    pub fn has_one_process_per_file(&self) -> bool {
+    pub(crate) fn has_one_process_per_file(&self) -> bool {
         self.files.iter().all(|events| {
             let mut processes = events.iter().filter_map(|event| match &event.parsed {
                 ParsedEvent::Client(client, _) => Some(client.process),
@@ -61,7 +61,7 @@ impl Joined {
     }
 
     /// Merges all events into one order, each with the number of its file. The flag is true if indices gave the order.
-    pub fn into_order(mut self) -> Result<(Vec<(usize, CollectedEvent)>, bool), WrongInFile> {
+    pub(crate) fn into_order(mut self) -> Result<(Vec<(usize, CollectedEvent)>, bool), WrongInFile> {
         let mut indices = FxHashSet::default();
         let has_index = self.files.iter().flatten().all(|event| event.index.is_some_and(|index| indices.insert(index)));
         if !has_index {

@@ -111,7 +111,6 @@ fn unjudged_part(account: &Account) -> Option<Unjudged> {
 
 impl Account {
     /// Writes the plain history of this account for the model `store`.
-    #[doc(hidden)]
     pub fn for_store(&mut self, plain: History, reader: &Reader) -> History {
         let draft = self.draft.history.take().map_or(plain, Arc::unwrap_or_clone);
         let beyond = &mut self.beyond_plain;
@@ -122,7 +121,6 @@ impl Account {
     }
 
     /// Frees what [`Account::for_store`] needs.
-    #[doc(hidden)]
     pub fn keep_plain(&mut self) {
         self.draft.history = None;
     }

@@ -17,14 +17,14 @@ pub(super) struct Parts(Vec<(Box<str>, Value)>);
 
 impl Parts {
     /// `None` for a value that is not packed.
-    pub fn of(history: &History, value: ValueId) -> Option<Parts> {
+    pub(crate) fn of(history: &History, value: ValueId) -> Option<Parts> {
         let item = history.item(value);
         let Value::Map(fields) = is_packed(item).then(|| item.to_value())? else { return None };
         let named = |(name, content)| if let Value::Text(name) = name { Some((name, content)) } else { None };
         Some(Parts(fields.into_iter().filter_map(named).collect()))
     }
 
-    pub fn get(&self, name: &str) -> Option<&Value> {
+    pub(crate) fn get(&self, name: &str) -> Option<&Value> {
         self.0.iter().find(|(known, _)| **known == *name).map(|(_, content)| content)
     }
 
@@ -51,7 +51,7 @@ pub(super) struct Lowering<'a> {
 }
 
 impl Lowering<'_> {
-    pub fn apply(draft: &History, account: &mut Account, renaming: &Renaming) -> History {
+    pub(crate) fn apply(draft: &History, account: &mut Account, renaming: &Renaming) -> History {
         let mut lowering = Lowering { account, renaming, has_ok: false, first_empty: None };
         let mut history = draft.clone();
 

@@ -49,7 +49,7 @@ pub(crate) enum Placement {
 impl Order {
     /// True if the event can be added without recording its index: the index equals the position, or indices are
     /// ignored.
-    pub fn is_in_place(&self, place: u32, index: Option<u64>) -> bool {
+    pub(crate) fn is_in_place(&self, place: u32, index: Option<u64>) -> bool {
         match self {
             Order::Lines => true,
             Order::Positions => index == Some(u64::from(place)),
@@ -58,7 +58,12 @@ impl Order {
     }
 
     /// Decides on an event, and records its index if the event can be added now.
-    pub fn place_event(&mut self, place: u32, index: Option<u64>, may_be_deferred: impl Fn() -> bool) -> Placement {
+    pub(crate) fn place_event(
+        &mut self,
+        place: u32,
+        index: Option<u64>,
+        may_be_deferred: impl Fn() -> bool,
+    ) -> Placement {
         match (&mut *self, index) {
             (Order::Lines, _) => {}
             (Order::Collected(_) | Order::Joined(_), _) => return Placement::Deferred,
@@ -86,7 +91,7 @@ impl Order {
     }
 
     /// The memory used, in bytes.
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         match self {
             Order::Lines | Order::Positions => 0,
             Order::Increasing(indices) => indices.capacity() * size_of::<u64>(),

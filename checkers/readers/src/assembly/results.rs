@@ -31,7 +31,7 @@ struct Returns {
 pub(crate) struct Results(BTreeMap<String, Returns>);
 
 impl Results {
-    pub fn of(history: &History) -> Results {
+    pub(crate) fn of(history: &History) -> Results {
         let mut all: FxHashMap<ValueId, (&str, Returns)> = FxHashMap::default();
         for operation in history.operations() {
             let first = || {
@@ -72,7 +72,7 @@ impl Results {
         Results(all.into_values().map(|(name, returns)| (name.to_owned(), returns)).collect())
     }
 
-    pub fn totals(&self) -> Totals {
+    pub(crate) fn totals(&self) -> Totals {
         let has_answer = |(name, returns): (&String, &Returns)| {
             !returns.is_blind
                 || returns.first_result.is_some()
@@ -88,7 +88,7 @@ impl Results {
     }
 
     /// An `add` or a `remove` that always answers alike may say nothing about its set.
-    pub fn of_sets(&self, renaming: &Renaming) -> impl Iterator<Item = OpenQuestion> {
+    pub(crate) fn of_sets(&self, renaming: &Renaming) -> impl Iterator<Item = OpenQuestion> {
         let is_doubtful = |function: &&str| {
             self.0.get(*function).is_some_and(|one| one.truths[0] != one.truths[1])
                 && renaming.of_result(function).is_none()
@@ -101,7 +101,7 @@ impl Results {
     }
 
     /// A question for each write with results. The flag is true if those are all truth values.
-    pub fn of_writes(&self, renaming: &Renaming) -> Vec<(OpenQuestion, bool)> {
+    pub(crate) fn of_writes(&self, renaming: &Renaming) -> Vec<(OpenQuestion, bool)> {
         let question = |(function, returns): (&String, &Returns)| {
             let is_refusal = StoreFunction::named(function) == Some(StoreFunction::Cas)
                 || ["release", "unlock"].contains(&&**function);

@@ -50,7 +50,7 @@ pub(crate) enum Bracket {
 }
 
 impl Bracket {
-    pub fn closer(self) -> char {
+    pub(crate) fn closer(self) -> char {
         match self {
             Bracket::Round => ')',
             Bracket::Square => ']',
@@ -61,7 +61,7 @@ impl Bracket {
 
 impl Token<'_> {
     /// A description for messages.
-    pub fn kind(&self) -> &'static str {
+    pub(crate) fn kind(&self) -> &'static str {
         match self {
             Token::End => "the end of the text",
             Token::Nil => "nil",
@@ -125,31 +125,31 @@ pub(crate) struct Tokens<'a> {
 }
 
 impl<'a> Tokens<'a> {
-    pub fn new(text: &'a str) -> Self {
+    pub(crate) fn new(text: &'a str) -> Self {
         Tokens { text, at: 0 }
     }
 
     /// The offset of the next token or the blanks before it. After an error, the offset that the tokenizer reached.
-    pub fn at(&self) -> usize {
+    pub(crate) fn at(&self) -> usize {
         self.at
     }
 
     /// Moves to the offset of a token.
-    pub fn go_back(&mut self, at: usize) {
+    pub(crate) fn go_back(&mut self, at: usize) {
         self.at = at;
     }
 
-    pub fn whole_text(&self) -> &'a str {
+    pub(crate) fn whole_text(&self) -> &'a str {
         self.text
     }
 
-    pub fn text(&self, from: usize, to: usize) -> &'a str {
+    pub(crate) fn text(&self, from: usize, to: usize) -> &'a str {
         &self.text[from..to]
     }
 
     /// The next token and its offset.
     #[inline(always)]
-    pub fn next(&mut self) -> Result<(usize, Token<'a>), Problem> {
+    pub(crate) fn next(&mut self) -> Result<(usize, Token<'a>), Problem> {
         self.skip_blank();
         let at = self.at;
         let Some(&byte) = self.text.as_bytes().get(at) else { return Ok((at, Token::End)) };

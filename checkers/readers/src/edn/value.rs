@@ -30,10 +30,10 @@ pub(crate) struct Depth {
 }
 
 impl Depth {
-    pub const TOP: Depth = Depth { forms: NESTING, keys: KEY_NESTING };
+    pub(crate) const TOP: Depth = Depth { forms: NESTING, keys: KEY_NESTING };
 
     /// The depth inside the form at this offset.
-    pub fn inside(self, at: usize) -> Result<Depth, Problem> {
+    pub(crate) fn inside(self, at: usize) -> Result<Depth, Problem> {
         let forms = self.forms.checked_sub(1).ok_or_else(|| {
             Problem::new(
                 at,

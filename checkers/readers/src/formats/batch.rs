@@ -96,7 +96,7 @@ pub(crate) struct Lists {
 
 impl Lists {
     /// Stores a value in the batch.
-    pub fn take(&mut self, value: Value) -> BatchedValue {
+    pub(crate) fn take(&mut self, value: Value) -> BatchedValue {
         self.may_spell_numbers = self.may_spell_numbers || may_spell_number(&value);
         match value {
             Value::Nil => BatchedValue::Nil,
@@ -115,7 +115,7 @@ impl Lists {
 
     /// Like [`Lists::take`], for a packed value from other lists. The caller copies their flag.
     #[inline]
-    pub fn take_packed(&mut self, packed: &[u8]) -> BatchedValue {
+    pub(crate) fn take_packed(&mut self, packed: &[u8]) -> BatchedValue {
         match Item::of_packed(packed) {
             Item::Nil => BatchedValue::Nil,
             Item::Int(number) => BatchedValue::Int(number),
@@ -129,7 +129,7 @@ impl Lists {
     }
 
     /// Appends a packed value, and returns the range of its bytes.
-    pub fn append(&mut self, value: &Value) -> Range<usize> {
+    pub(crate) fn append(&mut self, value: &Value) -> Range<usize> {
         self.may_spell_numbers = self.may_spell_numbers || may_spell_number(value);
         let begin = self.bytes.len();
         pack(value, &mut self.bytes);
@@ -138,25 +138,25 @@ impl Lists {
 
     /// Like [`Lists::append`], for a text.
     #[inline]
-    pub fn append_text(&mut self, text: &str) {
+    pub(crate) fn append_text(&mut self, text: &str) {
         self.may_spell_numbers |= text.starts_with(|first: char| first.is_ascii_digit() || first == '-');
         pack_text(text, &mut self.bytes);
     }
 
     /// Creates the value for the list or map packed from `begin` to the end.
-    pub fn packed_since(&self, begin: usize) -> BatchedValue {
+    pub(crate) fn packed_since(&self, begin: usize) -> BatchedValue {
         let (hash, end) = (hash_of_packed(&self.bytes[begin..]), self.bytes.len());
         let place = |at: usize| u32::try_from(at).expect("a piece of text packs into less than 4 GiB");
         BatchedValue::Packed { begin: place(begin), end: place(end), hash }
     }
 
     /// The bytes of a packed value.
-    pub fn of(&self, begin: u32, end: u32) -> &[u8] {
+    pub(crate) fn of(&self, begin: u32, end: u32) -> &[u8] {
         &self.bytes[begin as usize..end as usize]
     }
 
     /// Reads a value in place.
-    pub fn item(&self, value: BatchedValue) -> Item<'_> {
+    pub(crate) fn item(&self, value: BatchedValue) -> Item<'_> {
         match value {
             BatchedValue::Nil => Item::Nil,
             BatchedValue::Int(number) => Item::Int(number),
@@ -180,7 +180,7 @@ pub(crate) enum ParsedProcess {
 impl ParsedProcess {
     /// Parses a process name, which may be a number written as text. Greater numbers than 32 bits hold identify threads,
     /// and count as names. Returns `None` for a negative number.
-    pub fn named(name: &str, names: &mut Names) -> Option<ParsedProcess> {
+    pub(crate) fn named(name: &str, names: &mut Names) -> Option<ParsedProcess> {
         let is_negative = name.strip_prefix('-').is_some_and(|digits| digits.bytes().all(|byte| byte.is_ascii_digit()));
         match name.parse() {
             Ok(number) => Some(ParsedProcess::Client(number)),
@@ -188,13 +188,13 @@ impl ParsedProcess {
         }
     }
 
-    pub fn is_nemesis(self, names: &Names) -> bool {
+    pub(crate) fn is_nemesis(self, names: &Names) -> bool {
         matches!(self, ParsedProcess::Named(name) if names.get(name) == "nemesis")
     }
 
     /// A process with this number.
     #[inline(always)]
-    pub fn numbered(number: u64, names: &mut Names) -> ParsedProcess {
+    pub(crate) fn numbered(number: u64, names: &mut Names) -> ParsedProcess {
         match u32::try_from(number) {
             Ok(number) => ParsedProcess::Client(number),
             Err(_) => ParsedProcess::Named(names.id_of_number(number)),
@@ -203,17 +203,17 @@ impl ParsedProcess {
 }
 
 impl Batch {
-    pub fn new(renaming: &Renaming, decoder: &Decoder) -> Batch {
+    pub(crate) fn new(renaming: &Renaming, decoder: &Decoder) -> Batch {
         let dialect = Dialect::at_first(renaming);
         Batch { renaming: renaming.clone(), decoder: decoder.clone(), dialect, ..Batch::default() }
     }
 
     /// True if the fast parser needs what it has learned from the decoder.
-    pub fn has_learned(&self) -> bool {
+    pub(crate) fn has_learned(&self) -> bool {
         self.dialect.is_some() || !self.extras.is_empty()
     }
 
-    pub fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.events.clear();
         self.names.clear();
         self.nodes.clear();

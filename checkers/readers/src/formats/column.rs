@@ -62,7 +62,7 @@ pub(crate) enum Column {
 
 impl Column {
     /// Recognises a column by its name, ignoring case and separators: `client_id`, `Client ID`.
-    pub fn named(name: &str) -> Option<Column> {
+    pub(crate) fn named(name: &str) -> Option<Column> {
         let mut plain = [0; 16];
         let mut length = 0;
         for byte in name.bytes().filter(u8::is_ascii_alphanumeric) {
@@ -94,16 +94,16 @@ impl Column {
     }
 
     /// Like [`Column::with_unit`], without the unit.
-    pub fn of(name: &str) -> Option<Column> {
+    pub(crate) fn of(name: &str) -> Option<Column> {
         Column::with_unit(name).map(|(column, _)| column)
     }
 
-    pub fn is_time(self) -> bool {
+    pub(crate) fn is_time(self) -> bool {
         matches!(self, Column::Time | Column::Start | Column::End | Column::Duration)
     }
 
     /// The standard name.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Column::Index => "index",
             Column::Time => "time",
@@ -123,7 +123,7 @@ impl Column {
 
     /// Recognises a column whose name may end in a time unit, `start_ms`. Also returns the unit in nanoseconds, if the name
     /// has one.
-    pub fn with_unit(name: &str) -> Option<(Column, Option<u64>)> {
+    pub(crate) fn with_unit(name: &str) -> Option<(Column, Option<u64>)> {
         let is_duration =
             |name: &str| matches!(name, "duration" | "latency" | "elapsed" | "took" | "rtt" | "response_time");
         const MILLISECOND: u64 = 1_000_000;

@@ -17,13 +17,13 @@ pub(crate) struct Decoder {
 }
 
 impl Decoder {
-    pub fn new(renaming: &Renaming, has_operations: bool) -> Decoder {
+    pub(crate) fn new(renaming: &Renaming, has_operations: bool) -> Decoder {
         Decoder { declared: renaming.mapping().cloned(), proposer: Proposer::new(renaming, has_operations) }
     }
 
     /// Lets the proposal look at the first events of a text, and returns what they show. `is_whole` is false if more text
     /// follows.
-    pub fn settle_by_first_events(&mut self, scanner: &Scanner<'_>, text: &str, is_whole: bool) -> Survey {
+    pub(crate) fn settle_by_first_events(&mut self, scanner: &Scanner<'_>, text: &str, is_whole: bool) -> Survey {
         let mut sample =
             Sample { proposer: &mut self.proposer, wanted: if self.declared.is_some() { 0 } else { SAMPLED } };
         scanner.scan(text, 0, &mut sample, &mut Tally::default()).read(scanner.beginning(), !is_whole);
@@ -33,12 +33,12 @@ impl Decoder {
     }
 
     /// The mapping for the records so far.
-    pub fn mapping(&mut self) -> Arc<Mapping> {
+    pub(crate) fn mapping(&mut self) -> Arc<Mapping> {
         self.declared.clone().unwrap_or_else(|| self.proposer.mapping())
     }
 
     /// The mapping for a record. `at` is its place in questions.
-    pub fn mapping_for(&mut self, tree: &mut Tree<'_>, at: usize) -> Result<Arc<Mapping>, Rejection> {
+    pub(crate) fn mapping_for(&mut self, tree: &mut Tree<'_>, at: usize) -> Result<Arc<Mapping>, Rejection> {
         if self.declared.is_none() {
             self.proposer.observe(tree, at)?;
         }
@@ -46,7 +46,12 @@ impl Decoder {
     }
 
     /// Accounts for a record once it was decoded and used, or refused.
-    pub fn conclude<T>(&mut self, used: Result<T, Rejection>, tree: &mut Tree<'_>, at: usize) -> Result<T, Rejection> {
+    pub(crate) fn conclude<T>(
+        &mut self,
+        used: Result<T, Rejection>,
+        tree: &mut Tree<'_>,
+        at: usize,
+    ) -> Result<T, Rejection> {
         tree.ignored_by_wildcards().for_each(|path| self.proposer.survey.list(&path, at));
         if let Some(mapping) = &self.declared {
             self.proposer.survey.usage.record(mapping, tree, matches!(used, Err(Rejection::Other)));

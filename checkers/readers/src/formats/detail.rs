@@ -28,7 +28,7 @@ pub(crate) fn returns_data(function: StoreFunction) -> bool {
 }
 
 impl Detail {
-    pub fn named(name: &str) -> Option<Detail> {
+    pub(crate) fn named(name: &str) -> Option<Detail> {
         let is_plain = name.bytes().all(|byte| byte.is_ascii_lowercase());
         let name = if is_plain { name } else { &plain(name) };
         Some(match name {
@@ -51,27 +51,27 @@ impl Detail {
         })
     }
 
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         let (Detail::Condition(name) | Detail::Range(name) | Detail::Answer(name)) = self;
         name
     }
 
-    pub fn is_flag(self) -> bool {
+    pub(crate) fn is_flag(self) -> bool {
         self.is_switch() || matches!(self, EXISTED | APPLIED)
     }
 
     /// True for a condition whose `false` asks for nothing.
-    pub fn is_switch(self) -> bool {
+    pub(crate) fn is_switch(self) -> bool {
         matches!(self.name(), "if_absent" | "if_present")
     }
 
     /// True if it holds the content of a key, which may be nil or empty.
-    pub fn is_value(self) -> bool {
+    pub(crate) fn is_value(self) -> bool {
         matches!(self, IF_VALUE | PREVIOUS)
     }
 
     /// What a request names of a key is a condition.
-    pub fn in_request(self) -> Option<Detail> {
+    pub(crate) fn in_request(self) -> Option<Detail> {
         match self {
             PREVIOUS => Some(IF_VALUE),
             Detail::Answer("etag") => Some(Detail::Condition("if_etag")),
@@ -82,7 +82,7 @@ impl Detail {
         }
     }
 
-    pub fn suits(self, function: StoreFunction) -> bool {
+    pub(crate) fn suits(self, function: StoreFunction) -> bool {
         match self {
             Detail::Range(_) => function == StoreFunction::Scan,
             Detail::Answer("revision") => true,

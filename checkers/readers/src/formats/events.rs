@@ -93,7 +93,13 @@ impl AsMut<Decoder> for Batch {
 
 impl Batch {
     /// Lets `work` scan a text for events, from this offset on.
-    pub fn scan<T>(&mut self, scanner: &Scanner<'_>, text: &str, at: usize, work: impl FnOnce(Scan<'_>) -> T) -> T {
+    pub(crate) fn scan<T>(
+        &mut self,
+        scanner: &Scanner<'_>,
+        text: &str,
+        at: usize,
+        work: impl FnOnce(Scan<'_>) -> T,
+    ) -> T {
         let mut tally = std::mem::take(&mut self.tally);
         self.begins_with_day = scanner.begins_with_day;
         if scanner.table.is_some() {

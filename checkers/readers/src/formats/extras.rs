@@ -13,10 +13,10 @@ use crate::words::is_same;
 const MOST_EXTRAS: usize = Positions::BITS as usize;
 
 /// A set of names, with one bit for the position of each.
-pub type Positions = u16;
+pub(crate) type Positions = u16;
 
 #[derive(Default)]
-pub struct Extras {
+pub(crate) struct Extras {
     names: Vec<Box<str>>,
     /// By function and type.
     counters: Vec<[Counters; 4]>,
@@ -24,30 +24,30 @@ pub struct Extras {
 
 /// The unused fields of one function and type, by the position of their names.
 #[derive(Default)]
-pub struct Counters {
+pub(crate) struct Counters {
     pub at: [Counter; MOST_EXTRAS],
     pub known: Positions,
 }
 
 impl Extras {
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.names.is_empty()
     }
 
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.names.len()
     }
 
-    pub fn position(&self, name: &str) -> Option<usize> {
+    pub(crate) fn position(&self, name: &str) -> Option<usize> {
         self.names.iter().position(|known| is_same(known, name))
     }
 
     #[inline]
-    pub fn counters(&self, function: Name, event_type: EventType) -> Option<&Counters> {
+    pub(crate) fn counters(&self, function: Name, event_type: EventType) -> Option<&Counters> {
         Some(&self.counters.get(function.0 as usize)?[event_type as usize])
     }
 
-    pub fn learn(&mut self, function: Name, event_type: EventType, name: &str, counter: Counter) {
+    pub(crate) fn learn(&mut self, function: Name, event_type: EventType, name: &str, counter: Counter) {
         if self.position(name).is_none() && self.names.len() < MOST_EXTRAS {
             self.names.push(name.into());
         }

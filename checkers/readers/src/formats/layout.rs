@@ -74,7 +74,7 @@ pub(crate) fn events_in_map(text: &str) -> Option<usize> {
 
 impl Layout {
     /// Recognises the layout of a text. `text` is the part of its `head` for which the scanner was made.
-    pub fn of(head: &[u8], text: &str, scanner: &Scanner<'_>, reader: &Reader) -> Result<Layout, Problem> {
+    pub(crate) fn of(head: &[u8], text: &str, scanner: &Scanner<'_>, reader: &Reader) -> Result<Layout, Problem> {
         let (renaming, start) = (&reader.renaming, text.trim_start());
         if sessions::are_cobra(head) {
             return Ok(Layout::Cobra);
@@ -131,7 +131,7 @@ impl Layout {
     }
 
     /// True if the first object is incomplete, so that more text may show a different layout.
-    pub fn is_undecided(head: &[u8], reader: &Reader) -> bool {
+    pub(crate) fn is_undecided(head: &[u8], reader: &Reader) -> bool {
         let text = valid_start(head);
         if let Some(mapping) = reader.mapping() {
             return mapping.records.as_ref().is_some_and(|name| !text.contains(&format!("\"{name}\"")));

@@ -21,7 +21,7 @@ const FEW: usize = 8;
 
 impl Names {
     #[inline(always)]
-    pub fn id_of(&mut self, name: &str) -> Name {
+    pub(crate) fn id_of(&mut self, name: &str) -> Name {
         for (at, known) in (0..FEW as u32).zip(&self.names) {
             if is_same(known, name) {
                 return Name(at);
@@ -31,7 +31,7 @@ impl Names {
     }
 
     #[cold]
-    pub fn id_of_number(&mut self, number: u64) -> Name {
+    pub(crate) fn id_of_number(&mut self, number: u64) -> Name {
         self.id_of(&number.to_string())
     }
 
@@ -48,15 +48,15 @@ impl Names {
         Name(id)
     }
 
-    pub fn get(&self, name: Name) -> &str {
+    pub(crate) fn get(&self, name: Name) -> &str {
         &self.names[name.0 as usize]
     }
 
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.names.len()
     }
 
-    pub fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.names.clear();
         self.many.clear();
     }

@@ -12,7 +12,7 @@ use super::names::Name;
 
 /// The fields of an event of the usual shape, each at most once.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Field {
+pub(crate) enum Field {
     Index,
     Time,
     Process,
@@ -24,10 +24,10 @@ pub enum Field {
 }
 
 /// The most gaps in an event of the usual shape.
-pub const GAPS: usize = 16;
+pub(crate) const GAPS: usize = 16;
 
 impl Field {
-    pub fn named(name: &str) -> Option<Field> {
+    pub(crate) fn named(name: &str) -> Option<Field> {
         Some(match name {
             "index" => Field::Index,
             "time" => Field::Time,
@@ -44,7 +44,7 @@ impl Field {
 
 /// The part of an event after an opening brace or a value.
 #[derive(Clone, Copy)]
-pub enum Next {
+pub(crate) enum Next {
     Field(Field),
     /// A field under another name, by the position of that in the [`Dialect`](super::usual::Dialect).
     Learned(Field, u8),
@@ -59,7 +59,7 @@ const WINDOW: usize = 32;
 const FUNCTIONS: usize = 8;
 
 /// The texts that are expected in an event. Each notation needs its own.
-pub struct Predictions {
+pub(crate) struct Predictions {
     /// The gaps of the previous event, by position.
     gaps: [Pattern<Next>; GAPS],
     /// The first functions of the batch, each with the byte after it, so that it does not match a longer keyword.
@@ -111,7 +111,7 @@ impl Default for Predictions {
 impl Predictions {
     /// If the text starts with the gap that is known for this position, returns the rest and the field that starts there.
     #[inline(always)]
-    pub fn gap<'a>(&self, position: usize, text: &'a [u8]) -> Option<(&'a [u8], Next)> {
+    pub(crate) fn gap<'a>(&self, position: usize, text: &'a [u8]) -> Option<(&'a [u8], Next)> {
         let (gap, window) = (&self.gaps[position], text.first_chunk()?);
         let length = gap.length_in(window)?;
         // With more spaces than last time, the known gap is only the beginning of this one.
@@ -119,19 +119,19 @@ impl Predictions {
     }
 
     /// Remembers a gap, unless it is too long.
-    pub fn learn_gap(&mut self, position: usize, text: &[u8], next: Next) {
+    pub(crate) fn learn_gap(&mut self, position: usize, text: &[u8], next: Next) {
         self.gaps[position] = Pattern::new(text, next).unwrap_or(self.gaps[position]);
     }
 
     /// If the text starts with a known function, returns the rest and the function.
     #[inline(always)]
-    pub fn function<'a>(&self, text: &'a [u8]) -> Option<(&'a [u8], Name)> {
+    pub(crate) fn function<'a>(&self, text: &'a [u8]) -> Option<(&'a [u8], Name)> {
         let window = text.first_chunk()?;
         self.functions.iter().find_map(|known| Some((&text[known.length_in(window)? - 1..], known.meaning)))
     }
 
     /// Remembers the function in the first `length` bytes of a text, unless it is too long or there are too many.
-    pub fn learn_function(&mut self, text: &[u8], length: usize, name: Name) {
+    pub(crate) fn learn_function(&mut self, text: &[u8], length: usize, name: Name) {
         if self.functions.len() < FUNCTIONS {
             self.functions.extend(text.get(..=length).and_then(|text| Pattern::new(text, name)));
         }

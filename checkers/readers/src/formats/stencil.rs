@@ -107,7 +107,7 @@ pub(crate) struct Run {
 impl Stencils {
     /// Passes the records from this offset on to `add`, until one fits no stencil, or `add` leaves it to the decoder.
     #[inline]
-    pub fn read<M: AsMut<Decoder>>(
+    pub(crate) fn read<M: AsMut<Decoder>>(
         &mut self,
         text: &str,
         at: usize,
@@ -163,14 +163,14 @@ impl Stencil {
 
 impl Match<'_, '_> {
     #[inline]
-    pub fn found<'f>(&'f self, field: &'f Option<Field>) -> Option<Found<'f>> {
+    pub(crate) fn found<'f>(&'f self, field: &'f Option<Field>) -> Option<Found<'f>> {
         let Field { path, unit, span } = field.as_ref()?;
         Some(Found { path, cell: span.cell(self.contents), unit: *unit })
     }
 
     /// The number in a field that is one hole for integers, if the name of the field has no unit.
     #[inline]
-    pub fn integer(&self, field: &Field) -> Option<u64> {
+    pub(crate) fn integer(&self, field: &Field) -> Option<u64> {
         let Span { start, end, .. } = field.span;
         let is_one_hole = end.holes == start.holes + 1
             && end.offset == 0
@@ -184,13 +184,13 @@ impl Match<'_, '_> {
 
     /// The number in a template that is one hole for integers.
     #[inline]
-    pub fn integer_in(&self, template: &Template) -> Option<i64> {
+    pub(crate) fn integer_in(&self, template: &Template) -> Option<i64> {
         self.contents.integer(template.as_hole()?)
     }
 
     /// Appends a packed value, and returns the range of its bytes.
     #[inline]
-    pub fn pack(&self, template: &Template, lists: &mut Lists) -> Range<usize> {
+    pub(crate) fn pack(&self, template: &Template, lists: &mut Lists) -> Range<usize> {
         let begin = lists.bytes.len();
         template.pack(self.contents, lists);
         begin..lists.bytes.len()

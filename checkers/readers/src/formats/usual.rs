@@ -5,7 +5,7 @@
 //! Property tests check that both parsers agree.
 
 mod dialect;
-pub mod json;
+pub(crate) mod json;
 mod learning;
 mod unused;
 
@@ -20,46 +20,46 @@ use crate::proposal::may_be_outcome;
 use crate::records::Cell;
 use dialect::Wording;
 
-pub use dialect::Dialect;
-pub use unused::Unused;
+pub(crate) use dialect::Dialect;
+pub(crate) use unused::Unused;
 
 /// The maximum nesting of lists in a value.
-pub const LISTS: usize = 4;
+pub(crate) const LISTS: usize = 4;
 /// No function has this many arguments.
-pub const LONG_LIST: usize = 4;
+pub(crate) const LONG_LIST: usize = 4;
 
 /// A position in a text.
 #[derive(Clone, Copy)]
-pub struct Cursor<'a> {
+pub(crate) struct Cursor<'a> {
     text: &'a str,
     pub rest: &'a [u8],
 }
 
 impl<'a> Cursor<'a> {
     #[inline(always)]
-    pub fn new(text: &'a str, at: usize) -> Cursor<'a> {
+    pub(crate) fn new(text: &'a str, at: usize) -> Cursor<'a> {
         Cursor { text, rest: &text.as_bytes()[at..] }
     }
 
     /// The offset in the text.
     #[inline(always)]
-    pub fn at(&self) -> usize {
+    pub(crate) fn at(&self) -> usize {
         self.text.len() - self.rest.len()
     }
 
     #[inline(always)]
-    pub fn advance(&mut self, length: usize) {
+    pub(crate) fn advance(&mut self, length: usize) {
         self.rest = &self.rest[length..];
     }
 
     /// Skips a word if it comes next. Inlined, so that a constant word is compared without a call.
     #[inline(always)]
-    pub fn skip(&mut self, word: &str) -> bool {
+    pub(crate) fn skip(&mut self, word: &str) -> bool {
         self.rest.strip_prefix(word.as_bytes()).map(|rest| self.rest = rest).is_some()
     }
 
     #[inline(always)]
-    pub fn skip_all(&mut self, is_blank: impl Fn(u8) -> bool) {
+    pub(crate) fn skip_all(&mut self, is_blank: impl Fn(u8) -> bool) {
         while let [byte, rest @ ..] = self.rest
             && is_blank(*byte)
         {
@@ -69,7 +69,7 @@ impl<'a> Cursor<'a> {
 
     /// Returns the next bytes, which must end with a whole character.
     #[inline(always)]
-    pub fn take(&mut self, length: usize) -> &'a str {
+    pub(crate) fn take(&mut self, length: usize) -> &'a str {
         let begin = self.at();
         self.advance(length);
         &self.text[begin..begin + length]
@@ -77,7 +77,7 @@ impl<'a> Cursor<'a> {
 }
 
 /// The parts of an event in one notation. Each function parses one at the cursor, or returns `None`.
-pub trait Grammar {
+pub(crate) trait Grammar {
     /// Returns the batch's predictions for this notation.
     fn predictions(batch: &mut Batch) -> &mut Predictions;
 
@@ -105,7 +105,7 @@ pub trait Grammar {
 /// Parses the event at the cursor. Returns it with the cursor after it, or `None` if it does not have the usual shape.
 /// Without `LEARNED`, it accepts only Jepsen's fields, and the compiler drops all work for others.
 #[inline(always)]
-pub fn event<'a, G: Grammar, const LEARNED: bool>(
+pub(crate) fn event<'a, G: Grammar, const LEARNED: bool>(
     cursor: Cursor<'a>,
     unused: &mut Unused<'a>,
     batch: &mut Batch,

@@ -59,21 +59,21 @@ pub(crate) fn holds_operations(name: &str) -> bool {
 }
 
 impl FirstObject<'_> {
-    pub fn has_column(&self, column: Column) -> bool {
+    pub(crate) fn has_column(&self, column: Column) -> bool {
         has(&self.names, column)
     }
 
-    pub fn is_event(&self) -> bool {
+    pub(crate) fn is_event(&self) -> bool {
         self.names.contains(&"type") && (self.names.contains(&"f") || self.names.contains(&"process"))
     }
 
     /// True for a transaction with its start and commit timestamps.
-    pub fn is_timestamped(&self) -> bool {
+    pub(crate) fn is_timestamped(&self) -> bool {
         self.has("sts") && self.has("cts") && self.has("ops")
     }
 
     /// True if the object is an operation with its times.
-    pub fn is_operation(&self) -> bool {
+    pub(crate) fn is_operation(&self) -> bool {
         let is_half = self.has("kind") && self.has("id") && self.has("value") && !self.has_column(Column::Function);
         let is_call = self.has("input") && self.has("call") || is_half || self.is_timestamped();
         let ends = || self.has_column(Column::End) && self.has_column(Column::Duration);

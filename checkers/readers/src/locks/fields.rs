@@ -64,7 +64,7 @@ impl Field {
         matches!(self, Time | Asked | Acquired | Renewed | Released | Expires | Lasts)
     }
 
-    pub fn of(name: &str) -> Option<Field> {
+    pub(crate) fn of(name: &str) -> Option<Field> {
         <Field as records::Field>::named(name).map(|meaning| meaning.field)
     }
 }
@@ -258,7 +258,7 @@ const EVENTS: [(Kind, &[&str]); 12] = [
 
 impl Kind {
     /// Recognises a word such as `acquired`, `started_leading` or `write_rejected`.
-    pub fn of(word: &str) -> Option<Kind> {
+    pub(crate) fn of(word: &str) -> Option<Kind> {
         let plain = plain(word);
         let known = EVENTS.iter().find(|(_, words)| words.contains(&&*plain)).map(|(kind, _)| *kind);
         let is_refusal = || plain.len() < 50 && REFUSALS.iter().any(|word| plain.contains(word)) && is_compound(&plain);
@@ -266,7 +266,7 @@ impl Kind {
     }
 
     /// True if a text has a word for an event that a rule depends on. Any message may have the noun `lock`.
-    pub fn is_mentioned(text: &str) -> bool {
+    pub(crate) fn is_mentioned(text: &str) -> bool {
         text.split(|char: char| !char.is_alphabetic()).map(plain).any(|word| {
             matches!(&*word, "got" | "took" | "taken" | "obtained" | "holding" | "freed" | "releasing" | "gave")
                 || word != "lock" && !matches!(Kind::of(&word), None | Some(Kind::Asked | Kind::Refused))

@@ -50,7 +50,7 @@ impl Candidate {
 }
 
 impl Names {
-    pub fn add(&mut self, row: &Row, lock: Option<&Found<'_, Field>>, record: &Record<'_>) {
+    pub(crate) fn add(&mut self, row: &Row, lock: Option<&Found<'_, Field>>, record: &Record<'_>) {
         match lock {
             Some(found) if self.fields.contains_key(found.name()) => {}
             Some(found) => _ = self.fields.insert(found.name().to_owned(), (row.line, found.rank == 0)),
@@ -68,7 +68,7 @@ impl Names {
     }
 
     /// Adds the fields that the verdict must not depend on to the suspects.
-    pub fn finish(&self, rows: &[Row], account: &mut Account) -> Result<(), Problem> {
+    pub(crate) fn finish(&self, rows: &[Row], account: &mut Account) -> Result<(), Problem> {
         let locks: BTreeSet<&str> = rows.iter().filter_map(|row| row.lock.as_deref()).collect();
         if let Some(line) = self.first_unnamed.filter(|_| locks.len() > 1) {
             let problem = format!("line {line} names no lock, although the log has several: expected a name in each");

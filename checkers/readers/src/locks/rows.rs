@@ -89,7 +89,7 @@ impl Model for Rows {
 }
 
 impl Rows {
-    pub fn new(renaming: &Renaming) -> Rows {
+    pub(crate) fn new(renaming: &Renaming) -> Rows {
         Rows { renaming: renaming.clone(), ..Rows::default() }
     }
 
@@ -242,7 +242,7 @@ impl Rows {
     }
 
     /// Decides the unit of times, and applies the rules that need all records.
-    pub fn finish(&mut self, account: &mut Account) -> Result<(), Problem> {
+    pub(crate) fn finish(&mut self, account: &mut Account) -> Result<(), Problem> {
         self.times.check()?;
         let is_reversed = |row: &&Row| {
             row.kind == Kind::Acquired

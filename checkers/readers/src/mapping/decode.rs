@@ -167,7 +167,7 @@ impl<'a, 'r: 'a> Chosen<'a, '_, 'r> {
 }
 
 impl<'a> Chosen<'a, '_, '_> {
-    pub fn slots(&self) -> impl Iterator<Item = Slot> {
+    pub(crate) fn slots(&self) -> impl Iterator<Item = Slot> {
         self.entries.iter().map(|entry| entry.slot)
     }
 
@@ -177,7 +177,7 @@ impl<'a> Chosen<'a, '_, '_> {
     }
 
     #[inline(always)]
-    pub fn field(&self, slot: Slot) -> Option<&Found<'a>> {
+    pub(crate) fn field(&self, slot: Slot) -> Option<&Found<'a>> {
         if !self.has(slot) {
             return None;
         }
@@ -185,18 +185,18 @@ impl<'a> Chosen<'a, '_, '_> {
     }
 
     #[inline(always)]
-    pub fn filled(&self, slot: Slot) -> Option<Found<'a>> {
+    pub(crate) fn filled(&self, slot: Slot) -> Option<Found<'a>> {
         self.field(slot).filter(|found| !found.cell.is_empty()).cloned()
     }
 
     /// True if the field in a slot has also decided the outcome, or which rule applies.
-    pub fn is_tested(&self, slot: Slot) -> bool {
+    pub(crate) fn is_tested(&self, slot: Slot) -> bool {
         let node_of = |slot| self.entries.iter().find(|entry| entry.slot == slot).and_then(|entry| entry.node);
         node_of(slot).is_some_and(|node| self.tree[node].is_tested || node_of(Slot::Outcome) == Some(node))
     }
 
     /// True if each slot has an outermost field of its own. Only the outcome may be a constant.
-    pub fn is_one_to_one(&self) -> bool {
+    pub(crate) fn is_one_to_one(&self) -> bool {
         let is_whole_field = |entry: &Entry<'_>| {
             let is_own = |node| self.tree.is_outermost(node) && self.tree[node].slot == Some(entry.slot);
             entry.part.is_none() && entry.node.map_or(entry.slot == Slot::Outcome, is_own)
@@ -204,13 +204,13 @@ impl<'a> Chosen<'a, '_, '_> {
         self.entries.iter().all(is_whole_field)
     }
 
-    pub fn has_bare_values(&self) -> bool {
+    pub(crate) fn has_bare_values(&self) -> bool {
         self.entries.iter().any(|entry| entry.slot.may_have_parts() && entry.found.cell.is_bare())
     }
 
     /// The content of a slot. Its parts join the fields of its own object, if it has one.
     #[inline(always)]
-    pub fn value(&self, slot: Slot) -> Result<Option<Value>, String> {
+    pub(crate) fn value(&self, slot: Slot) -> Result<Option<Value>, String> {
         if self.has(slot) { self.joined(slot) } else { Ok(None) }
     }
 

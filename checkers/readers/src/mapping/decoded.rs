@@ -35,7 +35,7 @@ pub(crate) struct Found<'a> {
 }
 
 impl Found<'_> {
-    pub fn wrong(&self, expected: &str) -> Problem {
+    pub(crate) fn wrong(&self, expected: &str) -> Problem {
         format!("found `{:.60}` in `{}`: expected {expected}", self.cell.text(), self.path).into()
     }
 }
@@ -326,18 +326,18 @@ impl<'a> Decoded<'a> {
     }
 
     /// True if the record is an event of Jepsen's under other names.
-    pub fn is_plain(&self) -> bool {
+    pub(crate) fn is_plain(&self) -> bool {
         let has_more_to_say = matches!(self.phase, Phase::Ended(Answer::NotFound | Answer::NotApplied));
         self.is_copied && self.word.is_some() && !has_more_to_say
     }
 
     /// True for a get that keeps its value only because that differs from its result.
-    pub fn may_repeat_result(&self) -> bool {
+    pub(crate) fn may_repeat_result(&self) -> bool {
         self.of_store == Some(StoreFunction::Get) && self.phase != Phase::Invoked && self.value.is_some()
     }
 
     /// The value of the invocation.
-    pub fn argument(&self) -> Value {
+    pub(crate) fn argument(&self) -> Value {
         let conditions = self.details.iter().filter(|(detail, _)| !matches!(detail, Detail::Answer(_)));
         match conditions.clone().next() {
             Some(_) => packed(conditions, self.value.clone().filter(|value| *value != Value::Nil)),
@@ -346,7 +346,7 @@ impl<'a> Decoded<'a> {
     }
 
     /// The value of the completion. That of a write repeats its argument.
-    pub fn completion(mut self) -> Value {
+    pub(crate) fn completion(mut self) -> Value {
         let is_read = self.is_verbatim || self.is_read;
         let keeps_conditions = self.is_mere_completion() && !is_read;
         self.details.retain(|(detail, _)| matches!(detail, Detail::Answer(_)) || keeps_conditions);

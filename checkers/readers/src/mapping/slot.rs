@@ -52,7 +52,7 @@ const NAMES: [(&str, Slot); 17] = [
 ];
 
 impl Slot {
-    pub fn all() -> impl Iterator<Item = Slot> {
+    pub(crate) fn all() -> impl Iterator<Item = Slot> {
         let conditions = STORE_CONDITIONS.iter().map(|name| Detail::Condition(name));
         let answers = STORE_ANSWERS.iter().filter(|name| **name != "value").map(|name| Detail::Answer(name));
         let details = conditions.chain(RANGE.map(Detail::Range)).chain(answers);
@@ -61,16 +61,16 @@ impl Slot {
 
     /// A set with only this slot. All details share one bit.
     #[inline(always)]
-    pub fn bit(self) -> u32 {
+    pub(crate) fn bit(self) -> u32 {
         1 << NAMES.iter().position(|(_, slot)| discriminant(slot) == discriminant(&self)).unwrap_or(NAMES.len())
     }
 
     /// An event has a type, and an operation an outcome.
-    pub fn named(name: &str) -> Option<Slot> {
+    pub(crate) fn named(name: &str) -> Option<Slot> {
         if name == "type" { Some(Slot::Outcome) } else { Slot::all().find(|slot| slot.name() == name) }
     }
 
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Slot::Detail(detail) => detail.name(),
             _ => NAMES.into_iter().find(|(_, slot)| *slot == self).map_or("", |(name, _)| name),
@@ -78,7 +78,7 @@ impl Slot {
     }
 
     /// The field of Jepsen's events that has this meaning.
-    pub fn name_in_jepsen(self) -> &'static str {
+    pub(crate) fn name_in_jepsen(self) -> &'static str {
         match self {
             Slot::Outcome => "type",
             Slot::Final => "final?",
@@ -87,12 +87,12 @@ impl Slot {
         }
     }
 
-    pub fn is_time(self) -> bool {
+    pub(crate) fn is_time(self) -> bool {
         matches!(self, Slot::Start | Slot::End | Slot::Duration | Slot::Time)
     }
 
     /// True if the decoder reads the content as a word, and does not just copy it.
-    pub fn is_interpreted(self) -> bool {
+    pub(crate) fn is_interpreted(self) -> bool {
         match self {
             Slot::Detail(detail) => detail.is_flag(),
             _ => matches!(self, Slot::Function | Slot::Outcome | Slot::Error | Slot::Final | Slot::Rebalances),
@@ -100,12 +100,12 @@ impl Slot {
     }
 
     /// True if any line of a log may have such a field.
-    pub fn is_of_loggers(self) -> bool {
+    pub(crate) fn is_of_loggers(self) -> bool {
         matches!(self, Slot::Time | Slot::Index | Slot::Node | Slot::Error)
     }
 
     /// True if several fields can form one object in it.
-    pub fn may_have_parts(self) -> bool {
+    pub(crate) fn may_have_parts(self) -> bool {
         matches!(self, Slot::Key | Slot::Value | Slot::Result | Slot::Input | Slot::Output)
     }
 }
@@ -118,7 +118,7 @@ pub(crate) enum Phase {
 }
 
 impl Phase {
-    pub const ALL: [(&'static str, Phase); 6] = [
+    pub(crate) const ALL: [(&'static str, Phase); 6] = [
         ("invoke", Phase::Invoked),
         ("ok", Phase::Ended(Answer::Ok)),
         ("fail", Phase::Ended(Answer::Failed)),
@@ -127,15 +127,15 @@ impl Phase {
         ("not-applied", Phase::Ended(Answer::NotApplied)),
     ];
 
-    pub fn named(name: &str) -> Option<Phase> {
+    pub(crate) fn named(name: &str) -> Option<Phase> {
         Phase::ALL.into_iter().find_map(|(known, phase)| (known == name).then_some(phase))
     }
 
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         Phase::ALL.into_iter().find(|(_, phase)| *phase == self).map_or("", |(name, _)| name)
     }
 
-    pub fn event_type(self) -> EventType {
+    pub(crate) fn event_type(self) -> EventType {
         match self {
             Phase::Invoked => EventType::Invoke,
             Phase::Ended(answer) => answer.event_type(),

@@ -70,7 +70,7 @@ impl<'r> std::ops::Index<NodeId> for Tree<'r> {
 }
 
 impl<'r> Tree<'r> {
-    pub fn of(fields: &[Named<'r>]) -> Tree<'r> {
+    pub(crate) fn of(fields: &[Named<'r>]) -> Tree<'r> {
         // A renaming copies an inner field to the top, but the tree has it in its place.
         let is_copy = |field: &Named<'_>| {
             let is_around = |outer: &Named<'_>| {
@@ -90,7 +90,7 @@ impl<'r> Tree<'r> {
     }
 
     #[inline]
-    pub fn children(&mut self, node: NodeId) -> Range<NodeId> {
+    pub(crate) fn children(&mut self, node: NodeId) -> Range<NodeId> {
         self.known_children(node).unwrap_or_else(|| self.open(node))
     }
 
@@ -103,12 +103,12 @@ impl<'r> Tree<'r> {
     }
 
     /// `None` unless they were asked for.
-    pub fn known_children(&self, node: NodeId) -> Option<Range<NodeId>> {
+    pub(crate) fn known_children(&self, node: NodeId) -> Option<Range<NodeId>> {
         self.nodes[node].children.clone()
     }
 
     /// The node at a path such as `Output.Value`. Names may contain dots themselves.
-    pub fn find(&mut self, path: &str) -> Option<NodeId> {
+    pub(crate) fn find(&mut self, path: &str) -> Option<NodeId> {
         if path == WHOLE { Some(ROOT) } else { self.find_in(ROOT, path) }
     }
 
@@ -130,7 +130,7 @@ impl<'r> Tree<'r> {
         None
     }
 
-    pub fn path(&self, node: NodeId) -> Cow<'_, str> {
+    pub(crate) fn path(&self, node: NodeId) -> Cow<'_, str> {
         match &self.nodes[node] {
             Node { parent: ROOT, name, .. } => Cow::Borrowed(name),
             Node { parent, name, .. } => format!("{}.{name}", self.path(*parent)).into(),
@@ -142,14 +142,14 @@ impl<'r> Tree<'r> {
     }
 
     /// False if an earlier rule has decided about the node, a part of it, or an object around it.
-    pub fn is_free_for(&self, node: NodeId, rule: usize) -> bool {
+    pub(crate) fn is_free_for(&self, node: NodeId, rule: usize) -> bool {
         let Node { claimed_by, entered_by, is_ignored, .. } = self.nodes[node];
         let is_claimed_around = || self.outer_nodes(node).any(|outer| self.nodes[outer].claimed_by < rule);
         node == ROOT || claimed_by.min(entered_by) >= rule && !is_ignored && !is_claimed_around()
     }
 
     /// Takes a node for a slot. The whole record stays free for other rules.
-    pub fn take(&mut self, node: NodeId, slot: Slot, rule: usize) {
+    pub(crate) fn take(&mut self, node: NodeId, slot: Slot, rule: usize) {
         if node == ROOT {
             self.nodes[ROOT].is_tested = true;
         } else {
@@ -168,7 +168,7 @@ impl<'r> Tree<'r> {
         }
     }
 
-    pub fn ignore(&mut self, node: NodeId, rule: usize) {
+    pub(crate) fn ignore(&mut self, node: NodeId, rule: usize) {
         if node != ROOT && self.nodes[node].claimed_by == NO_RULE {
             self.nodes[node].is_ignored = true;
             self.claim(node, rule);
@@ -176,7 +176,7 @@ impl<'r> Tree<'r> {
     }
 
     /// Ignores the children of a node that no rule has touched.
-    pub fn ignore_rest(&mut self, outer: NodeId) {
+    pub(crate) fn ignore_rest(&mut self, outer: NodeId) {
         for node in self.children(outer) {
             if self.nodes[node].entered_by == NO_RULE {
                 self.ignore(node, WILDCARD);
@@ -185,22 +185,22 @@ impl<'r> Tree<'r> {
     }
 
     /// The paths of the nodes that only a wildcard has accounted for.
-    pub fn ignored_by_wildcards(&self) -> impl Iterator<Item = Cow<'_, str>> {
+    pub(crate) fn ignored_by_wildcards(&self) -> impl Iterator<Item = Cow<'_, str>> {
         let is_wild = |node: &NodeId| self.nodes[*node].claimed_by == WILDCARD && !self.nodes[*node].is_tested;
         (0..self.nodes.len()).filter(is_wild).map(|node| self.path(node))
     }
 
     /// A test accounts for a leaf, but not for the fields of an object.
-    pub fn mark_tested(&mut self, node: NodeId) {
+    pub(crate) fn mark_tested(&mut self, node: NodeId) {
         self.nodes[node].is_tested |= node != ROOT;
     }
 
-    pub fn mark_compared(&mut self, node: NodeId) {
+    pub(crate) fn mark_compared(&mut self, node: NodeId) {
         self.nodes[node].is_compared = true;
     }
 
     /// The content of a node without its ignored parts. The whole record also lacks the fields that have other slots.
-    pub fn value(&self, node: NodeId) -> Result<Value, String> {
+    pub(crate) fn value(&self, node: NodeId) -> Result<Value, String> {
         let Node { cell, children, entered_by, .. } = &self.nodes[node];
         let children = match children {
             Some(children) if node == ROOT || *entered_by != NO_RULE => children.clone(),
@@ -224,7 +224,7 @@ impl<'r> Tree<'r> {
     }
 
     /// The first leaf that nothing has taken, ignored or tested. `may_be_empty` excuses one without a content.
-    pub fn first_unclaimed(&mut self, outer: NodeId, may_be_empty: &dyn Fn(&str) -> bool) -> Option<NodeId> {
+    pub(crate) fn first_unclaimed(&mut self, outer: NodeId, may_be_empty: &dyn Fn(&str) -> bool) -> Option<NodeId> {
         if outer == ROOT && self.nodes[ROOT].is_tested {
             return None;
         }
@@ -248,7 +248,7 @@ impl<'r> Tree<'r> {
         None
     }
 
-    pub fn is_outermost(&self, node: NodeId) -> bool {
+    pub(crate) fn is_outermost(&self, node: NodeId) -> bool {
         node != ROOT && self.nodes[node].parent == ROOT
     }
 
@@ -265,7 +265,7 @@ impl<'r> Tree<'r> {
     }
 
     /// An earlier field of the same object with the same name.
-    pub fn namesake(&self, node: NodeId) -> Option<&Node<'r>> {
+    pub(crate) fn namesake(&self, node: NodeId) -> Option<&Node<'r>> {
         let Node { parent, name, .. } = &self.nodes[node];
         let first = self.nodes[*parent].children.as_ref()?.start;
         self.nodes[first..node].iter().find(|other| other.name == *name)

@@ -18,7 +18,7 @@ impl RuleSet {
         1u128.unbounded_shl(position as u32)
     }
 
-    pub fn insert(&mut self, position: usize) {
+    pub(crate) fn insert(&mut self, position: usize) {
         self.0 |= RuleSet::bit(position);
     }
 
@@ -38,7 +38,7 @@ pub(crate) struct Usage {
 
 impl Usage {
     /// Accounts for a record after it was decoded.
-    pub fn record(&mut self, mapping: &Mapping, tree: &mut Tree<'_>, is_skipped: bool) {
+    pub(crate) fn record(&mut self, mapping: &Mapping, tree: &mut Tree<'_>, is_skipped: bool) {
         let unseen = self.unseen_paths.get_or_insert_with(|| mapping.declared_paths.clone());
         unseen.retain(|path| tree.find(path).is_none());
         self.effective_rules.0 |= tree.effective_rules.0;
@@ -52,7 +52,7 @@ impl Usage {
         }
     }
 
-    pub fn merge(&mut self, next: Usage) {
+    pub(crate) fn merge(&mut self, next: Usage) {
         self.unseen_paths = match (self.unseen_paths.take(), next.unseen_paths) {
             (Some(own), Some(other)) => Some(&own & &other),
             (own, other) => own.or(other),
@@ -63,7 +63,7 @@ impl Usage {
     }
 
     /// `has_answers` is true if some operation returns a result, as a `cas` does. Such a history needs no reads.
-    pub fn has_skipped_all_reads(&self, history: &History, has_answers: bool) -> bool {
+    pub(crate) fn has_skipped_all_reads(&self, history: &History, has_answers: bool) -> bool {
         let answered = || history.operations().filter(|operation| operation.outcome() == Outcome::Ok);
         let reads = |operation: Operation<'_>| has_result(operation.function()) && !is_blind_transaction(operation);
         if !self.has_skipped || answered().any(reads) {
@@ -75,7 +75,7 @@ impl Usage {
         self.has_skipped_read || !has_answers || has_only_blind_transactions
     }
 
-    pub fn notes(&self, mapping: &Mapping) -> Vec<String> {
+    pub(crate) fn notes(&self, mapping: &Mapping) -> Vec<String> {
         let mut notes = Vec::new();
         let Some(paths) = &self.unseen_paths else { return notes };
 

@@ -62,18 +62,18 @@ pub(super) struct Catalogue {
 
 impl Field {
     /// True if it has the name that Jepsen gives to its role.
-    pub fn has_usual_name(&self) -> bool {
+    pub(crate) fn has_usual_name(&self) -> bool {
         matches!(self.role, Role::Of(column) if column.name().eq_ignore_ascii_case(&self.name))
     }
 
     /// False for `type`, `event` and `phase`, which have other uses.
-    pub fn names_outcome(&self) -> bool {
+    pub(crate) fn names_outcome(&self) -> bool {
         ["status", "outcome"].iter().any(|known| self.name.eq_ignore_ascii_case(known))
     }
 }
 
 impl Catalogue {
-    pub fn outermost(&mut self, tree: &mut Tree<'_>, has_operations: bool, renaming: &Renaming) -> Vec<Leaf> {
+    pub(crate) fn outermost(&mut self, tree: &mut Tree<'_>, has_operations: bool, renaming: &Renaming) -> Vec<Leaf> {
         self.has_operations = has_operations;
         let mut leaves = Vec::with_capacity(16);
         leaves.extend(tree.children(ROOT).filter_map(|node| self.leaf(None, Place::Top, tree, node, renaming)));
@@ -81,21 +81,21 @@ impl Catalogue {
     }
 
     /// The leaf that counts for a role. One with a content is preferred.
-    pub fn best<'l>(&self, tree: &Tree<'_>, leaves: &'l [Leaf], role: Role) -> Option<&'l Leaf> {
+    pub(crate) fn best<'l>(&self, tree: &Tree<'_>, leaves: &'l [Leaf], role: Role) -> Option<&'l Leaf> {
         let alike = leaves.iter().filter(|leaf| leaf.role == role);
         alike.min_by_key(|leaf| (tree[leaf.node].cell.is_empty(), self.fields[leaf.field].rank))
     }
 
-    pub fn filled<'l>(&self, tree: &Tree<'_>, leaves: &'l [Leaf], role: Role) -> Option<&'l Leaf> {
+    pub(crate) fn filled<'l>(&self, tree: &Tree<'_>, leaves: &'l [Leaf], role: Role) -> Option<&'l Leaf> {
         self.best(tree, leaves, role).filter(|leaf| !tree[leaf.node].cell.is_empty())
     }
 
-    pub fn is_input(&self, leaf: &Leaf) -> bool {
+    pub(crate) fn is_input(&self, leaf: &Leaf) -> bool {
         leaf.role == Role::Of(Column::Value) && self.fields[leaf.field].name.eq_ignore_ascii_case("input")
     }
 
     /// Advises to give this name to each unknown field whose content fits.
-    pub fn advised(
+    pub(crate) fn advised(
         &self,
         problem: String,
         tree: &Tree<'_>,
@@ -108,12 +108,12 @@ impl Catalogue {
         fitting.fold(problem.into(), |problem: Problem, leaf| problem.or_rename([(&self.fields[leaf.field].path, new)]))
     }
 
-    pub fn open_times(&mut self, tree: &mut Tree<'_>, leaves: &mut Vec<Leaf>, renaming: &Renaming) {
+    pub(crate) fn open_times(&mut self, tree: &mut Tree<'_>, leaves: &mut Vec<Leaf>, renaming: &Renaming) {
         self.open(tree, leaves, renaming, &|field, _| (field.role == Role::Times).then_some(Place::Top));
     }
 
     /// Replaces each object by its fields, unless it is a value. Returns true if there was a request.
-    pub fn open_request(&mut self, tree: &mut Tree<'_>, leaves: &mut Vec<Leaf>, renaming: &Renaming) -> bool {
+    pub(crate) fn open_request(&mut self, tree: &mut Tree<'_>, leaves: &mut Vec<Leaf>, renaming: &Renaming) -> bool {
         let function = self.filled(tree, leaves, Role::Of(Column::Function)).map(|leaf| tree[leaf.node].cell.text());
         let has_function = function.is_some();
         let is_of_store =
@@ -143,7 +143,7 @@ impl Catalogue {
     }
 
     /// Gives the items of a list such as `["x", 7]` their roles, in the order in which client libraries take them.
-    pub fn open_arguments(
+    pub(crate) fn open_arguments(
         &mut self,
         tree: &mut Tree<'_>,
         leaves: &mut Vec<Leaf>,
@@ -188,7 +188,7 @@ impl Catalogue {
     }
 
     /// Opens a reply such as `{"value":7,"revision":3}`, but not a document that a register holds.
-    pub fn open_reply(
+    pub(crate) fn open_reply(
         &mut self,
         tree: &mut Tree<'_>,
         leaves: &mut Vec<Leaf>,

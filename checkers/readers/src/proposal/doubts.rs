@@ -37,7 +37,7 @@ pub(crate) struct Totals {
 
 impl Survey {
     /// Adds the questions that need the whole history.
-    pub fn conclude(&mut self, history: &History, totals: &Totals, renaming: &Renaming) {
+    pub(crate) fn conclude(&mut self, history: &History, totals: &Totals, renaming: &Renaming) {
         let mut questions = self.statuses.questions();
         for (word, is_written, question) in std::mem::take(&mut self.of_words) {
             let id = history.id_of(&Value::text(&word));

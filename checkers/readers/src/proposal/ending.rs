@@ -28,7 +28,7 @@ pub(super) struct Ending<'a> {
 
 impl Ending<'_> {
     /// Returns `None` for an unknown status.
-    pub fn answer(&self, renaming: &Renaming) -> Option<(Answer, Option<OpenQuestion>)> {
+    pub(crate) fn answer(&self, renaming: &Renaming) -> Option<(Answer, Option<OpenQuestion>)> {
         if self.status.is_none() && self.error.is_none() {
             return Some((Answer::Ok, None));
         }
@@ -80,7 +80,7 @@ impl Ending<'_> {
     }
 
     /// Notes a status that neither an error nor the user explains. `name` is that of its field.
-    pub fn note(&self, name: &str, has_value: bool, at: usize, renaming: &Renaming, statuses: &mut Statuses) {
+    pub(crate) fn note(&self, name: &str, has_value: bool, at: usize, renaming: &Renaming, statuses: &mut Statuses) {
         use StoreFunction::{Cas, Delete, PutIfAbsent};
         let (Some(status), None) = (self.status, self.error) else { return };
         match self.is_truth {
@@ -97,7 +97,7 @@ impl Ending<'_> {
     }
 
     /// For a flag that may be the `ok` of a lookup in Go: takes `false` as a missing key.
-    pub fn answer_of_lookup(&self, renaming: &Renaming) -> Option<(Answer, Option<OpenQuestion>)> {
+    pub(crate) fn answer_of_lookup(&self, renaming: &Renaming) -> Option<(Answer, Option<OpenQuestion>)> {
         match (self.answer(renaming)?, self.status) {
             ((Answer::Failed, _), Some(status)) if self.error.is_none() && renaming.outcome(status).is_none() => {
                 let finding = format!("`{status}` was taken to say that a {} found nothing", self.function);

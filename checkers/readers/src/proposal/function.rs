@@ -78,7 +78,7 @@ pub(super) enum Treatment {
 const MOST_WORDS: usize = 8;
 
 impl Naming<&str> {
-    pub fn to_owned(self) -> Naming<String> {
+    pub(crate) fn to_owned(self) -> Naming<String> {
         match self {
             Naming::Word { field, word } => Naming::Word { field, word: word.to_owned() },
             Naming::Field(field) => Naming::Field(field),
@@ -89,7 +89,7 @@ impl Naming<&str> {
 }
 
 impl Naming<String> {
-    pub fn is(&self, other: &Naming<&str>) -> bool {
+    pub(crate) fn is(&self, other: &Naming<&str>) -> bool {
         match (self, other) {
             (Naming::Word { field, word }, Naming::Word { field: other, word: its }) => field == other && word == its,
             (Naming::Field(field), Naming::Field(other)) => field == other,
@@ -100,21 +100,21 @@ impl Naming<String> {
 }
 
 impl Function {
-    pub fn new(position: usize, naming: Naming<String>, name: &str) -> Function {
+    pub(crate) fn new(position: usize, naming: Naming<String>, name: &str) -> Function {
         let of_store = StoreFunction::named(name);
         Function { position, naming, name: name.to_owned(), of_store, ..Function::default() }
     }
 
-    pub fn is_conditional(&self) -> bool {
+    pub(crate) fn is_conditional(&self) -> bool {
         matches!(self.of_store, Some(StoreFunction::Cas | StoreFunction::PutIfAbsent))
     }
 
-    pub fn uses_with(&self, role: Role) -> impl Iterator<Item = &Use> {
+    pub(crate) fn uses_with(&self, role: Role) -> impl Iterator<Item = &Use> {
         self.uses.iter().filter(move |one| one.role == role)
     }
 
     /// The role of a leaf in this function.
-    pub fn role_of(&self, leaf: &Leaf, field: &Field, renaming: &Renaming) -> Role {
+    pub(crate) fn role_of(&self, leaf: &Leaf, field: &Field, renaming: &Renaming) -> Role {
         let is_of_set = matches!(&*self.name, "add" | "remove");
         let role = match renaming.within(&self.name, &field.path) {
             _ if matches!(leaf.role, Role::Naming | Role::Blank) => return leaf.role,
@@ -135,7 +135,7 @@ impl Function {
     }
 
     /// Counts the leaves of a record. Returns true if the mapping needs another entry.
-    pub fn note_uses(&mut self, tree: &Tree<'_>, leaves: &[Leaf], phase: Phase) -> bool {
+    pub(crate) fn note_uses(&mut self, tree: &Tree<'_>, leaves: &[Leaf], phase: Phase) -> bool {
         let mut is_new = false;
         self.successes += u64::from(phase == Phase::Ended(Answer::Ok));
         for leaf in leaves {

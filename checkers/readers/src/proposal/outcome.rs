@@ -113,7 +113,7 @@ impl Proposer {
 
 impl<'a, 'r> Evidence<'a, 'r> {
     /// Returns the phase of the record, and true if the function has gained a statement for it.
-    pub fn conclude(mut self, function: &mut Function, leaves: &mut [Leaf]) -> Result<(Phase, bool), Problem> {
+    pub(crate) fn conclude(mut self, function: &mut Function, leaves: &mut [Leaf]) -> Result<(Phase, bool), Problem> {
         let (phase, lacks) = match self.stated {
             _ if matches!(function.naming, Naming::Record) => self.for_own_model(leaves),
             Some(Stated::Type(EventType::Invoke)) => (self.beside_certain_type(leaves, Phase::Invoked), None),

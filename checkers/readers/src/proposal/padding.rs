@@ -36,7 +36,7 @@ enum Zero {
 impl Proposer {
     /// Decides what needs several records, from those so far. They are read again afterwards. `is_complete` is true if no
     /// others follow. Returns the contents of their unused fields, and the questions that the decisions raise.
-    pub fn settle(&mut self, is_complete: bool) -> Survey {
+    pub(crate) fn settle(&mut self, is_complete: bool) -> Survey {
         // The outcomes may depend on the decisions.
         self.functions.iter_mut().for_each(|function| function.statements.clear());
         self.decide(is_complete)
@@ -60,7 +60,7 @@ impl Proposer {
     }
 
     /// Settles again after further records. Returns `None` if that may change how the earlier ones are decoded.
-    pub fn confirm(&mut self) -> Option<Survey> {
+    pub(crate) fn confirm(&mut self) -> Option<Survey> {
         let decisions = |proposer: &Proposer| -> Vec<_> {
             let of_function = |function: &Function| {
                 let padded = function.uses.iter().filter(|one| one.treatment == Treatment::Padding);

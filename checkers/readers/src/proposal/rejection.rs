@@ -12,7 +12,7 @@ use crate::problem::Problem;
 use crate::records::Rejection;
 
 impl Proposer {
-    pub fn rejection(&mut self, problem: Problem, tree: &mut Tree<'_>) -> Rejection {
+    pub(crate) fn rejection(&mut self, problem: Problem, tree: &mut Tree<'_>) -> Rejection {
         let mut leaves = self.catalogue.outermost(tree, self.has_operations, &self.renaming);
         let rejection = if self.has_operations {
             of_operation(problem, tree, &leaves)

@@ -55,7 +55,7 @@ pub(super) enum Role {
 }
 
 impl Place {
-    pub fn standing(self) -> Standing {
+    pub(crate) fn standing(self) -> Standing {
         match self {
             Place::Top => Standing::Beside,
             Place::Request => Standing::InRequest,
@@ -65,7 +65,7 @@ impl Place {
 }
 
 impl Role {
-    pub fn of(name: &str, place: Place) -> Role {
+    pub(crate) fn of(name: &str, place: Place) -> Role {
         match (place, &*plain(name), Column::of(name)) {
             (_, IGNORED, _) => Role::Ignored,
             _ if name == KEY_PART => Role::KeyPart,
@@ -96,7 +96,7 @@ impl Role {
     }
 
     /// Like [`Role::of`]. Events have one time and a server, and whole operations two times.
-    pub fn in_layout(name: &str, place: Place, has_operations: bool) -> Role {
+    pub(crate) fn in_layout(name: &str, place: Place, has_operations: bool) -> Role {
         let of_event = match &*name.to_ascii_lowercase() {
             _ if has_operations || place != Place::Top => None,
             "final?" | "final" => Some(Role::Slot(Slot::Final)),
@@ -116,7 +116,7 @@ impl Role {
     }
 
     /// The role in an operation with this function.
-    pub fn within(self, function: Option<StoreFunction>, name: &str, place: Place) -> Role {
+    pub(crate) fn within(self, function: Option<StoreFunction>, name: &str, place: Place) -> Role {
         let value = Role::Of(Column::Value);
         let names_argument = |function: StoreFunction| match &*plain(name) {
             "delta" | "amount" => Some(function.is_counting()),
@@ -147,7 +147,7 @@ impl Role {
     }
 
     /// The role in a record whose request and answer are not taken apart. A flat one is itself the request.
-    pub fn in_whole_call(self, function: &str, is_flat: bool) -> Role {
+    pub(crate) fn in_whole_call(self, function: &str, is_flat: bool) -> Role {
         match self {
             Role::Of(Column::Process | Column::Start | Column::End | Column::Duration) | Role::Ignored => self,
             Role::Of(Column::Type | Column::Error) => self,
@@ -163,12 +163,12 @@ impl Role {
         }
     }
 
-    pub fn is_status(self) -> bool {
+    pub(crate) fn is_status(self) -> bool {
         matches!(self, Role::Of(Column::Type | Column::Success))
     }
 
     /// The slot that the mapping gives to such a field. Rules test the fields with outcomes.
-    pub fn slot(self) -> Option<Slot> {
+    pub(crate) fn slot(self) -> Option<Slot> {
         Some(match self {
             Role::Naming => Slot::Function,
             Role::Of(Column::Process) => Slot::Process,

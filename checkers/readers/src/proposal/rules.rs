@@ -70,7 +70,7 @@ impl Proposer {
     }
 
     /// The same mapping as a person would write it: what all functions share stands once.
-    pub fn tidy_mapping(&self) -> Mapping {
+    pub(crate) fn tidy_mapping(&self) -> Mapping {
         let mut mapping = self.rules();
         let outcomes = self.outcome_rules(&self.functions);
         let mut of_functions = mapping.rules.split_off(outcomes.len());

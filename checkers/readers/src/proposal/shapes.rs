@@ -56,7 +56,7 @@ pub(crate) struct Watched {
 }
 
 impl Watch {
-    pub fn is_of_content(&self) -> bool {
+    pub(crate) fn is_of_content(&self) -> bool {
         matches!(self, Watch::Content(_))
     }
 
@@ -154,7 +154,7 @@ impl Proposer {
     }
 
     /// The fields of a record, if it has a known shape.
-    pub fn watched(&self, tree: &mut Tree<'_>) -> Option<Vec<Watched>> {
+    pub(crate) fn watched(&self, tree: &mut Tree<'_>) -> Option<Vec<Watched>> {
         let Shape { parts, .. } = self.shapes.iter().find(|shape| fits(&shape.parts, tree, ROOT, &self.renaming))?;
 
         let mut fields = Vec::new();
@@ -165,7 +165,7 @@ impl Proposer {
     }
 
     /// True if a record keeps its shape with this content in a watched field.
-    pub fn accepts(&self, watch: &Watch, cell: &Cell<'_>) -> bool {
+    pub(crate) fn accepts(&self, watch: &Watch, cell: &Cell<'_>) -> bool {
         watch.accepts(cell, &self.renaming)
     }
 

@@ -31,7 +31,7 @@ pub(crate) struct Statuses {
 }
 
 impl Statuses {
-    pub fn add_code(&mut self, code: &str, at: usize) {
+    pub(crate) fn add_code(&mut self, code: &str, at: usize) {
         match code.as_bytes() {
             b"0" => _ = self.first_zero.get_or_insert(at),
             [b'2', b'0', _] | [b'2', b'0', _, b' ', ..] => self.has_http = true,
@@ -39,7 +39,7 @@ impl Statuses {
         }
     }
 
-    pub fn add_flag(&mut self, name: &str, word: &str, operation: Flagged, at: usize) {
+    pub(crate) fn add_flag(&mut self, name: &str, word: &str, operation: Flagged, at: usize) {
         match (operation, truth_of(word)) {
             (Flagged::Lookup { .. } | Flagged::Delete, Some(false)) => {
                 _ = self.first_miss.get_or_insert_with(|| (at, word.to_owned()))

@@ -99,13 +99,13 @@ pub(super) struct Kind {
 }
 
 impl Objects {
-    pub fn of_text(key: &str) -> u64 {
+    pub(crate) fn of_text(key: &str) -> u64 {
         key.parse::<i64>().map_or_else(|_| FxBuildHasher.hash_one(key), |number| FxBuildHasher.hash_one(number))
     }
 
     /// The hash of a key. `None` for one that is neither a number nor text.
     #[inline]
-    pub fn of(key: Item<'_>) -> Option<u64> {
+    pub(crate) fn of(key: Item<'_>) -> Option<u64> {
         match key {
             Item::Int(number) => Some(FxBuildHasher.hash_one(number)),
             Item::Text(text) => Some(Objects::of_text(text)),
@@ -126,7 +126,7 @@ impl Objects {
         }
     }
 
-    pub fn may_contain(&self, object: Option<u64>) -> bool {
+    pub(crate) fn may_contain(&self, object: Option<u64>) -> bool {
         object.map(Objects::bit).is_none_or(|(word, bit)| self.0[word] & bit != 0)
     }
 }
@@ -155,12 +155,12 @@ fn add_question(questions: &mut Vec<OpenQuestion>, question: OpenQuestion) {
 }
 
 impl Survey {
-    pub fn names(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
         self.fields.iter().map(|field| &*field.path)
     }
 
     /// Lists a field that cannot matter.
-    pub fn list(&mut self, path: &str, at: usize) {
+    pub(crate) fn list(&mut self, path: &str, at: usize) {
         self.field(path, Standing::Remark, at);
     }
 
@@ -183,7 +183,7 @@ impl Survey {
 
     /// Counts a further occurrence of a field.
     #[inline(always)]
-    pub fn count(&mut self, counter: Counter, content: &str, object: Option<u64>) {
+    pub(crate) fn count(&mut self, counter: Counter, content: &str, object: Option<u64>) {
         if let Counter::At { field, kind } = counter
             && !content.is_empty()
         {
@@ -200,11 +200,11 @@ impl Survey {
         }
     }
 
-    pub fn ask(&mut self, at: usize, question: OpenQuestion) {
+    pub(crate) fn ask(&mut self, at: usize, question: OpenQuestion) {
         add_question(&mut self.questions, question.in_line(at));
     }
 
-    pub fn ask_for_store(&mut self, at: usize, question: OpenQuestion) {
+    pub(crate) fn ask_for_store(&mut self, at: usize, question: OpenQuestion) {
         add_question(&mut self.of_store, question.in_line(at));
     }
 
@@ -215,14 +215,14 @@ impl Survey {
     }
 
     /// Keeps only the contents of the fields, for a survey of the same records to add its counts.
-    pub fn into_contents(self) -> Survey {
+    pub(crate) fn into_contents(self) -> Survey {
         let mut fields = self.fields;
         fields.iter_mut().for_each(|field| field.kinds.clear());
         Survey { fields, ..Survey::default() }
     }
 
     /// Takes over what the survey of the next piece of text has found. `line` converts its offsets.
-    pub fn merge(&mut self, next: Survey, line: &dyn Fn(usize) -> usize) {
+    pub(crate) fn merge(&mut self, next: Survey, line: &dyn Fn(usize) -> usize) {
         self.statuses.merge(next.statuses, line);
         self.usage.merge(next.usage);
         next.questions.into_iter().for_each(|question| self.ask(line(question.line), question));

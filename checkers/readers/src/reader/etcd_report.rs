@@ -12,7 +12,7 @@ pub(super) struct EtcdReport {
 }
 
 impl EtcdReport {
-    pub fn in_folder(folder: &Path) -> Option<EtcdReport> {
+    pub(crate) fn in_folder(folder: &Path) -> Option<EtcdReport> {
         let entries = folder.read_dir().ok()?.flatten();
         let clients = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with("client-"));
         let mut report = EtcdReport { clients: clients.map(|entry| entry.path()).collect() };
@@ -23,7 +23,7 @@ impl EtcdReport {
     }
 
     /// The operations of all clients, as one text.
-    pub fn operations(&self) -> Result<Box<dyn Read + Send>, ReadError> {
+    pub(crate) fn operations(&self) -> Result<Box<dyn Read + Send>, ReadError> {
         let mut all: Box<dyn Read + Send> = Box::new(io::empty());
         for file in self.files("operations.json") {
             all = Box::new(all.chain(open(&file, None)?).chain(&b"\n"[..]));
@@ -31,7 +31,7 @@ impl EtcdReport {
         Ok(all)
     }
 
-    pub fn note(&self) -> Option<String> {
+    pub(crate) fn note(&self) -> Option<String> {
         let watchers = self.files("watch.json").count();
         (watchers > 0).then(|| {
             format!("the watches were not judged (watch.json of {watchers} of {} clients)", self.clients.len())

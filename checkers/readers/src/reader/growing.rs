@@ -19,7 +19,6 @@ use super::look::Look;
 use super::read::{history_in, read_in_pieces};
 use crate::account::{Account, whole};
 use crate::origin::{Origin, ReadOptions};
-use crate::renaming::Renaming;
 use crate::settings::Reader;
 use crate::source::deadline_reader::DeadlineReader;
 
@@ -40,41 +39,12 @@ pub fn read_growing(
     read_in_pieces(Origin::new(name), &mut source, options, BETWEEN_LOOKS, Some(look)).and_then(whole)
 }
 
-/// Follows a file while it grows, and then the file that replaces it. For the directory of a run, follows the history in it. `-` is standard input, which
-/// ends when it is closed, as pipes do. `is_over` receives the time since the last write and returns true to stop.
-///
-/// # Errors
-/// The same as [`read_growing`]; also if the file cannot be opened, or is truncated.
-pub fn follow_file(
-    path: &Path,
-    options: &ReadOptions,
-    is_over: &(dyn Fn(Duration) -> bool + Sync),
-    look: &mut Look<'_>,
-) -> Result<History, ReadError> {
-    Renaming::default().follow_file(path, options, is_over, look)
-}
-
-impl Renaming {
-    /// Like [`follow_file`], with new names for fields and functions.
-    ///
-    /// # Errors
-    /// The same as [`follow_file`].
-    pub fn follow_file(
-        &self,
-        path: &Path,
-        options: &ReadOptions,
-        is_over: &(dyn Fn(Duration) -> bool + Sync),
-        look: &mut Look<'_>,
-    ) -> Result<History, ReadError> {
-        Reader::from(self).follow(path, options, is_over, look).and_then(whole)
-    }
-}
-
 impl Reader {
-    /// Like [`follow_file`], but accounts for lines that it does not understand.
+    /// Follows a file while it grows, and then the file that replaces it. For the directory of a run, follows the history in it. `-` is standard input, which
+    /// ends when it is closed, as pipes do. `is_over` receives the time since the last write and returns true to stop.
     ///
     /// # Errors
-    /// The same as [`follow_file`], except for those lines.
+    /// The same as [`read_growing`]; also if the file cannot be opened, or is truncated.
     pub fn follow(
         &self,
         path: &Path,

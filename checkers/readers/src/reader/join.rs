@@ -15,38 +15,19 @@ use std::path::PathBuf;
 use shakedown_history::{History, ReadError};
 
 use super::read::assemble;
-use crate::account::{Account, whole};
+use crate::account::Account;
 use crate::assembly::{Assembly, FormatRules};
 use crate::origin::{Origin, ReadOptions};
-use crate::renaming::Renaming;
 use crate::settings::Reader;
 use crate::source::pieces::PIECE;
 use crate::source::text::open;
 
-/// Reads several files as one history; [`Format`](crate::Format) lists the formats. Each event needs a
-/// timestamp, or all need a unique index.
-///
-/// # Errors
-/// The same as [`read_file_with`](super::read_file_with); also if the order of events in different files is unknown.
-pub fn read_joined(files: &[PathBuf], options: &ReadOptions) -> Result<History, ReadError> {
-    Renaming::default().read_joined(files, options)
-}
-
-impl Renaming {
-    /// Like [`read_joined`], with new names for columns, fields and functions.
-    ///
-    /// # Errors
-    /// The same as [`read_joined`].
-    pub fn read_joined(&self, files: &[PathBuf], options: &ReadOptions) -> Result<History, ReadError> {
-        Reader::from(self).joined(files, options).and_then(whole)
-    }
-}
-
 impl Reader {
-    /// Like [`read_joined`], but accounts for lines that it does not understand.
+    /// Reads several files as one history; [`Format`](crate::Format) lists the formats. Each event needs a
+    /// timestamp, or all need a unique index.
     ///
     /// # Errors
-    /// The same as [`read_joined`], except for those lines.
+    /// The same as [`Reader::history`]; also if the order of events in different files is unknown.
     pub fn joined(&self, files: &[PathBuf], options: &ReadOptions) -> Result<(History, Account), ReadError> {
         let mut assembly = Assembly::new(FormatRules::KeysInPairs, &self.renaming).of_several_files();
         let names: Vec<String> = files.iter().map(|file| file.display().to_string()).collect();
@@ -74,7 +55,10 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let files: Vec<PathBuf> = (0..texts.len()).map(|n| folder.path().join(format!("{n}.jsonl"))).collect();
         files.iter().zip(texts).for_each(|(file, text)| std::fs::write(file, text).unwrap());
-        let history = read_joined(&files, &ReadOptions::default()).map_err(|error| error.to_string())?;
+        let history = Reader::default()
+            .joined(&files, &ReadOptions::default())
+            .and_then(crate::account::whole)
+            .map_err(|error| error.to_string())?;
         let mut lines = Vec::new();
         write_json_lines(&history, &mut lines).unwrap();
         let short = |line: &str| {

@@ -57,7 +57,6 @@ impl<'a> SoFar<'a> {
     }
 
     /// True if the lines order two calls whose times only touch, or the next line may do so.
-    #[doc(hidden)]
     pub fn calls_may_touch(&self) -> bool {
         self.assembly.calls_may_touch()
     }
@@ -68,7 +67,6 @@ impl<'a> SoFar<'a> {
     }
 
     /// Like [`SoFar::history`], with the account that it would have at the end.
-    #[doc(hidden)]
     pub fn accounted(&self) -> (History, Account) {
         self.assembly.so_far()
     }

@@ -40,7 +40,7 @@ pub(crate) struct Merge<'a, N: Notation> {
 }
 
 impl<'a, N: Notation> Merge<'a, N> {
-    pub fn new(notation: &'a N, origin: Origin<'a>, options: &'a ReadOptions, assembly: Assembly) -> Self {
+    pub(crate) fn new(notation: &'a N, origin: Origin<'a>, options: &'a ReadOptions, assembly: Assembly) -> Self {
         Merge {
             notation,
             origin,
@@ -57,17 +57,17 @@ impl<'a, N: Notation> Merge<'a, N> {
     }
 
     /// The state after the merged text.
-    pub fn state(&self) -> N::State {
+    pub(crate) fn state(&self) -> N::State {
         self.state
     }
 
     /// True once the text is merged completely, or an error was found.
-    pub fn has_ended(&self) -> bool {
+    pub(crate) fn has_ended(&self) -> bool {
         self.ended.is_some()
     }
 
     /// Passes the history so far to the callback and applies its decision.
-    pub fn show(&mut self, look: &mut Look<'_>, is_at_rest: bool) {
+    pub(crate) fn show(&mut self, look: &mut Look<'_>, is_at_rest: bool) {
         if self.has_ended() {
             return;
         }
@@ -79,13 +79,13 @@ impl<'a, N: Notation> Merge<'a, N> {
     }
 
     /// True if the next piece starts between two events, in this state.
-    pub fn is_between_events(&self, state: N::State) -> bool {
+    pub(crate) fn is_between_events(&self, state: N::State) -> bool {
         self.left_over.is_empty() && self.state == state
     }
 
     /// Merges the next piece. `reading` holds the result if the piece was already parsed, together with the assumed
     /// initial state.
-    pub fn take_turn(
+    pub(crate) fn take_turn(
         &mut self,
         piece: Piece,
         bytes: &[u8],
@@ -163,7 +163,7 @@ impl<'a, N: Notation> Merge<'a, N> {
     }
 
     /// Returns all events, or the first error.
-    pub fn finish(self) -> Result<Assembly, ReadError> {
+    pub(crate) fn finish(self) -> Result<Assembly, ReadError> {
         self.ended.unwrap_or(Ok(())).map(|()| self.assembly)
     }
 }
@@ -178,7 +178,7 @@ pub(crate) struct Reading<S> {
 
 impl<S: Copy> Reading<S> {
     /// Parses the events at the start of `bytes` into an empty batch.
-    pub fn of<N: Notation<State = S>>(
+    pub(crate) fn of<N: Notation<State = S>>(
         notation: &N,
         bytes: &[u8],
         state: S,

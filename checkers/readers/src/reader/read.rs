@@ -35,32 +35,24 @@ use crate::source::text::{HEAD, Text, open, valid_start};
 /// # Errors
 /// The same as [`read`]; also if the file cannot be opened.
 pub fn read_file(path: &Path) -> Result<History, ReadError> {
-    read_file_with(path, &ReadOptions::default())
-}
-
-/// Like [`read_file`], but within limits.
-///
-/// # Errors
-/// The same as [`read_file`], and [`ReadError::OverBudget`] if a limit is exceeded.
-pub fn read_file_with(path: &Path, options: &ReadOptions) -> Result<History, ReadError> {
-    Renaming::default().read_file(path, options)
+    Renaming::default().read_file(path, &ReadOptions::default())
 }
 
 impl Renaming {
-    /// Like [`read_file_with`], with new names for columns, fields and functions.
+    /// Like [`read_file`], with new names for columns, fields and functions.
     ///
     /// # Errors
-    /// The same as [`read_file_with`].
+    /// The same as [`read_file`].
     pub fn read_file(&self, path: &Path, options: &ReadOptions) -> Result<History, ReadError> {
         whole(Reader::from(self).history(path, options)?)
     }
 }
 
 impl Reader {
-    /// Like [`read_file_with`], but accounts for lines that it does not understand.
+    /// Like [`read_file`], but accounts for lines that it does not understand.
     ///
     /// # Errors
-    /// The same as [`read_file_with`], except for those lines.
+    /// The same as [`read_file`], except for those lines.
     pub fn history(&self, path: &Path, options: &ReadOptions) -> Result<(History, Account), ReadError> {
         let name = path.display().to_string();
         let origin = Origin::with_reader(&name, self);
@@ -82,10 +74,12 @@ impl Reader {
         let origin = Origin { path: (path != Path::new("-") && path.is_file()).then_some(path), ..origin };
         read_in_pieces(origin, &mut *open(path, options.deadline)?, options, PIECE, None)
     }
+}
 
+#[doc(hidden)]
+impl Reader {
     /// The text of a mapping for a file, as its names and words suggest it. Entries that need the user's decision are marked, and
     /// [`Mapping::parse`](crate::Mapping::parse) refuses them. `judged` gets the history, and returns what it settles or adds.
-    #[doc(hidden)]
     pub fn propose(
         &self,
         path: &Path,
@@ -115,7 +109,6 @@ impl Reader {
 
     /// Finds a field of the first event that has another value for each operation. Taken as the process, it pairs the
     /// events of clients that give up on a call without saying so.
-    #[doc(hidden)]
     pub fn id_of_operations(&self, path: &Path, options: &ReadOptions) -> Option<String> {
         const TRIED: usize = 6;
         if self.mapping().is_some() {

@@ -27,16 +27,16 @@ pub(crate) enum Cell<'a> {
 const MISSING: [&str; 9] = ["", "NULL", "null", "None", "NaN", "nan", "nil", "<nil>", "\\N"];
 
 impl<'a> Cell<'a> {
-    pub fn bare(text: impl Into<Cow<'a, str>>) -> Cell<'a> {
+    pub(crate) fn bare(text: impl Into<Cow<'a, str>>) -> Cell<'a> {
         Cell::Bare(text.into())
     }
 
-    pub fn is_bare(&self) -> bool {
+    pub(crate) fn is_bare(&self) -> bool {
         matches!(self, Cell::Bare(_))
     }
 
     /// The text without quotes. It is empty if the cell has no value; lists and objects are in JSON.
-    pub fn text(&self) -> Cow<'_, str> {
+    pub(crate) fn text(&self) -> Cow<'_, str> {
         match self {
             Cell::Json("null") | Cell::Edn("nil") => "".into(),
             Cell::Edn(edn) if edn.starts_with('"') => self.value().map_or((*edn).into(), |text| text_of(text).into()),
@@ -55,7 +55,7 @@ impl<'a> Cell<'a> {
     }
 
     /// The cell as it is written.
-    pub fn source(&self) -> &str {
+    pub(crate) fn source(&self) -> &str {
         match self {
             Cell::Json(source) | Cell::Edn(source) => source,
             Cell::Bare(source) => source,
@@ -63,7 +63,7 @@ impl<'a> Cell<'a> {
     }
 
     #[inline]
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         match self {
             Cell::Json(json) => matches!(*json, "null" | "\"\""),
             _ => self.text().is_empty(),
@@ -71,22 +71,22 @@ impl<'a> Cell<'a> {
     }
 
     /// True for a null, and for a blank cell of a table.
-    pub fn is_null(&self) -> bool {
+    pub(crate) fn is_null(&self) -> bool {
         self.is_empty() && !self.is_quoted()
     }
 
     /// True for the content that languages such as Go give to a field that was not set.
-    pub fn is_zero(&self) -> bool {
+    pub(crate) fn is_zero(&self) -> bool {
         self.is_empty()
             || !self.is_quoted() && matches!(&*self.text(), "0" | "0.0" | "false" | "False" | "FALSE" | "[]" | "{}")
     }
 
-    pub fn is_edn(&self) -> bool {
+    pub(crate) fn is_edn(&self) -> bool {
         matches!(self, Cell::Edn(_))
     }
 
     /// The text without the colon of a keyword.
-    pub fn into_word(self) -> Cow<'a, str> {
+    pub(crate) fn into_word(self) -> Cow<'a, str> {
         match self {
             Cell::Json(json) if json.starts_with('"') && !json.contains('\\') => {
                 json[1..json.len() - 1].trim_start_matches(':').into()
@@ -96,21 +96,21 @@ impl<'a> Cell<'a> {
         }
     }
 
-    pub fn is_quoted(&self) -> bool {
+    pub(crate) fn is_quoted(&self) -> bool {
         matches!(self, Cell::Json(text) | Cell::Edn(text) if text.starts_with('"'))
     }
 
     /// True for a list or an object.
-    pub fn is_nested(&self) -> bool {
+    pub(crate) fn is_nested(&self) -> bool {
         matches!(self, Cell::Json(text) | Cell::Edn(text) if text.starts_with(['{', '[', '(']))
     }
 
-    pub fn is_list(&self) -> bool {
+    pub(crate) fn is_list(&self) -> bool {
         matches!(self, Cell::Json(text) | Cell::Edn(text) if text.starts_with(['[', '(']))
     }
 
     /// The fields of an object, or the items of a list under their positions. A cell of a table may hold JSON.
-    pub fn contents(&self) -> Vec<Named<'a>> {
+    pub(crate) fn contents(&self) -> Vec<Named<'a>> {
         let contents = match *self {
             Cell::Json(json) | Cell::Bare(Cow::Borrowed(json)) if json.starts_with('[') => {
                 let items: Vec<&RawValue> = serde_json::from_str(json).unwrap_or_default();
@@ -124,7 +124,7 @@ impl<'a> Cell<'a> {
     }
 
     /// The fields of a map in EDN that ends a line, after any prefix.
-    pub fn edn_fields_in(line: &'a str) -> Option<Vec<Named<'a>>> {
+    pub(crate) fn edn_fields_in(line: &'a str) -> Option<Vec<Named<'a>>> {
         let map = &line[line.find("{:")?..];
         let (fields, length) = edn_contents(map)?;
         // The rest of the line may hold another record, which would be lost.
@@ -132,7 +132,7 @@ impl<'a> Cell<'a> {
     }
 
     /// The fields, if the cell is an object.
-    pub fn fields(&self) -> Option<Vec<Named<'a>>> {
+    pub(crate) fn fields(&self) -> Option<Vec<Named<'a>>> {
         match self {
             Cell::Json(json) if json.starts_with('{') => object_at(json).ok().map(|(fields, _)| fields),
             _ => None,
@@ -140,7 +140,7 @@ impl<'a> Cell<'a> {
     }
 
     /// The cell as a value of a history.
-    pub fn value(&self) -> Result<Value, String> {
+    pub(crate) fn value(&self) -> Result<Value, String> {
         match self {
             Cell::Json("null") => Ok(Value::Nil),
             Cell::Json(json)

@@ -126,7 +126,7 @@ impl<F: Field> Lexicon<F> {
         entry
     }
 
-    pub fn fields<'r>(&mut self, record: &'r Record<'r>) -> Fields<'r, F> {
+    pub(crate) fn fields<'r>(&mut self, record: &'r Record<'r>) -> Fields<'r, F> {
         let known = Vec::with_capacity(record.fields.len());
         let mut fields =
             Fields { known, unknown: Vec::new(), inner: Vec::new(), places: [0; 32], repeated: 0, at: record.at };
@@ -173,33 +173,33 @@ impl<'r, F: Field> Fields<'r, F> {
     }
 
     /// True if the record has the field, even without a value.
-    pub fn has(&self, field: F) -> bool {
+    pub(crate) fn has(&self, field: F) -> bool {
         self.places[field.number() as usize] > 0
     }
 
-    pub fn is_all_known(&self) -> bool {
+    pub(crate) fn is_all_known(&self) -> bool {
         self.unknown.is_empty()
     }
 
     /// All names of the field.
-    pub fn even_empty(&self, field: F) -> impl Iterator<Item = &Found<'r, F>> + Clone {
+    pub(crate) fn even_empty(&self, field: F) -> impl Iterator<Item = &Found<'r, F>> + Clone {
         let place = self.places[field.number() as usize] as usize;
         let end = if self.repeated >> field.number() & 1 == 1 { self.known.len() } else { place };
         self.known[place.saturating_sub(1)..end].iter().filter(move |found| found.field.number() == field.number())
     }
 
     /// All names of the field that have a value.
-    pub fn all(&self, field: F) -> impl Iterator<Item = &Found<'r, F>> + Clone {
+    pub(crate) fn all(&self, field: F) -> impl Iterator<Item = &Found<'r, F>> + Clone {
         self.even_empty(field).filter(|found| !found.text.is_empty())
     }
 
     /// The name of the field that counts, among those with a value.
-    pub fn get(&self, field: F) -> Option<&Found<'r, F>> {
+    pub(crate) fn get(&self, field: F) -> Option<&Found<'r, F>> {
         self.all(field).min_by_key(|found| found.rank)
     }
 
     /// Stops using the fields that `is_foreign` selects: their names are known, but mean something else here.
-    pub fn ignore(&mut self, is_foreign: impl Fn(&Found<'r, F>) -> bool) {
+    pub(crate) fn ignore(&mut self, is_foreign: impl Fn(&Found<'r, F>) -> bool) {
         if self.known.iter().any(&is_foreign) {
             self.unknown.extend(
                 self.known.extract_if(.., |found| is_foreign(found)).map(|found| (found.named, 0, found.by_content)),
@@ -209,7 +209,7 @@ impl<'r, F: Field> Fields<'r, F> {
     }
 
     /// Refuses a name that occurs twice, as when two lines were joined.
-    pub fn are_distinct(&self) -> Result<(), Problem> {
+    pub(crate) fn are_distinct(&self) -> Result<(), Problem> {
         let repeats = |(at, found): &(usize, &Found<'r, F>)| {
             self.known[..*at].iter().any(|one| one.field == found.field && one.name() == found.name())
         };
@@ -220,7 +220,7 @@ impl<'r, F: Field> Fields<'r, F> {
     }
 
     /// Lists the unknown fields of a record that was used.
-    pub fn account(&self, tally: &mut Tally) {
+    pub(crate) fn account(&self, tally: &mut Tally) {
         for &(named, by_name, by_content) in &self.unknown {
             tally.ignore(named, self.at, self.suspected(named, by_name, by_content));
         }
@@ -258,26 +258,26 @@ pub(crate) struct Found<'r, F> {
 
 impl<'r, F> Found<'r, F> {
     /// The name in the source.
-    pub fn name(&self) -> &'r str {
+    pub(crate) fn name(&self) -> &'r str {
         self.named.written()
     }
 
-    pub fn cell(&self) -> &'r Cell<'r> {
+    pub(crate) fn cell(&self) -> &'r Cell<'r> {
         &self.named.cell
     }
 
-    pub fn wrong(&self, expected: &str) -> Problem {
+    pub(crate) fn wrong(&self, expected: &str) -> Problem {
         let text: String = self.text.chars().take(60).collect();
         format!("found `{text}` in `{}`: expected {expected}", self.name()).into()
     }
 
     /// A whole number from 0. Data frames write `7.0` in columns that also have empty cells.
-    pub fn count(&self) -> Option<u64> {
+    pub(crate) fn count(&self) -> Option<u64> {
         self.text.strip_suffix(".0").unwrap_or(&self.text).parse().ok()
     }
 
     /// A duration in nanoseconds, with the unit in the cell or in the name.
-    pub fn duration(&self) -> Result<u64, Problem> {
+    pub(crate) fn duration(&self) -> Result<u64, Problem> {
         duration_of(&self.text, self.unit).ok_or_else(|| match (self.unit, self.text.parse::<f64>()) {
             (None, Ok(_)) => {
                 let problem =

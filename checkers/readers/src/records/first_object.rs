@@ -15,7 +15,7 @@ pub(crate) struct FirstObject<'a> {
 
 impl<'a> FirstObject<'a> {
     /// Finds the first object, and renames its fields.
-    pub fn of(text: &'a str, renaming: &'a Renaming) -> Option<FirstObject<'a>> {
+    pub(crate) fn of(text: &'a str, renaming: &'a Renaming) -> Option<FirstObject<'a>> {
         let mut object = FirstObject::default();
         let mut rest = text;
         while let Some(inner) = rest.strip_prefix('[') {
@@ -32,7 +32,7 @@ impl<'a> FirstObject<'a> {
     }
 
     /// The offset of an array of records that is a field of an object, as in `{"test":"a","history":[{"process":0, …`.
-    pub fn records_in_field(text: &str, renaming: &Renaming, is_record: fn(&[&str]) -> bool) -> Option<usize> {
+    pub(crate) fn records_in_field(text: &str, renaming: &Renaming, is_record: fn(&[&str]) -> bool) -> Option<usize> {
         let object = FirstObject::of(text.trim_start(), renaming)?;
         let array = object.array.filter(|_| object.arrays == 0 && !is_record(&object.names))?;
         is_record(&FirstObject::of(array, renaming)?.names).then(|| text.len() - array.len())
@@ -78,7 +78,7 @@ impl<'a> FirstObject<'a> {
         }
     }
 
-    pub fn has(&self, name: &str) -> bool {
+    pub(crate) fn has(&self, name: &str) -> bool {
         self.names.iter().any(|known| known.eq_ignore_ascii_case(name))
     }
 }

@@ -132,7 +132,7 @@ impl Scan<'_> {
     }
 
     /// Reads and counts the line at this offset, whose notation is not known yet.
-    pub fn other_line(&mut self, at: usize, line: &str) {
+    pub(crate) fn other_line(&mut self, at: usize, line: &str) {
         self.go_to(at);
         self.count(line, |scan| scan.whole_line(line));
     }

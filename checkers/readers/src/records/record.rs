@@ -20,12 +20,12 @@ pub(crate) struct Named<'a> {
 }
 
 impl<'a> Named<'a> {
-    pub fn new(name: impl Into<Cow<'a, str>>, cell: Cell<'a>) -> Named<'a> {
+    pub(crate) fn new(name: impl Into<Cow<'a, str>>, cell: Cell<'a>) -> Named<'a> {
         Named { name: name.into(), old: None, cell }
     }
 
     /// The name in the source.
-    pub fn written(&self) -> &str {
+    pub(crate) fn written(&self) -> &str {
         self.old.as_ref().unwrap_or(&self.name)
     }
 
@@ -49,17 +49,17 @@ pub(crate) struct Record<'a> {
 
 impl<'a> Record<'a> {
     /// A record in the same place with other fields.
-    pub fn with<'b>(&self, fields: Vec<Named<'b>>) -> Record<'b> {
+    pub(crate) fn with<'b>(&self, fields: Vec<Named<'b>>) -> Record<'b> {
         Record { fields, source: "", preset: self.preset, at: self.at, line: self.line }
     }
 
     /// The text of the field with exactly this name. It is empty if there is none.
-    pub fn text(&self, name: &str) -> Cow<'_, str> {
+    pub(crate) fn text(&self, name: &str) -> Cow<'_, str> {
         self.fields.iter().find(|field| field.name == name).map_or("".into(), |field| field.cell.text())
     }
 
     /// Translates the names of the fields: by the first preset that fits, and by the user's renaming, which wins.
-    pub fn translate(&mut self, presets: &'static [Preset], renaming: &'a Renaming) {
+    pub(crate) fn translate(&mut self, presets: &'static [Preset], renaming: &'a Renaming) {
         let fits = |preset: &&Preset| {
             !preset.has.is_empty() && preset.has.iter().all(|path| find(&self.fields, path).is_some())
         };

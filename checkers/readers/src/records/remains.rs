@@ -55,7 +55,7 @@ impl Scan<'_> {
     }
 
     /// True for a line that consists mostly of the names of fields.
-    pub fn is_header(&self, text: &str) -> bool {
+    pub(crate) fn is_header(&self, text: &str) -> bool {
         let is_header = |names: &[&str]| {
             (3..64).contains(&names.len())
                 && names.iter().filter(|name| self.is_field(name)).count() >= 3.max(names.len() / 2 + 1)

@@ -112,7 +112,12 @@ pub(crate) struct Scanner<'a> {
 impl<'a> Scanner<'a> {
     /// Recognises the layout. If the records are in a field of a larger object, overwrites the text before them with
     /// blanks, so that places stay the same.
-    pub fn of(head: &mut String, vocabulary: &'static Vocabulary, reader: &'a Reader, may_break_off: bool) -> Self {
+    pub(crate) fn of(
+        head: &mut String,
+        vocabulary: &'static Vocabulary,
+        reader: &'a Reader,
+        may_break_off: bool,
+    ) -> Self {
         let wrapped = match reader.renaming.mapping().and_then(|mapping| mapping.records.as_deref()) {
             Some(name) => array_named(head, name),
             None => FirstObject::records_in_field(head, &reader.renaming, vocabulary.is_record),
@@ -157,7 +162,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    pub fn beginning(&self) -> State {
+    pub(crate) fn beginning(&self) -> State {
         self.beginning
     }
 
@@ -172,7 +177,13 @@ impl<'a> Scanner<'a> {
     }
 
     /// Starts on a piece of text that follows this many lines.
-    pub fn scan<'s>(&'s self, text: &'s str, lines: usize, model: &'s mut dyn Model, tally: &'s mut Tally) -> Scan<'s> {
+    pub(crate) fn scan<'s>(
+        &'s self,
+        text: &'s str,
+        lines: usize,
+        model: &'s mut dyn Model,
+        tally: &'s mut Tally,
+    ) -> Scan<'s> {
         Scan { scanner: self, text, model, tally, at: 0, line: lines + 1, nested: Vec::new() }
     }
 }
@@ -236,7 +247,7 @@ pub(crate) struct Scan<'s> {
 
 impl Scan<'_> {
     /// Reads the complete records at the start of the text. `more` is true if further text follows.
-    pub fn read(mut self, state: State, more: bool) -> Progress<State> {
+    pub(crate) fn read(mut self, state: State, more: bool) -> Progress<State> {
         let (consumed, state) = match &self.scanner.table {
             Some(table) => self.rows(table, state, more),
             None => self.lines(state, more),
@@ -245,7 +256,7 @@ impl Scan<'_> {
     }
 
     /// Starts at this offset instead. Lines count from there.
-    pub fn from(self, at: usize) -> Self {
+    pub(crate) fn from(self, at: usize) -> Self {
         Scan { at, ..self }
     }
 

@@ -36,7 +36,7 @@ const LINES: usize = 30;
 
 impl Table {
     /// Finds the header of a table that has the columns of records.
-    pub fn of(head: &str, vocabulary: &Vocabulary, renaming: &Renaming) -> Option<Table> {
+    pub(crate) fn of(head: &str, vocabulary: &Vocabulary, renaming: &Renaming) -> Option<Table> {
         let fits = |table: &Table| {
             let fields = table.names.iter().map(|name| Named::new(name, Cell::bare(""))).collect();
             let mut header = Record { fields, source: "", preset: None, at: 0, line: 0 };
@@ -60,7 +60,7 @@ impl Table {
     }
 
     /// The table that has this line as its header.
-    pub fn separated(line: &str) -> Table {
+    pub(crate) fn separated(line: &str) -> Table {
         let count = |separator: &char| line.matches(*separator).count();
         let separator = ['|', ';', '\t', ','].into_iter().max_by_key(count).unwrap_or(',');
         let table = Table { header: line.trim().to_owned(), separator, ..Table::default() };
@@ -75,7 +75,7 @@ impl Table {
     }
 
     /// Adds the first rows.
-    pub fn above(self, head: &str) -> Table {
+    pub(crate) fn above(self, head: &str) -> Table {
         let below = head.lines().skip_while(|line| !self.is_header(line)).skip(1);
         let lines: Vec<&str> = below.filter(|line| !self.is_frame(line)).take(LINES).collect();
         let rows = lines.iter().filter_map(|line| self.cells(line).ok()).collect();

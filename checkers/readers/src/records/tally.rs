@@ -25,18 +25,18 @@ const SHOWN: usize = 60;
 const KEPT: usize = 64;
 
 impl Tally {
-    pub fn add_noise(&mut self, at: usize, line: &str) {
+    pub(crate) fn add_noise(&mut self, at: usize, line: &str) {
         self.noise += 1;
         self.first_noise.get_or_insert_with(|| (at, line.trim().chars().take(SHOWN).collect()));
     }
 
-    pub fn add_unreadable(&mut self, problem: Problem) {
+    pub(crate) fn add_unreadable(&mut self, problem: Problem) {
         self.unreadable += 1;
         self.first_unreadable.get_or_insert(problem);
     }
 
     /// Lists a field as ignored, unless the list is full.
-    pub fn ignore(&mut self, named: &Named<'_>, at: usize, suspected: Option<Suspected>) {
+    pub(crate) fn ignore(&mut self, named: &Named<'_>, at: usize, suspected: Option<Suspected>) {
         let ignored = Ignored::among(&mut self.ignored, named.written(), at, suspected);
         if let Some(ignored) = ignored.filter(|_| suspected.is_some()) {
             ignored.count(&named.cell.text(), 1);
@@ -60,7 +60,7 @@ pub(crate) struct Ignored {
 
 impl Ignored {
     /// Finds or adds the field with this name. A full list still takes suspected fields.
-    pub fn among<'l>(
+    pub(crate) fn among<'l>(
         list: &'l mut Vec<Ignored>,
         name: &str,
         at: usize,
@@ -75,7 +75,7 @@ impl Ignored {
         Some(ignored)
     }
 
-    pub fn count(&mut self, content: &str, count: u64) {
+    pub(crate) fn count(&mut self, content: &str, count: u64) {
         match self.contents.iter().position(|(known, _)| known == content) {
             Some(place) => self.contents[place].1 += count,
             None if self.contents.len() < KEPT => self.contents.push((content.to_owned(), count)),

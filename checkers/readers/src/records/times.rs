@@ -23,7 +23,7 @@ pub(crate) enum Moment {
 
 impl Moment {
     /// Parses a date or a number, whose unit in nanoseconds may be known.
-    pub fn of(text: &str, unit: Option<u64>) -> Option<Moment> {
+    pub(crate) fn of(text: &str, unit: Option<u64>) -> Option<Moment> {
         if let Ok(whole) = text.parse::<u64>() {
             return unit.map_or(Some(Moment::Whole(whole)), |unit| whole.checked_mul(unit).map(Moment::Exact));
         }
@@ -40,7 +40,7 @@ impl Moment {
     }
 
     /// True if both moments have the same notation, and this one is earlier.
-    pub fn is_before(self, other: Moment) -> bool {
+    pub(crate) fn is_before(self, other: Moment) -> bool {
         match (self, other) {
             (Moment::Exact(one), Moment::Exact(other)) | (Moment::Whole(one), Moment::Whole(other)) => one < other,
             _ => self.plain().zip(other.plain()).is_some_and(|(one, other)| one < other),
@@ -48,7 +48,7 @@ impl Moment {
     }
 
     /// The number, if it has no unit.
-    pub fn plain(self) -> Option<f64> {
+    pub(crate) fn plain(self) -> Option<f64> {
         match self {
             Moment::Exact(_) | Moment::MonthFirst(_) => None,
             Moment::Whole(time) => Some(time as f64),
@@ -73,13 +73,13 @@ pub(crate) struct Times {
 }
 
 impl Times {
-    pub fn read<F>(&mut self, found: &Found<'_, F>) -> Result<Moment, Problem> {
+    pub(crate) fn read<F>(&mut self, found: &Found<'_, F>) -> Result<Moment, Problem> {
         let moment = self.parse(&found.text, found.unit, [found.name(), &found.named.name]);
         moment.ok_or_else(|| found.wrong("a time: a number, or a date such as 2026-12-20T14:00:00.5Z"))
     }
 
     /// Parses the text of a field with these names, in the source and after renaming.
-    pub fn parse(&mut self, text: &str, unit: Option<u64>, [old, new]: [&str; 2]) -> Option<Moment> {
+    pub(crate) fn parse(&mut self, text: &str, unit: Option<u64>, [old, new]: [&str; 2]) -> Option<Moment> {
         let moment = Moment::of(text, unit)?;
         match moment {
             Moment::Whole(_) | Moment::Fraction(_) => return Some(self.without_unit(moment, [old, new])),
@@ -94,7 +94,7 @@ impl Times {
 
     /// Notes a number without a unit, which is in a field with these names.
     #[inline]
-    pub fn without_unit(&mut self, moment: Moment, [old, new]: [&str; 2]) -> Moment {
+    pub(crate) fn without_unit(&mut self, moment: Moment, [old, new]: [&str; 2]) -> Moment {
         if let Some(number) = moment.plain() {
             let (least, greatest) = self.numbers.unwrap_or((number, number));
             self.numbers = Some((least.min(number), greatest.max(number)));
@@ -109,7 +109,7 @@ impl Times {
     }
 
     /// Refuses times that cannot be ordered.
-    pub fn check(&self) -> Result<(), Problem> {
+    pub(crate) fn check(&self) -> Result<(), Problem> {
         if self.of_day.is_some_and(|(first, last)| last - first > 12 * 3_600 * SECOND) {
             return Err(Problem::new(0, moment::PAST_MIDNIGHT));
         }
@@ -125,12 +125,12 @@ impl Times {
     }
 
     /// True if some time is a number without a unit.
-    pub fn has_numbers(&self) -> bool {
+    pub(crate) fn has_numbers(&self) -> bool {
         self.numbers.is_some()
     }
 
     /// The unit of the numbers if they count from 1970. Their number of digits reveals it from 2001 to 2099.
-    pub fn calendar_unit(&self) -> Option<u64> {
+    pub(crate) fn calendar_unit(&self) -> Option<u64> {
         let (least, greatest) = self.numbers?;
         let seconds = |number: f64, unit: u64| number * unit as f64 / 1e9;
         [SECOND, 1_000_000, 1_000, 1]
@@ -139,13 +139,13 @@ impl Times {
     }
 
     /// The unit that the numbers show: by their size, or by fractions, which are those of seconds.
-    pub fn evident_unit(&self) -> Option<u64> {
+    pub(crate) fn evident_unit(&self) -> Option<u64> {
         let are_seconds = self.has_fractions && self.numbers.is_some_and(|(_, greatest)| greatest < 1e10);
         self.calendar_unit().or(are_seconds.then_some(SECOND))
     }
 
     /// A problem that begins with the fields without a unit, and advises each of these units.
-    pub fn lacks_unit(&self, ending: &str, units: &[&str]) -> Problem {
+    pub(crate) fn lacks_unit(&self, ending: &str, units: &[&str]) -> Problem {
         let names = quoted(self.without_unit.iter().map(|(old, _)| old.as_str())).replace(", ", " and ");
         let have = if self.without_unit.len() == 1 { "has" } else { "have" };
         let with = |unit| self.without_unit.iter().map(move |(old, new)| (old, format!("{new}_{unit}")));
@@ -154,11 +154,11 @@ impl Times {
     }
 
     /// The unit that was assumed for numbers, in words.
-    pub fn assumed_unit(&self) -> Option<&'static str> {
+    pub(crate) fn assumed_unit(&self) -> Option<&'static str> {
         self.numbers.and(unit_name(self.unit))
     }
 
-    pub fn nanoseconds(&self, moment: Moment) -> u64 {
+    pub(crate) fn nanoseconds(&self, moment: Moment) -> u64 {
         match moment {
             Moment::MonthFirst(time) if self.begins_with_day => with_day_first(time).unwrap_or(time),
             Moment::Exact(time) | Moment::MonthFirst(time) => time,

@@ -101,7 +101,7 @@ impl Conventions {
 
 impl Requests {
     /// Turns the requests into attempts.
-    pub fn finish(mut self, account: &mut Account) -> Result<RequestLog, Problem> {
+    pub(crate) fn finish(mut self, account: &mut Account) -> Result<RequestLog, Problem> {
         self.notes.extend(last_numbers::resolve(&self.last_numbers, &mut self.all));
         if self.all.iter().all(|record| record.end.is_none() && record.duration.is_none()) {
             return Err(Problem::new(0, "no request has an end: expected `end`, or a duration such as `latency_ms`"));

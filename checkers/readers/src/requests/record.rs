@@ -94,17 +94,17 @@ impl Model for Requests {
 }
 
 impl Requests {
-    pub fn new(renaming: &Renaming) -> Requests {
+    pub(crate) fn new(renaming: &Renaming) -> Requests {
         Requests { renaming: renaming.clone(), ..Requests::default() }
     }
 
     /// True if two requests have the same identifier.
-    pub fn repeat_identifiers(&self) -> bool {
+    pub(crate) fn repeat_identifiers(&self) -> bool {
         self.all.iter().filter(|request| request.id.is_some()).count() > self.ids.len()
     }
 
     /// Adds a request, or the beginning or end of the trigger.
-    pub fn add_request(&mut self, record: &Record<'_>, tally: &mut Tally) -> Result<(), Rejection> {
+    pub(crate) fn add_request(&mut self, record: &Record<'_>, tally: &mut Tally) -> Result<(), Rejection> {
         let mut fields = self.lexicon.fields(record);
         // nginx's `$request` is a line such as `GET /cart HTTP/1.1`, and that of load generators a name such as `login`.
         let is_name = |text: &str| text.contains([' ', '/']) || text.len() > 3 && !text.contains(char::is_numeric);
@@ -238,7 +238,7 @@ impl Requests {
     }
 
     /// Returns the known name of a tier or a class, with one allocation for all its occurrences.
-    pub fn text(&mut self, text: &str) -> Arc<str> {
+    pub(crate) fn text(&mut self, text: &str) -> Arc<str> {
         if let Some(known) = self.texts.get(text) {
             return Arc::clone(known);
         }

@@ -18,7 +18,7 @@ pub(crate) struct DeadlineReader {
 impl DeadlineReader {
     /// Starts reading the source. After the deadline, the thread continues until the source ends, and its data is
     /// dropped.
-    pub fn new(mut source: impl Read + Send + 'static, deadline: Option<Instant>) -> DeadlineReader {
+    pub(crate) fn new(mut source: impl Read + Send + 'static, deadline: Option<Instant>) -> DeadlineReader {
         let (send, pieces) = sync_channel(WAITING);
         std::thread::spawn(move || {
             loop {
@@ -44,7 +44,7 @@ impl DeadlineReader {
 
 impl DeadlineReader {
     /// Reads available data, or waits for some until a new deadline.
-    pub fn read_until(&mut self, deadline: Instant, buffer: &mut [u8]) -> io::Result<usize> {
+    pub(crate) fn read_until(&mut self, deadline: Instant, buffer: &mut [u8]) -> io::Result<usize> {
         self.deadline = Some(deadline);
         self.read(buffer)
     }

@@ -132,7 +132,7 @@ pub(crate) struct Rewritten<'s> {
 impl<'s> Rewritten<'s> {
     /// Applies the first necessary conversion to a source. `head` contains the bytes already read from it. Returns
     /// `rest` unchanged if no conversion is necessary.
-    pub fn if_needed(head: &[u8], rest: Box<dyn Read + Send + 's>) -> Result<Self, Box<dyn Read + Send + 's>> {
+    pub(crate) fn if_needed(head: &[u8], rest: Box<dyn Read + Send + 's>) -> Result<Self, Box<dyn Read + Send + 's>> {
         let Some(step) = Step::needed(head) else { return Err(rest) };
         let source = Box::new(Cursor::new(head.to_vec()).chain(rest));
         Ok(Rewritten { source, step, raw: vec![0; 64 << 10], ready: Cursor::default() })

@@ -34,7 +34,7 @@ pub(crate) fn begins_with_literal(text: &[u8]) -> bool {
 
 impl Literals {
     /// Converts bytes and appends the result.
-    pub fn rewrite(&mut self, bytes: &[u8], out: &mut Vec<u8>) {
+    pub(crate) fn rewrite(&mut self, bytes: &[u8], out: &mut Vec<u8>) {
         for &byte in bytes {
             match self.quote {
                 Some(quote) => self.add_to_string(byte, quote, out),

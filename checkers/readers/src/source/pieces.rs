@@ -46,17 +46,17 @@ pub(crate) enum Following {
 
 impl<R: Read> Pieces<R> {
     /// Creates pieces of about `size` bytes. The first one starts with `head`.
-    pub fn new(head: Vec<u8>, source: R, size: usize) -> Self {
+    pub(crate) fn new(head: Vec<u8>, source: R, size: usize) -> Self {
         Pieces { source, size, tail: head, number: 0, done: false, whole_lines: false, is_inside_line: false }
     }
 
     /// Ignores an incomplete last line.
-    pub fn of_whole_lines(self, whole_lines: bool) -> Self {
+    pub(crate) fn of_whole_lines(self, whole_lines: bool) -> Self {
         Pieces { whole_lines, ..self }
     }
 
     /// Reads the next piece into `bytes`. Returns `None` after the last one, which may be empty.
-    pub fn next(&mut self, bytes: &mut Vec<u8>) -> Option<Piece> {
+    pub(crate) fn next(&mut self, bytes: &mut Vec<u8>) -> Option<Piece> {
         if self.done {
             return None;
         }

@@ -34,7 +34,7 @@ const LOOKAHEAD: usize = 16;
 
 impl Stop {
     /// True if text that follows cannot resolve the error.
-    pub fn is_final(&self, length: usize) -> bool {
+    pub(crate) fn is_final(&self, length: usize) -> bool {
         self.seen + LOOKAHEAD < length
     }
 }

@@ -31,7 +31,7 @@ const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 pub(crate) const HEAD: usize = 64 << 10;
 
 impl<'s> Text<'s> {
-    pub fn of(source: &'s mut (dyn Read + Send)) -> io::Result<Text<'s>> {
+    pub(crate) fn of(source: &'s mut (dyn Read + Send)) -> io::Result<Text<'s>> {
         let mut text = Text { head: Vec::new(), rest: decompressed(source)? };
         loop {
             if let Err(error) = text.read_beginning() {
@@ -56,13 +56,13 @@ impl<'s> Text<'s> {
     }
 
     /// The whole lines of the head, on which advice can be tried.
-    pub fn sample(&self) -> Vec<u8> {
+    pub(crate) fn sample(&self) -> Vec<u8> {
         let end = memchr::memrchr(b'\n', &self.head).filter(|_| self.head.len() >= HEAD);
         self.head[..end.map_or(self.head.len(), |end| end + 1)].to_vec()
     }
 
     /// Reads up to this many more bytes into the head. Returns false if there are none for now.
-    pub fn extend(&mut self, bytes: usize) -> bool {
+    pub(crate) fn extend(&mut self, bytes: usize) -> bool {
         let known = self.head.len();
         match self.rest.by_ref().take(bytes as u64).read_to_end(&mut self.head) {
             Err(error) if error.kind() != io::ErrorKind::WouldBlock => self.rest = Box::new(Broken(Some(error))),
@@ -72,7 +72,7 @@ impl<'s> Text<'s> {
     }
 
     /// The same text, whose reads wait while its source has no data for now.
-    pub fn blocking(self) -> Text<'s> {
+    pub(crate) fn blocking(self) -> Text<'s> {
         let mut text = Text { head: self.head, rest: Box::new(Blocking(self.rest)) };
         text.extend(HEAD.saturating_sub(text.head.len()));
         text

@@ -31,7 +31,7 @@ pub(super) struct Prefix<'a> {
 }
 
 impl<'a> Prefix<'a> {
-    pub fn new(steps: &'a Steps) -> Prefix<'a> {
+    pub(crate) fn new(steps: &'a Steps) -> Prefix<'a> {
         let mut prefix = Prefix {
             steps: &steps.all,
             holds: steps.initial.clone(),
@@ -57,12 +57,12 @@ impl<'a> Prefix<'a> {
         prefix
     }
 
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.done.len()
     }
 
     /// The first completion among the steps that are left, or `None` if the order is complete.
-    pub fn due(&self) -> Option<EventPosition> {
+    pub(crate) fn due(&self) -> Option<EventPosition> {
         self.due.first().map(|(completed, _)| *completed)
     }
 
@@ -75,7 +75,7 @@ impl<'a> Prefix<'a> {
     }
 
     /// The writes that may come next, the most promising one last.
-    pub fn candidates(&self, leeway: Leeway) -> Vec<StepId> {
+    pub(crate) fn candidates(&self, leeway: Leeway) -> Vec<StepId> {
         let horizon = self.due().unwrap_or(NEVER).saturating_add(leeway.slack);
         // Each write with its rank, and the versions that processes wait for.
         let (mut writes, mut wanted) = (Vec::new(), Vec::new());
@@ -130,7 +130,7 @@ impl<'a> Prefix<'a> {
 
     /// Runs a write, and all reads that become legal. Returns false if the overwritten version is still needed, and
     /// cannot come back in time.
-    pub fn write(&mut self, id: StepId, leeway: Leeway) -> bool {
+    pub(crate) fn write(&mut self, id: StepId, leeway: Leeway) -> bool {
         let key = self.step(id).key as usize;
         let old = self.holds[key];
         self.run(id);
@@ -163,7 +163,7 @@ impl<'a> Prefix<'a> {
         }
     }
 
-    pub fn undo_to(&mut self, depth: usize) {
+    pub(crate) fn undo_to(&mut self, depth: usize) {
         while self.done.len() > depth {
             let (id, old) = self.done.pop().expect("the order is longer than the depth");
             self.set_done(id, false, old);

@@ -36,7 +36,7 @@ struct Read<'h> {
 }
 
 impl<'h> Observations<'h> {
-    pub fn of(history: &'h History) -> Observations<'h> {
+    pub(crate) fn of(history: &'h History) -> Observations<'h> {
         let (mut elements, mut appended) = (Vec::<Element<'h>>::new(), Vec::new());
         let mut numbers: FxHashMap<&Value, FxHashMap<&Value, usize>> = FxHashMap::default();
         for operation in history.operations() {
@@ -65,7 +65,7 @@ impl<'h> Observations<'h> {
     }
 
     /// Finds a read that misses an append, although its session has seen another append of the same transaction.
-    pub fn missed(&self) -> Option<Anomaly> {
+    pub(crate) fn missed(&self) -> Option<Anomaly> {
         // For each session: the transactions that it has seen, with the last read of each, and the elements that it
         // must see.
         let mut seen: FxHashMap<(u32, OperationId), OperationId> = FxHashMap::default();
@@ -100,7 +100,7 @@ impl<'h> Observations<'h> {
     }
 
     /// Finds a read that shows two elements in another order than an earlier read of the same session.
-    pub fn against_earlier_reads(&self) -> Option<Anomaly> {
+    pub(crate) fn against_earlier_reads(&self) -> Option<Anomaly> {
         // For each session and element: its place in the last read that showed it, and that read.
         let mut places: FxHashMap<(u32, usize), (usize, OperationId)> = FxHashMap::default();
         for read in &self.reads {
@@ -119,7 +119,7 @@ impl<'h> Observations<'h> {
     }
 
     /// Finds a read that shows two elements in another order than one session appended them.
-    pub fn against_appends(&self) -> Option<Anomaly> {
+    pub(crate) fn against_appends(&self) -> Option<Anomaly> {
         // The last element of each session in the current read.
         let mut last: FxHashMap<u32, usize> = FxHashMap::default();
         for read in &self.reads {

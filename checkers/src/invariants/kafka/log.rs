@@ -31,7 +31,7 @@ pub(super) struct Step<'a> {
 }
 
 impl<'a> Step<'a> {
-    pub fn operations(self) -> impl Iterator<Item = Operation<'a>> {
+    pub(crate) fn operations(self) -> impl Iterator<Item = Operation<'a>> {
         [self.from.by, self.to.by].into_iter().chain(self.assigned)
     }
 }
@@ -45,7 +45,7 @@ pub(super) struct Logs<'a> {
 }
 
 impl<'a> Logs<'a> {
-    pub fn place(&mut self, key: &'a Value) -> usize {
+    pub(crate) fn place(&mut self, key: &'a Value) -> usize {
         if let Some(place) = self.by_key.get(key) {
             return *place;
         }
@@ -85,7 +85,7 @@ pub(super) struct Log<'a> {
 }
 
 impl<'a> Log<'a> {
-    pub fn of(operations: &[Operation<'a>]) -> Log<'a> {
+    pub(crate) fn of(operations: &[Operation<'a>]) -> Log<'a> {
         let mut log = Log::default();
         for &by in operations {
             for sent in sends(by) {
@@ -102,13 +102,13 @@ impl<'a> Log<'a> {
         log
     }
 
-    pub fn name(&self, log: usize) -> &str {
+    pub(crate) fn name(&self, log: usize) -> &str {
         &self.logs.names[log]
     }
 
     /// Returns the steps that lead back to the same or an earlier offset, except for a return to the beginning of a log
     /// that was assigned again.
-    pub fn steps_back<'s>(&'s self, steps: &'s [Step<'a>]) -> impl Iterator<Item = &'s Step<'a>> {
+    pub(crate) fn steps_back<'s>(&'s self, steps: &'s [Step<'a>]) -> impl Iterator<Item = &'s Step<'a>> {
         let mut first: FxHashMap<usize, i64> = FxHashMap::default();
         for one in &self.seen {
             first.entry(one.log).and_modify(|first| *first = (*first).min(one.offset)).or_insert(one.offset);
@@ -119,13 +119,13 @@ impl<'a> Log<'a> {
         })
     }
 
-    pub fn polled(&self) -> impl Iterator<Item = &Seen<'a>> {
+    pub(crate) fn polled(&self) -> impl Iterator<Item = &Seen<'a>> {
         self.seen.iter().filter(|one| one.is_polled)
     }
 
     /// Returns the operation which shows that `by` took effect: `by` itself if it ended `ok`, otherwise the first
     /// operation that polled one of its messages.
-    pub fn committed(&self, by: Operation<'a>) -> Option<Operation<'a>> {
+    pub(crate) fn committed(&self, by: Operation<'a>) -> Option<Operation<'a>> {
         if by.outcome() == Outcome::Ok { Some(by) } else { self.proofs.get(&by.id()).copied() }
     }
 
@@ -265,7 +265,7 @@ pub(super) struct Jumps<'a> {
 }
 
 impl<'a> Jumps<'a> {
-    pub fn of(log: &Log<'a>) -> Jumps<'a> {
+    pub(crate) fn of(log: &Log<'a>) -> Jumps<'a> {
         let mut known = log.seen.clone();
         known.sort_by_key(|one| (one.log, one.offset));
         known.dedup_by_key(|one| (one.log, one.offset));
@@ -282,7 +282,7 @@ impl<'a> Jumps<'a> {
     }
 
     /// Returns the messages that a step skips.
-    pub fn over(&self, step: &Step<'a>) -> &[Seen<'a>] {
+    pub(crate) fn over(&self, step: &Step<'a>) -> &[Seen<'a>] {
         let place = |offset| self.known.partition_point(|one| (one.log, one.offset) < (step.to.log, offset));
         if step.from.offset < step.to.offset {
             &self.known[place(step.from.offset + 1)..place(step.to.offset)]
@@ -292,7 +292,7 @@ impl<'a> Jumps<'a> {
     }
 
     /// Returns true if any consumer skipped this message.
-    pub fn passed(&self, one: &Seen<'a>) -> bool {
+    pub(crate) fn passed(&self, one: &Seen<'a>) -> bool {
         let begun = self.reach.partition_point(|(log, from, _)| (*log, *from) < (one.log, one.offset));
         begun.checked_sub(1).is_some_and(|last| self.reach[last].0 == one.log && one.offset < self.reach[last].2)
     }

@@ -27,7 +27,7 @@ pub(super) enum Passed<'a> {
 
 impl<'a> LostMessage<'a> {
     /// Returns all operations that the proof may need.
-    pub fn operations(&self, log: &Log<'a>) -> Vec<Operation<'a>> {
+    pub(crate) fn operations(&self, log: &Log<'a>) -> Vec<Operation<'a>> {
         let shown = [Some(self.sender), log.committed(self.sender), self.place.map(|place| place.by)];
         let passed = match self.passed {
             Passed::Later(later, between) => [later.by, between],

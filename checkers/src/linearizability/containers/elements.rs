@@ -75,16 +75,16 @@ pub(super) struct Element {
 
 impl Element {
     /// Returns the first and the last event between which the element was certainly in the container, if it ever was.
-    pub fn certainly_in(&self) -> Option<Range<EventPosition>> {
+    pub(crate) fn certainly_in(&self) -> Option<Range<EventPosition>> {
         (self.put_completed < self.take_invoked).then_some(self.put_completed..self.take_invoked)
     }
 
     /// True if no take of the element is known.
-    pub fn stays(&self) -> bool {
+    pub(crate) fn stays(&self) -> bool {
         self.take.is_none()
     }
 
-    pub fn operations(&self) -> Vec<OperationId> {
+    pub(crate) fn operations(&self) -> Vec<OperationId> {
         std::iter::once(self.put).chain(self.take).collect()
     }
 }

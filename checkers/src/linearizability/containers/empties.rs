@@ -45,7 +45,7 @@ pub(super) struct Takers {
 
 impl Takers {
     /// `deadline` returns the event before which an element without a known take must be gone, or [`NEVER`].
-    pub fn new(history: &History, elements: &Elements, deadline: impl Fn(usize) -> EventPosition) -> Takers {
+    pub(crate) fn new(history: &History, elements: &Elements, deadline: impl Fn(usize) -> EventPosition) -> Takers {
         let invoked: Vec<EventPosition> = elements.unknown.iter().map(|&id| history.operation(id).invoked()).collect();
         let mut stays: Vec<(EventPosition, EventPosition)> = elements
             .elements
@@ -71,17 +71,17 @@ impl Takers {
     }
 
     /// Ignores takes of unknown outcome: an element without a known take is never removed.
-    pub fn none() -> Takers {
+    pub(crate) fn none() -> Takers {
         Takers { invoked: Vec::new(), stays: Vec::new(), steps: vec![0], balance: vec![0], counts: false }
     }
 
     /// Returns the first event by which more elements must be gone than takes had begun.
-    pub fn too_few(&self) -> Option<EventPosition> {
+    pub(crate) fn too_few(&self) -> Option<EventPosition> {
         self.balance.iter().position(|balance| *balance < 0).map(|at| self.steps[at])
     }
 
     /// Returns the number of takes that have begun before an event.
-    pub fn begun_before(&self, event: EventPosition) -> usize {
+    pub(crate) fn begun_before(&self, event: EventPosition) -> usize {
         self.invoked.partition_point(|invoked| *invoked < event)
     }
 

@@ -177,7 +177,7 @@ struct Visit<S> {
 impl Queue {
     /// Prepares the operations up to an event. Those that are not bound may have happened or not, and an unbound take
     /// may have taken any value.
-    pub fn of(
+    pub(crate) fn of(
         history: &History,
         operations: &[OperationId],
         until: EventPosition,
@@ -217,7 +217,7 @@ impl Queue {
     }
 
     /// Looks for a legal order.
-    pub fn search(&self, budget: &Budget) -> SearchEnd {
+    pub(crate) fn search(&self, budget: &Budget) -> SearchEnd {
         match self.puts.slots.max(self.takes.slots).max(self.empties.slots) {
             0..=64 => Search::<u64>::new(self, budget).run(),
             65..=256 => Search::<[u64; 4]>::new(self, budget).run(),

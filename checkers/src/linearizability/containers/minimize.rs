@@ -54,7 +54,7 @@ pub(super) struct Part<'a> {
 }
 
 impl Part<'_> {
-    pub fn is_bound(&self, id: OperationId) -> bool {
+    pub(crate) fn is_bound(&self, id: OperationId) -> bool {
         self.bound.binary_search(&id).is_ok()
     }
 }

@@ -8,7 +8,7 @@ pub(super) struct RangeTree {
 }
 
 impl RangeTree {
-    pub fn new(numbers: &[i32]) -> RangeTree {
+    pub(crate) fn new(numbers: &[i32]) -> RangeTree {
         let leaves = numbers.len().next_power_of_two().max(1);
         let mut least = vec![i32::MAX / 2; 2 * leaves];
         least[leaves..leaves + numbers.len()].copy_from_slice(numbers);
@@ -19,7 +19,7 @@ impl RangeTree {
     }
 
     /// Adds `amount` to the numbers in `from..to`.
-    pub fn add(&mut self, from: usize, to: usize, amount: i32) {
+    pub(crate) fn add(&mut self, from: usize, to: usize, amount: i32) {
         if from < to {
             self.add_at(1, 0, self.leaves, from, to, amount);
         }
@@ -42,7 +42,7 @@ impl RangeTree {
     }
 
     /// Returns the index of the first number in `from..to` that is at most `bound`.
-    pub fn first_at_most(&self, bound: i32, from: usize, to: usize) -> Option<usize> {
+    pub(crate) fn first_at_most(&self, bound: i32, from: usize, to: usize) -> Option<usize> {
         self.first(1, 0, self.leaves, from, to, bound)
     }
 

@@ -85,7 +85,7 @@ impl Configuration {
 
 impl Bag {
     /// Prepares the operations up to an event. Those that are not bound may have happened or not.
-    pub fn of(
+    pub(crate) fn of(
         history: &History,
         operations: &[OperationId],
         until: EventPosition,
@@ -126,7 +126,7 @@ impl Bag {
     }
 
     /// Looks for a legal order.
-    pub fn search(&self, budget: &Budget) -> SearchEnd {
+    pub(crate) fn search(&self, budget: &Budget) -> SearchEnd {
         let search = Search { bag: self, event: 0, open: BTreeSet::new(), visited: FxHashSet::default(), held: 0 };
         search.run(budget)
     }

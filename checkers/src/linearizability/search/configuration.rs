@@ -6,7 +6,7 @@ use super::super::timeline::{Cursor, Member};
 
 /// A configuration without its event. The search keeps the event in its [`Cursor`], which also knows the open calls.
 #[derive(Clone)]
-pub struct Configuration<S> {
+pub(crate) struct Configuration<S> {
     /// The open calls that have taken effect.
     pub taken: S,
     /// The open calls that are absorbed: they may still take effect, but need not.

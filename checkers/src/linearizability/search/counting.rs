@@ -32,7 +32,7 @@ pub(super) struct CountSchedule {
 
 impl CountSchedule {
     /// The schedule for a history with this number of events. The count of the whole history comes before all others.
-    pub fn new(events: usize) -> CountSchedule {
+    pub(crate) fn new(events: usize) -> CountSchedule {
         let whole_history_at = if cfg!(test) { FIRST_COUNT } else { events.max(FIRST_COUNT) };
         CountSchedule { whole_history_at, next_at: whole_history_at + 1, pause: 0 }
     }

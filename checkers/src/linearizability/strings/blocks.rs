@@ -77,7 +77,7 @@ struct Chain<'a> {
 
 impl Blocks {
     /// Decides the bound operations, or all operations if `bound` is `None`.
-    pub fn of(string: &GrowingString<'_>, pieces: &Pieces<'_>, bound: Option<&[OperationId]>) -> Judgement {
+    pub(crate) fn of(string: &GrowingString<'_>, pieces: &Pieces<'_>, bound: Option<&[OperationId]>) -> Judgement {
         let is_bound = |id: OperationId| bound.is_none_or(|bound| bound.binary_search(&id).is_ok());
         let nothing = Node { before: NONE, next: NONE, get: NONE, witness: NONE };
         let mut blocks = Blocks { nodes: vec![nothing], places: vec![NONE; string.changes.len()] };
@@ -249,7 +249,7 @@ impl Blocks {
 
     /// Returns gets and changes that together prove a violation. Gets that only show the positions of changes come
     /// first, so that the reduction tries to remove them first.
-    pub fn witnesses(&self, string: &GrowingString<'_>, violation: &Violation) -> Vec<OperationId> {
+    pub(crate) fn witnesses(&self, string: &GrowingString<'_>, violation: &Violation) -> Vec<OperationId> {
         let get = |at: u32| string.gets.get(at as usize).map(|get| get.operation);
         let mut witnesses: Vec<OperationId> = match violation {
             Violation::NoPieces { get: one } | Violation::Twice { get: one, .. } => get(*one).into_iter().collect(),

@@ -51,7 +51,7 @@ impl Writers {
     }
 
     /// Returns the change if it is the only one.
-    pub fn only(self) -> Option<u32> {
+    pub(crate) fn only(self) -> Option<u32> {
         (self.count == 1).then_some(self.last)
     }
 }
@@ -82,7 +82,7 @@ struct Reached {
 }
 
 impl<'a> Pieces<'a> {
-    pub fn of(changes: &[Change<'a>]) -> Pieces<'a> {
+    pub(crate) fn of(changes: &[Change<'a>]) -> Pieces<'a> {
         let mut sorted: Vec<(&'a str, u32)> = Vec::with_capacity(changes.len());
         sorted.extend(changes.iter().enumerate().map(|(at, change)| (change.text, at as u32)));
         sorted.sort_unstable();
@@ -103,18 +103,18 @@ impl<'a> Pieces<'a> {
         pieces
     }
 
-    pub fn text(&self, piece: Piece) -> &Text<'a> {
+    pub(crate) fn text(&self, piece: Piece) -> &Text<'a> {
         &self.texts[piece.text as usize]
     }
 
     /// Returns the change behind a piece, if there is only one candidate.
-    pub fn only(&self, piece: Piece) -> Option<u32> {
+    pub(crate) fn only(&self, piece: Piece) -> Option<u32> {
         let text = self.text(piece);
         if piece.is_put { text.puts.only() } else { text.appends.only() }
     }
 
     /// True if there is at most one way to split any string, or the rest of a string after some pieces.
-    pub fn is_prefix_free(&self) -> bool {
+    pub(crate) fn is_prefix_free(&self) -> bool {
         self.is_prefix_free && !self.puts_nothing
     }
 
@@ -147,12 +147,12 @@ impl<'a> Pieces<'a> {
     }
 
     /// Returns the first piece of a string, if no text is a prefix of another.
-    pub fn first_piece(&self, shown: &str) -> Option<Piece> {
+    pub(crate) fn first_piece(&self, shown: &str) -> Option<Piece> {
         self.at(shown, true).next()
     }
 
     /// Splits a string from the position `from`, which earlier pieces reach.
-    pub fn parse(&self, shown: &str, from: usize) -> Parse {
+    pub(crate) fn parse(&self, shown: &str, from: usize) -> Parse {
         let start = if self.puts_nothing { 2 } else { 1 };
         if from == shown.len() {
             return if from == 0 && start > 1 { Parse::Ambiguous } else { Parse::Unique(Vec::new()) };
@@ -191,7 +191,7 @@ impl<'a> Pieces<'a> {
     }
 
     /// Returns the number of bytes at the beginning of a string that can be split into pieces.
-    pub fn known(&self, shown: &str) -> usize {
+    pub(crate) fn known(&self, shown: &str) -> usize {
         let mut reached = std::collections::BTreeSet::from([0]);
         let mut furthest = 0;
         while let Some(place) = reached.pop_first() {
@@ -203,7 +203,7 @@ impl<'a> Pieces<'a> {
 
     /// Looks for a text that lost its beginning at the start of a string, followed by complete pieces. Returns the text
     /// and the number of missing bytes.
-    pub fn cut_off(&self, shown: &str) -> Option<(&'a str, usize)> {
+    pub(crate) fn cut_off(&self, shown: &str) -> Option<(&'a str, usize)> {
         let lost = |text: &Text<'a>| {
             let bytes = text.text.as_bytes();
             let ends_here = |&cut: &usize| {

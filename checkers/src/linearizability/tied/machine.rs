@@ -35,7 +35,7 @@ impl EventsByValue {
 }
 
 impl<'a> Machine<'a> {
-    pub fn new(automaton: Box<dyn Automaton + 'a>, calls: &[Call]) -> Machine<'a> {
+    pub(crate) fn new(automaton: Box<dyn Automaton + 'a>, calls: &[Call]) -> Machine<'a> {
         let mut machine = Machine {
             state: automaton.initial(),
             automaton,
@@ -46,7 +46,7 @@ impl<'a> Machine<'a> {
         machine
     }
 
-    pub fn set_taken(&mut self, call: Call, is_taken: bool) {
+    pub(crate) fn set_taken(&mut self, call: Call, is_taken: bool) {
         let Some(effect) = self.automaton.effect(call.class) else { return };
         if let Some(value) = effect.writes() {
             self.writers.set((value, call.invoked, call.operation), !is_taken);
@@ -57,7 +57,7 @@ impl<'a> Machine<'a> {
     }
 
     /// The state after a call. `None` if it is illegal, or overwrites a value that nothing can restore in time.
-    pub fn after(&mut self, call: Call) -> Option<State> {
+    pub(crate) fn after(&mut self, call: Call) -> Option<State> {
         let next = self.automaton.step(self.state, call.class)?;
         if next != self.state
             && let Some(needed) = self.readers.first(self.state, call)
@@ -69,7 +69,7 @@ impl<'a> Machine<'a> {
     }
 
     /// True if no other call can notice this one, so that taking it at once loses no order.
-    pub fn is_invisible(&self, call: Call) -> bool {
+    pub(crate) fn is_invisible(&self, call: Call) -> bool {
         match self.automaton.effect(call.class) {
             Some(Effect::Write(value)) => {
                 [value, self.state].iter().all(|value| self.readers.first(*value, call).is_none())
@@ -79,7 +79,7 @@ impl<'a> Machine<'a> {
     }
 
     /// True if a call is legal in another state, and has another effect there than in the present one.
-    pub fn profits_from(&mut self, other: State, call: Call) -> bool {
+    pub(crate) fn profits_from(&mut self, other: State, call: Call) -> bool {
         let next = self.automaton.step(other, call.class);
         next.is_some() && next != self.automaton.step(self.state, call.class)
     }

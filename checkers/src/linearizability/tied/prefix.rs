@@ -23,7 +23,7 @@ pub(super) struct Prefix {
 }
 
 impl Prefix {
-    pub fn new(history: &History, calls: Vec<Call>) -> Prefix {
+    pub(crate) fn new(history: &History, calls: Vec<Call>) -> Prefix {
         let mut first: FxHashMap<u32, CallId> = FxHashMap::default();
         let mut next = vec![None; calls.len()];
         for (id, call) in calls.iter().enumerate().rev() {
@@ -35,12 +35,12 @@ impl Prefix {
         prefix
     }
 
-    pub fn call(&self, id: CallId) -> Call {
+    pub(crate) fn call(&self, id: CallId) -> Call {
         self.calls[id as usize]
     }
 
     /// The first completion among the calls that must still take effect, or [`NEVER`].
-    pub fn due(&self) -> EventPosition {
+    pub(crate) fn due(&self) -> EventPosition {
         let mut due = NEVER;
         for call in self.ready[1].iter().map(|id| self.call(*id)) {
             if call.invoked > due {
@@ -52,23 +52,23 @@ impl Prefix {
     }
 
     /// The calls that may come next: those that must take effect, or the optional ones.
-    pub fn enabled(&self, must: bool) -> impl Iterator<Item = CallId> {
+    pub(crate) fn enabled(&self, must: bool) -> impl Iterator<Item = CallId> {
         let due = self.due();
         let first = if must { 0 } else { self.first_unexpired() };
         self.ready[usize::from(must)].range(first..).copied().take_while(move |id| self.call(*id).invoked < due)
     }
 
-    pub fn first_unexpired(&self) -> CallId {
+    pub(crate) fn first_unexpired(&self) -> CallId {
         self.lifetime.zip(self.ready[1].first()).map_or(0, |(lifetime, first)| first.saturating_sub(lifetime))
     }
 
     /// A call, and the later ones of its process that begin in the tick in which it ends.
-    pub fn with_ties(&self, id: CallId) -> impl Iterator<Item = Call> {
+    pub(crate) fn with_ties(&self, id: CallId) -> impl Iterator<Item = Call> {
         let own = std::iter::successors(Some(id), |id| self.next[*id as usize]).map(|id| self.call(id));
         own.take_while(move |call| call.invoked < self.call(id).closed)
     }
 
-    pub fn set_taken(&mut self, id: CallId, is_taken: bool) {
+    pub(crate) fn set_taken(&mut self, id: CallId, is_taken: bool) {
         if self.mark(id, !is_taken).must {
             self.set_ready(self.next[id as usize], is_taken);
         }

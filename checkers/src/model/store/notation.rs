@@ -97,7 +97,7 @@ pub(super) struct Notation<'h> {
 }
 
 impl<'h> Notation<'h> {
-    pub fn of(history: &'h History) -> Notation<'h> {
+    pub(crate) fn of(history: &'h History) -> Notation<'h> {
         let mut documents = FxHashSet::default();
         for operation in history.operations().filter(|one| matches!(one.argument(), Value::List(_) | Value::Map(_))) {
             documents.extend(written_by(operation).into_iter().filter(|value| matches!(value, Value::Map(_))));
@@ -109,7 +109,7 @@ impl<'h> Notation<'h> {
         }
     }
 
-    pub fn key(&self, key: &Value) -> Word {
+    pub(crate) fn key(&self, key: &Value) -> Word {
         match key {
             Value::Text(digits)
                 if self.has_numbered_keys
@@ -121,7 +121,7 @@ impl<'h> Notation<'h> {
         }
     }
 
-    pub fn request(&self, operation: Operation<'_>) -> Result<Request, String> {
+    pub(crate) fn request(&self, operation: Operation<'_>) -> Result<Request, String> {
         let function = function_named(operation.function())?;
         let argument = operation.argument();
         let mut answer =

@@ -79,36 +79,36 @@ pub(crate) struct Scan {
 
 impl Request {
     /// The actions that may have happened.
-    pub fn possible(&self) -> impl Iterator<Item = &Action> {
+    pub(crate) fn possible(&self) -> impl Iterator<Item = &Action> {
         let actions = if self.applied == Some(false) { &[][..] } else { &self.actions };
         let otherwise = if self.applied == Some(true) { &[][..] } else { &self.otherwise };
         actions.iter().chain(otherwise)
     }
 
-    pub fn accesses(&self) -> impl Iterator<Item = &Access> {
+    pub(crate) fn accesses(&self) -> impl Iterator<Item = &Access> {
         self.possible().filter_map(|action| if let Action::Access(access) = action { Some(access) } else { None })
     }
 
-    pub fn scans(&self) -> impl Iterator<Item = &Scan> {
+    pub(crate) fn scans(&self) -> impl Iterator<Item = &Scan> {
         self.possible().filter_map(|action| if let Action::Scan(scan) = action { Some(scan) } else { None })
     }
 
     /// All that the answer showed about keys.
-    pub fn shown(&self) -> impl Iterator<Item = (&Word, &Seen)> {
+    pub(crate) fn shown(&self) -> impl Iterator<Item = (&Word, &Seen)> {
         let accessed = self.accesses().flat_map(|one| [(&one.key, &one.before), (&one.key, &one.after)]);
         accessed.chain(self.scans().flat_map(|scan| &scan.found).map(|(key, seen)| (key, seen)))
     }
 
     /// The conditions, and all that the answer showed.
-    pub fn observations(&self) -> impl Iterator<Item = (&Word, &Seen)> {
+    pub(crate) fn observations(&self) -> impl Iterator<Item = (&Word, &Seen)> {
         self.conditions.iter().map(|(key, seen)| (key, seen)).chain(self.shown())
     }
 
-    pub fn concerns(&self, key: &Word) -> bool {
+    pub(crate) fn concerns(&self, key: &Word) -> bool {
         self.observations().any(|(other, _)| other == key) || self.scans().any(|scan| scan.covers(key))
     }
 
-    pub fn may_change(&self) -> bool {
+    pub(crate) fn may_change(&self) -> bool {
         self.possible().any(|action| match action {
             Action::Access(access) => access.change != Change::None,
             Action::Grant(_) | Action::Revoke(_) | Action::Compact(_) => true,
@@ -117,7 +117,7 @@ impl Request {
     }
 
     /// True if the answer proves that a key has changed.
-    pub fn has_changed(&self) -> bool {
+    pub(crate) fn has_changed(&self) -> bool {
         let has_changed = |access: &Access| match access.change {
             Change::None => false,
             Change::Delete => access.before.exists == Some(true),
@@ -128,7 +128,7 @@ impl Request {
 }
 
 impl Access {
-    pub fn new(key: Word, change: Change) -> Access {
+    pub(crate) fn new(key: Word, change: Change) -> Access {
         Access { key, before: Seen::default(), change, after: Seen::default(), lease: None }
     }
 }
@@ -141,41 +141,41 @@ impl From<Access> for Action {
 
 impl Change {
     /// Writing nil deletes a key.
-    pub fn to(value: &Value) -> Change {
+    pub(crate) fn to(value: &Value) -> Change {
         if *value == Value::Nil { Change::Delete } else { Change::Put(value.into()) }
     }
 
     /// True if the new value depends on the old one.
-    pub fn is_relative(&self) -> bool {
+    pub(crate) fn is_relative(&self) -> bool {
         matches!(self, Change::Add(_) | Change::Append(_))
     }
 
-    pub fn leaves_value(&self) -> bool {
+    pub(crate) fn leaves_value(&self) -> bool {
         !matches!(self, Change::None | Change::Delete)
     }
 }
 
 impl Seen {
-    pub fn existing(exists: bool) -> Seen {
+    pub(crate) fn existing(exists: bool) -> Seen {
         Seen { exists: Some(exists), ..Seen::default() }
     }
 
-    pub fn holding(value: &Value) -> Seen {
+    pub(crate) fn holding(value: &Value) -> Seen {
         Seen { value: Some(value.into()), ..Seen::default() }
     }
 
-    pub fn tag(&self, tag: Tag) -> Option<&Word> {
+    pub(crate) fn tag(&self, tag: Tag) -> Option<&Word> {
         self.tags[tag as usize].as_ref()
     }
 
-    pub fn with(mut self, tag: Tag, word: Option<Word>) -> Seen {
+    pub(crate) fn with(mut self, tag: Tag, word: Option<Word>) -> Seen {
         self.tags[tag as usize] = word;
         self
     }
 }
 
 impl Scan {
-    pub fn covers(&self, key: &Word) -> bool {
+    pub(crate) fn covers(&self, key: &Word) -> bool {
         let has_prefix = self.prefix.is_empty() || matches!(&**key, Value::Text(key) if key.starts_with(&*self.prefix));
         let is_before_end = match &self.last {
             Bound::Included(last) => key <= last,

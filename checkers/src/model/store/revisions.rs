@@ -51,13 +51,13 @@ impl Revisions {
     }
 
     /// Each change adds one to the revision of the store, and to the version of its keys.
-    pub fn consecutive(first: i64, requests: &[Request]) -> Revisions {
+    pub(crate) fn consecutive(first: i64, requests: &[Request]) -> Revisions {
         let read_later = requests.iter().flat_map(Request::scans).filter_map(|scan| scan.at).collect();
         Revisions { counting: Counting::Consecutive, taken: BTreeMap::new(), read_later, first }
     }
 
     /// Finds the revisions of changes: in their own answers, or in a read of a value that only they wrote.
-    pub fn assign(&mut self, history: &History, requests: &mut [Request]) {
+    pub(crate) fn assign(&mut self, history: &History, requests: &mut [Request]) {
         let once = written_once(requests);
         let mut read_at = FxHashMap::default();
         for (key, seen) in requests.iter().flat_map(Request::shown) {
@@ -79,11 +79,11 @@ impl Revisions {
         }
     }
 
-    pub fn are_used(&self) -> bool {
+    pub(crate) fn are_used(&self) -> bool {
         self.counting != Counting::None
     }
 
-    pub fn are_consecutive(&self) -> bool {
+    pub(crate) fn are_consecutive(&self) -> bool {
         self.counting == Counting::Consecutive
     }
 

@@ -47,12 +47,12 @@ pub(crate) struct Rules {
 
 impl Rules {
     /// True if the request never changes a state.
-    pub fn observes(&self, request: &Request) -> bool {
+    pub(crate) fn observes(&self, request: &Request) -> bool {
         !request.may_change() && !self.tags.may_narrow(request) && !self.revisions.may_skip(request)
     }
 
     /// The state after a request, or `None` if its answer is impossible.
-    pub fn step(&self, state: &State, request: &Request) -> Option<State> {
+    pub(crate) fn step(&self, state: &State, request: &Request) -> Option<State> {
         if state.revision < request.follows {
             return None;
         }
@@ -82,7 +82,7 @@ impl Rules {
     }
 
     /// True if a missing key may read as this value.
-    pub fn is_blank(&self, value: &Word) -> bool {
+    pub(crate) fn is_blank(&self, value: &Word) -> bool {
         value.is_nil() || self.blanks.contains(value)
     }
 
@@ -92,7 +92,7 @@ impl Rules {
         request.conditions.iter().filter(move |(_, seen)| is_blank(seen)).map(|(key, _)| key)
     }
 
-    pub fn fits(&self, entry: Option<&Entry>, seen: &Seen) -> bool {
+    pub(crate) fn fits(&self, entry: Option<&Entry>, seen: &Seen) -> bool {
         let Some(entry) = entry else {
             // Beside the version 0, an empty value is that of a missing key even if others write it.
             let has_no_tag = !self.tags.begin_at_zero && seen.tags.iter().any(Option::is_some);
@@ -306,7 +306,7 @@ impl Step<'_> {
 }
 
 impl Entry {
-    pub fn of(seen: &Seen) -> Option<Entry> {
+    pub(crate) fn of(seen: &Seen) -> Option<Entry> {
         let tags = seen.tags.clone().map(|tag| tag.map(|tag| [tag].into()));
         Some(Entry { value: seen.value.clone()?, tags, floors: Default::default(), lease: None })
     }

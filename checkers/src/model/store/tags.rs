@@ -21,15 +21,15 @@ pub(crate) enum Tag {
 }
 
 impl Tag {
-    pub const ALL: [Tag; 3] = [Tag::Etag, Tag::Version, Tag::Revision];
+    pub(crate) const ALL: [Tag; 3] = [Tag::Etag, Tag::Version, Tag::Revision];
 
     /// The field of an answer.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         ["etag", "version", "mod_revision"][self as usize]
     }
 
     /// The field of a condition.
-    pub fn condition(self) -> &'static str {
+    pub(crate) fn condition(self) -> &'static str {
         ["if_etag", "if_version", "if_revision"][self as usize]
     }
 
@@ -87,7 +87,7 @@ impl Tags {
         Ok(tags)
     }
 
-    pub fn is_used(&self, tag: Tag) -> bool {
+    pub(crate) fn is_used(&self, tag: Tag) -> bool {
         self.used.contains(&tag)
     }
 
@@ -97,7 +97,7 @@ impl Tags {
     }
 
     /// The tags that a write of this value may have got.
-    pub fn candidates(&self, tag: Tag, key: &Word, value: &Word) -> Vec<Word> {
+    pub(crate) fn candidates(&self, tag: Tag, key: &Word, value: &Word) -> Vec<Word> {
         let mut found = self.shown.get(&(tag, key.clone(), value.clone())).cloned().unwrap_or_default();
         if found.is_empty() || !self.written_once.contains(&(key.clone(), value.clone())) {
             found.extend(self.loose.get(&(tag, key.clone())).into_iter().flatten().cloned());

@@ -33,18 +33,18 @@ struct Item<V> {
 }
 
 impl<V: Eq + Hash> Tree<V> {
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.0.as_ref().map_or(0, |node| node.len)
     }
 
     /// The memory that one change is expected to add.
-    pub fn bytes_of_change(&self) -> usize {
+    pub(crate) fn bytes_of_change(&self) -> usize {
         const OVERHEAD: usize = 32;
         let depth = 2 * (self.len() + 1).ilog2() as usize;
         size_of::<Item<V>>() + OVERHEAD + depth * (size_of::<Node<V>>() + OVERHEAD)
     }
 
-    pub fn get(&self, key: &Word) -> Option<&V> {
+    pub(crate) fn get(&self, key: &Word) -> Option<&V> {
         let node = self.0.as_ref()?;
         match key.cmp(&node.item.key) {
             Ordering::Less => node.left.get(key),
@@ -54,7 +54,7 @@ impl<V: Eq + Hash> Tree<V> {
     }
 
     /// The entries in order, from `first` on.
-    pub fn iter<'a>(&'a self, first: Option<&'a Word>) -> impl Iterator<Item = (&'a Word, &'a V)> {
+    pub(crate) fn iter<'a>(&'a self, first: Option<&'a Word>) -> impl Iterator<Item = (&'a Word, &'a V)> {
         let mut path: Vec<&Node<V>> = Vec::new();
         let mut next = self;
         std::iter::from_fn(move || {
@@ -73,7 +73,7 @@ impl<V: Eq + Hash> Tree<V> {
         })
     }
 
-    pub fn insert(&mut self, key: &Word, value: V) {
+    pub(crate) fn insert(&mut self, key: &Word, value: V) {
         // The hashes of words are too regular to keep the tree flat.
         let mut priority = DefaultHasher::new();
         key.hash(&mut priority);
@@ -82,7 +82,7 @@ impl<V: Eq + Hash> Tree<V> {
         *self = self.with(&Arc::new(Item { hash, priority: priority.finish(), key: key.clone(), value }));
     }
 
-    pub fn remove(&mut self, key: &Word) {
+    pub(crate) fn remove(&mut self, key: &Word) {
         let (less, greater) = self.split(key);
         *self = less.join(&greater);
     }

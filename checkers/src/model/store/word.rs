@@ -13,11 +13,11 @@ use crate::history::Value;
 pub(crate) struct Word(Arc<(Value, u64)>);
 
 impl Word {
-    pub fn number(&self) -> Option<i64> {
+    pub(crate) fn number(&self) -> Option<i64> {
         if let Value::Int(number) = **self { Some(number) } else { None }
     }
 
-    pub fn is_nil(&self) -> bool {
+    pub(crate) fn is_nil(&self) -> bool {
         matches!(**self, Value::Nil)
     }
 }

@@ -9,7 +9,7 @@ use super::{Lists, index, outcome};
 
 impl Lists<'_, '_> {
     /// Checks one read, and adds the dependencies that follow from it.
-    pub fn judge_read(&mut self, row: u32, at: usize) {
+    pub(crate) fn judge_read(&mut self, row: u32, at: usize) {
         let id = self.micro.key[at];
         let list = self.micro.lists[self.micro.value[at] as usize];
         if self.keys[id as usize].is_flawed {

@@ -41,7 +41,7 @@ pub(super) struct Choices<'a, 's> {
 impl<'a, 's> Choices<'a, 's> {
     /// Collects the choices that are open after a saturation with this `reach`. Fails with the reason if they exceed
     /// the allowance: with repeated values, their number is cubic.
-    pub fn of(
+    pub(crate) fn of(
         saturation: &'a Saturation<'s>,
         reach: &'a Reach,
         allowance: &Allowance,
@@ -74,7 +74,7 @@ impl<'a, 's> Choices<'a, 's> {
     }
 
     /// Searches for an order of all transactions.
-    pub fn decide(&mut self, allowance: &Allowance) -> Ending {
+    pub(crate) fn decide(&mut self, allowance: &Allowance) -> Ending {
         let (saturation, pairs, sources) = (self.saturation, &self.pairs, &self.sources);
         let (reach, known) = (self.reach, &saturation.edges);
         let is_checked =
@@ -92,7 +92,7 @@ impl<'a, 's> Choices<'a, 's> {
     }
 
     /// Returns the transactions whose open choices were involved in cycles.
-    pub fn blamed(&self) -> Vec<u32> {
+    pub(crate) fn blamed(&self) -> Vec<u32> {
         let blamed = |variable: u32| self.solver.blamed[variable as usize];
         let mut rows: Vec<u32> = Vec::new();
         for (&(one, other), _) in self.pairs.iter().filter(|(_, variable)| blamed(**variable)) {

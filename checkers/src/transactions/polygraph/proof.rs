@@ -40,7 +40,7 @@ struct Step {
 
 impl<'p, 's> Proof<'p, 's> {
     /// Prepares a proof. For a cycle, it uses the shortest one that a bounded search finds.
-    pub fn of(saturation: &'p Saturation<'s>, contradiction: &'p Contradiction) -> Proof<'p, 's> {
+    pub(crate) fn of(saturation: &'p Saturation<'s>, contradiction: &'p Contradiction) -> Proof<'p, 's> {
         let mut cycle = match contradiction {
             Contradiction::Cycle => shortest_cycle(saturation),
             _ => Vec::new(),
@@ -54,7 +54,7 @@ impl<'p, 's> Proof<'p, 's> {
     }
 
     /// Returns the transactions of the proof, including those whose reads forced orders. Sorted.
-    pub fn rows(&self) -> Vec<u32> {
+    pub(crate) fn rows(&self) -> Vec<u32> {
         let mut antecedents =
             Antecedents { proof: self, rows: BTreeSet::new(), followed: BTreeSet::new(), left: FOLLOWED };
         antecedents.edges(&self.cycle);
@@ -101,7 +101,7 @@ impl<'p, 's> Proof<'p, 's> {
     }
 
     /// Names and describes the contradiction. `original` are the rows of the transactions in the whole history.
-    pub fn explain(&self, explainer: &explain::Explainer<'_, '_>, original: &[u32]) -> Anomaly {
+    pub(crate) fn explain(&self, explainer: &explain::Explainer<'_, '_>, original: &[u32]) -> Anomaly {
         let mut explanation = Explanation::new(self, explainer, original);
         match self.contradiction {
             Contradiction::Cycle => explanation.cycle(),

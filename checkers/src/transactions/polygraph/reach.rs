@@ -36,12 +36,12 @@ pub(super) struct Adjacency {
 
 impl Adjacency {
     /// The outgoing edges of each node.
-    pub fn out(nodes: usize, edges: &[(u32, u32)]) -> Adjacency {
+    pub(crate) fn out(nodes: usize, edges: &[(u32, u32)]) -> Adjacency {
         Adjacency::of(nodes, edges.iter().copied())
     }
 
     /// The incoming edges of each node.
-    pub fn into(nodes: usize, edges: &[(u32, u32)]) -> Adjacency {
+    pub(crate) fn into(nodes: usize, edges: &[(u32, u32)]) -> Adjacency {
         Adjacency::of(nodes, edges.iter().map(|&(from, to)| (to, from)))
     }
 
@@ -60,7 +60,7 @@ impl Adjacency {
         Adjacency { first, others }
     }
 
-    pub fn of_node(&self, node: u32) -> &[u32] {
+    pub(crate) fn of_node(&self, node: u32) -> &[u32] {
         &self.others[self.first[node as usize] as usize..self.first[node as usize + 1] as usize]
     }
 }
@@ -102,7 +102,7 @@ enum Rows {
 
 impl Reach {
     /// Computes reachability for some edges, given a topological order of all nodes.
-    pub fn of(order: &[u32], edges: &[(u32, u32)], allowance: &Allowance) -> Result<Reach, Failure> {
+    pub(crate) fn of(order: &[u32], edges: &[(u32, u32)], allowance: &Allowance) -> Result<Reach, Failure> {
         let into = Adjacency::into(order.len(), edges);
         let out = Adjacency::out(order.len(), edges);
         let leads_on: Vec<bool> = (0..order.len() as u32)
@@ -124,7 +124,7 @@ impl Reach {
     }
 
     /// Adds edges. Returns false if a new computation costs less, or if there is a cycle.
-    pub fn add(&mut self, edges: &[(u32, u32)]) -> bool {
+    pub(crate) fn add(&mut self, edges: &[(u32, u32)]) -> bool {
         if edges.len() > self.place.len() / FEW {
             return false;
         }
@@ -149,7 +149,7 @@ impl Reach {
     }
 
     /// Returns true if there is a path between two nodes, or if they are the same.
-    pub fn leads(&self, from: u32, to: u32) -> bool {
+    pub(crate) fn leads(&self, from: u32, to: u32) -> bool {
         match &self.rows {
             Rows::Chains(chains) if chains.holds(from) => chains.leads(from, to),
             Rows::Chains(_) => from == to || self.out.of_node(from).contains(&to),

@@ -93,7 +93,7 @@ impl From<Failure> for End {
 }
 
 impl<'a> Saturation<'a> {
-    pub fn of(problem: &'a Problem<'a>) -> Saturation<'a> {
+    pub(crate) fn of(problem: &'a Problem<'a>) -> Saturation<'a> {
         let (shape, versions) = (problem.shape, problem.versions);
         let mut all = Saturation {
             problem,
@@ -137,7 +137,7 @@ impl<'a> Saturation<'a> {
     }
 
     /// The number of nodes of the graph.
-    pub fn nodes(&self) -> usize {
+    pub(crate) fn nodes(&self) -> usize {
         let (shape, rows) = (self.problem.shape, self.problem.versions.rows);
         (shape.nodes(rows) + self.problem.nodes - rows) as usize
     }
@@ -148,19 +148,19 @@ impl<'a> Saturation<'a> {
     }
 
     /// Returns the index of a version. Initial versions come after all written ones.
-    pub fn slot(&self, writer: u32, key: u32) -> usize {
+    pub(crate) fn slot(&self, writer: u32, key: u32) -> usize {
         let versions = self.problem.versions;
         let written = if writer == INITIAL { None } else { versions.slot(writer, key) };
         written.unwrap_or(versions.slots() + key as usize)
     }
 
-    pub fn writer(&self, pair: Pair) -> (u32, u32) {
+    pub(crate) fn writer(&self, pair: Pair) -> (u32, u32) {
         let writers = &self.problem.versions.keys[pair.key as usize].writers;
         (writers[pair.one as usize], writers[pair.other as usize])
     }
 
     /// True if an rw dependency of this reader is an edge.
-    pub fn is_edge(&self, reader: u32) -> bool {
+    pub(crate) fn is_edge(&self, reader: u32) -> bool {
         match self.problem.shape.overwritten {
             Overwritten::Edge => true,
             Overwritten::EdgeOfWriters => self.problem.writes[reader as usize],
@@ -169,12 +169,12 @@ impl<'a> Saturation<'a> {
     }
 
     /// Infers everything that follows from the problem.
-    pub fn run(&mut self, allowance: &Allowance) -> End {
+    pub(crate) fn run(&mut self, allowance: &Allowance) -> End {
         self.infer(None, allowance)
     }
 
     /// Infers what follows from a choice, after [`run`](Saturation::run).
-    pub fn assume(&mut self, choice: Choice, allowance: &Allowance) -> End {
+    pub(crate) fn assume(&mut self, choice: Choice, allowance: &Allowance) -> End {
         let Some(reach) = self.reach.take() else { return End::GaveUp("nothing was inferred".to_owned()) };
         let before = self.edges.len();
         match choice {

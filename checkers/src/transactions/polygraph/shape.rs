@@ -87,7 +87,7 @@ pub(in crate::transactions) struct Shape {
 
 impl Shape {
     /// Returns the shape of a level, or `None` for levels that are decided by other means.
-    pub fn of(level: Level) -> Option<Shape> {
+    pub(crate) fn of(level: Level) -> Option<Shape> {
         let one = Shape {
             layout: Layout::One,
             is_free: false,
@@ -125,39 +125,39 @@ impl Shape {
     }
 
     /// The node at which a transaction sees others.
-    pub fn begin(self, row: u32) -> u32 {
+    pub(crate) fn begin(self, row: u32) -> u32 {
         if self.layout == Layout::One { row } else { 2 * row }
     }
 
     /// The node from which others see it.
-    pub fn shown(self, row: u32) -> u32 {
+    pub(crate) fn shown(self, row: u32) -> u32 {
         if self.layout == Layout::Snapshot { 2 * row + 1 } else { self.begin(row) }
     }
 
     /// The node from which it precedes other writers.
-    pub fn commit(self, row: u32) -> u32 {
+    pub(crate) fn commit(self, row: u32) -> u32 {
         if self.layout == Layout::One { row } else { 2 * row + 1 }
     }
 
     /// The node at which the later of two writers of a key waits for the earlier one.
-    pub fn overwrites(self, row: u32) -> u32 {
+    pub(crate) fn overwrites(self, row: u32) -> u32 {
         if self.writers_exclude { self.begin(row) } else { self.commit(row) }
     }
 
     /// The number of nodes of this many transactions.
-    pub fn nodes(self, rows: u32) -> u32 {
+    pub(crate) fn nodes(self, rows: u32) -> u32 {
         if self.layout == Layout::One { rows } else { 2 * rows }
     }
 
     /// The edges of a read.
-    pub fn read(self, source: u32, reader: u32) -> impl Iterator<Item = (u32, u32)> {
+    pub(crate) fn read(self, source: u32, reader: u32) -> impl Iterator<Item = (u32, u32)> {
         let ordered = (self.layout == Layout::Seen).then(|| (self.commit(source), self.overwrites(reader)));
         std::iter::once((self.shown(source), self.begin(reader))).chain(ordered)
     }
 
     /// Returns the edge of a dependency, if it has one. The nodes of the `rows` transactions are followed by the nodes
     /// of fans, and by instants from `instants` on.
-    pub fn edge(
+    pub(crate) fn edge(
         self,
         dependency: &Dependency,
         rows: u32,

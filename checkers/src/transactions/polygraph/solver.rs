@@ -26,11 +26,11 @@ use acyclic_graph::AcyclicGraph;
 pub(super) struct Literal(u32);
 
 impl Literal {
-    pub fn of(variable: u32, is_true: bool) -> Literal {
+    pub(crate) fn of(variable: u32, is_true: bool) -> Literal {
         Literal(2 * variable + u32::from(!is_true))
     }
 
-    pub fn variable(self) -> u32 {
+    pub(crate) fn variable(self) -> u32 {
         self.0 / 2
     }
 }
@@ -114,7 +114,7 @@ impl Ord for Candidate {
 
 impl Solver {
     /// Creates a solver over nodes in an order that respects the fixed `edges`.
-    pub fn new(order: &[u32], edges: &[(u32, u32)]) -> Solver {
+    pub(crate) fn new(order: &[u32], edges: &[(u32, u32)]) -> Solver {
         Solver {
             graph: AcyclicGraph::new(order, edges),
             edges: Vec::new(),
@@ -143,7 +143,7 @@ impl Solver {
     }
 
     /// Adds a variable. If `prefers` is given, that value is tried first; otherwise the topological order decides.
-    pub fn variable(&mut self, prefers: Option<bool>) -> u32 {
+    pub(crate) fn variable(&mut self, prefers: Option<bool>) -> u32 {
         let variable = self.value.len() as u32;
         self.value.push(None);
         self.level.push(0);
@@ -156,27 +156,27 @@ impl Solver {
         variable
     }
 
-    pub fn variables(&self) -> u32 {
+    pub(crate) fn variables(&self) -> u32 {
         self.value.len() as u32
     }
 
     /// Approximate memory in bytes of the variables, the clauses with their watches, and the edges.
-    pub fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         200 * self.value.len() as u64 + 64 * self.clauses.len() as u64 + 4 * self.learnt + 12 * self.edge_count
     }
 
     /// Adds an edge that exists if a literal is true.
-    pub fn edge(&mut self, literal: Literal, from: u32, to: u32) {
+    pub(crate) fn edge(&mut self, literal: Literal, from: u32, to: u32) {
         self.edges[literal.0 as usize].push((from, to));
         self.edge_count += 1;
     }
 
-    pub fn edges_of(&self, literal: Literal) -> &[(u32, u32)] {
+    pub(crate) fn edges_of(&self, literal: Literal) -> &[(u32, u32)] {
         &self.edges[literal.0 as usize]
     }
 
     /// Requires one of these literals to be true. Call it before the search.
-    pub fn clause(&mut self, literals: &[Literal]) {
+    pub(crate) fn clause(&mut self, literals: &[Literal]) {
         let mut literals = literals.to_vec();
         literals.sort_unstable();
         literals.dedup();
@@ -206,7 +206,7 @@ impl Solver {
     }
 
     /// The value of a literal, if it has one.
-    pub fn of(&self, literal: Literal) -> Option<bool> {
+    pub(crate) fn of(&self, literal: Literal) -> Option<bool> {
         self.value[literal.variable() as usize].map(|value| value == (literal.0.is_multiple_of(2)))
     }
 
@@ -220,7 +220,7 @@ impl Solver {
 
     /// Runs the search. When all variables have values, `check` returns sets of literals that cannot all be true, or
     /// nothing if the assignment is valid.
-    pub fn solve(
+    pub(crate) fn solve(
         &mut self,
         allowance: &Allowance,
         mut check: impl FnMut(&mut Solver) -> Result<Vec<Vec<Literal>>, Late>,
@@ -376,17 +376,17 @@ impl Solver {
     }
 
     /// Returns the literals of a shortest path between two nodes, if there is one.
-    pub fn path(&mut self, from: u32, to: u32) -> Option<Vec<Literal>> {
+    pub(crate) fn path(&mut self, from: u32, to: u32) -> Option<Vec<Literal>> {
         self.graph.path(from, to)
     }
 
     /// Returns all current edges.
-    pub fn edges_now(&self, known: &[(u32, u32)]) -> Vec<(u32, u32)> {
+    pub(crate) fn edges_now(&self, known: &[(u32, u32)]) -> Vec<(u32, u32)> {
         self.graph.edges_now(known)
     }
 
     /// Returns the nodes in an order that respects all current edges.
-    pub fn order(&self) -> Vec<u32> {
+    pub(crate) fn order(&self) -> Vec<u32> {
         self.graph.order()
     }
 

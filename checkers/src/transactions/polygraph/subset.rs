@@ -28,7 +28,13 @@ pub(super) struct Subset {
 
 impl Subset {
     /// Selects the given rows, which are sorted, with the guaranteed version orders among them.
-    pub fn of(history: &History, versions: &Versions, rows: &[u32], guaranteed: &[Dependency], time: Time) -> Subset {
+    pub(crate) fn of(
+        history: &History,
+        versions: &Versions,
+        rows: &[u32],
+        guaranteed: &[Dependency],
+        time: Time,
+    ) -> Subset {
         let keeps = |row: u32| rows.binary_search(&row).is_ok();
         let place = |row: u32| rows.binary_search(&row).ok().map(|place| place as u32);
         let guaranteed = guaranteed.iter().filter_map(|guaranteed| {
@@ -52,13 +58,13 @@ impl Subset {
     }
 
     /// Removes one transaction.
-    pub fn without(&self, place: usize) -> Subset {
+    pub(crate) fn without(&self, place: usize) -> Subset {
         let kept: Vec<u32> = (0..self.rows.len() as u32).filter(|&at| at as usize != place).collect();
         let less = Subset::of(&self.history, &self.versions, &kept, &self.guaranteed, self.time);
         Subset { rows: kept.iter().map(|&at| self.rows[at as usize]).collect(), ..less }
     }
 
-    pub fn problem(&self, shape: Shape) -> Problem<'_> {
+    pub(crate) fn problem(&self, shape: Shape) -> Problem<'_> {
         Problem {
             shape,
             versions: &self.versions,

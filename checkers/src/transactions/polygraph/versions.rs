@@ -69,12 +69,12 @@ impl Key {
     }
 
     /// Returns the index of a row among the writers.
-    pub fn place(&self, row: u32) -> Option<usize> {
+    pub(crate) fn place(&self, row: u32) -> Option<usize> {
         self.writers.binary_search(&row).ok()
     }
 
     /// Returns true if one writer is known to come before another, and `None` if their order is open.
-    pub fn before(&self, one: usize, other: usize) -> Option<bool> {
+    pub(crate) fn before(&self, one: usize, other: usize) -> Option<bool> {
         match (self.ranks.get(one)?, self.ranks.get(other)?) {
             (&NONE, &NONE) => None,
             (one, other) => Some(one < other),
@@ -82,7 +82,7 @@ impl Key {
     }
 
     /// Returns the writers whose relative order is open.
-    pub fn open(&self) -> Vec<u32> {
+    pub(crate) fn open(&self) -> Vec<u32> {
         (0..self.writers.len() as u32)
             .filter(|&at| self.ranks.get(at as usize).is_none_or(|rank| *rank == NONE))
             .collect()
@@ -91,7 +91,7 @@ impl Key {
 
 impl Versions {
     /// Collects the versions. They mean something only if every read from outside returned a committed, final write.
-    pub fn of(
+    pub(crate) fn of(
         history: &History,
         micro: &MicroOperations<'_>,
         workload: Workload,
@@ -158,48 +158,48 @@ impl Versions {
     }
 
     /// All reads, by row.
-    pub fn reads(&self) -> &[Read] {
+    pub(crate) fn reads(&self) -> &[Read] {
         &self.reads
     }
 
     /// The reads of a transaction.
-    pub fn reads_of(&self, row: u32) -> &[Read] {
+    pub(crate) fn reads_of(&self, row: u32) -> &[Read] {
         &self.reads[self.first_read[row as usize] as usize..self.first_read[row as usize + 1] as usize]
     }
 
     /// The keys that a transaction writes, ascending.
-    pub fn writes_of(&self, row: u32) -> &[u32] {
+    pub(crate) fn writes_of(&self, row: u32) -> &[u32] {
         &self.writes[self.slots_of(row)]
     }
 
     /// The indices of the versions that a transaction writes, among all written versions.
-    pub fn slots_of(&self, row: u32) -> std::ops::Range<usize> {
+    pub(crate) fn slots_of(&self, row: u32) -> std::ops::Range<usize> {
         self.first_write[row as usize] as usize..self.first_write[row as usize + 1] as usize
     }
 
     /// The index of the version that a transaction writes to a key.
-    pub fn slot(&self, row: u32, key: u32) -> Option<usize> {
+    pub(crate) fn slot(&self, row: u32, key: u32) -> Option<usize> {
         let place = self.writes_of(row).binary_search(&key).ok()?;
         Some(self.first_write[row as usize] as usize + place)
     }
 
     /// The number of written versions.
-    pub fn slots(&self) -> usize {
+    pub(crate) fn slots(&self) -> usize {
         self.writes.len()
     }
 
     /// The index of the first read of a transaction.
-    pub fn first_read_of(&self, row: u32) -> usize {
+    pub(crate) fn first_read_of(&self, row: u32) -> usize {
         self.first_read[row as usize] as usize
     }
 
     /// The possible sources of a read. [`INITIAL`] stands for the initial version.
-    pub fn candidates(&self, read: &Read) -> &[u32] {
+    pub(crate) fn candidates(&self, read: &Read) -> &[u32] {
         &self.candidates[read.begin as usize..read.end as usize]
     }
 
     /// The source of a read, if there is only one candidate.
-    pub fn source(&self, read: &Read) -> Option<u32> {
+    pub(crate) fn source(&self, read: &Read) -> Option<u32> {
         match self.candidates(read) {
             [only] => Some(*only),
             _ => None,
@@ -207,7 +207,7 @@ impl Versions {
     }
 
     /// Returns the same versions with a fixed source for each read, by its index.
-    pub fn with_sources(&self, source: impl Fn(usize) -> u32) -> Versions {
+    pub(crate) fn with_sources(&self, source: impl Fn(usize) -> u32) -> Versions {
         let candidates = (0..self.reads.len()).map(source).collect();
         let reads =
             (0..).zip(&self.reads).map(|(at, read)| Read { is_repeated: false, begin: at, end: at + 1, ..*read });
@@ -215,7 +215,7 @@ impl Versions {
     }
 
     /// Restricts the versions to some transactions. Reads from others are removed.
-    pub fn restricted_to(&self, keeps: impl Fn(u32) -> bool) -> Versions {
+    pub(crate) fn restricted_to(&self, keeps: impl Fn(u32) -> bool) -> Versions {
         let mut less = Versions { rows: self.rows, keys: Vec::with_capacity(self.keys.len()), ..Versions::default() };
         for key in &self.keys {
             let kept: Vec<usize> = (0..key.writers.len()).filter(|&at| keeps(key.writers[at])).collect();
@@ -246,7 +246,7 @@ impl Versions {
 
 impl Versions {
     /// Renumbers the transactions by their index in `rows`, which is sorted and complete.
-    pub fn renumbered(&self, rows: &[u32]) -> Versions {
+    pub(crate) fn renumbered(&self, rows: &[u32]) -> Versions {
         let place = |row: u32| rows.binary_search(&row).map_or(INITIAL, |place| place as u32);
         let mut all = Versions { rows: rows.len() as u32, ..Versions::default() };
         for key in &self.keys {

@@ -16,7 +16,7 @@ use shakedown_systems::{
 };
 use shakedown_workloads::Invoke;
 
-pub use shakedown_systems::explorer::{scope, search, world};
+pub use shakedown_systems::explorer::{scope, search};
 
 /// A system that can be explored.
 pub trait Explorer: Sync {

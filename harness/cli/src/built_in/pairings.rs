@@ -116,7 +116,7 @@ pub fn pairings() -> Vec<Box<dyn Pairing>> {
 }
 
 /// Modes with a guarantee that a few seeds under all faults do not exercise: the system, the mode, and a fault that does.
-pub const AIMED_RUNS: [(&str, &str, &str); 2] = [
+pub(crate) const AIMED_RUNS: [(&str, &str, &str); 2] = [
     // A stamp must be far ahead of some clock.
     ("clocks", "hybrid", "clock-freeze"),
     // The other policies prevent the overload that would open a breaker.

@@ -39,7 +39,7 @@ pub(crate) struct EarlierCampaign {
 impl EarlierCampaign {
     /// Reads a `summary.json`, or the one in a directory. A missing file gives a note instead of an error, so that the
     /// first nightly run passes.
-    pub fn read(path: &Path) -> Result<Option<EarlierCampaign>, CliError> {
+    pub(crate) fn read(path: &Path) -> Result<Option<EarlierCampaign>, CliError> {
         let file = if path.extension().is_some_and(|is| is == "json") { path.to_owned() } else { path.join(SUMMARY) };
         // After a campaign was killed, its directory has only the summary of the one before.
         let earlier = file.with_file_name(EARLIER_SUMMARY);
@@ -61,7 +61,7 @@ impl EarlierCampaign {
     }
 
     /// Lists new causes, earlier causes that no run had, and states that are no longer reached.
-    pub fn differences(&self, runs: &Tally, causes: &BTreeMap<String, usize>) -> Vec<String> {
+    pub(crate) fn differences(&self, runs: &Tally, causes: &BTreeMap<String, usize>) -> Vec<String> {
         let causes = with_kept(causes, runs.kept());
         let new = causes.iter().filter(|(cause, _)| !self.causes.contains_key(*cause));
         let new = new.map(|(cause, runs)| format!("new: {cause} ({})", plural(*runs, "run")));

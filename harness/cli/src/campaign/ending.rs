@@ -52,7 +52,7 @@ pub(crate) struct Ending<'a> {
 
 impl Ending<'_> {
     /// Writes the files and prints the summary.
-    pub fn report(&self, json: bool) -> Result<Status, CliError> {
+    pub(crate) fn report(&self, json: bool) -> Result<Status, CliError> {
         let summary = Summary::of(self);
         let since = self.against.map(|earlier| earlier.differences(self.runs, &summary.causes));
         let is_unreached = |mark: &&String| summary.reach.get(mark.as_str()).is_none_or(|times| *times == 0);
@@ -263,7 +263,7 @@ impl<'a> Summary<'a> {
 
     fn print(&self, runs: &Tally, since: Option<(&[String], &Path)>, exclusions: Option<&str>, out: Option<&Path>) {
         self.kept.iter().map(KeptResult::text).for_each(print);
-        print(terminal::table_of(runs));
+        print(terminal::table(runs));
         print("");
         self.worth.into_iter().flat_map(Worth::lines).for_each(print);
         let reached: Vec<String> = self.reach.iter().map(|(mark, times)| format!("{mark} {times}")).collect();

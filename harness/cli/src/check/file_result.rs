@@ -40,7 +40,7 @@ pub(super) struct FileResult {
 
 impl FileResult {
     /// Adds the hints to a verdict, and the output that the options ask for.
-    pub fn new(
+    pub(crate) fn new(
         file: &Path,
         checked: Checked,
         output: &OutputArguments,
@@ -81,7 +81,7 @@ impl FileResult {
         Ok(())
     }
 
-    pub fn status(&self) -> Status {
+    pub(crate) fn status(&self) -> Status {
         Status::of_file(self.checked.kind())
     }
 
@@ -90,7 +90,7 @@ impl FileResult {
     }
 
     /// For a fingerprint: the levels directly above the strongest ones that hold.
-    pub fn ruled_out_by(&self) -> Vec<RuledOut> {
+    pub(crate) fn ruled_out_by(&self) -> Vec<RuledOut> {
         if self.is_fingerprint() {
             judge::ruled_out_by(self.checked.answer.fingerprint(), &self.checked.history)
         } else {
@@ -98,7 +98,7 @@ impl FileResult {
         }
     }
 
-    pub fn json(&self) -> Result<String, CliError> {
+    pub(crate) fn json(&self) -> Result<String, CliError> {
         let names = |levels: &[Level]| levels.iter().map(|level| level.name()).collect();
         let (verdict, fingerprint) = (self.checked.verdict(), self.checked.answer.fingerprint());
         let consistency = self.checked.consistency.name();
@@ -143,7 +143,7 @@ impl FileResult {
     }
 
     /// The text for standard output. If that text is a converted history, the verdict goes to standard error.
-    pub fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         match &self.converted {
             Some(history) => {
                 anstream::eprintln!("{}", self.summary());

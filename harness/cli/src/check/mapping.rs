@@ -17,7 +17,7 @@ pub(super) enum MappingFile {
 }
 
 impl MappingFile {
-    pub fn read(path: &str) -> Result<MappingFile, String> {
+    pub(crate) fn read(path: &str) -> Result<MappingFile, String> {
         let text = std::fs::read_to_string(path).map_err(|error| error.to_string())?;
         if Mapping::is_meant_by(&text) {
             return Mapping::parse(&text).map(Box::new).map(MappingFile::Typed).map_err(|error| error.to_string());

@@ -57,7 +57,7 @@ impl OutputArguments {
     }
 
     /// Fails if `--reduce` names one of the files to check.
-    pub fn spare(&self, inputs: &[PathBuf]) -> Result<(), CliError> {
+    pub(crate) fn spare(&self, inputs: &[PathBuf]) -> Result<(), CliError> {
         let Some(out) = self.reduce.as_ref().and_then(|out| out.canonicalize().ok()) else { return Ok(()) };
         match inputs.iter().find(|input| input.canonicalize().is_ok_and(|input| input == out)) {
             Some(input) => {
@@ -68,7 +68,7 @@ impl OutputArguments {
     }
 
     /// Converts the whole history, if requested.
-    pub fn converted(&self, history: &History, question: &Question) -> Result<Option<String>, CliError> {
+    pub(crate) fn converted(&self, history: &History, question: &Question) -> Result<Option<String>, CliError> {
         let Some(format) = self.format.filter(|_| self.reduce.is_none()) else { return Ok(None) };
         if history.has_ties() {
             warn(
@@ -80,7 +80,7 @@ impl OutputArguments {
     }
 
     /// Writes the operations that prove the first violation, if requested. Returns a sentence that names the file.
-    pub fn reduce(&self, checked: &Checked, question: &Question) -> Result<Option<String>, CliError> {
+    pub(crate) fn reduce(&self, checked: &Checked, question: &Question) -> Result<Option<String>, CliError> {
         let Some(out) = &self.reduce else { return Ok(None) };
         let mut anomalies = checked.verdict().anomalies().iter();
         let Some(anomaly) = anomalies.find(|anomaly| !anomaly.proof.is_empty()) else {

@@ -184,7 +184,7 @@ pub(super) struct DrawnLog {
 }
 
 impl RuleResults {
-    pub fn verdict(&self) -> VerdictKind {
+    pub(crate) fn verdict(&self) -> VerdictKind {
         let is = |word: &str| self.judgements().any(|(_, judgement)| judgement.verdict.word() == word);
         let is_open = |(rule, judgement): (&Rule, &Judgement)| {
             self.must_decide.contains(rule) && matches!(judgement.verdict, Verdict::Unknown(_))
@@ -200,7 +200,7 @@ impl RuleResults {
     ///
     /// No further record undoes a token that was accepted, or work that began. A rate hardly changes by one request in a
     /// hundred. Any line, however, may have a request for a lock or the end of a hold, since locks are sorted by time.
-    pub fn is_proven(&self) -> bool {
+    pub(crate) fn is_proven(&self) -> bool {
         let Some(account) = &self.reading.account else { return false };
         let mut broken = self.judgements().filter(|(_, judgement)| !judgement.verdict.anomalies().is_empty());
         broken.any(|(rule, _)| {
@@ -209,7 +209,7 @@ impl RuleResults {
         })
     }
 
-    pub fn judgements(&self) -> impl Iterator<Item = (&Rule, &Judgement)> {
+    pub(crate) fn judgements(&self) -> impl Iterator<Item = (&Rule, &Judgement)> {
         self.judged.iter().filter_map(|(rule, judgement)| Some((rule, judgement.as_ref().ok()?)))
     }
 
@@ -231,7 +231,7 @@ impl RuleResults {
         Ok(format!("\n  report   {}", path.display()))
     }
 
-    pub fn text(&self, file: &Path) -> String {
+    pub(crate) fn text(&self, file: &Path) -> String {
         let mut lines = vec![reading::headline(&self.reading, &file.display().to_string(), self.verdict().word())];
         lines
             .extend(reading::lines(&self.reading).chain(self.undecided.iter().map(|reason| terminal::wrapped(reason))));

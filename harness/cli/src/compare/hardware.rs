@@ -24,7 +24,7 @@ pub(super) struct Rounding {
 }
 
 impl Rounding {
-    pub fn new(steps_per_ms: u64) -> Rounding {
+    pub(crate) fn new(steps_per_ms: u64) -> Rounding {
         Rounding { steps_per_ms, clauses: Vec::new(), error: 0.0 }
     }
 
@@ -44,15 +44,15 @@ impl Rounding {
         used
     }
 
-    pub fn error(&self) -> f64 {
+    pub(crate) fn error(&self) -> f64 {
         self.error
     }
 
-    pub fn is_exact(&self) -> bool {
+    pub(crate) fn is_exact(&self) -> bool {
         self.error < NEGLIGIBLE
     }
 
-    pub fn sentence(&self) -> Option<String> {
+    pub(crate) fn sentence(&self) -> Option<String> {
         let step_ms = 1.0 / self.steps_per_ms as f64;
         let clauses = self.clauses.join(", ");
         (!clauses.is_empty()).then(|| format!("Rounded to the simulation's steps of {step_ms} ms: {clauses}"))

@@ -34,13 +34,13 @@ pub(super) struct Incident {
 }
 
 impl Incident {
-    pub fn take_from(outcome: &mut Outcome, mode: usize, options: &str) -> Incident {
+    pub(crate) fn take_from(outcome: &mut Outcome, mode: usize, options: &str) -> Incident {
         let undecided = std::mem::take(&mut outcome.undecided);
         Incident { mode, options: options.trim().to_owned(), failure: outcome.failure.take(), undecided }
     }
 
     /// Counts the incident against its mode. Returns the run that shows it.
-    pub fn add_to(self, study: &mut Study) -> Option<JudgedRun> {
+    pub(crate) fn add_to(self, study: &mut Study) -> Option<JudgedRun> {
         let Incident { options, undecided, .. } = self;
         let record = &mut study.modes[self.mode].record;
         let name = record.name();
@@ -63,7 +63,7 @@ impl Incident {
 }
 
 impl Measurement<'_> {
-    pub fn run(&self) -> Result<Vec<Outcome>, Stop> {
+    pub(crate) fn run(&self) -> Result<Vec<Outcome>, Stop> {
         let mut outcomes = self.measure(&self.contestants)?;
 
         // The reader of the page may need the guarantees of any system, whatever `--need` says.
@@ -80,7 +80,7 @@ impl Measurement<'_> {
         runs::measure(contestants, &self.question.seeds, self.threads, self.json).map_err(Stop::Aborted)
     }
 
-    pub fn study(&self, outcomes: Vec<Outcome>) -> Study {
+    pub(crate) fn study(&self, outcomes: Vec<Outcome>) -> Study {
         let question = self.question;
         Study {
             schema: COMPARISON_SCHEMA.to_owned(),
@@ -94,7 +94,7 @@ impl Measurement<'_> {
     }
 
     /// Tests the mode that is ahead in each table. `options` names the point of a sweep.
-    pub fn test_leads(
+    pub(crate) fn test_leads(
         &self,
         study: &Study,
         options: &str,
@@ -151,7 +151,7 @@ impl Measurement<'_> {
         Ok(Lead::Confirmed)
     }
 
-    pub fn report<'s>(&self, study: &'s Study, ahead: BTreeMap<String, Lead>) -> Report<'s> {
+    pub(crate) fn report<'s>(&self, study: &'s Study, ahead: BTreeMap<String, Lead>) -> Report<'s> {
         let mut report = Report::new(study, self.contestants.iter().map(Contestant::sections).collect());
         report.ahead = ahead;
         report.method = self.method();

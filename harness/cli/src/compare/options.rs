@@ -147,7 +147,7 @@ pub(super) struct Options {
 
 impl Options {
     /// Reads a scenario file.
-    pub fn read(file: &Path) -> Result<Options, CliError> {
+    pub(crate) fn read(file: &Path) -> Result<Options, CliError> {
         let name = file.display();
         let text = std::fs::read_to_string(file).map_err(|error| CliError(format!("--scenario {name}: {error}")))?;
         // Editors on Windows begin files with a byte order mark.
@@ -160,7 +160,7 @@ impl Options {
     }
 
     /// Takes the options that are not set from `file`.
-    pub fn or(self, file: Options) -> Options {
+    pub(crate) fn or(self, file: Options) -> Options {
         let either = |own: Vec<String>, other| if own.is_empty() { other } else { own };
         Options {
             compare: either(self.compare, file.compare),
@@ -195,7 +195,7 @@ impl Options {
     }
 
     /// The first flag that is set and describes the load, the network or the failures.
-    pub fn first_of_load_test(&self) -> Option<&'static str> {
+    pub(crate) fn first_of_load_test(&self) -> Option<&'static str> {
         let flags = [
             ("--regions", self.regions.is_some()),
             ("--sync", self.sync.is_some()),

@@ -53,7 +53,7 @@ pub(super) struct Question {
 }
 
 impl Question {
-    pub fn new(options: &Options) -> Result<Question, CliError> {
+    pub(crate) fn new(options: &Options) -> Result<Question, CliError> {
         let clients = number("--clients", &options.clients, 2..=1_000, "10")?.unwrap_or(CLIENTS);
         let time_ms = options.time.as_deref().map(simulated_time).transpose()?;
         let (mut setting, rounding) = finest_setting(options, clients, time_ms)?;
@@ -88,7 +88,7 @@ impl Question {
     }
 
     /// The load of a table. Only the main table must carry the requested rate; the others state their own.
-    pub fn load(&self, requests: Requests, is_main: bool) -> Result<Load, CliError> {
+    pub(crate) fn load(&self, requests: Requests, is_main: bool) -> Result<Load, CliError> {
         let keys = requests.usual_keys().map(|usual| self.keys.unwrap_or(usual));
         let skew = if keys.is_some() { self.skew } else { 0.0 };
         let mut load = Load::new(requests, LoadRecord { rate: 0.0, reads: self.reads, keys, skew });
@@ -119,7 +119,7 @@ impl Question {
     }
 
     /// The rate at which each region and side gets enough reads and writes in these plans, with a margin for chance.
-    pub fn sufficient_rate(&self, plans: usize) -> f64 {
+    pub(crate) fn sufficient_rate(&self, plans: usize) -> f64 {
         let groups = self.setting.region_names().len().max(2) as f64;
         let shares = [self.reads, 1.0 - self.reads].into_iter().filter(|share| *share > 0.0);
         let during = self.setting.during_failure();
@@ -127,11 +127,11 @@ impl Question {
         (1.5 * LEAST_REQUESTS as f64 * groups / shares.fold(1.0, f64::min) / seconds / plans as f64).ceil()
     }
 
-    pub fn plans(&self) -> usize {
+    pub(crate) fn plans(&self) -> usize {
         (self.seeds.end - self.seeds.start) as usize
     }
 
-    pub fn record(&self, need: Vec<String>, notes: Vec<String>) -> ScenarioRecord {
+    pub(crate) fn record(&self, need: Vec<String>, notes: Vec<String>) -> ScenarioRecord {
         let Setting { deadline_ms, failure_ms, ref regions, .. } = self.setting;
         let Times { rtt_ms, sync_ms: [least, most], .. } = self.times();
 
@@ -147,7 +147,7 @@ impl Question {
         }
     }
 
-    pub fn times(&self) -> Times {
+    pub(crate) fn times(&self) -> Times {
         let setting = &self.setting;
         let round_trips = setting.regions.iter().flat_map(Regions::round_trips).cloned();
         Times {

@@ -1,7 +1,7 @@
 //! Computes the latency of a request from the [path](Path) of its mode, the round trips and the duration of a sync. It
 //! looks at no message of the run, so it shows where an implementation waits for more than its protocol needs.
 
-pub mod words;
+pub(crate) mod words;
 
 use shakedown_checkers::{Operation, Value};
 use shakedown_simulator::plan::Deployment;
@@ -13,7 +13,7 @@ use crate::comparison::copies;
 use crate::comparison::plans::LoadTest;
 
 /// The arithmetic of one run. Nodes are given by their positions, and times in steps of the simulation.
-pub struct Arithmetic<'a> {
+pub(crate) struct Arithmetic<'a> {
     test: &'a LoadTest<'a>,
     paths: Paths,
     /// The region of each node.
@@ -36,7 +36,12 @@ struct Route {
 }
 
 impl<'a> Arithmetic<'a> {
-    pub fn of(test: &'a LoadTest<'a>, placed: &Deployment, nodes: &[String], leader: usize) -> Option<Arithmetic<'a>> {
+    pub(crate) fn of(
+        test: &'a LoadTest<'a>,
+        placed: &Deployment,
+        nodes: &[String],
+        leader: usize,
+    ) -> Option<Arithmetic<'a>> {
         let paths = test.paths()?;
         let regions: Vec<usize> = nodes.iter().map(|node| placed.region_of(node)).collect::<Option<_>>()?;
         let clients = 0..test.setting.clients(&test.load.record) as u32;
@@ -52,7 +57,7 @@ impl<'a> Arithmetic<'a> {
     }
 
     /// The latency without and with the detour of the path, in milliseconds.
-    pub fn latency(&self, operation: Operation<'_>, is_read: bool) -> [f64; 2] {
+    pub(crate) fn latency(&self, operation: Operation<'_>, is_read: bool) -> [f64; 2] {
         let Path { begins_at_leader, legs, on_one_shard, detour } =
             if is_read { self.paths.read } else { self.paths.write };
         let client = operation.process() as usize % self.nearest.len();

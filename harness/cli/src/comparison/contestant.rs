@@ -20,7 +20,7 @@ use super::totals::Measured;
 
 /// A mode with its workload.
 #[derive(Clone)]
-pub struct Contestant<'a> {
+pub(crate) struct Contestant<'a> {
     pub pairing: &'a dyn Pairing,
     pub mode: &'a ModeInfo,
     pub scenario: Scenario,
@@ -32,11 +32,11 @@ pub struct Contestant<'a> {
 }
 
 impl Contestant<'_> {
-    pub fn design(&self) -> Design {
+    pub(crate) fn design(&self) -> Design {
         self.pairing.design(&self.mode.name)
     }
 
-    pub fn has_leader(&self) -> bool {
+    pub(crate) fn has_leader(&self) -> bool {
         Row { system: &self.pairing.system().name, mode: self.mode, design: self.design() }.has_leader()
     }
 
@@ -49,7 +49,7 @@ impl Contestant<'_> {
     }
 
     /// The sections of the report that the mode appears in, beside the common ones.
-    pub fn sections(&self) -> Vec<Section> {
+    pub(crate) fn sections(&self) -> Vec<Section> {
         let design = self.design();
         let mut sections = match design.mechanism {
             Some(Mechanism::Lock { .. }) => vec![Section::Holders],
@@ -69,7 +69,7 @@ impl Contestant<'_> {
     }
 
     /// The choices of the implementation that are not made equal, with their times in this setting.
-    pub fn constants(&self) -> Vec<String> {
+    pub(crate) fn constants(&self) -> Vec<String> {
         let design = self.design();
         let slowdown = self.setting.terms(design).slowdown();
 
@@ -97,7 +97,7 @@ impl Contestant<'_> {
     }
 
     /// The source of the plans for each situation.
-    pub fn situations(&self) -> Vec<Box<dyn Pairing + '_>> {
+    pub(crate) fn situations(&self) -> Vec<Box<dyn Pairing + '_>> {
         match self.load {
             Some(_) => self.tests().into_iter().map(|test| Box::new(test) as _).collect(),
             None => vec![Box::new(SamePlans(self.pairing))],
@@ -108,11 +108,11 @@ impl Contestant<'_> {
     ///
     /// # Errors
     /// If it does not.
-    pub fn check(&self) -> Result<(), PlanError> {
+    pub(crate) fn check(&self) -> Result<(), PlanError> {
         self.situations().iter().try_for_each(|situation| situation.draw(&self.scenario, 0).map(drop))
     }
 
-    pub fn results(&self) -> Results<'_> {
+    pub(crate) fn results(&self) -> Results<'_> {
         let kinds: Vec<&str> = self.failures.iter().filter_map(Failure::kind).collect();
         let totals = Measured::under(self.pairing, &self.mode.name, &kinds, self.setting.steps_per_ms);
         let totals = totals.during(self.scenario.rollout());
@@ -127,7 +127,7 @@ impl Contestant<'_> {
 }
 
 /// The results of a mode so far.
-pub struct Results<'a> {
+pub(crate) struct Results<'a> {
     mode: &'a ModeInfo,
     totals: Measured,
     orders: OrderCounts,
@@ -137,12 +137,12 @@ pub struct Results<'a> {
 
 impl Results<'_> {
     /// True if the mode claims anything under the failures.
-    pub fn promises(&self) -> bool {
+    pub(crate) fn promises(&self) -> bool {
         self.totals.promises
     }
 
     /// Adds a run of one of the [situations](Contestant::situations), given by its index.
-    pub fn add(&mut self, situation: usize, judged: &JudgedRun) {
+    pub(crate) fn add(&mut self, situation: usize, judged: &JudgedRun) {
         let Some((test, samples)) = self.tests.get_mut(situation) else { return self.totals.add(judged) };
 
         self.totals.add_verdict(judged);
@@ -160,12 +160,12 @@ impl Results<'_> {
         samples.push(Sample::of(judged, test));
     }
 
-    pub fn paths(&self) -> Option<PathRecords> {
+    pub(crate) fn paths(&self) -> Option<PathRecords> {
         let (calm, samples) = self.tests.first()?;
         statistics::paths(samples, calm)
     }
 
-    pub fn finish(mut self) -> MeasuredMode {
+    pub(crate) fn finish(mut self) -> MeasuredMode {
         let blocking = self.tests.pop_if(|(test, _)| test.failure.hits_coordinator());
         let blocked = blocking.into_iter().flat_map(|(_, samples)| samples).filter_map(|sample| sample.blocked_ms);
         let coordinator_blocks_ms = Figure::of(blocked.map(|time| time as f64));

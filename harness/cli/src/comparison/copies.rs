@@ -14,7 +14,7 @@ use crate::comparison::plans::LoadTest;
 const SAMPLED_KEYS: u32 = 1_000;
 
 /// Returns `None` if the failure takes no node, or if the system does not say where its copies are.
-pub fn count(judged: &JudgedRun, test: &LoadTest<'_>) -> Option<Copies> {
+pub(crate) fn count(judged: &JudgedRun, test: &LoadTest<'_>) -> Option<Copies> {
     let nodes = &judged.plan.nodes;
     let kill = judged.record.applied_faults.iter().find(|fault| fault.kind == "kill");
     let lost_hosts = kill.map(|kill| &kill.targets).or_else(|| smaller_side(&judged.plan))?;
@@ -32,7 +32,7 @@ pub fn count(judged: &JudgedRun, test: &LoadTest<'_>) -> Option<Copies> {
 }
 
 /// The hosts on the side of the plan's partition that has fewer nodes, or in the half that is cut off.
-pub fn smaller_side(plan: &Plan) -> Option<&Vec<String>> {
+pub(crate) fn smaller_side(plan: &Plan) -> Option<&Vec<String>> {
     let nodes = |side: &&Vec<String>| side.iter().filter(|host| plan.nodes.contains(host)).count();
     plan.faults.iter().find_map(|fault| match &fault.fault {
         FaultKind::Partition(partition) => partition.sides.iter().min_by_key(nodes),
@@ -62,7 +62,7 @@ fn holders(judged: &JudgedRun, test: &LoadTest<'_>) -> Option<Vec<Vec<usize>>> {
 }
 
 /// The ring on which `quorum-cache` places its keys. Returns `None` if a node is in no region.
-pub fn ring(test: &LoadTest<'_>, deployment: &Deployment, nodes: &[String]) -> Option<Ring> {
+pub(crate) fn ring(test: &LoadTest<'_>, deployment: &Deployment, nodes: &[String]) -> Option<Ring> {
     let ring = Ring::new(&(0..nodes.len() as u8).collect(), VIRTUAL_NODES);
     // Without `--regions`, the regions of a deployment are only the sides of a partition.
     if test.setting.regions.is_none() {

@@ -20,7 +20,7 @@ impl Row<'_> {
 }
 
 /// The failures in which the modes of a table differ most. All get the same ones, but only locks have a lock server.
-pub fn failures(design: Design, table: &[Row<'_>], setting: &Setting) -> Vec<Failure> {
+pub(crate) fn failures(design: Design, table: &[Row<'_>], setting: &Setting) -> Vec<Failure> {
     let mut failures = match setting.regions {
         Some(_) => Failure::of_regions(false, None, setting).unwrap_or_default(),
         None => vec![Failure::Partition(None)],
@@ -51,7 +51,7 @@ fn of_table(table: &[Row<'_>]) -> Vec<Failure> {
 }
 
 /// The failures that follow one of any node, because its figures pool a slow leader with slow followers.
-pub fn by_role(failure: &Failure, table: &[Row<'_>]) -> Vec<Failure> {
+pub(crate) fn by_role(failure: &Failure, table: &[Row<'_>]) -> Vec<Failure> {
     let aimed_at = match failure {
         Failure::SlowNode(Target::Each) => Failure::SlowNode,
         Failure::SlowSync(Target::Each) => Failure::SlowSync,

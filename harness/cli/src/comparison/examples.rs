@@ -36,14 +36,14 @@ use trial::{Grade, Trial};
 
 /// Finds a minimal run for each guarantee that the mode does not promise, and makes it the guarantee's example. Returns
 /// the runs that the examples name. A run that breaks a promise counts against the mode.
-pub fn complete(pairings: &[Box<dyn Pairing>], mode: &mut ModeRecord) -> Vec<JudgedRun> {
+pub(crate) fn complete(pairings: &[Box<dyn Pairing>], mode: &mut ModeRecord) -> Vec<JudgedRun> {
     let Some(trial) = Trial::new(pairings, &mode.system, &mode.mode) else { return Vec::new() };
     let runs = Examples::find(&trial, mode).pages(&trial, mode);
     with_failure(runs, trial, mode)
 }
 
 /// Like [`complete`], but promises with a condition also get the example in which that condition is not met.
-pub fn complete_with_conditions(pairings: &[Box<dyn Pairing>], mode: &mut ModeRecord) -> Vec<JudgedRun> {
+pub(crate) fn complete_with_conditions(pairings: &[Box<dyn Pairing>], mode: &mut ModeRecord) -> Vec<JudgedRun> {
     let Some(trial) = Trial::new(pairings, &mode.system, &mode.mode) else { return Vec::new() };
     let is_wanted =
         |guarantee: &&GuaranteeRecord| !guarantee.claimed || !mode.unless.is_empty() && guarantee.broken == 0;
@@ -65,7 +65,11 @@ fn with_failure(mut runs: Vec<JudgedRun>, trial: Trial<'_>, mode: &mut ModeRecor
 }
 
 /// Makes the page of an example from a measured plan, which is too long to be shrunk.
-pub fn of_measured(pairings: &[Box<dyn Pairing>], plan: Plan, guarantee: &mut GuaranteeRecord) -> Option<JudgedRun> {
+pub(crate) fn of_measured(
+    pairings: &[Box<dyn Pairing>],
+    plan: Plan,
+    guarantee: &mut GuaranteeRecord,
+) -> Option<JudgedRun> {
     give_page(&Trial::new(pairings, &plan.system.name, &plan.system.mode)?, &plan, guarantee)
 }
 
@@ -87,7 +91,7 @@ fn give_page(trial: &Trial<'_>, plan: &Plan, guarantee: &mut GuaranteeRecord) ->
 
 /// Like [`complete`], for a real system. The examples come from its `measured` runs, and from one ordinary run, whose
 /// operations conflict far more often.
-pub fn of_real(
+pub(crate) fn of_real(
     pairing: &dyn Pairing,
     measured: &[JudgedRun],
     mode: &mut ModeRecord,

@@ -196,7 +196,11 @@ impl Failure {
     }
 
     /// The loss of one region or of each, or their isolation.
-    pub fn of_regions(cuts_off: bool, target: Option<&str>, setting: &Setting) -> Result<Vec<Failure>, InvalidFailure> {
+    pub(crate) fn of_regions(
+        cuts_off: bool,
+        target: Option<&str>,
+        setting: &Setting,
+    ) -> Result<Vec<Failure>, InvalidFailure> {
         let Some(sizes) = setting.regions.as_ref().map(Regions::sizes).filter(|sizes| sizes.len() > 1) else {
             return Err(InvalidFailure::NeedsRegions);
         };
@@ -222,7 +226,7 @@ impl Failure {
         }
     }
 
-    pub fn description(&self, setting: &Setting) -> String {
+    pub(crate) fn description(&self, setting: &Setting) -> String {
         match self {
             Failure::None => "no failure".to_owned(),
             Failure::Node(target) => target.sentence("is down", setting),
@@ -258,7 +262,7 @@ impl Failure {
     }
 
     /// The size of the smallest cluster that can have this failure.
-    pub fn least_nodes(&self) -> usize {
+    pub(crate) fn least_nodes(&self) -> usize {
         match self {
             Failure::Bridge | Failure::Partition(None) => 3,
             _ if matches!(self.target(), Some(Target::Follower | Target::Witness)) => 2,
@@ -273,18 +277,18 @@ impl Failure {
         }
     }
 
-    pub fn hits_coordinator(&self) -> bool {
+    pub(crate) fn hits_coordinator(&self) -> bool {
         matches!(self, Failure::Coordinator { .. })
     }
 
     /// True if the faults follow events that requests cause. The load then begins with the failure.
-    pub fn follows_requests(&self, mode: &ModeInfo) -> bool {
+    pub(crate) fn follows_requests(&self, mode: &ModeInfo) -> bool {
         self.hits_coordinator()
             || *self == Failure::Pause && matches!(mode.properties.compared_under, ComparedUnder::Pauses { .. })
     }
 
     /// Places the nodes for a plan.
-    pub fn deployment(&self, setting: &Setting, nodes: &[String], turn: usize) -> Deployment {
+    pub(crate) fn deployment(&self, setting: &Setting, nodes: &[String], turn: usize) -> Deployment {
         match self {
             Failure::Partition(None) => {
                 let mut nodes = nodes.to_vec();

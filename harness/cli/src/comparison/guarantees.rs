@@ -2,7 +2,7 @@
 //!
 //! `examples.rs` decides the cells that are not promised.
 
-pub mod table;
+pub(crate) mod table;
 
 use shakedown_results::comparison::{ExampleRecord, GuaranteeRecord, ModeRecord};
 use shakedown_results::{AnomalyRecord, ExplanationRecord, RunRecord, VerdictWord};
@@ -11,7 +11,7 @@ use shakedown_system::{ModeInfo, SystemInfo};
 use table::{WRITES_KEPT, covers, implies, is_promised, names, summary};
 
 /// The row of a mode after these runs of a campaign.
-pub fn row<'a>(system: &SystemInfo, mode: &ModeInfo, runs: impl Iterator<Item = &'a RunRecord>) -> ModeRecord {
+pub(crate) fn row<'a>(system: &SystemInfo, mode: &ModeInfo, runs: impl Iterator<Item = &'a RunRecord>) -> ModeRecord {
     let mut guarantees = Guarantees::new(system, Some(mode), true);
     let mut count = 0;
     for run in runs {
@@ -31,7 +31,7 @@ pub fn row<'a>(system: &SystemInfo, mode: &ModeInfo, runs: impl Iterator<Item = 
 }
 
 /// Adds those of these guarantees that are no column of the mode's system, but follow from its promises.
-pub fn add_implied(record: &mut ModeRecord, mode: &ModeInfo, names: &[&str]) {
+pub(crate) fn add_implied(record: &mut ModeRecord, mode: &ModeInfo, names: &[&str]) {
     if record.failed > 0 || record.guarantees.iter().all(|guarantee| !guarantee.claimed) {
         return;
     }
@@ -45,7 +45,7 @@ pub fn add_implied(record: &mut ModeRecord, mode: &ModeInfo, names: &[&str]) {
 }
 
 /// Counts a failed run from outside the measurement against a mode. The examples name the run, which the caller saves.
-pub fn add_failure(mode: &mut ModeRecord, run: &RunRecord) {
+pub(crate) fn add_failure(mode: &mut ModeRecord, run: &RunRecord) {
     mode.runs += 1;
     mode.failed += 1;
 
@@ -65,7 +65,7 @@ pub fn add_failure(mode: &mut ModeRecord, run: &RunRecord) {
 }
 
 /// Finds an anomaly that breaks a guarantee. One that names the guarantee is preferred to one of a weaker level.
-pub fn breach(record: &RunRecord, name: &str) -> Option<AnomalyRecord> {
+pub(crate) fn breach(record: &RunRecord, name: &str) -> Option<AnomalyRecord> {
     // A write counts as lost only if clients can tell: a node may lose it, and get it back from another.
     let counts = |anomaly: &&AnomalyRecord| name != WRITES_KEPT || !anomaly.operations.is_empty();
     let anomalies = || record.anomalies.iter().filter(counts);
@@ -78,7 +78,7 @@ pub fn breach(record: &RunRecord, name: &str) -> Option<AnomalyRecord> {
 }
 
 /// Creates an anomaly that the mode permits.
-pub fn anomaly(name: &str, breaks: &str, sentence: String, operations: Vec<u64>) -> AnomalyRecord {
+pub(crate) fn anomaly(name: &str, breaks: &str, sentence: String, operations: Vec<u64>) -> AnomalyRecord {
     AnomalyRecord {
         name: name.to_owned(),
         breaks: breaks.to_owned(),
@@ -93,7 +93,7 @@ pub fn anomaly(name: &str, breaks: &str, sentence: String, operations: Vec<u64>)
 }
 
 /// Describes an anomaly of a run that is not saved yet.
-pub fn example(record: &RunRecord, anomaly: &AnomalyRecord) -> ExampleRecord {
+pub(crate) fn example(record: &RunRecord, anomaly: &AnomalyRecord) -> ExampleRecord {
     // The last operation is usually the read that is wrong.
     let operation = anomaly.operations.iter().rfind(|operation| !anomaly.sources.contains(operation)).copied();
     let (anomaly, sentence) = (anomaly.name.clone(), anomaly.sentence.clone());
@@ -101,14 +101,14 @@ pub fn example(record: &RunRecord, anomaly: &AnomalyRecord) -> ExampleRecord {
 }
 
 /// One row of the matrix of guarantees.
-pub struct Guarantees {
+pub(crate) struct Guarantees {
     /// True if the mode claims anything under the faults of the comparison.
     promises: bool,
     records: Vec<GuaranteeRecord>,
 }
 
 impl Guarantees {
-    pub fn new(system: &SystemInfo, mode: Option<&ModeInfo>, promises: bool) -> Guarantees {
+    pub(crate) fn new(system: &SystemInfo, mode: Option<&ModeInfo>, promises: bool) -> Guarantees {
         let record = |name: &str| GuaranteeRecord {
             name: name.to_owned(),
             summary: summary(system, name).to_owned(),
@@ -119,7 +119,7 @@ impl Guarantees {
     }
 
     /// Counts the guarantees that held in this run and those that did not.
-    pub fn add(&mut self, record: &RunRecord) {
+    pub(crate) fn add(&mut self, record: &RunRecord) {
         // A claim without a column, such as an invariant, gets one if it is broken. It explains why the mode failed.
         let has_column = |name: &str| self.records.iter().any(|known| known.name == name);
         let other = record.anomalies.iter().find(|anomaly| anomaly.claimed && !has_column(&anomaly.breaks));
@@ -138,7 +138,7 @@ impl Guarantees {
     }
 
     /// Returns a record for each column.
-    pub fn finish(self) -> Vec<GuaranteeRecord> {
+    pub(crate) fn finish(self) -> Vec<GuaranteeRecord> {
         self.records
     }
 }

@@ -17,7 +17,7 @@ use shakedown_workloads::{RegistersOperation, SetOperation};
 use orders::Orders;
 
 /// The most requests in a second.
-pub const MOST_RATE: f64 = 50_000.0;
+pub(crate) const MOST_RATE: f64 = 50_000.0;
 /// A read asks for one of the orders of this many [exchanges](Timing::exchange_steps), so that some are still under way.
 const RECENT_EXCHANGES: f64 = 8.0;
 /// The exchanges in which a new connection finds the leader, opens its session and writes, and then reads.
@@ -25,7 +25,7 @@ const OPENING_EXCHANGES: [u64; 2] = [8, 12];
 /// A larger burst of new connections could overflow the port of a node.
 const OPENED_PER_STEP: usize = 200;
 /// The most requests in one run, whose history and trace stay in memory. Each takes about 6 KB.
-pub const MOST_REQUESTS: f64 = 400_000.0;
+pub(crate) const MOST_REQUESTS: f64 = 400_000.0;
 /// The most elements that the reads of one run may return, where values are growing lists.
 const MOST_ELEMENTS: f64 = 8_000_000.0;
 /// The most registers that the final reads visit even if nobody used them.
@@ -58,7 +58,7 @@ impl Requests {
 
     /// The default number of keys, if there are keys. Transactions lock theirs, so they get more. The keys
     /// of orders are their items.
-    pub fn usual_keys(self) -> Option<u32> {
+    pub(crate) fn usual_keys(self) -> Option<u32> {
         match self {
             Requests::Registers => Some(100),
             Requests::Transactions | Requests::Orders => Some(1_000),
@@ -105,19 +105,19 @@ impl Load {
     }
 
     /// The writes of this load alone, at least 20 a second.
-    pub fn without_reads(&self) -> Load {
+    pub(crate) fn without_reads(&self) -> Load {
         let rate = (self.record.rate * (1.0 - self.record.reads)).max(20.0);
         Load { record: LoadRecord { rate, reads: 0.0, ..self.record }, ..self.clone() }
     }
 
     /// The same load in a simulation that has this many steps in a millisecond.
-    pub fn per_step(mut self, steps_per_ms: u64) -> Load {
+    pub(crate) fn per_step(mut self, steps_per_ms: u64) -> Load {
         self.record.rate /= steps_per_ms as f64;
         self
     }
 
     /// The highest rate that the simulation carries for this long.
-    pub fn most_rate(&self, milliseconds: u64) -> f64 {
+    pub(crate) fn most_rate(&self, milliseconds: u64) -> f64 {
         let writes = 1.0 - self.record.reads;
         // A read returns the elements of all earlier writes of its key, on average half of the run's.
         let elements_per_pair = match self.requests {

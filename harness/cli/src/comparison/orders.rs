@@ -10,22 +10,22 @@ use shakedown_workloads::saga::{COMPENSATED, ORDER_ACCEPTED, shows_compensation,
 
 use crate::comparison::sample::answered;
 
-pub fn is_order(operation: Operation<'_>) -> bool {
+pub(crate) fn is_order(operation: Operation<'_>) -> bool {
     operation.function() == "place"
 }
 
 /// True for an order that a step refuses. It ends early, and also while the shards of its later steps are down.
-pub fn is_declined(operation: Operation<'_>) -> bool {
+pub(crate) fn is_declined(operation: Operation<'_>) -> bool {
     is_order(operation) && *operation.argument() != Value::Nil
 }
 
 /// True for an order that a saga compensated although no step refused it. A transaction would have failed.
-pub fn was_given_up(operation: Operation<'_>) -> bool {
+pub(crate) fn was_given_up(operation: Operation<'_>) -> bool {
     is_order(operation) && !is_declined(operation) && *operation.result() == Value::text(COMPENSATED)
 }
 
 /// The time at which a client first learnt that its order was accepted, by the index of the operation.
-pub fn acceptances(execution: &Execution) -> BTreeMap<u64, u64> {
+pub(crate) fn acceptances(execution: &Execution) -> BTreeMap<u64, u64> {
     let mut times = BTreeMap::new();
     for event in execution.trace.iter().filter(|event| event.event == ORDER_ACCEPTED) {
         if let Some(operation) = event.number("operation") {
@@ -36,7 +36,7 @@ pub fn acceptances(execution: &Execution) -> BTreeMap<u64, u64> {
 }
 
 /// Adds the operations that began in these steps. The final reads show which of the orders were compensated.
-pub fn count(counts: &mut OrderCounts, history: &History, steps: &Range<u64>) {
+pub(crate) fn count(counts: &mut OrderCounts, history: &History, steps: &Range<u64>) {
     let compensated: BTreeSet<_> =
         history.operations().filter(|look| shows_compensation(*look)).map(|look| look.key()).collect();
     let measured =

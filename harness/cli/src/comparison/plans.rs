@@ -17,7 +17,7 @@ use super::setting::Setting;
 
 /// A pairing whose plans apply a load and a failure.
 #[derive(Clone, Copy)]
-pub struct LoadTest<'a> {
+pub(crate) struct LoadTest<'a> {
     pub pairing: &'a dyn Pairing,
     pub mode: &'a ModeInfo,
     pub design: Design,
@@ -28,7 +28,7 @@ pub struct LoadTest<'a> {
 
 impl LoadTest<'_> {
     /// The time in which requests arrive.
-    pub fn loaded(&self) -> Range<u64> {
+    pub(crate) fn loaded(&self) -> Range<u64> {
         let LoadTest { setting, failure, .. } = self;
         match failure {
             Failure::None => setting.load_begins()..setting.calm().end,
@@ -38,12 +38,12 @@ impl LoadTest<'_> {
     }
 
     /// The arrivals that count.
-    pub fn measured(&self) -> Range<u64> {
+    pub(crate) fn measured(&self) -> Range<u64> {
         if *self.failure == Failure::None { self.setting.calm() } else { self.setting.during_failure() }
     }
 
     /// The paths of the requests, if the mode declares them for this test.
-    pub fn paths(&self) -> Option<Paths> {
+    pub(crate) fn paths(&self) -> Option<Paths> {
         self.design.paths.filter(|paths| *self.failure == Failure::None && paths.workload == self.load.requests.name())
     }
 
@@ -68,7 +68,7 @@ impl LoadTest<'_> {
 }
 
 /// The names of the nodes. Those that the design names come last.
-pub fn node_names(design: Design, count: usize) -> Vec<String> {
+pub(crate) fn node_names(design: Design, count: usize) -> Vec<String> {
     let named = match design.mechanism {
         Some(Mechanism::Lock { server, resource }) => vec![server.to_owned(), resource.to_owned()],
         _ => Vec::new(),
@@ -129,7 +129,7 @@ pub struct SamePlans<'a>(pub &'a dyn Pairing);
 
 impl SamePlans<'_> {
     /// True if the system has faults of its own, because the common ones do not show how its modes differ.
-    pub fn has_own_faults(&self) -> bool {
+    pub(crate) fn has_own_faults(&self) -> bool {
         let is_own = |mode: &ModeInfo| mode.properties.compared_under != ComparedUnder::CommonFaults;
         self.0.has_open_load() || self.0.system().modes.iter().any(is_own)
     }

@@ -31,7 +31,7 @@ struct Write<'a> {
 
 /// Returns `None` if no node dies in the test, if the system does not report its copies, or if nothing was written
 /// between the warm-up and the failure.
-pub fn of(judged: &JudgedRun, test: &LoadTest<'_>) -> Option<Risk> {
+pub(crate) fn of(judged: &JudgedRun, test: &LoadTest<'_>) -> Option<Risk> {
     let kill = judged.record.applied_faults.iter().find(|fault| fault.kind == "kill")?;
     let fails_at = kill.began?;
     let has_copies = judged.execution.trace.iter().any(|event| event.event == COPY_HELD);

@@ -13,7 +13,7 @@ const PATIENCE: u64 = 100_000_000;
 const FAILED: &str = "release-failed";
 
 /// The requests during the rollouts of one strategy.
-pub struct Harm {
+pub(crate) struct Harm {
     strategy: Rollout,
     requests: usize,
     harmed: usize,
@@ -24,12 +24,12 @@ pub struct Harm {
 }
 
 impl Harm {
-    pub fn of(strategy: Rollout) -> Harm {
+    pub(crate) fn of(strategy: Rollout) -> Harm {
         Harm { strategy, requests: 0, harmed: 0, gaps: Vec::new(), bad: Vec::new() }
     }
 
     /// Adds a run. A request is harmed if it fails, or if its answer takes too long.
-    pub fn add(&mut self, judged: &JudgedRun) {
+    pub(crate) fn add(&mut self, judged: &JudgedRun) {
         let (faults, healed) = (&judged.record.applied_faults, judged.record.phases.healed);
         let Some(began) = faults.iter().filter_map(|fault| fault.began).min() else { return };
         // An outage may last until the end.
@@ -49,7 +49,7 @@ impl Harm {
         }
     }
 
-    pub fn finish(mut self) -> RolloutRecord {
+    pub(crate) fn finish(mut self) -> RolloutRecord {
         let milliseconds = |time: u64| time as f64 / 1e6;
         self.gaps.sort_unstable();
         self.bad.sort_unstable();

@@ -23,11 +23,11 @@ const LEAST_WAITING: usize = 5;
 const LEAST_WAITING_FOR_LOG: usize = 2;
 
 /// Durations are kept in microseconds, since a fast network answers within a millisecond.
-pub const MICROSECONDS: u64 = 1_000;
+pub(crate) const MICROSECONDS: u64 = 1_000;
 
 /// A request, in true time.
 #[derive(Clone, Copy, Debug)]
-pub struct Request {
+pub(crate) struct Request {
     /// The millisecond of its arrival.
     pub at: u64,
     /// `None` if it got no answer.
@@ -48,7 +48,7 @@ pub struct Request {
 
 impl Request {
     /// The request of an operation, without its place and its staleness.
-    pub fn of(operation: Operation<'_>, steps_per_ms: u64) -> Option<Request> {
+    pub(crate) fn of(operation: Operation<'_>, steps_per_ms: u64) -> Option<Request> {
         let at = operation.invoked_at()?;
         let latency_us = answered(&operation).map(|end| true_microseconds(end - at, steps_per_ms));
         Some(Request {
@@ -65,7 +65,7 @@ impl Request {
     }
 
     /// The millisecond of its answer.
-    pub fn answered_at(&self) -> Option<u64> {
+    pub(crate) fn answered_at(&self) -> Option<u64> {
         Some(self.at + self.latency_us? / MICROSECONDS)
     }
 }
@@ -77,7 +77,7 @@ fn true_microseconds(simulated: u64, steps_per_ms: u64) -> u64 {
 
 /// The measurements of one run.
 #[derive(Default)]
-pub struct Sample {
+pub(crate) struct Sample {
     /// The requests of the load, in the order of their arrival. Declined orders are left out, since their answers
     /// would hide an outage.
     pub requests: Vec<Request>,
@@ -102,7 +102,7 @@ fn lost(writes: &Writes, execution: &Execution) -> Option<usize> {
 }
 
 impl Sample {
-    pub fn of(judged: &JudgedRun, test: &LoadTest<'_>) -> Sample {
+    pub(crate) fn of(judged: &JudgedRun, test: &LoadTest<'_>) -> Sample {
         let JudgedRun { plan, record, execution } = judged;
         let deployment = &judged.plan.deployment;
         let minority = minority(plan, deployment);
@@ -160,7 +160,7 @@ impl Sample {
     }
 
     /// The requests that arrived in this time.
-    pub fn within(&self, time: &Range<u64>) -> &[Request] {
+    pub(crate) fn within(&self, time: &Range<u64>) -> &[Request] {
         let [from, to] = [time.start, time.end].map(|at| self.requests.partition_point(|request| request.at < at));
         &self.requests[from..to.max(from)]
     }
@@ -169,7 +169,7 @@ impl Sample {
     ///
     /// A wait below `least_ms` is latency. Only the waits of the region that is served next prove an outage: otherwise
     /// it may just have sent nothing, while the clients of another region waited for a dead node.
-    pub fn write_outage(&self, time: &Range<u64>, least_ms: u64, has_one_log: bool) -> u64 {
+    pub(crate) fn write_outage(&self, time: &Range<u64>, least_ms: u64, has_one_log: bool) -> u64 {
         let least_waiting = if has_one_log { LEAST_WAITING_FOR_LOG } else { LEAST_WAITING };
         let writes: Vec<&Request> = self.requests.iter().filter(|request| !request.is_read).collect();
         let acknowledged = writes.iter().filter_map(|write| Some((write.answered_at()?, Some(write.region))));
@@ -196,7 +196,7 @@ impl Sample {
     }
 
     /// True if an outage lasted from the first quarter of the failure until its end. A lease may serve before that.
-    pub fn is_endless(&self, outage_ms: u64, failure: &Range<u64>) -> bool {
+    pub(crate) fn is_endless(&self, outage_ms: u64, failure: &Range<u64>) -> bool {
         let later = failure.start + (failure.end - failure.start) / 4..failure.end;
         let mut acknowledged = self.requests.iter().filter(|request| !request.is_read).filter_map(Request::answered_at);
         outage_ms > later.end - later.start && !acknowledged.any(|at| later.contains(&at))
@@ -252,7 +252,7 @@ fn leader<'a>(judged: &'a JudgedRun, test: &LoadTest<'_>) -> Option<&'a str> {
 
 /// The time at which an operation was answered. A `cas` that fails counts too, since its client learned the value, and
 /// so does an order that is declined.
-pub fn answered(operation: &Operation<'_>) -> Option<u64> {
+pub(crate) fn answered(operation: &Operation<'_>) -> Option<u64> {
     let is_answer = match operation.outcome() {
         Outcome::Ok => !orders::was_given_up(*operation),
         Outcome::Fail => operation.function() == "cas" || operation.error() == Some(&Value::text(saga::REFUSED)),

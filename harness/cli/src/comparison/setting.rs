@@ -41,10 +41,10 @@ const TIMEOUT_MS: u64 = Policy::USUAL.timeout_ms;
 const PORTS: f64 = 56_000.0;
 
 /// The default round trip without regions.
-pub const RTT_MS: u64 = 4;
+pub(crate) const RTT_MS: u64 = 4;
 
 /// The default deadline without regions, in milliseconds.
-pub const DEADLINE_MS: u64 = 400;
+pub(crate) const DEADLINE_MS: u64 = 400;
 /// The round trips that the default deadline adds, since a distributed transaction needs several.
 const ROUND_TRIPS: u64 = 5;
 
@@ -130,7 +130,7 @@ impl Setting {
     }
 
     /// See [`Deployment::timeout_factor`].
-    pub fn timeout_factor(&self) -> u32 {
+    pub(crate) fn timeout_factor(&self) -> u32 {
         self.network_factor.max(self.policy.detect_ms.div_ceil(DETECT_MS)) as u32
     }
 
@@ -138,23 +138,23 @@ impl Setting {
         milliseconds * self.steps_per_ms
     }
 
-    pub fn range_of_steps(&self, milliseconds: Range<u64>) -> Range<u64> {
+    pub(crate) fn range_of_steps(&self, milliseconds: Range<u64>) -> Range<u64> {
         self.steps(milliseconds.start)..self.steps(milliseconds.end)
     }
 
-    pub fn milliseconds(&self, steps: u64) -> f64 {
+    pub(crate) fn milliseconds(&self, steps: u64) -> f64 {
         steps as f64 / self.steps_per_ms as f64
     }
 
     /// True if a plan has room for these steps, also when the test of a winner doubles the timeouts.
-    pub fn fits_into_plans(&self) -> bool {
+    pub(crate) fn fits_into_plans(&self) -> bool {
         self.steps(self.calm().end.max(self.after_failure())) <= LASTING_MS
             && self.steps(2 * self.policy.timeout_ms) <= LASTING_MS
             && self.steps(2 * self.policy.detect_ms) <= MOST_DETECT_STEPS
     }
 
     /// The steps of the longest round trip with a sync.
-    pub fn exchange_steps(&self) -> u64 {
+    pub(crate) fn exchange_steps(&self) -> u64 {
         self.rtt_steps + self.sync_steps[1]
     }
 
@@ -163,32 +163,32 @@ impl Setting {
     }
 
     /// With a shorter time to detect a failure, elections would not finish.
-    pub fn least_detect_ms(&self) -> u64 {
+    pub(crate) fn least_detect_ms(&self) -> u64 {
         (4 * self.exchange_ms()).max(DETECT_MS / 3)
     }
 
     /// With a shorter timeout, writes of three round trips would not be answered.
-    pub fn least_timeout_ms(&self) -> u64 {
+    pub(crate) fn least_timeout_ms(&self) -> u64 {
         4 * self.exchange_ms()
     }
 
     /// The duration of a failure in which a failover ends, also with twice the timeouts.
-    pub fn failover_ms(&self) -> u64 {
+    pub(crate) fn failover_ms(&self) -> u64 {
         6 * self.policy.detect_ms + 4 * self.policy.timeout_ms
     }
 
     /// The shortest failure whose figures include the end of a failover.
-    pub fn least_failure_ms(&self) -> u64 {
+    pub(crate) fn least_failure_ms(&self) -> u64 {
         self.deadline_ms + (2 * self.policy.detect_ms + self.policy.timeout_ms).max(self.deadline_ms)
     }
 
     /// A shorter wait for a write is its latency, and no outage.
-    pub fn least_outage_ms(&self) -> u64 {
+    pub(crate) fn least_outage_ms(&self) -> u64 {
         TIMEOUT_MS * self.network_factor / 2
     }
 
     /// The terms of a mode's runs, in steps.
-    pub fn terms(&self, design: Design) -> EqualTerms {
+    pub(crate) fn terms(&self, design: Design) -> EqualTerms {
         let Policy { timeout_ms, detect_ms, .. } = self.policy;
         EqualTerms {
             policy: Policy { timeout_ms: self.steps(timeout_ms), detect_ms: self.steps(detect_ms), ..self.policy },
@@ -209,7 +209,7 @@ impl Setting {
     }
 
     /// Lengthens a time by the timeout factor.
-    pub fn scaled(&self, milliseconds: u64) -> u64 {
+    pub(crate) fn scaled(&self, milliseconds: u64) -> u64 {
         milliseconds * u64::from(self.timeout_factor())
     }
 
@@ -218,18 +218,18 @@ impl Setting {
     }
 
     /// The highest rate at which the clients' hosts have a port for each request that waits in a failure.
-    pub fn most_rate_in_failure(&self) -> f64 {
+    pub(crate) fn most_rate_in_failure(&self) -> f64 {
         let hosts = self.regions.as_ref().map_or(2, |regions| regions.sizes().len());
         PORTS * hosts as f64 * 1e3 / self.failure_ms.min(self.policy.patience_ms()) as f64
     }
 
     /// The arrival of the first request.
-    pub fn load_begins(&self) -> u64 {
+    pub(crate) fn load_begins(&self) -> u64 {
         self.scaled(ELECTION_MS)
     }
 
     /// The measured time of a run without a failure.
-    pub fn calm(&self) -> Range<u64> {
+    pub(crate) fn calm(&self) -> Range<u64> {
         let start = self.load_begins() + WARM_UP_MS * self.network_factor;
         start..start + self.time_ms
     }
@@ -240,27 +240,27 @@ impl Setting {
     }
 
     /// The arrivals that count for a failure. Later requests could be answered in time after it has ended.
-    pub fn during_failure(&self) -> Range<u64> {
+    pub(crate) fn during_failure(&self) -> Range<u64> {
         self.failure().start..self.failure().end.saturating_sub(self.deadline_ms)
     }
 
     /// The end of the load in a run with a failure.
-    pub fn after_failure(&self) -> u64 {
+    pub(crate) fn after_failure(&self) -> u64 {
         self.failure().end + self.margin(AFTER_MS)
     }
 
     /// The duration of the longest load.
-    pub fn longest_ms(&self, has_failures: bool) -> u64 {
+    pub(crate) fn longest_ms(&self, has_failures: bool) -> u64 {
         self.calm().end.max(if has_failures { self.after_failure() } else { 0 }) - self.load_begins()
     }
 
     /// The names of the regions.
-    pub fn region_names(&self) -> Vec<&str> {
+    pub(crate) fn region_names(&self) -> Vec<&str> {
         self.regions.iter().flat_map(Regions::sizes).map(|(name, _)| name.as_str()).collect()
     }
 
     /// The region of the first node in plans that do not move it.
-    pub fn region_of_first_node(&self) -> Option<&str> {
+    pub(crate) fn region_of_first_node(&self) -> Option<&str> {
         let sizes = self.regions.as_ref()?.sizes();
         let first = self.deployment(&node_names(Design::default(), self.nodes), 0).region_of("n1")?;
         Some(&sizes[first].0)
@@ -268,7 +268,7 @@ impl Setting {
 
     /// Places the nodes. Each `turn` moves the first node, which leads, to the next place. Consecutive places are in
     /// different regions, so that a few turns already cover all of them. A fixed leader or witness stays.
-    pub fn deployment(&self, nodes: &[String], turn: usize) -> Deployment {
+    pub(crate) fn deployment(&self, nodes: &[String], turn: usize) -> Deployment {
         let regions = self.regions.clone().unwrap_or_else(|| Regions::new([("all", nodes.len())]));
         let sizes = regions.sizes();
         let round = |round| (0..sizes.len()).filter(move |region| sizes[*region].1 > round);
@@ -292,7 +292,7 @@ impl Setting {
     }
 
     /// Places the nodes on the two future sides of a partition, with the usual latency between them.
-    pub fn two_sides(&self, [majority, minority]: [&[String]; 2]) -> Deployment {
+    pub(crate) fn two_sides(&self, [majority, minority]: [&[String]; 2]) -> Deployment {
         let side = |name: &str, nodes: &[String]| Region { name: name.to_owned(), nodes: nodes.to_vec() };
         let mut deployment = self.deployment_of(&Regions::default());
         deployment.regions = vec![side("majority", majority), side("minority", minority)];
@@ -302,7 +302,7 @@ impl Setting {
 
     /// The least and the greatest latency in one place. There is no jitter: it would reorder datagrams, which
     /// costs some of our systems a round trip and real ones over TCP nothing.
-    pub fn latency_steps(&self) -> [u64; 2] {
+    pub(crate) fn latency_steps(&self) -> [u64; 2] {
         let Some(regions) = &self.regions else { return [self.rtt_steps / 2; 2] };
 
         // No region is farther from itself than from another one.

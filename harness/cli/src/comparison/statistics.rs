@@ -6,7 +6,7 @@ use std::ops::Range;
 use shakedown_results::comparison::{
     Course, Figure, Group, Interval, LEAST_REQUESTS, PathRecord, PathRecords, Service, ServiceRecord, Situation,
 };
-pub use shakedown_results::percentile;
+pub(crate) use shakedown_results::percentile;
 use shakedown_system::paths::Paths;
 
 use super::arithmetic::words;
@@ -21,18 +21,18 @@ const MAX_INTERVALS: u64 = 240;
 const STANDARD_ERRORS: f64 = 2.0;
 
 /// Some requests of each plan.
-pub struct Selection {
+pub(crate) struct Selection {
     plans: Vec<Vec<Request>>,
     deadline_ms: u64,
 }
 
 impl Selection {
-    pub fn new(plans: Vec<Vec<Request>>, deadline_ms: u64) -> Selection {
+    pub(crate) fn new(plans: Vec<Vec<Request>>, deadline_ms: u64) -> Selection {
         Selection { plans, deadline_ms }
     }
 
     /// The requests that count for a test.
-    pub fn measured(samples: &[Sample], test: &LoadTest<'_>) -> Selection {
+    pub(crate) fn measured(samples: &[Sample], test: &LoadTest<'_>) -> Selection {
         let mut selection = Selection::within(samples, &test.measured(), test.setting.deadline_ms);
         // An answer after the end of a failure says nothing about the latency during it.
         let ends = if *test.failure == Failure::None { u64::MAX } else { test.setting.failure().end };
@@ -51,13 +51,13 @@ impl Selection {
         Selection { plans: samples.iter().map(|sample| sample.within(time).to_vec()).collect(), deadline_ms }
     }
 
-    pub fn only(&self, keeps: impl Fn(&Request) -> bool) -> Selection {
+    pub(crate) fn only(&self, keeps: impl Fn(&Request) -> bool) -> Selection {
         let plans = self.plans.iter().map(|plan| plan.iter().copied().filter(&keeps).collect());
         Selection { plans: plans.collect(), deadline_ms: self.deadline_ms }
     }
 
     /// Adds the requests of another selection to each plan.
-    pub fn and(mut self, other: Selection) -> Selection {
+    pub(crate) fn and(mut self, other: Selection) -> Selection {
         self.plans.iter_mut().zip(other.plans).for_each(|(plan, more)| plan.extend(more));
         self
     }
@@ -121,7 +121,7 @@ impl Selection {
     }
 
     /// The service without a distinction between reads and writes.
-    pub fn record(&self) -> ServiceRecord {
+    pub(crate) fn record(&self) -> ServiceRecord {
         let Service { requests, p50_ms, p99_ms, .. } = self.service();
         let served = self.all().filter(|request| self.is_in_time(request)).count();
         ServiceRecord {
@@ -151,7 +151,7 @@ impl Selection {
     }
 
     /// The number of requests that got an answer.
-    pub fn answers(&self) -> u64 {
+    pub(crate) fn answers(&self) -> u64 {
         self.all().filter(|request| request.latency_us.is_some()).count() as u64
     }
 
@@ -193,7 +193,7 @@ impl Selection {
 }
 
 /// Puts the arithmetic beside the measurement, for reads and for writes.
-pub fn paths(samples: &[Sample], test: &LoadTest<'_>) -> Option<PathRecords> {
+pub(crate) fn paths(samples: &[Sample], test: &LoadTest<'_>) -> Option<PathRecords> {
     let Paths { placement, read, write, .. } = test.paths()?;
     let [reads, writes] = Selection::measured(samples, test).reads_and_writes();
     Some(PathRecords {
@@ -203,7 +203,7 @@ pub fn paths(samples: &[Sample], test: &LoadTest<'_>) -> Option<PathRecords> {
 }
 
 /// Summarises the runs of one test.
-pub fn situation(samples: &[Sample], test: &LoadTest<'_>) -> Situation {
+pub(crate) fn situation(samples: &[Sample], test: &LoadTest<'_>) -> Situation {
     let LoadTest { setting, failure, .. } = *test;
     let all = Selection::measured(samples, test);
     let region = |(at, name): (usize, &str)| all.only(|request| request.region == at).group(name);
@@ -294,7 +294,7 @@ fn mean(values: &[u64]) -> f64 {
     values.iter().sum::<u64>() as f64 / values.len() as f64
 }
 
-pub fn sorted(values: impl Iterator<Item = u64>) -> Vec<u64> {
+pub(crate) fn sorted(values: impl Iterator<Item = u64>) -> Vec<u64> {
     let mut values: Vec<u64> = values.collect();
     values.sort_unstable();
     values

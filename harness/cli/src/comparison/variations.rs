@@ -5,14 +5,14 @@ use shakedown_simulator::plan::{NextNode, Policy};
 use crate::comparison::setting::Setting;
 
 /// A policy that differs in one setting.
-pub struct Variation {
+pub(crate) struct Variation {
     /// The option that repeats it, such as `--timeout 240ms`.
     pub option: String,
     pub policy: Policy,
 }
 
 /// Doubles and halves each setting, and changes the choice of the next node.
-pub fn of(setting: &Setting) -> Vec<Variation> {
+pub(crate) fn of(setting: &Setting) -> Vec<Variation> {
     let usual = setting.policy;
     let mut variations = Vec::new();
     let mut add = |option: String, policy: Policy| {

@@ -39,7 +39,7 @@ pub(crate) struct Regressions {
 }
 
 impl Regressions {
-    pub fn read(named: Option<&Path>) -> Result<Regressions, CliError> {
+    pub(crate) fn read(named: Option<&Path>) -> Result<Regressions, CliError> {
         if let Some(folder) = named.filter(|folder| !folder.is_dir()) {
             return Err(CliError(format!("--regressions {}: there is no such directory", folder.display())));
         }
@@ -59,7 +59,7 @@ impl Regressions {
     }
 
     /// Adds to the build of a campaign what `--resume` and `merge` must not mix.
-    pub fn mark(&self, campaign: &mut CampaignRecord) -> Result<(), CliError> {
+    pub(crate) fn mark(&self, campaign: &mut CampaignRecord) -> Result<(), CliError> {
         // Each record says whether it has only accepted failures.
         for accepted in self.in_force.iter().flat_map(|file| &file.failure.accepted) {
             campaign.build += &format!("-{:016x}", xxh3_64(&serde_json::to_vec(accepted)?));
@@ -75,7 +75,7 @@ impl Regressions {
     }
 
     /// Runs the failures of the selected modes and workloads, and saves their failing runs in `out`.
-    pub fn run(&self, wanted: &[Selected<'_>], effort: Effort, out: Option<&Path>) -> Vec<KeptResult> {
+    pub(crate) fn run(&self, wanted: &[Selected<'_>], effort: Effort, out: Option<&Path>) -> Vec<KeptResult> {
         let mut results = self.unfit.clone();
         let mut others = 0;
 
@@ -107,7 +107,7 @@ impl Regressions {
     }
 
     /// Finds the acceptances that have not lapsed. Each shard does so, also if it runs only other workloads of the mode.
-    pub fn test_acceptances(&mut self, wanted: &[Selected<'_>], pairings: &[Box<dyn Pairing>]) {
+    pub(crate) fn test_acceptances(&mut self, wanted: &[Selected<'_>], pairings: &[Box<dyn Pairing>]) {
         self.in_force = self.files.clone();
         self.in_force.retain(|file| {
             let plan = &file.failure.plan;

@@ -26,7 +26,7 @@ const MOMENTS: u64 = 8;
 const CLOSER: usize = 6;
 
 /// Finds the turning point. Returns nothing if the run does not fail, or its failure has no time.
-pub fn turning_point(pairing: &dyn Pairing, failing: &JudgedRun, threads: usize) -> Option<TurningPoint> {
+pub(crate) fn turning_point(pairing: &dyn Pairing, failing: &JudgedRun, threads: usize) -> Option<TurningPoint> {
     // Real runs share no past to branch off from.
     if pairing.is_real() {
         return None;

@@ -32,7 +32,7 @@ const MODES: &[(&str, &[&str])] = &[
 ];
 
 /// Returns `None` for a topic that is about no guarantee.
-pub fn text(topic: &str) -> Option<String> {
+pub(crate) fn text(topic: &str) -> Option<String> {
     let (_, names) = MODES.iter().find(|(known, _)| *known == topic)?;
     let promises: Vec<(String, String)> = names.iter().flat_map(|name| promises(name)).collect();
 

@@ -40,7 +40,7 @@ impl Status {
 
 /// An error message for the user.
 #[derive(Debug)]
-pub struct CliError(pub(crate) String);
+pub(crate) struct CliError(pub(crate) String);
 
 impl<E: fmt::Display> From<E> for CliError {
     fn from(error: E) -> CliError {

@@ -168,7 +168,7 @@ pub enum DiagnosisError {
 ///
 /// # Errors
 /// If the plan is invalid, or the run cannot be written.
-pub fn run_for_another(pairing: &dyn Pairing, plan: Plan, out: &Path) -> Result<(), DiagnosisError> {
+pub(crate) fn run_for_another(pairing: &dyn Pairing, plan: Plan, out: &Path) -> Result<(), DiagnosisError> {
     let judged = pairing.run(plan)?;
     fs::create_dir_all(out)?;
     judged.write(out).map_err(io::Error::other)?;

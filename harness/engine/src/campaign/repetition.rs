@@ -11,7 +11,6 @@ const PARTS_OF_LOAD: u64 = 4;
 
 impl JudgedRun {
     /// Runs the plan again if it has failed, or is that of the first seed. Only runs of simulated programs need that.
-    #[doc(hidden)]
     pub fn verify_repetition(&mut self, pairing: &dyn Pairing, is_first_seed: bool) {
         let is_due = is_first_seed && !self.record.is_void() || self.record.verdict == VerdictWord::Invalid;
         if !is_due || self.execution.programs.has_reached_limit || self.execution.system_calls.is_none() {

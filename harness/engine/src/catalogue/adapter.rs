@@ -12,7 +12,6 @@ use super::{JudgedRun, Pairing};
 use crate::reproduce::Reproducer;
 
 /// The differences of a pairing from its base. The rest of [`Pairing`] is forwarded.
-#[doc(hidden)]
 pub trait Adapter: Send + Sync {
     /// True if each run must keep its trace and its spans in memory.
     const NEEDS_WHOLE_TRACE: bool = false;
@@ -40,7 +39,6 @@ pub trait Adapter: Send + Sync {
     }
 }
 
-#[doc(hidden)]
 impl<A: Adapter> Pairing for A {
     fn system(&self) -> &SystemInfo {
         self.base().system()

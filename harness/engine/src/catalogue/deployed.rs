@@ -22,7 +22,6 @@ impl Network {
 }
 
 /// A pairing whose plans place the nodes in regions, or name a network. Otherwise, it draws the plans of its base.
-#[doc(hidden)]
 #[derive(Clone)]
 pub struct Deployed<'a> {
     base: &'a dyn Pairing,

@@ -9,7 +9,7 @@ use shakedown_system::SystemInfo;
 use super::Pairing;
 
 /// Refuses a scenario whose only fault would have no effect. Among other faults, such a fault is left out.
-pub fn check_scenario(scenario: &Scenario, pairing: &dyn Pairing) -> Result<(), PlanError> {
+pub(crate) fn check_scenario(scenario: &Scenario, pairing: &dyn Pairing) -> Result<(), PlanError> {
     let Some(&[only]) = scenario.fault_kinds().as_deref() else { return Ok(()) };
 
     if only.needs(Need::OpenLoad) && !pairing.has_open_load() {
@@ -26,7 +26,7 @@ pub fn check_scenario(scenario: &Scenario, pairing: &dyn Pairing) -> Result<(), 
 }
 
 /// Checks that the faults and arrivals of a plan suit the kind of its load.
-pub fn check_load(plan: &Plan, is_open: bool) -> Result<(), PlanError> {
+pub(crate) fn check_load(plan: &Plan, is_open: bool) -> Result<(), PlanError> {
     if is_open {
         plan.check_trigger()?;
         return plan.check_arrivals();
@@ -41,7 +41,7 @@ pub fn check_load(plan: &Plan, is_open: bool) -> Result<(), PlanError> {
 }
 
 /// Rules out signals for a built-in system. It has no handlers, so a signal would interrupt Shakedown itself.
-pub fn without_signals(mut system: SystemInfo) -> SystemInfo {
+pub(crate) fn without_signals(mut system: SystemInfo) -> SystemInfo {
     for mode in &mut system.modes {
         mode.properties
             .never_meets
@@ -51,7 +51,7 @@ pub fn without_signals(mut system: SystemInfo) -> SystemInfo {
 }
 
 /// Describes the defect of a plan.
-pub fn planted_bug(plan: &Plan, system: &SystemInfo) -> Option<PlantedBug> {
+pub(crate) fn planted_bug(plan: &Plan, system: &SystemInfo) -> Option<PlantedBug> {
     let defect = system.defects.iter().find(|known| Some(known.name) == plan.system.defect.as_deref())?;
     Some(PlantedBug { wrong: defect.wrong.to_owned(), source: defect.source.to_owned() })
 }

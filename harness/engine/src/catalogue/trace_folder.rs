@@ -18,7 +18,7 @@ pub(super) struct TraceFolder {
 }
 
 impl TraceFolder {
-    pub fn of_run(directory: &Path, run: &str) -> Arc<dyn TraceStore> {
+    pub(crate) fn of_run(directory: &Path, run: &str) -> Arc<dyn TraceStore> {
         Arc::new(TraceFolder { directory: directory.to_owned(), run: run.to_owned() })
     }
 

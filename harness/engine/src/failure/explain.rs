@@ -35,7 +35,6 @@ pub fn investigate(pairing: &dyn Pairing, failing: &mut JudgedRun, threads: usiz
 }
 
 /// Like [`investigate`], without experiments: the plan runs only once more.
-#[doc(hidden)]
 pub fn tell_story(pairing: &dyn Pairing, failing: &mut JudgedRun) {
     examine(pairing, failing, &|_, _| experiments::Results::default());
 }
@@ -84,8 +83,7 @@ fn examine(
 }
 
 /// Says so if a failure needs a disk on which a synced file may lose its name.
-#[doc(hidden)]
-pub fn need_for_strict_disk(pairing: &dyn Pairing, failing: &JudgedRun) -> Option<String> {
+pub(crate) fn need_for_strict_disk(pairing: &dyn Pairing, failing: &JudgedRun) -> Option<String> {
     let (needs, result) = control(pairing, failing.plan.with_names_kept()?)?;
     Some(format!(
         "The failure {needs} `sync_keeps_name` to be false: the run {result} if a synced file keeps its name, as on ext4 and XFS"
@@ -129,7 +127,6 @@ impl JudgedRun {
     }
 
     /// Like [`JudgedRun::explain`], with a diagram of the traffic of a run that can't be repeated.
-    #[doc(hidden)]
     pub fn explain_with(&mut self, traffic: &Traffic) {
         let Some(cause) = self.cause() else { return };
         let trace = self.trace();
@@ -139,7 +136,6 @@ impl JudgedRun {
     }
 
     /// Adds measurements to the page of a real run. Without a failure, the page shows the first `messages`.
-    #[doc(hidden)]
     pub fn add_figures(&mut self, figures: Vec<(String, String)>, messages: &[Message]) {
         let of_pass = || Explanation {
             diagram: Some(Diagram::of_messages(&self.execution.history, messages)),
@@ -150,13 +146,11 @@ impl JudgedRun {
     }
 
     /// Undoes [`JudgedRun::add_figures`].
-    #[doc(hidden)]
     pub fn remove_explanation(&mut self) {
         self.execution.explanation = Attachment::default();
     }
 
     /// Adds sentences that other runs have proven to the explanation.
-    #[doc(hidden)]
     pub fn add_facts(&mut self, facts: Vec<String>) {
         let Some(mut explanation) = self.explanation().cloned() else { return };
         explanation.cause.facts.extend(facts);
@@ -164,7 +158,6 @@ impl JudgedRun {
     }
 
     /// Adds stacks or the output of programs to the story.
-    #[doc(hidden)]
     pub fn add_listings(&mut self, listings: Vec<Listing>) {
         let Some(mut explanation) = self.explanation().cloned() else { return };
         if let Some(diagram) = &mut explanation.diagram {
@@ -174,13 +167,11 @@ impl JudgedRun {
     }
 
     /// The explanation of the failure.
-    #[doc(hidden)]
     pub fn explanation(&self) -> Option<&Explanation> {
         self.execution.explanation.get()
     }
 
     /// Adds the failure of the run from which this one was reduced to the explanation.
-    #[doc(hidden)]
     pub fn set_original(&mut self, original: Option<Original>) {
         if let Some(explanation) = self.explanation().cloned() {
             self.attach(Explanation { original, ..explanation });

@@ -17,7 +17,8 @@ mod trial;
 use serde::{Deserialize, Serialize};
 use shakedown_simulator::plan::Plan;
 
-pub use acceptance::{Acceptance, Accepting};
+pub(crate) use acceptance::Acceptance;
+pub use acceptance::Accepting;
 pub use file::{FOLDER, KeptError, KeptFile};
 pub use keeping::{Keeper, fails_nearby};
 pub use trial::{Finding, Trial};

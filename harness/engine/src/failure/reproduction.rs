@@ -7,19 +7,16 @@ use crate::catalogue::Pairing;
 use crate::reproduce::{Effort, Reduction, Repetitions, Replay, Reproducer, RunError, unless_aborted};
 
 impl dyn Pairing + '_ {
-    #[doc(hidden)]
     pub fn reproducer(&self) -> &dyn Reproducer {
         self.sampler().unwrap_or(&Exact)
     }
 
     /// Runs a plan again.
-    #[doc(hidden)]
     pub fn replay(&self, plan: Plan, repetitions: Repetitions<'_>) -> Result<Replay, RunError> {
         self.reproducer().replay(self, plan, repetitions)
     }
 
     /// Searches for a smaller plan that fails in the same way.
-    #[doc(hidden)]
     pub fn reduce(
         &self,
         plan: Plan,

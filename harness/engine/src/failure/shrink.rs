@@ -19,7 +19,6 @@
 mod again;
 mod anchors;
 mod as_run;
-#[doc(hidden)]
 pub mod candidates;
 mod choices;
 mod cuts;

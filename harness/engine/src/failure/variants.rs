@@ -15,7 +15,7 @@ const REACH_MS: [i64; 8] = [1, 2, 2, 4, 4, 10, 25, 60];
 const MOVED_OPERATIONS: f64 = 4.0;
 
 /// The plan with other latencies and other drawn choices. `nth` counts from 1.
-pub fn retimed(plan: &Plan, nth: u64) -> Plan {
+pub(crate) fn retimed(plan: &Plan, nth: u64) -> Plan {
     let latency_ms = match plan.latency_ms {
         [least, most] if least == most => [least.saturating_sub(1).max(1), most.saturating_add(1)],
         range => range,
@@ -24,7 +24,7 @@ pub fn retimed(plan: &Plan, nth: u64) -> Plan {
 }
 
 /// The same faults and operations, some of them a little sooner or later.
-pub fn shifted(plan: &Plan, nth: u64) -> Plan {
+pub(crate) fn shifted(plan: &Plan, nth: u64) -> Plan {
     let mut plan = plan.edited(|plan| plan.reseed(nth));
     if plan.has_windows() {
         // The parts must stay in their windows, whose lengths vary anyway.
@@ -48,7 +48,7 @@ pub fn shifted(plan: &Plan, nth: u64) -> Plan {
 }
 
 /// Varies all that a change of the code can affect: latencies, times, the places of yields, and what a fault hits.
-pub fn nearby(plan: &Plan, nth: u64) -> Plan {
+pub(crate) fn nearby(plan: &Plan, nth: u64) -> Plan {
     let chance = &mut Seed(nth).stream("nearby");
     let mut plan = if chance.random_bool(0.8) { shifted(plan, nth) } else { retimed(plan, nth) };
 

@@ -29,14 +29,14 @@ fn moments(goal: &Rule, summary: &Summary) -> Vec<(u64, u64)> {
 }
 
 /// A sentence for each goal that no run reached.
-pub fn missed(goals: &[Rule], summary: &Summary) -> Vec<String> {
+pub(crate) fn missed(goals: &[Rule], summary: &Summary) -> Vec<String> {
     let sentence =
         |goal: &Rule| format!("never happened: {}. Draw operations that lead there, or run more seeds", goal.summary);
     goals.iter().filter(|goal| moments(goal, summary).is_empty()).map(sentence).collect()
 }
 
 /// Adds the aimed runs to a test whose seeds have all passed.
-pub fn run_aimed(
+pub(crate) fn run_aimed(
     test: &ErasedTest<'_>,
     goals: &[Rule],
     passed: Summary,

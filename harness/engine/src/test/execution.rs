@@ -25,11 +25,11 @@ use crate::failure::shrink::shrink;
 use crate::reproduce::Effort;
 
 /// A run's directory, or a `plan.json`: runs this plan instead of the test's seeds.
-pub const REPLAY: &str = shakedown_results::record::replay::REPLAY_VARIABLE;
+pub(crate) const REPLAY: &str = shakedown_results::record::replay::REPLAY_VARIABLE;
 /// The same, to keep the failure of that plan as a test.
-pub const KEEP: &str = shakedown_results::record::replay::KEEP_VARIABLE;
+pub(crate) const KEEP: &str = shakedown_results::record::replay::KEEP_VARIABLE;
 /// Selects the test to replay, from 1, when one function runs several.
-pub const CALL: &str = "SHAKEDOWN_CALL";
+pub(crate) const CALL: &str = "SHAKEDOWN_CALL";
 
 /// Number of smaller plans to try before a failure is reported.
 const SMALLER_PLANS: usize = 1_500;
@@ -39,7 +39,7 @@ const SMALLER_PLANS_UNDER_LOAD: usize = 20;
 
 /// A [`Test`] with its types erased.
 #[derive(Clone)]
-pub struct ErasedTest<'a> {
+pub(crate) struct ErasedTest<'a> {
     pub pairing: &'a dyn Pairing,
     pub plans: &'a Plans<'a>,
     pub scenario: Scenario,
@@ -74,7 +74,7 @@ impl ErasedTest<'_> {
     ///
     /// Parallel runs share the `static`s of the service, and may disturb each other. If one does not
     /// repeat, the seeds therefore run again one at a time, as on a machine with one core.
-    pub fn seeds(&self, seeds: &[u64], limit: Option<Duration>) -> Result<Summary, TestFailure> {
+    pub(crate) fn seeds(&self, seeds: &[u64], limit: Option<Duration>) -> Result<Summary, TestFailure> {
         let result = self.try_seeds(seeds, limit);
 
         let differs = result.as_ref().is_err_and(|failure| failure.kind() == FailureKind::Nondeterministic);
@@ -85,7 +85,7 @@ impl ErasedTest<'_> {
     }
 
     /// Only the hosts of the mild simulation can call turmoil. Returns false if the test uses that already.
-    pub fn fall_back_to_mild(&self) -> bool {
+    pub(crate) fn fall_back_to_mild(&self) -> bool {
         let was_harsh = self.plans.make_mild();
         if was_harsh {
             let advice = "Use tokio::net to test races, real TCP and long outages, or add .mild()";
@@ -102,7 +102,7 @@ impl ErasedTest<'_> {
         if self.is_alone.load(Ordering::Relaxed) { 1 } else { parallel::cores() }
     }
 
-    pub fn effort(&self) -> Effort {
+    pub(crate) fn effort(&self) -> Effort {
         let runs = if self.pairing.has_open_load() { SMALLER_PLANS_UNDER_LOAD } else { SMALLER_PLANS };
         Effort { runs, threads: self.threads(), interrupted: None }
     }
@@ -169,7 +169,7 @@ impl ErasedTest<'_> {
         findings
     }
 
-    pub fn job(&self, seed: u64) -> Job<'_> {
+    pub(crate) fn job(&self, seed: u64) -> Job<'_> {
         Job { pairing: self.pairing, scenario: &self.scenario, seed, keep: false }
     }
 
@@ -202,7 +202,7 @@ impl ErasedTest<'_> {
 
     /// Fails if the watchdog has stopped a real server. Such a run is neither repeated nor reduced, because each attempt
     /// would wait for the watchdog again.
-    pub fn check_servers(&self, judged: &JudgedRun) -> Result<(), TestFailure> {
+    pub(crate) fn check_servers(&self, judged: &JudgedRun) -> Result<(), TestFailure> {
         let mut after = judged.execution.trace.iter().skip_while(|event| event.event != STUCK);
         let Some(stuck) = after.next() else { return Ok(()) };
         let mut of_server = after.filter(|event| event.host == stuck.host);
@@ -241,7 +241,7 @@ impl ErasedTest<'_> {
 
     /// Classifies a run that did not pass. If no operation succeeded in it, a run without faults shows whether the
     /// service answers at all.
-    pub fn kind_of(&self, run: &RunRecord) -> FailureKind {
+    pub(crate) fn kind_of(&self, run: &RunRecord) -> FailureKind {
         FailureKind::of(run, run.operations.ok > 0 || self.answers_without_faults(run.seed))
     }
 
@@ -279,12 +279,12 @@ impl ErasedTest<'_> {
         Some((report, shrunk.record))
     }
 
-    pub fn save(&self, judged: &mut JudgedRun) -> Result<(), TestFailure> {
+    pub(crate) fn save(&self, judged: &mut JudgedRun) -> Result<(), TestFailure> {
         judged.save(&self.out, &|folder| self.again(folder)).map(drop).map_err(TestFailure::setup)
     }
 
     /// The text that the terminal shows for a failing run.
-    pub fn block(&self, judged: &JudgedRun) -> String {
+    pub(crate) fn block(&self, judged: &JudgedRun) -> String {
         let block = judged.block("shakedown");
         let plain = anstream::adapter::strip_str(&block).to_string();
         let says_roles = judged.execution.reach.contains_key("role");
@@ -296,7 +296,7 @@ impl ErasedTest<'_> {
     }
 
     /// The command that replays the run stored in a directory.
-    pub fn again(&self, folder: &Path) -> String {
+    pub(crate) fn again(&self, folder: &Path) -> String {
         let call = if self.call > 1 { format!("{CALL}={} ", self.call) } else { String::new() };
         format!("{call}{REPLAY}={} {}", quoted(&folder.display().to_string()), program::command(&self.name))
     }
@@ -314,7 +314,7 @@ fn is_served(run: &JudgedRun) -> bool {
 
 /// The failure for a nondeterministic service: two runs of one plan differ. It says nothing about the service's
 /// guarantees.
-pub fn does_not_repeat(seed: u64, differs: &str) -> TestFailure {
+pub(crate) fn does_not_repeat(seed: u64, differs: &str) -> TestFailure {
     let opened = real_resources::all();
     let cause = match (cfg!(tokio_unstable), shakedown_machine::IS_SUPPORTED) {
         (false, _) => MISSING_FLAG,

@@ -14,7 +14,7 @@ use shakedown_simulator::stand_ins::Servers;
 use super::service::Service;
 use crate::catalogue::{Adapter, Pairing};
 
-pub struct Plans<'a> {
+pub(crate) struct Plans<'a> {
     base: &'a dyn Pairing,
     service: &'a Service,
     schedules: Schedules,
@@ -26,13 +26,18 @@ pub struct Plans<'a> {
 }
 
 impl<'a> Plans<'a> {
-    pub fn new(base: &'a dyn Pairing, service: &'a Service, schedules: Schedules, servers: Servers) -> Plans<'a> {
+    pub(crate) fn new(
+        base: &'a dyn Pairing,
+        service: &'a Service,
+        schedules: Schedules,
+        servers: Servers,
+    ) -> Plans<'a> {
         Plans { base, service, schedules, servers, usage: Mutex::new(None), repeatable: OnceLock::new() }
     }
 
     /// Switches to the harsh simulation. A run without faults shows what the service uses. Its seed is always the same,
     /// so that no plan depends on the range of seeds.
-    pub fn make_harsh(&self, scenario: &Scenario) -> Result<Usage, PlanError> {
+    pub(crate) fn make_harsh(&self, scenario: &Scenario) -> Result<Usage, PlanError> {
         let mut calm = self.plan(scenario, 0, &Profile::default())?;
         calm.remove_all_faults();
         calm.remove_holds();
@@ -47,12 +52,12 @@ impl<'a> Plans<'a> {
     }
 
     /// Returns false if the plans were mild already.
-    pub fn make_mild(&self) -> bool {
+    pub(crate) fn make_mild(&self) -> bool {
         self.usage().take().is_some()
     }
 
     /// Refuses the claims that only the harsh simulation judges, if the plans are mild.
-    pub fn check_claims(&self) -> Result<(), PlanError> {
+    pub(crate) fn check_claims(&self) -> Result<(), PlanError> {
         let claims = &self.base.system().modes[0].claims;
         match WARNINGS.into_iter().find(|rule| claims.contains(&(*rule).into())) {
             Some(rule) if self.usage().is_none() => {

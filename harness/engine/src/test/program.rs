@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use shakedown_history::internal::quoted;
 
 /// The command that runs a test alone.
-pub fn command(test: &str) -> String {
+pub(crate) fn command(test: &str) -> String {
     let program = env::current_exe().unwrap_or_default();
     if test != MAIN {
         let release = if program.ancestors().any(|folder| folder.ends_with("release")) { "--release " } else { "" };
@@ -28,14 +28,14 @@ pub fn command(test: &str) -> String {
 }
 
 /// The name of this program, without the hash that cargo adds to that of a test.
-pub fn name_of_program() -> String {
+pub(crate) fn name_of_program() -> String {
     let program = env::current_exe().unwrap_or_default();
     let stem = program.file_stem().unwrap_or_default().to_string_lossy();
     without_hash(&stem).unwrap_or(&stem).to_owned()
 }
 
 /// This program, if cargo has built it as a test. Its name shows that; the folders of cargo change between versions.
-pub fn test_program() -> Option<PathBuf> {
+pub(crate) fn test_program() -> Option<PathBuf> {
     let program = env::current_exe().ok()?;
     without_hash(program.file_stem()?.to_str()?).is_some().then_some(program)
 }
@@ -46,7 +46,7 @@ fn without_hash(stem: &str) -> Option<&str> {
 }
 
 /// The argument of `cargo test` that selects the program, if it is an integration test.
-pub fn target_of(name: &str) -> String {
+pub(crate) fn target_of(name: &str) -> String {
     let tests = Path::new("tests");
     match tests.join(name).with_extension("rs").is_file() || tests.join(name).join("main.rs").is_file() {
         true => format!("--test {name} "),
@@ -62,15 +62,15 @@ fn with_arguments(command: String, separator: &str) -> String {
 }
 
 /// The name of the main thread. `cargo test` runs tests on other threads.
-pub const MAIN: &str = "main";
+pub(crate) const MAIN: &str = "main";
 
 /// `cargo test` runs each test on a thread that has the test's name.
-pub fn name_of_the_test() -> String {
+pub(crate) fn name_of_the_test() -> String {
     std::thread::current().name().unwrap_or(MAIN).to_owned()
 }
 
 /// The folder for the runs of a test, named after the test or the program.
-pub fn folder_of(test: &str) -> String {
+pub(crate) fn folder_of(test: &str) -> String {
     let program = env::current_exe().unwrap_or_default();
     match program.file_stem() {
         Some(stem) if test == MAIN => stem.to_string_lossy().into_owned(),
@@ -79,7 +79,7 @@ pub fn folder_of(test: &str) -> String {
 }
 
 /// Cargo's target directory, or `target` if the program is not inside one.
-pub fn target() -> PathBuf {
+pub(crate) fn target() -> PathBuf {
     let program = env::current_exe().unwrap_or_default();
     let is_target = |folder: &&Path| folder.join("CACHEDIR.TAG").is_file();
     let Some(found) = program.ancestors().find(is_target) else { return PathBuf::from("target") };

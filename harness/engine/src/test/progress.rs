@@ -12,7 +12,7 @@ use shakedown_simulator::simulation::host::real_resources;
 const EVERY: Duration = Duration::from_secs(10);
 
 /// Counts the finished runs of a test.
-pub struct Progress<'a> {
+pub(crate) struct Progress<'a> {
     system: &'a str,
     finished: u64,
     all: u64,
@@ -23,13 +23,13 @@ pub struct Progress<'a> {
 }
 
 impl Progress<'_> {
-    pub fn new(system: &str, all: u64) -> Progress<'_> {
+    pub(crate) fn new(system: &str, all: u64) -> Progress<'_> {
         let now = Instant::now();
         Progress { system, finished: 0, all, begun: now, reported: now, is_over: false }
     }
 
     /// Counts a run, and reports the progress every ten seconds. With `is_over`, the time limit has ended the test.
-    pub fn finished_one(&mut self, is_over: bool) {
+    pub(crate) fn finished_one(&mut self, is_over: bool) {
         self.finished += 1;
         for opened in real_resources::take_new() {
             // Tests run in parallel, so the run may belong to another test.
@@ -56,7 +56,7 @@ impl Progress<'_> {
 }
 
 /// Does some work, and prints a note if that takes long.
-pub fn with_note_if_slow<R>(note: &str, work: impl FnOnce() -> R) -> R {
+pub(crate) fn with_note_if_slow<R>(note: &str, work: impl FnOnce() -> R) -> R {
     thread::scope(|scope| {
         let (_working, done) = mpsc::channel::<()>();
         scope.spawn(move || {

@@ -28,14 +28,14 @@ const ACCEPT: &str = "SHAKEDOWN_ACCEPT";
 
 /// The files that concern one test.
 #[derive(Default)]
-pub struct Regressions {
+pub(crate) struct Regressions {
     pub files: Vec<KeptFile>,
     /// Files that no test can run. Every test reports them.
     unfit: Vec<KeptResult>,
 }
 
 impl Regressions {
-    pub fn read(name: &str, call: u32) -> Regressions {
+    pub(crate) fn read(name: &str, call: u32) -> Regressions {
         let program = name_of_program();
         let mut found = Regressions::default();
 
@@ -62,12 +62,12 @@ impl Regressions {
     }
 
     /// Leaves out the files whose acceptance has lapsed.
-    pub fn in_force(&self, pairing: &dyn Pairing) -> Regressions {
+    pub(crate) fn in_force(&self, pairing: &dyn Pairing) -> Regressions {
         let files = self.files.iter().filter(|file| !file.has_lapsed(pairing)).cloned().collect();
         Regressions { files, unfit: Vec::new() }
     }
 
-    pub fn check_rates(&self, test: &ErasedTest<'_>, summary: &Summary) -> Result<(), TestFailure> {
+    pub(crate) fn check_rates(&self, test: &ErasedTest<'_>, summary: &Summary) -> Result<(), TestFailure> {
         let runs = || summary.runs.iter().map(|run| (run, 1));
         for note in self.files.iter().filter_map(|file| file.unchecked_rates(runs())) {
             _ = writeln!(io::stderr(), "{}: {note}", test.name);
@@ -102,7 +102,7 @@ fn listed_tests() -> Option<Vec<String>> {
 impl ErasedTest<'_> {
     /// Runs all kept failures, and writes their results as JUnit.
     #[expect(clippy::print_stdout, reason = "the output of a test is its own")]
-    pub fn run_kept(&self, regressions: &Regressions) -> Result<(), TestFailure> {
+    pub(crate) fn run_kept(&self, regressions: &Regressions) -> Result<(), TestFailure> {
         if regressions.files.is_empty() && regressions.unfit.is_empty() {
             return Ok(());
         }
@@ -138,7 +138,7 @@ impl ErasedTest<'_> {
     }
 
     /// Runs one kept failure instead of the seeds.
-    pub fn replay_kept(&self, file: &Path) -> Result<Summary, TestFailure> {
+    pub(crate) fn replay_kept(&self, file: &Path) -> Result<Summary, TestFailure> {
         let begun = Instant::now();
         self.run_kept(&Regressions {
             files: vec![KeptFile::read(file).map_err(TestFailure::setup)?],
@@ -158,7 +158,7 @@ impl ErasedTest<'_> {
     }
 
     /// Keeps the failure of a stored run instead of running the seeds.
-    pub fn keep(&self, run: &Path, seeds: Range<u64>) -> Result<Summary, TestFailure> {
+    pub(crate) fn keep(&self, run: &Path, seeds: Range<u64>) -> Result<Summary, TestFailure> {
         let begun = Instant::now();
         let ordinary: Vec<Job<'_>> = seeds.map(|seed| self.job(seed)).collect();
         let keeper = Keeper { pairing: self.pairing, ordinary: &ordinary, effort: self.effort() };

@@ -41,7 +41,7 @@ impl Comparison {
 
 impl ErasedTest<'_> {
     /// Runs the requested plan and compares it with the recorded run.
-    pub fn replay(&self, path: &Path) -> Result<Summary, TestFailure> {
+    pub(crate) fn replay(&self, path: &Path) -> Result<Summary, TestFailure> {
         let begun = Instant::now();
         let file = plan_file(path);
         if KeptFile::is_at(&file) {
@@ -117,7 +117,7 @@ impl ErasedTest<'_> {
     }
 
     /// Checks that a seed gives the same run in another process.
-    pub fn diagnose(&self, seed: u64) -> Result<(), TestFailure> {
+    pub(crate) fn diagnose(&self, seed: u64) -> Result<(), TestFailure> {
         let plan = self.pairing.draw(&self.scenario, seed).map_err(TestFailure::setup)?;
         let elsewhere = |plan: &Path, out: &Path| {
             let mut command = Command::new(env::current_exe()?);
@@ -137,7 +137,7 @@ impl ErasedTest<'_> {
     }
 
     /// Replaces `latest` with the last run that this test has saved.
-    pub fn run_named(&self, typed: &Path) -> PathBuf {
+    pub(crate) fn run_named(&self, typed: &Path) -> PathBuf {
         match directory::newest(&self.out) {
             Some(newest) if typed == directory::LATEST && !typed.exists() => newest,
             _ => typed.to_owned(),
@@ -145,6 +145,6 @@ impl ErasedTest<'_> {
     }
 }
 
-pub fn plan_file(run: &Path) -> PathBuf {
+pub(crate) fn plan_file(run: &Path) -> PathBuf {
     if run.is_dir() { run.join("plan.json") } else { run.to_owned() }
 }

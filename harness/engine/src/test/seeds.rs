@@ -12,11 +12,11 @@ const SHARD: &str = "SHAKEDOWN_SHARD";
 ///
 /// # Errors
 /// If an environment variable has an invalid value.
-pub fn asked_for(own: Range<u64>) -> Result<Range<u64>, String> {
+pub(crate) fn asked_for(own: Range<u64>) -> Result<Range<u64>, String> {
     part_of(own, variable(SEEDS).as_deref(), variable(SHARD).as_deref())
 }
 
-pub fn of_all_shards(own: Range<u64>) -> Result<Range<u64>, String> {
+pub(crate) fn of_all_shards(own: Range<u64>) -> Result<Range<u64>, String> {
     part_of(own, variable(SEEDS).as_deref(), None)
 }
 
@@ -25,7 +25,7 @@ fn variable(name: &str) -> Option<String> {
 }
 
 /// True if other processes run other parts of the seeds.
-pub fn is_shard() -> bool {
+pub(crate) fn is_shard() -> bool {
     env::var(SHARD).is_ok_and(|shard| parse_shard(&shard).is_ok_and(|(_, all)| all > 1))
 }
 

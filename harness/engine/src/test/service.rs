@@ -15,7 +15,7 @@ use shakedown_workloads::operations::rule_of;
 use super::{Summary, Test};
 
 #[derive(Clone, Default)]
-pub struct Service {
+pub(crate) struct Service {
     pub supervisor: Supervisor,
     /// Parts of the refusals that do not fail the test.
     pub allowed: Vec<String>,
@@ -154,12 +154,12 @@ impl<S, W> Test<S, W> {
 }
 
 impl Service {
-    pub fn rules(&self) -> Vec<Rule> {
+    pub(crate) fn rules(&self) -> Vec<Rule> {
         self.event_rules.iter().map(|(rule, ..)| *rule).collect()
     }
 
     /// A sentence for each time that is longer than a plan allows.
-    pub fn cut_settings(&self) -> Vec<String> {
+    pub(crate) fn cut_settings(&self) -> Vec<String> {
         let limits = [
             ("recovery", self.recovery, Duration::from_millis(LASTING_MS)),
             ("reread_after", self.reread_after, Duration::from_millis(LASTING_MS)),
@@ -169,14 +169,14 @@ impl Service {
         cut.map(|(name, _, longest)| format!("the time of .{name}(…) is cut to its limit of {longest:?}")).collect()
     }
 
-    pub fn invariants(&self) -> Vec<NewInvariant> {
+    pub(crate) fn invariants(&self) -> Vec<NewInvariant> {
         let allowed: Arc<[String]> = self.allowed.clone().into();
         let supported: NewInvariant = Arc::new(move || Box::new(Supported(Arc::clone(&allowed))));
         self.event_rules.iter().map(|(.., new)| Arc::clone(new)).chain([supported]).collect()
     }
 
     /// A sentence for each rule that never saw its event.
-    pub fn untested(&self, summary: &Summary) -> Vec<String> {
+    pub(crate) fn untested(&self, summary: &Summary) -> Vec<String> {
         let is_idle = |rule: &Rule| summary.runs.iter().all(|run| run.unexercised().any(|idle| idle == rule.name));
         let sentence = |(rule, event, _): &(Rule, &str, _)| {
             let rule = rule.summary;
@@ -232,7 +232,7 @@ impl Invariant for EventRule {
     }
 }
 
-pub const NOT_SIMULATED: &str = "not-simulated";
+pub(crate) const NOT_SIMULATED: &str = "not-simulated";
 
 /// Fails a run in which the service used something that is not simulated, unless it contains one of these texts.
 struct Supported(Arc<[String]>);

@@ -78,7 +78,7 @@ impl<S: System, W: Workload> Test<S, W> {
 }
 
 /// Checks the regions, and that they agree with the number of nodes.
-pub fn number_of_nodes(nodes: Option<u32>, regions: Option<&Regions>) -> Result<u32, PlanError> {
+pub(crate) fn number_of_nodes(nodes: Option<u32>, regions: Option<&Regions>) -> Result<u32, PlanError> {
     regions.map_or(Ok(()), Regions::check).map_err(|problem| invalid_at("regions", problem.to_string()))?;
     match (nodes, regions.map(|regions| regions.nodes() as u32)) {
         (Some(nodes), Some(placed)) if nodes != placed => {
@@ -89,7 +89,7 @@ pub fn number_of_nodes(nodes: Option<u32>, regions: Option<&Regions>) -> Result<
     }
 }
 
-pub fn known_kinds(names: &[String]) -> Result<Vec<&'static str>, PlanError> {
+pub(crate) fn known_kinds(names: &[String]) -> Result<Vec<&'static str>, PlanError> {
     names.iter().map(|name| known_kind(name).map_err(|problem| invalid_at("faults", problem))).collect()
 }
 
@@ -105,7 +105,7 @@ fn known_kind(name: &str) -> Result<&'static str, String> {
 }
 
 /// Checks that the system supports the faults and the strategy for changing its version.
-pub fn validate_for(system: &SystemInfo, faults: &[&str], rollout: Option<Rollout>) -> Result<(), PlanError> {
+pub(crate) fn validate_for(system: &SystemInfo, faults: &[&str], rollout: Option<Rollout>) -> Result<(), PlanError> {
     let mode = &system.modes[0];
     if let Some(problem) = faults.iter().find_map(|kind| refusal(kind, system, mode)) {
         return Err(invalid_at("faults", problem));

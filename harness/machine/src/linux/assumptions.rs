@@ -17,8 +17,8 @@ use std::thread;
 
 use super::threads::unsimulated;
 
-pub static CALLS: Assumptions = Assumptions::new(calls::ALL);
-pub static THREADS: Assumptions = Assumptions::new(threads::ALL);
+pub(crate) static CALLS: Assumptions = Assumptions::new(calls::ALL);
+pub(crate) static THREADS: Assumptions = Assumptions::new(threads::ALL);
 
 struct Assumption {
     /// The name of the feature in the standard library.
@@ -27,7 +27,7 @@ struct Assumption {
 }
 
 /// Assumptions that are tried together.
-pub struct Assumptions {
+pub(crate) struct Assumptions {
     all: &'static [Assumption],
     /// `None` if the trial itself failed.
     broken: OnceLock<Option<Vec<&'static str>>>,
@@ -39,7 +39,7 @@ impl Assumptions {
     }
 
     /// A sentence for each feature whose assumption fails, or could not be tried.
-    pub fn refusals(&self) -> Vec<String> {
+    pub(crate) fn refusals(&self) -> Vec<String> {
         match unsimulated(|| self.broken.get_or_init(|| try_apart(self.all))) {
             Some(broken) => broken.iter().copied().map(refusal).collect(),
             None => self.all.iter().map(|assumption| untried(assumption.feature)).collect(),
@@ -61,7 +61,7 @@ fn try_each(all: &[Assumption]) -> Vec<&'static str> {
 }
 
 /// The description of a refused feature.
-pub fn refusal(feature: &str) -> String {
+pub(crate) fn refusal(feature: &str) -> String {
     let known = env!("CARGO_PKG_RUST_VERSION");
     format!("{feature} can't be simulated with this version of Rust: update Shakedown, or build with Rust {known}")
 }

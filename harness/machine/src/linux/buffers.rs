@@ -15,7 +15,7 @@ thread_local! {
 ///
 /// # Safety
 /// Unless `count` is 0, `first` must point to `count` initialised items that do not change during `'a`.
-pub unsafe fn slice<'a, T>(first: *const T, count: usize) -> &'a [T] {
+pub(crate) unsafe fn slice<'a, T>(first: *const T, count: usize) -> &'a [T] {
     // SAFETY: the array is not empty, so the caller vouches for it.
     if count == 0 { &[] } else { unsafe { std::slice::from_raw_parts(first, count) } }
 }
@@ -25,7 +25,7 @@ pub unsafe fn slice<'a, T>(first: *const T, count: usize) -> &'a [T] {
 ///
 /// # Safety
 /// `into` must have `space` writable bytes.
-pub unsafe fn fill(
+pub(crate) unsafe fn fill(
     into: *mut c_void,
     space: usize,
     read: impl FnOnce(&mut [u8]) -> io::Result<usize>,
@@ -47,7 +47,7 @@ pub unsafe fn fill(
 ///
 /// # Safety
 /// Each buffer must be initialised in its whole length.
-pub unsafe fn gather(parts: &[iovec]) -> Vec<u8> {
+pub(crate) unsafe fn gather(parts: &[iovec]) -> Vec<u8> {
     // SAFETY: the caller vouches for each buffer.
     let bytes = |part: &iovec| unsafe { slice(part.iov_base.cast_const().cast::<u8>(), part.iov_len) };
     parts.iter().map(bytes).collect::<Vec<_>>().concat()
@@ -57,7 +57,7 @@ pub unsafe fn gather(parts: &[iovec]) -> Vec<u8> {
 ///
 /// # Safety
 /// Each buffer must be writable in its whole length.
-pub unsafe fn scatter(parts: &[iovec], read: impl FnOnce(&mut [u8]) -> io::Result<usize>) -> io::Result<usize> {
+pub(crate) unsafe fn scatter(parts: &[iovec], read: impl FnOnce(&mut [u8]) -> io::Result<usize>) -> io::Result<usize> {
     let mut bytes = vec![0_u8; parts.iter().map(|part| part.iov_len).sum()];
     let length = read(&mut bytes)?;
 

@@ -21,7 +21,7 @@ fn simulated(clock: clockid_t) -> Option<Duration> {
 /// # Safety
 /// As for `clock_gettime(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn clock_gettime(clock: clockid_t, time: *mut timespec) -> c_int {
+pub(crate) unsafe extern "C" fn clock_gettime(clock: clockid_t, time: *mut timespec) -> c_int {
     let Some(now) = simulated(clock) else {
         type ClockGetTime = unsafe extern "C" fn(clockid_t, *mut timespec) -> c_int;
         // SAFETY: the call is passed on unchanged.
@@ -35,7 +35,7 @@ pub unsafe extern "C" fn clock_gettime(clock: clockid_t, time: *mut timespec) ->
 /// # Safety
 /// As for `gettimeofday(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn gettimeofday(time: *mut timeval, zone: *mut c_void) -> c_int {
+pub(crate) unsafe extern "C" fn gettimeofday(time: *mut timeval, zone: *mut c_void) -> c_int {
     let Some(now) = simulated(libc::CLOCK_REALTIME).filter(|_| !time.is_null()) else {
         type GetTimeOfDay = unsafe extern "C" fn(*mut timeval, *mut c_void) -> c_int;
         // SAFETY: the call is passed on unchanged.
@@ -49,7 +49,7 @@ pub unsafe extern "C" fn gettimeofday(time: *mut timeval, zone: *mut c_void) -> 
 /// # Safety
 /// As for `time(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn time(place: *mut time_t) -> time_t {
+pub(crate) unsafe extern "C" fn time(place: *mut time_t) -> time_t {
     let Some(now) = simulated(libc::CLOCK_REALTIME) else {
         type Time = unsafe extern "C" fn(*mut time_t) -> time_t;
         // SAFETY: the call is passed on unchanged.
@@ -66,7 +66,7 @@ pub unsafe extern "C" fn time(place: *mut time_t) -> time_t {
 /// # Safety
 /// As for `nanosleep(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn nanosleep(duration: *const timespec, left: *mut timespec) -> c_int {
+pub(crate) unsafe extern "C" fn nanosleep(duration: *const timespec, left: *mut timespec) -> c_int {
     let Some(answers) = ANSWERS.get() else {
         type NanoSleep = unsafe extern "C" fn(*const timespec, *mut timespec) -> c_int;
         // SAFETY: the call is passed on unchanged.
@@ -81,7 +81,7 @@ pub unsafe extern "C" fn nanosleep(duration: *const timespec, left: *mut timespe
 /// # Safety
 /// As for `clock_nanosleep(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn clock_nanosleep(
+pub(crate) unsafe extern "C" fn clock_nanosleep(
     clock: clockid_t,
     flags: c_int,
     until: *const timespec,

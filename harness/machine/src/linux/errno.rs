@@ -4,7 +4,7 @@ use std::ffi::c_int;
 use std::io::{self, ErrorKind};
 
 /// Converts a result to that of a C function: a number, or -1 and an error number.
-pub fn answer<N: Into<i64>>(result: io::Result<N>) -> i64 {
+pub(crate) fn answer<N: Into<i64>>(result: io::Result<N>) -> i64 {
     match result {
         Ok(number) => number.into(),
         Err(error) => {
@@ -15,22 +15,22 @@ pub fn answer<N: Into<i64>>(result: io::Result<N>) -> i64 {
 }
 
 /// Sets `errno`.
-pub fn set(error: &io::Error) {
+pub(crate) fn set(error: &io::Error) {
     // SAFETY: the address is that of this thread's error number.
     unsafe { *libc::__errno_location() = number(error) };
 }
 
 /// The result of a failed function that returns a pointer.
-pub fn null_with<T>(error: io::Error) -> *mut T {
+pub(crate) fn null_with<T>(error: io::Error) -> *mut T {
     set(&error);
     std::ptr::null_mut()
 }
 
-pub fn error(number: c_int) -> io::Error {
+pub(crate) fn error(number: c_int) -> io::Error {
     io::Error::from_raw_os_error(number)
 }
 
-pub fn done(result: io::Result<()>) -> c_int {
+pub(crate) fn done(result: io::Result<()>) -> c_int {
     answer(result.map(|()| 0)) as c_int
 }
 

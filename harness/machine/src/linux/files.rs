@@ -29,11 +29,15 @@ use crate::{ANSWERS, File, Files};
 use locks::FileId;
 use name::Name;
 
-pub use attributes::{fchmod, fchmodat};
-pub use descriptors::fcntl;
-pub use locks::{flock, release_all as release_locks};
-pub use paths::{linkat, mkdirat, openat, renameat2, unlinkat};
-pub use status::statx;
+pub(crate) use attributes::fchmod;
+pub(crate) use attributes::fchmodat;
+pub(crate) use descriptors::fcntl;
+pub(crate) use locks::flock;
+pub(crate) use locks::release_all as release_locks;
+pub(crate) use paths::unlinkat;
+pub(crate) use paths::{linkat, openat};
+pub(crate) use paths::{mkdirat, renameat2};
+pub(crate) use status::statx;
 
 /// The first descriptor of a simulated file.
 const FIRST: c_int = 0x4000_0000;
@@ -69,7 +73,7 @@ impl Drop for Description {
 }
 
 /// Refers to the definitions of this module.
-pub fn link() {
+pub(crate) fn link() {
     let defined = [openat as *const (), fcntl as *const (), statx as *const (), flock as *const ()];
     std::hint::black_box((defined, attributes::chmod as *const (), directories::opendir as *const ()));
 }
@@ -109,7 +113,7 @@ fn remove(descriptor: c_int) {
 }
 
 /// Closes the files that the threads of a simulation left open when their machine crashed.
-pub fn close_all(simulation: usize) {
+pub(crate) fn close_all(simulation: usize) {
     let is_own = |_: &c_int, description: &mut Arc<Description>| description.id.simulation == simulation;
     let rest: Vec<_> = with_table(|table| table.files.extract_if(.., is_own).collect());
     drop(rest);
@@ -121,7 +125,7 @@ fn simulated() -> Option<&'static dyn Files> {
 }
 
 /// The number of the simulated file at a path. With `creates`, it is a new socket. Returns `None` for a real one.
-pub fn number_at(path: &Path, creates: bool) -> Option<io::Result<u64>> {
+pub(crate) fn number_at(path: &Path, creates: bool) -> Option<io::Result<u64>> {
     let flags = if creates { libc::O_CREAT | libc::O_EXCL } else { libc::O_RDONLY };
     let opened = paths::open_simulated(simulated()?, &name::resolve(libc::AT_FDCWD, path)?, flags)?;
     if let (true, Ok(file)) = (creates, &opened) {

@@ -19,14 +19,14 @@ use super::real::real;
 use super::{lock, threads};
 use crate::Process;
 
-pub use exit::fail_program;
-pub use signals::send_sigterm;
+pub(crate) use exit::fail_program;
+pub(crate) use signals::send_sigterm;
 
 /// The kernel gives out only smaller numbers, so a simulated one never names a real process.
 const FIRST_ID: pid_t = 5_000_000;
 
 /// A process that has started.
-pub struct Running {
+pub(crate) struct Running {
     pub owner: usize,
     pub id: pid_t,
     process: Process,
@@ -38,12 +38,12 @@ pub struct Running {
 }
 
 /// See [`start_process`](crate::start_process).
-pub fn start_process(owner: usize, process: Process) {
+pub(crate) fn start_process(owner: usize, process: Process) {
     register(owner, process, &assumptions::THREADS);
 }
 
 /// Makes a process the current one of its machine.
-pub fn register(owner: usize, process: Process, thread_assumptions: &'static Assumptions) {
+pub(crate) fn register(owner: usize, process: Process, thread_assumptions: &'static Assumptions) {
     let variable = |(name, value): &(String, String)| (name.clone().into_bytes(), CString::new(&**value).ok());
     let variables = Mutex::new(process.variables.iter().map(variable).collect());
     threads::set_process(owner, |nth| {
@@ -59,17 +59,17 @@ pub fn register(owner: usize, process: Process, thread_assumptions: &'static Ass
 }
 
 /// The process whose code runs on this thread.
-pub use threads::process as current;
+pub(crate) use threads::process as current;
 
 impl Running {
     /// Reports a call that is not simulated, and returns its error.
-    pub fn refuse(&self, what: &str) -> io::Error {
+    pub(crate) fn refuse(&self, what: &str) -> io::Error {
         (self.process.on_refusal)(what);
         error(libc::EOPNOTSUPP)
     }
 
     /// Refuses a new thread if the scheduler does not know the locks of this standard library.
-    pub fn admit_thread(&self) -> io::Result<()> {
+    pub(crate) fn admit_thread(&self) -> io::Result<()> {
         match &self.thread_assumptions.refusals()[..] {
             [] => Ok(()),
             refusals => Err(self.refuse(&format!("a node can't start threads, because {}", refusals.join("; ")))),
@@ -78,7 +78,7 @@ impl Running {
 }
 
 /// Refers to the definitions of this module.
-pub fn link() {
+pub(crate) fn link() {
     std::hint::black_box([getenv as *const (), exit::exit as *const (), refused::symlink as *const ()]);
 }
 
@@ -116,7 +116,7 @@ fn of_program(name: &[u8]) -> *mut c_char {
 /// # Safety
 /// As for `getenv(3)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn getenv(name: *const c_char) -> *mut c_char {
+pub(crate) unsafe extern "C" fn getenv(name: *const c_char) -> *mut c_char {
     // SAFETY: the name of a variable ends with a zero.
     let name = unsafe { CStr::from_ptr(name) }.to_bytes();
     match current().and_then(|process| lock(&process.variables).get(name).cloned()) {
@@ -137,7 +137,7 @@ fn set_variable(process: &Running, name: &CStr, value: Option<&CStr>) -> c_int {
 /// # Safety
 /// As for `setenv(3)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn setenv(name: *const c_char, value: *const c_char, overwrites: c_int) -> c_int {
+pub(crate) unsafe extern "C" fn setenv(name: *const c_char, value: *const c_char, overwrites: c_int) -> c_int {
     type Call = unsafe extern "C" fn(*const c_char, *const c_char, c_int) -> c_int;
     let Some(process) = current().filter(|_| !name.is_null()) else {
         // SAFETY: the call is passed on unchanged.
@@ -154,7 +154,7 @@ pub unsafe extern "C" fn setenv(name: *const c_char, value: *const c_char, overw
 /// # Safety
 /// As for `unsetenv(3)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn unsetenv(name: *const c_char) -> c_int {
+pub(crate) unsafe extern "C" fn unsetenv(name: *const c_char) -> c_int {
     match current().filter(|_| !name.is_null()) {
         // SAFETY: the name ends with a zero.
         Some(process) => set_variable(&process, unsafe { CStr::from_ptr(name) }, None),
@@ -165,7 +165,7 @@ pub unsafe extern "C" fn unsetenv(name: *const c_char) -> c_int {
 
 /// `std::process::id` calls this.
 #[unsafe(no_mangle)]
-pub extern "C" fn getpid() -> pid_t {
+pub(crate) extern "C" fn getpid() -> pid_t {
     // SAFETY: the function has no arguments.
     let of_program = || unsafe { real!(c"getpid" as unsafe extern "C" fn() -> pid_t)() };
     current().map_or_else(of_program, |process| process.id)
@@ -175,7 +175,7 @@ pub extern "C" fn getpid() -> pid_t {
 ///
 /// # Safety
 /// `to` must have `space` writable bytes.
-pub unsafe fn copy_text(text: &[u8], to: *mut c_char, space: size_t) -> bool {
+pub(crate) unsafe fn copy_text(text: &[u8], to: *mut c_char, space: size_t) -> bool {
     if text.len() < space {
         // SAFETY: the text and the zero fit, and a Rust slice does not overlap the caller's buffer.
         unsafe {
@@ -190,7 +190,7 @@ pub unsafe fn copy_text(text: &[u8], to: *mut c_char, space: size_t) -> bool {
 ///
 /// # Safety
 /// `to` must be null, or have `space` writable bytes.
-pub unsafe fn give_text(text: &[u8], to: *mut c_char, space: size_t, too_long: c_int) -> *mut c_char {
+pub(crate) unsafe fn give_text(text: &[u8], to: *mut c_char, space: size_t, too_long: c_int) -> *mut c_char {
     let space = if to.is_null() { space.max(text.len() + 1) } else { space };
     // SAFETY: `malloc` accepts any size.
     let to = if to.is_null() { unsafe { libc::malloc(space) }.cast() } else { to };
@@ -201,7 +201,7 @@ pub unsafe fn give_text(text: &[u8], to: *mut c_char, space: size_t, too_long: c
 /// # Safety
 /// As for `gethostname(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn gethostname(into: *mut c_char, space: size_t) -> c_int {
+pub(crate) unsafe extern "C" fn gethostname(into: *mut c_char, space: size_t) -> c_int {
     let Some(running) = current() else {
         // SAFETY: the call is passed on unchanged.
         return unsafe { real!(c"gethostname" as unsafe extern "C" fn(*mut c_char, size_t) -> c_int)(into, space) };
@@ -214,7 +214,7 @@ pub unsafe extern "C" fn gethostname(into: *mut c_char, space: size_t) -> c_int 
 /// # Safety
 /// As for `uname(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn uname(into: *mut libc::utsname) -> c_int {
+pub(crate) unsafe extern "C" fn uname(into: *mut libc::utsname) -> c_int {
     // SAFETY: the call is passed on unchanged.
     let result = unsafe { real!(c"uname" as unsafe extern "C" fn(*mut libc::utsname) -> c_int)(into) };
     if let (0, Some(running)) = (result, current()) {
@@ -229,7 +229,7 @@ pub unsafe extern "C" fn uname(into: *mut libc::utsname) -> c_int {
 /// # Safety
 /// As for `getcwd(3)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn getcwd(into: *mut c_char, space: size_t) -> *mut c_char {
+pub(crate) unsafe extern "C" fn getcwd(into: *mut c_char, space: size_t) -> *mut c_char {
     match current().and_then(|process| lock(&process.directory).clone()) {
         // SAFETY: the caller's buffer is null, or has `space` bytes.
         Some(directory) => unsafe { give_text(directory.as_os_str().as_bytes(), into, space, libc::ERANGE) },

@@ -10,7 +10,7 @@ use crate::ANSWERS;
 /// # Safety
 /// As for `getrandom(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn getrandom(buffer: *mut c_void, length: size_t, flags: c_uint) -> ssize_t {
+pub(crate) unsafe extern "C" fn getrandom(buffer: *mut c_void, length: size_t, flags: c_uint) -> ssize_t {
     // getrandom 0.3 tests the function with an invalid buffer of length 0.
     let Some(answers) = ANSWERS.get().filter(|_| length > 0) else {
         type GetRandom = unsafe extern "C" fn(*mut c_void, size_t, c_uint) -> ssize_t;
@@ -29,7 +29,7 @@ pub unsafe extern "C" fn getrandom(buffer: *mut c_void, length: size_t, flags: c
 /// # Safety
 /// As for `getentropy(3)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn getentropy(buffer: *mut c_void, length: size_t) -> c_int {
+pub(crate) unsafe extern "C" fn getentropy(buffer: *mut c_void, length: size_t) -> c_int {
     if ANSWERS.get().is_none() || length > 256 {
         type GetEntropy = unsafe extern "C" fn(*mut c_void, size_t) -> c_int;
         // SAFETY: the call is passed on unchanged.

@@ -15,7 +15,7 @@ macro_rules! real {
 pub(super) use real;
 
 /// Finds a function that the definitions of this program hide, and remembers its address.
-pub fn find(address: &AtomicPtr<c_void>, name: &CStr) -> *mut c_void {
+pub(crate) fn find(address: &AtomicPtr<c_void>, name: &CStr) -> *mut c_void {
     let mut found = address.load(Ordering::Relaxed);
     if found.is_null() {
         // SAFETY: the name ends with a zero. `RTLD_NEXT` skips the definitions of this program.
@@ -34,7 +34,7 @@ type Syscall = unsafe extern "C" fn(c_long, c_long, c_long, c_long, c_long, c_lo
 ///
 /// # Safety
 /// As for `syscall(2)`.
-pub unsafe fn real_syscall(number: c_long, arguments: [c_long; 6]) -> c_long {
+pub(crate) unsafe fn real_syscall(number: c_long, arguments: [c_long; 6]) -> c_long {
     let [one, two, three, four, five, six] = arguments;
     // SAFETY: the call is passed on unchanged.
     unsafe { real!(c"syscall" as Syscall)(number, one, two, three, four, five, six) }

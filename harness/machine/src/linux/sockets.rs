@@ -14,7 +14,7 @@ macro_rules! of_socket {
         /// # Safety
         /// As for the function of the C library.
         #[unsafe(no_mangle)]
-        pub unsafe extern "C" fn $name(descriptor: c_int $(, $argument: $kind)*) -> $result {
+        pub(crate) unsafe extern "C" fn $name(descriptor: c_int $(, $argument: $kind)*) -> $result {
             type Call = unsafe extern "C" fn(c_int $(, $kind)*) -> $result;
             let simulate: unsafe fn(&Open $(, $kind)*) -> io::Result<i64> = $act;
             match open_socket(descriptor) {
@@ -46,14 +46,15 @@ use crate::{ANSWERS, File, Network};
 use events::Queue;
 use open::Open;
 
-pub use addresses::getaddrinfo;
-pub use calls::socket;
-pub use events::{epoll_wait, report_signal};
-pub use messages::sendmsg;
+pub(crate) use addresses::getaddrinfo;
+pub(crate) use calls::socket;
+pub(crate) use events::epoll_wait;
+pub(crate) use events::report_signal;
+pub(crate) use messages::sendmsg;
 pub use options::{OptionPolicy, StoredOptions};
 
 /// The first descriptor of a simulated socket.
-pub const FIRST: c_int = 0x6000_0000;
+pub(crate) const FIRST: c_int = 0x6000_0000;
 /// The descriptor of everything that only serves to wake a reactor.
 const WAKER: c_int = c_int::MAX;
 /// The descriptor of all reactors that other threads create. They have timers, but no sockets.
@@ -102,7 +103,7 @@ fn open_socket(descriptor: c_int) -> Option<io::Result<Arc<Open>>> {
 }
 
 /// The socket of a descriptor, for `read` and `write`.
-pub fn as_file(descriptor: c_int) -> io::Result<Arc<dyn File>> {
+pub(crate) fn as_file(descriptor: c_int) -> io::Result<Arc<dyn File>> {
     match find(descriptor) {
         Some(Descriptor::Socket(open)) => Ok(open),
         _ => Err(io::Error::from_raw_os_error(libc::EBADF)),
@@ -110,11 +111,11 @@ pub fn as_file(descriptor: c_int) -> io::Result<Arc<dyn File>> {
 }
 
 /// True if writing to this descriptor only wakes a reactor.
-pub fn is_waker(descriptor: c_int) -> bool {
+pub(crate) fn is_waker(descriptor: c_int) -> bool {
     descriptor == WAKER
 }
 
-pub fn close(descriptor: c_int) {
+pub(crate) fn close(descriptor: c_int) {
     // The socket is dropped outside the borrow, as that sends its last message.
     let removed = OPEN.try_with(|open| open.borrow_mut().remove(&descriptor)).ok().flatten();
     let is_reactor = matches!(removed, Some(Descriptor::Reactor(_)));
@@ -131,7 +132,7 @@ pub fn close(descriptor: c_int) {
 
 /// Stops a machine. tokio drops its tasks in an order that depends on the number of tasks in the whole program, so that
 /// its sockets are closed in the order in which they were opened instead.
-pub fn close_in_order<R>(stop: impl FnOnce() -> R) -> R {
+pub(crate) fn close_in_order<R>(stop: impl FnOnce() -> R) -> R {
     CLOSED.set(Some(BTreeMap::new()));
     let result = stop();
     drop(CLOSED.take());
@@ -139,7 +140,7 @@ pub fn close_in_order<R>(stop: impl FnOnce() -> R) -> R {
 }
 
 /// Handles `fcntl`.
-pub fn control(descriptor: c_int, command: c_int, argument: std::ffi::c_long) -> io::Result<c_int> {
+pub(crate) fn control(descriptor: c_int, command: c_int, argument: std::ffi::c_long) -> io::Result<c_int> {
     if descriptor >= REACTOR_OF_THREAD {
         return Ok(if matches!(command, libc::F_DUPFD | libc::F_DUPFD_CLOEXEC) { descriptor } else { 0 });
     }
@@ -159,7 +160,7 @@ pub fn control(descriptor: c_int, command: c_int, argument: std::ffi::c_long) ->
 }
 
 /// Closes what the simulation of this thread has left open.
-pub fn close_all() {
+pub(crate) fn close_all() {
     drop(OPEN.take());
     events::forget();
     unix::forget();

@@ -37,7 +37,7 @@ const OLD_OUTWARD: &[c_long] = &[];
 /// # Safety
 /// As for `syscall(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn syscall(
+pub(crate) unsafe extern "C" fn syscall(
     number: c_long,
     one: c_long,
     two: c_long,

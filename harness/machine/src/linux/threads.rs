@@ -36,10 +36,12 @@ use libc::pthread_t;
 
 use super::process::Running;
 use crate::{ANSWERS, Answers, Files, Shared};
-pub use calls::{futex, pthread_create};
-pub use observer::first_wait;
+pub(crate) use calls::futex;
+pub(crate) use calls::pthread_create;
+pub(crate) use observer::first_wait;
 use signal::{RUN, Signal, VANISH};
-pub use turns::{abandon_simulation, give_up};
+pub(crate) use turns::abandon_simulation;
+pub(crate) use turns::give_up;
 
 /// Turns that other threads get at the end of a step. Those that still want to run continue in the next step.
 const TURNS_PER_STEP: u32 = 100;
@@ -47,7 +49,7 @@ const TURNS_PER_STEP: u32 = 100;
 const SIMULATION: u64 = 0;
 
 /// The threads of one simulation.
-pub struct Threads {
+pub(crate) struct Threads {
     state: Mutex<State>,
     /// The number of times that a reactor was woken.
     wakes: AtomicU32,
@@ -133,7 +135,7 @@ fn here() -> Option<Here> {
 }
 
 /// See [`unsimulated`](crate::unsimulated).
-pub fn unsimulated<R>(act: impl FnOnce() -> R) -> R {
+pub(crate) fn unsimulated<R>(act: impl FnOnce() -> R) -> R {
     let (here, answers) = (HERE.take(), ANSWERS.take());
     // SAFETY: the address is that of this thread's error number. A lock changes it when it waits, but `readdir` may not.
     let error = unsafe { *libc::__errno_location() };
@@ -146,26 +148,26 @@ pub fn unsimulated<R>(act: impl FnOnce() -> R) -> R {
 }
 
 /// A number for the simulation of this thread, which no other has at the same time. 0 outside any.
-pub fn simulation() -> usize {
+pub(crate) fn simulation() -> usize {
     here().map_or(0, |here| Arc::as_ptr(&here.threads) as usize)
 }
 
 /// See [`share`](crate::share).
-pub fn share(value: Arc<Shared>) {
+pub(crate) fn share(value: Arc<Shared>) {
     if let Some(here) = here() {
         here.threads.lock().shared = Some(value);
     }
 }
 
 /// See [`shared`](crate::shared).
-pub fn shared() -> Option<(Arc<Shared>, usize)> {
+pub(crate) fn shared() -> Option<(Arc<Shared>, usize)> {
     let here = here()?;
     let state = here.threads.lock();
     Some((Arc::clone(state.shared.as_ref()?), state.known.get(&here.id)?.owner))
 }
 
 /// Replaces the process of a machine by one that is made from the number of earlier ones in this simulation.
-pub fn set_process(owner: usize, make: impl FnOnce(i32) -> Arc<Running>) {
+pub(crate) fn set_process(owner: usize, make: impl FnOnce(i32) -> Arc<Running>) {
     if let Some(here) = here() {
         let (processes, started) = &mut here.threads.lock().processes;
         processes.insert(owner, make(*started));
@@ -174,7 +176,7 @@ pub fn set_process(owner: usize, make: impl FnOnce(i32) -> Arc<Running>) {
 }
 
 /// The process whose code runs on this thread.
-pub fn process() -> Option<Arc<Running>> {
+pub(crate) fn process() -> Option<Arc<Running>> {
     let (answers, here) = (ANSWERS.get()?, here()?);
     // A memory allocator may read a variable while this thread holds the lock.
     let state = here.threads.state.try_lock().ok()?;
@@ -251,7 +253,7 @@ impl State {
 }
 
 /// Starts to schedule the threads of a simulation on the current thread.
-pub fn begin(answers: &Answers) {
+pub(crate) fn begin(answers: &Answers) {
     let mut random = [0; 8];
     (answers.random)(&mut random);
     let signal = Arc::new(Signal::new());
@@ -279,13 +281,13 @@ pub fn begin(answers: &Answers) {
 }
 
 /// Stops scheduling the threads of the simulation. The current thread must be the last one.
-pub fn finish() {
+pub(crate) fn finish() {
     HERE.set(None);
     HAS_OTHERS.set(false);
 }
 
 /// Ends the threads of a simulated machine.
-pub fn end_of(is_over: impl Fn(usize) -> bool) {
+pub(crate) fn end_of(is_over: impl Fn(usize) -> bool) {
     let Some(here) = here() else { return };
     let mut state = here.threads.lock();
     let over: Vec<u64> = state
@@ -302,7 +304,7 @@ pub fn end_of(is_over: impl Fn(usize) -> bool) {
 }
 
 /// Lets the other threads run until they wait.
-pub fn run_others() {
+pub(crate) fn run_others() {
     if !HAS_OTHERS.get() {
         return;
     }
@@ -317,7 +319,7 @@ pub fn run_others() {
 }
 
 /// See [`threads_due_in`](crate::kernel::threads_due_in).
-pub fn threads_due_in() -> Option<Duration> {
+pub(crate) fn threads_due_in() -> Option<Duration> {
     if !HAS_OTHERS.get() {
         return None;
     }
@@ -340,7 +342,7 @@ pub fn threads_due_in() -> Option<Duration> {
     Some(first_deadline?.saturating_sub((answers.uptime)()))
 }
 
-pub fn suspend_threads(owner: usize, is_suspended: bool) {
+pub(crate) fn suspend_threads(owner: usize, is_suspended: bool) {
     let Some(here) = here() else { return };
     let suspended = &mut here.threads.lock().suspended;
     if is_suspended {
@@ -350,27 +352,27 @@ pub fn suspend_threads(owner: usize, is_suspended: bool) {
     }
 }
 
-pub fn reset_thread_clocks(owner: usize) {
+pub(crate) fn reset_thread_clocks(owner: usize) {
     if let Some(here) = here() {
         here.threads.lock().clocks.remove(&owner);
     }
 }
 
-pub fn on_thread_ready(hook: fn(&'static str)) {
+pub(crate) fn on_thread_ready(hook: fn(&'static str)) {
     if let Some(here) = here() {
         here.threads.lock().on_ready = hook;
     }
 }
 
 /// Lets other threads run, if there are any, and this one too.
-pub fn take_turns() {
+pub(crate) fn take_turns() {
     if let Some(here) = here().filter(|here| here.threads.lock().known.len() > 1) {
         here.wait(READY);
     }
 }
 
 /// Wakes the reactors of this simulation.
-pub fn wake_reactors() {
+pub(crate) fn wake_reactors() {
     if let Some(here) = here() {
         here.threads.wakes.fetch_add(1, Ordering::SeqCst);
     }
@@ -378,24 +380,24 @@ pub fn wake_reactors() {
 
 /// What all threads know of a reactor, since it may move to another one.
 #[derive(Default)]
-pub struct Reactor {
+pub(crate) struct Reactor {
     pub waker_token: Option<u64>,
     pub has_sockets: bool,
 }
 
-pub fn add_reactor(descriptor: c_int, reactor: Arc<Mutex<Reactor>>) {
+pub(crate) fn add_reactor(descriptor: c_int, reactor: Arc<Mutex<Reactor>>) {
     if let Some(here) = here() {
         here.threads.lock().reactors.insert(descriptor, reactor);
     }
 }
 
-pub fn reactor(descriptor: c_int) -> Option<Arc<Mutex<Reactor>>> {
+pub(crate) fn reactor(descriptor: c_int) -> Option<Arc<Mutex<Reactor>>> {
     here()?.threads.lock().reactors.get(&descriptor).cloned()
 }
 
 /// Waits until a reactor is woken, or this time is over. `seen` is the number of wake-ups that this reactor knows. It
 /// waits because a blocking task runs, which needs its turns. Returns true if a wake-up has come since its last call.
-pub fn wait_in_reactor(seen: &AtomicU32, time: Option<Duration>) -> bool {
+pub(crate) fn wait_in_reactor(seen: &AtomicU32, time: Option<Duration>) -> bool {
     let (Some(here), Some(answers)) = (here(), ANSWERS.get()) else { return false };
     let wakes = here.threads.wakes.load(Ordering::SeqCst);
     let is_alone = here.threads.lock().known.len() == 1;

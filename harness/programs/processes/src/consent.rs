@@ -25,7 +25,6 @@ use crate::error::DefinitionError;
 
 // The options with which the user names the programs of a plan.
 #[derive(Args, Default)]
-#[allow(missing_docs, reason = "a doc comment would replace the help text of its command")]
 pub struct Programs {
     /// For a plan of real processes: its system file or Compose file, if that is not your own
     #[arg(long, value_name = "FILE", group = "programs")]
@@ -41,7 +40,6 @@ pub struct Programs {
 /// The reason why the programs of a plan or of a system file are not started.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-#[allow(missing_docs, reason = "the messages describe the variants")]
 pub enum ProgramError {
     #[error("the plan would run a program that you have not named. If you trust it, add: {options}")]
     UnnamedProgram { options: String },
@@ -127,7 +125,6 @@ impl Programs {
 
 impl Definition {
     /// Like [`Definition::load`], for a system that the user has named. Its plans may start it from now on.
-    #[doc(hidden)]
     pub fn named(origin: Origin) -> Result<Definition, ProgramError> {
         let definition = Definition::read(origin)?;
         let system = &definition.origin.file;
@@ -146,7 +143,6 @@ impl Definition {
 #[cfg(unix)]
 impl crate::maelstrom::Maelstrom {
     /// Notes that the user has named the program, so that its plans may start it.
-    #[doc(hidden)]
     pub fn note_consent(&self) {
         note(&self.program_options());
     }

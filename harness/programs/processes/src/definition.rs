@@ -1,16 +1,16 @@
 //! A system file: how to start the nodes of a real system and its client, and what its modes claim.
 //! `docs/reference/programs.md` describes each key.
 
-pub mod compose;
+pub(crate) mod compose;
 mod faults;
-pub mod included;
+pub(crate) mod included;
 mod origin;
 mod placeholders;
 mod roles;
 mod secrets;
-pub mod starter;
-pub mod terms;
-pub mod test_commands;
+pub(crate) mod starter;
+pub(crate) mod terms;
+pub(crate) mod test_commands;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -32,16 +32,19 @@ use crate::error::DefinitionError::{self, Invalid};
 use crate::secrets::Secrets;
 use crate::workloads::checks::RULES;
 use crate::workloads::served::{self, Rules};
-pub use faults::{Choice, OwnCommand, meets_programs};
-pub use placeholders::{Address, Circumstances, Placeholders};
-pub use roles::{Node, Probe, Restart, Role};
+pub(crate) use faults::Choice;
+pub(crate) use faults::{OwnCommand, meets_programs};
+pub(crate) use placeholders::Address;
+pub(crate) use placeholders::{Circumstances, Placeholders};
+pub(crate) use roles::Probe;
+pub(crate) use roles::{Node, Restart, Role};
 
 /// A program and its arguments.
-pub type Words = Vec<String>;
-pub type Table = BTreeMap<String, String>;
+pub(crate) type Words = Vec<String>;
+pub(crate) type Table = BTreeMap<String, String>;
 
 /// The time for which the disk hangs before the power fails.
-pub const HANG_MS: u64 = 500;
+pub(crate) const HANG_MS: u64 = 500;
 
 const USUAL_NODES: usize = 3;
 const MOST_NODES: usize = 50;
@@ -174,7 +177,7 @@ impl Default for Definition {
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct Client {
+pub(crate) struct Client {
     role: Option<String>,
     pub start: Words,
     pub env: Table,
@@ -191,7 +194,7 @@ impl Default for Client {
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct Mode {
+pub(crate) struct Mode {
     pub summary: String,
     claims: Vec<String>,
     variables: Table,
@@ -333,7 +336,6 @@ impl Definition {
     }
 
     /// The Compose files of a system, without reading them.
-    #[doc(hidden)]
     pub fn compose_files_of(origin: Origin) -> Vec<PathBuf> {
         Definition::parse(origin).map(|definition| definition.compose_files()).unwrap_or_default()
     }
@@ -344,18 +346,15 @@ impl Definition {
     }
 
     /// Makes runs keep the data directories of their nodes.
-    #[doc(hidden)]
     pub fn keep_data(&mut self) {
         self.keep_data = true;
     }
 
     /// Chooses simulated or real time, whatever the file says.
-    #[doc(hidden)]
     pub fn set_simulated(&mut self, is_simulated: bool) {
         self.simulate_option = Some(is_simulated);
     }
 
-    #[doc(hidden)]
     pub fn is_simulated(&self) -> bool {
         self.simulate_option.unwrap_or(self.simulate)
     }
@@ -496,13 +495,13 @@ fn syntax_error(file: &str, text: &str, error: &toml::de::Error) -> DefinitionEr
 }
 
 /// Finds a name among the known ones.
-pub fn position(what: &'static str, name: &str, known: &[&str]) -> Result<usize, DefinitionError> {
+pub(crate) fn position(what: &'static str, name: &str, known: &[&str]) -> Result<usize, DefinitionError> {
     let found = known.iter().position(|known| *known == name);
     found.ok_or_else(|| DefinitionError::UnknownName { what, name: name.to_owned(), offered: offered(name, known) })
 }
 
 /// Names become parts of the names of directories.
-pub fn check_name(name: &str) -> Result<(), DefinitionError> {
+pub(crate) fn check_name(name: &str) -> Result<(), DefinitionError> {
     let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
     match is_plain && name.starts_with(|c: char| c.is_ascii_alphanumeric()) {
         true => Ok(()),

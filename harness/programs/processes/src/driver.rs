@@ -3,14 +3,14 @@
 //!
 //! A simulated run must repeat, so every `select!` of a run is `biased`, and its times come from tokio's clock.
 
-pub mod assertions;
-pub mod doubts;
+pub(crate) mod assertions;
+pub(crate) mod doubts;
 mod downtimes;
 mod ending;
 mod monitor;
 mod notes;
 mod recorder;
-pub mod rigour;
+pub(crate) mod rigour;
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -30,13 +30,15 @@ use crate::protocol::session::{Clients, Session, Transport};
 use crate::protocol::values::has_deletes;
 use crate::verdict::EXIT;
 use crate::verdict::overload::AssumedLoad;
-pub use downtimes::Downtimes;
-pub use monitor::Monitor;
-pub use notes::Notes;
-pub use recorder::{Recorder, Rounds, Suspect, on_own_thread, until};
+pub(crate) use downtimes::Downtimes;
+pub(crate) use monitor::Monitor;
+pub(crate) use notes::Notes;
+pub(crate) use recorder::Suspect;
+pub(crate) use recorder::until;
+pub(crate) use recorder::{Recorder, Rounds, on_own_thread};
 
 /// The nodes of one run, with the network between them.
-pub trait Nodes {
+pub(crate) trait Nodes {
     /// Starts all nodes, and waits until clients can send requests.
     fn start(&self) -> Local<'_, Result<(), Error>>;
 
@@ -115,7 +117,7 @@ pub trait Nodes {
     fn settle(&self, deadline: Instant) -> Local<'_, ()>;
 }
 
-pub struct Driver<'a> {
+pub(crate) struct Driver<'a> {
     pub plan: &'a Plan,
     pub recorder: &'a Recorder,
     pub nodes: &'a dyn Nodes,
@@ -128,7 +130,7 @@ impl Driver<'_> {
     ///
     /// # Errors
     /// If the nodes do not start.
-    pub async fn run(&self) -> Result<(), Error> {
+    pub(crate) async fn run(&self) -> Result<(), Error> {
         let each_tick = || {
             self.nodes.deliver();
             self.follow_timeline();
@@ -241,7 +243,7 @@ impl Driver<'_> {
 }
 
 /// Adds a sentence to a message. After quoted lines of a log, it gets a line of its own.
-pub fn followed_by(message: String, sentence: Option<String>) -> String {
+pub(crate) fn followed_by(message: String, sentence: Option<String>) -> String {
     match sentence {
         Some(sentence) if message.contains('\n') => format!("{message}\n{sentence}"),
         Some(sentence) => format!("{message}. {sentence}"),

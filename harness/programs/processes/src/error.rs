@@ -10,7 +10,7 @@ use thiserror::Error;
 
 /// Anything that keeps a plan from being drawn, or a run from reaching its end.
 #[derive(Debug, Error)]
-pub enum Error {
+pub(crate) enum Error {
     #[error(transparent)]
     Definition(#[from] DefinitionError),
     #[error(transparent)]
@@ -42,7 +42,6 @@ pub enum Error {
 
 /// A mistake in a system file, an option or a variable of the environment.
 #[derive(Debug, Error)]
-#[doc(hidden)]
 #[non_exhaustive]
 pub enum DefinitionError {
     /// `offered` names the nearest alternatives.
@@ -76,7 +75,6 @@ impl DefinitionError {
 
 /// This machine lacks something. The same definition may work on another one.
 #[derive(Debug, Error)]
-#[doc(hidden)]
 #[non_exhaustive]
 pub enum MachineError {
     /// A program or a library is not installed.
@@ -97,7 +95,7 @@ pub enum MachineError {
 /// A client, a node or a model broke its protocol. Each caller [adds](ProtocolError::reworded) what it knows: the request,
 /// the program, or its last lines.
 #[derive(Debug, Error)]
-pub enum ProtocolError {
+pub(crate) enum ProtocolError {
     #[error("that is not JSON; logs belong on standard error")]
     NotJson,
     #[error("expected the type {expected:?}")]
@@ -118,7 +116,7 @@ pub enum ProtocolError {
 
 impl ProtocolError {
     /// Puts the message into a longer one. The result still tells a wrong answer from a missing one.
-    pub fn reworded(self, reword: impl FnOnce(String) -> String) -> ProtocolError {
+    pub(crate) fn reworded(self, reword: impl FnOnce(String) -> String) -> ProtocolError {
         match self {
             ProtocolError::NoAnswer(message) => ProtocolError::NoAnswer(reword(message)),
             wrong => ProtocolError::WrongOutput(reword(wrong.to_string())),
@@ -128,7 +126,7 @@ impl ProtocolError {
 
 /// A host did not carry out an order. A keeper sends this to its run, so it can't hold the source.
 #[derive(Debug, Error, Serialize, Deserialize)]
-pub enum HostError {
+pub(crate) enum HostError {
     #[error("the keeper of the host has ended")]
     Gone,
     #[error("it listens on no port")]
@@ -138,7 +136,7 @@ pub enum HostError {
 }
 
 impl HostError {
-    pub fn failed(cause: impl Display) -> HostError {
+    pub(crate) fn failed(cause: impl Display) -> HostError {
         HostError::Failed(cause.to_string())
     }
 }

@@ -33,7 +33,7 @@ const ENGINES: [&str; 2] = ["docker", "podman"];
 const FIRST_BUILD: u64 = 1_356_998_400;
 
 #[derive(Clone, Debug)]
-pub struct Image {
+pub(crate) struct Image {
     pub name: String,
     /// That of its configuration, which is its id in most engines.
     pub digest: String,
@@ -48,7 +48,7 @@ pub struct Image {
 /// See "Image Configuration" in the image specification of OCI. `Healthcheck` is an addition of Docker.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub struct Settings {
+pub(crate) struct Settings {
     pub entrypoint: Option<Vec<String>>,
     pub cmd: Option<Vec<String>>,
     pub env: Option<Vec<String>>,
@@ -62,7 +62,7 @@ pub struct Settings {
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub struct Healthcheck {
+pub(crate) struct Healthcheck {
     pub test: Option<Vec<String>>,
 }
 
@@ -81,27 +81,27 @@ struct Layers {
     diff_ids: Vec<String>,
 }
 
-pub enum Search {
+pub(crate) enum Search {
     Found(Box<Image>),
     /// With a line on each place that was searched.
     Missing(Vec<String>),
 }
 
 /// The places in which images are looked for.
-pub struct Sources {
+pub(crate) struct Sources {
     archives: Vec<Archive>,
     store: Store,
 }
 
 impl Sources {
-    pub fn open(archives: &[PathBuf]) -> io::Result<Sources> {
+    pub(crate) fn open(archives: &[PathBuf]) -> io::Result<Sources> {
         let store = Store::open(cache()?.join("images"))?;
         let archives = archives.iter().map(|path| Archive::open(path, &store.folder).map_err(at(path)));
         Ok(Sources { archives: archives.collect::<io::Result<_>>()?, store })
     }
 
     /// Takes the first of these names that an archive has, or else an engine.
-    pub fn find(&self, names: &[String]) -> io::Result<Search> {
+    pub(crate) fn find(&self, names: &[String]) -> io::Result<Search> {
         let _lock = self.store.lock()?;
         let mut searched = Vec::new();
 
@@ -128,7 +128,7 @@ impl Sources {
     }
 
     /// Keeps the cache within its bound. The images that were found, here or by another campaign, stay.
-    pub fn trim(&self) -> io::Result<()> {
+    pub(crate) fn trim(&self) -> io::Result<()> {
         let _lock = self.store.lock()?;
         self.store.trim()
     }
@@ -232,7 +232,7 @@ impl Configuration {
 }
 
 /// The output of a tool. An error has its last words.
-pub fn ask(command: &mut Command) -> io::Result<String> {
+pub(crate) fn ask(command: &mut Command) -> io::Result<String> {
     let output = command.stdin(Stdio::null()).output().map_err(|error| match error.kind() {
         io::ErrorKind::NotFound => io::Error::other("it is not installed"),
         _ => error,

@@ -43,6 +43,8 @@
 //!
 //! The command `shakedown` is the only user of this package. It must call [`serve_if_keeper`] first.
 
+#![warn(unreachable_pub)]
+
 mod cache;
 #[cfg_attr(not(unix), path = "cluster/unsupported.rs")]
 mod cluster;
@@ -68,26 +70,16 @@ mod verdict;
 mod workloads;
 
 #[cfg(unix)]
-#[doc(hidden)]
-pub use cluster::simulation::{StopAt, StopError, Stopped, stop_and_visit};
-#[doc(hidden)]
+pub use cluster::simulation::{StopAt, Stopped, stop_and_visit};
 pub use cluster::{check_simulation, keep_open_logs};
 pub use cluster::{missing_namespaces, serve_if_keeper};
-#[doc(hidden)]
-pub use consent::{ProgramError, Programs};
-#[doc(hidden)]
+pub use consent::Programs;
 pub use definition::compose::{ComposeName, compose_command};
 pub use definition::included::INCLUDED;
 pub use definition::starter::{LANGUAGES, starter_files, starter_model, starter_service};
-#[doc(hidden)]
 pub use definition::starter::{starter_compose, starter_tests};
 pub use definition::{Definition, Origin};
-#[doc(hidden)]
-pub use error::{DefinitionError, MachineError};
-#[doc(hidden)]
 pub use pairing::notes::unused_settings;
-pub use pairing::plans::GRACEFUL_STOP;
 pub use protocol::dialogue::Dialogue;
-#[doc(hidden)]
 pub use protocol::own_model::own_model;
-pub use reduce::repeat::{Repeated, repeat, shrink};
+pub use reduce::repeat::{repeat, shrink};

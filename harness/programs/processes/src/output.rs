@@ -10,7 +10,7 @@ use shakedown_results::visible;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 
 /// A longer line is returned in parts.
-pub const LONGEST_LINE: usize = 16 << 20;
+pub(crate) const LONGEST_LINE: usize = 16 << 20;
 /// The number of characters of a line that reports keep.
 const SHOWN: usize = 400;
 /// The number of last lines in an error message, in the story on a terminal, and on a page.
@@ -18,15 +18,15 @@ const IN_MESSAGE: usize = 8;
 const ON_TERMINAL: usize = 14;
 const ON_PAGE: usize = 120;
 
-pub struct Lines(BufReader<Box<dyn AsyncRead + Unpin>>);
+pub(crate) struct Lines(BufReader<Box<dyn AsyncRead + Unpin>>);
 
 impl Lines {
-    pub fn new(pipe: impl AsyncRead + Unpin + 'static) -> Lines {
+    pub(crate) fn new(pipe: impl AsyncRead + Unpin + 'static) -> Lines {
         Lines(BufReader::new(Box::new(pipe)))
     }
 
     /// Copies an output that is not text.
-    pub async fn copy_to(mut self, file: &mut impl Write) -> io::Result<()> {
+    pub(crate) async fn copy_to(mut self, file: &mut impl Write) -> io::Result<()> {
         loop {
             match file.write(self.0.fill_buf().await?)? {
                 0 => return Ok(()),
@@ -36,7 +36,7 @@ impl Lines {
     }
 
     /// The next line that is not blank.
-    pub async fn next(&mut self) -> Option<String> {
+    pub(crate) async fn next(&mut self) -> Option<String> {
         loop {
             // A program that floods its output must not hold up the router.
             tokio::task::coop::consume_budget().await;
@@ -53,7 +53,7 @@ impl Lines {
         }
     }
 
-    pub async fn for_each(mut self, take: impl Fn(&str)) {
+    pub(crate) async fn for_each(mut self, take: impl Fn(&str)) {
         while let Some(line) = self.next().await {
             take(&line);
         }
@@ -61,13 +61,13 @@ impl Lines {
 }
 
 /// The start of a line, without control characters.
-pub fn shortened(line: &str) -> String {
+pub(crate) fn shortened(line: &str) -> String {
     let start = shakedown_results::prefix(line, SHOWN);
     visible(start) + if start.len() < line.len() { "…" } else { "" }
 }
 
 /// The words of some lines that stay the same from run to run: without dates and folders, and without numbers other than statuses.
-pub fn gist<'a>(lines: impl IntoIterator<Item = &'a str>) -> String {
+pub(crate) fn gist<'a>(lines: impl IntoIterator<Item = &'a str>) -> String {
     let mut gists: Vec<String> = Vec::new();
     for line in lines {
         let plain = anstream::adapter::strip_str(line).to_string();
@@ -118,22 +118,22 @@ fn without_folders(word: &str) -> &str {
 
 /// The last lines of a program, for an error message.
 #[derive(Default)]
-pub struct Tail(VecDeque<String>);
+pub(crate) struct Tail(VecDeque<String>);
 
 impl Tail {
-    pub fn push(&mut self, line: &str) {
+    pub(crate) fn push(&mut self, line: &str) {
         if self.0.len() == ON_PAGE {
             self.0.pop_front();
         }
         self.0.push_back(line[..line.floor_char_boundary(8 * SHOWN)].to_owned());
     }
 
-    pub fn last(&self) -> String {
+    pub(crate) fn last(&self) -> String {
         shortened(self.0.back().map_or("it logged nothing", String::as_str))
     }
 
     /// The terminal has room for only some lines. It gets the last telling ones, and then the last of the others.
-    pub fn listing(&self, title: String, is_telling: impl Fn(&str) -> bool) -> Listing {
+    pub(crate) fn listing(&self, title: String, is_telling: impl Fn(&str) -> bool) -> Listing {
         let mut chosen = Vec::from_iter(0..self.0.len());
         chosen.sort_by_key(|line| Reverse((is_telling(&self.0[*line]), *line)));
         chosen.truncate(ON_TERMINAL);

@@ -1,8 +1,8 @@
 //! Pairs a real system with each workload that its client serves.
 
-pub mod notes;
-pub mod plans;
-pub mod starts;
+pub(crate) mod notes;
+pub(crate) mod plans;
+pub(crate) mod starts;
 
 use std::fmt::Display;
 use std::process::Command;

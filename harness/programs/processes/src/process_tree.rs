@@ -7,30 +7,30 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, getpid, kill_process};
 
 /// Makes a process whose parent ends a child of this one, where the system allows it.
-pub fn adopt_orphans() -> io::Result<()> {
+pub(crate) fn adopt_orphans() -> io::Result<()> {
     #[cfg(target_os = "linux")]
     rustix::process::set_child_subreaper(Some(getpid()))?;
     Ok(())
 }
 
 /// Returns false if there are none.
-pub fn signal_descendants(signal: Signal) -> bool {
+pub(crate) fn signal_descendants(signal: Signal) -> bool {
     signal_below(getpid().as_raw_pid(), signal)
 }
 
 /// Kills what a child of this process has started.
-pub fn kill_descendants(child: u32) {
+pub(crate) fn kill_descendants(child: u32) {
     signal_below(child.cast_signed(), Signal::KILL);
 }
 
-pub fn descendants() -> Vec<i32> {
+pub(crate) fn descendants() -> Vec<i32> {
     let mut family = vec![getpid().as_raw_pid()];
     add_descendants(&mut family);
     family.split_off(1)
 }
 
 /// These processes and their descendants, without those that only wait to be reaped. Needs Linux.
-pub fn living_with_descendants(ancestors: impl Iterator<Item = Pid>) -> Vec<Pid> {
+pub(crate) fn living_with_descendants(ancestors: impl Iterator<Item = Pid>) -> Vec<Pid> {
     let mut family = ancestors.map(Pid::as_raw_pid).collect();
     add_descendants(&mut family);
 
@@ -40,7 +40,7 @@ pub fn living_with_descendants(ancestors: impl Iterator<Item = Pid>) -> Vec<Pid>
 
 /// Ends the descendants that have children and die of SIGTERM. If they got it together with their children, they could
 /// still reap one, and its status would be lost. Needs Linux.
-pub fn end_wrappers() {
+pub(crate) fn end_wrappers() {
     const PATIENCE: Duration = Duration::from_secs(1);
 
     let all = parents();
@@ -65,7 +65,7 @@ fn dies_of_sigterm(pid: i32) -> bool {
 }
 
 /// True if every thread of every descendant has stopped or ended. Needs Linux.
-pub fn stand_still() -> bool {
+pub(crate) fn stand_still() -> bool {
     descendants().into_iter().all(|pid| has_all_threads_in(pid, &['T', 't', 'Z', 'X']))
 }
 

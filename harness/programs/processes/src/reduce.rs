@@ -10,7 +10,7 @@
 //! The smaller plans are the engine's. In simulated time, one run decides on a plan, and the engine also does the search.
 
 mod order;
-pub mod repeat;
+pub(crate) mod repeat;
 #[cfg(test)]
 mod tests;
 
@@ -28,7 +28,7 @@ use order::Order;
 
 const PLANS_PER_ROUND: usize = 5;
 
-pub fn reduce(
+pub(crate) fn reduce(
     pairing: &dyn Pairing,
     original: &Plan,
     sampling: &Sampling,

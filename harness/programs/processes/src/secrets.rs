@@ -22,7 +22,7 @@ const MIN_SETTING: usize = 12;
 const MIN_PIECE: usize = 4;
 
 #[derive(Clone, Debug, Default)]
-pub struct Secrets {
+pub(crate) struct Secrets {
     /// The longest comes first, since it may contain another.
     values: BTreeSet<Value>,
 }
@@ -79,7 +79,7 @@ fn spelled_length(letter: char, bytes: &[u8]) -> Option<usize> {
 
 impl Secrets {
     /// Adds each line of a secret, as it is and in Base64.
-    pub fn add(&mut self, name: &str, secret: &str) {
+    pub(crate) fn add(&mut self, name: &str, secret: &str) {
         for line in secret.lines().filter(|line| line.len() >= MIN_SECRET) {
             self.insert(name, line.to_owned(), false);
             in_base64(line).into_iter().for_each(|text| self.insert(name, text, false));
@@ -87,7 +87,7 @@ impl Secrets {
     }
 
     /// Adds the value if the name says that it is a secret, and any secret within it.
-    pub fn add_variable(&mut self, name: &str, value: &str) {
+    pub(crate) fn add_variable(&mut self, name: &str, value: &str) {
         if is_name_of_secret(name) {
             self.add(name, value);
         }
@@ -101,7 +101,7 @@ impl Secrets {
     }
 
     /// Adds the secrets within any text: a command line, a script, a file of settings, a URL or a connection string.
-    pub fn add_within(&mut self, text: &str) {
+    pub(crate) fn add_within(&mut self, text: &str) {
         for (name, value) in finding::secrets_in(text) {
             self.add(name, value);
             self.add(name, &percent_decode_str(value).decode_utf8_lossy());
@@ -109,7 +109,7 @@ impl Secrets {
     }
 
     /// Like [`Secrets::add_variable`], for a variable that the user may have filled with a secret under any name.
-    pub fn add_setting(&mut self, name: &str, value: &str) {
+    pub(crate) fn add_setting(&mut self, name: &str, value: &str) {
         self.add_variable(name, value);
         if !value.starts_with('/') {
             let lines = value.lines().filter(|line| line.len() >= MIN_SETTING);
@@ -117,7 +117,7 @@ impl Secrets {
         }
     }
 
-    pub fn add_command(&mut self, command: &[String]) {
+    pub(crate) fn add_command(&mut self, command: &[String]) {
         command.iter().for_each(|word| self.add_within(word));
         for [option, value] in command.array_windows() {
             if option.starts_with('-') && is_name_of_secret(option) && finding::is_value(value) && !option.contains('=')
@@ -132,12 +132,12 @@ impl Secrets {
     }
 
     /// Forgets the values that are part of a text which everybody knows.
-    pub fn forget_parts_of(&mut self, public: &str) {
+    pub(crate) fn forget_parts_of(&mut self, public: &str) {
         self.values.retain(|value| !public.contains(&value.text));
     }
 
     /// Replaces each value by `$NAME`.
-    pub fn mask<'a>(&self, text: &'a str) -> Cow<'a, str> {
+    pub(crate) fn mask<'a>(&self, text: &'a str) -> Cow<'a, str> {
         let mut text = Cow::Borrowed(text);
         for value in &self.values {
             for place in value.find_in(text.as_bytes()).into_iter().rev() {
@@ -148,7 +148,7 @@ impl Secrets {
     }
 
     /// The name of a secret that a command has after `=`, after `:`, or after an option.
-    pub fn given_in(&self, command: &[String]) -> Option<&str> {
+    pub(crate) fn given_in(&self, command: &[String]) -> Option<&str> {
         let line = command.join(" ");
         let is_given = |place: &Range<usize>| {
             let before = &line[..place.start];
@@ -164,7 +164,7 @@ impl Secrets {
     }
 
     /// Masks a text that a decoder has made of masked bytes. It may have undone a compression.
-    pub fn mask_decoded(&self, text: &mut String) {
+    pub(crate) fn mask_decoded(&self, text: &mut String) {
         for value in self.certain() {
             for place in value.find_in(text.as_bytes()) {
                 text.replace_range(place.clone(), &"*".repeat(place.len()));
@@ -173,7 +173,7 @@ impl Secrets {
     }
 
     /// Overwrites each secret with stars, so that the lengths within a protocol stay right.
-    pub fn mask_bytes<'a>(&self, all: impl Iterator<Item = &'a mut [u8]>) {
+    pub(crate) fn mask_bytes<'a>(&self, all: impl Iterator<Item = &'a mut [u8]>) {
         let secrets = Vec::from_iter(self.certain().map(|value| value.text.as_bytes()));
         let pieces = BTreeSet::from_iter(secrets.iter().flat_map(|secret| secret.windows(MIN_PIECE)));
 

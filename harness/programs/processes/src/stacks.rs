@@ -11,10 +11,10 @@ use shakedown_engine::reproduce::{Effort, Reduction, Repetitions, Replay, Reprod
 use shakedown_simulator::plan::Plan;
 
 #[cfg(unix)]
-pub use tools::of_held_thread;
+pub(crate) use tools::of_held_thread;
 
 /// The reproducer of simulated programs.
-pub struct WithStacks;
+pub(crate) struct WithStacks;
 
 impl Reproducer for WithStacks {
     fn replay(&self, pairing: &dyn Pairing, plan: Plan, repetitions: Repetitions<'_>) -> Result<Replay, RunError> {

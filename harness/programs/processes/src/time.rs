@@ -3,7 +3,7 @@
 //!
 //! The system file or `--simulate` chooses the time of new plans. A plan then carries that choice, and its runs follow it.
 
-pub mod real;
+pub(crate) mod real;
 mod simulated;
 
 use std::time::Duration;
@@ -33,11 +33,11 @@ use crate::reduce::repeat::Sampling;
 use crate::verdict::Ran;
 use crate::workloads::served::Commands;
 
-pub fn choose(is_simulated: bool) -> &'static dyn Time {
+pub(crate) fn choose(is_simulated: bool) -> &'static dyn Time {
     if is_simulated { &simulated::SimulatedTime } else { &real::RealTime }
 }
 
-pub fn of_plan(plan: &Plan) -> &'static dyn Time {
+pub(crate) fn of_plan(plan: &Plan) -> &'static dyn Time {
     choose(plan.programs().is_some())
 }
 
@@ -56,7 +56,7 @@ impl Definition {
 /// A kind of time in which programs run. The methods follow a seed from its plan to its reduced failure.
 ///
 /// Those that need a cluster exist only on Unix.
-pub trait Time: Sync {
+pub(crate) trait Time: Sync {
     // Names
 
     /// The option that chooses this time.
@@ -196,7 +196,7 @@ pub trait Time: Sync {
 }
 
 /// All that the plan of a system file is drawn from, besides its seed.
-pub struct Draft<'a> {
+pub(crate) struct Draft<'a> {
     pub definition: &'a Definition,
     pub system: &'a SystemInfo,
     pub mode: &'a ModeInfo,
@@ -207,4 +207,4 @@ pub struct Draft<'a> {
 }
 
 /// Runs a plan and judges it. With `true`, the servers read the date through libfaketime.
-pub type RunOnce<'a> = &'a dyn Fn(Plan, bool) -> Result<JudgedRun, PlanError>;
+pub(crate) type RunOnce<'a> = &'a dyn Fn(Plan, bool) -> Result<JudgedRun, PlanError>;

@@ -1,6 +1,6 @@
 //! The verdict on a run of programs. It also depends on how much the run has tested, and in real time on the machine.
 
-pub mod overload;
+pub(crate) mod overload;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use shakedown_engine::failure::capture::wiretap;
 use shakedown_results::explain::diagram::{Diagram, Listing};
 use shakedown_results::record::programs::ProgramFacts;
 use shakedown_results::record::rigour::Rigour;
-pub use shakedown_results::record::traffic::STRUCK;
+pub(crate) use shakedown_results::record::traffic::STRUCK;
 use shakedown_results::record::traffic::{FileChange, Traffic};
 use shakedown_results::{RunRecord, VerdictWord};
 use shakedown_simulator::faults::Group;
@@ -23,10 +23,10 @@ use crate::secrets::Secrets;
 use crate::time;
 
 /// The name of the finding that a server has ended without an excuse.
-pub const EXIT: &str = "failure";
+pub(crate) const EXIT: &str = "failure";
 
 /// The recording of a real run.
-pub struct Ran {
+pub(crate) struct Ran {
     pub execution: Execution,
     pub facts: ProgramFacts,
     /// The parts of the run's worth that only the driver knows.
@@ -48,7 +48,7 @@ pub struct Ran {
 }
 
 /// All that a simulation has seen below the programs.
-pub struct Observations {
+pub(crate) struct Observations {
     /// See [`RunRecord::environment`].
     pub environment: u32,
     pub wiretap: Wiretap,
@@ -57,7 +57,7 @@ pub struct Observations {
 }
 
 impl Observations {
-    pub fn add_to(mut self, traffic: &mut Traffic, plan: &Plan, secrets: &Secrets) {
+    pub(crate) fn add_to(mut self, traffic: &mut Traffic, plan: &Plan, secrets: &Secrets) {
         secrets.mask_bytes(self.wiretap.contents_mut());
         traffic.messages = wiretap::messages(&self.wiretap, &plan.nodes);
         for label in traffic.messages.iter_mut().map(|message| &mut message.label) {
@@ -83,7 +83,7 @@ impl Observations {
 }
 
 /// A violation counts unless an overload explains it. A doubt rules out a pass.
-pub fn conclude(plan: Plan, mut record: RunRecord, mut ran: Ran) -> JudgedRun {
+pub(crate) fn conclude(plan: Plan, mut record: RunRecord, mut ran: Ran) -> JudgedRun {
     let time = time::of_plan(&plan);
     time.excuse_early_end(&mut record, &ran);
 

@@ -1,15 +1,15 @@
 //! Maelstrom's ten workloads, as a [`Workload`]. Maelstrom's nodes serve them, and so can the client of a system file.
 
-pub mod checks;
+pub(crate) mod checks;
 mod commits;
 mod final_reads;
-pub mod further_load;
+pub(crate) mod further_load;
 mod generator;
 mod ledger;
 mod logs;
 mod operations;
-pub mod served;
-pub mod sums;
+pub(crate) mod served;
+pub(crate) mod sums;
 
 use std::cell::Cell;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -29,10 +29,11 @@ use strum::IntoStaticStr;
 
 use crate::protocol::bodies::UNAVAILABLE;
 use crate::protocol::session::{Served, Session};
-pub use generator::{Generator, Shape};
-pub use ledger::Ledger;
+pub(crate) use generator::Generator;
+pub(crate) use generator::Shape;
+pub(crate) use ledger::Ledger;
 use logs::Offsets;
-pub use operations::{Answer, Operation, Request, items, number};
+pub(crate) use operations::{Answer, Operation, Request, items, number};
 
 /// Probes write an old key, because a store may accept only new ones. It has been read by then.
 const PROBED_KEY: u32 = 0;
@@ -55,7 +56,7 @@ pub enum WorkloadKind {
 
 /// The nodes that a workload tests.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Target {
+pub(crate) enum Target {
     /// After the faults, servers get a write from each client, and a read of each key.
     Servers,
     /// These nodes get no writes after the faults. Client `c` talks to node `c % nodes.len()`.
@@ -63,7 +64,7 @@ pub enum Target {
 }
 
 #[derive(Clone)]
-pub struct MaelstromWorkload {
+pub(crate) struct MaelstromWorkload {
     kind: WorkloadKind,
     target: Target,
     checks: Vec<Check>,
@@ -72,30 +73,30 @@ pub struct MaelstromWorkload {
 }
 
 impl MaelstromWorkload {
-    pub fn new(kind: WorkloadKind, target: Target, checks: Vec<Check>) -> MaelstromWorkload {
+    pub(crate) fn new(kind: WorkloadKind, target: Target, checks: Vec<Check>) -> MaelstromWorkload {
         MaelstromWorkload { kind, target, checks, ledger: Arc::default() }
     }
 
-    pub fn for_servers(kind: WorkloadKind) -> MaelstromWorkload {
+    pub(crate) fn for_servers(kind: WorkloadKind) -> MaelstromWorkload {
         MaelstromWorkload::new(kind, Target::Servers, vec![checks::of(kind, Target::Servers)])
     }
 
     /// A copy with an empty ledger.
-    pub fn for_new_run(&self) -> MaelstromWorkload {
+    pub(crate) fn for_new_run(&self) -> MaelstromWorkload {
         MaelstromWorkload::new(self.kind, self.target.clone(), self.checks.clone())
     }
 
-    pub fn ledger(&self) -> MutexGuard<'_, Ledger> {
+    pub(crate) fn ledger(&self) -> MutexGuard<'_, Ledger> {
         self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// False if a read that misses an acknowledged write breaks a claim at once.
-    pub fn allows_lag(&self) -> bool {
+    pub(crate) fn allows_lag(&self) -> bool {
         let fresh = [Level::Linearizable, Level::StrongSnapshotIsolation].map(Claim::Level);
         !self.claims().iter().any(|claim| fresh.iter().any(|level| claim.covers(*level)))
     }
 
-    pub fn claims(&self) -> Vec<Claim> {
+    pub(crate) fn claims(&self) -> Vec<Claim> {
         let claim = |check: &Check| if let Check::Claim { claim, .. } = check { Some(*claim) } else { None };
         self.checks.iter().filter_map(claim).collect()
     }
@@ -152,16 +153,16 @@ impl MaelstromWorkload {
 
 impl WorkloadKind {
     /// True if there is one set or counter, on which all nodes must agree in the end.
-    pub fn converges(self) -> bool {
+    pub(crate) fn converges(self) -> bool {
         matches!(self, Self::Broadcast | Self::GSet | Self::GCounter | Self::PnCounter)
     }
 
-    pub fn is_counter(self) -> bool {
+    pub(crate) fn is_counter(self) -> bool {
         matches!(self, Self::GCounter | Self::PnCounter)
     }
 
     /// True if Maelstrom ends the workload with ten idle seconds and final reads.
-    pub fn has_recovery(self) -> bool {
+    pub(crate) fn has_recovery(self) -> bool {
         self.converges() || self == Self::Kafka
     }
 

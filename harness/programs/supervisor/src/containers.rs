@@ -1,5 +1,4 @@
 //! Gives a host the files of an image, and shows other files at any of its paths.
-#![allow(missing_docs, reason = "the names describe the fields")]
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Component, Path, PathBuf};

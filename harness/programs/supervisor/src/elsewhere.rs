@@ -1,5 +1,4 @@
 //! The interface on platforms without a supervisor, where it never starts.
-#![allow(missing_docs, reason = "the implementation for Linux documents the interface")]
 
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
@@ -39,18 +38,12 @@ impl Supervisor {
         Err(Error::Failed(OBSTACLE.to_owned()))
     }
 
-    #[doc(hidden)]
     pub fn start_with(setup: &Setup, _: &Machines) -> Result<Supervisor, Error> {
         Supervisor::start(setup)
     }
 
-    #[doc(hidden)]
     pub fn trial() -> Result<(), Error> {
         Err(Error::Unsupported("this platform".to_owned()))
-    }
-
-    pub fn unprotected(&self) -> &[PathBuf] {
-        match self.0 {}
     }
 
     pub fn spawn(&mut self, _: usize, _: &Command) -> ProgramId {
@@ -77,7 +70,6 @@ impl Supervisor {
         match self.0 {}
     }
 
-    #[doc(hidden)]
     pub fn watch_orphans(&mut self, _: usize, _: Vec<i32>) {
         match self.0 {}
     }
@@ -86,27 +78,22 @@ impl Supervisor {
         match self.0 {}
     }
 
-    #[doc(hidden)]
     pub fn steps(&self) -> u64 {
         match self.0 {}
     }
 
-    #[doc(hidden)]
     pub fn position(&self) -> u64 {
         match self.0 {}
     }
 
-    #[doc(hidden)]
     pub fn release(&mut self, _: usize) -> Result<StoppedHost, Error> {
         match self.0 {}
     }
 
-    #[doc(hidden)]
     pub fn reached_limit(&mut self) -> Option<Limit> {
         match self.0 {}
     }
 
-    #[doc(hidden)]
     pub fn write_script(&mut self, _: &Path, _: &str) -> Result<(), Error> {
         match self.0 {}
     }
@@ -135,27 +122,22 @@ impl Supervisor {
         match self.0 {}
     }
 
-    #[doc(hidden)]
     pub fn write_back(&mut self, _: usize) -> Result<Vec<FileChange>, Error> {
         match self.0 {}
     }
 
-    #[doc(hidden)]
     pub fn reboot(&mut self, _: usize, _: Boot, _: Duration) {
         match self.0 {}
     }
 
-    #[doc(hidden)]
     pub fn layer(&mut self, _: usize) -> Result<Layer, Error> {
         match self.0 {}
     }
 
-    #[doc(hidden)]
     pub fn take_shared_changes(&mut self, _: usize) -> Result<Vec<PathBuf>, Error> {
         match self.0 {}
     }
 
-    #[doc(hidden)]
     pub fn keep(&mut self, _: &str) -> Result<(), Error> {
         match self.0 {}
     }
@@ -164,7 +146,6 @@ impl Supervisor {
         match self.0 {}
     }
 
-    #[doc(hidden)]
     pub fn take_status(&mut self, _: ProgramId) -> Option<ExitStatus> {
         match self.0 {}
     }

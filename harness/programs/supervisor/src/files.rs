@@ -29,7 +29,6 @@ pub struct Name {
 
 /// Bytes at an offset.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "the names describe the fields")]
 pub struct Extent {
     pub at: usize,
     #[serde(with = "bytes")]
@@ -49,14 +48,12 @@ pub struct Data {
 
 /// An entry of a tree of files. Directories come before their entries.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "the names describe the fields")]
 pub struct Listed {
     pub name: Name,
     pub data: Option<Data>,
 }
 
 /// The differences between the files that a host sees and the real ones, as the upper layer of an overlay has them.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Layer {
     /// The paths are those that the host sees.
@@ -83,7 +80,6 @@ pub struct Intent {
 
 /// The effect of a call.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "the names describe the fields")]
 pub enum FileChange {
     /// Names were replaced by others, all at once.
     Names { before: Vec<Name>, after: Vec<Name> },
@@ -97,7 +93,6 @@ pub enum FileChange {
 
 /// A call that asks for durability.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "the names describe the fields")]
 pub struct SyncCall {
     /// It may be outside [`DIRECTORY`](crate::DIRECTORY).
     #[serde(with = "any_path")]
@@ -135,7 +130,6 @@ pub struct SyncReply {
 }
 
 /// Creates the first of `name`, `name-2` and so on that does not exist.
-#[doc(hidden)]
 pub fn create_numbered(parent: &Path, name: &str) -> io::Result<PathBuf> {
     fs::create_dir_all(parent)?;
 
@@ -154,11 +148,11 @@ pub fn create_numbered(parent: &Path, name: &str) -> io::Result<PathBuf> {
 pub(crate) mod bytes {
     use serde::{Deserialize, Deserializer, Serializer};
 
-    pub fn serialize<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Error> {
+    pub(crate) fn serialize<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_bytes(bytes)
     }
 
-    pub fn deserialize<'a, D: Deserializer<'a>>(deserializer: D) -> Result<Vec<u8>, D::Error> {
+    pub(crate) fn deserialize<'a, D: Deserializer<'a>>(deserializer: D) -> Result<Vec<u8>, D::Error> {
         <&[u8]>::deserialize(deserializer).map(Vec::from)
     }
 }
@@ -170,11 +164,11 @@ mod any_path {
 
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-    pub fn serialize<S: Serializer>(path: &Path, serializer: S) -> Result<S::Ok, S::Error> {
+    pub(crate) fn serialize<S: Serializer>(path: &Path, serializer: S) -> Result<S::Ok, S::Error> {
         path.as_os_str().serialize(serializer)
     }
 
-    pub fn deserialize<'a, D: Deserializer<'a>>(deserializer: D) -> Result<PathBuf, D::Error> {
+    pub(crate) fn deserialize<'a, D: Deserializer<'a>>(deserializer: D) -> Result<PathBuf, D::Error> {
         OsString::deserialize(deserializer).map(PathBuf::from)
     }
 }

@@ -18,9 +18,7 @@ pub const DIRECTORY: &str = "/run/shakedown";
 pub const REPORTS: &str = "/run/shakedown-reports";
 
 /// The most processes and threads that the programs of a run may have at a time.
-#[doc(hidden)]
 pub const MOST_PROCESSES: usize = 2_000;
-#[doc(hidden)]
 pub const MOST_THREADS: usize = 20_000;
 
 /// The settings of one run.
@@ -38,7 +36,6 @@ pub struct Setup {
 }
 
 /// The settings of a run that [`Setup`] has no field for.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Machines {
     /// The number of CPUs that each host shows. Further hosts show one.
@@ -65,13 +62,11 @@ pub(crate) const COUNTING_BITS: u32 = 21;
 
 /// The kind of call and its number among them, for a preemption point. Each kind counts for itself, so that a small
 /// change of a program moves as few points as possible.
-#[doc(hidden)]
 pub fn split_point(nth: u32) -> (u32, u32) {
     (nth >> COUNTING_BITS, nth % (1 << COUNTING_BITS))
 }
 
 /// Lets threads also switch between system calls, once preemptions have begun.
-#[doc(hidden)]
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Switches {
     pub seed: u64,
@@ -85,7 +80,6 @@ pub struct Switches {
     pub mappings: bool,
 }
 
-#[doc(hidden)]
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum SwitchNote {
     /// A thread waits before the instruction `site`.
@@ -99,7 +93,6 @@ pub enum SwitchNote {
 }
 
 /// A call that has used a file.
-#[doc(hidden)]
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FileNote {
     pub position: u64,
@@ -108,7 +101,6 @@ pub struct FileNote {
     pub what: FileUse,
 }
 
-#[doc(hidden)]
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum FileUse {
     /// `start` is the beginning of the data.
@@ -134,7 +126,6 @@ pub enum FileUse {
 }
 
 /// The death of a process by a signal that reports a bug, such as SIGSEGV.
-#[doc(hidden)]
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Crash {
     /// That of its executable.
@@ -143,7 +134,6 @@ pub struct Crash {
 }
 
 /// A limit that has ended a run with [`Error::Unsupported`].
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Limit {
     /// Of memory, files or processes. Real time would not help.
@@ -153,7 +143,6 @@ pub enum Limit {
 }
 
 /// A process that the supervisor has stopped and released.
-#[doc(hidden)]
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Released {
     /// As its host sees it.
@@ -164,7 +153,6 @@ pub struct Released {
 }
 
 /// The files outside [`DIRECTORY`] with which a host boots.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub enum Boot {
     /// Those at the start of the run.
@@ -174,7 +162,6 @@ pub enum Boot {
 }
 
 /// Something that Linux does, and that a program did not get.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Gap {
     pub program: String,
@@ -183,7 +170,6 @@ pub struct Gap {
     pub kind: GapKind,
 }
 
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum GapKind {
     /// The program got an error.
@@ -251,7 +237,6 @@ pub trait World {
     }
 
     /// The same, with the path of the file if that is below the directory of a host.
-    #[doc(hidden)]
     fn ends_turn_before_change(&self, intent: Intent, _path: Option<&str>) -> bool {
         self.ends_turn_before(intent)
     }
@@ -265,19 +250,15 @@ pub trait World {
     }
 
     /// Called once for each gap of a host, at the end of its turn.
-    #[doc(hidden)]
     fn note_gap(&self, _gap: Gap) {}
 
     /// Called at the end of the turn, for a descendant of a program.
-    #[doc(hidden)]
     fn note_crash(&self, _program: ProgramId, _crash: Crash) {}
 
     /// Called at the end of the turn.
-    #[doc(hidden)]
     fn note_switch(&self, _note: SwitchNote) {}
 
     /// Called at the end of the turn. See [`Machines::notes_files`].
-    #[doc(hidden)]
     fn note_file(&self, _note: FileNote) {}
 }
 
@@ -292,7 +273,6 @@ pub enum Stream {
 
 /// Something that happened in a turn.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names describe the fields")]
 pub enum Event {
     /// A program, or one of its children, wrote to an output.
     Wrote { program: ProgramId, stream: Stream, bytes: Vec<u8> },

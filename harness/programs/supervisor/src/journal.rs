@@ -84,7 +84,6 @@ impl Journal {
     }
 
     /// True if the other run began with the calls of this one.
-    #[doc(hidden)]
     pub fn is_beginning_of(&self, other: &Journal) -> bool {
         !self.is_lost && !other.is_lost && other.entries.starts_with(&self.entries)
     }

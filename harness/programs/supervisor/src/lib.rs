@@ -6,7 +6,8 @@
 //!   its sockets ◄──────┘◄─── socket calls ─────────┘
 //! ```
 
-#[doc(hidden)]
+#![warn(unreachable_pub)]
+
 pub mod containers;
 pub mod files;
 mod interface;
@@ -20,13 +21,11 @@ use linux as platform;
 #[path = "elsewhere.rs"]
 mod platform;
 
-#[doc(hidden)]
 pub use interface::{
     Boot, Crash, FileNote, FileUse, Gap, GapKind, Limit, MOST_PROCESSES, MOST_THREADS, Machines, Released, SwitchNote,
     Switches, split_point,
 };
 pub use interface::{Clocks, Command, DIRECTORY, Error, Event, ProgramId, REPORTS, Setup, Stream, Turn, World};
 pub use journal::Journal;
-#[doc(hidden)]
 pub use platform::StoppedHost;
 pub use platform::{Supervisor, obstacle, serve_if_supervisor};

@@ -52,7 +52,7 @@ impl Cluster {
     }
 
     /// Resolves names of nodes, roles and clients to hosts. A role without a holder resolves to no host.
-    pub fn hosts(&self, names: &[String]) -> Vec<Host> {
+    pub(crate) fn hosts(&self, names: &[String]) -> Vec<Host> {
         let of = |name: &String| -> Vec<Host> {
             if name == CLIENTS {
                 return self.clients().collect();

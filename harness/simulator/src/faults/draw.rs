@@ -110,7 +110,7 @@ pub fn largest_minority(nodes: &[String]) -> usize {
 }
 
 /// A random name from a list. Draws no random number if there is only one.
-pub fn one_of(names: &[&str], chance: &mut Xoshiro256PlusPlus) -> String {
+pub(crate) fn one_of(names: &[&str], chance: &mut Xoshiro256PlusPlus) -> String {
     match names {
         [one] => (*one).to_owned(),
         names => (*names.choose(chance).unwrap_or(&"")).to_owned(),

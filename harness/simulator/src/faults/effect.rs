@@ -104,7 +104,7 @@ pub enum DiskLoss {
 
 /// A rule for the delivery of messages.
 #[derive(Clone, Debug, PartialEq)]
-pub enum LinkRule {
+pub(crate) enum LinkRule {
     /// Drops messages. For each sender: the receivers that are cut off.
     Cut(Vec<HostSet>),
     /// Alternates between dropping messages, as `Cut` does, and delivering them.
@@ -163,7 +163,7 @@ pub enum LinkRule {
 
 /// A fault of a clock.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum ClockFault {
+pub(crate) enum ClockFault {
     /// The clock is ahead by this time, or behind if negative, in milliseconds.
     Jump(i64),
     /// The clock runs at this rate; 1 is correct.

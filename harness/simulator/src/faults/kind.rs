@@ -110,7 +110,7 @@ pub(super) struct Properties {
 }
 
 impl Properties {
-    pub const fn of<F: FaultFamily>() -> Properties {
+    pub(crate) const fn of<F: FaultFamily>() -> Properties {
         Properties {
             name: F::NAME,
             noted_as: F::NOTED_AS,
@@ -123,7 +123,6 @@ impl Properties {
     }
 }
 
-#[doc(hidden)]
 impl Kind {
     const fn properties(self) -> &'static Properties {
         &Kind::PROPERTIES[self as usize]

@@ -52,7 +52,7 @@ pub struct Change {
 }
 
 impl Change {
-    pub fn of_call(call: &str, path: &str) -> Change {
+    pub(crate) fn of_call(call: &str, path: &str) -> Change {
         Change { verb: Verb::of_call(call), files: pattern_of(path) }
     }
 }

@@ -75,7 +75,7 @@ impl Plan {
     ///
     /// # Errors
     /// At the first operation that the workload does not know.
-    pub fn operations_of<O: DeserializeOwned>(&self) -> Result<Vec<Vec<(u64, O)>>, PlanError> {
+    pub(crate) fn operations_of<O: DeserializeOwned>(&self) -> Result<Vec<Vec<(u64, O)>>, PlanError> {
         let mut clients = Vec::with_capacity(self.clients.len());
         for (c, client) in self.clients.iter().enumerate() {
             let mut operations = Vec::with_capacity(client.operations.len());

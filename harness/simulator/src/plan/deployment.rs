@@ -56,7 +56,6 @@ impl Deployment {
     }
 
     /// The round-trip time between two regions, by their indices.
-    #[doc(hidden)]
     pub fn rtt(&self, one: usize, other: usize) -> Option<u64> {
         let (one, other) = (&self.regions[one].name, &self.regions[other].name);
         self.rtt_ms.iter().find(|(a, b, _)| (a, b) == (one, other) || (a, b) == (other, one)).map(|(.., rtt)| *rtt)
@@ -64,7 +63,6 @@ impl Deployment {
 
     /// The nodes in the order in which a client asks them: nearest first. Clients of one region begin with different
     /// nodes, which spreads the load.
-    #[doc(hidden)]
     pub fn route(&self, nodes: &[String], client: u32) -> Option<Vec<usize>> {
         let home = (client as usize).checked_rem(self.regions.len())?;
         let distance = |node: &usize| match self.region_of(&nodes[*node]) {

@@ -72,12 +72,6 @@ impl Regions {
         self.rtt_ms.iter().map(|(.., rtt)| *rtt).max().unwrap_or(0)
     }
 
-    /// The [`Deployment::timeout_factor`] that the built-in systems need in these regions, with syncs of this duration.
-    #[doc(hidden)]
-    pub fn timeout_factor(&self, sync_ms: u64) -> u32 {
-        (self.longest_rtt_ms() + sync_ms).div_ceil(SUITED_RTT_MS).max(1) as u32
-    }
-
     /// Checks the names, the numbers of nodes and the round-trip times.
     ///
     /// # Errors
@@ -89,9 +83,16 @@ impl Regions {
         }
         self.place(&[]).check_regions()
     }
+}
+
+#[doc(hidden)]
+impl Regions {
+    /// The [`Deployment::timeout_factor`] that the built-in systems need in these regions, with syncs of this duration.
+    pub fn timeout_factor(&self, sync_ms: u64) -> u32 {
+        (self.longest_rtt_ms() + sync_ms).div_ceil(SUITED_RTT_MS).max(1) as u32
+    }
 
     /// Fills the regions with nodes, in order. Nodes beyond their number, such as stand-ins, join the first region.
-    #[doc(hidden)]
     pub fn place(&self, nodes: &[String]) -> Deployment {
         let mut rest = nodes.iter().cloned();
         let region = |(name, count): &(String, usize)| Region {

@@ -13,7 +13,6 @@ use crate::simulation::network::boundaries::Boundary;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[doc(hidden)]
 pub struct SearchSetting {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub triggers: Vec<Trigger>,
@@ -43,7 +42,6 @@ pub struct SearchSetting {
 /// An event for [`Moment::On`] that occurs once: at the first boundary of one kind after a time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[doc(hidden)]
 pub struct Trigger {
     pub name: String,
     pub after_ms: u64,
@@ -58,7 +56,6 @@ pub struct Trigger {
 /// The call at which a fault has struck.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[doc(hidden)]
 pub struct ExactCall {
     pub kind: CallKind,
     /// Counts the calls of that kind from the trigger's time on, from 1.
@@ -71,7 +68,6 @@ pub struct ExactCall {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged, try_from = "Json")]
-#[doc(hidden)]
 pub enum CallKind {
     /// For a message, a file outside the node's directory, and in the plans of earlier releases.
     Hash(u64),
@@ -91,7 +87,6 @@ impl TryFrom<Json> for CallKind {
 /// A phase in which no client writes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[doc(hidden)]
 pub struct Hold {
     /// The trigger from which `after_ms` counts; the start of the run if absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -105,7 +100,6 @@ pub struct Hold {
 /// Lets the datagrams of a `late-message` wait for an event at their receiver. Its delay becomes their longest wait.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[doc(hidden)]
 pub struct MessageRelease {
     /// The number of the fault, which may have been removed.
     pub fault: u32,
@@ -117,7 +111,6 @@ pub struct MessageRelease {
 /// A message that a fault with a rate hits, such as `loss`. A fault with listed hits spares all other messages.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[doc(hidden)]
 pub struct Hit {
     /// The number of the fault, which may have been removed.
     pub fault: u32,
@@ -135,7 +128,6 @@ pub struct Hit {
 /// A change of a node's context that shows without knowledge of its protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum Cue {
     /// It starts again, with or without its disk.
     Restart,

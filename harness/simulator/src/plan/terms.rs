@@ -33,7 +33,6 @@ pub struct Policy {
 
 impl Policy {
     /// The policy of `raft-kv`, which is the default of a comparison on a fast network.
-    #[doc(hidden)]
     pub const USUAL: Policy = Policy { timeout_ms: 120, retries: 6, next_node: NextNode::Nearest, detect_ms: 150 };
 
     /// The time limit of an operation.
@@ -99,7 +98,7 @@ impl Slowdown {
         Slowdown { simulated: factor.into(), own: 1 }
     }
 
-    pub fn to_own(self, time: u64) -> u64 {
+    pub(crate) fn to_own(self, time: u64) -> u64 {
         time.saturating_mul(self.own) / self.simulated
     }
 

@@ -5,11 +5,11 @@ use shakedown_systems::RaftKv;
 use super::*;
 use crate::search::Scenario;
 
-pub fn info() -> SystemInfo {
+pub(crate) fn info() -> SystemInfo {
     SystemInfo::of_family::<RaftKv>()
 }
 
-pub fn plan() -> Plan {
+pub(crate) fn plan() -> Plan {
     let scenario = Scenario { operations: Some(3), clients: 2, ..Scenario::new("raft-kv", "log") };
     scenario.plan(&shakedown_workloads::Kv::default(), 4, &info())
 }

@@ -32,9 +32,10 @@ pub(crate) use commands::FaultCommand;
 pub(crate) use holds::{HeldRead, Holds};
 pub use inspector::{Attempt, Inspector};
 pub use pace::{InvokedStep, Pace};
+pub use repeats::Repeatable;
+pub(crate) use repeats::Repeats;
 pub use repeats::repeatable_functions;
-pub use repeats::{Repeatable, Repeats};
-pub use rounds::Unread;
+pub(crate) use rounds::Unread;
 pub use run::ClientRun;
 
 /// The phases of a run. The runner decides when the next one begins.
@@ -203,7 +204,7 @@ impl Shared {
     }
 
     /// The number of clients that have not finished this phase.
-    pub fn unfinished(&self, phase: Phase) -> usize {
+    pub(crate) fn unfinished(&self, phase: Phase) -> usize {
         self.finished.iter().filter(|last| last.get() < Some(phase)).count()
     }
 

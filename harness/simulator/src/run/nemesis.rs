@@ -18,7 +18,6 @@ mod calls;
 mod calm;
 mod changes;
 mod effects;
-#[doc(hidden)]
 pub mod excuses;
 mod held;
 mod hits;
@@ -37,9 +36,10 @@ use links::ActiveRule;
 use timetable::Timetable;
 use twins::Twinned;
 use versions::Installed;
+pub(crate) use windows::PlannedTime;
+pub use windows::Progress;
 pub(crate) use windows::Strike;
 use windows::Windows;
-pub use windows::{PlannedTime, Progress};
 
 /// Returns the kind of a datagram, as its system names it.
 type KindOf = Box<dyn Fn(&[u8]) -> Option<&'static str>>;
@@ -217,7 +217,7 @@ impl Nemesis {
     }
 
     /// Sets the function that names the kinds of datagrams.
-    pub fn with_kinds(self, kind_of: impl Fn(&[u8]) -> Option<&'static str> + 'static) -> Nemesis {
+    pub(crate) fn with_kinds(self, kind_of: impl Fn(&[u8]) -> Option<&'static str> + 'static) -> Nemesis {
         Nemesis { kind_of: Box::new(kind_of), ..self }
     }
 
@@ -339,7 +339,7 @@ impl Nemesis {
     }
 
     /// Starts the faults that follow an event without delay, before any message sent after the event is delivered.
-    pub fn follow_at_once(&mut self) -> Vec<Action> {
+    pub(crate) fn follow_at_once(&mut self) -> Vec<Action> {
         let mut actions = Vec::new();
         if self.healed.is_some() || self.now < self.idle_until.max(self.calm_until) {
             return actions;
@@ -429,14 +429,14 @@ impl Nemesis {
     }
 
     /// Records a crash that no fault requested. The process stays down until its node is healed.
-    pub fn died(&mut self, node: Host) {
+    pub(crate) fn died(&mut self, node: Host) {
         self.down[node] += 1;
     }
 
     /// Records that a process exited. Returns true if a rollback or a fault of the node's disk explains the exit. The
     /// process then restarts when the fault ends. It restarts immediately if the fault has just ended or if it refused
     /// the rollback, and never if its data is damaged.
-    pub fn gave_up(&mut self, node: Host, is_disk_error: bool) -> bool {
+    pub(crate) fn gave_up(&mut self, node: Host, is_disk_error: bool) -> bool {
         self.died(node);
         // The files may also be damaged. But the old version would refuse them again, so the newer version is tried
         // first.

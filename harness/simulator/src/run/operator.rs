@@ -9,7 +9,7 @@ use crate::run::clients::Shared;
 use crate::run::untyped::Cluster;
 
 /// Sends the commands, each through a new client.
-pub async fn run(shared: Rc<Shared>, cluster: Rc<dyn Cluster>, begin: impl Fn() -> Client) {
+pub(crate) async fn run(shared: Rc<Shared>, cluster: Rc<dyn Cluster>, begin: impl Fn() -> Client) {
     let commands = &shared.commands;
     while commands.are_expected(shared.phase.get()) {
         tokio::time::sleep(Duration::from_millis(if shared.skips_idle_time { 10 } else { 1 })).await;

@@ -84,10 +84,11 @@ use step::triggers::Triggers;
 pub use crate::simulation::network::kernel::Exchanges;
 pub use events::trace_file::{TraceStorage, TraceStore};
 pub use execution::attachment::Attachment;
-pub use execution::{Execution, Finding, OfPrograms, SystemCalls};
+pub use execution::{Execution, Finding, SystemCalls};
 pub use program_hosts::{ProgramHosts, Wiretap};
 pub use start::hosts::names as host_names;
-pub use warnings::{HUNG_REQUEST, SHORTEST_HANG, THREAD_PANIC, WARNINGS, is_warning};
+pub(crate) use warnings::SHORTEST_HANG;
+pub use warnings::{HUNG_REQUEST, THREAD_PANIC, WARNINGS, is_warning};
 
 /// The name of the finding that the setup of the workload did not complete.
 pub const NO_SETUP: &str = "no-setup";

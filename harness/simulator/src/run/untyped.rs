@@ -120,7 +120,7 @@ pub trait AnyClient {
 pub type Begin = Rc<dyn Fn(Box<dyn Fn() -> Client>) -> Box<dyn AnyClient>>;
 
 /// Returns a function that creates clients for this system and workload.
-pub fn client_factory<S, W>(system: Rc<S>, workload: W) -> Begin
+pub(crate) fn client_factory<S, W>(system: Rc<S>, workload: W) -> Begin
 where
     S: System,
     W: Workload,

@@ -73,7 +73,6 @@ impl Profile {
 
 impl Scenario {
     /// Like [`Scenario::plan`], in the typed form.
-    #[doc(hidden)]
     pub fn draw<W: Workload>(&self, workload: &W, seed: u64, system: &SystemInfo, profile: &Profile) -> Plan {
         // The caller reports an unknown mode when it checks the plan against the system.
         let mode = system.mode(&self.mode).unwrap_or(&system.modes[0]);
@@ -137,12 +136,12 @@ impl Generator<'_> {
     }
 
     /// True if each plan draws its own configuration. The others serve to measure and to compare.
-    pub fn searches(&self) -> bool {
+    pub(crate) fn searches(&self) -> bool {
         let has_faults = self.scenario.kinds().is_none_or(|kinds| !kinds.is_empty());
         self.scenario.weather == FaultSchedule::Bursts && !self.has_open_load && has_faults
     }
 
-    pub fn is_built_in(&self) -> bool {
+    pub(crate) fn is_built_in(&self) -> bool {
         !self.profile.switches.is_empty()
     }
 

@@ -51,7 +51,7 @@ pub(super) enum Disturbance {
 
 impl Generator<'_> {
     /// `None` in the mild simulation.
-    pub fn style(&self) -> Option<Style> {
+    pub(crate) fn style(&self) -> Option<Style> {
         self.profile.usage.map(|_| match self.number % 8 {
             _ if self.has_open_load => Style::Waves,
             1 => Style::Lockstep { at_one_node: true },
@@ -61,7 +61,7 @@ impl Generator<'_> {
         })
     }
 
-    pub fn disturbance(&self) -> Disturbance {
+    pub(crate) fn disturbance(&self) -> Disturbance {
         let asks_for_faults =
             self.scenario.kinds().is_some() || self.scenario.rollout().is_some() || self.profile.grace.is_some();
         if self.profile.usage.is_none() || asks_for_faults || self.has_open_load {
@@ -80,7 +80,7 @@ impl Generator<'_> {
     }
 
     /// Selects the harsh engine, with its choices and the pace of the clients.
-    pub fn add_harshness(&self, plan: &mut Plan, style: Style) {
+    pub(crate) fn add_harshness(&self, plan: &mut Plan, style: Style) {
         let seed = Seed(plan.seed).below("harsh");
         let mut harsh = Harsh::default();
         harsh.machines.chances = self.chances(style, &mut seed.stream("chances"));

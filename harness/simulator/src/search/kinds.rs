@@ -23,13 +23,11 @@ const WEIGHTS: [(Group, usize); 7] = [
 
 impl Scenario {
     /// The requested kinds of faults. `None` stands for all that the mode supports.
-    #[doc(hidden)]
     pub fn fault_kinds(&self) -> Option<Vec<Kind>> {
         Some(self.kinds()?.into_iter().filter_map(Kind::named).collect())
     }
 
     /// The requested kinds that are not drawn, because the mode excludes them but not all others.
-    #[doc(hidden)]
     pub fn dropped_kinds(&self, mode: &ModeInfo) -> Vec<Kind> {
         dropped(&self.fault_kinds().unwrap_or_default(), mode)
     }
@@ -37,7 +35,7 @@ impl Scenario {
 
 impl Generator<'_> {
     /// The requested kinds of faults that the mode supports, and that affect this many hosts.
-    pub fn possible(&self, hosts: usize) -> Vec<Kind> {
+    pub(crate) fn possible(&self, hosts: usize) -> Vec<Kind> {
         let Generator { mode, has_open_load, .. } = *self;
         let mut kinds = self.scenario.fault_kinds().unwrap_or_else(|| tolerated(mode, self.nodes.len()));
 

@@ -23,7 +23,7 @@ pub(super) struct DrawnLoad {
 impl Generator<'_> {
     /// During a hold, clients invoke the final reads that the workload also plans amid faults. Any other one may rely on
     /// a healed cluster.
-    pub fn fill_holds(&self, plan: &mut Plan, final_reads: Vec<Json>) {
+    pub(crate) fn fill_holds(&self, plan: &mut Plan, final_reads: Vec<Json>) {
         if self.scenario.operations.is_some() || plan.search.holds.is_empty() {
             return plan.remove_holds();
         }
@@ -35,7 +35,7 @@ impl Generator<'_> {
         }
     }
 
-    pub fn load<W: Workload>(&self, workload: &W) -> DrawnLoad {
+    pub(crate) fn load<W: Workload>(&self, workload: &W) -> DrawnLoad {
         let Generator { scenario, seed, .. } = self;
         let workload = &workload.varied(&mut seed.stream("workload"));
         let intensity = self.intensity();

@@ -11,7 +11,7 @@ use crate::simulation::chance::Seed;
 /// the system itself.
 ///
 /// Partitions of a role or a stand-in keep their target. So do lasting ones, which must match [`Plan::healed`].
-pub fn cut_off(plan: &mut Plan, own: usize) {
+pub(crate) fn cut_off(plan: &mut Plan, own: usize) {
     let regions = &plan.deployment.regions;
     let populated: Vec<&Region> = regions.iter().filter(|region| !region.nodes.is_empty()).collect();
     if populated.len() < 2 {

@@ -142,7 +142,6 @@ impl Scenario {
     }
 
     /// The kinds of faults to draw from, without the rollout. `None` stands for all that the mode supports.
-    #[doc(hidden)]
     pub fn kinds(&self) -> Option<Vec<&'static str>> {
         let rollout = self.rollout().map(Rollout::entry);
         let kinds = self.faults.iter().flatten().copied().filter(|entry| Some(*entry) != rollout).collect();
@@ -151,7 +150,7 @@ impl Scenario {
 }
 
 impl Generator<'_> {
-    pub fn add_rollout(&self, plan: &mut Plan) {
+    pub(crate) fn add_rollout(&self, plan: &mut Plan) {
         let Some(rollout) = self.scenario.rollout() else { return };
         if !rollout.allows_damage() {
             plan.faults.retain(|fault| !fault.kind().has(Tag::Damages));

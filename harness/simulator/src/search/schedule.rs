@@ -64,7 +64,7 @@ impl UnaimedFault {
 impl Generator<'_> {
     /// Draws the faults of the nodes. If only some nodes are healed, one fault lasts for the others. Under an open load, all
     /// faults end long before the load does.
-    pub fn add_schedule(&self, plan: &mut Plan) {
+    pub(crate) fn add_schedule(&self, plan: &mut Plan) {
         let Generator { ref scenario, ref nodes, mode, has_open_load, number, seed, .. } = *self;
         let possible = self.possible(nodes.len());
         let mut frail = frail(nodes, mode.properties.recovery, &mut seed.stream("frail"));
@@ -233,7 +233,7 @@ pub(super) struct Bounds<'a> {
 
 impl Bounds<'_> {
     /// A time at which the clients are still busy.
-    pub fn last(&self) -> u64 {
+    pub(crate) fn last(&self) -> u64 {
         (self.stop * 3 / 4).max(self.first)
     }
 

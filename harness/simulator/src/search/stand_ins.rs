@@ -23,7 +23,7 @@ type DrawKind<'a> = dyn Fn(&mut Xoshiro256PlusPlus) -> Option<Kind> + 'a;
 impl Generator<'_> {
     /// Draws up to [`MOST`] faults for each stand-in. Under an open load, each stand-in gets one fault, which ends
     /// together with the system's faults.
-    pub fn add_faults_of_stand_ins(&self, plan: &mut Plan) {
+    pub(crate) fn add_faults_of_stand_ins(&self, plan: &mut Plan) {
         let Generator { mode, profile, .. } = self;
         for planned in &mut plan.faults {
             // A ring has all nodes.

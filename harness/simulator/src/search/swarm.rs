@@ -59,7 +59,7 @@ pub(super) struct Swarm {
 }
 
 impl Swarm {
-    pub fn draw(possible: &[Kind], mode: &ModeInfo, chance: &mut Xoshiro256PlusPlus) -> Swarm {
+    pub(crate) fn draw(possible: &[Kind], mode: &ModeInfo, chance: &mut Xoshiro256PlusPlus) -> Swarm {
         let mut boundaries = vec![Boundary::Send, Boundary::Send, Boundary::Receive, Boundary::Disk, Boundary::Start];
         let has_streams = !Kind::Stall.is_in(&mode.properties.never_meets);
         if has_streams {
@@ -82,7 +82,7 @@ impl Swarm {
     }
 
     /// The same faults, with enough time between them for long procedures to complete.
-    pub fn calmed(self) -> Swarm {
+    pub(crate) fn calmed(self) -> Swarm {
         Swarm { background: Vec::new(), period_ms: 6 * self.period_ms, ..self }
     }
 }
@@ -160,21 +160,21 @@ pub(super) struct Intensity {
 }
 
 impl Intensity {
-    pub const USUAL: Intensity = Intensity { active: u32::MAX, longest_pause_ms: 18 };
+    pub(crate) const USUAL: Intensity = Intensity { active: u32::MAX, longest_pause_ms: 18 };
 
-    pub fn draw(clients: u32, chance: &mut Xoshiro256PlusPlus) -> Intensity {
+    pub(crate) fn draw(clients: u32, chance: &mut Xoshiro256PlusPlus) -> Intensity {
         // These are the defaults of a test and of the command. Any other number was chosen on purpose.
         let active = if matches!(clients, 5 | 10) { pick(&[3, 3, 6, 10], chance) } else { clients };
         Intensity { active, longest_pause_ms: pick(&[4, 18, 60], chance) }
     }
 
     /// About the same low rate from any number of clients. Requests are most of the cost of a run.
-    pub fn lightened(self, chance: &mut Xoshiro256PlusPlus) -> Intensity {
+    pub(crate) fn lightened(self, chance: &mut Xoshiro256PlusPlus) -> Intensity {
         Intensity { longest_pause_ms: u64::from(self.active.min(10)) * pick(&[6, 20, 20, 50], chance), ..self }
     }
 
     /// The number of operations that take as long as `usual` ones at the usual intensity.
-    pub fn operations(self, usual: usize) -> usize {
+    pub(crate) fn operations(self, usual: usize) -> usize {
         const ANSWER_MS: u64 = 12;
 
         let period_ms = |intensity: Intensity| (ANSWER_MS + intensity.longest_pause_ms / 2) as usize;
@@ -184,7 +184,7 @@ impl Intensity {
 
 impl Generator<'_> {
     /// Sets the speeds and size limits. A network or a disk is slower than usual only if a fault may slow it too.
-    pub fn draw_environment(&self, plan: &mut Plan) {
+    pub(crate) fn draw_environment(&self, plan: &mut Plan) {
         plan.latency_ms = [1, 3];
         plan.sync_ms = [0, 1];
         if !self.searches() {
@@ -220,7 +220,7 @@ impl Generator<'_> {
 
     /// The longest sync, if the disks stay slow after the faults. A request with a few syncs still gets its answer before
     /// the client gives up, so the system has to recover. Such a run has two clients, since more would overload it.
-    pub fn lasting_sync_ms(&self) -> Option<u64> {
+    pub(crate) fn lasting_sync_ms(&self) -> Option<u64> {
         let is_drawn = self.is_short() && self.seed.stream("slow-disks").random_bool(0.25);
         if !is_drawn || !self.has_usual_load || !self.possible(self.nodes.len()).contains(&Kind::SlowSync) {
             return None;

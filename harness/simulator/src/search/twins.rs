@@ -19,7 +19,7 @@ const DECIDING: usize = 3;
 
 impl Generator<'_> {
     /// Adds the fault to a plan, or replaces the faults of the plan.
-    pub fn add_twins(&self, plan: &mut Plan) {
+    pub(crate) fn add_twins(&self, plan: &mut Plan) {
         match fault(self, &plan.faults) {
             Some(twin) if self.seed.stream("twin/uneven").random_bool(UNEVEN) => {
                 plan.faults = uneven(self, &twin);

@@ -35,7 +35,7 @@ pub fn mix(numbers: &[u64]) -> u64 {
 }
 
 /// Converts 64 random bits to a number in [0, 1).
-pub fn fraction(bits: u64) -> f64 {
+pub(crate) fn fraction(bits: u64) -> f64 {
     (bits >> 11) as f64 / (1u64 << 53) as f64
 }
 

@@ -44,7 +44,7 @@ pub struct SimulatedDisk {
 
 /// The time between two calls of [`SimulatedDisk::write_back`]. Linux writes data back after 30 s, and XFS may take as long
 /// again to commit the new length.
-pub const WRITE_BACK_MS: u64 = 30_000;
+pub(crate) const WRITE_BACK_MS: u64 = 30_000;
 
 /// The boundaries at which the sync of a directory begins and ends.
 pub(crate) const SYNC_NAMES: &str = "sync-names";
@@ -176,7 +176,7 @@ impl SimulatedDisk {
 
     /// Makes the names of the oldest new files durable, as a file system does whenever it commits its own journal.
     /// Returns their number, which is random.
-    pub fn persist_some_names(&self) -> u64 {
+    pub(crate) fn persist_some_names(&self) -> u64 {
         let State { files, names, created, torn: chance, .. } = &mut *self.state();
         created.retain(|name| files.contains_key(name) && !names.contains(name));
         let kept = chance.random_range(0..=created.len());
@@ -235,7 +235,7 @@ impl SimulatedDisk {
     }
 
     /// Replaces the disk by an empty one. Returns the number of lost bytes.
-    pub fn lose_everything(&self) -> u64 {
+    pub(crate) fn lose_everything(&self) -> u64 {
         let mut state = self.state();
         let lost: usize = state.files.values().map(|file| file.content.len()).sum();
         let others: usize = state.file_system.files().map(|inode| inode.content().bytes.len()).sum();
@@ -248,7 +248,7 @@ impl SimulatedDisk {
     }
 
     /// True if this disk replaced a lost one.
-    pub fn is_replacement(&self) -> bool {
+    pub(crate) fn is_replacement(&self) -> bool {
         self.state().is_replacement
     }
 
@@ -320,7 +320,7 @@ impl SimulatedDisk {
     }
 
     /// Returns the syncs that began since the last call. The first call starts their recording.
-    pub fn take_syncs(&self) -> Vec<BegunSync> {
+    pub(crate) fn take_syncs(&self) -> Vec<BegunSync> {
         let mut state = self.state();
         let syncs = state.syncs.replace(Vec::new()).unwrap_or_default();
         state.taken_syncs += syncs.len();
@@ -339,13 +339,13 @@ impl SimulatedDisk {
 
     /// Set while the tasks of a stopped process end. Destructors and blocking tasks still run then, but must not change
     /// the files of services that use [`fs`](crate::simulation::disk::fs).
-    pub fn set_stopped(&self, stopped: bool) {
+    pub(crate) fn set_stopped(&self, stopped: bool) {
         self.state().is_stopped = stopped;
     }
 
     /// # Errors
     /// If the process was killed.
-    pub fn check_process(&self) -> io::Result<()> {
+    pub(crate) fn check_process(&self) -> io::Result<()> {
         if self.state().is_stopped { Err(io::Error::other(KILLED)) } else { Ok(()) }
     }
 
@@ -363,7 +363,7 @@ impl SimulatedDisk {
     ///
     /// # Errors
     /// If the disk fails.
-    pub async fn sync_file(&self, inode: &Inode, path: &Path) -> io::Result<()> {
+    pub(crate) async fn sync_file(&self, inode: &Inode, path: &Path) -> io::Result<()> {
         let covered = self.cover(inode);
         let path = &self.with_files(|files| files.present_name(inode, path));
         let persisted = self.synchronise(Some(path)).await;
@@ -374,7 +374,7 @@ impl SimulatedDisk {
     ///
     /// # Errors
     /// If the disk fails.
-    pub fn sync_file_blocking(&self, inode: &Inode, path: &Path) -> io::Result<()> {
+    pub(crate) fn sync_file_blocking(&self, inode: &Inode, path: &Path) -> io::Result<()> {
         let covered = self.cover(inode);
         let path = &self.with_files(|files| files.present_name(inode, path));
         let persisted = self.synchronise_blocking(path);
@@ -407,7 +407,7 @@ impl SimulatedDisk {
     ///
     /// # Errors
     /// If the disk fails.
-    pub async fn sync_names(&self, directory: &Path) -> io::Result<()> {
+    pub(crate) async fn sync_names(&self, directory: &Path) -> io::Result<()> {
         if self.synchronise(Some(directory)).await? {
             self.with_files(|files| files.sync_directory(directory));
         }
@@ -418,7 +418,7 @@ impl SimulatedDisk {
     ///
     /// # Errors
     /// If the disk fails.
-    pub fn sync_names_blocking(&self, directory: &Path) -> io::Result<()> {
+    pub(crate) fn sync_names_blocking(&self, directory: &Path) -> io::Result<()> {
         let persisted = self.synchronise_blocking(directory)?;
         self.check_process()?;
         if persisted {
@@ -504,7 +504,7 @@ impl SimulatedDisk {
     }
 
     /// Corrupts the data of a read, if an active fault requires it.
-    pub fn misread(&self, content: &mut [u8]) {
+    pub(crate) fn misread(&self, content: &mut [u8]) {
         let mut state = self.state();
         let State { faults, effects, .. } = &mut *state;
         for ActiveFault { id: fault, what, chance } in faults {
@@ -523,7 +523,7 @@ impl SimulatedDisk {
     ///
     /// # Errors
     /// If the disk is full.
-    pub fn check_room(&self, more: usize) -> io::Result<()> {
+    pub(crate) fn check_room(&self, more: usize) -> io::Result<()> {
         let mut state = self.state();
         state.is_used = true;
 
@@ -555,7 +555,7 @@ const FAILED: &str = "the disk failed to sync";
 const OF_SYSTEM: [&str; 2] = ["No space left on device", "Input/output error"];
 
 /// True if a panic message contains one of these errors, as `unwrap` prints it.
-pub fn is_refusal(message: &str) -> bool {
+pub(crate) fn is_refusal(message: &str) -> bool {
     [FULL, FAILED].iter().chain(&OF_SYSTEM).any(|error| message.contains(error))
 }
 

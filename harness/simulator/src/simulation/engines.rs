@@ -30,15 +30,16 @@ use super::network::mailboxes::Mailboxes;
 use super::scheduling::choices::Chooser;
 use super::trace::{spans, usage};
 
-pub use mild::Turmoil;
-pub use shared::{Driver, SharedHost};
-pub use udp::UdpHosts;
+pub(crate) use mild::Turmoil;
+pub(crate) use shared::Driver;
+pub(crate) use shared::SharedHost;
+pub(crate) use udp::UdpHosts;
 
 /// The resolution of simulated time.
 const STEP: Duration = Duration::from_millis(1);
 
 /// A simulator that runs the hosts.
-pub trait Engine {
+pub(crate) trait Engine {
     /// The name and the address of each host that can connect to others.
     fn addresses(&self) -> Vec<(Arc<str>, IpAddr)>;
 
@@ -111,7 +112,7 @@ pub trait Engine {
 }
 
 /// The reason for which a step did not complete.
-pub enum StepError {
+pub(crate) enum StepError {
     /// A task that a process spawned has panicked, or the simulation itself.
     Panicked(Box<dyn Any + Send>),
     /// The simulation cannot continue.
@@ -119,7 +120,7 @@ pub enum StepError {
 }
 
 /// Completes a future whose steps never wait, like those of [`Turmoil`].
-pub fn at_once<T>(future: impl Future<Output = T>) -> T {
+pub(crate) fn at_once<T>(future: impl Future<Output = T>) -> T {
     match pin!(future).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(output) => output,
         Poll::Pending => unreachable!("a step waits only inside a shared host"),
@@ -127,7 +128,7 @@ pub fn at_once<T>(future: impl Future<Output = T>) -> T {
 }
 
 /// Creates the future of a process. Called again for each restart.
-pub type Process = Box<dyn Fn() -> Local<'static, ()>>;
+pub(crate) type Process = Box<dyn Fn() -> Local<'static, ()>>;
 
 /// A simulation in steps of a millisecond.
 pub(super) fn simulation(seed: u64) -> Builder {
@@ -138,13 +139,13 @@ pub(super) fn simulation(seed: u64) -> Builder {
 }
 
 /// Connects the context of a node or client to the simulation.
-pub struct HostBackend {
+pub(crate) struct HostBackend {
     process: Instance,
     mailboxes: Arc<Mailboxes>,
 }
 
 impl HostBackend {
-    pub fn new(process: Instance, mailboxes: Arc<Mailboxes>) -> HostBackend {
+    pub(crate) fn new(process: Instance, mailboxes: Arc<Mailboxes>) -> HostBackend {
         HostBackend { process, mailboxes }
     }
 }
@@ -166,7 +167,7 @@ impl Backend for HostBackend {
 }
 
 /// Runs the process of a node, and records its exit.
-pub fn process<F, E>(host: Host, future: F) -> Local<'static, ()>
+pub(crate) fn process<F, E>(host: Host, future: F) -> Local<'static, ()>
 where
     F: Future<Output = Result<(), E>> + 'static,
     E: std::fmt::Display,

@@ -16,8 +16,8 @@ pub mod host_context;
 pub mod machine;
 pub mod process;
 pub mod real_resources;
-pub mod second_process;
-pub mod shared;
+pub(crate) mod second_process;
+pub(crate) mod shared;
 pub mod time;
 
 /// The index of a host. Nodes come first, in the order of the plan, followed by the hosts of the clients.
@@ -126,12 +126,12 @@ impl ProcessExit {
     }
 }
 
-pub fn without_numbers(message: &str) -> String {
+pub(crate) fn without_numbers(message: &str) -> String {
     message.replace(|c: char| c.is_ascii_digit(), "")
 }
 
 /// The message of the errors that the blocking tasks of a killed process get.
-pub const KILLED: &str = "the process was killed";
+pub(crate) const KILLED: &str = "the process was killed";
 
 /// The way in which a process exited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -14,8 +14,8 @@
 pub mod boundaries;
 pub mod fabric;
 pub(crate) mod kernel;
-pub mod mailboxes;
+pub(crate) mod mailboxes;
 pub mod net;
-pub mod sockets;
-pub mod streams;
+pub(crate) mod sockets;
+pub(crate) mod streams;
 pub(crate) mod udp;

@@ -28,7 +28,6 @@ pub fn find_program(program: &Path) -> Option<PathBuf> {
     std::path::absolute(found?).ok()
 }
 
-#[doc(hidden)]
 pub fn is_executable(file: &Path) -> bool {
     file.is_file() && has_mode(file, 0o111)
 }

@@ -7,7 +7,6 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::simulation::network::{kernel, streams};
 
-#[doc(hidden)]
 pub trait Stream: AsyncRead + AsyncWrite + Unpin {
     fn into_halves(self: Box<Self>) -> (Box<dyn AsyncRead + Unpin>, Box<dyn AsyncWrite + Unpin>);
 }
@@ -26,7 +25,6 @@ impl Stream for streams::TcpStream {
     }
 }
 
-#[doc(hidden)]
 pub enum Listener {
     Harsh(tokio::net::TcpListener),
     Mild(streams::TcpListener),

@@ -10,12 +10,10 @@ use crate::faults::{Kind, Need, THERE};
 use crate::plan::{Fault, Moment, Plan, PlanError, ServerBuild, invalid_at};
 
 /// The event of [`ServerEvent::Stuck`].
-#[doc(hidden)]
 pub const STUCK: &str = "server-stuck";
 
 /// An event of a real server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum ServerEvent {
     /// A transaction or a command has taken effect, and its answer is about to leave.
     Committed,
@@ -53,7 +51,6 @@ impl ServerEvent {
 
 /// The real servers of a test, by the names of their nodes.
 #[derive(Clone, Default)]
-#[doc(hidden)]
 pub struct Servers(BTreeMap<String, ServerBuild>);
 
 impl Servers {

@@ -7,7 +7,7 @@ use redis_protocol::resp2::types::OwnedFrame as Frame;
 
 use super::data::{Data, Key, Value};
 
-pub struct Request {
+pub(crate) struct Request {
     /// The name of the command, in upper case.
     pub name: String,
     pub arguments: Vec<Key>,
@@ -15,7 +15,7 @@ pub struct Request {
 
 impl Request {
     /// Reads a request: an array of strings.
-    pub fn of(frame: Frame) -> io::Result<Request> {
+    pub(crate) fn of(frame: Frame) -> io::Result<Request> {
         let Frame::Array(parts) = frame else { return Err(io::ErrorKind::InvalidData.into()) };
         let part = |part| match part {
             Frame::BulkString(bytes) | Frame::SimpleString(bytes) => Ok(bytes),
@@ -29,7 +29,7 @@ impl Request {
     }
 
     /// Checks the name and the number of arguments, as Redis does before it queues or executes a command.
-    pub fn validate(&self) -> Result<(), String> {
+    pub(crate) fn validate(&self) -> Result<(), String> {
         let allowed = match &*self.name {
             "DBSIZE" | "DISCARD" | "EXEC" | "MULTI" | "READONLY" | "UNWATCH" => 0..=0,
             "DECR" | "ECHO" | "GET" | "GETDEL" | "INCR" | "PERSIST" | "PTTL" | "SELECT" | "STRLEN" | "TTL" => 1..=1,
@@ -53,11 +53,11 @@ impl Request {
     }
 }
 
-pub fn ok() -> Frame {
+pub(crate) fn ok() -> Frame {
     Frame::SimpleString(b"OK".to_vec())
 }
 
-pub fn refused(why: String) -> Frame {
+pub(crate) fn refused(why: String) -> Frame {
     Frame::Error(format!("ERR {why}"))
 }
 
@@ -107,7 +107,7 @@ const PROBES: [&str; 3] = ["COMMAND", "HELLO", "INFO"];
 ///
 /// # Errors
 /// The error message for the client.
-pub fn execute(data: &mut Data, request: &Request) -> Result<Frame, String> {
+pub(crate) fn execute(data: &mut Data, request: &Request) -> Result<Frame, String> {
     let name = &*request.name;
     let plain = |bytes: &Key| Some(Value { bytes: bytes.clone(), expires: None });
     Ok(match (name, &request.arguments[..]) {

@@ -7,19 +7,19 @@ use redis_protocol::resp2::types::OwnedFrame as Frame;
 use shakedown_results::record::trace::START_SECONDS;
 use shakedown_system::Clock;
 
-pub type Key = Vec<u8>;
+pub(crate) type Key = Vec<u8>;
 
 /// The number of a database, and a key in that database.
-pub type QualifiedKey = (i64, Key);
+pub(crate) type QualifiedKey = (i64, Key);
 
 #[derive(Clone)]
-pub struct Value {
+pub(crate) struct Value {
     pub bytes: Vec<u8>,
     /// The expiry time, since the Unix epoch.
     pub expires: Option<Duration>,
 }
 
-pub struct Data {
+pub(crate) struct Data {
     clock: Clock,
     /// The database that the current command uses.
     pub selected: i64,
@@ -32,7 +32,7 @@ pub struct Data {
 }
 
 impl Data {
-    pub fn new(clock: Clock) -> Data {
+    pub(crate) fn new(clock: Clock) -> Data {
         Data {
             clock,
             selected: 0,
@@ -44,11 +44,11 @@ impl Data {
     }
 
     /// The time since the Unix epoch.
-    pub fn now(&self) -> Duration {
+    pub(crate) fn now(&self) -> Duration {
         Duration::from_secs(START_SECONDS) + self.clock.now()
     }
 
-    pub fn get(&self, key: &[u8]) -> Option<&Value> {
+    pub(crate) fn get(&self, key: &[u8]) -> Option<&Value> {
         self.unexpired(&(self.selected, key.to_vec()))
     }
 
@@ -58,7 +58,7 @@ impl Data {
     }
 
     /// Sets or removes a value.
-    pub fn set(&mut self, key: &[u8], value: Option<Value>) {
+    pub(crate) fn set(&mut self, key: &[u8], value: Option<Value>) {
         self.change((self.selected, key.to_vec()), value);
     }
 
@@ -73,31 +73,31 @@ impl Data {
     }
 
     /// Removes a value and returns it. Removing a missing key is no change for `WATCH`.
-    pub fn remove(&mut self, key: &[u8]) -> Option<Value> {
+    pub(crate) fn remove(&mut self, key: &[u8]) -> Option<Value> {
         let value = self.get(key)?.clone();
         self.set(key, None);
         Some(value)
     }
 
     /// The keys of one database, or of all.
-    pub fn keys(&self, database: Option<i64>) -> Vec<QualifiedKey> {
+    pub(crate) fn keys(&self, database: Option<i64>) -> Vec<QualifiedKey> {
         let keys = self.values.keys().filter(|(number, _)| database.is_none_or(|database| database == *number));
         keys.filter(|key| self.unexpired(key).is_some()).cloned().collect()
     }
 
     /// Empties one database, or all.
-    pub fn flush(&mut self, database: Option<i64>) {
+    pub(crate) fn flush(&mut self, database: Option<i64>) {
         self.keys(database).into_iter().for_each(|key| self.change(key, None));
     }
 
     /// The number of the last change of a key, or `u64::MAX` if its value has expired: expiry counts as a change.
-    pub fn last_change(&self, key: &QualifiedKey) -> u64 {
+    pub(crate) fn last_change(&self, key: &QualifiedKey) -> u64 {
         let change = self.changes.get(key).copied().unwrap_or(0);
         if self.values.contains_key(key) && self.unexpired(key).is_none() { u64::MAX } else { change }
     }
 
     /// The changes since the last call, as records for [`Data::restore`].
-    pub fn take_changes(&mut self) -> Vec<Frame> {
+    pub(crate) fn take_changes(&mut self) -> Vec<Frame> {
         let record = |key: QualifiedKey| {
             let mut record = vec![Frame::Integer(key.0), Frame::BulkString(key.1.clone())];
             if let Some(value) = self.values.get(&key) {
@@ -109,7 +109,7 @@ impl Data {
         std::mem::take(&mut self.changed).into_iter().map(record).collect()
     }
 
-    pub fn restore(&mut self, record: Frame) {
+    pub(crate) fn restore(&mut self, record: Frame) {
         let Frame::Array(record) = record else { return };
         let mut parts = record.into_iter();
         let (Some(Frame::Integer(database)), Some(Frame::BulkString(key))) = (parts.next(), parts.next()) else {

@@ -35,18 +35,18 @@ const METADATA: [&str; 9] = [
     "x-amz-website-redirect-location",
 ];
 
-pub fn decoded(text: &str) -> String {
+pub(crate) fn decoded(text: &str) -> String {
     percent_decode_str(text).decode_utf8_lossy().into_owned()
 }
 
-pub fn parameters(query: &str) -> impl Iterator<Item = (&str, String)> {
+pub(crate) fn parameters(query: &str) -> impl Iterator<Item = (&str, String)> {
     let parts = query.split('&').filter(|part| !part.is_empty()).map(|part| part.split_once('=').unwrap_or((part, "")));
     parts.map(|(name, value)| (name, decoded(&value.replace('+', " "))))
 }
 
 /// Describes the first unsupported option. A parameter such as `?tagging` selects another operation of S3, so an
 /// unknown parameter must not be ignored.
-pub fn unsupported_option(request: &Parts, is_for_bucket: bool) -> Option<String> {
+pub(crate) fn unsupported_option(request: &Parts, is_for_bucket: bool) -> Option<String> {
     let is_known = |name: &str, value: &str| match (&request.method, is_for_bucket) {
         _ if name.to_lowercase().starts_with("x-") || SIGNATURE.contains(&name) => true,
         (_, false) => name.starts_with("response-") || (name, value) == ("versionId", "null"),
@@ -69,27 +69,27 @@ pub fn unsupported_option(request: &Parts, is_for_bucket: bool) -> Option<String
     })
 }
 
-pub fn metadata_of(request: &Parts) -> HeaderMap {
+pub(crate) fn metadata_of(request: &Parts) -> HeaderMap {
     let stored =
         request.headers.iter().filter(|(name, _)| METADATA.iter().any(|start| name.as_str().starts_with(start)));
     stored.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
 /// The response headers that a read overrides, as with `?response-content-type=…`.
-pub fn overrides(request: &Parts) -> HeaderMap {
+pub(crate) fn overrides(request: &Parts) -> HeaderMap {
     let header =
         |(name, value): (&str, String)| Some((name.strip_prefix("response-")?.parse().ok()?, value.parse().ok()?));
     parameters(request.uri.query().unwrap_or_default()).filter_map(header).collect()
 }
 
 /// The file of an object: a line `NAME:VALUE` for each header, an empty line, and the content.
-pub fn encode(metadata: &HeaderMap, content: &[u8]) -> Vec<u8> {
+pub(crate) fn encode(metadata: &HeaderMap, content: &[u8]) -> Vec<u8> {
     let lines = metadata.iter().flat_map(|(name, value)| [name.as_ref(), &b":"[..], value.as_bytes(), b"\n"]);
     lines.chain([b"\n", content]).collect::<Vec<_>>().concat()
 }
 
 /// Reverses [`encode`]. Returns `None` if the file is damaged.
-pub fn decode(mut file: &[u8]) -> Option<(HeaderMap, &[u8])> {
+pub(crate) fn decode(mut file: &[u8]) -> Option<(HeaderMap, &[u8])> {
     let mut metadata = HeaderMap::new();
     loop {
         let line = &file[..file.iter().position(|byte| *byte == b'\n')?];

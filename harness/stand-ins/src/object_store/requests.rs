@@ -19,7 +19,7 @@ use hyper::{HeaderMap, Method, Response, StatusCode};
 use super::options::{decoded, metadata_of, overrides, parameters, unsupported_option};
 use super::{Store, tag_of};
 
-pub struct Object {
+pub(crate) struct Object {
     metadata: HeaderMap,
     content: Bytes,
     tag: String,
@@ -28,7 +28,7 @@ pub struct Object {
 }
 
 impl Object {
-    pub fn new(metadata: HeaderMap, content: Bytes, changed: Duration) -> Object {
+    pub(crate) fn new(metadata: HeaderMap, content: Bytes, changed: Duration) -> Object {
         Object { metadata, tag: tag_of(&content), content, changed }
     }
 
@@ -39,7 +39,7 @@ impl Object {
 
 type Answer = Response<Full<Bytes>>;
 
-pub async fn perform(store: &Store, request: &Parts, body: Bytes) -> io::Result<Answer> {
+pub(crate) async fn perform(store: &Store, request: &Parts, body: Bytes) -> io::Result<Answer> {
     let path = decoded(request.uri.path().trim_start_matches('/'));
     let query = request.uri.query().unwrap_or_default();
     let mut objects = store.objects.lock().await;
@@ -242,7 +242,7 @@ fn unsupported(request: &str) -> Answer {
 const XML: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 
 /// An error response in the format of S3.
-pub fn problem(status: StatusCode, code: &str, message: &str) -> Answer {
+pub(crate) fn problem(status: StatusCode, code: &str, message: &str) -> Answer {
     let text = format!("{XML}<Error><Code>{code}</Code><Message>{}</Message></Error>", escaped(message));
     answer(status, text.into())
 }

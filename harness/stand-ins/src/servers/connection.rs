@@ -8,9 +8,9 @@ use std::path::Path;
 use super::gate::Pid;
 
 /// The most bytes that a server may send on one connection. It ends a query with endless output before memory does.
-pub const MOST_OUTPUT: usize = 512 << 20;
+pub(crate) const MOST_OUTPUT: usize = 512 << 20;
 
-pub struct Connection {
+pub(crate) struct Connection {
     stream: UnixStream,
     /// The process that serves it.
     pub owner: Pid,
@@ -26,7 +26,7 @@ pub struct Connection {
 }
 
 impl Connection {
-    pub fn open(socket: &Path, owner: Pid) -> io::Result<Connection> {
+    pub(crate) fn open(socket: &Path, owner: Pid) -> io::Result<Connection> {
         let stream = UnixStream::connect(socket)?;
         stream.set_nonblocking(true)?;
         let (input, output) = Default::default();
@@ -34,17 +34,17 @@ impl Connection {
     }
 
     /// The server reads the end of the stream after the input so far.
-    pub fn end_input(&mut self) {
+    pub(crate) fn end_input(&mut self) {
         self.is_closing = true;
     }
 
     /// The server's further writes fail, as on a connection that was reset.
-    pub fn reset(&self) {
+    pub(crate) fn reset(&self) {
         _ = self.stream.shutdown(Shutdown::Both);
     }
 
     /// Passes on as much input as the socket takes. Returns true if the server has something new to read.
-    pub fn write(&mut self) -> bool {
+    pub(crate) fn write(&mut self) -> bool {
         let before = self.written;
         while self.written < self.input.len() {
             match self.stream.write(&self.input[self.written..]) {
@@ -60,7 +60,7 @@ impl Connection {
     }
 
     /// Collects the server's output. Returns true if there was any.
-    pub fn read(&mut self) -> bool {
+    pub(crate) fn read(&mut self) -> bool {
         let before = self.output.len();
         let read = self.stream.read_to_end(&mut self.output);
         self.is_closed_by_server = !read.is_err_and(|error| error.kind() == ErrorKind::WouldBlock);

@@ -12,7 +12,7 @@ use std::time::SystemTime;
 use rustix::fs::{AtFlags, statat};
 use shakedown_machine::unix::with_file_rights_of;
 
-pub struct Directory {
+pub(crate) struct Directory {
     pub path: PathBuf,
     handle: File,
     /// The server's user and group, if they differ from those of this program.
@@ -20,7 +20,7 @@ pub struct Directory {
 }
 
 impl Directory {
-    pub fn create(path: PathBuf, owner: Option<u32>) -> io::Result<Directory> {
+    pub(crate) fn create(path: PathBuf, owner: Option<u32>) -> io::Result<Directory> {
         DirBuilder::new().mode(0o700).create(&path)?;
         let directory = Directory { handle: File::open(&path)?, path, owner };
         chown(&directory.path, owner, owner)?;
@@ -28,18 +28,18 @@ impl Directory {
     }
 
     /// A path of a socket in the directory. The usual path could exceed the limit of 107 bytes.
-    pub fn socket(&self, name: &str) -> PathBuf {
+    pub(crate) fn socket(&self, name: &str) -> PathBuf {
         format!("/proc/self/fd/{}/{name}", self.handle.as_raw_fd()).into()
     }
 
     /// Every access to the content needs this, because the server's user may have put links there.
-    pub fn as_owner<T>(&self, access: impl FnOnce() -> T) -> T {
+    pub(crate) fn as_owner<T>(&self, access: impl FnOnce() -> T) -> T {
         with_file_rights_of(self.owner, access)
     }
 
     /// Makes the content equal to that of `template`. A run changes few of a database's thousand files, and only
     /// those are copied again.
-    pub fn reset_to(&self, template: &Listing) -> io::Result<()> {
+    pub(crate) fn reset_to(&self, template: &Listing) -> io::Result<()> {
         self.as_owner(|| reset(&self.path, template))
     }
 }
@@ -77,14 +77,14 @@ fn copy_file(copy: &Path, original: &Path) -> io::Result<()> {
 }
 
 /// The regular files and the subdirectories of a directory that no longer changes.
-pub struct Listing {
+pub(crate) struct Listing {
     path: PathBuf,
     files: BTreeSet<OsString>,
     directories: BTreeMap<OsString, Listing>,
 }
 
 impl Listing {
-    pub fn read(path: &Path) -> io::Result<Listing> {
+    pub(crate) fn read(path: &Path) -> io::Result<Listing> {
         let mut listing = Listing { path: path.to_owned(), files: BTreeSet::new(), directories: BTreeMap::new() };
         for entry in fs::read_dir(path)? {
             let entry = entry?;

@@ -12,11 +12,11 @@ use std::time::{Duration, Instant};
 const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/gate.so"));
 
 /// The socket to which each process connects, in its working directory.
-pub const SOCKET: &str = "gate.socket";
+pub(crate) const SOCKET: &str = "gate.socket";
 
 /// The value for `LD_PRELOAD`. The library is a file in memory that children inherit, so it also works where the
 /// temporary directory is mounted with `noexec`.
-pub fn library() -> io::Result<String> {
+pub(crate) fn library() -> io::Result<String> {
     static FILE: LazyLock<io::Result<File>> = LazyLock::new(|| {
         #[cfg(target_os = "linux")]
         if !LIBRARY.is_empty() {
@@ -30,18 +30,18 @@ pub fn library() -> io::Result<String> {
 }
 
 /// A process id as the server sees it.
-pub type Pid = i32;
+pub(crate) type Pid = i32;
 
 /// The readings of a machine's clocks.
 #[derive(Clone, Copy, Debug)]
-pub struct Time {
+pub(crate) struct Time {
     pub uptime: Duration,
     /// Since the Unix epoch.
     pub date: Duration,
 }
 
 /// A message of the process whose turn it is.
-pub enum Request {
+pub(crate) enum Request {
     /// The turn has ended. The reply begins the next one; its value is the real id of a child that has ended, or 0.
     Waits {
         /// The uptime at which the process needs a turn in any case.
@@ -63,7 +63,7 @@ pub enum Request {
     Ended,
 }
 
-pub struct Reply {
+pub(crate) struct Reply {
     pub value: i32,
     /// The id of the receiver.
     pub pid: Pid,
@@ -72,17 +72,17 @@ pub struct Reply {
 }
 
 /// The connection to one process. Dropping it ends the process, unless that is busy.
-pub struct Channel(UnixStream);
+pub(crate) struct Channel(UnixStream);
 
 impl Channel {
-    pub fn new(stream: UnixStream) -> io::Result<Channel> {
+    pub(crate) fn new(stream: UnixStream) -> io::Result<Channel> {
         stream.set_read_timeout(Some(Duration::from_millis(100)))?;
         Ok(Channel(stream))
     }
 
     /// Lets the process run until its next request. Returns that request and the date, which each reading of the clock
     /// has advanced. Returns `None` if the process is still busy at `limit`.
-    pub fn resume(&mut self, reply: Reply, limit: Instant) -> io::Result<Option<(Request, Duration)>> {
+    pub(crate) fn resume(&mut self, reply: Reply, limit: Instant) -> io::Result<Option<(Request, Duration)>> {
         let Reply { value, pid, time, seed } = reply;
         let reply = [value as u64, pid as u64, time.uptime.as_micros() as u64, time.date.as_micros() as u64, seed];
         // If the process has ended, reading fails too.

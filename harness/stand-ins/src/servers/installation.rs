@@ -11,7 +11,7 @@ use super::directory::Directory;
 use super::gate;
 
 /// The facts that are needed to find a server.
-pub struct Product {
+pub(crate) struct Product {
     pub name: &'static str,
     /// The names of its program, the preferred one first.
     pub programs: &'static [&'static str],
@@ -22,7 +22,7 @@ pub struct Product {
     pub refuses_root: bool,
 }
 
-pub struct Installation {
+pub(crate) struct Installation {
     pub program: PathBuf,
     /// The output of `--version`.
     pub version: String,
@@ -32,7 +32,7 @@ pub struct Installation {
 
 impl Installation {
     /// Takes the `chosen` program, or that of the product's variable, or the first one that is installed.
-    pub fn find(product: &Product, chosen: Option<&Path>) -> io::Result<Installation> {
+    pub(crate) fn find(product: &Product, chosen: Option<&Path>) -> io::Result<Installation> {
         gate::library()?;
         let Product { name, programs, variable, install, refuses_root } = product;
         let of_variable = || std::env::var_os(variable).filter(|path| !path.is_empty()).map(PathBuf::from);
@@ -69,7 +69,7 @@ impl Installation {
     }
 
     /// A command that runs in a data directory, with the gate.
-    pub fn gated(&self, program: &Path, data: &Directory) -> io::Result<Command> {
+    pub(crate) fn gated(&self, program: &Path, data: &Directory) -> io::Result<Command> {
         let mut command = self.command(program);
         command.current_dir(&data.path).env("LD_PRELOAD", gate::library()?);
         Ok(command)
@@ -77,7 +77,7 @@ impl Installation {
 }
 
 /// Runs a command to its end, and returns what it printed.
-pub fn output_of(command: &mut Command) -> io::Result<String> {
+pub(crate) fn output_of(command: &mut Command) -> io::Result<String> {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
     let problem = match command.output() {
         Ok(output) if output.status.success() => return Ok(text(&output.stdout)),

@@ -21,7 +21,7 @@ use super::scheduler::{BOOT, Scheduler};
 use super::template::Template;
 
 /// The knowledge about a server's protocol.
-pub trait Protocol: 'static {
+pub(crate) trait Protocol: 'static {
     const PORT: u16;
 
     /// Returns what happened on the `active` connections. It may open a connection of its own, with the id 0.
@@ -101,7 +101,7 @@ struct Client {
 }
 
 /// The process of a real server's node.
-pub async fn serve<P: Protocol>(
+pub(crate) async fn serve<P: Protocol>(
     node: Node,
     template: Result<Arc<Template>, String>,
     protocol: P,

@@ -26,10 +26,10 @@ const LOG: &str = "server.log";
 const START_LIMIT: Duration = Duration::from_secs(60);
 
 /// The simulated time for which a server may sleep before it listens. Uptimes must be greater.
-pub const BOOT: Duration = Duration::from_millis(500);
+pub(crate) const BOOT: Duration = Duration::from_millis(500);
 
 /// The way to start a server in its data directory.
-pub struct Launch {
+pub(crate) struct Launch {
     pub installation: Installation,
     pub arguments: Vec<String>,
     /// Variables for the gate.
@@ -53,7 +53,7 @@ struct Process {
 }
 
 /// A running server. Dropping it kills the server.
-pub struct Scheduler {
+pub(crate) struct Scheduler {
     child: Child,
     listener: UnixListener,
     socket: PathBuf,
@@ -82,7 +82,13 @@ pub struct Scheduler {
 
 impl Scheduler {
     /// Starts a server, and runs it until all its processes wait.
-    pub fn start(launch: &Launch, data: &Directory, time: Time, rng: SeededRng, pid: Pid) -> io::Result<Scheduler> {
+    pub(crate) fn start(
+        launch: &Launch,
+        data: &Directory,
+        time: Time,
+        rng: SeededRng,
+        pid: Pid,
+    ) -> io::Result<Scheduler> {
         for stale in [gate::SOCKET, launch.socket].iter().chain(launch.lock_files) {
             _ = data.as_owner(|| fs::remove_file(data.path.join(stale)));
         }
@@ -133,7 +139,7 @@ impl Scheduler {
     }
 
     /// Sets the clocks, and wakes the processes whose timeouts have expired.
-    pub fn set_time(&mut self, time: Time) {
+    pub(crate) fn set_time(&mut self, time: Time) {
         self.time.uptime = time.uptime;
         // Within a millisecond, the gate counts the microseconds.
         if time.date.as_millis() != self.time.date.as_millis() {
@@ -143,24 +149,24 @@ impl Scheduler {
         self.runnable.extend(due.map(|(pid, _)| *pid));
     }
 
-    pub fn time(&self) -> Time {
+    pub(crate) fn time(&self) -> Time {
         self.time
     }
 
     /// The uptime at which the next timeout expires.
-    pub fn next_timeout(&self) -> Option<Duration> {
+    pub(crate) fn next_timeout(&self) -> Option<Duration> {
         self.processes.values().filter_map(|process| process.wakes_at).min()
     }
 
     /// Opens a connection, and lets the server accept it.
-    pub fn connect(&mut self, id: u32) -> io::Result<()> {
+    pub(crate) fn connect(&mut self, id: u32) -> io::Result<()> {
         self.connections.insert(id, with_file_rights_of(self.user, || Connection::open(&self.socket, self.first_pid))?);
         self.backlog.push_back(id);
         self.turn(self.first_pid, 0, Instant::now() + self.watchdog)
     }
 
     /// Adds input to a connection. No bytes mean its end.
-    pub fn send(&mut self, id: u32, bytes: &[u8]) {
+    pub(crate) fn send(&mut self, id: u32, bytes: &[u8]) {
         let Some(connection) = self.connections.get_mut(&id) else { return };
         match bytes {
             [] => connection.end_input(),
@@ -171,7 +177,7 @@ impl Scheduler {
         }
     }
 
-    pub fn reset(&mut self, id: u32) {
+    pub(crate) fn reset(&mut self, id: u32) {
         if let Some(connection) = self.connections.get(&id) {
             connection.reset();
             self.runnable.insert(connection.owner);
@@ -179,12 +185,12 @@ impl Scheduler {
     }
 
     /// True if a server that has ended did so without an error.
-    pub fn has_succeeded(&mut self) -> io::Result<bool> {
+    pub(crate) fn has_succeeded(&mut self) -> io::Result<bool> {
         Ok(self.child.wait()?.success())
     }
 
     /// Sends SIGINT, which asks the server to shut down.
-    pub fn interrupt(&mut self) -> io::Result<()> {
+    pub(crate) fn interrupt(&mut self) -> io::Result<()> {
         self.runnable.insert(self.first_pid);
         Ok(kill_process(rustix::process::Pid::from_child(&self.child), Signal::INT)?)
     }
@@ -193,7 +199,7 @@ impl Scheduler {
     ///
     /// # Errors
     /// `TimedOut` from the watchdog, and `UnexpectedEof` if the server has ended.
-    pub fn run(&mut self) -> io::Result<()> {
+    pub(crate) fn run(&mut self) -> io::Result<()> {
         let limit = Instant::now() + if self.is_starting { START_LIMIT } else { self.watchdog };
         loop {
             // In another order than that of their creation, the first processes would sleep to wait for each other.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::template::Template;
 
 #[derive(Clone, Debug)]
-pub struct Settings {
+pub(crate) struct Settings {
     pub name: String,
     pub program: Option<PathBuf>,
     pub watchdog: Duration,
@@ -17,12 +17,12 @@ pub struct Settings {
 }
 
 impl Settings {
-    pub fn new(name: String) -> Settings {
+    pub(crate) fn new(name: String) -> Settings {
         Settings { name, program: None, watchdog: Duration::from_secs(20), values: Vec::new() }
     }
 
     /// All settings for a command line, on which later ones win. It is an error to choose one that is `fixed`.
-    pub fn with<'a>(
+    pub(crate) fn with<'a>(
         &'a self,
         defaults: &[(&'a str, &'a str)],
         fixed: &[(&'a str, &'a str)],
@@ -43,10 +43,10 @@ impl Settings {
 
 /// A template that is built at its first use. A clone builds its own, because its settings may change.
 #[derive(Default)]
-pub struct LazyTemplate(OnceLock<Result<Arc<Template>, String>>);
+pub(crate) struct LazyTemplate(OnceLock<Result<Arc<Template>, String>>);
 
 impl LazyTemplate {
-    pub fn get(&self, build: impl FnOnce() -> io::Result<Template>) -> Result<Arc<Template>, String> {
+    pub(crate) fn get(&self, build: impl FnOnce() -> io::Result<Template>) -> Result<Arc<Template>, String> {
         let build = || build().map(Arc::new).map_err(|error| error.to_string());
         shakedown_machine::unsimulated(|| self.0.get_or_init(build).clone())
     }

@@ -19,7 +19,7 @@ use super::scheduler::{BOOT, Launch, Scheduler};
 /// The simulated time for which the setup of a template may wait.
 const SETUP_LIMIT: Duration = Duration::from_secs(600);
 
-pub struct Template {
+pub(crate) struct Template {
     pub launch: Launch,
     pub build: ServerBuild,
     pub data: Directory,
@@ -33,7 +33,7 @@ pub struct Template {
 
 impl Template {
     /// Creates an empty template. `scripts` are the texts with which the caller fills it.
-    pub fn new<'a>(launch: Launch, scripts: impl Iterator<Item = &'a str>) -> io::Result<Template> {
+    pub(crate) fn new<'a>(launch: Launch, scripts: impl Iterator<Item = &'a str>) -> io::Result<Template> {
         let inputs = [launch.arguments.join("\0"), scripts.collect::<Vec<_>>().join("\0")].concat();
         let template = format!("{:016x}", xxh3_64(inputs.as_bytes()));
         let build = ServerBuild { version: launch.installation.version.clone(), template };
@@ -51,14 +51,14 @@ impl Template {
     }
 
     /// Starts the server on the template itself. Its time and seed are fixed, so the template repeats too.
-    pub fn open(&self) -> io::Result<Setup> {
+    pub(crate) fn open(&self) -> io::Result<Setup> {
         let time = Time { uptime: 2 * BOOT, date: Duration::from_millis(START_SECONDS * 1_000 - 1) };
         let rng = SeededRng::new(Seed(0).stream("template"));
         Ok(Setup { server: Scheduler::start(&self.launch, &self.data, time, rng, 10)?, connection: 0 })
     }
 
     /// A data directory for one run.
-    pub fn copy(&self) -> io::Result<Directory> {
+    pub(crate) fn copy(&self) -> io::Result<Directory> {
         let spare = self.spare.lock().unwrap_or_else(PoisonError::into_inner).pop();
         let create = || {
             let name = format!("{:04}", self.copies.fetch_add(1, Ordering::Relaxed));
@@ -78,20 +78,20 @@ impl Template {
     }
 
     /// Keeps the directory of a finished run for a later one.
-    pub fn recycle(&self, copy: Directory) {
+    pub(crate) fn recycle(&self, copy: Directory) {
         self.spare.lock().unwrap_or_else(PoisonError::into_inner).push(copy);
     }
 }
 
 /// A server that fills a template, outside any simulation.
-pub struct Setup {
+pub(crate) struct Setup {
     server: Scheduler,
     connection: u32,
 }
 
 impl Setup {
     /// Sends all of `input` on a new connection. Returns all output, once the server has closed the connection.
-    pub fn exchange(&mut self, input: &[u8]) -> io::Result<Vec<u8>> {
+    pub(crate) fn exchange(&mut self, input: &[u8]) -> io::Result<Vec<u8>> {
         self.connection += 1;
         let id = self.connection;
         self.server.connect(id)?;
@@ -101,7 +101,7 @@ impl Setup {
     }
 
     /// Shuts the server down, so that runs start without a recovery.
-    pub fn finish(mut self) -> io::Result<()> {
+    pub(crate) fn finish(mut self) -> io::Result<()> {
         self.server.interrupt()?;
         match self.run_until(|_| false) {
             Err(error) if error.kind() == ErrorKind::UnexpectedEof && self.server.has_succeeded()? => Ok(()),

@@ -17,7 +17,7 @@ const STYLES: usize = 5;
 
 #[derive(Template)]
 #[template(path = "compare.curves.html", whitespace = "minimize")]
-pub struct Curves {
+pub(crate) struct Curves {
     title: String,
     option: &'static str,
     bottom: f64,
@@ -42,7 +42,7 @@ impl Curve {
 }
 
 impl Curves {
-    pub fn all(report: &Report) -> Vec<Curves> {
+    pub(crate) fn all(report: &Report) -> Vec<Curves> {
         let Some(sweep) = &report.sweep else { return Vec::new() };
         let charts = sweep.quantities().map(|quantity| Curves::of(report, sweep, quantity));
         charts.filter(|chart| !chart.curves.is_empty()).collect()

@@ -24,7 +24,7 @@ const HEADROOM: f64 = 1.4;
 /// Charts beside each other.
 #[derive(Template)]
 #[template(path = "compare.strips.html", whitespace = "minimize")]
-pub struct Strips<'a> {
+pub(crate) struct Strips<'a> {
     rows: Vec<(&'a MeasuredMode, String)>,
     charts: Vec<Chart>,
 }
@@ -56,14 +56,14 @@ struct Strip {
 
 impl<'a> Strips<'a> {
     /// Returns the charts that go with the main table, or `None` without any data.
-    pub fn main(study: &Study, modes: &[&'a MeasuredMode]) -> Option<Strips<'a>> {
+    pub(crate) fn main(study: &Study, modes: &[&'a MeasuredMode]) -> Option<Strips<'a>> {
         let focus = Focus::of(modes)?;
         let slowest = focus.outage.or(focus.slow.first().copied()).unwrap_or(focus.calm);
         Strips::of(study, modes, [focus.service.unwrap_or(slowest), slowest, focus.calm])
     }
 
     /// Returns the charts of one situation, or `None` without any data.
-    pub fn during(study: &Study, modes: &[&'a MeasuredMode], situation: &Situation) -> Option<Strips<'a>> {
+    pub(crate) fn during(study: &Study, modes: &[&'a MeasuredMode], situation: &Situation) -> Option<Strips<'a>> {
         Strips::of(study, modes, [situation; 3])
     }
 

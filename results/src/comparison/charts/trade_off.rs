@@ -16,7 +16,7 @@ const CHARACTER: f64 = 6.3;
 
 #[derive(Template)]
 #[template(path = "compare.trade.html", whitespace = "minimize")]
-pub struct TradeOff<'a> {
+pub(crate) struct TradeOff<'a> {
     bottom: f64,
     across: Vec<(f64, String)>,
     up: Vec<(f64, String)>,
@@ -78,7 +78,7 @@ impl Point<'_> {
 
 impl<'a> TradeOff<'a> {
     /// Returns `None` unless several modes have both figures.
-    pub fn of(study: &Study, modes: &[&'a MeasuredMode]) -> Option<TradeOff<'a>> {
+    pub(crate) fn of(study: &Study, modes: &[&'a MeasuredMode]) -> Option<TradeOff<'a>> {
         let figures: Vec<(&MeasuredMode, Figure, Figure)> =
             modes.iter().filter_map(|mode| Some((*mode, mode.latency()?, mode.availability()?))).collect();
         figures.get(1)?;

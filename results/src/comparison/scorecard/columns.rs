@@ -56,7 +56,7 @@ impl Entry {
     }
 
     /// Returns the lines that the page shows when the reader selects the entry.
-    pub fn on_selection(&self) -> Vec<String> {
+    pub(crate) fn on_selection(&self) -> Vec<String> {
         let spreads = self.readings.iter().filter_map(Reading::spread);
         spreads.chain(self.remark.clone()).chain(self.details.clone()).collect()
     }
@@ -77,11 +77,11 @@ impl Column {
         Column { circumstance: situation.short_title(), ..self }
     }
 
-    pub fn entry(&self, row: usize) -> &Entry {
+    pub(crate) fn entry(&self, row: usize) -> &Entry {
         &self.entries[row]
     }
 
-    pub fn readings(&self) -> impl Iterator<Item = &Reading> {
+    pub(crate) fn readings(&self) -> impl Iterator<Item = &Reading> {
         self.entries.iter().flat_map(|entry| &entry.readings)
     }
 
@@ -89,14 +89,14 @@ impl Column {
         self.readings().any(|reading| reading.text != DASH)
     }
 
-    pub fn heading(&self) -> String {
+    pub(crate) fn heading(&self) -> String {
         match self.circumstance.as_str() {
             "" => self.quantity.clone(),
             circumstance => format!("{} ({circumstance})", self.quantity),
         }
     }
 
-    pub fn class(&self) -> &'static str {
+    pub(crate) fn class(&self) -> &'static str {
         match self.subject {
             Subject::Latency => "of-latency",
             Subject::Outage => "of-outage",
@@ -106,7 +106,7 @@ impl Column {
     }
 
     /// Returns the value of a full bar. That of served requests is 100 %.
-    pub fn full_bar(&self) -> f64 {
+    pub(crate) fn full_bar(&self) -> f64 {
         if self.subject == Subject::Service {
             return 1.0;
         }

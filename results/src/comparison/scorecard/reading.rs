@@ -25,7 +25,7 @@ pub(super) struct Gauge {
 
 impl Reading {
     /// Creates the reading of a figure, which `show` rounds.
-    pub fn of(figure: Option<Figure>, show: fn(Option<Figure>) -> Cell, unit: &str) -> Reading {
+    pub(crate) fn of(figure: Option<Figure>, show: fn(Option<Figure>) -> Cell, unit: &str) -> Reading {
         let cell = show(figure);
         if figure.is_none() {
             return Reading::words(cell.text);
@@ -40,21 +40,21 @@ impl Reading {
         }
     }
 
-    pub fn words(text: String) -> Reading {
+    pub(crate) fn words(text: String) -> Reading {
         Reading { label: String::new(), text, range: String::new(), varies_widely: false, figure: None }
     }
 
-    pub fn labelled(self, label: &str) -> Reading {
+    pub(crate) fn labelled(self, label: &str) -> Reading {
         Reading { label: label.to_owned(), ..self }
     }
 
     /// Example: `minority spread: 25–35 %`.
-    pub fn spread(&self) -> Option<String> {
+    pub(crate) fn spread(&self) -> Option<String> {
         (!self.range.is_empty()).then(|| format!("{} spread: {}", self.label, self.range).trim_start().to_owned())
     }
 
     /// Scales the figure, so that the value `full` has a length of `pixels`. Zero keeps a thin bar.
-    pub fn gauge(&self, full: f64, pixels: f64) -> Option<Gauge> {
+    pub(crate) fn gauge(&self, full: f64, pixels: f64) -> Option<Gauge> {
         let length = |value: f64| ((value / full).min(1.0) * pixels).round().max(1.0);
         self.figure.map(|Figure { mean, least, most }| Gauge {
             mean: length(mean),

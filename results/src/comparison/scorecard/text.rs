@@ -21,7 +21,7 @@ type Lines = Vec<String>;
 impl Scorecard<'_> {
     /// Returns the table. To make it fit, first the guarantees and then the names move to the lines that say what the
     /// modes are. If that is not enough, the last columns continue in another block.
-    pub fn text(&self, conditions: &Conditions) -> String {
+    pub(crate) fn text(&self, conditions: &Conditions) -> String {
         let names = left_aligned("mode", self.rows.iter().map(|row| row.name.clone()));
         let promises = left_aligned("guarantee", self.rows.iter().map(|row| conditions.promise(row.mode)));
         let figures: Vec<Lines> = self.columns.iter().map(lines_of).collect();
@@ -52,7 +52,7 @@ impl Scorecard<'_> {
     }
 
     /// Explains the signs in the text.
-    pub fn footnotes(&self) -> Vec<String> {
+    pub(crate) fn footnotes(&self) -> Vec<String> {
         let mut footnotes = self.signs();
         if self.readings().any(|reading| reading.varies_widely) {
             footnotes.push(format!("{ABOUT} the mean of plans that differ widely"));

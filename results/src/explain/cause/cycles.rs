@@ -7,7 +7,7 @@ use crate::record::{AnomalyRecord, EdgeRecord};
 const CYCLE: usize = 4;
 
 /// Describes a cycle: the change that one transaction missed, and why it should have seen that change.
-pub fn sentence(anomaly: &AnomalyRecord) -> Option<String> {
+pub(crate) fn sentence(anomaly: &AnomalyRecord) -> Option<String> {
     let edges = &anomaly.explanation.edges;
     let is_cycle = cycle::path(anomaly).is_some() && edges.len() > 1;
     if let Some(lost) = lost_append(anomaly).filter(|_| is_cycle) {

@@ -9,7 +9,7 @@ use crate::record::trace::TraceLine;
 use crate::text::seconds;
 
 /// Says that the node which answered an operation had been replaced before the operation began.
-pub fn replaced(record: &RunRecord, trace: &[TraceLine], operation: Operation<'_>) -> Option<String> {
+pub(crate) fn replaced(record: &RunRecord, trace: &[TraceLine], operation: Operation<'_>) -> Option<String> {
     let answer = answers(trace).remove(&operation.index()).filter(|_| operation.outcome() == Outcome::Ok)?;
     let (node, role, epoch, began) = (answer.node, answer.role?, answer.epoch?, operation.invoked_at()?);
     let takes_over = |line: &&TraceLine| {

@@ -13,7 +13,7 @@ const IS_HARMLESS: &str = "clients see no harm";
 const DIFFERS: &str = "the run fails in another way";
 
 /// Returns a sentence for each conclusion from the experiments. Without experiments, it names no fault.
-pub fn sentences(record: &RunRecord, experiments: &[Experiment], control: Option<Timings>) -> Vec<String> {
+pub(crate) fn sentences(record: &RunRecord, experiments: &[Experiment], control: Option<Timings>) -> Vec<String> {
     if record.applied_faults.iter().all(|fault| fault.began.is_none()) {
         return vec!["No fault is needed".to_owned()];
     }
@@ -47,7 +47,7 @@ pub fn sentences(record: &RunRecord, experiments: &[Experiment], control: Option
 }
 
 /// A sentence for each result that the removal of a fault has had.
-pub fn needs(record: &RunRecord, experiments: &[Experiment]) -> Vec<String> {
+pub(crate) fn needs(record: &RunRecord, experiments: &[Experiment]) -> Vec<String> {
     let removed = experiments.iter().filter_map(|experiment| match experiment.change {
         Change::Without { fault } => fault_of(record, fault),
         _ => None,
@@ -60,7 +60,7 @@ pub fn needs(record: &RunRecord, experiments: &[Experiment]) -> Vec<String> {
 }
 
 /// Returns `None` unless the removal of the fault has ended or changed the failure.
-pub fn result_without(experiments: &[Experiment], fault: &FaultRecord) -> Option<&'static str> {
+pub(crate) fn result_without(experiments: &[Experiment], fault: &FaultRecord) -> Option<&'static str> {
     let removal = experiments.iter().find(|one| one.change == Change::Without { fault: fault.id })?;
     match removal.result {
         _ if removal.fails_retimed => None,
@@ -107,7 +107,7 @@ fn losses(fault: &FaultRecord) -> Option<String> {
 }
 
 /// Describes a change of the plan: `without the kill (n2, 0.300..0.310 s)`.
-pub fn change(record: &RunRecord, change: &Change) -> String {
+pub(crate) fn change(record: &RunRecord, change: &Change) -> String {
     let named = |id: &u32| fault_of(record, *id).map_or_else(|| format!("fault {id}"), named);
     match change {
         Change::Without { fault } => format!("without {}", named(fault)),

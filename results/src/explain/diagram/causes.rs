@@ -30,7 +30,7 @@ const LOOK_BACK: usize = 3_000;
 const ALIKE: usize = 3;
 
 /// Returns the positions of the items of the story, from the failure on.
-pub fn walk<'a>(scene: &Scene<'a>, items: &[Item<'a>]) -> Vec<usize> {
+pub(crate) fn walk<'a>(scene: &Scene<'a>, items: &[Item<'a>]) -> Vec<usize> {
     let mut walk = Walk {
         scene,
         items,

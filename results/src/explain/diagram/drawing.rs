@@ -56,7 +56,7 @@ struct DrawnRow {
     has_value: bool,
 }
 
-pub fn html<'a>(short: &View<'a>, long: Option<&View<'a>>) -> String {
+pub(crate) fn html<'a>(short: &View<'a>, long: Option<&View<'a>>) -> String {
     if short.rows.is_empty() {
         return String::new();
     }

@@ -9,7 +9,7 @@ use crate::text::{clipped, seconds};
 /// The number of changes of one table that a row lists. Its details have all of them.
 const LISTED: usize = 2;
 
-pub fn row(scene: &Scene<'_>, step: &Step) -> Row {
+pub(crate) fn row(scene: &Scene<'_>, step: &Step) -> Row {
     let titled = |title: &str| Row { title: title.to_owned(), ..Row::default() };
     let mut row = match step.input {
         Input::Message(message) => Row::of_message(&scene.traffic.messages[message]),

@@ -14,7 +14,7 @@ use crate::record::traffic::{Instant, Message, Part};
 const REQUEST_DELAY: u64 = 20_000_000;
 
 /// Returns the messages, and the invocations and completions of the proof.
-pub fn collect<'a>(scene: &'a Scene<'a>) -> Vec<Item<'a>> {
+pub(crate) fn collect<'a>(scene: &'a Scene<'a>) -> Vec<Item<'a>> {
     let messages = &scene.traffic.messages;
     let mut requests = HashMap::new();
     let mut responses = HashMap::new();
@@ -80,7 +80,7 @@ pub fn collect<'a>(scene: &'a Scene<'a>) -> Vec<Item<'a>> {
 }
 
 /// Steps show all messages but those that clients read. A wrong result may rest on several of these.
-pub fn keep_last_replies(scene: &Scene<'_>, items: &mut Vec<Item<'_>>) {
+pub(crate) fn keep_last_replies(scene: &Scene<'_>, items: &mut Vec<Item<'_>>) {
     let replies = scene.wrong.and_then(|wrong| scene.traffic.replies.get(&wrong).cloned()).unwrap_or_default();
     let is_reply = |message: &Message| replies.iter().any(|reply| scene.traffic.messages[*reply] == *message);
     items.retain(|item| !matches!(item.source, Source::Message(message) if !is_reply(message)));
@@ -92,12 +92,12 @@ fn within(at: u64, message: Option<Instant>) -> Instant {
 }
 
 /// The network takes messages at the end of a millisecond.
-pub fn sending(message: &Message) -> Instant {
+pub(crate) fn sending(message: &Message) -> Instant {
     Instant { at: message.sent, order: message.order.unwrap_or(u64::MAX) }
 }
 
 /// The network delivers messages at the start of a millisecond.
-pub fn reading(message: &Message) -> Option<Instant> {
+pub(crate) fn reading(message: &Message) -> Option<Instant> {
     message.read.or(Some(Instant { at: message.arrived?, order: 0 }))
 }
 
@@ -107,7 +107,7 @@ fn link<'a>(scene: &Scene<'a>, message: &'a Message) -> Place<'a> {
 }
 
 /// Moves a response into the row of its statement, if the server gave it at once and it arrived in time.
-pub fn with_answers(items: Vec<Item<'_>>) -> Vec<Item<'_>> {
+pub(crate) fn with_answers(items: Vec<Item<'_>>) -> Vec<Item<'_>> {
     let mut joined: Vec<Item<'_>> = Vec::new();
     let mut requests = HashMap::new();
 

@@ -16,7 +16,7 @@ type Series<'a> = (&'a str, &'a str, Place<'a>, Option<u32>, Carried);
 
 /// Returns the items of the story in order of time, each with its rank. A folded item keeps the time and the text of its
 /// first part.
-pub fn fold<'a>(mut items: Vec<Item<'a>>, story: &[usize]) -> Vec<(usize, Item<'a>)> {
+pub(crate) fn fold<'a>(mut items: Vec<Item<'a>>, story: &[usize]) -> Vec<(usize, Item<'a>)> {
     for (rank, position) in story.iter().enumerate() {
         items[*position].rank = Some(rank);
     }
@@ -29,7 +29,7 @@ pub fn fold<'a>(mut items: Vec<Item<'a>>, story: &[usize]) -> Vec<(usize, Item<'
 
 /// Folds the writes, syncs and log lines that a node repeats at even intervals. A fault or an operation of the proof
 /// ends a series, so that a cause still stands right before its effect.
-pub fn periodic<'a>(scene: &Scene<'a>, items: Vec<Item<'a>>) -> Vec<Item<'a>> {
+pub(crate) fn periodic<'a>(scene: &Scene<'a>, items: Vec<Item<'a>>) -> Vec<Item<'a>> {
     let mut times: HashMap<Work<'a>, Vec<u64>> = HashMap::new();
     for item in &items {
         work(item).into_iter().for_each(|work| times.entry(work).or_default().push(item.at));

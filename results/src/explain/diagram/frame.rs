@@ -13,7 +13,7 @@ const MIDDLING: u32 = 12;
 const UNTOLD: [&str; 7] = ["started", "stopped", "paused", "resumed", "twinned", "role", LEMMA_BROKEN];
 
 /// Returns the positions of the items of the story, the most relevant first.
-pub fn story(scene: &Scene<'_>, items: &[Item<'_>]) -> Vec<usize> {
+pub(crate) fn story(scene: &Scene<'_>, items: &[Item<'_>]) -> Vec<usize> {
     let mut counts = [0; Kind::Failure as usize + 1];
     let mut ranked = Vec::new();
 

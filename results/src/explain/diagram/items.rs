@@ -21,7 +21,7 @@ use crate::record::traffic::{
 const HIDDEN: [&str; 2] = ["answered", COMMITTED];
 
 #[derive(Clone, Copy)]
-pub enum Source<'a> {
+pub(crate) enum Source<'a> {
     Message(&'a Message),
     Step(&'a Step),
     Sync(&'a DiskSync),
@@ -38,13 +38,13 @@ pub enum Source<'a> {
 
 /// The lane of an item, or the two ends of a message.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub struct Place<'a> {
+pub(crate) struct Place<'a> {
     pub actor: Actor<'a>,
     pub receiver: Option<(Actor<'a>, Delivery)>,
 }
 
 /// A candidate for a row. It only borrows its text, because a long run has hundreds of thousands.
-pub struct Item<'a> {
+pub(crate) struct Item<'a> {
     pub source: Source<'a>,
     pub at: u64,
     /// See [`Instant::order`].
@@ -73,7 +73,7 @@ pub struct Item<'a> {
 }
 
 impl<'a> Item<'a> {
-    pub fn new(
+    pub(crate) fn new(
         source: Source<'a>,
         Instant { at, order }: Instant,
         places: Vec<Place<'a>>,
@@ -98,7 +98,7 @@ impl<'a> Item<'a> {
         }
     }
 
-    pub fn kind(&self) -> Kind {
+    pub(crate) fn kind(&self) -> Kind {
         match self.source {
             Source::Message(_) => Kind::Message,
             Source::Step(..) => Kind::Step,
@@ -114,7 +114,7 @@ impl<'a> Item<'a> {
     }
 
     /// Returns the name that similar items share.
-    pub fn name(&self) -> &'a str {
+    pub(crate) fn name(&self) -> &'a str {
         match self.source {
             Source::Message(message) => &message.label.kind,
             Source::Event(line) => &line.event,
@@ -125,12 +125,12 @@ impl<'a> Item<'a> {
         }
     }
 
-    pub fn instant(&self) -> Instant {
+    pub(crate) fn instant(&self) -> Instant {
         Instant { at: self.at, order: self.order }
     }
 
     /// The message of its arrow.
-    pub fn message(&self) -> Option<&'a Message> {
+    pub(crate) fn message(&self) -> Option<&'a Message> {
         match self.source {
             Source::Message(message) => Some(message),
             Source::Invocation(_, message) | Source::Completion(_, message) => message,
@@ -138,21 +138,21 @@ impl<'a> Item<'a> {
         }
     }
 
-    pub fn line(&self) -> Option<&'a TraceLine> {
+    pub(crate) fn line(&self) -> Option<&'a TraceLine> {
         if let Source::Event(line) | Source::Log(line) = self.source { Some(line) } else { None }
     }
 
-    pub fn recorded_step(&self) -> Option<&'a Step> {
+    pub(crate) fn recorded_step(&self) -> Option<&'a Step> {
         if let Source::Step(step) = self.source { Some(step) } else { None }
     }
 
     /// The nodes and clients of its row.
-    pub fn actors(&self) -> impl Iterator<Item = Actor<'a>> {
+    pub(crate) fn actors(&self) -> impl Iterator<Item = Actor<'a>> {
         self.places.iter().flat_map(|place| [Some(place.actor), place.receiver.map(|(to, _)| to)]).flatten()
     }
 
     /// The node that took the step, or else the first node of the row.
-    pub fn node(&self) -> Option<&'a str> {
+    pub(crate) fn node(&self) -> Option<&'a str> {
         let name = |actor: Actor<'a>| match actor {
             Actor::Machine(name) if !actor.is_client() => Some(name),
             _ => None,
@@ -160,7 +160,7 @@ impl<'a> Item<'a> {
         self.recorded_step().map(|step| &*step.node).or_else(|| self.actors().find_map(name))
     }
 
-    pub fn touches(&self, node: &str) -> bool {
+    pub(crate) fn touches(&self, node: &str) -> bool {
         self.actors().any(|actor| actor == Actor::Machine(node))
     }
 
@@ -181,23 +181,23 @@ impl<'a> Item<'a> {
         }
     }
 
-    pub fn has_client(&self) -> bool {
+    pub(crate) fn has_client(&self) -> bool {
         self.actors().any(Actor::is_client)
     }
 
     /// True if a client's connection opens or closes. The row of an operation stands for its whole exchange.
-    pub fn is_client_overhead(&self) -> bool {
+    pub(crate) fn is_client_overhead(&self) -> bool {
         let is_overhead = self.message().is_some_and(|message| message.is_overhead) && self.name() != "reset";
         is_overhead && self.has_client() && !self.has(Delivery::Lost) && !self.has(Delivery::Late)
     }
 
-    pub fn has(&self, delivery: Delivery) -> bool {
+    pub(crate) fn has(&self, delivery: Delivery) -> bool {
         self.places.iter().any(|place| place.receiver.is_some_and(|(_, own)| own == delivery))
     }
 }
 
 /// Returns all items of the run, in their order.
-pub fn collect<'a>(scene: &'a Scene<'a>, values: &Values) -> Vec<Item<'a>> {
+pub(crate) fn collect<'a>(scene: &'a Scene<'a>, values: &Values) -> Vec<Item<'a>> {
     let mut origins = Origins::of(&scene.traffic.origins);
     let is_hidden =
         |line: &TraceLine| HIDDEN.contains(&&*line.event) || is_bookkeeping(line) || scene.is_of_start(line);
@@ -268,7 +268,7 @@ fn failure<'a>(scene: &Scene<'a>, items: &[Item<'a>]) -> Item<'a> {
 }
 
 /// Keeps the candidates for the story. `steps` has the step of each item.
-pub fn until_failure<'a>(scene: &Scene<'a>, items: Vec<Item<'a>>, steps: &[Option<usize>]) -> Vec<Item<'a>> {
+pub(crate) fn until_failure<'a>(scene: &Scene<'a>, items: Vec<Item<'a>>, steps: &[Option<usize>]) -> Vec<Item<'a>> {
     let items = items.into_iter().zip(steps).map(|(item, step)| Item { step: *step, ..item });
     // A duplicate is no step until it arrives.
     let items = items
@@ -279,13 +279,13 @@ pub fn until_failure<'a>(scene: &Scene<'a>, items: Vec<Item<'a>>, steps: &[Optio
 }
 
 /// The story skips the steps between the failure and its harm.
-pub fn count_steps_until_harm(scene: &Scene<'_>, items: &[Item<'_>]) -> u64 {
+pub(crate) fn count_steps_until_harm(scene: &Scene<'_>, items: &[Item<'_>]) -> u64 {
     let harmed = scene.harm.as_ref().and_then(|harm| harm.to);
     let steps = items.iter().filter(|item| item.kind() == Kind::Step);
     steps.filter(|step| step.at > scene.end && Some(step.at) <= harmed).count() as u64
 }
 
-pub fn on(actor: Actor<'_>) -> Place<'_> {
+pub(crate) fn on(actor: Actor<'_>) -> Place<'_> {
     Place { actor, receiver: None }
 }
 
@@ -343,7 +343,7 @@ fn late_instant(scene: &Scene<'_>, line: &TraceLine) -> Option<Instant> {
 }
 
 /// See [`POSITION`].
-pub fn position_of(line: &TraceLine) -> Option<u64> {
+pub(crate) fn position_of(line: &TraceLine) -> Option<u64> {
     if line.event == THREAD_PREEMPTED { line.number(POSITION) } else { None }
 }
 
@@ -361,6 +361,6 @@ fn of_disks<'a>(scene: &Scene<'a>) -> impl Iterator<Item = Item<'a>> {
 }
 
 /// Returns true if a node took a role that at most one node should have.
-pub fn is_takeover(scene: &Scene<'_>, line: &TraceLine) -> bool {
+pub(crate) fn is_takeover(scene: &Scene<'_>, line: &TraceLine) -> bool {
     line.event == "role" && scene.record.roles.iter().any(|role| Some(role.as_str()) == line.text("role"))
 }

@@ -20,7 +20,7 @@ const ROUTE: usize = 22;
 const WRAPPED: usize = 4;
 const QUOTED: &str = "  | ";
 
-pub fn lines(diagram: &Diagram) -> Vec<String> {
+pub(crate) fn lines(diagram: &Diagram) -> Vec<String> {
     let view = match diagram.essential {
         Some(essential) => View::of(diagram, essential.clamp(LINES, MOST_ESSENTIAL)),
         None if View::of(diagram, LINES).left_out().is_some() => View::of(diagram, LINES - 1),
@@ -34,7 +34,7 @@ pub fn lines(diagram: &Diagram) -> Vec<String> {
 }
 
 /// The numbered moments, and the listings. No text of theirs is cut.
-pub fn outline(outline: &Outline, listings: &[Listing]) -> Vec<String> {
+pub(crate) fn outline(outline: &Outline, listings: &[Listing]) -> Vec<String> {
     let time_width = outline.moments().iter().map(|moment| moment.time().len()).max().unwrap_or_default();
 
     let mut lines = Vec::new();

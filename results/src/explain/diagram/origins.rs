@@ -14,10 +14,10 @@ enum Key<'a> {
 }
 
 /// Each origin is given out once, so equal events of one millisecond must ask in their order.
-pub struct Origins<'a>(HashMap<(u64, Key<'a>), VecDeque<&'a Origin>>);
+pub(crate) struct Origins<'a>(HashMap<(u64, Key<'a>), VecDeque<&'a Origin>>);
 
 impl<'a> Origins<'a> {
-    pub fn of(origins: &'a [Origin]) -> Origins<'a> {
+    pub(crate) fn of(origins: &'a [Origin]) -> Origins<'a> {
         let mut queues: HashMap<_, VecDeque<_>> = HashMap::new();
         for origin in origins {
             let key = match &origin.subject {
@@ -35,15 +35,15 @@ impl<'a> Origins<'a> {
         self.0.get_mut(&(at, key))?.pop_front()
     }
 
-    pub fn of_event(&mut self, line: &'a TraceLine) -> Option<&'a Origin> {
+    pub(crate) fn of_event(&mut self, line: &'a TraceLine) -> Option<&'a Origin> {
         self.take(line.time, Key::Event { node: &line.node, name: &line.event })
     }
 
-    pub fn of_log(&mut self, line: &'a TraceLine) -> Option<&'a Origin> {
+    pub(crate) fn of_log(&mut self, line: &'a TraceLine) -> Option<&'a Origin> {
         self.take(line.time, Key::Log { node: &line.node })
     }
 
-    pub fn of_fault(&mut self, fault: &'a FaultRecord) -> Option<&'a Origin> {
+    pub(crate) fn of_fault(&mut self, fault: &'a FaultRecord) -> Option<&'a Origin> {
         self.take(fault.began?, Key::Fault { description: &fault.description })
     }
 }

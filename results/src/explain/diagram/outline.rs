@@ -43,7 +43,7 @@ const LEAD_UP: usize = 5;
 /// The few moments that tell a failure. Times are in simulated nanoseconds.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Outline {
+pub(crate) struct Outline {
     /// In their true order.
     moments: Vec<Moment>,
     /// Clients first, then nodes.
@@ -242,46 +242,46 @@ impl Outline {
 }
 
 impl Moment {
-    pub fn time(&self) -> String {
+    pub(crate) fn time(&self) -> String {
         seconds(self.at)
     }
 
     /// A fault strikes its nodes one by one, so its variables are those before it.
-    pub fn relation(&self) -> &'static str {
+    pub(crate) fn relation(&self) -> &'static str {
         if self.kind == Kind::Fault { "Before" } else { "At" }
     }
 
-    pub fn is_wrong(&self) -> bool {
+    pub(crate) fn is_wrong(&self) -> bool {
         self.verdict != Verdict::None
     }
 
-    pub fn is_wrong_step(&self) -> bool {
+    pub(crate) fn is_wrong_step(&self) -> bool {
         matches!(self.verdict, Verdict::Broken | Verdict::Failed)
     }
 
-    pub fn lines(&self) -> Vec<String> {
+    pub(crate) fn lines(&self) -> Vec<String> {
         self.text.lines().map(visible).collect()
     }
 
-    pub fn note(&self) -> String {
+    pub(crate) fn note(&self) -> String {
         visible(&self.note)
     }
 
-    pub fn context(&self) -> Vec<String> {
+    pub(crate) fn context(&self) -> Vec<String> {
         self.context.iter().map(|line| visible(line)).collect()
     }
 
     /// The place in the code, without its folders.
-    pub fn place(&self) -> String {
+    pub(crate) fn place(&self) -> String {
         visible(self.source.rsplit('/').next().unwrap_or_default())
     }
 
-    pub fn source(&self) -> String {
+    pub(crate) fn source(&self) -> String {
         visible(&self.source)
     }
 
     /// The word that marks the moment in a list.
-    pub fn mark(&self) -> &'static str {
+    pub(crate) fn mark(&self) -> &'static str {
         match self.verdict {
             Verdict::None | Verdict::Broken => "",
             Verdict::Wrong => "WRONG",

@@ -19,7 +19,7 @@ use crate::text;
 /// The number of characters that are kept of a text.
 const LONGEST: usize = 300;
 
-pub fn totals(scene: &Scene<'_>, items: &[Item<'_>]) -> BTreeMap<Kind, u64> {
+pub(crate) fn totals(scene: &Scene<'_>, items: &[Item<'_>]) -> BTreeMap<Kind, u64> {
     let mut totals = BTreeMap::new();
     for item in items.iter().filter(|item| scene.traffic.steps.is_empty() || item.kind() != Kind::Event) {
         *totals.entry(item.kind()).or_default() += item.count;
@@ -27,7 +27,7 @@ pub fn totals(scene: &Scene<'_>, items: &[Item<'_>]) -> BTreeMap<Kind, u64> {
     totals
 }
 
-pub fn diagram(scene: &Scene<'_>, values: &Values, items: &[(usize, Item<'_>)]) -> Diagram {
+pub(crate) fn diagram(scene: &Scene<'_>, values: &Values, items: &[(usize, Item<'_>)]) -> Diagram {
     let kept = || items.iter().filter(|(rank, _)| *rank < LONG);
 
     let mut rows = Vec::new();
@@ -46,7 +46,7 @@ pub fn diagram(scene: &Scene<'_>, values: &Values, items: &[(usize, Item<'_>)]) 
     Diagram { lanes: lanes(scene, actors, &rows), rows, statements, statements_left_out, ..Diagram::default() }
 }
 
-pub fn row(scene: &Scene<'_>, item: &Item<'_>) -> Row {
+pub(crate) fn row(scene: &Scene<'_>, item: &Item<'_>) -> Row {
     let mut row = Row { at: item.at, kind: item.kind(), count: item.count, step: item.step, ..content(scene, item) };
     row.until = row.until.or((item.until > item.at).then_some(item.until));
 
@@ -168,7 +168,7 @@ fn of_operation(proof: &Proof, title: String, message: Option<&Message>) -> Row 
     Row { title, text, operation: Some(proof.index), ..message.map(Row::of_message).unwrap_or_default() }
 }
 
-pub fn invocation_words(operation: Operation<'_>) -> String {
+pub(crate) fn invocation_words(operation: Operation<'_>) -> String {
     let function = operation.function();
     match (operation.key(), operation.argument()) {
         (Some(key), Value::Nil) if function != "write" => format!("{function} {key}"),
@@ -231,7 +231,7 @@ fn states(bands: &[Band<'_>], rows: &[Row]) -> Vec<LaneState> {
     bands.into_iter().map(lane_state).collect()
 }
 
-pub fn lane_state(band: &Band<'_>) -> LaneState {
+pub(crate) fn lane_state(band: &Band<'_>) -> LaneState {
     LaneState {
         from: band.from,
         condition: match band.state {

@@ -19,11 +19,11 @@ use crate::record::traffic::{Message, Traffic};
 use crate::record::{AnomalyRecord, RunRecord};
 
 /// The machine that all clients share.
-pub const CLIENTS: &str = "clients";
+pub(crate) const CLIENTS: &str = "clients";
 
 /// The owner of a lane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Actor<'a> {
+pub(crate) enum Actor<'a> {
     /// A client, by its process.
     Client(u32),
     /// A node, or [`CLIENTS`] if the client is unknown.
@@ -31,19 +31,19 @@ pub enum Actor<'a> {
 }
 
 impl Actor<'_> {
-    pub fn name(self) -> String {
+    pub(crate) fn name(self) -> String {
         match self {
             Actor::Client(process) => format!("process {process}"),
             Actor::Machine(name) => name.to_owned(),
         }
     }
 
-    pub fn is_client(self) -> bool {
+    pub(crate) fn is_client(self) -> bool {
         matches!(self, Actor::Client(_) | Actor::Machine(CLIENTS))
     }
 }
 
-pub struct Scene<'a> {
+pub(crate) struct Scene<'a> {
     pub record: &'a RunRecord,
     pub trace: &'a [TraceLine],
     pub traffic: &'a Traffic,
@@ -79,7 +79,7 @@ pub struct Scene<'a> {
 }
 
 impl<'a> Scene<'a> {
-    pub fn of(
+    pub(crate) fn of(
         record: &'a RunRecord,
         history: &'a History,
         trace: &'a [TraceLine],
@@ -126,38 +126,38 @@ impl<'a> Scene<'a> {
     }
 
     /// Returns an operation if it belongs to the anomaly.
-    pub fn proof(&self, operation: Option<u64>) -> Option<&Proof> {
+    pub(crate) fn proof(&self, operation: Option<u64>) -> Option<&Proof> {
         self.proofs.get(*self.positions.get(&operation?)?)
     }
 
-    pub fn phrase(&self, operation: Operation<'_>) -> Phrase {
+    pub(crate) fn phrase(&self, operation: Operation<'_>) -> Phrase {
         phrase(operation, &self.contended_keys, &self.long_values)
     }
 
     /// False for the setup, the probes and the final reads.
-    pub fn is_planned(&self, operation: Operation<'_>) -> bool {
+    pub(crate) fn is_planned(&self, operation: Operation<'_>) -> bool {
         operation.invoked_at().is_some_and(|at| (self.record.phases.begun..self.record.phases.healed).contains(&at))
     }
 
     /// The node whose answer has completed the operation of an item. A faulty node can forge the name in its reply, so
     /// the message itself counts first.
-    pub fn answered_by(&self, item: &Item<'a>) -> Option<&'a str> {
+    pub(crate) fn answered_by(&self, item: &Item<'a>) -> Option<&'a str> {
         let Source::Completion(proof, response) = item.source else { return None };
         response.map(|response| &*response.from).or_else(|| Some(self.answers.get(&proof.index)?.node))
     }
 
     /// True if the failure is an invariant that was judged only when the run had ended.
-    pub fn is_judged_at_end(&self) -> bool {
+    pub(crate) fn is_judged_at_end(&self) -> bool {
         self.end.max(self.anomaly.at.unwrap_or(0)) >= self.record.phases.ended
     }
 
     /// True for a line that a program printed before the run began. It says nothing about the failure.
-    pub fn is_of_start(&self, line: &TraceLine) -> bool {
+    pub(crate) fn is_of_start(&self, line: &TraceLine) -> bool {
         line.event == "log" && line.time == 0 && self.record.has_programs()
     }
 
     /// Returns the client of `operation` for the machine of the clients, and any other machine unchanged.
-    pub fn actor(&self, machine: &'a str, operation: Option<u64>) -> Actor<'a> {
+    pub(crate) fn actor(&self, machine: &'a str, operation: Option<u64>) -> Actor<'a> {
         if machine != CLIENTS {
             return Actor::Machine(machine);
         }
@@ -166,11 +166,11 @@ impl<'a> Scene<'a> {
     }
 
     /// Returns the sender and the receiver.
-    pub fn ends(&self, message: &'a Message) -> (Actor<'a>, Actor<'a>) {
+    pub(crate) fn ends(&self, message: &'a Message) -> (Actor<'a>, Actor<'a>) {
         (self.actor(&message.from, message.operation), self.actor(&message.to, message.operation))
     }
 
-    pub fn delivery(&self, message: &Message) -> Delivery {
+    pub(crate) fn delivery(&self, message: &Message) -> Delivery {
         match message.arrived {
             None => Delivery::Lost,
             Some(arrived) if arrived > self.end => Delivery::Pending,

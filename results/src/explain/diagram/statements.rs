@@ -15,7 +15,7 @@ const MOST: usize = 80;
 /// A statement, or its later result.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Cell {
+pub(crate) struct Cell {
     /// The time on the server.
     at: u64,
     /// Example: `c104, n1 to db`.
@@ -35,7 +35,7 @@ struct Transaction {
 }
 
 /// The cells of the transactions nearest to the failure, in order of time, and the number of all others.
-pub fn collect(scene: &Scene<'_>) -> (Vec<Cell>, usize) {
+pub(crate) fn collect(scene: &Scene<'_>) -> (Vec<Cell>, usize) {
     let mut transactions = transactions(scene);
     let total: usize = transactions.iter().map(|transaction| transaction.cells.len()).sum();
     let began = scene.proofs.iter().map(|proof| proof.from).min().unwrap_or(0);
@@ -118,20 +118,20 @@ fn lock_wait(scene: &Scene<'_>, request: &Message, during: std::ops::Range<u64>)
 }
 
 /// The cells in the order of their times, from left to right and then downwards.
-pub struct Table {
+pub(crate) struct Table {
     pub rows: Vec<Vec<Option<Cell>>>,
     pub left_out: usize,
 }
 
 impl Cell {
-    pub fn time(&self) -> String {
+    pub(crate) fn time(&self) -> String {
         seconds(self.at)
     }
 }
 
 /// Gives each connection the first column that is free from its first cell to its last one. Only that first cell keeps
 /// the name of the connection.
-pub fn table(cells: &[Cell], left_out: usize) -> Table {
+pub(crate) fn table(cells: &[Cell], left_out: usize) -> Table {
     let cells = &cells[..cells.len().min(MOST)];
     let mut occupants: Vec<&str> = Vec::new();
     let mut rows: Vec<Vec<Option<Cell>>> = Vec::new();

@@ -235,7 +235,7 @@ fn words(scene: &Scene<'_>, items: &[Item<'_>], part: Part<'_>) -> Step {
 }
 
 /// The steps of a run whose messages are known only by their sizes. Of a long run, these are the last ones up to `until`.
-pub fn of_lines(messages: &[MessageLine], until: u64) -> String {
+pub(crate) fn of_lines(messages: &[MessageLine], until: u64) -> String {
     let end = messages.partition_point(|message| message.sent <= until).max(MOST).min(messages.len());
     let steps = messages[end.saturating_sub(MOST)..end].iter().map(|MessageLine { sent, from, to, arrived, bytes }| {
         let fate = arrived.map_or("did not arrive".to_owned(), |at| format!("arrived at {} s", seconds(at)));

@@ -11,13 +11,13 @@ use crate::record::traffic::Instant;
 
 /// A place on a timeline. All that an actor does in one millisecond is one step.
 #[derive(Clone, Copy)]
-pub struct Point<'a> {
+pub(crate) struct Point<'a> {
     pub actor: Actor<'a>,
     pub instant: Instant,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Role {
+pub(crate) enum Role {
     /// A message was read, or a sync ended.
     Input,
     /// An event, a write, or a message or a sync that began.
@@ -27,16 +27,16 @@ pub enum Role {
 }
 
 #[derive(Clone, Copy)]
-pub struct Entry {
+pub(crate) struct Entry {
     pub instant: Instant,
     pub role: Role,
     pub item: usize,
 }
 
-pub struct Timelines<'a>(BTreeMap<Actor<'a>, Vec<Entry>>);
+pub(crate) struct Timelines<'a>(BTreeMap<Actor<'a>, Vec<Entry>>);
 
 impl<'a> Timelines<'a> {
-    pub fn of(scene: &Scene<'a>, items: &[Item<'a>]) -> Timelines<'a> {
+    pub(crate) fn of(scene: &Scene<'a>, items: &[Item<'a>]) -> Timelines<'a> {
         let mut timelines: BTreeMap<Actor<'a>, Vec<Entry>> = BTreeMap::new();
         for (position, item) in items.iter().enumerate() {
             for (role, Point { actor, instant }) in points(scene, item) {
@@ -49,7 +49,7 @@ impl<'a> Timelines<'a> {
     }
 
     /// The entries of earlier steps, and those of this step up to the point.
-    pub fn before(&self, Point { actor, instant }: Point<'a>) -> [&[Entry]; 2] {
+    pub(crate) fn before(&self, Point { actor, instant }: Point<'a>) -> [&[Entry]; 2] {
         let entries = self.0.get(&actor).map_or(&[][..], Vec::as_slice);
         let before = &entries[..entries.partition_point(|entry| entry.instant <= instant)];
         let (earlier, step) = before.split_at(before.partition_point(|entry| entry.instant.at < instant.at));
@@ -58,7 +58,7 @@ impl<'a> Timelines<'a> {
 }
 
 /// The points at which an item touches timelines.
-pub fn points<'a>(scene: &Scene<'a>, item: &Item<'a>) -> Vec<(Role, Point<'a>)> {
+pub(crate) fn points<'a>(scene: &Scene<'a>, item: &Item<'a>) -> Vec<(Role, Point<'a>)> {
     let mut points = Vec::new();
     for message in item.message().into_iter().chain(item.answer) {
         let (from, to) = scene.ends(message);

@@ -17,7 +17,7 @@ const FEW_OPERATIONS: usize = 6;
 type Subjects<'a> = HashSet<(&'a str, String)>;
 
 /// Sets [`Item::is_on_topic`] and [`Item::is_elsewhere`].
-pub fn mark<'a>(scene: &Scene<'a>, items: &mut [Item<'a>]) {
+pub(crate) fn mark<'a>(scene: &Scene<'a>, items: &mut [Item<'a>]) {
     let mut subjects: Subjects<'a> = scene.evidence.iter().chain(scene.trigger).filter_map(subject).collect();
     let key = scene.wrong.and_then(|wrong| scene.operations.get(&wrong)?.key());
     let key = key.map(ToString::to_string);

@@ -21,20 +21,20 @@ const DISTINCTIVE: usize = 4;
 
 /// Some of the followed values, as a bit for each.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Carried(u8);
+pub(crate) struct Carried(u8);
 
 impl Carried {
-    pub fn is_any(self) -> bool {
+    pub(crate) fn is_any(self) -> bool {
         self.0 != 0
     }
 
-    pub fn and(self, other: Carried) -> Carried {
+    pub(crate) fn and(self, other: Carried) -> Carried {
         Carried(self.0 | other.0)
     }
 }
 
 #[derive(Default)]
-pub struct Values {
+pub(crate) struct Values {
     /// The values of the wrong operation come first.
     followed: Vec<String>,
     /// For each word of any operation, the invocation of the first one that has it.
@@ -44,14 +44,14 @@ pub struct Values {
 }
 
 /// A word with a digit, and the last name before it.
-pub struct Word<'a> {
+pub(crate) struct Word<'a> {
     pub field: &'a str,
     pub text: &'a str,
     /// True for the first word after that name.
     is_first: bool,
 }
 
-pub fn words(text: &str) -> impl Iterator<Item = Word<'_>> {
+pub(crate) fn words(text: &str) -> impl Iterator<Item = Word<'_>> {
     let pieces =
         text.split(|c: char| !c.is_alphanumeric() && !"-_.".contains(c)).map(|piece| piece.trim_end_matches('.'));
     let mut field = "";
@@ -68,7 +68,7 @@ pub fn words(text: &str) -> impl Iterator<Item = Word<'_>> {
 }
 
 /// True if a text shows a value.
-pub fn shows(text: &str, value: &str) -> bool {
+pub(crate) fn shows(text: &str, value: &str) -> bool {
     words(text).any(|word| word.text == value)
 }
 
@@ -110,11 +110,11 @@ fn to_follow(scene: &Scene<'_>) -> Vec<String> {
 
 impl Values {
     /// Recorded steps know their subjects, so their story follows no values.
-    pub fn of(scene: &Scene<'_>) -> Values {
+    pub(crate) fn of(scene: &Scene<'_>) -> Values {
         if scene.traffic.steps.is_empty() { Values::of_proof(scene) } else { Values::default() }
     }
 
-    pub fn of_proof(scene: &Scene<'_>) -> Values {
+    pub(crate) fn of_proof(scene: &Scene<'_>) -> Values {
         let mut values = Values { followed: to_follow(scene), ..Values::default() };
         if values.followed.is_empty() {
             return values;
@@ -163,16 +163,16 @@ impl Values {
         self.carried(|value| content.contains(value) && words(content).any(|word| word.text == value && counts(&word)))
     }
 
-    pub fn in_message(&self, message: &Message) -> Carried {
+    pub(crate) fn in_message(&self, message: &Message) -> Carried {
         self.in_text(&message.label.kind, message.label.content())
     }
 
-    pub fn in_line(&self, line: &TraceLine) -> Carried {
+    pub(crate) fn in_line(&self, line: &TraceLine) -> Carried {
         if self.followed.is_empty() { Carried::default() } else { self.in_text(&line.event, &content_of(line)) }
     }
 
     /// Finds a value as text, or as a number of eight bytes in either order.
-    pub fn in_bytes(&self, bytes: &[u8]) -> Carried {
+    pub(crate) fn in_bytes(&self, bytes: &[u8]) -> Carried {
         self.carried(|value| {
             let forms =
                 value.parse::<i64>().into_iter().flat_map(|number| [number.to_be_bytes(), number.to_le_bytes()]);
@@ -181,13 +181,13 @@ impl Values {
         })
     }
 
-    pub fn names(&self, carried: Carried) -> Vec<String> {
+    pub(crate) fn names(&self, carried: Carried) -> Vec<String> {
         (0..).zip(&self.followed).filter(|(nth, _)| carried.0 & 1 << nth != 0).map(|(_, one)| one.clone()).collect()
     }
 }
 
 /// The fields that the node itself gave an event.
-pub fn content_of(line: &TraceLine) -> String {
+pub(crate) fn content_of(line: &TraceLine) -> String {
     let mut fields = line.fields.clone();
     fields.retain(|name, _| !name.starts_with("shakedown:") && name != "source");
     text::fields(&fields)

@@ -9,7 +9,7 @@ use crate::text::{counted, grouped, prefix, seconds, visible};
 /// A message that waits this long for its receiver is remarked on, in nanoseconds.
 const LONG_QUEUE: u64 = 20_000_000;
 
-pub struct View<'a> {
+pub(crate) struct View<'a> {
     pub diagram: &'a Diagram,
     /// In order of time.
     pub rows: Vec<&'a Row>,
@@ -17,7 +17,7 @@ pub struct View<'a> {
 
 impl<'a> View<'a> {
     /// Selects the `limit` most relevant rows.
-    pub fn of(diagram: &'a Diagram, limit: usize) -> View<'a> {
+    pub(crate) fn of(diagram: &'a Diagram, limit: usize) -> View<'a> {
         let mut positions: Vec<usize> = (0..diagram.rows.len()).collect();
         positions.shared_sort_by_key(|&position| diagram.rows[position].rank);
         positions.retain(|&position| limit >= LONG || !diagram.rows[position].is_unrelated);
@@ -27,7 +27,7 @@ impl<'a> View<'a> {
     }
 
     /// Example: `120 messages, 3 syncs, 1 fault`. Returns `None` if the view has everything.
-    pub fn left_out(&self) -> Option<String> {
+    pub(crate) fn left_out(&self) -> Option<String> {
         let nouns = [
             (Kind::Completion, "result"),
             (Kind::Invocation, "invocation"),
@@ -49,24 +49,24 @@ impl<'a> View<'a> {
 }
 
 impl Lane {
-    pub fn state_at(&self, time: u64) -> Option<&LaneState> {
+    pub(crate) fn state_at(&self, time: u64) -> Option<&LaneState> {
         self.states.iter().take_while(|state| state.from <= time).last()
     }
 }
 
 impl Row {
     /// Returns the names of all lanes that the row touches.
-    pub fn names(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
         let ends = self.arrows.iter().flat_map(|arrow| [&arrow.from, &arrow.to]);
         self.lanes.iter().chain(ends).map(String::as_str)
     }
 
-    pub fn has(&self, delivery: Delivery) -> bool {
+    pub(crate) fn has(&self, delivery: Delivery) -> bool {
         self.arrows.iter().any(|arrow| arrow.delivery == delivery)
     }
 
     /// Example: `n1 -> n2, -x n3`.
-    pub fn route(&self) -> String {
+    pub(crate) fn route(&self) -> String {
         let Some(first) = self.arrows.first() else {
             return if self.kind == Kind::Fault { "fault".to_owned() } else { visible(&self.lanes.join(" ")) };
         };
@@ -121,30 +121,30 @@ impl Row {
     }
 
     /// The remark for a text and a result that share `room` columns with it.
-    pub fn remark_within(&self, text: &str, result: &str, room: usize) -> String {
+    pub(crate) fn remark_within(&self, text: &str, result: &str, room: usize) -> String {
         let room = room.saturating_sub(columns(result));
         let usual = self.remark(&format!("{text} {result}"));
         let kept = fitted(text, room.saturating_sub(columns(&usual)));
         if self.remark(&format!("{kept} {result}")) == usual { usual } else { self.remark(result) }
     }
 
-    pub fn has_waited(&self) -> bool {
+    pub(crate) fn has_waited(&self) -> bool {
         self.read.zip(self.transit).is_some_and(|(read, [_, arrived])| read.saturating_sub(arrived) >= LONG_QUEUE)
     }
 
     /// The first lines at which a step decided, without their folders.
-    pub fn decided_at(&self, most: usize) -> String {
+    pub(crate) fn decided_at(&self, most: usize) -> String {
         let lines = self.source.lines().take(if self.kind == Kind::Step { most } else { 0 });
         Vec::from_iter(lines.filter_map(|line| line.rsplit('/').next())).join(" ")
     }
 
     /// The response to a statement, in at most `limit` columns. Example: `→ OK`.
-    pub fn result(&self, limit: usize) -> String {
+    pub(crate) fn result(&self, limit: usize) -> String {
         if self.answer.is_empty() { String::new() } else { fitted(&format!("→ {}", self.answer), limit) }
     }
 
     /// Returns the whole row as text.
-    pub fn sentence(&self) -> String {
+    pub(crate) fn sentence(&self) -> String {
         let wrong = match self.kind {
             Kind::Failure => "FAILED:",
             _ if self.is_wrong => "WRONG",
@@ -159,7 +159,7 @@ impl Row {
 }
 
 /// Returns an upper bound of the width of a text in a monospace font.
-pub fn columns(text: &str) -> usize {
+pub(crate) fn columns(text: &str) -> usize {
     text.chars().map(character_columns).sum()
 }
 
@@ -169,7 +169,7 @@ fn character_columns(character: char) -> usize {
 }
 
 /// Returns [`visible`] text of at most `limit` columns, with an ellipsis if it's longer.
-pub fn fitted(text: &str, limit: usize) -> String {
+pub(crate) fn fitted(text: &str, limit: usize) -> String {
     let text = visible(text);
     if columns(&text) <= limit {
         return text;

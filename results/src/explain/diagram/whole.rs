@@ -9,7 +9,7 @@ use super::outline::rare_logs;
 use super::scene::Scene;
 use crate::record::traffic::{CHOICES, READ_FILE, TEST_ENDED, TEST_STARTED};
 
-pub const FEW_OPERATIONS: usize = 16;
+pub(crate) const FEW_OPERATIONS: usize = 16;
 const MOST_ITEMS: usize = 80;
 /// The items that stay of a class that does not fit.
 const FEW_ITEMS: usize = 10;
@@ -26,7 +26,7 @@ enum Class {
 }
 
 /// Moves whole classes of items to the beginning of the story, as far as they fit. Returns the number of these items.
-pub fn put_first(scene: &Scene<'_>, items: &[Item<'_>], story: &mut Vec<usize>) -> usize {
+pub(crate) fn put_first(scene: &Scene<'_>, items: &[Item<'_>], story: &mut Vec<usize>) -> usize {
     let operations = scene.operations.values().filter_map(|operation| operation.invoked_at());
     let final_reads_at = operations.filter(|at| *at >= scene.record.phases.healed).min().unwrap_or(u64::MAX);
     let mut classes = Vec::from_iter(items.iter().map(|item| classify(scene, item, final_reads_at)));

@@ -10,7 +10,7 @@ use crate::record::tally::{Group, Tally};
 use crate::record::{RunRecord, VerdictWord};
 use crate::text::{counted, visible};
 
-pub struct CauseRow {
+pub(crate) struct CauseRow {
     pub class: &'static str,
     pub headline: String,
     pub sentence: Option<String>,
@@ -26,13 +26,13 @@ pub struct CauseRow {
 
 impl CauseRow {
     /// The directory of the page to read first.
-    pub fn best(&self) -> Option<&String> {
+    pub(crate) fn best(&self) -> Option<&String> {
         self.reduced.as_ref().map(|(folder, _)| folder).or(self.original.as_ref())
     }
 }
 
 /// Returns the reduced causes, the other failures, and the undecided runs, each with the most frequent first.
-pub fn rows(tally: &Tally, reduced: &[RunRecord]) -> Vec<CauseRow> {
+pub(crate) fn rows(tally: &Tally, reduced: &[RunRecord]) -> Vec<CauseRow> {
     let reductions = Reductions::new(tally.listed(), reduced);
     let mut causes: LiteMap<CauseKey<'_>, Group<'_>> = LiteMap::new();
     for (run, runs) in tally.weighted().filter(|(run, _)| run.effect() != VerdictWord::Valid) {

@@ -10,7 +10,7 @@ use crate::record::tally::{Group, Tally};
 use crate::record::{ONLY_MODE, VerdictWord};
 use crate::text::{anomaly_words, counted, grouped, visible};
 
-pub struct SystemRow {
+pub(crate) struct SystemRow {
     pub name: String,
     pub result: WorstVerdict,
     /// Example: `12 modes`, `48 runs`, `9,120 operations`, `310 faults`.
@@ -20,7 +20,7 @@ pub struct SystemRow {
     pub modes: Vec<ModeRow>,
 }
 
-pub struct ModeRow {
+pub(crate) struct ModeRow {
     pub name: String,
     pub result: WorstVerdict,
     pub claims: String,
@@ -31,7 +31,7 @@ pub struct ModeRow {
     pub example: Option<(String, u64)>,
 }
 
-pub struct WorstVerdict {
+pub(crate) struct WorstVerdict {
     pub class: &'static str,
     pub words: String,
 }
@@ -52,7 +52,7 @@ impl WorstVerdict {
 }
 
 /// Returns the systems in alphabetical order.
-pub fn rows(tally: &Tally) -> Vec<SystemRow> {
+pub(crate) fn rows(tally: &Tally) -> Vec<SystemRow> {
     let mut systems: LiteMap<&str, Group<'_>> = LiteMap::new();
     for (run, runs) in tally.weighted() {
         systems.entry(&run.system).or_default().0.push((run, runs));

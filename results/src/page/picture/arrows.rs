@@ -23,7 +23,7 @@ const GAP: f64 = WIDE_ROW / 2.0;
 const NEAR: f64 = 36.0;
 
 /// Returns the arrows for all edges whose operations are both in the chart.
-pub fn between(places: &[Place], edges: &[EdgeRow]) -> Vec<Arrow> {
+pub(crate) fn between(places: &[Place], edges: &[EdgeRow]) -> Vec<Arrow> {
     let find = |index: u64| places.iter().position(|place| place.index == index);
     let joined: Vec<(usize, usize, &EdgeRow)> =
         edges.iter().filter_map(|edge| Some((find(edge.from.index)?, find(edge.to.index)?, edge))).collect();

@@ -4,11 +4,11 @@ use super::shapes::{Tick, px};
 use crate::text::seconds;
 
 /// The width of a wide chart, and the edges of its plot area, in pixels.
-pub const WIDTH: f64 = 880.0;
-pub const LEFT: f64 = 84.0;
-pub const RIGHT: f64 = WIDTH - 1.0;
+pub(crate) const WIDTH: f64 = 880.0;
+pub(crate) const LEFT: f64 = 84.0;
+pub(crate) const RIGHT: f64 = WIDTH - 1.0;
 
-pub struct Axis {
+pub(crate) struct Axis {
     /// The time at the left edge, in nanoseconds.
     pub from: f64,
     /// The time at the right edge, in nanoseconds.
@@ -19,28 +19,28 @@ pub struct Axis {
 
 impl Axis {
     /// Creates the axis of a wide chart.
-    pub fn new(from: f64, to: f64) -> Axis {
+    pub(crate) fn new(from: f64, to: f64) -> Axis {
         Axis { from, to, right: RIGHT }
     }
 
     /// Returns the x coordinate of a time, limited to the plot area.
-    pub fn x(&self, time: u64) -> f64 {
+    pub(crate) fn x(&self, time: u64) -> f64 {
         let share = (time as f64 - self.from) / (self.to - self.from);
         LEFT + share.clamp(0.0, 1.0) * (self.right - LEFT)
     }
 
     /// Returns the times at both edges in seconds: `0.6 0.68`.
-    pub fn times(&self) -> String {
+    pub(crate) fn times(&self) -> String {
         format!("{} {}", self.from / 1e9, self.to / 1e9)
     }
 
     /// Returns true if any part of a time range is visible.
-    pub fn shows(&self, from: u64, to: u64) -> bool {
+    pub(crate) fn shows(&self, from: u64, to: u64) -> bool {
         from as f64 <= self.to && to as f64 >= self.from
     }
 
     /// Returns ticks at round times, at least 90 pixels apart.
-    pub fn ticks(&self) -> Vec<Tick> {
+    pub(crate) fn ticks(&self) -> Vec<Tick> {
         let span = self.to - self.from;
         let most = ((self.right - LEFT) / 90.0).floor();
         let mut step = 1_000_000.0;

@@ -14,9 +14,9 @@ use crate::text::clipped;
 
 /// Row heights, without and with room for arrows below.
 const ROW: f64 = 47.0;
-pub const WIDE_ROW: f64 = 62.0;
+pub(crate) const WIDE_ROW: f64 = 62.0;
 /// The height of a bar, and its offset within the row.
-pub const BAR: f64 = 10.0;
+pub(crate) const BAR: f64 = 10.0;
 const BAR_TOP: f64 = 20.0;
 /// The text of an operation is limited to `WORDS` characters, and to `FEW_WORDS` among more than `FEW` operations.
 const WORDS: usize = 64;
@@ -24,7 +24,7 @@ const FEW: usize = 5;
 const FEW_WORDS: usize = 28;
 
 /// The position of an operation in the chart.
-pub struct Place {
+pub(crate) struct Place {
     /// The index of the invocation.
     pub index: u64,
     pub letter: String,
@@ -40,7 +40,7 @@ pub struct Place {
 }
 
 #[derive(Clone, Copy)]
-pub struct Area {
+pub(crate) struct Area {
     pub left: f64,
     pub top: f64,
     pub right: f64,
@@ -49,13 +49,13 @@ pub struct Area {
 
 impl Area {
     /// Returns the size of the overlap in square pixels.
-    pub fn shared(&self, other: &Area) -> f64 {
+    pub(crate) fn shared(&self, other: &Area) -> f64 {
         let width = self.right.min(other.right) - self.left.max(other.left);
         let height = self.bottom.min(other.bottom) - self.top.max(other.top);
         width.max(0.0) * height.max(0.0)
     }
 
-    pub fn holds(&self, (x, y): (f64, f64)) -> bool {
+    pub(crate) fn holds(&self, (x, y): (f64, f64)) -> bool {
         self.left <= x && x <= self.right && self.top <= y && y <= self.bottom
     }
 }

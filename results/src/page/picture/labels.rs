@@ -5,11 +5,11 @@ use super::shapes::Picture;
 use crate::text::visible;
 
 /// The text of the mark at the start of an outage, which needs no legend.
-pub const LAST_ANSWER: &str = "last answer";
+pub(crate) const LAST_ANSWER: &str = "last answer";
 
 /// Shortens a text at the end of a word, or at a comma. A few letters say nothing, so the text is left out then; the
 /// tooltip has all of it.
-pub fn fitting(words: &str, room: usize) -> String {
+pub(crate) fn fitting(words: &str, room: usize) -> String {
     const FEWEST: usize = 10;
     let length = |text: &str| text.chars().count();
     if length(words) <= room {
@@ -30,7 +30,7 @@ pub fn fitting(words: &str, room: usize) -> String {
 }
 
 /// Returns the colours of a chart with their meanings.
-pub fn legend(picture: &Picture) -> Vec<(&'static str, &'static str)> {
+pub(crate) fn legend(picture: &Picture) -> Vec<(&'static str, &'static str)> {
     const MEANINGS: [(&str, &str); 6] = [
         ("fault", "fault"),
         ("leader", "in charge"),
@@ -48,7 +48,7 @@ pub fn legend(picture: &Picture) -> Vec<(&'static str, &'static str)> {
 }
 
 /// Returns the width of a text with its margins.
-pub fn text_width(words: &str) -> f64 {
+pub(crate) fn text_width(words: &str) -> f64 {
     // They are bold, and so a little wider.
     1.08 * SMALL_CHARACTER * words.chars().count() as f64 + 12.0
 }

@@ -4,7 +4,7 @@ use askama::Template;
 
 #[derive(Default, Template)]
 #[template(path = "picture.html", whitespace = "minimize")]
-pub struct Picture {
+pub(crate) struct Picture {
     pub width: String,
     pub height: String,
     pub left: String,
@@ -36,25 +36,25 @@ pub struct Picture {
     pub bottom: String,
 }
 
-pub struct Label {
+pub(crate) struct Label {
     pub y: String,
     pub text: String,
 }
 
-pub struct Strip {
+pub(crate) struct Strip {
     pub label: Label,
     pub middle: String,
     pub bands: Vec<Rect>,
 }
 
-pub struct Curve {
+pub(crate) struct Curve {
     pub class: &'static str,
     pub path: String,
 }
 
 /// A rectangle with optional text.
 #[derive(Default)]
-pub struct Rect {
+pub(crate) struct Rect {
     pub class: &'static str,
     pub x: String,
     pub y: String,
@@ -67,7 +67,7 @@ pub struct Rect {
 }
 
 #[derive(Default)]
-pub struct Line {
+pub(crate) struct Line {
     pub class: &'static str,
     pub x: String,
     pub text: String,
@@ -76,13 +76,13 @@ pub struct Line {
     pub anchor: &'static str,
 }
 
-pub struct Tick {
+pub(crate) struct Tick {
     pub x: String,
     pub text: String,
     pub anchor: &'static str,
 }
 
-pub struct Bar {
+pub(crate) struct Bar {
     pub outcome: &'static str,
     pub letter: String,
     pub letter_x: String,
@@ -103,7 +103,7 @@ pub struct Bar {
 }
 
 /// An ordering constraint between two operations.
-pub struct Arrow {
+pub(crate) struct Arrow {
     pub class: &'static str,
     pub mark: String,
     pub title: String,
@@ -121,6 +121,6 @@ pub struct Arrow {
 }
 
 /// Formats a length for SVG.
-pub fn px(length: f64) -> String {
+pub(crate) fn px(length: f64) -> String {
     format!("{length:.1}")
 }

@@ -12,7 +12,7 @@ use crate::text::{grouped, visible};
 /// A string with more bytes gets a short form for bars and tables.
 const LONGEST_LABEL: usize = 64;
 
-pub struct Strings<'a> {
+pub(crate) struct Strings<'a> {
     history: &'a History,
     values: HashMap<ValueId, u32>,
     places: HashMap<String, u32>,
@@ -20,24 +20,24 @@ pub struct Strings<'a> {
 }
 
 #[derive(Serialize)]
-pub struct Texts {
+pub(crate) struct Texts {
     strings: Vec<String>,
     labels: BTreeMap<u32, String>,
 }
 
 impl<'a> Strings<'a> {
-    pub fn new(history: &'a History) -> Strings<'a> {
+    pub(crate) fn new(history: &'a History) -> Strings<'a> {
         Strings { history, values: HashMap::from([(ValueId::NIL, 0)]), places: HashMap::new(), keys: HashSet::new() }
     }
 
     /// The script tells keys apart by their strings, so these stay whole.
-    pub fn key(&mut self, id: ValueId) -> u32 {
+    pub(crate) fn key(&mut self, id: ValueId) -> u32 {
         let place = self.value(id);
         self.keys.insert(place);
         place
     }
 
-    pub fn value(&mut self, id: ValueId) -> u32 {
+    pub(crate) fn value(&mut self, id: ValueId) -> u32 {
         if let Some(&place) = self.values.get(&id) {
             return place;
         }
@@ -49,13 +49,13 @@ impl<'a> Strings<'a> {
         place
     }
 
-    pub fn text(&mut self, text: String) -> u32 {
+    pub(crate) fn text(&mut self, text: String) -> u32 {
         let next = self.places.len() as u32 + 1;
         *self.places.entry(text).or_insert(next)
     }
 
     /// Only now is it known where the long strings differ.
-    pub fn finish(self) -> Texts {
+    pub(crate) fn finish(self) -> Texts {
         let mut texts = Texts { strings: vec![String::new(); self.places.len() + 1], labels: BTreeMap::new() };
         let mut long = Vec::new();
         for (text, place) in &self.places {

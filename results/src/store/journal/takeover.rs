@@ -102,7 +102,7 @@ pub(super) fn release_journal(locked: &mut Folder, folder: &Path) -> Result<Opti
 ///
 /// # Errors
 /// If it can't be read or renamed.
-pub fn set_aside(folder: &Path) -> Result<Option<(usize, PathBuf)>, JournalError> {
+pub(crate) fn set_aside(folder: &Path) -> Result<Option<(usize, PathBuf)>, JournalError> {
     let path = folder.join(JOURNAL);
     let Some(campaign) = Journal::campaign_of(folder).filter(|campaign| !campaign.open_ended) else { return Ok(None) };
     let failed = |source| JournalError::Io { path: path.clone(), source };

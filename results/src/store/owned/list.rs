@@ -24,7 +24,7 @@ pub(super) struct List {
 }
 
 impl List {
-    pub fn lock(folder: &Path) -> io::Result<List> {
+    pub(crate) fn lock(folder: &Path) -> io::Result<List> {
         let path = folder.join(LIST);
         if path.symlink_metadata().is_ok_and(|found| !found.is_file()) {
             return Err(refusal(Origin::Unknown));
@@ -36,16 +36,16 @@ impl List {
         Ok(List { file, entries: parse(&bytes).ok_or_else(|| refusal(Origin::Unknown))? })
     }
 
-    pub fn has(&self, name: &str, hash: u64) -> bool {
+    pub(crate) fn has(&self, name: &str, hash: u64) -> bool {
         self.entries.contains(&(name.to_owned(), hash))
     }
 
-    pub fn names(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
         self.entries.iter().map(|(name, _)| name.as_str())
     }
 
     /// Replaces the hashes of a name, and saves the list.
-    pub fn set(&mut self, name: &str, hashes: impl IntoIterator<Item = u64>) -> io::Result<()> {
+    pub(crate) fn set(&mut self, name: &str, hashes: impl IntoIterator<Item = u64>) -> io::Result<()> {
         self.entries.retain(|(listed, _)| listed != name);
         self.entries.extend(hashes.into_iter().map(|hash| (name.to_owned(), hash)));
         // The file holds the lock, so it is overwritten in place. Truncating it first would let a kill empty it.

@@ -2,7 +2,7 @@
 
 /// A planted defect of the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Bug {
+pub(crate) enum Bug {
     /// Half of the nodes are a quorum.
     HalfIsQuorum,
     /// If promises contain different values for a slot, a new leader proposes the one that arrived last, not the one with

@@ -26,7 +26,7 @@ use super::{ELECTION_TIMEOUT, HEARTBEAT, NodeId};
 /// The interval between two pings.
 pub(crate) const PING: Duration = Duration::from_millis(60);
 /// The time after which a node without answers counts as unreachable.
-pub const CONTACT: Duration = Duration::from_millis(300);
+pub(crate) const CONTACT: Duration = Duration::from_millis(300);
 /// Clients give up on a cluster that is too slow for the resulting timeout.
 const MAX_DOUBLINGS: u64 = 2;
 
@@ -45,7 +45,7 @@ pub(super) struct Election {
 }
 
 impl Election {
-    pub fn new(needs_connection: bool, seed: u64, now: Duration) -> Election {
+    pub(crate) fn new(needs_connection: bool, seed: u64, now: Duration) -> Election {
         let chance = Unhashed(Xoshiro256PlusPlus::seed_from_u64(seed));
         let (answers, next_ping) = (LiteMap::new(), now);
         let mut election =
@@ -55,42 +55,42 @@ impl Election {
     }
 
     /// The time at which the node becomes a candidate, unless it hears from a leader or another candidate.
-    pub fn deadline(&self) -> Duration {
+    pub(crate) fn deadline(&self) -> Duration {
         self.deadline
     }
 
     /// Restarts the timer. Its random length makes it unlikely that two nodes stand at once.
-    pub fn reset(&mut self, now: Duration) {
+    pub(crate) fn reset(&mut self, now: Duration) {
         let timeout = ELECTION_TIMEOUT.as_micros() as u64;
         let timeout = Duration::from_micros(self.chance.0.random_range(timeout..2 * timeout));
         self.deadline = now + timeout * backoff::factor(self.ballots.saturating_sub(1), MAX_DOUBLINGS);
     }
 
-    pub fn ballot_began(&mut self) {
+    pub(crate) fn ballot_began(&mut self) {
         self.ballots += 1;
     }
 
-    pub fn ballot_won(&mut self) {
+    pub(crate) fn ballot_won(&mut self) {
         self.ballots = 0;
     }
 
     /// Retries soon, because only a rule about other nodes kept this one from becoming a candidate.
-    pub fn check_again(&mut self, now: Duration) {
+    pub(crate) fn check_again(&mut self, now: Duration) {
         self.deadline = now + HEARTBEAT;
     }
 
     /// Records a message from a leader or candidate.
-    pub fn hear(&mut self, now: Duration) {
+    pub(crate) fn hear(&mut self, now: Duration) {
         self.heard = Some(now);
         self.reset(now);
     }
 
-    pub fn hears_leader(&self, now: Duration) -> bool {
+    pub(crate) fn hears_leader(&self, now: Duration) -> bool {
         self.heard.is_some_and(|heard| now < heard + ELECTION_TIMEOUT)
     }
 
     /// Returns true if it is time to ping all nodes.
-    pub fn must_ping(&mut self, now: Duration) -> bool {
+    pub(crate) fn must_ping(&mut self, now: Duration) -> bool {
         let must = self.needs_connection && now >= self.next_ping;
         if must {
             self.next_ping = now + PING;
@@ -99,7 +99,7 @@ impl Election {
     }
 
     /// Records the answer to a ping.
-    pub fn answered(&mut self, from: NodeId, hears_leader: bool, now: Duration) {
+    pub(crate) fn answered(&mut self, from: NodeId, hears_leader: bool, now: Duration) {
         self.answers.insert(from, (now, hears_leader));
     }
 
@@ -110,12 +110,12 @@ impl Election {
     }
 
     /// Returns true if the node reaches a majority, or if the rule does not require that.
-    pub fn reaches_majority(&self, me: NodeId, members: &BTreeSet<NodeId>, now: Duration) -> bool {
+    pub(crate) fn reaches_majority(&self, me: NodeId, members: &BTreeSet<NodeId>, now: Duration) -> bool {
         let reached = self.reached(now).map(|(node, _)| node).chain([me]).filter(|node| members.contains(node));
         !self.needs_connection || reached.count() * 2 > members.len()
     }
 
-    pub fn may_stand(&self, me: NodeId, members: &BTreeSet<NodeId>, now: Duration) -> bool {
+    pub(crate) fn may_stand(&self, me: NodeId, members: &BTreeSet<NodeId>, now: Duration) -> bool {
         let is_needless = || self.needs_connection && self.reached(now).any(|(_, hears_leader)| hears_leader);
         members.contains(&me) && self.reaches_majority(me, members, now) && !is_needless()
     }

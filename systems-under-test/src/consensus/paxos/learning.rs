@@ -96,7 +96,7 @@ impl<C: Command> Paxos<C> {
     }
 
     /// Takes a snapshot of the state after all learned slots, and deletes older votes.
-    pub fn compact(&mut self, state: Vec<u8>, out: &mut Vec<Output<C>>) {
+    pub(crate) fn compact(&mut self, state: Vec<u8>, out: &mut Vec<Output<C>>) {
         let (slot, ballot, members) = (self.memory.learned, self.memory.promised, self.memory.members.clone());
         let base = self.memory.base.max(slot.saturating_sub(KEPT));
         self.write(Record::Snapshot(Snapshot { slot, ballot, members, state }, base), out);

@@ -11,7 +11,7 @@ use crate::description::state::{ShowState, ShownState};
 
 /// A change of the memory.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Record<C> {
+pub(crate) enum Record<C> {
     /// The node takes part in no ballot below this one.
     Promise(Ballot),
     /// The node accepted a value for a slot, or learned that it was chosen.
@@ -24,7 +24,7 @@ pub enum Record<C> {
 
 /// The state that survives a restart (PMS §2.5).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Memory<C> {
+pub(crate) struct Memory<C> {
     /// The highest ballot in which the node takes part.
     pub promised: Ballot,
     /// The latest vote for each slot.
@@ -41,13 +41,13 @@ pub struct Memory<C> {
 
 impl<C: Clone> Memory<C> {
     /// The memory of a new cluster, whose nodes are all members.
-    pub fn new(nodes: NodeId) -> Memory<C> {
+    pub(crate) fn new(nodes: NodeId) -> Memory<C> {
         let members = Members { nodes: (0..nodes).collect(), request: 0 };
         Memory { promised: 0, votes: BTreeMap::new(), learned: 0, members, base: 0, snapshot: None }
     }
 
     /// Applies a record.
-    pub fn apply(&mut self, record: Record<C>) {
+    pub(crate) fn apply(&mut self, record: Record<C>) {
         match record {
             Record::Promise(ballot) => self.promised = self.promised.max(ballot),
             Record::Vote(slot, vote) => _ = self.votes.insert(slot, vote),
@@ -72,7 +72,7 @@ impl<C: Clone> Memory<C> {
     }
 
     /// Returns records that replace all earlier ones.
-    pub fn records(&self) -> Vec<Record<C>> {
+    pub(crate) fn records(&self) -> Vec<Record<C>> {
         let snapshot = self.snapshot.clone().map(|snapshot| Record::Snapshot(snapshot, self.base));
         let votes = self.votes.iter().map(|(slot, vote)| Record::Vote(*slot, vote.clone()));
         snapshot
@@ -84,7 +84,7 @@ impl<C: Clone> Memory<C> {
     }
 
     /// Returns the votes for all slots after one.
-    pub fn votes_after(&self, slot: Slot) -> impl Iterator<Item = (Slot, Vote<C>)> {
+    pub(crate) fn votes_after(&self, slot: Slot) -> impl Iterator<Item = (Slot, Vote<C>)> {
         self.votes.range(slot + 1..).map(|(slot, vote)| (*slot, vote.clone()))
     }
 }

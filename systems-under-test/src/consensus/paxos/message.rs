@@ -9,10 +9,10 @@ use super::NodeId;
 
 /// The number of a ballot. 0 is before the first one. Of `n` nodes, node `i` owns the ballots with the remainder `i`, so
 /// that no two nodes use the same one (PML §4.1).
-pub type Ballot = u64;
+pub(crate) type Ballot = u64;
 
 /// A position in the log, from 1. Each is an instance of the consensus algorithm (PMS §3).
-pub type Slot = u64;
+pub(crate) type Slot = u64;
 
 /// The value of a slot.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -4,7 +4,7 @@ use super::{Ballot, Message, NodeId, Record, Slot};
 
 /// An action for the driver. Actions must be carried out in order.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Output<C> {
+pub(crate) enum Output<C> {
     /// Write a record.
     Write(Record<C>),
     /// Send a message once all earlier records are durable. [`Message::Accept`] need not wait.
@@ -15,7 +15,7 @@ pub enum Output<C> {
 
 /// An event for observers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum PaxosEvent {
+pub(crate) enum PaxosEvent {
     /// The node takes part in a ballot of another node.
     Follows(Ballot),
     /// The node started phase 1.

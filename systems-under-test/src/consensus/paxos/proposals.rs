@@ -31,7 +31,7 @@ struct Proposal {
 
 impl Proposals {
     /// No proposals yet. Earlier leaders may have proposed values up to this slot.
-    pub fn after(slot: Slot) -> Proposals {
+    pub(crate) fn after(slot: Slot) -> Proposals {
         Proposals { found: slot, next: slot + 1, is_complete: false, open: BTreeMap::new() }
     }
 }
@@ -39,12 +39,12 @@ impl Proposals {
 impl<C: Command> Paxos<C> {
     /// Proposes a command for the next slot, and returns the slot. Returns `None` if this node does not lead, or the
     /// members are changing.
-    pub fn propose(&mut self, command: C, out: &mut Vec<Output<C>>) -> Option<Slot> {
+    pub(crate) fn propose(&mut self, command: C, out: &mut Vec<Output<C>>) -> Option<Slot> {
         self.propose_next(Value::Command(command), out)
     }
 
     /// Proposes other members. They decide about all slots after this one.
-    pub fn change_members(&mut self, members: Members, out: &mut Vec<Output<C>>) {
+    pub(crate) fn change_members(&mut self, members: Members, out: &mut Vec<Output<C>>) {
         self.propose_next(Value::Members(members), out);
     }
 
@@ -68,7 +68,7 @@ impl<C: Command> Paxos<C> {
     }
 
     /// Sends new proposals, and repeats those without an answer. Call it once after each batch of inputs.
-    pub fn settle(&mut self, now: Duration, out: &mut Vec<Output<C>>) {
+    pub(crate) fn settle(&mut self, now: Duration, out: &mut Vec<Output<C>>) {
         let Role::Leader(proposals) = &self.role else { return };
         if proposals.is_complete && proposals.open.is_empty() {
             return self.hand_over(now, out);
@@ -127,11 +127,12 @@ impl<C: Command> Paxos<C> {
     }
 
     /// Reports that all records written so far are durable, so that the node's own promise and votes count.
-    pub fn synced(&mut self, out: &mut Vec<Output<C>>) {
+    #[cfg(test)]
+    pub(crate) fn synced(&mut self, out: &mut Vec<Output<C>>) {
         self.synced_up_to(Slot::MAX, out);
     }
 
-    /// Like [`Paxos::synced`], while the votes for later slots are not durable yet.
+    /// Reports that the records written so far are durable, except for the votes for later slots.
     pub(crate) fn synced_up_to(&mut self, slot: Slot, out: &mut Vec<Output<C>>) {
         match &mut self.role {
             Role::Candidate(preparation) => {

@@ -56,7 +56,7 @@ fn signers(votes: &BTreeMap<NodeId, Vote>, vote: Vote, bug: Option<Bug>) -> BTre
 impl<S: Service> Replica<S> {
     /// Handles a request from a client or from another replica. A backup passes it on to the primary, and expects it to
     /// be executed in time.
-    pub fn request(&mut self, request: S::Request, now: Duration, out: &mut Vec<Output<S::Request>>) {
+    pub(crate) fn request(&mut self, request: S::Request, now: Duration, out: &mut Vec<Output<S::Request>>) {
         if !self.service.is_authentic(&request) {
             return out.push(Output::Tell(PbftEvent::Forgery));
         }
@@ -71,7 +71,7 @@ impl<S: Service> Replica<S> {
 
     /// Proposes the requests that have arrived, if this replica is the primary. Call it after all pending messages have
     /// been handled, so that they share a batch.
-    pub fn propose(&mut self, time: Time, out: &mut Vec<Output<S::Request>>) {
+    pub(crate) fn propose(&mut self, time: Time, out: &mut Vec<Output<S::Request>>) {
         while self.leads() {
             let view = self.view;
             let new = |waiting: &&Waiting<S::Request>| waiting.proposed != Some(view);

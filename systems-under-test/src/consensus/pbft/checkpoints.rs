@@ -8,9 +8,9 @@ use super::message::{Checkpoint, Message, Sequence, Stable};
 use super::{Output, PbftEvent, Replica, Service, digest};
 
 /// The number of batches between two checkpoints.
-pub const INTERVAL: Sequence = 16;
+pub(crate) const INTERVAL: Sequence = 16;
 /// The number of batches after a stable checkpoint that can be in progress.
-pub const WINDOW: Sequence = 2 * INTERVAL;
+pub(crate) const WINDOW: Sequence = 2 * INTERVAL;
 /// The interval with wide windows. View changes need checkpoints, so they cannot be turned off like snapshots.
 pub(crate) const COMPARED_INTERVAL: Sequence = 128;
 
@@ -30,7 +30,7 @@ impl<S: Service> Replica<S> {
     }
 
     /// The checkpoint with which the current view began.
-    pub fn base(&self) -> Sequence {
+    pub(crate) fn base(&self) -> Sequence {
         self.new_view.as_ref().map_or(0, |new_view| new_view.base())
     }
 

@@ -11,14 +11,14 @@ use strum::{IntoStaticStr, VariantNames};
 use crate::runtime::process::NodeId;
 
 /// The number of a view. Each view has one primary.
-pub type View = u64;
+pub(crate) type View = u64;
 /// The position of a batch in the order of execution, from 1.
-pub type Sequence = u64;
+pub(crate) type Sequence = u64;
 /// Stands for a cryptographic hash: equal digests mean equal content.
-pub type Digest = u32;
+pub(crate) type Digest = u32;
 
 /// Returns the digest of a value.
-pub fn digest(value: &impl Serialize) -> Digest {
+pub(crate) fn digest(value: &impl Serialize) -> Digest {
     crc32fast::hash(&postcard::to_vec(value).expect("every value can be encoded"))
 }
 

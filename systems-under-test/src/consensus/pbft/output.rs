@@ -8,7 +8,7 @@ use super::message::{Certificate, Digest, Message, NewView, Proposal, Sequence, 
 
 /// An action for the driver. All records must be durable before any message is sent.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Output<R> {
+pub(crate) enum Output<R> {
     /// Append a record.
     Write(Record<R>),
     /// Replace all records by [`Replica::records`](super::Replica::records).
@@ -24,7 +24,7 @@ pub enum Output<R> {
 /// A fact that a replica must not forget. Without it, a restarted replica could contradict its earlier messages and
 /// would count as faulty.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Record<R> {
+pub(crate) enum Record<R> {
     /// The state at the last stable checkpoint.
     Stable(Stable, Vec<u8>),
     /// The replica has left all views before this one, which has not begun.
@@ -39,7 +39,7 @@ pub enum Record<R> {
 
 /// An event for observers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum PbftEvent {
+pub(crate) enum PbftEvent {
     /// The replica suspects the primary and asks for this view.
     Leaves(View),
     /// The replica entered a view, which repeats the proposals up to this sequence number.
@@ -62,7 +62,7 @@ pub enum PbftEvent {
 
 /// A planted defect of the protocol. Each is checked in a single place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Bug {
+pub(crate) enum Bug {
     /// A quorum has f + 1 nodes.
     SmallQuorum,
     /// View changes carry no prepared proposals.

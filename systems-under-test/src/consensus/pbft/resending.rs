@@ -10,7 +10,7 @@ use super::message::{Message, Status};
 use super::{Output, Replica, Service};
 
 /// The time between two reports.
-pub const STATUS: Duration = Duration::from_millis(50);
+pub(crate) const STATUS: Duration = Duration::from_millis(50);
 
 /// The time after which a client has given up waiting. Its request is forgotten.
 const FORGOTTEN: Duration = Duration::from_secs(1);

@@ -6,6 +6,7 @@ use std::time::Duration;
 use rand::{RngExt, SeedableRng};
 use rand_xoshiro::Xoshiro256PlusPlus;
 
+use super::message::Certificate;
 use super::*;
 
 /// A service that records the requests that it has executed.

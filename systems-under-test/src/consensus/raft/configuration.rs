@@ -75,17 +75,17 @@ impl Configuration {
     }
 
     /// Returns true during joint consensus.
-    pub fn is_joint(&self) -> bool {
+    pub(crate) fn is_joint(&self) -> bool {
         !self.outgoing.is_empty()
     }
 
     /// Returns true if the node's vote counts.
-    pub fn is_voter(&self, node: NodeId) -> bool {
+    pub(crate) fn is_voter(&self, node: NodeId) -> bool {
         self.voters.contains(&node) || self.outgoing.contains(&node)
     }
 
     /// Returns true if the node receives the log.
-    pub fn is_member(&self, node: NodeId) -> bool {
+    pub(crate) fn is_member(&self, node: NodeId) -> bool {
         self.is_voter(node) || self.learners.contains(&node)
     }
 
@@ -101,13 +101,13 @@ impl Configuration {
 
     /// Returns true if the nodes that satisfy the predicate include a majority of the voters. In joint consensus, both
     /// sets of voters need a majority.
-    pub fn is_quorum(&self, agrees: impl Fn(NodeId) -> bool) -> bool {
+    pub(crate) fn is_quorum(&self, agrees: impl Fn(NodeId) -> bool) -> bool {
         has_majority(&self.voters, &agrees) && has_majority(&self.outgoing, &agrees)
     }
 
     /// The highest value that a majority has reached. In joint consensus, majorities of both sets of voters must have
     /// reached it.
-    pub fn reached_by_quorum(&self, value_of: impl Fn(NodeId) -> u64) -> u64 {
+    pub(crate) fn reached_by_quorum(&self, value_of: impl Fn(NodeId) -> u64) -> u64 {
         let by_voters = reached_by_majority(&self.voters, &value_of);
         if !self.is_joint() {
             return by_voters.unwrap_or(0);
@@ -238,13 +238,13 @@ pub(super) fn recover_configurations<C: Command>(start: &Start<C>) -> Vec<(Index
 impl<C: Command> Raft<C> {
     /// The configuration in force. An entry takes effect as soon as it is in the node's log, committed or not (thesis
     /// §4.1).
-    pub fn configuration(&self) -> &Configuration {
+    pub(crate) fn configuration(&self) -> &Configuration {
         let (_, configuration) = self.configurations.last().expect("there is always a configuration");
         configuration
     }
 
     /// The index of the entry with the configuration in force.
-    pub fn configuration_index(&self) -> Index {
+    pub(crate) fn configuration_index(&self) -> Index {
         let (index, _) = self.configurations.last().expect("there is always a configuration");
         *index
     }

@@ -44,7 +44,7 @@ impl<C> Default for Log<C> {
 
 impl<C: Serialize> Log<C> {
     /// An empty log that continues after `base`.
-    pub fn behind(base: Place) -> Log<C> {
+    pub(crate) fn behind(base: Place) -> Log<C> {
         Log { base, ..Log::default() }
     }
 
@@ -64,17 +64,17 @@ impl<C: Serialize> Log<C> {
     }
 
     /// The index of the last entry.
-    pub fn last_index(&self) -> Index {
+    pub(crate) fn last_index(&self) -> Index {
         self.base.index + self.entries.len() as Index
     }
 
     /// The term of the last entry, or 0.
-    pub fn last_term(&self) -> Term {
+    pub(crate) fn last_term(&self) -> Term {
         self.entries.last().map_or(self.base.term, |entry| entry.term)
     }
 
     /// The term of an entry: 0 at index 0, `None` after the end or if it is compacted.
-    pub fn term_at(&self, index: Index) -> Option<Term> {
+    pub(crate) fn term_at(&self, index: Index) -> Option<Term> {
         if index == self.base.index {
             return Some(self.base.term);
         }
@@ -82,7 +82,7 @@ impl<C: Serialize> Log<C> {
     }
 
     /// The digest of the log up to an index, or `None` where [`Log::term_at`] is `None`.
-    pub fn chain_at(&self, index: Index) -> Option<u32> {
+    pub(crate) fn chain_at(&self, index: Index) -> Option<u32> {
         if index == self.base.index {
             return Some(self.base.chain);
         }
@@ -137,7 +137,7 @@ impl<C: Serialize> Log<C> {
     }
 
     /// Removes all entries from `index` on and returns their number.
-    pub fn truncate_from(&mut self, index: Index) -> usize {
+    pub(crate) fn truncate_from(&mut self, index: Index) -> usize {
         let kept = self.count_before(index);
         let removed = self.entries.len() - kept;
 
@@ -147,7 +147,7 @@ impl<C: Serialize> Log<C> {
     }
 
     /// Removes all entries up to `index`, which must be in the log.
-    pub fn compact(&mut self, index: Index) {
+    pub(crate) fn compact(&mut self, index: Index) {
         let Some(new_base) = self.place_at(index) else { return };
         let removed = (index - self.base.index) as usize;
 
@@ -157,7 +157,7 @@ impl<C: Serialize> Log<C> {
     }
 
     /// The first retained index whose entry has the same term as the one at `index`.
-    pub fn first_of_term_at(&self, index: Index) -> Index {
+    pub(crate) fn first_of_term_at(&self, index: Index) -> Index {
         let term = self.term_at(index);
         let first_retained = self.base.index + 1;
 
@@ -169,7 +169,7 @@ impl<C: Serialize> Log<C> {
     }
 
     /// The index of the last retained entry with this term, if there is one.
-    pub fn last_of_term(&self, term: Term) -> Option<Index> {
+    pub(crate) fn last_of_term(&self, term: Term) -> Option<Index> {
         // Terms never decrease along a log, so a binary search works.
         let count_up_to_term = self.entries.partition_point(|entry| entry.term <= term);
         let last = self.entries[..count_up_to_term].last()?;

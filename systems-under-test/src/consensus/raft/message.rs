@@ -3,19 +3,19 @@
 use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantNames};
 
-pub use crate::runtime::process::NodeId;
+pub(crate) use crate::runtime::process::NodeId;
 
 use super::Configuration;
 
 /// A term, in which there is at most one leader. 0 is before the first election.
-pub type Term = u64;
+pub(crate) type Term = u64;
 
 /// The index of a log entry, from 1. 0 is before the first entry.
-pub type Index = u64;
+pub(crate) type Index = u64;
 
 /// The incarnation of a machine, which distinguishes it from earlier machines of the same name. The first has 0, and
 /// each later one a greater number.
-pub type Life = u64;
+pub(crate) type Life = u64;
 
 /// A log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -182,7 +182,7 @@ pub enum Body<C> {
 impl<C> Body<C> {
     /// Returns true for messages that replicate a leader's log. They can be sent before the leader's own disk is
     /// synced.
-    pub fn is_from_leader(&self) -> bool {
+    pub(crate) fn is_from_leader(&self) -> bool {
         matches!(self, Body::Append { .. } | Body::InstallSnapshot { .. })
     }
 }
@@ -202,7 +202,7 @@ pub struct SnapshotHead {
 
 impl Snapshot {
     /// The metadata of the snapshot.
-    pub fn head(&self) -> SnapshotHead {
+    pub(crate) fn head(&self) -> SnapshotHead {
         let Snapshot { index, term, chain, configuration, .. } = self;
         SnapshotHead { index: *index, term: *term, chain: *chain, configuration: configuration.clone() }
     }

@@ -49,24 +49,24 @@ pub(super) enum Flow {
 
 impl Progress {
     /// The state of a follower that has not answered yet.
-    pub fn unknown(next: Index, now: Duration) -> Progress {
+    pub(crate) fn unknown(next: Index, now: Duration) -> Progress {
         Progress { next, matched: 0, announced: 0, flow: Flow::Probe, round: 0, heard_at: now }
     }
 
     /// Records the time of a response, and the heartbeat round that it answers.
-    pub fn record_response(&mut self, round: u64, now: Duration) {
+    pub(crate) fn record_response(&mut self, round: u64, now: Duration) {
         self.heard_at = now;
         self.round = self.round.max(round);
     }
 
     /// Returns true if the last response is less than `limit` old.
     #[inline]
-    pub fn was_heard_within(&self, limit: Duration, now: Duration) -> bool {
+    pub(crate) fn was_heard_within(&self, limit: Duration, now: Duration) -> bool {
         now.saturating_sub(self.heard_at) < limit
     }
 
     /// Records that the logs match up to `index`. A delayed response never lowers an index.
-    pub fn record_match(&mut self, index: Index) {
+    pub(crate) fn record_match(&mut self, index: Index) {
         self.matched = self.matched.max(index);
         self.next = self.next.max(self.matched + 1);
 
@@ -87,7 +87,7 @@ impl Progress {
 
     /// Moves the next index to send back to `index` after a mismatch, and probes the follower from there. Returns
     /// false, and changes nothing, if the response that reported the mismatch is stale.
-    pub fn probe_from(&mut self, index: Index) -> bool {
+    pub(crate) fn probe_from(&mut self, index: Index) -> bool {
         // Entries that are known to match need no probe.
         let next = index.max(self.matched + 1);
 
@@ -105,7 +105,7 @@ impl Progress {
     /// The last index that the follower has, or will have once it has received the snapshot in progress. It is `None`
     /// while the follower's log is unknown. If the leader compacts entries after this index, the follower needs another
     /// snapshot.
-    pub fn expected_index(&self) -> Option<Index> {
+    pub(crate) fn expected_index(&self) -> Option<Index> {
         match &self.flow {
             Flow::Snapshot(snapshot, _) => Some(snapshot.index),
             Flow::Probe | Flow::Replicate(_) if self.matched > 0 => Some(self.matched),
@@ -115,13 +115,13 @@ impl Progress {
 
     /// Returns true if another message with entries can be sent: the follower is not being probed or sent a snapshot,
     /// and its window of unanswered messages is not full.
-    pub fn has_room(&self, tuning: Tuning) -> bool {
+    pub(crate) fn has_room(&self, tuning: Tuning) -> bool {
         let Flow::Replicate(in_flight) = &self.flow else { return false };
         in_flight.len() < tuning.window(WINDOW)
     }
 
     /// Records that entries up to `end` were sent.
-    pub fn record_sent(&mut self, end: Index) {
+    pub(crate) fn record_sent(&mut self, end: Index) {
         self.next = end + 1;
         if let Flow::Replicate(in_flight) = &mut self.flow {
             in_flight.push_back(end);

@@ -232,7 +232,7 @@ pub(crate) struct Judge<'a, 'h, C> {
 
 impl<C: Command> RaftProof<C> {
     /// The history of a new cluster.
-    pub fn new(nodes: NodeId, promises: Promises) -> RaftProof<C> {
+    pub(crate) fn new(nodes: NodeId, promises: Promises) -> RaftProof<C> {
         let founders = Configuration { voters: (0..nodes).collect(), ..Configuration::default() };
         RaftProof {
             leaders: BTreeMap::new(),
@@ -262,7 +262,7 @@ impl<C: Command> RaftProof<C> {
 
     /// Returns the next committed index that no earlier call has returned, or `None` if there is none yet. The inner
     /// option is the entry's command; a no-op or a configuration has none.
-    pub fn next_committed(&mut self) -> Option<(Index, Option<C>)> {
+    pub(crate) fn next_committed(&mut self) -> Option<(Index, Option<C>)> {
         let digest = self.committed_at(self.applied + 1)?;
         self.applied += 1;
 
@@ -272,7 +272,7 @@ impl<C: Command> RaftProof<C> {
 
     /// True once a violation has left the cluster without a single committed log, such as two leaders in one term.
     /// Checks against the committed log are then skipped.
-    pub fn has_diverged(&self) -> bool {
+    pub(crate) fn has_diverged(&self) -> bool {
         self.has_diverged
     }
 }
@@ -295,7 +295,7 @@ impl Summary {
 
 impl<C: Command> Judge<'_, '_, C> {
     /// Notes a message before the node handles it, so that [`Self::judge_state`] can check the node's reaction.
-    pub fn receive(&mut self, from: NodeId, message: &Message<C>) {
+    pub(crate) fn receive(&mut self, from: NodeId, message: &Message<C>) {
         let listed_life = members::life_of(from, &self.process.configuration.members);
         let kind = self.classify(&message.body, listed_life);
         self.process.input = Some(Input { from, term: message.term, kind });
@@ -402,7 +402,7 @@ impl<C: Command> Judge<'_, '_, C> {
 
     /// Checks a step of the node, by comparing its state with the one before the step. If the step handled a message,
     /// `answer` is the last message that it produced.
-    pub fn judge_state(&mut self, answer: Option<&Message<C>>) {
+    pub(crate) fn judge_state(&mut self, answer: Option<&Message<C>>) {
         let after = Summary::of(self.raft);
         if self.process.is_recovering {
             self.process.is_recovering = false;

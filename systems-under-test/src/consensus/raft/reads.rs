@@ -12,7 +12,7 @@ use crate::description::state::{ShowState, ShownState};
 use crate::runtime::decide;
 
 /// The largest difference between clock rates that a lease tolerates, as a fraction of one.
-pub const DRIFT_BOUND: f64 = 0.1;
+pub(crate) const DRIFT_BOUND: f64 = 0.1;
 
 /// The duration of a lease, counted from the sending of the round that a majority answered (thesis §6.4.1). Even if the
 /// leader's clock is the slowest and the followers' clocks are the fastest, the lease ends before they may vote again.
@@ -68,7 +68,7 @@ struct WaitingRead {
 
 impl Reads {
     /// The number of the latest round.
-    pub fn round(&self) -> u64 {
+    pub(crate) fn round(&self) -> u64 {
         self.round
     }
 
@@ -90,7 +90,7 @@ impl Reads {
 impl<C: Command> Raft<C> {
     /// Returns true if the entry at the commit index is from the current term. Only then is a leader's commit index up
     /// to date (thesis §6.4).
-    pub fn has_committed_in_its_term(&self) -> bool {
+    pub(crate) fn has_committed_in_its_term(&self) -> bool {
         self.log.term_at(self.commit) == Some(self.state.term)
     }
 
@@ -125,14 +125,14 @@ impl<C: Command> Raft<C> {
 
     /// Returns the reads decided since the last call. Each has the index that must be applied before it is answered, or
     /// `None` if another node must be asked.
-    pub fn decided_reads(&mut self) -> Vec<(u64, Option<Index>)> {
+    pub(crate) fn decided_reads(&mut self) -> Vec<(u64, Option<Index>)> {
         std::mem::take(&mut self.decided_reads)
     }
 
     /// Starts and completes the rounds that reads wait for. Call it once after each batch of inputs, with the time
     /// after the last of them: a lease that was valid at the last message may have expired (thesis §6.4.1). Reads that
     /// arrive before the leader has committed an entry in its term wait for that.
-    pub fn advance_reads(&mut self, time: Time, out: &mut Vec<Output<C>>) {
+    pub(crate) fn advance_reads(&mut self, time: Time, out: &mut Vec<Output<C>>) {
         // With the planted defect, the lease is checked at the time of the last message or tick.
         if !self.has_bug(Bug::LeaseOnOldTime) {
             self.time = time;

@@ -50,7 +50,7 @@ impl<C: Command> Raft<C> {
     }
 
     /// Sends newly proposed entries to all followers that can receive more.
-    pub fn replicate(&mut self, out: &mut Vec<Output<C>>) {
+    pub(crate) fn replicate(&mut self, out: &mut Vec<Output<C>>) {
         let Role::Leader { progress, .. } = &self.role else { return };
 
         let has_unsent_entries = progress.values().any(|follower| follower.next <= self.log.last_index());
@@ -316,7 +316,7 @@ impl<C: Command> Raft<C> {
 // The leader commits.
 impl<C: Command> Raft<C> {
     /// Reports that the log is durable up to `index`.
-    pub fn synced(&mut self, index: Index, out: &mut Vec<Output<C>>) {
+    pub(crate) fn synced(&mut self, index: Index, out: &mut Vec<Output<C>>) {
         self.synced = index.min(self.log.last_index());
         self.advance_commit(out);
     }
@@ -387,7 +387,7 @@ impl<C: Command> Raft<C> {
 
     /// Tells each follower which of its entries are committed, instead of waiting for the next heartbeat. Call it after
     /// each step if followers answer clients from their own state.
-    pub fn announce_commit(&mut self, out: &mut Vec<Output<C>>) {
+    pub(crate) fn announce_commit(&mut self, out: &mut Vec<Output<C>>) {
         self.broadcast(out, Raft::announce_commit_to);
     }
 

@@ -49,7 +49,7 @@ pub(super) struct Piece {
 impl<C: Command> Raft<C> {
     /// Stores `state`, the state machine after the entry at `index`, as a snapshot, and compacts the log up to shortly
     /// before that entry. Does nothing if the entry is uncommitted or already in a snapshot.
-    pub fn compact(&mut self, index: Index, state: Vec<u8>, out: &mut Vec<Output<C>>) {
+    pub(crate) fn compact(&mut self, index: Index, state: Vec<u8>, out: &mut Vec<Output<C>>) {
         let Some(Place { term, chain, .. }) = self.log.place_at(index) else { return };
         let is_in_latest_snapshot = self.snapshot.as_ref().is_some_and(|latest| latest.index >= index);
         if index > self.commit || is_in_latest_snapshot {

@@ -5,22 +5,22 @@ use std::time::Duration;
 use super::*;
 
 /// A time long after the start.
-pub const NOW: Duration = Duration::from_secs(1);
+pub(crate) const NOW: Duration = Duration::from_secs(1);
 
 /// A node whose log entries have no content.
-pub type Node = Raft<()>;
+pub(crate) type Node = Raft<()>;
 
 /// A time at which both clocks agree.
-pub fn at(now: Duration) -> Time {
+pub(crate) fn at(now: Duration) -> Time {
     Time { now, wall: now }
 }
 
-pub fn entry(term: Term) -> Entry<()> {
+pub(crate) fn entry(term: Term) -> Entry<()> {
     Entry { term, payload: Payload::Nothing }
 }
 
 /// The initial state of a node in a three-node cluster. `terms` are the terms of its log entries.
-pub fn start(me: NodeId, term: Term, terms: &[Term]) -> Start<()> {
+pub(crate) fn start(me: NodeId, term: Term, terms: &[Term]) -> Start<()> {
     Start {
         me,
         nodes: 3,
@@ -35,30 +35,30 @@ pub fn start(me: NodeId, term: Term, terms: &[Term]) -> Start<()> {
 }
 
 /// A node in a three-node cluster. `terms` are the terms of its log entries.
-pub fn node(me: NodeId, term: Term, terms: &[Term], bug: Option<Bug>) -> Node {
+pub(crate) fn node(me: NodeId, term: Term, terms: &[Term], bug: Option<Bug>) -> Node {
     Raft::new(Start { bug, ..start(me, term, terms) }, Time::default())
 }
 
 /// Delivers a message and returns the node's outputs.
-pub fn deliver(raft: &mut Node, from: NodeId, term: Term, body: Body<()>) -> Vec<Output<()>> {
+pub(crate) fn deliver(raft: &mut Node, from: NodeId, term: Term, body: Body<()>) -> Vec<Output<()>> {
     let mut out = Vec::new();
     raft.receive(from, Message { term, body }, at(NOW), &mut out);
     out
 }
 
 /// An append with entries of these terms.
-pub fn append(previous: (Index, Term), entries: &[Term], commit: Index) -> Body<()> {
+pub(crate) fn append(previous: (Index, Term), entries: &[Term], commit: Index) -> Body<()> {
     let entries = entries.iter().map(|&term| entry(term)).collect();
     Body::Append { previous_index: previous.0, previous_term: previous.1, entries, commit, round: 1, life: 0 }
 }
 
 /// A successful response to an append.
-pub fn matched(index: Index, round: u64) -> Body<()> {
+pub(crate) fn matched(index: Index, round: u64) -> Body<()> {
     Body::Matched { index, round: round.max(1), life: 0 }
 }
 
 /// The last message sent.
-pub fn answer(out: &[Output<()>]) -> Option<&Body<()>> {
+pub(crate) fn answer(out: &[Output<()>]) -> Option<&Body<()>> {
     out.iter().rev().find_map(|output| match output {
         Output::Send(_, message) => Some(&message.body),
         _ => None,
@@ -66,19 +66,19 @@ pub fn answer(out: &[Output<()>]) -> Option<&Body<()>> {
 }
 
 /// Node 0, elected in term 5.
-pub fn elected(terms: &[Term]) -> Node {
+pub(crate) fn elected(terms: &[Term]) -> Node {
     elected_with(terms, None)
 }
 
 /// Node 0 with a planted defect, elected in term 5.
-pub fn elected_with(terms: &[Term], bug: Option<Bug>) -> Node {
+pub(crate) fn elected_with(terms: &[Term], bug: Option<Bug>) -> Node {
     let mut raft = node(0, 4, terms, bug);
     elect(&mut raft);
     raft
 }
 
 /// Elects node 0 in term 5.
-pub fn elect(raft: &mut Node) {
+pub(crate) fn elect(raft: &mut Node) {
     raft.tick(at(NOW), &mut Vec::new());
     deliver(raft, 1, 4, Body::PreVote { proposed: 5, granted: true });
     deliver(raft, 1, 5, Body::Vote { granted: true, life: 0 });

@@ -48,7 +48,7 @@ impl<C: Command> Raft<C> {
     }
 
     /// Returns true during a transfer, when no commands are accepted.
-    pub fn is_handing_over(&self) -> bool {
+    pub(crate) fn is_handing_over(&self) -> bool {
         matches!(&self.role, Role::Leader { transfer: Some(_), .. })
     }
 

@@ -10,7 +10,7 @@ use crate::system::steps::Subject;
 impl Tree {
     /// Hashes the numbers by which a client matches a reply to its request: the first field of a packet, or the
     /// counters in that field.
-    pub fn request_id(&self) -> u64 {
+    pub(crate) fn request_id(&self) -> u64 {
         let Tree::Compound(packet) = self else { return 0 };
         match packet.fields.first() {
             Some((_, Tree::Number(number))) => FxBuildHasher.hash_one(number),
@@ -26,7 +26,7 @@ impl Tree {
     }
 
     /// `name` is that of the field that holds the value.
-    pub fn subjects(&self, name: &str) -> Vec<Subject> {
+    pub(crate) fn subjects(&self, name: &str) -> Vec<Subject> {
         match self {
             Tree::Number(number) => Vec::from_iter(noun(name).map(|noun| (noun, *number as u64))),
             Tree::Compound(compound) if let Some(code) = compound.transaction() => vec![("transaction", code)],

@@ -6,12 +6,12 @@ use super::tree::{Compound, Shape, Tree};
 const MOST_NODES: usize = 8;
 
 #[derive(Clone, Copy)]
-pub struct Texts<'a> {
+pub(crate) struct Texts<'a> {
     pub nodes: &'a [String],
 }
 
 impl Texts<'_> {
-    pub fn whole(self, name: &str, value: &Tree) -> String {
+    pub(crate) fn whole(self, name: &str, value: &Tree) -> String {
         match value {
             Tree::None => "nil".to_owned(),
             Tree::Flag(flag) => flag.to_string(),
@@ -49,7 +49,7 @@ impl Texts<'_> {
     }
 
     /// A struct that reads best as one word.
-    pub fn word(self, name: &str, compound: &Compound) -> Option<String> {
+    pub(crate) fn word(self, name: &str, compound: &Compound) -> Option<String> {
         match &compound.fields[..] {
             _ if compound.shape != Shape::Struct => None,
             [("secs", Tree::Number(seconds)), ("nanos", Tree::Number(nanos))] => {
@@ -65,20 +65,20 @@ impl Texts<'_> {
         }
     }
 
-    pub fn joined(self, fields: &[(&str, Tree)], separator: &str) -> String {
+    pub(crate) fn joined(self, fields: &[(&str, Tree)], separator: &str) -> String {
         fields.iter().map(|(name, value)| self.whole(name, value)).collect::<Vec<_>>().join(separator)
     }
 }
 
 /// A decision on a transaction is its commit timestamp, if it has one.
-pub fn is_abort(name: &str, value: &Tree) -> bool {
+pub(crate) fn is_abort(name: &str, value: &Tree) -> bool {
     name == "commit" && *value == Tree::None
 }
 
-pub fn are_numbers(fields: &[(&str, Tree)]) -> bool {
+pub(crate) fn are_numbers(fields: &[(&str, Tree)]) -> bool {
     fields.iter().all(|(_, value)| matches!(value, Tree::Byte(_) | Tree::Number(_)))
 }
 
-pub fn is_data(list: &Compound) -> bool {
+pub(crate) fn is_data(list: &Compound) -> bool {
     list.shape == Shape::List && list.fields.len() > MOST_NODES && matches!(list.fields[0].1, Tree::Byte(_))
 }

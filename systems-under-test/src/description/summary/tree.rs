@@ -6,7 +6,7 @@ use serde::ser::{self, Serialize, Serializer};
 
 /// A value. Newtypes and `Some` are replaced by their content.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Tree {
+pub(crate) enum Tree {
     None,
     Flag(bool),
     Byte(u8),
@@ -16,7 +16,7 @@ pub enum Tree {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shape {
+pub(crate) enum Shape {
     /// Also a set, or a map as a list of pairs.
     List,
     /// A struct, or a tuple without a name.
@@ -25,7 +25,7 @@ pub enum Shape {
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Compound {
+pub(crate) struct Compound {
     pub shape: Shape,
     /// The name of the struct or variant.
     pub name: &'static str,
@@ -36,16 +36,16 @@ pub struct Compound {
 type Built<T = Tree> = Result<T, fmt::Error>;
 
 impl Tree {
-    pub fn of<T: Serialize + ?Sized>(value: &T) -> Tree {
+    pub(crate) fn of<T: Serialize + ?Sized>(value: &T) -> Tree {
         value.serialize(Builder).unwrap_or(Tree::None)
     }
 
-    pub fn contains(&self, part: &Tree) -> bool {
+    pub(crate) fn contains(&self, part: &Tree) -> bool {
         self == part || matches!(self, Tree::Compound(all) if all.fields.iter().any(|(_, field)| field.contains(part)))
     }
 
     /// True for a variant or type of this name, also inside the variants that wrap it.
-    pub fn is_of_kind(&self, kind: &str) -> bool {
+    pub(crate) fn is_of_kind(&self, kind: &str) -> bool {
         let Tree::Compound(compound) = self else { return false };
         match &compound.fields[..] {
             _ if compound.name == kind => true,
@@ -55,7 +55,7 @@ impl Tree {
     }
 
     /// The name of a record's variant or type.
-    pub fn kind(&self) -> &'static str {
+    pub(crate) fn kind(&self) -> &'static str {
         match self {
             Tree::Compound(Compound { name, .. }) if !name.is_empty() => name,
             _ => "a record",

@@ -10,7 +10,7 @@ use super::WRITES_KEPT;
 /// **Application in order:** a node applies every entry in sequence (§5.3), starting at the beginning of the log or
 /// after its snapshot. A node that skips an entry has lost a write, even if all others have it.
 #[derive(Default)]
-pub struct AppliesInOrder {
+pub(crate) struct AppliesInOrder {
     /// The last entry included in each node's state.
     applied: ByNode<u64>,
     judged: u64,

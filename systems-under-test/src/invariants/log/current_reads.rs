@@ -8,7 +8,7 @@ use crate::system::{Invariant, Observation, Violation};
 /// **Current reads:** a read that bypasses the log waits for every entry that any node had applied when the read arrived
 /// (thesis §6.4). A read that doesn't is stale as soon as one of the missing entries changes its key.
 #[derive(Default)]
-pub struct CurrentReads {
+pub(crate) struct CurrentReads {
     /// The latest index applied by any node.
     applied: u64,
     /// For each node and each id of a pending read, the value of `applied` when the read arrived.

@@ -9,7 +9,7 @@ use super::term_won;
 
 /// **Election safety:** a term has at most one leader.
 #[derive(Default)]
-pub struct ElectionSafety {
+pub(crate) struct ElectionSafety {
     /// The first leader of each term.
     leaders: BTreeMap<u64, String>,
     sole_voters: SoleVoters,

@@ -11,7 +11,7 @@ use super::{WRITES_KEPT, term_won};
 /// **Leader completeness:** a leader's log contains all entries committed in earlier terms. A leader elected after the
 /// leader of a newer term is not checked, since it need not have the newer leader's commits.
 #[derive(Default)]
-pub struct LeaderCompleteness {
+pub(crate) struct LeaderCompleteness {
     committed: Committed,
     /// The newest term that had a leader.
     newest_term: u64,

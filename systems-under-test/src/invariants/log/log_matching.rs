@@ -10,7 +10,7 @@ use super::sole_voters::SoleVoters;
 /// **Log matching:** if two logs contain an entry with the same index and term, they are identical up to it. Nodes
 /// report a digest of the log up to each entry; equal digests mean equal logs.
 #[derive(Default)]
-pub struct LogMatching {
+pub(crate) struct LogMatching {
     /// For each index, the first report of each term's entry.
     entries: Vec<SmallVec<Report, 1>>,
     sole_voters: SoleVoters,

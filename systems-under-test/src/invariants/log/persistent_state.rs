@@ -13,7 +13,7 @@ use super::WRITES_KEPT;
 /// 2 of the paper). The loss of one of these harms clients only if the other copies are lost too, or if another
 /// candidate asks for the vote in the same term, so other checks would find it rarely.
 #[derive(Default)]
-pub struct PersistentState {
+pub(crate) struct PersistentState {
     promises: ByNode<Promises>,
     logs: Logs,
     judged: u64,

@@ -7,12 +7,12 @@ use shakedown_checkers::{Claim, Rule};
 use crate::system::{Invariant, Observation, Violation};
 
 /// The guarantee of modes in which nodes answer reads from their own state.
-pub const PREFIX_READS: Rule =
+pub(crate) const PREFIX_READS: Rule =
     Rule { name: "prefix-reads", summary: "every read returns the state after some prefix of the committed log" };
 
 /// **Prefix reads:** a read answered from a node's own state returns the value after some prefix of the committed log.
 #[derive(Default)]
-pub struct PrefixReads {
+pub(crate) struct PrefixReads {
     /// The index up to which the committed log is known.
     applied: u64,
     judged: u64,

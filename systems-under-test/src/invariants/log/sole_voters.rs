@@ -18,7 +18,7 @@ pub(super) struct SoleVoters {
 impl SoleVoters {
     /// Observes an event. Returns a term if the event shows that the term was lost: a node won it as the only voter,
     /// and has restarted in an older term before it acknowledged any entry.
-    pub fn lost_term(&mut self, observation: &dyn Observation) -> Option<u64> {
+    pub(crate) fn lost_term(&mut self, observation: &dyn Observation) -> Option<u64> {
         let node = observation.node();
         match observation.event() {
             // The node is the only voter, so it wins before its term is durable.

@@ -10,7 +10,7 @@ use super::WRITES_KEPT;
 /// **State machine safety:** no two nodes apply different entries at the same index, or the same entry with different
 /// effects. No node truncates entries that it knows to be committed.
 #[derive(Default)]
-pub struct StateMachineSafety {
+pub(crate) struct StateMachineSafety {
     /// For each index, the first report that a node has applied it.
     applied: Vec<Option<Report>>,
 }

@@ -12,7 +12,7 @@ use tokio::time::{Instant, Sleep, sleep};
 use crate::system::Clock;
 
 /// A reusable timer on the clock of a machine. It may wake its task between two waits.
-pub struct Alarm {
+pub(crate) struct Alarm {
     clock: Clock,
     /// `None` if the clock does not use tokio's timers.
     parts: Option<Parts>,
@@ -25,13 +25,13 @@ struct Parts {
 
 impl Alarm {
     /// Creates an alarm. It needs the runtime of the node.
-    pub fn new(clock: &Clock) -> Alarm {
+    pub(crate) fn new(clock: &Clock) -> Alarm {
         let parts = |change| Parts { timer: Box::pin(sleep(Duration::ZERO)), change: Box::pin(change) };
         Alarm { clock: clock.clone(), parts: clock.next_change().map(parts) }
     }
 
     /// Waits for an event, at most as long as [`Clock::sleep`] would.
-    pub async fn wait(&mut self, event: impl Future<Output = ()>, limit: Duration) {
+    pub(crate) async fn wait(&mut self, event: impl Future<Output = ()>, limit: Duration) {
         tokio::select! {
             biased;
             () = event => {}

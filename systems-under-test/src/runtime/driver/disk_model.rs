@@ -5,36 +5,36 @@ use std::collections::VecDeque;
 use crate::runtime::proof::Position;
 use crate::runtime::storage::Storage;
 
-pub enum Change<S: Storage> {
+pub(crate) enum Change<S: Storage> {
     Record(S::Record),
     Save(S::Save),
 }
 
-pub struct DiskModel<S: Storage> {
+pub(crate) struct DiskModel<S: Storage> {
     durable: S::Found,
     /// Each change with the number of the journal's write that completes it, once that is known.
     unsynced: VecDeque<(Change<S>, Option<u64>)>,
 }
 
 impl<S: Storage> DiskModel<S> {
-    pub fn new(found: S::Found) -> DiskModel<S> {
+    pub(crate) fn new(found: S::Found) -> DiskModel<S> {
         DiskModel { durable: found, unsynced: VecDeque::new() }
     }
 
     /// Adds a change that may reach the disk from now on.
-    pub fn begin(&mut self, change: Change<S>) {
+    pub(crate) fn begin(&mut self, change: Change<S>) {
         self.unsynced.push_back((change, None));
     }
 
     /// Notes that all changes so far are durable as soon as this write of the journal is.
-    pub fn complete(&mut self, write: u64) {
+    pub(crate) fn complete(&mut self, write: u64) {
         for (_, number) in self.unsynced.iter_mut().rev().take_while(|(_, number)| number.is_none()) {
             *number = Some(write);
         }
     }
 
     /// Returns the number of changes that become durable with this write.
-    pub fn sync(&mut self, write: u64) -> Position {
+    pub(crate) fn sync(&mut self, write: u64) -> Position {
         let mut synced = 0;
         while let Some((change, _)) = self.unsynced.pop_front_if(|(_, number)| number.is_some_and(|it| it <= write)) {
             self.apply(change);
@@ -43,7 +43,7 @@ impl<S: Storage> DiskModel<S> {
         synced
     }
 
-    pub fn may_yield(mut self, found: &S::Found) -> bool {
+    pub(crate) fn may_yield(mut self, found: &S::Found) -> bool {
         while !S::yields(found, &self.durable) {
             let Some((change, _)) = self.unsynced.pop_front() else { return false };
             self.apply(change);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use crate::runtime::Needs;
 
-pub struct Held<T> {
+pub(crate) struct Held<T> {
     /// By the write that they wait for.
     outputs: BTreeMap<u64, Vec<T>>,
     /// The last write of each key, until it is durable. `None` stands for the records without a key.
@@ -23,18 +23,18 @@ impl<T> Default for Held<T> {
 }
 
 impl<T> Held<T> {
-    pub fn add_key(&mut self, key: Option<u64>) {
+    pub(crate) fn add_key(&mut self, key: Option<u64>) {
         self.keys.push(key);
     }
 
     /// Lets later outputs wait for a write, which has the keys added since the last one.
-    pub fn force(&mut self, write: u64) {
+    pub(crate) fn force(&mut self, write: u64) {
         self.forced = write;
         self.unsynced.extend(self.keys.drain(..).map(|key| (key, write)));
     }
 
     /// Returns an output that may leave, and holds any other.
-    pub fn pass(&mut self, needs: Needs, output: T, durable: u64) -> Option<T> {
+    pub(crate) fn pass(&mut self, needs: Needs, output: T, durable: u64) -> Option<T> {
         let awaited = match needs {
             Needs::Nothing | Needs::Written => None,
             Needs::Keyless => self.unsynced.get(&None),
@@ -52,15 +52,15 @@ impl<T> Held<T> {
         }
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.outputs.is_empty()
     }
 
-    pub fn has_due(&self, durable: u64) -> bool {
+    pub(crate) fn has_due(&self, durable: u64) -> bool {
         self.outputs.first_key_value().is_some_and(|(write, _)| *write <= durable)
     }
 
-    pub fn take_due(&mut self, durable: u64) -> Vec<T> {
+    pub(crate) fn take_due(&mut self, durable: u64) -> Vec<T> {
         let mut due = Vec::new();
         while let Some(first) = self.outputs.first_entry().filter(|first| *first.key() <= durable) {
             due.extend(first.remove());
@@ -74,7 +74,7 @@ impl<T> Held<T> {
     }
 
     /// Drops all outputs, as the network might.
-    pub fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.outputs.clear();
     }
 }

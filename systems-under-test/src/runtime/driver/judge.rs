@@ -55,7 +55,7 @@ impl<P: Protocol> Ledger<P> {
     }
 }
 
-pub struct Judge<P: Protocol> {
+pub(crate) struct Judge<P: Protocol> {
     ledger: Arc<Mutex<Ledger<P>>>,
     judged: Option<Judged<P>>,
     me: NodeId,
@@ -64,7 +64,7 @@ pub struct Judge<P: Protocol> {
 }
 
 impl<P: Protocol> Judge<P> {
-    pub fn start(config: &P::Config, found: &Found<P>, host: &Host, now: Duration) -> Judge<P> {
+    pub(crate) fn start(config: &P::Config, found: &Found<P>, host: &Host, now: Duration) -> Judge<P> {
         let shared = host.terms.judges.get_or_insert_with(|| {
             Mutex::new(Ledger::<P> { proof: P::Proof::new(config, host), disks: BTreeMap::new(), reported: Vec::new() })
         });
@@ -78,19 +78,19 @@ impl<P: Protocol> Judge<P> {
         Judge { ledger: Arc::clone(&shared), judged, me: host.me, disk: DiskModel::new(found.clone()), synced: 0 }
     }
 
-    pub fn receive(&mut self, node: &P, from: &Address, packet: &P::Packet, host: &Host, now: Duration) {
+    pub(crate) fn receive(&mut self, node: &P, from: &Address, packet: &P::Packet, host: &Host, now: Duration) {
         self.prove(host, now, |proof, judged, step| proof.receive(&mut judged.process, node, from, packet, step));
     }
 
-    pub fn judge(&mut self, node: &P, effects: &mut [Effect<P>], host: &Host, now: Duration) {
+    pub(crate) fn judge(&mut self, node: &P, effects: &mut [Effect<P>], host: &Host, now: Duration) {
         self.prove(host, now, |proof, judged, step| judged.judge(proof, node, effects, step));
     }
 
-    pub fn emit(&mut self, node: &P, output: &P::Output, host: &Host, now: Duration) {
+    pub(crate) fn emit(&mut self, node: &P, output: &P::Output, host: &Host, now: Duration) {
         self.prove(host, now, |proof, judged, step| proof.emit(&mut judged.process, node, output, step));
     }
 
-    pub fn judge_duties(&mut self, node: &P, host: &Host, now: Duration) {
+    pub(crate) fn judge_duties(&mut self, node: &P, host: &Host, now: Duration) {
         self.prove(host, now, |proof, judged, step| proof.judge_duties(&mut judged.process, node, step));
     }
 
@@ -107,7 +107,7 @@ impl<P: Protocol> Judge<P> {
     }
 
     /// Judges an output that has just left the node.
-    pub fn sent(&mut self, Promise { position, what }: Promise, host: &Host, now: Duration) {
+    pub(crate) fn sent(&mut self, Promise { position, what }: Promise, host: &Host, now: Duration) {
         if position > self.synced {
             let mut step = Step::new(host, now, self.synced);
             step.breaks(&PERSISTENT_STATE, format_args!("sent a message that relies on {what} before the sync"));
@@ -115,12 +115,12 @@ impl<P: Protocol> Judge<P> {
         }
     }
 
-    pub fn begin_change(&mut self, change: Change<P::Storage>) {
+    pub(crate) fn begin_change(&mut self, change: Change<P::Storage>) {
         self.disk.begin(change);
     }
 
     /// Must follow each successful write or sync.
-    pub fn follow(&mut self, storage: &mut P::Storage) {
+    pub(crate) fn follow(&mut self, storage: &mut P::Storage) {
         self.disk.complete(storage.journal().written());
         self.synced += self.disk.sync(storage.journal().durable());
     }

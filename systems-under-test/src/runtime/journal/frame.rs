@@ -20,7 +20,7 @@ const END: u8 = 0xff;
 const USUAL_SIZE: usize = 64;
 
 /// Appends a value with its header and final byte.
-pub fn put(value: &impl Serialize, bytes: &mut Vec<u8>) {
+pub(crate) fn put(value: &impl Serialize, bytes: &mut Vec<u8>) {
     let begin = bytes.len();
     bytes.extend_from_slice(&[0; HEADER]);
     postcard::to_extend(value, bytes).expect("every record can be encoded");
@@ -32,14 +32,14 @@ pub fn put(value: &impl Serialize, bytes: &mut Vec<u8>) {
 }
 
 /// Encodes consecutive records.
-pub fn encode<R: Serialize>(records: &[R]) -> Vec<u8> {
+pub(crate) fn encode<R: Serialize>(records: &[R]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(USUAL_SIZE * records.len());
     records.iter().for_each(|record| put(record, &mut bytes));
     bytes
 }
 
 /// Decodes the first value. Returns it with its encoded size, including header and final byte.
-pub fn first<T: DeserializeOwned>(bytes: &[u8]) -> Option<(T, usize)> {
+pub(crate) fn first<T: DeserializeOwned>(bytes: &[u8]) -> Option<(T, usize)> {
     let length = length(bytes)?;
     let body = bytes.get(HEADER..HEADER + length)?;
     let is_whole = word(bytes, 2) == Some(checksum(body)) && bytes.get(HEADER + length) == Some(&END);
@@ -58,7 +58,7 @@ fn word(bytes: &[u8], nth: usize) -> Option<u32> {
 }
 
 /// Decodes records up to the first torn or damaged one. Returns them with their encoded size in bytes.
-pub fn decode<R: DeserializeOwned>(bytes: &[u8]) -> (Vec<R>, u64) {
+pub(crate) fn decode<R: DeserializeOwned>(bytes: &[u8]) -> (Vec<R>, u64) {
     let mut records = Vec::new();
     let mut at = 0;
     while let Some((record, length)) = first(&bytes[at..]) {
@@ -69,13 +69,13 @@ pub fn decode<R: DeserializeOwned>(bytes: &[u8]) -> (Vec<R>, u64) {
 }
 
 /// Returns true if these bytes after the last complete record are an interrupted write.
-pub fn is_torn(end: &[u8]) -> bool {
+pub(crate) fn is_torn(end: &[u8]) -> bool {
     let written = written(end).len();
     written < HEADER || length(end).is_some_and(|length| written <= HEADER + length)
 }
 
 /// Strips trailing zeros.
-pub fn written(bytes: &[u8]) -> &[u8] {
+pub(crate) fn written(bytes: &[u8]) -> &[u8] {
     &bytes[..bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)]
 }
 

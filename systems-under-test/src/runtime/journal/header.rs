@@ -6,16 +6,16 @@
 use super::frame;
 
 /// The length in bytes.
-pub const LENGTH: usize = 4;
+pub(crate) const LENGTH: usize = 4;
 
 /// The header of a segment that begins with this many records. A run has fewer operations than three bytes can count.
-pub fn of(records: usize) -> [u8; LENGTH] {
+pub(crate) fn of(records: usize) -> [u8; LENGTH] {
     let [low, middle, high, ..] = records.to_le_bytes();
     [low, middle, high, !(low ^ middle ^ high)]
 }
 
 /// Returns the number of first records, and the rest of the segment. `None` if the header is incomplete or damaged.
-pub fn split(segment: &[u8]) -> Option<(usize, &[u8])> {
+pub(crate) fn split(segment: &[u8]) -> Option<(usize, &[u8])> {
     let (header, body) = segment.split_first_chunk::<LENGTH>()?;
     let records = u32::from_le_bytes([header[0], header[1], header[2], 0]) as usize;
     // A record's length can look like a header, but is followed by its checksum.

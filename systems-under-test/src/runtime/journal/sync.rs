@@ -24,7 +24,7 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
     ///
     /// # Errors
     /// If the disk fails. It is then unknown how much is durable, and the process must exit.
-    pub async fn sync(&mut self) -> io::Result<bool> {
+    pub(crate) async fn sync(&mut self) -> io::Result<bool> {
         let was_dirty = self.durable < self.written;
         while self.durable < self.written {
             self.next_sync().await?;

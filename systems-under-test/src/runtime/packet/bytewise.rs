@@ -1,16 +1,16 @@
 //! Speeds up postcard's encoding of packets and records: short values need no allocation, and lists of integers
 //! fewer calls. The bytes are the same.
 
-pub mod integers;
+pub(crate) mod integers;
 
 use postcard::ser_flavors::{ExtendFlavor, Slice};
 use serde::Serialize;
 
 /// Values up to this size need no allocation.
-pub const USUAL_SIZE: usize = 512;
+pub(crate) const USUAL_SIZE: usize = 512;
 
 /// Encodes a value into a temporary buffer, and calls `take` with the bytes.
-pub fn with_encoded<R>(value: &impl Serialize, take: impl FnOnce(&mut [u8]) -> R) -> R {
+pub(crate) fn with_encoded<R>(value: &impl Serialize, take: impl FnOnce(&mut [u8]) -> R) -> R {
     let mut short = [0; USUAL_SIZE];
     let mut long;
     take(match postcard::serialize_with_flavor(value, Slice::new(&mut short)) {

@@ -19,7 +19,7 @@ use crate::system::explored::{Begin, Clocks, Party};
 const NODES: NodeId = 3;
 
 /// An effect that a test may change. It returns false to omit it.
-pub enum Made<'a, P: Protocol> {
+pub(crate) enum Made<'a, P: Protocol> {
     Record(&'a mut Record<P>),
     Save(&'a mut Save<P>),
     Output(&'a mut P::Output),
@@ -28,7 +28,7 @@ pub enum Made<'a, P: Protocol> {
 type Tampering<P> = Box<dyn FnMut(Made<P>) -> bool>;
 type Loss<P> = Box<dyn Fn(Party, &<P as Protocol>::Packet) -> bool>;
 
-pub struct Bench<P: Protocol> {
+pub(crate) struct Bench<P: Protocol> {
     config: Box<dyn Fn(u32) -> P::Config>,
     proof: P::Proof,
     nodes: Vec<Process<P>>,
@@ -53,7 +53,7 @@ struct Process<P: Protocol> {
 
 impl<P: Protocol> Bench<P> {
     /// `config` gets the number of a node's start, from 1.
-    pub fn new(config: impl Fn(u32) -> P::Config + 'static) -> Bench<P> {
+    pub(crate) fn new(config: impl Fn(u32) -> P::Config + 'static) -> Bench<P> {
         let mut bench = Bench {
             proof: P::Proof::new(&config(1), &host(0, 1)).expect("the protocol has a proof"),
             config: Box::new(config),
@@ -72,48 +72,48 @@ impl<P: Protocol> Bench<P> {
 
     /// All later effects pass through this function. No lemma may have been broken so far.
     #[track_caller]
-    pub fn tamper(&mut self, tampering: impl FnMut(Made<P>) -> bool + 'static) {
+    pub(crate) fn tamper(&mut self, tampering: impl FnMut(Made<P>) -> bool + 'static) {
         self.assert_intact();
         self.tampering = Box::new(tampering);
     }
 
     #[track_caller]
-    pub fn assert_intact(&self) {
+    pub(crate) fn assert_intact(&self) {
         assert_eq!(self.broken, []);
     }
 
     /// Makes the network lose some packets, by their receiver.
-    pub fn lose(&mut self, is_lost: impl Fn(Party, &P::Packet) -> bool + 'static) {
+    pub(crate) fn lose(&mut self, is_lost: impl Fn(Party, &P::Packet) -> bool + 'static) {
         self.is_lost = Box::new(is_lost);
     }
 
     #[track_caller]
-    pub fn assert_first_broken(&self, lemma: &str, words: &str) {
+    pub(crate) fn assert_first_broken(&self, lemma: &str, words: &str) {
         let is_it = self.broken.first().is_some_and(|(name, fact)| *name == lemma && fact.contains(words));
         assert!(is_it, "{:?}", self.broken.first());
     }
 
     /// A theorem is judged even if a lemma has broken before.
     #[track_caller]
-    pub fn assert_broken(&self, theorem: &str, words: &str) {
+    pub(crate) fn assert_broken(&self, theorem: &str, words: &str) {
         let is_broken = self.broken.iter().any(|(name, fact)| *name == theorem && fact.contains(words));
         assert!(is_broken, "{:?}", self.broken);
     }
 
-    pub fn node(&mut self, node: NodeId) -> &mut P {
+    pub(crate) fn node(&mut self, node: NodeId) -> &mut P {
         &mut self.nodes[usize::from(node)].protocol
     }
 
-    pub fn disk(&mut self, node: NodeId) -> &mut Found<P> {
+    pub(crate) fn disk(&mut self, node: NodeId) -> &mut Found<P> {
         &mut self.nodes[usize::from(node)].disk
     }
 
-    pub fn send(&mut self, from: Party, to: NodeId, packet: P::Packet) {
+    pub(crate) fn send(&mut self, from: Party, to: NodeId, packet: P::Packet) {
         self.in_flight.push_back((from, to, packet));
     }
 
     /// Sends a client's request, and returns the last reply within this time.
-    pub fn ask(&mut self, to: NodeId, request: P::Packet, milliseconds: u32) -> Option<P::Packet> {
+    pub(crate) fn ask(&mut self, to: NodeId, request: P::Packet, milliseconds: u32) -> Option<P::Packet> {
         self.replies.clear();
         self.send(Party::Client(0), to, request);
         self.run(milliseconds);
@@ -121,7 +121,7 @@ impl<P: Protocol> Bench<P> {
     }
 
     /// A packet takes one millisecond.
-    pub fn run(&mut self, milliseconds: u32) {
+    pub(crate) fn run(&mut self, milliseconds: u32) {
         for _ in 0..milliseconds {
             self.now += Duration::from_millis(1);
             let arrived = Vec::from(std::mem::take(&mut self.in_flight));
@@ -139,11 +139,11 @@ impl<P: Protocol> Bench<P> {
         }
     }
 
-    pub fn checkpoint(&mut self, node: NodeId) {
+    pub(crate) fn checkpoint(&mut self, node: NodeId) {
         self.step(node, |protocol, cx| cx.save(protocol.checkpoint().expect("the protocol makes checkpoints")));
     }
 
-    pub fn restart(&mut self, node: NodeId) {
+    pub(crate) fn restart(&mut self, node: NodeId) {
         let Process { host, disk, .. } = self.nodes.remove(node.into());
         self.start(node, host.start + 1, disk);
     }
@@ -238,6 +238,6 @@ fn host(node: NodeId, start: u32) -> Host {
 }
 
 /// The settings of a system's mode.
-pub fn mode<S: crate::system::SystemWithModes<Mode: Copy>>(name: &str) -> S::Mode {
+pub(crate) fn mode<S: crate::system::SystemWithModes<Mode: Copy>>(name: &str) -> S::Mode {
     S::MODES.iter().find(|mode| mode.name == name).expect("the system has the mode").value
 }

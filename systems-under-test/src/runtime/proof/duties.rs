@@ -8,13 +8,13 @@ use std::time::Duration;
 /// A duty may be noticed this much later than it arises.
 const AUDIT_PERIOD: Duration = Duration::from_millis(100);
 
-pub trait Duty: Copy + Ord {
+pub(crate) trait Duty: Copy + Ord {
     /// The longest time until the node must fulfil it, on its own clock.
     fn limit(self, nodes: u32) -> Duration;
 }
 
 #[derive(Clone)]
-pub struct Duties<D> {
+pub(crate) struct Duties<D> {
     /// The duties of the last audit that the node has not fulfilled since, each with the time of its first audit.
     open: BTreeMap<D, Duration>,
     next_audit: Duration,
@@ -28,16 +28,16 @@ impl<D> Default for Duties<D> {
 
 impl<D: Duty> Duties<D> {
     /// Also call it for a duty that ends, if an equal one can arise before the next audit.
-    pub fn fulfil(&mut self, duty: D) {
+    pub(crate) fn fulfil(&mut self, duty: D) {
         self.open.remove(&duty);
     }
 
-    pub fn needs_audit(&self, now: Duration) -> bool {
+    pub(crate) fn needs_audit(&self, now: Duration) -> bool {
         now >= self.next_audit
     }
 
     /// Takes all duties that the node has now. Returns one that is overdue, with its age in milliseconds.
-    pub fn audit(&mut self, duties: Vec<D>, now: Duration, nodes: u8) -> Option<(D, u128)> {
+    pub(crate) fn audit(&mut self, duties: Vec<D>, now: Duration, nodes: u8) -> Option<(D, u128)> {
         let earlier = std::mem::take(&mut self.open);
         self.open.extend(duties.into_iter().map(|duty| (duty, earlier.get(&duty).copied().unwrap_or(now))));
         self.next_audit = now + AUDIT_PERIOD;

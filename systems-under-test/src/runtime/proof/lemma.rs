@@ -7,14 +7,14 @@ use crate::system::{Invariant, Meaning, Observation, Violation};
 const BROKEN: &str = "lemma-broken";
 
 /// Holds for every protocol.
-pub const PERSISTENT_STATE: Lemma = Lemma::new(
+pub(crate) const PERSISTENT_STATE: Lemma = Lemma::new(
     "persistent-state",
     "a node's disk must yield whatever its messages have promised",
     "others count on what a node has acknowledged, also after its restart",
 );
 
 /// The lemma about omissions. Each proof has its own list of duties.
-pub const DUTIES: Lemma = Lemma::new(
+pub(crate) const DUTIES: Lemma = Lemma::new(
     "duties",
     "a node must take the steps that its messages and its timers call for",
     "nodes can wait for ever, or stay out of date until other traffic repairs that",
@@ -22,7 +22,7 @@ pub const DUTIES: Lemma = Lemma::new(
 
 /// One step of the argument why a protocol is safe.
 #[derive(Clone, Copy)]
-pub struct Lemma {
+pub(crate) struct Lemma {
     pub meaning: Meaning,
     /// The guarantee that the lemma decides, and an event without which a run has not tested it.
     decides: Option<(Rule, &'static str)>,
@@ -31,37 +31,37 @@ pub struct Lemma {
 }
 
 impl Lemma {
-    pub const fn new(name: &'static str, statement: &'static str, risk: &'static str) -> Lemma {
+    pub(crate) const fn new(name: &'static str, statement: &'static str, risk: &'static str) -> Lemma {
         Lemma { meaning: Meaning::untitled(name, risk).with_rule(statement), decides: None, is_theorem: false }
     }
 
-    pub const fn theorem(self) -> Lemma {
+    pub(crate) const fn theorem(self) -> Lemma {
         Lemma { is_theorem: true, ..self }
     }
 
     /// Makes the lemma hold only in the modes that claim this guarantee.
-    pub const fn deciding(self, guarantee: Rule, occasion: &'static str) -> Lemma {
+    pub(crate) const fn deciding(self, guarantee: Rule, occasion: &'static str) -> Lemma {
         Lemma { decides: Some((guarantee, occasion)), ..self }
     }
 
-    pub fn name(&self) -> &'static str {
+    pub(crate) fn name(&self) -> &'static str {
         self.meaning.invariant
     }
 
-    pub fn claim(&self) -> Option<Claim> {
+    pub(crate) fn claim(&self) -> Option<Claim> {
         self.decides.map(|(guarantee, _)| Claim::Rule(guarantee))
     }
 
-    pub fn is_occasion(&self, seen: &dyn Observation) -> bool {
+    pub(crate) fn is_occasion(&self, seen: &dyn Observation) -> bool {
         self.decides.is_some_and(|(_, occasion)| seen.event() == occasion)
     }
 
-    pub fn invariant(&self) -> Box<dyn Invariant> {
+    pub(crate) fn invariant(&self) -> Box<dyn Invariant> {
         Box::new(Reported { lemma: *self, occasions: 0, is_broken: false })
     }
 
     /// Fails if the event reports a violation of this lemma.
-    pub fn check(&self, seen: &dyn Observation) -> Result<(), Violation> {
+    pub(crate) fn check(&self, seen: &dyn Observation) -> Result<(), Violation> {
         if seen.event() == BROKEN && seen.text("lemma") == Some(self.name()) {
             return Err(Violation(seen.text("fact").unwrap_or_default().to_owned()));
         }
@@ -69,18 +69,18 @@ impl Lemma {
     }
 }
 
-pub fn meanings(lemmas: &[Lemma]) -> Vec<Meaning> {
+pub(crate) fn meanings(lemmas: &[Lemma]) -> Vec<Meaning> {
     lemmas.iter().map(|lemma| lemma.meaning).collect()
 }
 
 /// A violation of a lemma.
-pub struct Broken {
+pub(crate) struct Broken {
     pub lemma: &'static Lemma,
     pub fact: String,
 }
 
 impl Broken {
-    pub fn report(&self) {
+    pub(crate) fn report(&self) {
         tracing::info!(event = BROKEN, lemma = self.lemma.name(), fact = self.fact);
     }
 }

@@ -25,7 +25,7 @@ use super::{Bug, Output};
 /// The time between two renewals.
 pub(crate) const RENEWAL: Duration = Duration::from_millis(80);
 /// The time limit for the votes on a new claim. It grows if they keep arriving too late.
-pub const PATIENCE: Duration = Duration::from_millis(100);
+pub(crate) const PATIENCE: Duration = Duration::from_millis(100);
 /// The minimum pause before another attempt. The maximum is twice as long, so that candidates rarely collide again.
 pub(crate) const PAUSE: Duration = Duration::from_millis(40);
 
@@ -65,7 +65,7 @@ enum State {
 
 /// A process that wants to hold the lock, or holds it.
 #[derive(Clone, Hash)]
-pub struct Candidate {
+pub(crate) struct Candidate {
     process: Process,
     voters: Vec<NodeId>,
     /// The witness, which receives a claim only if the other voters have not agreed.
@@ -88,7 +88,7 @@ pub struct Candidate {
 
 impl Candidate {
     /// Creates a candidate that needs the votes of a majority. `last` is the last node.
-    pub fn new(process: Process, policy: Policy, last: NodeId, now: Duration, chance: SeededRng) -> Candidate {
+    pub(crate) fn new(process: Process, policy: Policy, last: NodeId, now: Duration, chance: SeededRng) -> Candidate {
         Candidate {
             process,
             voters: policy.voters(last),
@@ -107,18 +107,18 @@ impl Candidate {
 
     /// Asks only this lock server for the lock.
     #[must_use]
-    pub fn with_server(self, server: NodeId) -> Candidate {
+    pub(crate) fn with_server(self, server: NodeId) -> Candidate {
         Candidate { voters: vec![server], ..self }
     }
 
     /// Adds a planted defect.
     #[must_use]
-    pub fn with_bug(self, bug: Option<Bug>) -> Candidate {
+    pub(crate) fn with_bug(self, bug: Option<Bug>) -> Candidate {
         Candidate { bug, ..self }
     }
 
     /// The token under which the process holds the lock now.
-    pub fn held(&self, now: Duration) -> Option<Token> {
+    pub(crate) fn held(&self, now: Duration) -> Option<Token> {
         match self.state {
             State::Holding { claim, until, .. } if now < until => Some(claim.token),
             _ => None,
@@ -126,12 +126,12 @@ impl Candidate {
     }
 
     /// The holder, as far as known.
-    pub fn holder(&self) -> Option<NodeId> {
+    pub(crate) fn holder(&self) -> Option<NodeId> {
         self.holder.filter(|holder| *holder != self.process.node)
     }
 
     /// The time of the next [`tick`](Candidate::tick).
-    pub fn due(&self) -> Duration {
+    pub(crate) fn due(&self) -> Duration {
         let round_due = |round: Round, end| if round.is_complete { end } else { round.sent + ALONE };
         let factor = backoff::factor(self.slow_rounds, MAX_DOUBLINGS);
         match self.state {
@@ -145,7 +145,7 @@ impl Candidate {
     }
 
     /// Handles timeouts.
-    pub fn tick(&mut self, now: Duration, out: &mut Vec<Output>) {
+    pub(crate) fn tick(&mut self, now: Duration, out: &mut Vec<Output>) {
         match self.state {
             _ if now < self.due() => {}
             State::Idle { .. } => {
@@ -190,7 +190,7 @@ impl Candidate {
     }
 
     /// Handles a vote.
-    pub fn vote(&mut self, voter: NodeId, number: u32, vote: Vote, now: Duration, out: &mut Vec<Output>) {
+    pub(crate) fn vote(&mut self, voter: NodeId, number: u32, vote: Vote, now: Duration, out: &mut Vec<Output>) {
         let Some(bit) = self.voters.iter().position(|known| *known == voter).map(|place| 1 << place) else { return };
         if let Vote::Refused(highest, holder) = vote {
             self.highest = self.highest.max(highest);
@@ -241,7 +241,7 @@ impl Candidate {
     }
 
     /// Continues under a new process identifier, because the resource refuses the old one.
-    pub fn rejoin(&mut self, process: Process, now: Duration, out: &mut Vec<Output>) {
+    pub(crate) fn rejoin(&mut self, process: Process, now: Duration, out: &mut Vec<Output>) {
         match self.state {
             State::Holding { claim, .. } => {
                 out.extend(self.voters.iter().map(|voter| send_release(*voter, claim)));
@@ -256,7 +256,7 @@ impl Candidate {
     }
 
     /// Handles the refusal of a token by the resource: another process has held the lock since.
-    pub fn is_superseded(&mut self, by: Token, now: Duration, out: &mut Vec<Output>) {
+    pub(crate) fn is_superseded(&mut self, by: Token, now: Duration, out: &mut Vec<Output>) {
         self.highest = self.highest.max(by);
         if let State::Holding { claim, .. } = self.state
             && claim.token <= by

@@ -16,9 +16,9 @@ use super::call::{Caller, Step};
 use super::layout::Layout;
 
 /// The time after which another node is asked.
-pub const ATTEMPT: Duration = Duration::from_millis(80);
+pub(crate) const ATTEMPT: Duration = Duration::from_millis(80);
 /// The time limit of an operation.
-pub const PATIENCE: Duration = Duration::from_millis(1_000);
+pub(crate) const PATIENCE: Duration = Duration::from_millis(1_000);
 
 /// A client of the holders.
 pub struct LockClient {

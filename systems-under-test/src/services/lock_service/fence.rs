@@ -18,7 +18,7 @@ const PATIENCE: Duration = Duration::from_millis(20);
 
 /// The result of an attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fenced {
+pub(crate) enum Fenced {
     /// The process is cut off.
     Done,
     /// The attempt failed, so the process still has access.
@@ -29,7 +29,7 @@ pub enum Fenced {
 
 /// An attempt to cut off a process.
 #[derive(Clone, Copy, Debug, Hash)]
-pub struct Attempt {
+pub(crate) struct Attempt {
     /// The process to cut off.
     pub target: Process,
     /// The process that claims the lock.
@@ -41,25 +41,25 @@ pub struct Attempt {
 
 /// The state of the device.
 #[derive(Clone, Copy, Debug, Default, Hash)]
-pub struct Device {
+pub(crate) struct Device {
     attempt: Option<Attempt>,
     bug: Option<Bug>,
 }
 
 impl Device {
     /// Creates an idle device.
-    pub fn new(bug: Option<Bug>) -> Device {
+    pub(crate) fn new(bug: Option<Bug>) -> Device {
         Device { attempt: None, bug }
     }
 
     /// Begins to cut off `target`, unless an attempt is in progress. `draw` is a random number.
-    pub fn begin(&mut self, target: Process, rival: Process, now: Duration, draw: u64) {
+    pub(crate) fn begin(&mut self, target: Process, rival: Process, now: Duration, draw: u64) {
         let ends = now + Duration::from_millis(10 + draw / FAILS % SLOW_MS);
         self.attempt.get_or_insert(Attempt { target, rival, began: now, ends, fails: draw.is_multiple_of(FAILS) });
     }
 
     /// The time of the next [`tick`](Device::tick).
-    pub fn due(&self) -> Duration {
+    pub(crate) fn due(&self) -> Duration {
         self.attempt.map_or(Duration::MAX, |attempt| match self.bug {
             Some(Bug::FenceTimeoutIsSuccess) => attempt.ends.min(attempt.began + PATIENCE),
             _ => attempt.ends,
@@ -67,7 +67,7 @@ impl Device {
     }
 
     /// Returns the attempt that has ended, if any, with its result.
-    pub fn tick(&mut self, now: Duration) -> Option<(Attempt, Fenced)> {
+    pub(crate) fn tick(&mut self, now: Duration) -> Option<(Attempt, Fenced)> {
         let attempt = self.attempt.filter(|_| now >= self.due())?;
         self.attempt = None;
         decide::here();

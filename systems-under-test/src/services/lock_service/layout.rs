@@ -16,19 +16,19 @@ pub(super) struct Layout {
 }
 
 impl Layout {
-    pub fn of(cluster: &[Arc<str>]) -> Layout {
+    pub(crate) fn of(cluster: &[Arc<str>]) -> Layout {
         let last = cluster.len() - 1;
         let server = cluster.iter().position(|name| **name == *LOCK_SERVER).unwrap_or(last);
         Layout { server: server as NodeId, resource: last as NodeId }
     }
 
     /// True if the node competes for the lock.
-    pub fn competes(self, node: NodeId) -> bool {
+    pub(crate) fn competes(self, node: NodeId) -> bool {
         node != self.server && node != self.resource
     }
 
     /// True if the lock server and the resource are different nodes.
-    pub fn is_split(self) -> bool {
+    pub(crate) fn is_split(self) -> bool {
         self.server != self.resource
     }
 }

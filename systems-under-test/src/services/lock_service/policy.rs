@@ -32,22 +32,22 @@ pub struct Policy {
 
 impl Policy {
     /// A lock server. The resource accepts every token.
-    pub const LEASE: Policy = Policy { voters: Voters::Server, checks_tokens: false, fences: false };
+    pub(crate) const LEASE: Policy = Policy { voters: Voters::Server, checks_tokens: false, fences: false };
     /// The same, but the resource refuses old tokens.
-    pub const LEASE_FENCED: Policy = Policy { checks_tokens: true, ..Policy::LEASE };
+    pub(crate) const LEASE_FENCED: Policy = Policy { checks_tokens: true, ..Policy::LEASE };
     /// A majority grants the lock, so no single voter is needed.
-    pub const QUORUM_LOCK: Policy = Policy { voters: Voters::Majority, ..Policy::LEASE_FENCED };
+    pub(crate) const QUORUM_LOCK: Policy = Policy { voters: Voters::Majority, ..Policy::LEASE_FENCED };
     /// The last node votes only if the others have not agreed, and stores tokens.
-    pub const WITNESS: Policy = Policy { voters: Voters::WithWitness, ..Policy::LEASE_FENCED };
+    pub(crate) const WITNESS: Policy = Policy { voters: Voters::WithWitness, ..Policy::LEASE_FENCED };
     /// The last node votes without storing tokens, so a later holder can get a token that was already given.
-    pub const ARBITER: Policy = Policy { voters: Voters::WithArbiter, ..Policy::LEASE_FENCED };
+    pub(crate) const ARBITER: Policy = Policy { voters: Voters::WithArbiter, ..Policy::LEASE_FENCED };
     /// Redlock (redis.io, Distributed Locks with Redis).
-    pub const REDLOCK: Policy = Policy { voters: Voters::Independent, ..Policy::LEASE };
+    pub(crate) const REDLOCK: Policy = Policy { voters: Voters::Independent, ..Policy::LEASE };
     /// Fencing by a device ("shoot the other node in the head").
-    pub const STONITH: Policy = Policy { fences: true, ..Policy::LEASE };
+    pub(crate) const STONITH: Policy = Policy { fences: true, ..Policy::LEASE };
 
     /// The nodes that grant the lock, if `last` is the last node.
-    pub fn voters(self, last: NodeId) -> Vec<NodeId> {
+    pub(crate) fn voters(self, last: NodeId) -> Vec<NodeId> {
         if self.voters == Voters::Server { vec![last] } else { (0..=last).collect() }
     }
 
@@ -57,7 +57,7 @@ impl Policy {
     }
 
     /// True if a voter keeps the greatest token.
-    pub fn keeps_tokens(self, is_last: bool) -> bool {
+    pub(crate) fn keeps_tokens(self, is_last: bool) -> bool {
         match self.voters {
             Voters::Independent => false,
             Voters::WithArbiter => !is_last,
@@ -76,7 +76,7 @@ impl Policy {
     }
 
     /// True if a claim of the mode depends on the end of leases.
-    pub fn relies_on_clocks(self) -> bool {
+    pub(crate) fn relies_on_clocks(self) -> bool {
         !self.fences && (!self.checks_tokens || self.voters == Voters::WithArbiter)
     }
 }

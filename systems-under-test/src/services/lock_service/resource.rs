@@ -12,7 +12,7 @@ use crate::runtime::decide;
 
 /// The state of the resource.
 #[derive(Clone, Debug, Default, Hash)]
-pub struct Resource {
+pub(crate) struct Resource {
     /// True if it refuses tokens below the greatest that it has seen.
     checks_tokens: bool,
     seen: Token,
@@ -25,17 +25,17 @@ pub struct Resource {
 
 impl Resource {
     /// Creates an empty resource.
-    pub fn new(checks_tokens: bool) -> Resource {
+    pub(crate) fn new(checks_tokens: bool) -> Resource {
         Resource { checks_tokens, ..Resource::default() }
     }
 
     /// True if the process has been cut off.
-    pub fn refuses(&self, process: Process) -> bool {
+    pub(crate) fn refuses(&self, process: Process) -> bool {
         self.fenced.contains(&process)
     }
 
     /// Applies a change from the disk.
-    pub fn replay(&mut self, record: &Record) {
+    pub(crate) fn replay(&mut self, record: &Record) {
         match record {
             Record::Granted(_) => {}
             Record::Seen(token) => self.seen = *token,
@@ -51,7 +51,7 @@ impl Resource {
     /// Answers an access; `None` if it is a late copy. The changes must be durable before the answer is sent.
     ///
     /// Reads raise the greatest token too. Otherwise, an earlier holder could still write after a later one has read.
-    pub fn access(&mut self, access: Access, records: &mut Vec<Record>) -> Option<Accessed> {
+    pub(crate) fn access(&mut self, access: Access, records: &mut Vec<Record>) -> Option<Accessed> {
         decide::here();
         if self.fenced.contains(&access.process) {
             return Some(Accessed::Fenced);

@@ -62,7 +62,7 @@ impl Holder {
 const JOINED_AGAIN: u32 = 1 << 16;
 
 /// The identity and the settings of a process.
-pub struct Start {
+pub(crate) struct Start {
     pub process: Process,
     pub cluster: Arc<[Arc<str>]>,
     pub policy: Policy,
@@ -71,7 +71,7 @@ pub struct Start {
 }
 
 #[derive(Clone, Hash)]
-pub struct Server {
+pub(crate) struct Server {
     me: NodeId,
     cluster: Arc<[Arc<str>]>,
     layout: Layout,
@@ -101,7 +101,7 @@ pub struct Server {
 
 impl Server {
     /// Creates a node from the records on its disk.
-    pub fn new<'a>(start: Start, records: impl Iterator<Item = &'a Record>, time: Time) -> Server {
+    pub(crate) fn new<'a>(start: Start, records: impl Iterator<Item = &'a Record>, time: Time) -> Server {
         let Start { process, cluster, policy, bug, chance } = start;
         let layout = Layout::of(&cluster);
         let is_last = process.node == layout.resource;
@@ -149,24 +149,24 @@ impl Server {
         server
     }
 
-    pub fn tune(&mut self, tuning: Tuning) {
+    pub(crate) fn tune(&mut self, tuning: Tuning) {
         if let Some(holder) = &mut self.holder {
             holder.worker.tuning = tuning;
         }
     }
 
     /// The time by which [`Server::settle`] must be called.
-    pub fn due(&self) -> Duration {
+    pub(crate) fn due(&self) -> Duration {
         self.holder.as_ref().map_or(Duration::MAX, Holder::due).min(self.device.due())
     }
 
     /// The identifier under which the node works, if it holds the lock.
-    pub fn holding(&self, now: Duration) -> Option<Process> {
+    pub(crate) fn holding(&self, now: Duration) -> Option<Process> {
         self.holder.as_ref().filter(|holder| holder.candidate.held(now).is_some()).map(|holder| holder.process)
     }
 
     /// Completes a batch of inputs. Passes the holder's messages to `send`, since they do not depend on unsynced data.
-    pub fn settle(&mut self, time: Time, out: &mut Vec<Output>, send: &mut dyn FnMut(&Address, Packet)) {
+    pub(crate) fn settle(&mut self, time: Time, out: &mut Vec<Output>, send: &mut dyn FnMut(&Address, Packet)) {
         if let Some(holder) = &mut self.holder {
             holder.tick(time.now, out);
         }
@@ -175,7 +175,7 @@ impl Server {
     }
 
     /// Reports that the [records](Server::records) are durable, and passes the answers that waited for them to `send`.
-    pub fn synced(&mut self, send: &mut dyn FnMut(&Address, Packet)) {
+    pub(crate) fn synced(&mut self, send: &mut dyn FnMut(&Address, Packet)) {
         self.records.clear();
         for node in self.fenced.drain(..) {
             tracing::info!(event = "fenced", holder = &*self.cluster[usize::from(node)]);
@@ -187,7 +187,7 @@ impl Server {
     }
 
     /// Handles a packet.
-    pub fn receive(&mut self, from: Address, packet: Packet, time: Time, out: &mut Vec<Output>) {
+    pub(crate) fn receive(&mut self, from: Address, packet: Packet, time: Time, out: &mut Vec<Output>) {
         let (now, is_fencing) = (time.now, self.is_fencing(&from));
         match (packet, &mut self.holder) {
             (Packet::Claim(round, claim), _) => {

@@ -10,7 +10,7 @@ use crate::runtime::decide;
 
 /// The state of a voter.
 #[derive(Clone, Debug, Hash)]
-pub struct Voter {
+pub(crate) struct Voter {
     /// The time for which it grants the lock.
     lease: Duration,
     /// False for a voter that stores no tokens.
@@ -25,7 +25,7 @@ pub struct Voter {
 
 impl Voter {
     /// Creates a voter that has granted nothing yet. `is_last` is true on the last node.
-    pub fn new(policy: Policy, is_last: bool) -> Voter {
+    pub(crate) fn new(policy: Policy, is_last: bool) -> Voter {
         let keeps_tokens = policy.keeps_tokens(is_last);
         Voter { lease: policy.lease(), keeps_tokens, granted: None, until: Duration::ZERO, heard: Duration::ZERO }
     }
@@ -33,13 +33,13 @@ impl Voter {
     /// Restores a voter from the last grant on its disk. The remaining time of its lease is unknown, so the voter
     /// waits for a full one, even if it stores no grants.
     #[must_use]
-    pub fn restarted(self, granted: Option<Claim>, now: Duration) -> Voter {
+    pub(crate) fn restarted(self, granted: Option<Claim>, now: Duration) -> Voter {
         let lease = if granted.is_some() { self.lease } else { self.lease.min(LEASE) };
         Voter { granted, until: now.saturating_add(lease), heard: now, ..self }
     }
 
     /// Answers a claim. A new grant must be durable before the answer is sent, or the token could be granted twice.
-    pub fn claim(&mut self, claim: Claim, now: Duration) -> (Vote, Option<Record>) {
+    pub(crate) fn claim(&mut self, claim: Claim, now: Duration) -> (Vote, Option<Record>) {
         decide::here();
         let is_known = self.granted == Some(claim);
         if !is_known && (now < self.until || self.keeps_tokens && claim.token <= self.highest()) {
@@ -51,7 +51,7 @@ impl Voter {
     }
 
     /// Frees the lock, if this claim holds it. Returns true if its lease had not ended.
-    pub fn release(&mut self, claim: Claim, now: Duration) -> bool {
+    pub(crate) fn release(&mut self, claim: Claim, now: Duration) -> bool {
         decide::here();
         let was_held = self.granted == Some(claim) && now < self.until;
         if was_held {
@@ -61,25 +61,25 @@ impl Voter {
     }
 
     /// The last claim granted, if its lease has ended.
-    pub fn lapsed(&self, now: Duration) -> Option<Claim> {
+    pub(crate) fn lapsed(&self, now: Duration) -> Option<Claim> {
         self.granted.filter(|_| now >= self.until)
     }
 
     /// The holder, if it holds the lock without a time limit and has been silent for a while.
-    pub fn silent(&self, now: Duration) -> Option<Process> {
+    pub(crate) fn silent(&self, now: Duration) -> Option<Process> {
         let is_silent = self.until == Duration::MAX && now >= self.heard + LEASE;
         self.granted.filter(|_| is_silent).map(|granted| granted.process)
     }
 
     /// Frees the lock, if this process holds it. It can no longer use the resource.
-    pub fn fenced(&mut self, process: Process, now: Duration) {
+    pub(crate) fn fenced(&mut self, process: Process, now: Duration) {
         if self.granted.is_some_and(|granted| granted.process == process) {
             self.until = now;
         }
     }
 
     /// True if this process holds the lock.
-    pub fn is_held_by(&self, process: Process, now: Duration) -> bool {
+    pub(crate) fn is_held_by(&self, process: Process, now: Duration) -> bool {
         self.granted.is_some_and(|granted| granted.process == process && now < self.until)
     }
 

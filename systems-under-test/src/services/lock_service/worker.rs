@@ -50,7 +50,7 @@ enum Stage {
 
 /// A process that works while it holds the lock.
 #[derive(Clone, Hash)]
-pub struct Worker {
+pub(crate) struct Worker {
     process: Process,
     accesses: u32,
     /// Jobs for the next batch.
@@ -63,7 +63,7 @@ pub struct Worker {
 
 impl Worker {
     /// Creates an idle worker.
-    pub fn new(process: Process) -> Worker {
+    pub(crate) fn new(process: Process) -> Worker {
         Worker {
             process,
             accesses: process.first_number(),
@@ -78,7 +78,7 @@ impl Worker {
     ///
     /// A holder without a time limit keeps accepting operations while it cannot reach the resource. Clients have given
     /// up on the oldest ones, so those are dropped.
-    pub fn ask(&mut self, client: Address, question: u64, operation: Operation) {
+    pub(crate) fn ask(&mut self, client: Address, question: u64, operation: Operation) {
         if self.waiting.len() >= self.tuning.capacity(MAX_WAITING) {
             self.waiting.remove(0);
         }
@@ -86,7 +86,7 @@ impl Worker {
     }
 
     /// The time of the next [`tick`](Worker::tick).
-    pub fn due(&self) -> Duration {
+    pub(crate) fn due(&self) -> Duration {
         match &self.stage {
             Stage::Idle => Duration::MAX,
             Stage::Asked { sent, .. } => *sent + PATIENCE,
@@ -96,7 +96,7 @@ impl Worker {
 
     /// Handles timeouts. `held` is the token, if the lease has not ended, and `holder` the node to which clients are
     /// redirected otherwise.
-    pub fn tick(&mut self, now: Duration, held: Option<Token>, holder: Option<NodeId>, out: &mut Vec<Output>) {
+    pub(crate) fn tick(&mut self, now: Duration, held: Option<Token>, holder: Option<NodeId>, out: &mut Vec<Output>) {
         if held.is_none() {
             refuse(&mut self.waiting, holder, out);
         }
@@ -126,7 +126,7 @@ impl Worker {
     }
 
     /// Handles the answer of the resource.
-    pub fn accessed(
+    pub(crate) fn accessed(
         &mut self,
         number: u32,
         answer: Accessed,
@@ -168,12 +168,12 @@ impl Worker {
     }
 
     /// True if the answer to this access is still needed.
-    pub fn awaits(&self, number: u32) -> bool {
+    pub(crate) fn awaits(&self, number: u32) -> bool {
         matches!(&self.stage, Stage::Asked { access, .. } if access.number == number)
     }
 
     /// Continues under a new process identifier.
-    pub fn rejoin(&mut self, process: Process) {
+    pub(crate) fn rejoin(&mut self, process: Process) {
         self.process = process;
     }
 

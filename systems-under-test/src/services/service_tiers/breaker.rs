@@ -13,13 +13,13 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 /// The number of failures that open the breaker.
-pub const FAILURES: usize = 10;
+pub(crate) const FAILURES: usize = 10;
 /// The period in which they must occur.
-pub const WINDOW: Duration = Duration::from_millis(500);
+pub(crate) const WINDOW: Duration = Duration::from_millis(500);
 /// The time for which an open breaker lets nothing through.
-pub const OPEN: Duration = Duration::from_millis(300);
+pub(crate) const OPEN: Duration = Duration::from_millis(300);
 /// The number of calls that a half-open breaker permits at once.
-pub const PROBES: u32 = 3;
+pub(crate) const PROBES: u32 = 3;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum State {
@@ -33,7 +33,7 @@ enum State {
 
 /// A circuit breaker.
 #[derive(Clone, Debug, Hash)]
-pub struct Breaker {
+pub(crate) struct Breaker {
     state: State,
     /// The planted defect `half-open-floods`.
     floods: bool,
@@ -41,12 +41,12 @@ pub struct Breaker {
 
 impl Breaker {
     /// Creates a closed breaker.
-    pub fn new(floods: bool) -> Breaker {
+    pub(crate) fn new(floods: bool) -> Breaker {
         Breaker { state: State::Closed(Duration::ZERO, VecDeque::new()), floods }
     }
 
     /// Returns true if a call is permitted. Report its end to [`Breaker::ended`] or [`Breaker::refused`].
-    pub fn permits(&mut self, now: Duration) -> bool {
+    pub(crate) fn permits(&mut self, now: Duration) -> bool {
         if matches!(self.state, State::Open(until) if now >= until) {
             self.state = State::HalfOpen(now, 0);
         }
@@ -62,7 +62,7 @@ impl Breaker {
 
     /// Takes the outcome of a call into account. Returns true if it opened the breaker. A call from before the last change
     /// says nothing about the time since.
-    pub fn ended(&mut self, started: Duration, is_success: bool, now: Duration) -> bool {
+    pub(crate) fn ended(&mut self, started: Duration, is_success: bool, now: Duration) -> bool {
         let opens = match &mut self.state {
             State::Closed(since, failures) if !is_success && started >= *since => {
                 failures.push_back(now);
@@ -86,7 +86,7 @@ impl Breaker {
     }
 
     /// Takes back a call that the callee refused: that is neither a success nor a failure.
-    pub fn refused(&mut self, started: Duration) {
+    pub(crate) fn refused(&mut self, started: Duration) {
         if let State::HalfOpen(since, probes) = &mut self.state
             && started >= *since
         {
@@ -95,12 +95,12 @@ impl Breaker {
     }
 
     /// True if it is half-open and has permitted too many calls.
-    pub fn is_flooded(&self) -> bool {
+    pub(crate) fn is_flooded(&self) -> bool {
         matches!(self.state, State::HalfOpen(_, probes) if probes > PROBES)
     }
 
     /// Keeps an open breaker open for longer: the planted defect `breaker-counts-rejections`.
-    pub fn extend(&mut self, now: Duration) {
+    pub(crate) fn extend(&mut self, now: Duration) {
         if let State::Open(until) = &mut self.state {
             *until = now + OPEN;
         }

@@ -24,15 +24,15 @@ use super::policy::{Pause, Policy};
 use super::queue::Origin;
 
 /// The retries that a budget permits for a hundred requests.
-pub const RETRY_PERCENT: u32 = 10;
+pub(crate) const RETRY_PERCENT: u32 = 10;
 /// The retries that a budget permits in a second whatever the number of requests.
-pub const RETRY_RESERVE: u32 = 5;
+pub(crate) const RETRY_RESERVE: u32 = 5;
 /// The time for which a budget remembers requests.
-pub const RETRY_WINDOW: Duration = Duration::from_secs(1);
+pub(crate) const RETRY_WINDOW: Duration = Duration::from_secs(1);
 
 /// The largest number of concurrent calls for each class. The nodes of a tier share it evenly. The pool of `batch` is
 /// smaller than its load, so that it is saturated all the time.
-pub fn pool(class: Class) -> u32 {
+pub(crate) fn pool(class: Class) -> u32 {
     match class {
         Class::Critical => 20,
         Class::Normal => 15,
@@ -42,7 +42,7 @@ pub fn pool(class: Class) -> u32 {
 
 /// The end of an attempt, as its caller sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum End {
+pub(crate) enum End {
     /// Answered.
     Ok,
     /// Answered with an error, or the connection was reset.
@@ -55,7 +55,7 @@ pub enum End {
 
 /// An attempt at a node of the tier below.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Attempt {
+pub(crate) struct Attempt {
     /// The index of the node.
     pub callee: usize,
     /// The unique number, or `None` if an open breaker or a full pool refused the attempt before it was sent.
@@ -68,7 +68,7 @@ pub struct Attempt {
 
 /// An action or an event for the driver.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum CallerOutput {
+pub(crate) enum CallerOutput {
     /// Send an attempt, unless it was refused.
     Attempt(Attempt),
     /// An attempt has ended.
@@ -109,7 +109,7 @@ struct Callee {
 }
 
 /// The calls of one node.
-pub struct Caller {
+pub(crate) struct Caller {
     policy: Policy,
     bug: Option<Bug>,
     patience: Duration,
@@ -127,7 +127,7 @@ pub struct Caller {
 impl Caller {
     /// Creates one of `callers` nodes that call `callees` nodes, and give up an attempt after `patience`. Attempts are
     /// numbered from `first`.
-    pub fn new(
+    pub(crate) fn new(
         (policy, bug): (Policy, Option<Bug>),
         patience: Duration,
         (callers, callees): (usize, usize),
@@ -158,27 +158,27 @@ impl Caller {
     }
 
     /// The time at which [`Caller::tick`] must be called.
-    pub fn due(&self) -> Duration {
+    pub(crate) fn due(&self) -> Duration {
         self.due.first().map_or(Duration::MAX, |(due, _)| *due)
     }
 
     /// Marks a node as ready or not. Others are preferred to a node that is not.
-    pub fn set_ready(&mut self, callee: usize, is_ready: bool) {
+    pub(crate) fn set_ready(&mut self, callee: usize, is_ready: bool) {
         self.callees[callee].is_ready = is_ready;
     }
 
     /// Takes a node out of service, or returns it. Returns true if that is a change.
-    pub fn set_idle(&mut self, callee: usize, is_idle: bool) -> bool {
+    pub(crate) fn set_idle(&mut self, callee: usize, is_idle: bool) -> bool {
         std::mem::replace(&mut self.callees[callee].is_idle, is_idle) != is_idle
     }
 
     /// Shares the pools with this number of nodes.
-    pub fn share(&mut self, sharers: usize) {
+    pub(crate) fn share(&mut self, sharers: usize) {
         self.sharers = sharers.max(1) as u32;
     }
 
     /// Records whether a node runs a newer version. Returns true if that has changed.
-    pub fn watch(&mut self, callee: usize, is_newer: bool) -> bool {
+    pub(crate) fn watch(&mut self, callee: usize, is_newer: bool) -> bool {
         let health = &mut self.callees[callee].health;
         let has_changed = health.is_newer != is_newer;
         if has_changed {
@@ -207,13 +207,13 @@ impl Caller {
     }
 
     /// Begins a call.
-    pub fn begin(&mut self, origin: Origin, request: Request, now: Duration, out: &mut Vec<CallerOutput>) {
+    pub(crate) fn begin(&mut self, origin: Origin, request: Request, now: Duration, out: &mut Vec<CallerOutput>) {
         self.budget.deposit();
         self.attempt(Call { origin, request, number: 1, due: now, asked: None, is_in_doubt: false }, now, out);
     }
 
     /// Handles an answer. Late ones are ignored.
-    pub fn answer(&mut self, attempt: u64, reply: Reply, now: Duration, out: &mut Vec<CallerOutput>) {
+    pub(crate) fn answer(&mut self, attempt: u64, reply: Reply, now: Duration, out: &mut Vec<CallerOutput>) {
         if self.calls.get(&attempt).is_none_or(|call| call.asked.is_none()) {
             return;
         }
@@ -226,7 +226,7 @@ impl Caller {
     }
 
     /// Fails all attempts at a node that has restarted.
-    pub fn reset(&mut self, callee: usize, now: Duration, out: &mut Vec<CallerOutput>) {
+    pub(crate) fn reset(&mut self, callee: usize, now: Duration, out: &mut Vec<CallerOutput>) {
         let is_there = |call: &Call| call.asked.is_some_and(|(asked, _)| asked == callee);
         let lost: Vec<u64> = self.calls.iter().filter(|(_, call)| is_there(call)).map(|(id, _)| *id).collect();
         for attempt in lost {
@@ -235,7 +235,7 @@ impl Caller {
     }
 
     /// Handles timeouts, and the ends of pauses.
-    pub fn tick(&mut self, now: Duration, out: &mut Vec<CallerOutput>) {
+    pub(crate) fn tick(&mut self, now: Duration, out: &mut Vec<CallerOutput>) {
         while self.due() <= now {
             let Some(&(due, id)) = self.due.first() else { return };
             if self.calls.get(&id).is_some_and(|call| call.asked.is_some()) {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::system::{Invariant, Observation, Violation};
 
 /// The share of requests that newer nodes get, in percent.
-pub const SHARE: u64 = 10;
+pub(crate) const SHARE: u64 = 10;
 /// The number of requests after which a node is judged.
 const ENOUGH: u32 = 10;
 /// The share of failed requests, in percent, from which a node gets no more. A false alarm costs little, because a good
@@ -15,7 +15,7 @@ const TOO_MANY: u32 = 30;
 
 /// The version of a node, and its failures, as seen by a caller.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Health {
+pub(crate) struct Health {
     /// True if the node has announced a newer version.
     pub is_newer: bool,
     /// True if the node gets no further requests.
@@ -27,18 +27,18 @@ pub struct Health {
 
 impl Health {
     /// A node that has just begun to run a version.
-    pub fn of_version(is_newer: bool) -> Health {
+    pub(crate) fn of_version(is_newer: bool) -> Health {
         Health { is_newer, ..Health::default() }
     }
 
     /// Counts the end of a request.
-    pub fn count(&mut self, is_ok: bool) {
+    pub(crate) fn count(&mut self, is_ok: bool) {
         self.ended += 1;
         self.failed += u32::from(!is_ok);
     }
 
     /// The sum over several nodes.
-    pub fn of_all(all: impl Iterator<Item = Health>) -> Health {
+    pub(crate) fn of_all(all: impl Iterator<Item = Health>) -> Health {
         all.fold(Health::default(), |sum, health| Health {
             ended: sum.ended + health.ended,
             failed: sum.failed + health.failed,
@@ -47,7 +47,7 @@ impl Health {
     }
 
     /// True if requests fail too often.
-    pub fn is_bad(self) -> bool {
+    pub(crate) fn is_bad(self) -> bool {
         self.ended >= ENOUGH && self.failed * 100 >= self.ended * TOO_MANY
     }
 }
@@ -55,7 +55,7 @@ impl Health {
 /// **Canary withdrawn:** while other nodes run the old version, a newer one gets at most a fifth of the requests, and none
 /// after ten of them have failed. The rule holds from the moment at which the gateway knows the versions.
 #[derive(Default)]
-pub struct CanaryWithdrawn {
+pub(crate) struct CanaryWithdrawn {
     gateway: String,
     services: BTreeSet<String>,
     /// The service nodes that an operator keeps out of service.

@@ -7,7 +7,7 @@ const ROOM: usize = 200;
 const FEATURES: u32 = 120;
 
 /// Generates the list.
-pub fn generate(bug: Option<Bug>) -> Vec<u32> {
+pub(crate) fn generate(bug: Option<Bug>) -> Vec<u32> {
     // Planted defect: the query returns each row twice.
     let copies = if bug == Some(Bug::FileOverLimit) { 2 } else { 1 };
     (0..FEATURES).flat_map(|feature| std::iter::repeat_n(feature, copies)).collect()
@@ -17,7 +17,7 @@ pub fn generate(bug: Option<Bug>) -> Vec<u32> {
 ///
 /// # Panics
 /// If the list has more than 200 entries.
-pub fn load(features: &[u32]) -> Box<[u32]> {
+pub(crate) fn load(features: &[u32]) -> Box<[u32]> {
     assert!(features.len() <= ROOM, "the list has {} features, and there is room for {ROOM}", features.len());
     features.into()
 }

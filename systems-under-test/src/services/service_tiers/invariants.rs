@@ -22,7 +22,7 @@ use super::spread::{self, RETRIES_SPREAD};
 use super::{breaker, caller};
 
 /// Creates the invariants of a mode, which share one log. A mode without breakers has no rule for them.
-pub fn of(policy: Policy) -> Vec<Box<dyn Invariant>> {
+pub(crate) fn of(policy: Policy) -> Vec<Box<dyn Invariant>> {
     let log = Rc::new(RefCell::new(Log::default()));
     let rules: [(bool, Rule, Judge); 4] = [
         (true, RETRIES_BOUNDED, bounds_retries),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantNames};
 
-pub use shakedown_workloads::requests::Class;
+pub(crate) use shakedown_workloads::requests::Class;
 
 use crate::description::summary::FieldNames;
 

@@ -25,7 +25,7 @@ use super::{Bug, PORT, features};
 struct Charge(u64, u32);
 
 /// Runs a node until its process ends.
-pub async fn serve(node: Node, policy: Policy, bug: Option<Bug>) -> Result<(), Failure> {
+pub(crate) async fn serve(node: Node, policy: Policy, bug: Option<Bug>) -> Result<(), Failure> {
     let socket = node.bind(PORT)?;
     let role = Role::of(node.number(), node.cluster.len());
     tracing::info!(event = "role", role = role.name(), process = u64::from(node.start));
@@ -198,7 +198,7 @@ impl TierNode {
 
 /// Deadlines travel as wall-clock times, so that the time on the way counts. Machines measure time with a monotonic
 /// clock.
-pub fn on_wall_clock(clock: &Clock, deadline: Duration) -> Duration {
+pub(crate) fn on_wall_clock(clock: &Clock, deadline: Duration) -> Duration {
     to_wall(driver::time_on(clock), deadline)
 }
 
@@ -211,7 +211,7 @@ fn to_monotonic(time: Time, deadline: Duration) -> Duration {
 }
 
 /// Reports an event to the trace.
-pub fn report(event: Event, below: &[Address]) {
+pub(crate) fn report(event: Event, below: &[Address]) {
     match event {
         Event::Attempt(Attempt { callee, id: attempt, number, request }) => {
             let Request { id, class, deadline, .. } = request;

@@ -10,7 +10,7 @@ use super::PORT;
 use super::message::Packet;
 
 /// The supported commands.
-pub const COMMANDS: &[&str] = &["empty-cache", "restore-cache", "reconfigure", "flag-on", "flag-off"];
+pub(crate) const COMMANDS: &[&str] = &["empty-cache", "restore-cache", "reconfigure", "flag-on", "flag-off"];
 /// The time to wait for one response.
 const ATTEMPT: Duration = Duration::from_millis(25);
 /// The number of attempts at a node. One that is down restores its cache when it starts.
@@ -18,7 +18,7 @@ const ATTEMPTS: u32 = 20;
 
 /// Sends a command to the named nodes, or to all if it concerns the whole service. Nodes accept commands that have no
 /// effect on them.
-pub async fn operate(client: Client, command: Command) -> Result<(), Failure> {
+pub(crate) async fn operate(client: Client, command: Command) -> Result<(), Failure> {
     let is_named = |host: &Arc<str>| command.nodes.iter().any(|name| **name == **host);
     let (packet, is_for_all) = match command.name {
         "empty-cache" => (Packet::Cache(false), false),

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 /// The time after which the gateway gives up an attempt.
-pub const PATIENCE: Duration = Duration::from_millis(150);
+pub(crate) const PATIENCE: Duration = Duration::from_millis(150);
 /// The time after which a service node gives up an attempt at the database.
-pub const PATIENCE_BELOW: Duration = Duration::from_millis(100);
+pub(crate) const PATIENCE_BELOW: Duration = Duration::from_millis(100);
 
 /// The pause before a retry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -19,11 +19,11 @@ pub enum Pause {
 }
 
 /// The pause before the first retry.
-pub const BASE: Duration = Duration::from_millis(50);
+pub(crate) const BASE: Duration = Duration::from_millis(50);
 
 impl Pause {
     /// Returns the pause before the given attempt, from 2. `draw` is a random number.
-    pub fn before(self, attempt: u32, draw: u64) -> Duration {
+    pub(crate) fn before(self, attempt: u32, draw: u64) -> Duration {
         let longest = BASE * (1 << (attempt.clamp(2, 10) - 2));
         match self {
             Pause::None => Duration::ZERO,
@@ -54,7 +54,7 @@ pub struct Policy {
 
 impl Policy {
     /// One attempt.
-    pub const NO_RETRY: Policy = Policy {
+    pub(crate) const NO_RETRY: Policy = Policy {
         attempts: 1,
         pause: Pause::None,
         has_budget: false,
@@ -64,23 +64,23 @@ impl Policy {
         sheds: false,
     };
     /// Three attempts without a pause. The modes below add one policy each, so that its effect can be compared.
-    pub const RETRY: Policy = Policy { attempts: 3, ..Policy::NO_RETRY };
+    pub(crate) const RETRY: Policy = Policy { attempts: 3, ..Policy::NO_RETRY };
     /// Pauses that double.
-    pub const BACKOFF: Policy = Policy { pause: Pause::Doubling, ..Policy::RETRY };
+    pub(crate) const BACKOFF: Policy = Policy { pause: Pause::Doubling, ..Policy::RETRY };
     /// Random pauses.
-    pub const BACKOFF_JITTER: Policy = Policy { pause: Pause::Jittered, ..Policy::RETRY };
+    pub(crate) const BACKOFF_JITTER: Policy = Policy { pause: Pause::Jittered, ..Policy::RETRY };
     /// A retry budget.
-    pub const RETRY_BUDGET: Policy = Policy { has_budget: true, ..Policy::RETRY };
+    pub(crate) const RETRY_BUDGET: Policy = Policy { has_budget: true, ..Policy::RETRY };
     /// Circuit breakers.
-    pub const CIRCUIT_BREAKER: Policy = Policy { has_breaker: true, ..Policy::RETRY };
+    pub(crate) const CIRCUIT_BREAKER: Policy = Policy { has_breaker: true, ..Policy::RETRY };
     /// Bulkheads.
-    pub const BULKHEAD: Policy = Policy { has_bulkhead: true, ..Policy::RETRY };
+    pub(crate) const BULKHEAD: Policy = Policy { has_bulkhead: true, ..Policy::RETRY };
     /// Deadlines.
-    pub const DEADLINES: Policy = Policy { has_deadlines: true, ..Policy::RETRY };
+    pub(crate) const DEADLINES: Policy = Policy { has_deadlines: true, ..Policy::RETRY };
     /// Load shedding.
-    pub const LOAD_SHEDDING: Policy = Policy { sheds: true, ..Policy::RETRY };
+    pub(crate) const LOAD_SHEDDING: Policy = Policy { sheds: true, ..Policy::RETRY };
     /// All of them.
-    pub const LAYERED: Policy = Policy {
+    pub(crate) const LAYERED: Policy = Policy {
         attempts: 3,
         pause: Pause::Jittered,
         has_budget: true,

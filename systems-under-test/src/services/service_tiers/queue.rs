@@ -20,11 +20,11 @@ use super::message::{Class, Request};
 use super::policy::{PATIENCE, Policy};
 
 /// A queue is slow while its oldest request has waited for longer than this.
-pub const SLOW: Duration = Duration::from_millis(40);
+pub(crate) const SLOW: Duration = Duration::from_millis(40);
 
 /// The sender of an attempt, and the number that ties the answer to it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Origin {
+pub(crate) struct Origin {
     /// The sender.
     pub from: Address,
     /// The number of the attempt.
@@ -33,7 +33,7 @@ pub struct Origin {
 
 /// A request that waits for a worker or is being worked on.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Job {
+pub(crate) struct Job {
     /// The sender.
     pub origin: Origin,
     /// The request.
@@ -46,7 +46,7 @@ pub struct Job {
 
 /// A bounded queue.
 #[derive(Clone, Debug, Hash)]
-pub struct Queue {
+pub(crate) struct Queue {
     waiting: VecDeque<Job>,
     length: usize,
     policy: Policy,
@@ -57,27 +57,27 @@ pub struct Queue {
 
 impl Queue {
     /// Creates an empty queue in which `length` requests can wait.
-    pub fn new((policy, bug): (Policy, Option<Bug>), length: usize) -> Queue {
+    pub(crate) fn new((policy, bug): (Policy, Option<Bug>), length: usize) -> Queue {
         Queue { waiting: VecDeque::new(), length, policy, bug, has_bitten: false }
     }
 
     /// The time for which the oldest request has waited.
-    pub fn oldest(&self, now: Duration) -> Duration {
+    pub(crate) fn oldest(&self, now: Duration) -> Duration {
         self.waiting.front().map_or(Duration::ZERO, |job| now.saturating_sub(job.arrived))
     }
 
     /// True if a planted defect has changed the order since the last call.
-    pub fn has_bitten(&mut self) -> bool {
+    pub(crate) fn has_bitten(&mut self) -> bool {
         std::mem::take(&mut self.has_bitten)
     }
 
     /// Removes all requests, and returns their number.
-    pub fn clear(&mut self) -> usize {
+    pub(crate) fn clear(&mut self) -> usize {
         self.waiting.drain(..).count()
     }
 
     /// Adds a request. Returns false if it is refused.
-    pub fn offer(&mut self, job: Job) -> bool {
+    pub(crate) fn offer(&mut self, job: Job) -> bool {
         let oldest = self.oldest(job.arrived);
         let is_shed = self.sheds()
             && match job.request.class {
@@ -94,7 +94,7 @@ impl Queue {
 
     /// Returns the next request to serve, and adds those that are dropped without work to `dropped`. `needs` is
     /// the time that a request takes from now on.
-    pub fn take(&mut self, now: Duration, needs: Duration, dropped: &mut Vec<Job>) -> Option<Job> {
+    pub(crate) fn take(&mut self, now: Duration, needs: Duration, dropped: &mut Vec<Job>) -> Option<Job> {
         self.has_bitten |= self.bug == Some(Bug::OldestFirst) && self.oldest(now) > SLOW;
         loop {
             let is_slow = self.sheds() && self.oldest(now) > SLOW;

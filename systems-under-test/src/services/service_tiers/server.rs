@@ -24,7 +24,7 @@ use super::queue::{Job, Origin, Queue};
 
 /// The tier to which a node belongs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Role {
+pub(crate) enum Role {
     /// Passes requests on to the service nodes.
     Gateway,
     /// Does most of the work, and caches what it reads.
@@ -35,7 +35,7 @@ pub enum Role {
 
 impl Role {
     /// The first node is the gateway, the last the database.
-    pub fn of(number: usize, nodes: usize) -> Role {
+    pub(crate) fn of(number: usize, nodes: usize) -> Role {
         match number {
             0 => Role::Gateway,
             _ if number + 1 == nodes => Role::Database,
@@ -44,7 +44,7 @@ impl Role {
     }
 
     /// The name in reports.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Role::Gateway => "gateway",
             Role::Service => "service",
@@ -73,7 +73,7 @@ const RESTART: Duration = Duration::from_millis(300);
 
 /// An action or an event for the driver.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Output {
+pub(crate) enum Output {
     /// Send a packet to the node of the tier below with this index.
     Below(usize, Packet),
     /// Answer an attempt.
@@ -86,7 +86,7 @@ pub enum Output {
 
 /// A trace event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Event {
+pub(crate) enum Event {
     /// An attempt was sent.
     Attempt(Attempt),
     /// An attempt ended, as its caller sees it.
@@ -120,7 +120,7 @@ pub enum Event {
 }
 
 /// A node of any tier.
-pub struct Server {
+pub(crate) struct Server {
     role: Role,
     version: u32,
     bug: Option<Bug>,
@@ -151,7 +151,7 @@ pub struct Server {
 }
 
 /// The initial state of a node's process.
-pub struct Start {
+pub(crate) struct Start {
     /// The part of the node.
     pub role: Role,
     /// The number of nodes in the tier of this node, and in the tier below.
@@ -170,7 +170,7 @@ pub struct Start {
 
 impl Server {
     /// Creates a node.
-    pub fn new((policy, bug): (Policy, Option<Bug>), start: Start, now: Duration, chance: SeededRng) -> Server {
+    pub(crate) fn new((policy, bug): (Policy, Option<Bug>), start: Start, now: Duration, chance: SeededRng) -> Server {
         let Start { role, tiers: (peers, below), is_restart, has_new_disk, version, first_attempt, charges } = start;
         let (workers, [work, needs]) = capacity(role, peers);
         let of_service = match bug {
@@ -212,24 +212,24 @@ impl Server {
     }
 
     /// The time at which [`Server::tick`] must be called.
-    pub fn due(&self) -> Duration {
+    pub(crate) fn due(&self) -> Duration {
         let work = self.working.first_key_value().map_or(Duration::MAX, |((end, _), _)| *end);
         let calls = self.caller.as_ref().map_or(Duration::MAX, Caller::due);
         work.min(calls).min(self.next_check)
     }
 
     /// The number of charges of an object.
-    pub fn balance(&self, object: u32) -> u64 {
+    pub(crate) fn balance(&self, object: u32) -> u64 {
         self.charges.balance(object)
     }
 
     /// Empties the cache, or restores its contents.
-    pub fn set_cache(&mut self, is_full: bool) {
+    pub(crate) fn set_cache(&mut self, is_full: bool) {
         self.cached = (!is_full).then(BTreeSet::new);
     }
 
     /// Shares the work of the tier with this number of nodes.
-    pub fn share(&mut self, peers: usize) {
+    pub(crate) fn share(&mut self, peers: usize) {
         if self.role == Role::Service {
             (self.workers, [self.work, self.needs]) = capacity(self.role, peers);
         }
@@ -239,7 +239,7 @@ impl Server {
     }
 
     /// Chooses the nodes of the tier below that serve.
-    pub fn choose_pool(&mut self, serves: impl Fn(usize) -> bool, out: &mut Vec<Output>) {
+    pub(crate) fn choose_pool(&mut self, serves: impl Fn(usize) -> bool, out: &mut Vec<Output>) {
         let Some(caller) = &mut self.caller else { return };
         for callee in 0..self.missed.len() {
             let serves = serves(callee);
@@ -250,7 +250,7 @@ impl Server {
     }
 
     /// Turns the new features on or off. Newer nodes are judged again, because they run other code from now on.
-    pub fn turn_flag(&mut self, is_on: bool, out: &mut Vec<Output>) {
+    pub(crate) fn turn_flag(&mut self, is_on: bool, out: &mut Vec<Output>) {
         self.flag = Some(is_on);
         let Some(caller) = &mut self.caller else { return };
         let judged_again = (0..self.missed.len()).filter(|callee| caller.watch(*callee, false));
@@ -258,7 +258,7 @@ impl Server {
     }
 
     /// Handles an attempt from the tier above. Returns false if it is ignored.
-    pub fn ask(
+    pub(crate) fn ask(
         &mut self,
         origin: Origin,
         request: Request,
@@ -277,17 +277,17 @@ impl Server {
     }
 
     /// Handles an answer from the tier below.
-    pub fn answer(&mut self, attempt: u64, reply: Reply, now: Duration, out: &mut Vec<Output>) {
+    pub(crate) fn answer(&mut self, attempt: u64, reply: Reply, now: Duration, out: &mut Vec<Output>) {
         self.call(out, |caller, calls| caller.answer(attempt, reply, now, calls));
     }
 
     /// Handles the restart of a node of the tier below.
-    pub fn reset(&mut self, callee: usize, now: Duration, out: &mut Vec<Output>) {
+    pub(crate) fn reset(&mut self, callee: usize, now: Duration, out: &mut Vec<Output>) {
         self.call(out, |caller, calls| caller.reset(callee, now, calls));
     }
 
     /// Handles the answer to a health check, from a node with this version.
-    pub fn ready(&mut self, callee: usize, version: u32, out: &mut Vec<Output>) {
+    pub(crate) fn ready(&mut self, callee: usize, version: u32, out: &mut Vec<Output>) {
         let (Some(caller), Some(missed)) = (&mut self.caller, self.missed.get_mut(callee)) else { return };
         *missed = 0;
         caller.set_ready(callee, true);
@@ -299,7 +299,7 @@ impl Server {
     }
 
     /// Handles the end of work, timeouts and health checks.
-    pub fn tick(&mut self, now: Duration, out: &mut Vec<Output>) {
+    pub(crate) fn tick(&mut self, now: Duration, out: &mut Vec<Output>) {
         while let Some(done) = self.working.first_entry().filter(|done| done.key().0 <= now) {
             let job = done.remove();
             self.finish(job, now, out);

@@ -7,7 +7,7 @@ use shakedown_checkers::Rule;
 use shakedown_checkers::requests::{Attempt, AttemptOutcome};
 
 /// Random pauses keep callers from returning together.
-pub const RETRIES_SPREAD: Rule = Rule {
+pub(crate) const RETRIES_SPREAD: Rule = Rule {
     name: "retries-spread",
     summary: "the pauses before retries differ, so that requests which failed together do not return together",
 };
@@ -19,7 +19,7 @@ const ENOUGH: usize = 20;
 
 /// The result of [`judge`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Spread {
+pub(crate) struct Spread {
     /// The number of groups with enough retries. A group has one caller, and one number of attempt.
     pub moments: u64,
     /// The group with the largest share of equal pauses: its retries, and how many of them came after the same pause.
@@ -28,14 +28,14 @@ pub struct Spread {
 
 impl Spread {
     /// True if more than half of the retries came after the same pause.
-    pub fn is_in_step(&self) -> bool {
+    pub(crate) fn is_in_step(&self) -> bool {
         self.worst.1 * 2 > self.worst.0
     }
 }
 
 /// Compares the pauses between failures and their retries. Equal pauses show the defect even if a budget lets only a few
 /// requests of each moment retry. Refusals do not count, since their callers stop.
-pub fn judge(attempts: &[Attempt]) -> Spread {
+pub(crate) fn judge(attempts: &[Attempt]) -> Spread {
     let key = |attempt: &Attempt, number| (attempt.caller.as_ptr(), attempt.request, number);
     let times = |attempt: &Attempt| [attempt.start].into_iter().chain(attempt.end);
     let activity: BTreeSet<_> =

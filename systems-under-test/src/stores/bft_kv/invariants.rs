@@ -9,7 +9,7 @@ use crate::system::{Invariant, Observation, Violation};
 
 /// **Agreement:** no two correct nodes execute different batches with the same sequence number.
 #[derive(Default)]
-pub struct Agreement {
+pub(crate) struct Agreement {
     /// The digest of each batch, and the first node that executed it.
     batches: BTreeMap<u64, (u64, String)>,
 }
@@ -35,7 +35,7 @@ impl Invariant for Agreement {
 
 /// **Validity:** correct nodes execute only requests that a client has sent.
 #[derive(Default)]
-pub struct Validity {
+pub(crate) struct Validity {
     sent: BTreeSet<u64>,
 }
 
@@ -58,7 +58,7 @@ impl Invariant for Validity {
 
 /// **Commits are kept:** a view that a correct node enters repeats every batch that correct nodes execute in earlier views.
 #[derive(Default)]
-pub struct CommitsKept {
+pub(crate) struct CommitsKept {
     /// For each view, the least sequence number up to which it repeats batches, and the node that entered it so.
     entered: BTreeMap<u64, (u64, String)>,
     /// For each view, the last sequence number executed in it.

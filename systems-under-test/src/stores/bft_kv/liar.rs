@@ -10,7 +10,7 @@ use super::message::ClientRequest;
 const REPLACED: Sequence = 16;
 
 /// Answers a read with a value that nobody wrote, once in the name of each node.
-pub fn false_replies(request: &Request, nodes: NodeId) -> Vec<Reply> {
+pub(crate) fn false_replies(request: &Request, nodes: NodeId) -> Vec<Reply> {
     let Request { session, sequence, operation: StoreOperation::Read { .. }, .. } = *request else { return Vec::new() };
     let answer = StoreAnswer::Done(Some(Value::Int(-1)));
     let reply = |node| Reply { session, sequence, node, term: 0, leads: false, index: 0, answer: answer.clone() };
@@ -18,13 +18,13 @@ pub fn false_replies(request: &Request, nodes: NodeId) -> Vec<Reply> {
 }
 
 /// Repeats a client's operation as the next one of its session. The liar can sign it only with its own name.
-pub fn forged(request: &Request, own_name: &str) -> ClientRequest {
+pub(crate) fn forged(request: &Request, own_name: &str) -> ClientRequest {
     let request = Request { sequence: request.sequence + 1, ..request.clone() };
     ClientRequest { host: own_name.to_owned(), port: 0, request }
 }
 
 /// Proposes and commits empty batches for numbers that were decided before the view, which began after `base`.
-pub fn replaced_past(view: View, base: Sequence) -> Vec<Message<ClientRequest>> {
+pub(crate) fn replaced_past(view: View, base: Sequence) -> Vec<Message<ClientRequest>> {
     let replace = |sequence| {
         let proposal = Proposal { view, sequence, batch: Batch::default() };
         [Message::Commit(proposal.vote()), Message::PrePrepare(proposal)]

@@ -42,7 +42,7 @@ pub(crate) const FIELD_NAMES: FieldNames =
 
 impl Packet {
     /// The kinds of datagrams that come from clients or go to them.
-    pub const OF_CLIENTS: &'static [&'static str] = &["request", "reply", "query", "query-reply"];
+    pub(crate) const OF_CLIENTS: &'static [&'static str] = &["request", "reply", "query", "query-reply"];
 
     /// The kind of the datagram, as used by faults that select messages.
     pub fn kind(&self) -> Option<&'static str> {

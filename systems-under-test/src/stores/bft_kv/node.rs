@@ -18,7 +18,7 @@ use super::{Bug, PORT, liar};
 type Record = pbft::Record<ClientRequest>;
 
 /// Runs a node until its process dies.
-pub async fn serve(mut node: Node, bug: Option<Bug>) -> Result<(), Failure> {
+pub(crate) async fn serve(mut node: Node, bug: Option<Bug>) -> Result<(), Failure> {
     let link = Link::new(node.bind(PORT)?);
     // A node that has lost its state counts as one of the f faulty ones until it has received the state of the others.
     let opened = storage::open_or_discard(&mut node, |disk| async move { storage::open(&disk, None).await }).await?;

@@ -17,7 +17,7 @@ use super::message::ClientRequest;
 
 /// The store, and what has happened to it since the driver last asked.
 #[derive(Clone, Debug, Hash)]
-pub struct Store {
+pub(crate) struct Store {
     me: NodeId,
     machine: Machine,
     /// The number of requests executed so far.
@@ -32,7 +32,7 @@ pub struct Store {
 
 /// A change of the store.
 #[derive(Clone, Debug, Hash)]
-pub enum StoreEvent {
+pub(crate) enum StoreEvent {
     /// The state was replaced by that after this number of requests.
     Restored(u64),
     /// A request was executed.
@@ -41,7 +41,7 @@ pub enum StoreEvent {
 
 /// An executed request.
 #[derive(Clone, Debug, Hash)]
-pub struct Done {
+pub(crate) struct Done {
     /// The number of requests executed so far.
     pub index: u64,
     /// The digest of the client's request.
@@ -54,7 +54,7 @@ pub struct Done {
 
 impl Store {
     /// Creates the empty store of a node.
-    pub fn new(me: NodeId) -> Store {
+    pub(crate) fn new(me: NodeId) -> Store {
         let (machine, changed, nodes) = (Machine::new(false, None), BTreeMap::new(), Arc::default());
         Store { me, machine, index: 0, changed, events: Vec::new(), nodes, bug: None }
     }
@@ -65,17 +65,17 @@ impl Store {
 
     /// Refuses requests that one of these nodes has signed.
     #[must_use]
-    pub fn verifying(self, nodes: &Arc<[Arc<str>]>, bug: Option<Bug>) -> Store {
+    pub(crate) fn verifying(self, nodes: &Arc<[Arc<str>]>, bug: Option<Bug>) -> Store {
         Store { nodes: Arc::clone(nodes), bug, ..self }
     }
 
     /// Returns the changes since the last call.
-    pub fn take_events(&mut self) -> Vec<StoreEvent> {
+    pub(crate) fn take_events(&mut self) -> Vec<StoreEvent> {
         std::mem::take(&mut self.events)
     }
 
     /// Answers a read from the current state. The index in the reply tells equal values of different writes apart.
-    pub fn query(&self, request: &Request, view: View) -> Option<Reply> {
+    pub(crate) fn query(&self, request: &Request, view: View) -> Option<Reply> {
         let StoreOperation::Read { key } = request.operation else { return None };
         let index = self.changed.get(&key).copied().unwrap_or(0);
         Some(Reply { index, ..self.reply(request, view, StoreAnswer::Done(self.machine.read(key).cloned())) })

@@ -24,11 +24,11 @@ use super::message::{Ask, CellAnswer, Change, Reply, Request};
 use super::version::Context;
 
 /// The time to wait for a node's response before [`Caller::timeout`].
-pub const ATTEMPT: Duration = Duration::from_millis(240);
+pub(crate) const ATTEMPT: Duration = Duration::from_millis(240);
 /// The reason for a change that failed because another write came first.
 pub const CONFLICT: &str = "another write came first";
 /// The time limit of a read including retries, and of the search for a node that accepts a change.
-pub const PATIENCE: Duration = Duration::from_millis(900);
+pub(crate) const PATIENCE: Duration = Duration::from_millis(900);
 
 /// An operation requested by a workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -169,19 +169,19 @@ impl Caller {
     }
 
     /// Sends future requests to this node.
-    pub fn ask_at(&mut self, node: NodeId) {
+    pub(crate) fn ask_at(&mut self, node: NodeId) {
         self.route.take_declined();
         self.home = node;
     }
 
     /// Returns true if requests can be sent to other nodes.
-    pub fn can_switch(&self) -> bool {
+    pub(crate) fn can_switch(&self) -> bool {
         self.nodes > 1
     }
 
     /// Sends future requests to another node, the next one of the route if there is one. `choose` provides a random
     /// number and is called only if there is a choice.
-    pub fn switch_node(&mut self, choose: impl FnOnce() -> u64) {
+    pub(crate) fn switch_node(&mut self, choose: impl FnOnce() -> u64) {
         if self.can_switch() {
             let others = u64::from(self.nodes) - 1;
             let random = || ((u64::from(self.home) + 1 + choose() % others) % (others + 1)) as NodeId;

@@ -98,12 +98,12 @@ impl Cell {
     }
 
     /// Returns true for a deleted register.
-    pub fn is_tombstone(&self) -> bool {
+    pub(crate) fn is_tombstone(&self) -> bool {
         matches!(self, Cell::Register(_, None))
     }
 
     /// The stamp, if this is a register.
-    pub fn stamp(&self) -> Option<Stamp> {
+    pub(crate) fn stamp(&self) -> Option<Stamp> {
         if let Cell::Register(stamp, _) = self { Some(*stamp) } else { None }
     }
 

@@ -24,7 +24,7 @@ impl Client {
     }
 
     /// The time of the next [`Input::Timer`].
-    pub fn due(&self) -> Duration {
+    pub(crate) fn due(&self) -> Duration {
         self.due
     }
 

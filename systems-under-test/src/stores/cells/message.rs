@@ -24,7 +24,7 @@ pub struct Request {
 
 impl Request {
     /// The client and its session. Under a load test, many sessions of one client run at the same time.
-    pub fn sender(&self) -> (u32, u32) {
+    pub(crate) fn sender(&self) -> (u32, u32) {
         (self.client, (self.number >> 32) as u32)
     }
 }

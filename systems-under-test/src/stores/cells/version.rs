@@ -144,7 +144,7 @@ impl<V: Clone + PartialEq> Dotted<V> {
     }
 
     /// Creates the removal of a value. Merging it removes the copies that this replica has seen.
-    pub fn removal(&self, value: &V) -> Dotted<V> {
+    pub(crate) fn removal(&self, value: &V) -> Dotted<V> {
         let mut removed = Dotted::default();
         let dots = self.live.iter().filter(|(_, held)| *held == value);
         dots.for_each(|(dot, _)| removed.seen.insert(*dot));

@@ -15,7 +15,7 @@ use super::message::{Answer, Packet};
 use super::store::Known;
 
 /// The time limit of an operation. The next one goes to another node.
-pub const PATIENCE: Duration = Duration::from_millis(200);
+pub(crate) const PATIENCE: Duration = Duration::from_millis(200);
 
 /// The number of operations after which a client moves to another node, on average. A write there can depend on one
 /// that the node has not received. A client with a route stays at its near node.

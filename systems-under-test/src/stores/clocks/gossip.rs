@@ -10,7 +10,7 @@ const SMALL: usize = 5;
 /// Taking turns needs as many rounds as there are nodes. In a larger cluster, the distance to the receiver doubles in each
 /// round instead, so log₂(n) rounds bring a value to all nodes that count rounds alike (Hensgen, Finkel & Manber 1988).
 /// After restarts they do not, and it takes at most the square of that.
-pub fn receiver(me: usize, nodes: usize, round: usize, bug: Option<Bug>) -> Option<usize> {
+pub(crate) fn receiver(me: usize, nodes: usize, round: usize, bug: Option<Bug>) -> Option<usize> {
     if nodes <= SMALL || bug == Some(Bug::GossipInStep) {
         let peer = round.checked_rem(nodes - 1)?;
         return Some(peer + usize::from(peer >= me));

@@ -13,19 +13,19 @@ use crate::system::{Invariant, Observation, Violation};
 use super::stamp::{MAX_AHEAD, Stamp};
 
 /// The guarantee of logical clocks (Lamport 1978).
-pub const CAUSES_FIRST: Rule = Rule {
+pub(crate) const CAUSES_FIRST: Rule = Rule {
     name: "causes-first",
     summary: "a write has a greater stamp than all writes that its client or node knew of",
 };
 
 /// The guarantee of vector clocks.
-pub const CONCURRENCY_SHOWN: Rule = Rule {
+pub(crate) const CONCURRENCY_SHOWN: Rule = Rule {
     name: "concurrency-shown",
     summary: "a write has a greater stamp only than those that its client or node knew of",
 };
 
 /// The guarantee of hybrid clocks (Kulkarni et al. 2014).
-pub const NEAR_TIME: Rule = Rule {
+pub(crate) const NEAR_TIME: Rule = Rule {
     name: "near-time",
     summary: "a stamp is at most a second ahead of the time that its node's clock has shown",
 };
@@ -71,7 +71,7 @@ impl Write {
 
 /// **Causes first** and **concurrency shown:** compares each write with two writes of every node: the last one that it
 /// knew, and the first one that it did not know. That suffices, because the stamps of a node increase.
-pub struct Causality {
+pub(crate) struct Causality {
     rule: Rule,
     /// The writes of each node by number.
     writes: BTreeMap<(usize, u64), Write>,
@@ -80,7 +80,7 @@ pub struct Causality {
 
 impl Causality {
     /// Creates the check of one of the two rules.
-    pub fn new(rule: Rule) -> Causality {
+    pub(crate) fn new(rule: Rule) -> Causality {
         Causality { rule, writes: BTreeMap::new(), judged: 0 }
     }
 
@@ -141,7 +141,7 @@ impl Invariant for Causality {
 
 /// **Near time:** a stamp stays close to the clocks of the machines.
 #[derive(Default)]
-pub struct NearTime {
+pub(crate) struct NearTime {
     /// The greatest time that each node's clock has shown, in milliseconds.
     shown: BTreeMap<u64, u64>,
     /// The greatest time of any stamp.
@@ -190,7 +190,7 @@ const COUNTED: usize = 2_000;
 
 /// Counts the pairs of writes that the clock orders wrongly, and the writes that are lost because of it.
 #[derive(Default)]
-pub struct Accuracy {
+pub(crate) struct Accuracy {
     writes: Vec<Write>,
     /// The write that wins, for each key.
     winners: BTreeMap<u64, Write>,

@@ -16,10 +16,10 @@ use super::store::{Cell, Known, Store};
 use super::{Bug, PORT, gossip};
 
 /// The time after which a node sends all its values to the next node, in case messages were lost.
-pub const REPEAT: Duration = Duration::from_millis(50);
+pub(crate) const REPEAT: Duration = Duration::from_millis(50);
 
 /// Runs a node until its process ends.
-pub async fn serve(node: Node, kind: Kind, bug: Option<Bug>) -> Result<(), Failure> {
+pub(crate) async fn serve(node: Node, kind: Kind, bug: Option<Bug>) -> Result<(), Failure> {
     let socket = node.bind(PORT)?;
     // The journal grows by a few bytes for each write, and a run is short, so it never starts a new segment.
     let opened = storage::open(&node.disk, None).await?;

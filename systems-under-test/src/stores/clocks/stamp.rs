@@ -31,7 +31,7 @@ pub enum Kind {
 
 /// The distance by which a hybrid clock may be ahead of the machine's, in milliseconds. A message with a stamp further
 /// ahead is refused, so that one wrong clock can't mislead the others.
-pub const MAX_AHEAD: u64 = 1_000;
+pub(crate) const MAX_AHEAD: u64 = 1_000;
 
 /// A stamp. Each kind of clock uses some of the fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -72,7 +72,7 @@ impl Stamp {
 }
 
 /// Raises each number to the other one in its place.
-pub fn raise(numbers: &mut Vec<u64>, others: &[u64]) {
+pub(crate) fn raise(numbers: &mut Vec<u64>, others: &[u64]) {
     numbers.resize(numbers.len().max(others.len()), 0);
     for (mine, theirs) in numbers.iter_mut().zip(others) {
         *mine = (*mine).max(*theirs);
@@ -81,7 +81,7 @@ pub fn raise(numbers: &mut Vec<u64>, others: &[u64]) {
 
 /// The clock of a node.
 #[derive(Clone, Debug, Hash)]
-pub struct Clock {
+pub(crate) struct Clock {
     kind: Kind,
     bug: Option<Bug>,
     node: usize,
@@ -93,13 +93,13 @@ pub struct Clock {
 
 impl Clock {
     /// Creates the clock of a new node.
-    pub fn new(kind: Kind, bug: Option<Bug>, node: usize, nodes: usize) -> Clock {
+    pub(crate) fn new(kind: Kind, bug: Option<Bug>, node: usize, nodes: usize) -> Clock {
         let events = if kind == Kind::Vector { vec![0; nodes] } else { Vec::new() };
         Clock { kind, bug, node, own: 0, last: Stamp { events, ..Stamp::default() } }
     }
 
     /// Continues after an event of this node that a restarted process finds on its disk.
-    pub fn restore(&mut self, stamp: &Stamp) {
+    pub(crate) fn restore(&mut self, stamp: &Stamp) {
         self.follow(stamp);
         if self.bug != Some(Bug::EntryForgotten) {
             self.own = self.own.max(stamp.events.get(self.node).copied().unwrap_or(0));
@@ -107,7 +107,7 @@ impl Clock {
     }
 
     /// Stamps an event. `now` is the time of the machine, in milliseconds.
-    pub fn tick(&mut self, now: u64) -> Stamp {
+    pub(crate) fn tick(&mut self, now: u64) -> Stamp {
         decide::here();
         let Clock { kind, node, own, last, .. } = self;
         match kind {
@@ -124,7 +124,7 @@ impl Clock {
     }
 
     /// Receives a stamp. Returns false if it is too far ahead, so that the message must be refused.
-    pub fn receive(&mut self, stamp: &Stamp, now: u64) -> bool {
+    pub(crate) fn receive(&mut self, stamp: &Stamp, now: u64) -> bool {
         decide::here();
         let is_bounded = self.kind == Kind::Hybrid && self.bug != Some(Bug::BoundMissing);
         if is_bounded && stamp.time > now + MAX_AHEAD {

@@ -47,7 +47,7 @@ impl Known {
 
 /// The state of a node.
 #[derive(Clone, Debug, Hash)]
-pub struct Store {
+pub(crate) struct Store {
     clock: Clock,
     node: usize,
     known: Known,
@@ -56,7 +56,7 @@ pub struct Store {
 
 impl Store {
     /// Restores a node from the writes on its disk.
-    pub fn new(kind: Kind, bug: Option<Bug>, (node, nodes): (usize, usize), written: Vec<(u32, Cell)>) -> Store {
+    pub(crate) fn new(kind: Kind, bug: Option<Bug>, (node, nodes): (usize, usize), written: Vec<(u32, Cell)>) -> Store {
         let known = Known { stamp: Stamp::default(), writes: vec![0; nodes] };
         let mut store = Store { clock: Clock::new(kind, bug, node, nodes), node, known, cells: BTreeMap::new() };
         for (key, cell) in written {
@@ -68,7 +68,7 @@ impl Store {
     }
 
     /// Accepts a write of a client. Returns `None` if what the client knows is too far ahead of `now`, in milliseconds.
-    pub fn write(&mut self, key: u32, value: i64, seen: &Known, now: u64) -> Option<Cell> {
+    pub(crate) fn write(&mut self, key: u32, value: i64, seen: &Known, now: u64) -> Option<Cell> {
         if !self.learn(seen, now) {
             return None;
         }
@@ -80,7 +80,7 @@ impl Store {
     }
 
     /// Receives the values of another node. Those that are too far ahead are sent again later.
-    pub fn merge(&mut self, cells: Vec<(u32, Cell)>, now: u64) {
+    pub(crate) fn merge(&mut self, cells: Vec<(u32, Cell)>, now: u64) {
         for (key, cell) in cells {
             if self.learn(&cell.known, now) {
                 self.keep(key, cell);
@@ -89,13 +89,13 @@ impl Store {
     }
 
     /// Returns a value, and what is known of it.
-    pub fn read(&self, key: u32) -> (Option<i64>, Known) {
+    pub(crate) fn read(&self, key: u32) -> (Option<i64>, Known) {
         let cell = self.cells.get(&key);
         (cell.map(|cell| cell.value), cell.map(|cell| cell.known.clone()).unwrap_or_default())
     }
 
     /// All values.
-    pub fn cells(&self) -> Vec<(u32, Cell)> {
+    pub(crate) fn cells(&self) -> Vec<(u32, Cell)> {
         self.cells.iter().map(|(key, cell)| (*key, cell.clone())).collect()
     }
 

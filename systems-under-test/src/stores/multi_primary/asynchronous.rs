@@ -29,7 +29,7 @@ const REPORT: Duration = Duration::from_millis(50);
 
 /// A durable record.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Record {
+pub(crate) enum Record {
     /// All data, the applied writes, and the greatest time of a stamp.
     Checkpoint(Values, VersionVector, u64),
     /// A write that a node accepted. After a checkpoint, the own writes that other nodes may lack are repeated.
@@ -40,7 +40,7 @@ type Out = Vec<Output<Record>>;
 
 /// The primary.
 #[derive(Clone, Hash)]
-pub struct Asynchronous {
+pub(crate) struct Asynchronous {
     start: Start,
     clients: Clients,
     values: Values,
@@ -250,8 +250,6 @@ impl Primary for Asynchronous {
             out.push(Output::Tell(Event::Holds(writes, data)));
         }
     }
-
-    fn synced(&mut self, _: &mut Out) {}
 
     fn value_in(record: &Record) -> Option<i64> {
         match record {

@@ -34,7 +34,7 @@ pub(crate) const REPEAT: Duration = Duration::from_millis(100);
 const SNAPSHOT_AFTER: Index = 256;
 
 /// A durable record.
-pub type Record = replicated_log::Record<WriteSet>;
+pub(crate) type Record = replicated_log::Record<WriteSet>;
 
 type Out = Vec<Output<Record>>;
 
@@ -52,7 +52,7 @@ struct Pending {
 
 /// The primary.
 #[derive(Clone, Hash)]
-pub struct Certifying {
+pub(crate) struct Certifying {
     start: Start,
     clients: Clients,
     log: ReplicatedLog<WriteSet>,
@@ -267,10 +267,6 @@ impl Primary for Certifying {
         carry_out(self.log.step(Raft::announce_commit), out);
     }
 
-    fn synced(&mut self, out: &mut Out) {
-        carry_out(self.log.synced(), out);
-    }
-
     fn end_of_log(&self) -> Option<Index> {
         Some(self.log.end())
     }
@@ -342,7 +338,7 @@ mod tests {
                     Output::Reply(_, Reply { answer, .. }) => Some(answer),
                     _ => None,
                 }));
-                self.0.synced(&mut out);
+                self.0.synced_up_to(self.0.log.end(), &mut out);
             }
         }
 

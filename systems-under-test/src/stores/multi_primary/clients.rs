@@ -9,7 +9,7 @@ use super::primary::Start;
 
 /// The action that a request calls for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Action {
+pub(crate) enum Action {
     /// Read the key.
     Read,
     /// Change the key.
@@ -22,7 +22,7 @@ pub enum Action {
 
 /// The clients of a process.
 #[derive(Clone, Debug, Hash)]
-pub struct Clients {
+pub(crate) struct Clients {
     me: NodeId,
     process: u32,
     /// The number of the last change in each session of a client.
@@ -31,12 +31,12 @@ pub struct Clients {
 
 impl Clients {
     /// Creates the state of a new process.
-    pub fn new(start: Start) -> Clients {
+    pub(crate) fn new(start: Start) -> Clients {
         Clients { me: start.me, process: start.process, changes: BTreeMap::new() }
     }
 
     /// Registers a request, and returns what to do.
-    pub fn admit(&mut self, request: Request) -> Action {
+    pub(crate) fn admit(&mut self, request: Request) -> Action {
         let sender = request.sender();
         let Request { number, ask, .. } = request;
         match ask {
@@ -55,7 +55,7 @@ impl Clients {
     }
 
     /// Creates a reply to the request with this number.
-    pub fn reply(&self, number: u64, answer: CellAnswer) -> Reply {
+    pub(crate) fn reply(&self, number: u64, answer: CellAnswer) -> Reply {
         Reply { number, node: self.me, life: self.process, answer }
     }
 }

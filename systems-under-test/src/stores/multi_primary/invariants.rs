@@ -10,17 +10,17 @@ use crate::system::{Invariant, Observation, Violation};
 use super::Policy;
 
 /// The guarantee of stamps that grow with every write seen.
-pub const LATER_WRITES_WIN: Rule =
+pub(crate) const LATER_WRITES_WIN: Rule =
     Rule { name: "later-writes-win", summary: "a write replaces the value that its primary had at that time" };
 
 /// The guarantee of data types that merge (Shapiro et al. 2011).
-pub const STRONG_CONVERGENCE: Rule = Rule {
+pub(crate) const STRONG_CONVERGENCE: Rule = Rule {
     name: "strong-convergence",
     summary: "nodes that have received the same writes hold the same data, and in the end all have received all writes",
 };
 
 /// Counts the conflicts, and the writes that were lost or refused because of them.
-pub struct Conflicts {
+pub(crate) struct Conflicts {
     policy: Policy,
     /// The pairs of concurrent writes. Several nodes may report the same pair.
     pairs: BTreeSet<(u64, u64)>,
@@ -30,7 +30,7 @@ pub struct Conflicts {
 
 impl Conflicts {
     /// Creates the count for a mode.
-    pub fn new(policy: Policy) -> Conflicts {
+    pub(crate) fn new(policy: Policy) -> Conflicts {
         Conflicts { policy, pairs: BTreeSet::new(), others: BTreeSet::new() }
     }
 }
@@ -60,7 +60,7 @@ impl Invariant for Conflicts {
 
 /// **Later writes win:** the stamp of a write is greater than that of the value which it replaces.
 #[derive(Default)]
-pub struct LaterWritesWin {
+pub(crate) struct LaterWritesWin {
     judged: u64,
 }
 
@@ -97,7 +97,7 @@ impl Invariant for LaterWritesWin {
 
 /// **Strong convergence:** compares digests of the data of nodes that have applied the same writes.
 #[derive(Default)]
-pub struct StrongConvergence {
+pub(crate) struct StrongConvergence {
     /// For each set of applied writes, the data and the first node that reported it.
     seen: BTreeMap<u64, (u64, String)>,
     /// The writes that each node had applied at its last report.
@@ -162,7 +162,7 @@ impl Invariant for StrongConvergence {
 
 /// Measures the age of the data that reads return.
 #[derive(Default)]
-pub struct Staleness {
+pub(crate) struct Staleness {
     /// The writes of each key with the time at which the first node applied them.
     writes: BTreeMap<u64, Vec<(Write, u64)>>,
     known: BTreeSet<Write>,

@@ -20,7 +20,7 @@ use super::{Bug, Policy};
 const COMPACT_AFTER: usize = 100;
 
 /// Runs a node until its process dies.
-pub async fn serve(node: Node, policy: Policy, bug: Option<Bug>) -> Result<(), Failure> {
+pub(crate) async fn serve(node: Node, policy: Policy, bug: Option<Bug>) -> Result<(), Failure> {
     match policy {
         Policy::Certify => run::<Certifying>(node, policy, bug).await,
         Policy::LastWriteWins | Policy::Merge | Policy::Causal => run::<Asynchronous>(node, policy, bug).await,

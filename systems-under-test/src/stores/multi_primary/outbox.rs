@@ -12,7 +12,7 @@ use crate::runtime::tuning::{Switch, Tuning};
 use super::message::Write;
 
 /// The time after which an unconfirmed message is repeated.
-pub const REPEAT: Duration = Duration::from_millis(60);
+pub(crate) const REPEAT: Duration = Duration::from_millis(60);
 /// The maximum number of writes in a message.
 const BATCH: usize = 64;
 /// The maximum number of writes that are sent ahead of a node's confirmation. The node keeps all that arrive too early.
@@ -20,7 +20,7 @@ const WINDOW: usize = 512;
 
 /// The writes of a primary that some other node lacks.
 #[derive(Clone, Debug, Hash)]
-pub struct Outbox {
+pub(crate) struct Outbox {
     writes: VecDeque<Write>,
     /// The number of the last write.
     end: u64,
@@ -40,19 +40,19 @@ struct Progress {
 
 impl Outbox {
     /// Creates the outbox of a primary with `end` writes. All nodes have those before the first of `writes`.
-    pub fn new(peers: impl Iterator<Item = NodeId>, writes: VecDeque<Write>, end: u64) -> Outbox {
+    pub(crate) fn new(peers: impl Iterator<Item = NodeId>, writes: VecDeque<Write>, end: u64) -> Outbox {
         let progress = Progress { confirmed: end - writes.len() as u64, sent: 0, repeat_at: None };
         Outbox { writes, end, peers: peers.map(|peer| (peer, progress)).collect(), tuning: Tuning::default() }
     }
 
     /// Adds a write.
-    pub fn push(&mut self, write: Write) {
+    pub(crate) fn push(&mut self, write: Write) {
         self.writes.push_back(write);
         self.end += 1;
     }
 
     /// Records the number of writes that a node has on disk.
-    pub fn confirm(&mut self, peer: NodeId, confirmed: u64) {
+    pub(crate) fn confirm(&mut self, peer: NodeId, confirmed: u64) {
         let Some(progress) = self.peers.get_mut(&peer) else { return };
         if confirmed > progress.confirmed {
             *progress = Progress { confirmed: confirmed.min(self.end), repeat_at: None, ..*progress };
@@ -63,7 +63,7 @@ impl Outbox {
     }
 
     /// Returns the writes to send now.
-    pub fn due(&mut self, now: Duration) -> Vec<(NodeId, Vec<Write>)> {
+    pub(crate) fn due(&mut self, now: Duration) -> Vec<(NodeId, Vec<Write>)> {
         if self.tuning.has(Switch::WideWindows) {
             return self.pipelined(now);
         }
@@ -107,12 +107,12 @@ impl Outbox {
     }
 
     /// The next time at which a message must be repeated.
-    pub fn deadline(&self) -> Duration {
+    pub(crate) fn deadline(&self) -> Duration {
         self.peers.values().filter_map(|progress| progress.repeat_at).min().unwrap_or(Duration::MAX)
     }
 
     /// The writes that some node has not confirmed, oldest first.
-    pub fn unconfirmed(&self) -> impl Iterator<Item = &Write> {
+    pub(crate) fn unconfirmed(&self) -> impl Iterator<Item = &Write> {
         self.writes.iter()
     }
 }

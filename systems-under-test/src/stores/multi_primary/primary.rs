@@ -14,7 +14,7 @@ use super::{Bug, Policy};
 
 /// The identity and the settings of a process.
 #[derive(Clone, Copy, Debug, Hash)]
-pub struct Start {
+pub(crate) struct Start {
     /// The node.
     pub me: NodeId,
     /// The number of nodes.
@@ -31,7 +31,7 @@ pub struct Start {
 
 /// An action for the driver. All records of a step must be durable before its messages and replies are sent.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Output<R> {
+pub(crate) enum Output<R> {
     /// Write a record.
     Write(R),
     /// Send a message to another primary.
@@ -44,7 +44,7 @@ pub enum Output<R> {
 
 /// An event for observers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Event {
+pub(crate) enum Event {
     /// A write of this key is visible to clients of this node.
     Applied(u32, WriteId),
     /// A write was applied again after a restart, although the data already included it.
@@ -66,7 +66,7 @@ pub enum Event {
 }
 
 /// A primary.
-pub trait Primary: Sized {
+pub(crate) trait Primary: Sized {
     /// A durable record.
     type Record: Serialize + DeserializeOwned;
 
@@ -84,9 +84,6 @@ pub trait Primary: Sized {
 
     /// Processes the input so far and expired timers. Produces no output if called again at the same time.
     fn settle(&mut self, time: Time, out: &mut Vec<Output<Self::Record>>);
-
-    /// Reports that all records written so far are durable.
-    fn synced(&mut self, out: &mut Vec<Output<Self::Record>>);
 
     /// The last index of the replicated log, if there is one. Replies then show only committed entries.
     fn end_of_log(&self) -> Option<u64> {

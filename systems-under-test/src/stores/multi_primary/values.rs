@@ -16,7 +16,7 @@ use super::message::{Update, VersionVector, Write, WriteId};
 
 /// The values of all keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Values(BTreeMap<u32, Held>);
+pub(crate) struct Values(BTreeMap<u32, Held>);
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct Held {
@@ -29,7 +29,7 @@ struct Held {
 
 /// The effect of a write.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Effect {
+pub(crate) struct Effect {
     /// A concurrent write of another primary, if there is one.
     pub concurrent: Option<WriteId>,
     /// True if the value shows the write.
@@ -45,12 +45,12 @@ fn actor(node: NodeId) -> Actor {
 
 impl Values {
     /// The value of a key.
-    pub fn get(&self, key: u32) -> Option<&Cell> {
+    pub(crate) fn get(&self, key: u32) -> Option<&Cell> {
         self.0.get(&key).map(|held| &held.cell)
     }
 
     /// Applies a write of a node.
-    pub fn apply(&mut self, node: NodeId, write: &Write, bug: Option<Bug>) -> Effect {
+    pub(crate) fn apply(&mut self, node: NodeId, write: &Write, bug: Option<Bug>) -> Effect {
         decide::here();
         let id = write.id(node);
         let Some(held) = self.0.get_mut(&write.key) else {
@@ -81,28 +81,28 @@ impl Values {
     }
 
     /// Creates the change that adds an element to a set.
-    pub fn insertion(&self, key: u32, element: i64, node: NodeId) -> Cell {
+    pub(crate) fn insertion(&self, key: u32, element: i64, node: NodeId) -> Cell {
         let actor = actor(node);
         let last = if let Some(Cell::Siblings(set)) = self.get(key) { set.seen.greatest(actor) } else { 0 };
         Cell::Siblings(Dotted::write(Dot { actor, nth: last + 1 }, Value::Int(element), Context::default()))
     }
 
     /// Creates the change that removes an element from a set. Returns `None` if the element is not there.
-    pub fn removal(&self, key: u32, element: i64) -> Option<Cell> {
+    pub(crate) fn removal(&self, key: u32, element: i64) -> Option<Cell> {
         let Some(Cell::Siblings(set)) = self.get(key) else { return None };
         let value = Value::Int(element);
         set.live.values().any(|held| *held == value).then(|| Cell::Siblings(set.removal(&value)))
     }
 
     /// A digest of all values.
-    pub fn digest(&self) -> u64 {
+    pub(crate) fn digest(&self) -> u64 {
         let digests: Vec<(u32, u64)> = self.0.iter().map(|(key, held)| (*key, held.cell.digest())).collect();
         digest(&digests)
     }
 }
 
 /// A digest for comparing the state of nodes.
-pub fn digest(state: &impl Hash) -> u64 {
+pub(crate) fn digest(state: &impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     state.hash(&mut hasher);
     hasher.finish()

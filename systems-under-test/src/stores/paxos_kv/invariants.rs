@@ -15,7 +15,7 @@ use crate::system::{Invariant, Observation, Violation};
 /// A majority decides only if its nodes are still the members. A slot therefore counts as chosen only after all earlier
 /// ones, and not in a ballot that began before one of these changed the members.
 #[derive(Default)]
-pub struct Agreement {
+pub(crate) struct Agreement {
     /// For each ballot, the members that decide in it.
     voters: LiteMap<u64, BTreeSet<String>>,
     /// By slot and ballot.

@@ -16,7 +16,7 @@ use super::server::{Output, Server, StoreEvent};
 use super::{Bug, Candidates, PORT};
 
 /// Runs a node until its process dies.
-pub async fn serve(node: Node, candidates: Candidates, bug: Option<Bug>) -> Result<(), Failure> {
+pub(crate) async fn serve(node: Node, candidates: Candidates, bug: Option<Bug>) -> Result<(), Failure> {
     let link = Link::new(node.bind(PORT)?);
     let opened = storage::open(&node.disk, None).await?;
     driver::run::<PaxosNode>(node, link, opened.into(), (candidates, bug)).await

@@ -20,7 +20,7 @@ const MAX_WAITING: usize = crate::runtime::MAX_PENDING;
 
 /// An action for the driver. Actions must be carried out in order.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Output {
+pub(crate) enum Output {
     /// An action of the protocol.
     Paxos(paxos::Output<Command>),
     /// Reply to a client. The reply does not depend on unsynced data.
@@ -31,7 +31,7 @@ pub enum Output {
 
 /// An event for observers, in addition to [`paxos::PaxosEvent`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum StoreEvent {
+pub(crate) enum StoreEvent {
     /// The value of a slot was applied: the slot, the ballot of the node's vote, the value, and the changed key with a digest
     /// of what it holds.
     Applied(Slot, Ballot, Value<Command>, Option<(u32, i64)>),
@@ -53,7 +53,7 @@ pub enum StoreEvent {
 
 /// A node of the store.
 #[derive(Clone, Debug, Hash)]
-pub struct Server {
+pub(crate) struct Server {
     paxos: Paxos<Command>,
     machine: Machine,
     applied: Slot,
@@ -82,7 +82,7 @@ fn is_awaited(value: &Value<Command>, ballot: Ballot, Waiting { request, proposa
 
 impl Server {
     /// Creates a node from the state found on its disk.
-    pub fn new(start: Start<Command>, bug: Option<Bug>, time: Time, out: &mut Vec<Output>) -> Server {
+    pub(crate) fn new(start: Start<Command>, bug: Option<Bug>, time: Time, out: &mut Vec<Output>) -> Server {
         let me = start.me;
         let paxos = Paxos::new(start, time.now);
         let machine = Machine::new(false, None);
@@ -97,33 +97,34 @@ impl Server {
     }
 
     /// The protocol's state.
-    pub fn paxos(&self) -> &Paxos<Command> {
+    pub(crate) fn paxos(&self) -> &Paxos<Command> {
         &self.paxos
     }
 
     /// Handles a message from another node.
-    pub fn message(&mut self, from: NodeId, message: Message<Command>, time: Time, out: &mut Vec<Output>) {
+    pub(crate) fn message(&mut self, from: NodeId, message: Message<Command>, time: Time, out: &mut Vec<Output>) {
         self.with_paxos(out, |paxos, out| paxos.receive(from, message, time.now, out));
     }
 
     /// Handles expired timers.
-    pub fn tick(&mut self, time: Time, out: &mut Vec<Output>) {
+    pub(crate) fn tick(&mut self, time: Time, out: &mut Vec<Output>) {
         self.with_paxos(out, |paxos, out| paxos.tick(time.now, out));
     }
 
     /// Reports that all records written so far are durable.
-    pub fn synced(&mut self, time: Time, out: &mut Vec<Output>) {
+    #[cfg(test)]
+    pub(crate) fn synced(&mut self, time: Time, out: &mut Vec<Output>) {
         self.synced_up_to(Slot::MAX, time, out);
     }
 
-    /// Like [`Server::synced`], while the votes for later slots are not durable yet.
+    /// Reports that the records written so far are durable, except for the votes for later slots.
     pub(super) fn synced_up_to(&mut self, slot: Slot, time: Time, out: &mut Vec<Output>) {
         self.with_paxos(out, |paxos, out| paxos.synced_up_to(slot, out));
         self.settle(time, out);
     }
 
     /// Handles a client's request.
-    pub fn request(&mut self, client: Address, request: Request, time: Time, out: &mut Vec<Output>) {
+    pub(crate) fn request(&mut self, client: Address, request: Request, time: Time, out: &mut Vec<Output>) {
         let ballot = self.paxos.memory().promised;
         if self.paxos.leads() && self.waiting.proposal_of(&request).is_some_and(|earlier| earlier.ballot == ballot) {
             return;
@@ -152,7 +153,7 @@ impl Server {
     }
 
     /// Completes a batch of inputs: sends proposals, and applies chosen values. Call it once after each batch.
-    pub fn settle(&mut self, time: Time, out: &mut Vec<Output>) {
+    pub(crate) fn settle(&mut self, time: Time, out: &mut Vec<Output>) {
         self.with_paxos(out, |paxos, out| paxos.settle(time.now, out));
         self.restore(out);
         self.apply(out);
@@ -169,7 +170,7 @@ impl Server {
     }
 
     /// Handles an administrative request. The operator repeats it until it gets [`Told::Done`].
-    pub fn operate(&mut self, number: u64, ask: &Ask, out: &mut Vec<Output>) -> Told {
+    pub(crate) fn operate(&mut self, number: u64, ask: &Ask, out: &mut Vec<Output>) -> Told {
         let Members { mut nodes, request } = self.paxos.memory().members.clone();
         match ask {
             Ask::Snapshot => {

@@ -15,25 +15,25 @@ use super::policy::Policy;
 use super::witness::LEASE;
 
 /// The guarantee of asynchronous replication.
-pub const LOSS_BOUNDED: Rule = Rule {
+pub(crate) const LOSS_BOUNDED: Rule = Rule {
     name: "loss-bounded",
     summary: "a failover loses at most a fixed number of acknowledged writes, and those of the last lease",
 };
 
 /// The guarantee of semi-synchronous replication.
-pub const COPIED_KEPT: Rule = Rule {
+pub(crate) const COPIED_KEPT: Rule = Rule {
     name: "copied-writes-kept",
     summary: "a failover loses only writes that were acknowledged while the primary had stopped waiting for replicas",
 };
 
 /// The guarantee of semi-synchronous replication if reads return a write only after a replica has it.
-pub const SHOWN_KEPT: Rule = Rule {
+pub(crate) const SHOWN_KEPT: Rule = Rule {
     name: "shown-writes-kept",
     summary: "a failover loses only writes that reads could return while the primary had stopped waiting for replicas",
 };
 
 /// The guarantee of every mode in which only the holder of a lease may answer.
-pub const ONE_PRIMARY: Rule =
+pub(crate) const ONE_PRIMARY: Rule =
     Rule { name: "one-primary", summary: "no primary acknowledges a write after a newer one was chosen" };
 
 /// A write that clients may have seen.
@@ -48,7 +48,7 @@ struct Write {
 }
 
 /// Counts the writes that each new primary lacks, and compares them with what the mode permits.
-pub struct Losses {
+pub(crate) struct Losses {
     rule: Rule,
     policy: Policy,
     logs: Logs,
@@ -74,7 +74,7 @@ pub struct Losses {
 
 impl Losses {
     /// Judges acknowledged writes, or with [`SHOWN_KEPT`] those that reads could return.
-    pub fn new(rule: Rule, policy: Policy) -> Losses {
+    pub(crate) fn new(rule: Rule, policy: Policy) -> Losses {
         Losses {
             rule,
             policy,
@@ -94,7 +94,7 @@ impl Losses {
     }
 
     /// The rule for acknowledged writes in a mode.
-    pub fn rule(policy: Policy) -> Rule {
+    pub(crate) fn rule(policy: Policy) -> Rule {
         match policy {
             Policy { lag_limit: Some(_), .. } => LOSS_BOUNDED,
             Policy { falls_back: true, .. } => COPIED_KEPT,
@@ -256,7 +256,7 @@ impl Invariant for Losses {
 
 /// **One primary:** after a primary was chosen, no older one acknowledges a write.
 #[derive(Default)]
-pub struct OnePrimary {
+pub(crate) struct OnePrimary {
     newest: Option<(u64, String)>,
     judged: u64,
 }
@@ -300,7 +300,7 @@ impl Invariant for OnePrimary {
 
 /// Measures the staleness of reads that nodes answer from their own state.
 #[derive(Default)]
-pub struct Staleness {
+pub(crate) struct Staleness {
     /// The time at which each entry was first applied by any node.
     applied: BTreeMap<u64, u64>,
     reads: ReadAges,

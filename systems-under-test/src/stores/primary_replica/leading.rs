@@ -19,7 +19,7 @@ const CAUGHT_UP: Index = 8;
 
 /// A semi-synchronous primary stops or resumes waiting for its replicas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Waiting {
+pub(crate) enum Waiting {
     /// The primary stops waiting.
     Ends,
     /// The primary waits again, because a replica has caught up.
@@ -28,7 +28,7 @@ pub enum Waiting {
 
 /// The state that only the primary of the current epoch has.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Leading {
+pub(crate) struct Leading {
     /// The index of its first entry. Everything before it was written by older primaries.
     pub first: Index,
     /// The end of its lease.
@@ -65,7 +65,7 @@ struct Progress {
 impl Leading {
     /// The state of a new primary whose first entry has this index. It first assumes that all replicas have the
     /// preceding entry; their replies correct this.
-    pub fn new(me: NodeId, nodes: NodeId, first: Index, lease: Duration, now: Duration) -> Leading {
+    pub(crate) fn new(me: NodeId, nodes: NodeId, first: Index, lease: Duration, now: Duration) -> Leading {
         Leading {
             first,
             lease,
@@ -83,13 +83,13 @@ impl Leading {
 
     /// Planted defect: reuses the progress of the replicas from the last time this node led, although they may have
     /// removed entries since. Returns true if this counts copies that do not exist.
-    pub fn keep_progress(&mut self, former: &Leading) -> bool {
+    pub(crate) fn keep_progress(&mut self, former: &Leading) -> bool {
         self.believed = former.replicas.iter().map(|replica| replica.held).collect();
         self.replicas().any(|node| self.believed[usize::from(node)] >= self.first)
     }
 
     /// Determines which writes may be acknowledged, if the primary has the log up to `own` on disk.
-    pub fn count_copies(&mut self, policy: Policy, own: Index, now: Duration) -> Option<Waiting> {
+    pub(crate) fn count_copies(&mut self, policy: Policy, own: Index, now: Duration) -> Option<Waiting> {
         let copies = policy.copies.among(self.replicas.len() as NodeId) - usize::from(self.counts_witness);
         let held = self.with_copies(copies, own);
         let has_progressed = held > self.confirmed;
@@ -114,38 +114,38 @@ impl Leading {
     }
 
     /// All replicas.
-    pub fn replicas(&self) -> impl Iterator<Item = NodeId> + use<> {
+    pub(crate) fn replicas(&self) -> impl Iterator<Item = NodeId> + use<> {
         let me = self.me;
         (0..self.replicas.len() as NodeId).filter(move |node| *node != me)
     }
 
     /// The next entry for a replica; `None` if it must first confirm earlier ones, or receives the primary's state.
-    pub fn next(&self, replica: NodeId) -> Option<Index> {
+    pub(crate) fn next(&self, replica: NodeId) -> Option<Index> {
         let Progress { held, next, snapshot } = &self.replicas[usize::from(replica)];
         (snapshot.is_none() && *next <= (*held).max(self.first) + self.tuning.entries_in_flight(WINDOW))
             .then_some(*next)
     }
 
     /// True if a replica needs the primary's state, because the log begins after `base`.
-    pub fn needs_snapshot(&self, replica: NodeId, base: Index) -> bool {
+    pub(crate) fn needs_snapshot(&self, replica: NodeId, base: Index) -> bool {
         let progress = &self.replicas[usize::from(replica)];
         progress.snapshot.is_none() && progress.next <= base
     }
 
     /// The state that is being sent to a replica, and the position of the next piece.
-    pub fn snapshot(&self, replica: NodeId) -> Option<&(Arc<Snapshot>, u64)> {
+    pub(crate) fn snapshot(&self, replica: NodeId) -> Option<&(Arc<Snapshot>, u64)> {
         self.replicas[usize::from(replica)].snapshot.as_ref()
     }
 
     /// Records that a replica gets this state first, and then the entries after it.
-    pub fn begin_snapshot(&mut self, replica: NodeId, snapshot: Arc<Snapshot>) {
+    pub(crate) fn begin_snapshot(&mut self, replica: NodeId, snapshot: Arc<Snapshot>) {
         let progress = &mut self.replicas[usize::from(replica)];
         progress.next = snapshot.index + 1;
         progress.snapshot = Some((snapshot, 0));
     }
 
     /// Records the next piece that a replica needs. Returns false for a late request.
-    pub fn continue_snapshot(&mut self, replica: NodeId, index: Index, wanted: u64) -> bool {
+    pub(crate) fn continue_snapshot(&mut self, replica: NodeId, index: Index, wanted: u64) -> bool {
         match &mut self.replicas[usize::from(replica)].snapshot {
             Some((snapshot, offset)) if snapshot.index == index && *offset != wanted => *offset = wanted,
             _ => return false,
@@ -154,17 +154,17 @@ impl Leading {
     }
 
     /// The entry before the next one, which a heartbeat names.
-    pub fn sent(&self, replica: NodeId) -> Index {
+    pub(crate) fn sent(&self, replica: NodeId) -> Index {
         self.replicas[usize::from(replica)].next.saturating_sub(1)
     }
 
     /// Records that entries before `next` were sent.
-    pub fn advance(&mut self, replica: NodeId, next: Index) {
+    pub(crate) fn advance(&mut self, replica: NodeId, next: Index) {
         self.replicas[usize::from(replica)].next = next;
     }
 
     /// Records that a replica has the log up to `index`.
-    pub fn holds(&mut self, replica: NodeId, index: Index) {
+    pub(crate) fn holds(&mut self, replica: NodeId, index: Index) {
         let progress = &mut self.replicas[usize::from(replica)];
         progress.held = progress.held.max(index);
         progress.next = progress.next.max(index + 1);
@@ -173,7 +173,7 @@ impl Leading {
 
     /// Records that a replica lacks an entry that was sent. Its log can match only up to `index`. If that is 0, the
     /// replica needs the primary's state.
-    pub fn lacks(&mut self, replica: NodeId, index: Index) {
+    pub(crate) fn lacks(&mut self, replica: NodeId, index: Index) {
         let progress = &mut self.replicas[usize::from(replica)];
         if progress.snapshot.is_none() {
             let known = index.max(progress.held);
@@ -183,14 +183,14 @@ impl Leading {
     }
 
     /// The index up to which a replica counts as a copy.
-    pub fn held_by(&self, replica: NodeId) -> Index {
+    pub(crate) fn held_by(&self, replica: NodeId) -> Index {
         self.replicas[usize::from(replica)].held.max(self.believed[usize::from(replica)])
     }
 
     /// The index up to which `copies` nodes have the log, if the primary has it up to `own`. Zero until an entry of
     /// this epoch has that many copies. Before that, a node whose log ends in a later epoch could still replace older
     /// entries (Raft paper, §5.4.2).
-    pub fn with_copies(&self, copies: usize, own: Index) -> Index {
+    pub(crate) fn with_copies(&self, copies: usize, own: Index) -> Index {
         let mut held: Vec<Index> = self.replicas().map(|replica| self.held_by(replica)).collect();
         held.sort_unstable_by(|a, b| b.cmp(a));
         let index = match copies {

@@ -11,7 +11,7 @@ use shakedown_checkers::history::Outcome;
 use shakedown_checkers::{History, Operation, Value};
 
 /// An acknowledged write that a later read misses.
-pub struct LostWrite<'a> {
+pub(crate) struct LostWrite<'a> {
     pub write: Operation<'a>,
     pub read: Operation<'a>,
     /// The older write whose value the read returned, if it returned one.
@@ -19,7 +19,7 @@ pub struct LostWrite<'a> {
 }
 
 /// All lost writes. Reads must not be stale by design.
-pub fn lost_writes(history: &History) -> Vec<LostWrite<'_>> {
+pub(crate) fn lost_writes(history: &History) -> Vec<LostWrite<'_>> {
     let mut objects: BTreeMap<_, Vec<Operation<'_>>> = BTreeMap::new();
     for operation in history.operations().filter(|operation| operation.outcome() != Outcome::Fail) {
         objects.entry(operation.key()).or_default().push(operation);

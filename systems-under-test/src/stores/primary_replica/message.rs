@@ -10,10 +10,10 @@ use crate::description::summary::FieldNames;
 use crate::stores::store::client::StorePacket;
 use crate::stores::store::message::{Entry, Reply, Request};
 
-pub use crate::runtime::process::Process;
+pub(crate) use crate::runtime::process::Process;
 
 /// The number of an epoch. Each epoch has at most one primary.
-pub type Epoch = Term;
+pub(crate) type Epoch = Term;
 
 /// The position of an entry. Of two logs, the one whose last entry has the greater position is newer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -21,7 +21,7 @@ use super::witness::{Grant, Witness};
 use super::{Bug, PORT, data_nodes};
 
 /// Runs a node until its process dies. The last node is the witness.
-pub async fn serve(node: Node, policy: Policy, bug: Option<Bug>) -> Result<(), Failure> {
+pub(crate) async fn serve(node: Node, policy: Policy, bug: Option<Bug>) -> Result<(), Failure> {
     let socket = node.bind(PORT)?;
     let config = Config { policy, bug, span: None };
 

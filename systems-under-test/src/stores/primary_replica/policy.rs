@@ -63,30 +63,30 @@ pub(crate) const LAG_LIMIT: Index = 20;
 
 impl Policy {
     /// Acknowledges a write once a majority has it.
-    pub const QUORUM: Policy =
+    pub(crate) const QUORUM: Policy =
         Policy { copies: Copies::Majority, reads: Reads::Log, shows_early: false, falls_back: false, lag_limit: None };
     /// Acknowledges a write once the primary has it.
-    pub const ASYNC: Policy =
+    pub(crate) const ASYNC: Policy =
         Policy { copies: Copies::One, reads: Reads::Lease, lag_limit: Some(LAG_LIMIT), ..Policy::QUORUM };
     /// Waits for one replica, but not for long.
-    pub const SEMI_SYNC: Policy =
+    pub(crate) const SEMI_SYNC: Policy =
         Policy { copies: Copies::Two, reads: Reads::Lease, falls_back: true, ..Policy::QUORUM };
     /// The same, but reads can return a write before a replica has it.
-    pub const SEMI_SYNC_EARLY: Policy = Policy { shows_early: true, ..Policy::SEMI_SYNC };
+    pub(crate) const SEMI_SYNC_EARLY: Policy = Policy { shows_early: true, ..Policy::SEMI_SYNC };
     /// Acknowledges a write once all nodes have it.
-    pub const SYNC: Policy = Policy { copies: Copies::All, reads: Reads::Lease, ..Policy::QUORUM };
+    pub(crate) const SYNC: Policy = Policy { copies: Copies::All, reads: Reads::Lease, ..Policy::QUORUM };
     /// Lets any node answer reads.
-    pub const REPLICA_READS: Policy = Policy { reads: Reads::Replicas, ..Policy::QUORUM };
+    pub(crate) const REPLICA_READS: Policy = Policy { reads: Reads::Replicas, ..Policy::QUORUM };
     /// The same with position tokens.
-    pub const POSITION_TOKEN: Policy = Policy { reads: Reads::ReplicasWithToken, ..Policy::QUORUM };
+    pub(crate) const POSITION_TOKEN: Policy = Policy { reads: Reads::ReplicasWithToken, ..Policy::QUORUM };
 
     /// True if only the holder of a lease may answer.
-    pub fn has_lease(self) -> bool {
+    pub(crate) fn has_lease(self) -> bool {
         self.reads == Reads::Lease
     }
 
     /// True if no failover loses an acknowledged write.
-    pub fn keeps_writes(self) -> bool {
+    pub(crate) fn keeps_writes(self) -> bool {
         self.lag_limit.is_none() && !self.falls_back
     }
 

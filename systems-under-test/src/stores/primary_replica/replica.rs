@@ -26,7 +26,7 @@ use super::policy::Policy;
 use super::witness::LEASE;
 use snapshots::{Incoming, restored};
 
-pub use snapshots::Start;
+pub(crate) use snapshots::Start;
 
 /// The time between two reports to the witness, and between two heartbeats to a replica.
 pub(crate) const BEAT: Duration = Duration::from_millis(50);
@@ -35,7 +35,7 @@ pub(crate) const BATCH: (usize, usize) = (64, 8 * 1024);
 
 /// An action for the driver, to be carried out in order.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Output {
+pub(crate) enum Output {
     /// Write the epoch.
     WriteEpoch(Epoch),
     /// Remove all entries from this index on.
@@ -56,7 +56,7 @@ pub enum Output {
 
 /// An event for observers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum ReplicaEvent {
+pub(crate) enum ReplicaEvent {
     /// The node leads the epoch, with a log that ended at this position.
     Leads(Epoch, Position),
     /// A primary learned of a newer epoch.
@@ -86,7 +86,7 @@ pub enum ReplicaEvent {
 
 /// A node with data.
 #[derive(Clone, Debug, Hash)]
-pub struct Replica {
+pub(crate) struct Replica {
     me: Process,
     nodes: NodeId,
     policy: Policy,
@@ -129,7 +129,7 @@ pub struct Replica {
 
 impl Replica {
     /// Starts a node. The end of its log is on disk.
-    pub fn new(me: Process, nodes: NodeId, (policy, bug): (Policy, Option<Bug>), start: Start) -> Replica {
+    pub(crate) fn new(me: Process, nodes: NodeId, (policy, bug): (Policy, Option<Bug>), start: Start) -> Replica {
         let Start { epoch, snapshot, log } = start;
         let (durable, cut) = (log.last_index(), log.base().index);
         let base = restored(snapshot.as_ref());
@@ -170,12 +170,12 @@ impl Replica {
     }
 
     /// The time of the next [`Replica::tick`].
-    pub fn deadline(&self) -> Duration {
+    pub(crate) fn deadline(&self) -> Duration {
         self.next_beat
     }
 
     /// The index of the last entry.
-    pub fn end(&self) -> Index {
+    pub(crate) fn end(&self) -> Index {
         self.log.last_index()
     }
 
@@ -185,7 +185,7 @@ impl Replica {
     }
 
     /// Sends a report to the witness and heartbeats to the replicas.
-    pub fn tick(&mut self, now: Duration, out: &mut Vec<Output>) {
+    pub(crate) fn tick(&mut self, now: Duration, out: &mut Vec<Output>) {
         self.next_beat = now + BEAT;
         decide::send_kind("Report");
         out.push(Output::Report);
@@ -201,7 +201,7 @@ impl Replica {
     }
 
     /// The report to the witness, sent at `now`. Everything before it must be on disk.
-    pub fn report(&self, now: Duration) -> Report {
+    pub(crate) fn report(&self, now: Duration) -> Report {
         let end = Position { epoch: self.log.last_term(), index: self.log.last_index() };
         Report { start: self.me.start, epoch: self.epoch, end, sent: now }
     }
@@ -219,7 +219,7 @@ impl Replica {
     }
 
     /// Handles a packet from another node.
-    pub fn receive(&mut self, from: NodeId, packet: Packet, now: Duration, out: &mut Vec<Output>) {
+    pub(crate) fn receive(&mut self, from: NodeId, packet: Packet, now: Duration, out: &mut Vec<Output>) {
         match packet {
             Packet::Append(append) => self.append(from, append, out),
             Packet::Appended(reply) => self.appended(from, reply, out),
@@ -231,7 +231,7 @@ impl Replica {
     }
 
     /// Handles the answer to a report.
-    pub fn ruling(&mut self, ruling: Ruling, now: Duration, out: &mut Vec<Output>) {
+    pub(crate) fn ruling(&mut self, ruling: Ruling, now: Duration, out: &mut Vec<Output>) {
         if ruling.epoch > self.epoch {
             self.join(ruling.epoch, out);
             // The witness chooses among the nodes that have joined.
@@ -272,7 +272,7 @@ impl Replica {
     }
 
     /// Handles entries from a primary.
-    pub fn append(&mut self, from: NodeId, append: Append, out: &mut Vec<Output>) {
+    pub(crate) fn append(&mut self, from: NodeId, append: Append, out: &mut Vec<Output>) {
         if append.epoch > self.epoch {
             self.join(append.epoch, out);
         }
@@ -323,7 +323,7 @@ impl Replica {
     }
 
     /// Handles a replica's reply.
-    pub fn appended(&mut self, from: NodeId, reply: Appended, out: &mut Vec<Output>) {
+    pub(crate) fn appended(&mut self, from: NodeId, reply: Appended, out: &mut Vec<Output>) {
         if reply.epoch > self.epoch {
             return self.join(reply.epoch, out);
         }
@@ -337,7 +337,7 @@ impl Replica {
 
     /// Completes a batch of inputs: sends new entries, applies those that may be applied, and answers clients. Call it
     /// once after each batch.
-    pub fn settle(&mut self, now: Duration, out: &mut Vec<Output>) {
+    pub(crate) fn settle(&mut self, now: Duration, out: &mut Vec<Output>) {
         self.send_entries(out);
         if let Some(leading) = &mut self.leading {
             let change = leading.count_copies(self.policy, self.durable, now);
@@ -354,7 +354,7 @@ impl Replica {
     }
 
     /// Records that the log is on disk up to `index`.
-    pub fn synced(&mut self, index: Index, now: Duration, out: &mut Vec<Output>) {
+    pub(crate) fn synced(&mut self, index: Index, now: Duration, out: &mut Vec<Output>) {
         self.durable = index.min(self.log.last_index());
         self.settle(now, out);
     }

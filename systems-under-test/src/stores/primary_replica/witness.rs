@@ -22,7 +22,7 @@ use super::message::{Epoch, Position, Process, Report, Ruling};
 use super::policy::Policy;
 
 /// The length of a primary's lease on its own clock, from the sending of its report.
-pub const LEASE: Duration = Duration::from_millis(300);
+pub(crate) const LEASE: Duration = Duration::from_millis(300);
 /// The time that the witness waits for nodes with newer logs. Each node sends at least two reports in it.
 pub(crate) const PATIENCE: Duration = Duration::from_millis(120);
 
@@ -34,7 +34,7 @@ fn granted() -> Duration {
 
 /// The state that must be durable before the witness answers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Grant {
+pub(crate) struct Grant {
     /// The current epoch.
     pub epoch: Epoch,
     /// Its primary.
@@ -45,7 +45,7 @@ pub struct Grant {
 
 /// The state of the witness.
 #[derive(Clone, Debug, Hash)]
-pub struct Witness {
+pub(crate) struct Witness {
     grant: Grant,
     nodes: NodeId,
     policy: Policy,
@@ -58,18 +58,18 @@ pub struct Witness {
 
 impl Witness {
     /// Starts the witness with the state on its disk. An earlier process may have granted a lease just before it died.
-    pub fn new(grant: Grant, nodes: NodeId, (policy, bug): (Policy, Option<Bug>), now: Duration) -> Witness {
+    pub(crate) fn new(grant: Grant, nodes: NodeId, (policy, bug): (Policy, Option<Bug>), now: Duration) -> Witness {
         let until = if grant.epoch == 0 { now } else { now + granted() };
         Witness { grant, nodes, policy, bug, until, joined: LiteMap::new() }
     }
 
     /// The state to be kept on disk.
-    pub fn grant(&self) -> Grant {
+    pub(crate) fn grant(&self) -> Grant {
         self.grant
     }
 
     /// Handles a report. Returns rulings for this node and, if it was chosen just now, for the new primary.
-    pub fn report(&mut self, node: NodeId, report: Report, now: Duration) -> Vec<(NodeId, Ruling)> {
+    pub(crate) fn report(&mut self, node: NodeId, report: Report, now: Duration) -> Vec<(NodeId, Ruling)> {
         let process = Process { node, start: report.start };
         match self.grant.primary {
             Some(primary) if primary == process && now < self.until => self.renew(report, now),

@@ -26,7 +26,7 @@ use crate::runtime::tuning::Tuning;
 use crate::system::limit;
 
 /// The lifetime of an entry in caches without invalidations.
-pub const TTL: Duration = Duration::from_millis(150);
+pub(crate) const TTL: Duration = Duration::from_millis(150);
 /// The capacity in keys of a cache with invalidations. Most workloads use fewer keys, so a stale entry stays until it is
 /// read.
 const CAPACITY: usize = 64;
@@ -178,7 +178,7 @@ impl NearCache {
     }
 
     /// The reads of a key whose results will be cached.
-    pub fn reads_of(&self, key: u32) -> impl Iterator<Item = u64> {
+    pub(crate) fn reads_of(&self, key: u32) -> impl Iterator<Item = u64> {
         self.leases.iter().filter(move |(_, lease)| lease.key == key).map(|(read, _)| *read)
     }
 
@@ -222,7 +222,13 @@ impl NearCache {
     /// invalidations of that process. Without keys, the message only announces the latest number.
     ///
     /// Returns true if an earlier invalidation may have been lost, in which case the cache has been emptied.
-    pub fn invalidate(&mut self, from: NodeId, (life, nth): (u32, u64), keys: &[(u32, Stamp)], now: Duration) -> bool {
+    pub(crate) fn invalidate(
+        &mut self,
+        from: NodeId,
+        (life, nth): (u32, u64),
+        keys: &[(u32, Stamp)],
+        now: Duration,
+    ) -> bool {
         decide::here();
         let has_keys = !keys.is_empty();
         let may_have_lost_one = self.track_sequence(from, life, nth, has_keys, now);

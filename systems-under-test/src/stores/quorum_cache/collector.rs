@@ -18,14 +18,14 @@ use super::ring::NodeId;
 use super::version::Stamp;
 
 /// The delay before each round. It exceeds the lifetime of hints.
-pub const GRACE: Duration = Duration::from_millis(900);
+pub(crate) const GRACE: Duration = Duration::from_millis(900);
 
 /// The additional delay of each further replica of a key, so that the first replica normally starts the round alone.
 const DELAY_PER_REPLICA: Duration = Duration::from_millis(120);
 
 /// The tombstones of a node and the progress of their collection.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Collector {
+pub(crate) struct Collector {
     /// The current round of each key.
     rounds: BTreeMap<u32, Round>,
     /// The id of the last round.
@@ -66,7 +66,7 @@ impl Round {
 
 /// The next action for a tombstone.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Need {
+pub(crate) enum Need {
     /// Ask this node to confirm.
     Confirm(NodeId, Message),
     /// Tell all nodes to delete the tombstone.
@@ -75,7 +75,7 @@ pub enum Need {
 
 impl Collector {
     /// Creates a collector whose rounds are numbered after `first`.
-    pub fn new(first: u64) -> Collector {
+    pub(crate) fn new(first: u64) -> Collector {
         Collector { rounds: BTreeMap::new(), last_id: first }
     }
 
@@ -84,7 +84,7 @@ impl Collector {
     ///
     /// Each of the `tombstones` is a key, a stamp, and this node's position among the key's replicas, which determines
     /// which replica starts first.
-    pub fn look(&mut self, now: Duration, nodes: u8, tombstones: Vec<(u32, Stamp, u32)>) -> Vec<Need> {
+    pub(crate) fn look(&mut self, now: Duration, nodes: u8, tombstones: Vec<(u32, Stamp, u32)>) -> Vec<Need> {
         self.drop_obsolete_rounds(&tombstones);
 
         let mut needs = Vec::new();
@@ -113,7 +113,7 @@ impl Collector {
     }
 
     /// Forgets all confirmations. A change of the ring moves older values to nodes that may have confirmed already.
-    pub fn restart_rounds(&mut self) {
+    pub(crate) fn restart_rounds(&mut self) {
         self.rounds.clear();
     }
 
@@ -125,13 +125,13 @@ impl Collector {
     }
 
     /// The tombstones that are older than the grace period.
-    pub fn old(&self, now: Duration) -> Vec<(u32, Stamp)> {
+    pub(crate) fn old(&self, now: Duration) -> Vec<(u32, Stamp)> {
         let old = self.rounds.iter().filter(|(_, round)| now >= round.since + GRACE);
         old.map(|(key, round)| (*key, round.stamp)).collect()
     }
 
     /// Records a node's confirmation in the round with this number.
-    pub fn confirmed(&mut self, from: NodeId, id: u64) {
+    pub(crate) fn confirmed(&mut self, from: NodeId, id: u64) {
         if let Some(round) = self.rounds.values_mut().find(|round| round.id == id) {
             round.confirmed.insert(from);
         }

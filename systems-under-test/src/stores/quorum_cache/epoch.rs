@@ -43,7 +43,7 @@ impl Epoch {
     }
 
     /// Returns true if both epochs are on the same disk.
-    pub fn is_on_disk_of(self, other: Epoch) -> bool {
+    pub(crate) fn is_on_disk_of(self, other: Epoch) -> bool {
         self.disk == other.disk
     }
 }
@@ -65,7 +65,7 @@ impl Epochs {
     }
 
     /// The time of the latest stamp among collected tombstones.
-    pub fn collected(&self) -> u64 {
+    pub(crate) fn collected(&self) -> u64 {
         self.collected
     }
 
@@ -83,7 +83,7 @@ impl Epochs {
     }
 
     /// Returns true if `others`, which these epochs include, know of all the same lost disks.
-    pub fn has_same_disks(&self, others: &Epochs) -> bool {
+    pub(crate) fn has_same_disks(&self, others: &Epochs) -> bool {
         self.latest.iter().all(|(node, epoch)| epoch.is_on_disk_of(others.of(*node)))
     }
 
@@ -122,7 +122,7 @@ impl Epochs {
 
     /// Starts the first epoch on an empty disk, after all known epochs of the node. `random` distinguishes the machine
     /// from others that replace the same one.
-    pub fn replace_disk(&mut self, node: NodeId, random: u32) {
+    pub(crate) fn replace_disk(&mut self, node: NodeId, random: u32) {
         let epoch = self.latest.entry(node).or_default();
         let (generation, _) = epoch.disk;
         *epoch = Epoch { disk: (generation + 1, random), nth: 0 };

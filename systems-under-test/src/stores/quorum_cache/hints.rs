@@ -14,7 +14,7 @@ use super::ring::NodeId;
 use super::version::Stamp;
 
 /// The lifetime of hints in modes that collect tombstones.
-pub const LIFE: Duration = Duration::from_millis(800);
+pub(crate) const LIFE: Duration = Duration::from_millis(800);
 
 /// Stands for the number of an offer until a hint is offered. Real numbers are greater.
 const NOT_OFFERED: u64 = 0;
@@ -70,13 +70,13 @@ impl Hints {
     }
 
     /// The hints for a key, for all recipients.
-    pub fn of_key(&self, key: u32) -> impl Iterator<Item = &Cell> {
+    pub(crate) fn of_key(&self, key: u32) -> impl Iterator<Item = &Cell> {
         let of_key = self.kept.iter().filter(move |((_, hint_key), _)| *hint_key == key);
         of_key.map(|(_, hint)| &hint.cell)
     }
 
     /// Returns true if there is a hint for this key that is older than `stamp`.
-    pub fn has_older(&self, key: u32, stamp: Stamp) -> bool {
+    pub(crate) fn has_older(&self, key: u32, stamp: Stamp) -> bool {
         self.of_key(key).any(|cell| cell.stamp() < Some(stamp))
     }
 
@@ -107,7 +107,7 @@ impl Hints {
 
     /// Handles the acknowledgement by `home` of the delivery with this number. Removes the hint and returns its key,
     /// unless the hint has changed since it was sent.
-    pub fn delivered(&mut self, home: NodeId, number: u64) -> Option<u32> {
+    pub(crate) fn delivered(&mut self, home: NodeId, number: u64) -> Option<u32> {
         let key = self.key_of_offer(home, number)?;
         self.remove(home, key);
         Some(key)

@@ -22,12 +22,12 @@ pub(super) struct ZonedLevels {
 }
 
 impl Levels {
-    pub fn depend_on_zones(self) -> bool {
+    pub(crate) fn depend_on_zones(self) -> bool {
         !matches!(self, Levels { read: Quorum::Of(_), write: Quorum::Of(_) })
     }
 
     /// True if each read meets each write at one of the `copies`, however these are spread over zones.
-    pub fn intersect(self, copies: usize) -> bool {
+    pub(crate) fn intersect(self, copies: usize) -> bool {
         // `Local` is a majority in the coordinator's zone, and `Each` has a majority in that zone too.
         let meet_in_a_zone =
             matches!((self.read, self.write), (Quorum::Local, Quorum::Each) | (Quorum::Each, Quorum::Local));
@@ -50,7 +50,7 @@ fn least_size(quorum: Quorum, copies: usize) -> usize {
 impl ZonedLevels {
     /// Groups the nodes `0..nodes` by zone, for the coordinator `me`. `zones` has the zone of each node, or is empty if
     /// all are in one zone.
-    pub fn new(levels: Levels, me: NodeId, nodes: NodeId, zones: &[usize]) -> ZonedLevels {
+    pub(crate) fn new(levels: Levels, me: NodeId, nodes: NodeId, zones: &[usize]) -> ZonedLevels {
         let last_zone = zones.iter().copied().max().unwrap_or(0);
         let mut members = vec![NodeSet::default(); last_zone + 1];
         for node in 0..nodes {
@@ -61,7 +61,7 @@ impl ZonedLevels {
     }
 
     /// True if the nodes that have `responded` include this quorum of the `replicas`.
-    pub fn is_met(&self, quorum: Quorum, replicas: NodeSet, responded: NodeSet) -> bool {
+    pub(crate) fn is_met(&self, quorum: Quorum, replicas: NodeSet, responded: NodeSet) -> bool {
         match quorum {
             Quorum::Of(size) => replicas.among(responded).len() >= size.min(replicas.len()),
             Quorum::LocalOne => !self.local(replicas).among(responded).is_empty(),

@@ -13,7 +13,9 @@ use super::merkle::Range;
 use super::ring::{NodeId, View};
 use super::version::Stamp;
 
-pub use crate::stores::cells::message::{Ask, CellAnswer, Change, Reply, Request};
+pub(crate) use crate::stores::cells::message::Ask;
+pub(crate) use crate::stores::cells::message::CellAnswer;
+pub use crate::stores::cells::message::{Change, Reply, Request};
 
 /// A packet.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -43,20 +43,20 @@ impl Mint {
     }
 
     /// Switches to a new actor after the disk was lost, so that no identifier is used twice.
-    pub fn replace_actor(&mut self, actor: Actor) {
+    pub(crate) fn replace_actor(&mut self, actor: Actor) {
         self.actor = actor;
         self.given.clear();
         self.unsaved.clear();
     }
 
     /// Returns a unique stamp with this time.
-    pub fn stamp(&mut self, time: u64) -> Stamp {
+    pub(crate) fn stamp(&mut self, time: u64) -> Stamp {
         self.stamps += 1;
         Stamp { time, actor: self.process, nth: self.stamps }
     }
 
     /// Returns a unique identifier (a dot) for a write of a key: this actor and its next number for the key.
-    pub fn dot(&mut self, key: u32) -> Dot {
+    pub(crate) fn dot(&mut self, key: u32) -> Dot {
         let actor = self.actor;
         let given = self.counters_to_change(key);
         given.dots += 1;
@@ -82,7 +82,7 @@ impl Mint {
     }
 
     /// Returns the latest write identifier (dot) that these counters of a key have produced, if any.
-    pub fn last_dot(&self, given: Given) -> Option<Dot> {
+    pub(crate) fn last_dot(&self, given: Given) -> Option<Dot> {
         if given.dots == 0 {
             return None;
         }
@@ -96,7 +96,7 @@ impl Mint {
 
     /// Returns the counters that changed since the last call. They must be durable before any message with the new
     /// identifiers is sent.
-    pub fn take_unsaved(&mut self) -> Vec<(u32, Given)> {
+    pub(crate) fn take_unsaved(&mut self) -> Vec<(u32, Given)> {
         if self.unsaved.is_empty() {
             return Vec::new();
         }

@@ -40,14 +40,14 @@ pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(15);
 /// The time without a response after which fallback nodes are used or hints are left.
 pub(crate) const FALLBACK_AFTER: Duration = Duration::from_millis(24);
 /// The time limit of an operation.
-pub const PATIENCE: Duration = call::ATTEMPT.saturating_sub(REPLY_MARGIN);
+pub(crate) const PATIENCE: Duration = call::ATTEMPT.saturating_sub(REPLY_MARGIN);
 /// An operation ends this long before its client stops waiting, so that the reply can still arrive.
 const REPLY_MARGIN: Duration = Duration::from_millis(40);
 
 /// The lower bits of an id count within a process. The upper bits identify the process.
 const COUNTER_BITS: u32 = 32;
 
-pub use super::replicas::Replicas;
+pub(crate) use super::replicas::Replicas;
 
 /// An action for the coordinating node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -318,12 +318,12 @@ impl CoordinatedOperation {
     }
 
     /// Returns true for operations that change the key.
-    pub fn is_write(&self) -> bool {
+    pub(crate) fn is_write(&self) -> bool {
         self.change.is_some()
     }
 
     /// The time of the next retry.
-    pub fn due(&self) -> Duration {
+    pub(crate) fn due(&self) -> Duration {
         self.last_asked + RETRY_INTERVAL
     }
 

@@ -22,7 +22,7 @@ const PATIENCE: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
 /// The supported commands.
-pub const COMMANDS: &[&str] = &["remove", "add", "reconfigure"];
+pub(crate) const COMMANDS: &[&str] = &["remove", "add", "reconfigure"];
 
 /// Changes the members of the ring. Nodes that are removed may be dead, if they are fewer than any quorum. A
 /// quorum that depends on zones may be a single node.

@@ -47,7 +47,7 @@ impl Record {
 
 /// The combined content of all records.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Remembered {
+pub(crate) struct Remembered {
     /// The view of the ring.
     pub view: Option<View>,
     /// The cells by key.
@@ -64,7 +64,7 @@ pub struct Remembered {
 
 impl Remembered {
     /// Combines records in order.
-    pub fn of(records: Vec<Record>) -> Remembered {
+    pub(crate) fn of(records: Vec<Record>) -> Remembered {
         let mut remembered = Remembered::default();
         for record in records {
             remembered.apply(record);
@@ -107,7 +107,7 @@ impl Remembered {
     }
 
     /// Converts the content to a snapshot: a single record that replaces all earlier ones.
-    pub fn record(self) -> Record {
+    pub(crate) fn record(self) -> Record {
         let mut records = vec![Record::Refilling(self.is_refilling), Record::Epochs(self.epochs)];
         if let Some(view) = self.view {
             records.push(Record::View(view));

@@ -7,7 +7,7 @@ use crate::system::{Invariant, Observation, Violation};
 
 /// **Catch-up:** at the end, each node that lost its data has received it from the others.
 #[derive(Default)]
-pub struct Refills {
+pub(crate) struct Refills {
     /// The nodes without their data, each with the position of the loss.
     without_data: BTreeMap<String, usize>,
     /// The nodes among them that may still have their data. A process can die after a wrong read, before it has

@@ -26,7 +26,7 @@ pub(super) const NO_DIGEST: Digest = 0;
 
 /// The cells of a node by key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Replica {
+pub(crate) struct Replica {
     cells: BTreeMap<u32, Held>,
     bug: Option<Bug>,
 }
@@ -66,29 +66,29 @@ impl Hash for Held {
 
 impl Replica {
     /// Creates a replica with these cells.
-    pub fn new(cells: BTreeMap<u32, Cell>, bug: Option<Bug>) -> Replica {
+    pub(crate) fn new(cells: BTreeMap<u32, Cell>, bug: Option<Bug>) -> Replica {
         let cells = cells.into_iter().map(|(key, cell)| (key, Held::new(cell))).collect();
         Replica { cells, bug }
     }
 
     /// The cell of a key.
-    pub fn get(&self, key: u32) -> Option<&Cell> {
+    pub(crate) fn get(&self, key: u32) -> Option<&Cell> {
         self.cells.get(&key).map(|held| &held.cell)
     }
 
     /// The digest of a key's cell; 0 if there is none.
-    pub fn digest(&self, key: u32) -> Digest {
+    pub(crate) fn digest(&self, key: u32) -> Digest {
         self.cells.get(&key).map_or(NO_DIGEST, Held::digest)
     }
 
     /// All cells.
-    pub fn cells(&self) -> impl Iterator<Item = (u32, &Cell)> {
+    pub(crate) fn cells(&self) -> impl Iterator<Item = (u32, &Cell)> {
         self.cells.iter().map(|(key, held)| (*key, &held.cell))
     }
 
     /// Merges a cell into the value of a key. `is_repair` is true for read repair, anti-entropy and the recovery of a
     /// lost disk. It matters only to a planted defect.
-    pub fn join(&mut self, key: u32, cell: Cell, is_repair: bool) -> Joined {
+    pub(crate) fn join(&mut self, key: u32, cell: Cell, is_repair: bool) -> Joined {
         decide::here();
         let Some(held) = self.cells.get_mut(&key) else {
             self.cells.insert(key, Held::new(cell));
@@ -116,13 +116,13 @@ impl Replica {
     }
 
     /// Removes the cell of a key.
-    pub fn forget(&mut self, key: u32) {
+    pub(crate) fn forget(&mut self, key: u32) {
         self.cells.remove(&key);
     }
 
     /// Returns the first message of anti-entropy: the root digest of the Merkle tree over the keys that both nodes
     /// replicate (`is_shared`).
-    pub fn compare(&self, is_shared: &dyn Fn(u32) -> bool) -> Message {
+    pub(crate) fn compare(&self, is_shared: &dyn Fn(u32) -> bool) -> Message {
         let mine = self.key_digests(&[Range::ALL], is_shared);
         let root = digest_of(Range::ALL, &mine);
         Message::Compare(vec![(Range::ALL, root)])
@@ -130,7 +130,7 @@ impl Replica {
 
     /// Answers another node's digests of Merkle tree ranges, by descending one level into each range that differs. Only
     /// the keys that both nodes replicate (`is_shared`) count.
-    pub fn compared(&self, theirs: Vec<(Range, Digest)>, is_shared: &dyn Fn(u32) -> bool) -> Vec<Message> {
+    pub(crate) fn compared(&self, theirs: Vec<(Range, Digest)>, is_shared: &dyn Fn(u32) -> bool) -> Vec<Message> {
         let ranges: Vec<Range> = theirs.iter().map(|(range, _)| *range).collect();
         let mine = self.key_digests(&ranges, is_shared);
 
@@ -158,7 +158,12 @@ impl Replica {
 
     /// Answers another node's key digests for a leaf range that differs: sends the cells that the other node lacks, and
     /// requests those that this node lacks.
-    pub fn exchange(&self, range: Range, theirs: &[(u32, Digest)], is_shared: &dyn Fn(u32) -> bool) -> Vec<Message> {
+    pub(crate) fn exchange(
+        &self,
+        range: Range,
+        theirs: &[(u32, Digest)],
+        is_shared: &dyn Fn(u32) -> bool,
+    ) -> Vec<Message> {
         let mine = self.key_digests(&[range], is_shared);
 
         // Digests do not tell which cell is newer. A key that both nodes have in different versions travels both ways.
@@ -176,7 +181,7 @@ impl Replica {
     }
 
     /// Returns the cells of these keys in a message.
-    pub fn send(&self, keys: &[u32]) -> Message {
+    pub(crate) fn send(&self, keys: &[u32]) -> Message {
         let mut cells = Vec::new();
         for &key in keys {
             if let Some(cell) = self.get(key) {

@@ -74,7 +74,7 @@ pub(super) struct Responses {
 
 impl Responses {
     /// Records a replica's response to a read request: its whole copy, the digest of the copy, or only the stamp.
-    pub fn record(&mut self, from: NodeId, response: Seen) {
+    pub(crate) fn record(&mut self, from: NodeId, response: Seen) {
         match response {
             Seen::Cell(Some(cell)) => {
                 self.record_as_known(from, cell.digest());
@@ -107,34 +107,34 @@ impl Responses {
 
     /// Returns true if the replica has responded and its value has been received, from itself or from another replica
     /// with the same digest.
-    pub fn has_value_of(&self, node: NodeId) -> bool {
+    pub(crate) fn has_value_of(&self, node: NodeId) -> bool {
         self.answers.get(&node).is_some_and(|digest| self.known.contains(digest))
     }
 
     /// The nodes that have responded.
-    pub fn senders(&self) -> NodeSet {
+    pub(crate) fn senders(&self) -> NodeSet {
         self.answers.keys().copied().collect()
     }
 
     /// The nodes that have sent a digest that matches no value received.
-    pub fn with_unknown_value(&self) -> NodeSet {
+    pub(crate) fn with_unknown_value(&self) -> NodeSet {
         let unknown = self.answers.iter().filter(|(_, digest)| !self.known.contains(digest));
         unknown.map(|(node, _)| *node).collect()
     }
 
     /// The nodes whose copy has this digest.
-    pub fn with_digest(&self, wanted: Digest) -> NodeSet {
+    pub(crate) fn with_digest(&self, wanted: Digest) -> NodeSet {
         let matching = self.answers.iter().filter(|(_, digest)| **digest == wanted);
         matching.map(|(node, _)| *node).collect()
     }
 
     /// The values of the newest cell.
-    pub fn values(&self) -> Vec<Value> {
+    pub(crate) fn values(&self) -> Vec<Value> {
         self.newest.as_ref().map(Cell::values).unwrap_or_default()
     }
 
     /// The greatest stamp received, alone or as part of a cell.
-    pub fn newest_stamp(&self) -> Option<Stamp> {
+    pub(crate) fn newest_stamp(&self) -> Option<Stamp> {
         let of_cells = self.newest.as_ref().and_then(Cell::stamp);
         self.stamp.max(of_cells)
     }

@@ -160,7 +160,7 @@ impl View {
     }
 
     /// The members, and then the next members if there are any.
-    pub fn rings(&self) -> impl Iterator<Item = &BTreeSet<NodeId>> {
+    pub(crate) fn rings(&self) -> impl Iterator<Item = &BTreeSet<NodeId>> {
         std::iter::once(&self.members).chain(&self.next)
     }
 }

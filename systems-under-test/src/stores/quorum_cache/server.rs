@@ -42,7 +42,8 @@ mod refill;
 mod tests;
 pub(crate) mod upkeep;
 
-pub use output::{CacheEvent, Output};
+pub(crate) use output::CacheEvent;
+pub use output::Output;
 
 /// The maximum number of operations that a node coordinates at a time.
 const MAX_OPERATIONS: usize = crate::runtime::MAX_PENDING;

@@ -66,7 +66,7 @@ impl Completed {
 
 impl Staleness {
     /// Creates an instance that also checks the bound.
-    pub fn bounded() -> Staleness {
+    pub(crate) fn bounded() -> Staleness {
         Staleness { is_bounded: true, ..Staleness::default() }
     }
 

@@ -18,7 +18,7 @@ macro_rules! defects_of_parts {
 
         impl Bug {
             /// The corresponding defect of the Raft protocol, if it is one.
-            pub fn in_raft(self) -> Option<raft::Bug> {
+            pub(crate) fn in_raft(self) -> Option<raft::Bug> {
                 match self {
                     $($(Bug::$variant => Some(raft::Bug::$in_raft),)?)*
                     _ => None,
@@ -26,7 +26,7 @@ macro_rules! defects_of_parts {
             }
 
             /// The corresponding defect of the store or its journal, if it is one.
-            pub fn in_store(self) -> Option<store::Flaw> {
+            pub(crate) fn in_store(self) -> Option<store::Flaw> {
                 match self {
                     $($(Bug::$variant => Some(store::Flaw::$in_store),)?)*
                     $($(Bug::$variant => Some(store::Flaw::Journal(journal::Flaw::$in_journal)),)?)*
@@ -135,7 +135,7 @@ defects_of_parts! {
 }
 
 /// The defects that show only while the version changes.
-pub const OF_ROLLOUTS: &[&str] = &[
+pub(crate) const OF_ROLLOUTS: &[&str] = &[
     "flag-reused",
     "field-dropped",
     "snapshot-too-new",

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use crate::invariants::log::term_won;
 use crate::system::{Invariant, Observation, Violation};
 
-pub use features::FeaturesKnown;
+pub(crate) use features::FeaturesKnown;
 
 /// Counts the terms that had a leader.
 #[derive(Default)]

@@ -8,7 +8,8 @@ use crate::consensus::raft::{self, Life, NodeId};
 use crate::description::summary::FieldNames;
 use crate::stores::store::client::StorePacket;
 
-pub use crate::stores::store::message::{Command, Entry, Reply, Request, StoreAnswer, StoreOperation, Value};
+pub(crate) use crate::stores::store::message::StoreOperation;
+pub use crate::stores::store::message::{Command, Entry, Reply, Request, StoreAnswer, Value};
 
 /// A message between nodes.
 pub type Message = raft::Message<Command>;

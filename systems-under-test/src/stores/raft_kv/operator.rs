@@ -21,7 +21,7 @@ const FLAG_PATIENCE: Duration = Duration::from_millis(600);
 const PAUSE: Duration = Duration::from_millis(25);
 
 /// The supported commands.
-pub const COMMANDS: &[&str] = &["transfer", "snapshot", "remove", "add", "reconfigure", "flag-on", "flag-off"];
+pub(crate) const COMMANDS: &[&str] = &["transfer", "snapshot", "remove", "add", "reconfigure", "flag-on", "flag-off"];
 
 /// The datagrams of a system with these commands.
 pub trait OperatorPacket: Serialize + DeserializeOwned {

@@ -219,7 +219,7 @@ impl Server {
     }
 
     /// Reports that the log is durable up to `index`.
-    pub fn synced(&mut self, index: Index, time: Time, out: &mut Vec<Output>) {
+    pub(crate) fn synced(&mut self, index: Index, time: Time, out: &mut Vec<Output>) {
         self.with_raft(out, |raft, out| raft.synced(index, out));
         self.settle(time, out);
     }

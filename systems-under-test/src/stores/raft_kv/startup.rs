@@ -84,7 +84,7 @@ impl Startup {
     /// Makes the incarnation (`life`) of a joining node greater than its earlier ones, by putting `start`, the number
     /// of this start of the node, into the high bits. A leader needs that order to tell a late request for admission
     /// from a new one, and an empty disk cannot provide it.
-    pub fn numbered(mut self, start: u32) -> Startup {
+    pub(crate) fn numbered(mut self, start: u32) -> Startup {
         if self.start.is_joining {
             let random = self.start.state.life >> (u64::BITS - RANDOM_BITS);
             self.start.state.life = (u64::from(start) << RANDOM_BITS) | random;

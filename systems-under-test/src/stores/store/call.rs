@@ -23,14 +23,14 @@ use super::Flaw;
 use super::message::{Reply, Request, StoreAnswer, StoreOperation, Value};
 
 /// The time to wait for a response from one node.
-pub const ATTEMPT: Duration = Duration::from_millis(120);
+pub(crate) const ATTEMPT: Duration = Duration::from_millis(120);
 /// The delay before a retry while no leader is known.
 const PAUSE: Duration = Duration::from_millis(20);
 /// The time limit of an operation, including retries.
-pub const PATIENCE: Duration = Duration::from_millis(900);
+pub(crate) const PATIENCE: Duration = Duration::from_millis(900);
 
 /// The reason given when a compare-and-set finds another value.
-pub const MISMATCH: &str = "it held another value";
+pub(crate) const MISMATCH: &str = "it held another value";
 
 /// The facts about a system that its clients must know.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -199,7 +199,7 @@ impl Caller {
 
     /// Handles answers that contradict each other by asking again. A client with a route keeps its node, which has not
     /// failed.
-    pub fn contradiction(&mut self, now: Duration) -> Step {
+    pub(crate) fn contradiction(&mut self, now: Duration) -> Step {
         if self.route.is_empty() { Step::Pause(Duration::ZERO) } else { self.attempt(now) }
     }
 
@@ -211,12 +211,12 @@ impl Caller {
     }
 
     /// Sends the next operation to this node first.
-    pub fn ask_first(&mut self, node: NodeId) {
+    pub(crate) fn ask_first(&mut self, node: NodeId) {
         self.first = Some(node);
     }
 
     /// Sends reads to the node that answered the last write from now on.
-    pub fn read_at_leader(&mut self) {
+    pub(crate) fn read_at_leader(&mut self) {
         self.home = self.leader;
     }
 

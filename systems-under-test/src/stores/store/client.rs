@@ -96,7 +96,7 @@ impl<P: StorePacket> StoreClient<P> {
 
 impl<P: StorePacket, T: Trust<P>> StoreClient<P, T> {
     /// Creates a client that does not believe every node.
-    pub fn with_trust(context: system::Client, nodes: NodeId, options: Options, trust: T) -> StoreClient<P, T> {
+    pub(crate) fn with_trust(context: system::Client, nodes: NodeId, options: Options, trust: T) -> StoreClient<P, T> {
         let home = (context.chance.next_u64() % u64::from(nodes)) as NodeId;
         let number = u64::from(context.session) << 32 | (u64::from(context.number) + 1);
         let route = Route::of(&context).among(|node| node < nodes);

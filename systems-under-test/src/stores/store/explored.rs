@@ -12,7 +12,7 @@ use super::client::{Heard, Trust, TrustsEachNode, elements, map};
 use super::message::StoreOperation;
 
 /// A single list, so that all operations conflict.
-pub const WORKLOAD: Append = Append { keys: 1 };
+pub(crate) const WORKLOAD: Append = Append { keys: 1 };
 
 /// The possible next operations of a client.
 pub fn operations(client: u8, done: u8) -> Vec<AppendOperation> {
@@ -34,7 +34,7 @@ impl<T> Client<T> {
     }
 
     /// The time of the next [`Input::Timer`].
-    pub fn due(&self) -> Duration {
+    pub(crate) fn due(&self) -> Duration {
         self.due
     }
 

@@ -63,16 +63,6 @@ impl Logs {
         log.get(index.checked_sub(*first)? as usize).copied()
     }
 
-    /// The last index at which the logs of two nodes match. Unknown parts are assumed to match.
-    pub fn agreed(&self, one: &str, other: &str) -> u64 {
-        let (Some(one), Some(other)) = (self.0.get(one), self.0.get(other)) else { return 0 };
-        let end = |(first, log): &(u64, Vec<Held>)| first + log.len() as u64 - 1;
-        let chain = |(first, log): &(u64, Vec<Held>), index: u64| log[(index - first) as usize].chain;
-        let known_from = one.0.max(other.0).max(1);
-        let is_same = |index: &u64| chain(one, *index) == chain(other, *index);
-        (known_from..=end(one).min(end(other))).rev().find(is_same).unwrap_or((known_from - 1).min(end(one)))
-    }
-
     /// The last index of a node's log.
     pub fn end(&self, node: &str) -> Option<u64> {
         self.0.get(node).map(|(first, log)| *first + log.len() as u64 - 1)

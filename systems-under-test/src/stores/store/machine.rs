@@ -92,7 +92,7 @@ impl Machine {
 
     /// The least number of entries between two snapshots. It grows with the sessions, which every snapshot copies, so
     /// that the work for each entry stays constant.
-    pub fn snapshot_interval(&self, usual: u64) -> u64 {
+    pub(crate) fn snapshot_interval(&self, usual: u64) -> u64 {
         usual.max(usual * self.state.sessions.len() as u64 / USUAL_SESSIONS)
     }
 
@@ -220,11 +220,6 @@ impl Machine {
         }
         self.by_activity = self.state.sessions.iter().map(|(id, session)| (session.active, *id)).collect();
         true
-    }
-
-    /// All keys with digests of their values.
-    pub fn digests(&self) -> impl Iterator<Item = (u32, i64)> {
-        self.state.values.iter().map(|(key, value)| (*key, value.digest()))
     }
 }
 

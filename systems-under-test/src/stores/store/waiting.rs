@@ -28,24 +28,24 @@ impl<T> Default for WaitingClients<T> {
 }
 
 impl<T> WaitingClients<T> {
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.by_index.len()
     }
 
     /// The proposal of an earlier copy of a request. If a leader appended each retry, a backlog would cause ever more of
     /// them, and outlast its cause.
-    pub fn proposal_of(&self, request: &Request) -> Option<&T> {
+    pub(crate) fn proposal_of(&self, request: &Request) -> Option<&T> {
         let index = self.indices.get(&(request.session, request.sequence))?;
         Some(&self.by_index[index].proposal)
     }
 
-    pub fn insert(&mut self, index: u64, waiting: Waiting<T>) {
+    pub(crate) fn insert(&mut self, index: u64, waiting: Waiting<T>) {
         self.remove(index);
         self.indices.insert((waiting.request.session, waiting.request.sequence), index);
         self.by_index.insert(index, waiting);
     }
 
-    pub fn remove(&mut self, index: u64) -> Option<Waiting<T>> {
+    pub(crate) fn remove(&mut self, index: u64) -> Option<Waiting<T>> {
         let waiting = self.by_index.remove(&index)?;
         let request = (waiting.request.session, waiting.request.sequence);
         if self.indices.get(&request) == Some(&index) {
@@ -54,7 +54,7 @@ impl<T> WaitingClients<T> {
         Some(waiting)
     }
 
-    pub fn remove_up_to(&mut self, last: u64) -> Vec<Waiting<T>> {
+    pub(crate) fn remove_up_to(&mut self, last: u64) -> Vec<Waiting<T>> {
         let indices = Vec::from_iter(self.by_index.range(..=last).map(|(index, _)| *index));
         indices.into_iter().filter_map(|index| self.remove(index)).collect()
     }

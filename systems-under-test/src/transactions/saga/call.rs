@@ -18,9 +18,9 @@ use crate::clients::route::Route;
 use crate::runtime::tuning::Retries;
 
 /// The time after which an unanswered request is sent again.
-pub const ATTEMPT: Duration = Duration::from_millis(100);
+pub(crate) const ATTEMPT: Duration = Duration::from_millis(100);
 /// The time limit of a request.
-pub const PATIENCE: Duration = Duration::from_millis(1_000);
+pub(crate) const PATIENCE: Duration = Duration::from_millis(1_000);
 
 /// An action for the driver.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -90,7 +90,7 @@ impl Caller {
     }
 
     /// The time at which [`Caller::timeout`] must be called.
-    pub fn due(&self) -> Duration {
+    pub(crate) fn due(&self) -> Duration {
         self.due
     }
 

@@ -9,7 +9,7 @@ use crate::runtime::tuning::Retries;
 use crate::system;
 
 use super::PORT;
-pub use super::call::{ATTEMPT, PATIENCE};
+pub(crate) use super::call::PATIENCE;
 use super::call::{Caller, Next};
 
 /// A client of the saga system.

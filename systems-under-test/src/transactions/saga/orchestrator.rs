@@ -24,7 +24,7 @@ use super::message::{Command, Message, NodeId, Packet, Placed, Progress, Record,
 use super::{Bug, Course};
 
 /// The time without an answer after which a step is given up, in modes that allow it.
-pub const PATIENCE: Duration = Duration::from_millis(250);
+pub(crate) const PATIENCE: Duration = Duration::from_millis(250);
 /// The interval for resending unanswered commands.
 pub(crate) const AGAIN: Duration = Duration::from_millis(50);
 /// The pause after the first failure of a compensation. It grows with each further one. Even if every step fails as often
@@ -33,7 +33,7 @@ const PAUSE: Duration = Duration::from_millis(30);
 /// The time within which a client must place its order.
 const OPENING: Duration = Duration::from_secs(2);
 /// The maximum number of open sagas. Further ones are refused at once.
-pub const OPEN: usize = crate::runtime::MAX_PENDING;
+pub(crate) const OPEN: usize = crate::runtime::MAX_PENDING;
 /// The number of ended sagas that are remembered.
 const ENDED: usize = 64;
 /// The number of consecutive failures after which a compensation is reported to the client. It's repeated nevertheless.
@@ -41,7 +41,7 @@ const FAILURES: u32 = 3;
 
 /// An action for the driver. Actions are carried out in order.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Output {
+pub(crate) enum Output {
     /// Make a record durable before sending anything.
     Force(Record),
     /// Send a command to the shard of its step.
@@ -54,7 +54,7 @@ pub enum Output {
 
 /// A trace event. The first field is the order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum OrchestratorEvent {
+pub(crate) enum OrchestratorEvent {
     /// A saga began.
     Began(u32),
     /// A saga was found after a restart. If it had ended, true means that all steps were done.
@@ -73,7 +73,7 @@ pub enum OrchestratorEvent {
 
 /// The sagas of a node.
 #[derive(Clone, Debug, Hash)]
-pub struct Orchestrator {
+pub(crate) struct Orchestrator {
     course: Course,
     bug: Option<Bug>,
     /// The last identifier given out.
@@ -117,7 +117,7 @@ impl Saga {
 
 impl Orchestrator {
     /// Creates an orchestrator from the state recovered from its disk.
-    pub fn new(
+    pub(crate) fn new(
         (me, epoch): (NodeId, u32),
         (course, bug): (Course, Option<Bug>),
         found: BTreeMap<SagaId, (u32, Progress)>,
@@ -146,12 +146,12 @@ impl Orchestrator {
     }
 
     /// Returns the records for a checkpoint.
-    pub fn records(&self) -> impl Iterator<Item = Record> {
+    pub(crate) fn records(&self) -> impl Iterator<Item = Record> {
         self.sagas.iter().map(|(id, saga)| Record::Saga(*id, saga.order, saga.progress))
     }
 
     /// Handles a client's request for a saga.
-    pub fn open(&mut self, from: Address, question: u64, now: Duration, out: &mut Vec<Output>) {
+    pub(crate) fn open(&mut self, from: Address, question: u64, now: Duration, out: &mut Vec<Output>) {
         self.openings.retain(|_, until| now < *until);
         let under_way = self.sagas.values().filter(|saga| saga.ended().is_none()).count();
         let opened = (under_way + self.openings.len() < self.tuning.capacity(OPEN)).then(|| {
@@ -163,7 +163,7 @@ impl Orchestrator {
     }
 
     /// Handles a client's order, which may be a duplicate.
-    pub fn place(
+    pub(crate) fn place(
         &mut self,
         from: Address,
         (id, order, refused): (SagaId, u32, Option<Step>),
@@ -196,7 +196,7 @@ impl Orchestrator {
     }
 
     /// Handles a shard's answer.
-    pub fn receive(&mut self, message: Message, response: Response, now: Duration, out: &mut Vec<Output>) {
+    pub(crate) fn receive(&mut self, message: Message, response: Response, now: Duration, out: &mut Vec<Output>) {
         let Message { id, step, command, clock, .. } = message;
         self.clock = self.clock.max(clock);
         let Some(saga) = self.sagas.get_mut(&id) else { return };
@@ -255,13 +255,13 @@ impl Orchestrator {
     }
 
     /// Returns the time by which [`Orchestrator::tick`] must be called.
-    pub fn deadline(&self) -> Duration {
+    pub(crate) fn deadline(&self) -> Duration {
         let open = self.sagas.values().filter(|saga| saga.ended().is_none());
         open.map(|saga| saga.again).min().unwrap_or(Duration::MAX)
     }
 
     /// Handles expired timeouts.
-    pub fn tick(&mut self, now: Duration, out: &mut Vec<Output>) {
+    pub(crate) fn tick(&mut self, now: Duration, out: &mut Vec<Output>) {
         self.openings.retain(|_, until| now < *until);
         let is_due = |saga: &Saga| now >= saga.again && saga.ended().is_none();
         let due: Vec<SagaId> = self.sagas.iter().filter(|(_, saga)| is_due(saga)).map(|(id, _)| *id).collect();

@@ -14,11 +14,11 @@ use crate::description::state::{ShowState, ShownState};
 use crate::runtime::decide;
 
 /// The maximum number of consecutive failures of a compensation.
-pub const FAILURES: u8 = 3;
+pub(crate) const FAILURES: u8 = 3;
 
 /// A trace event. The first two fields are the order and the step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum ShardEvent {
+pub(crate) enum ShardEvent {
     /// A step took effect at this logical time.
     Done(u32, Step, u64),
     /// A step was compensated at this logical time.
@@ -44,7 +44,7 @@ struct StepStatus {
 
 /// The steps and effects of a shard.
 #[derive(Clone, Debug, Default, Hash)]
-pub struct Shard {
+pub(crate) struct Shard {
     steps: BTreeMap<(SagaId, Step), StepStatus>,
     /// By orchestrator.
     horizons: LiteMap<NodeId, SagaId>,
@@ -57,12 +57,12 @@ pub struct Shard {
 
 impl Shard {
     /// Creates an empty shard.
-    pub fn new(bug: Option<Bug>) -> Shard {
+    pub(crate) fn new(bug: Option<Bug>) -> Shard {
         Shard { bug, ..Shard::default() }
     }
 
     /// Applies a record. Records must come in order.
-    pub fn replay(&mut self, record: &Record) {
+    pub(crate) fn replay(&mut self, record: &Record) {
         let (order, step, effects) = match record {
             Record::Step(id, order, step, state, effects) => {
                 self.steps.insert((*id, *step), StepStatus { order: *order, state: *state, failures: 0 });
@@ -80,7 +80,7 @@ impl Shard {
 
     /// Returns all effects with their logical time, true for done and false for compensated. A restarted node reports
     /// them again, because the previous process may have crashed before doing so.
-    pub fn effects_found(&self) -> impl Iterator<Item = (u32, Step, u64, bool)> {
+    pub(crate) fn effects_found(&self) -> impl Iterator<Item = (u32, Step, u64, bool)> {
         self.effects.iter().flat_map(|((order, _), effects)| {
             effects.iter().map(|(at, effect)| match effect {
                 Effect::Done(step) => (*order, *step, *at, true),
@@ -90,7 +90,7 @@ impl Shard {
     }
 
     /// Returns the records for a checkpoint.
-    pub fn records(&self) -> impl Iterator<Item = Record> {
+    pub(crate) fn records(&self) -> impl Iterator<Item = Record> {
         let horizons = self.horizons.values().map(|horizon| Record::Horizon(*horizon));
         let effects =
             self.effects.iter().map(|((order, step), effects)| Record::Effects(*order, *step, effects.clone()));
@@ -101,12 +101,12 @@ impl Shard {
     }
 
     /// Returns the effects of a step, with their logical times.
-    pub fn effects(&self, order: u32, step: Step) -> Vec<(u64, Effect)> {
+    pub(crate) fn effects(&self, order: u32, step: Step) -> Vec<(u64, Effect)> {
         self.effects.get(&(order, step)).cloned().unwrap_or_default()
     }
 
     /// True if the current compensation of a step has failed.
-    pub fn has_failed(&self, id: SagaId, step: Step) -> bool {
+    pub(crate) fn has_failed(&self, id: SagaId, step: Step) -> bool {
         self.steps.get(&(id, step)).is_some_and(|status| status.failures > 0)
     }
 
@@ -120,7 +120,7 @@ impl Shard {
 
     /// Handles a command. `fails` makes a compensation fail. Returns the answer and the record that must be durable
     /// before it is sent, or `None` if the saga has ended.
-    pub fn receive(
+    pub(crate) fn receive(
         &mut self,
         message: Message,
         fails: bool,

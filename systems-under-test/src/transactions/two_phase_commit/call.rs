@@ -22,16 +22,16 @@ use super::message::{Age, Ask, NodeId, Reason, Reply, Request, TransactionAnswer
 use super::shard_of;
 
 /// The time after which an unanswered request is sent again.
-pub const ATTEMPT: Duration = Duration::from_millis(90);
+pub(crate) const ATTEMPT: Duration = Duration::from_millis(90);
 /// The time limit of a transaction, including all attempts.
-pub const PATIENCE: Duration = Duration::from_millis(1_200);
+pub(crate) const PATIENCE: Duration = Duration::from_millis(1_200);
 /// The minimum time that a client waits for the outcome after asking to commit.
 const OUTCOME: Duration = Duration::from_millis(700);
 /// The pause before a transaction that lost a conflict is retried.
 pub(crate) const REST: Duration = Duration::from_millis(6);
 /// The time after which a silent coordinator is replaced, unless it was asked to commit. It's long enough for a wait
 /// for locks.
-pub const SILENCE: Duration = Duration::from_millis(360);
+pub(crate) const SILENCE: Duration = Duration::from_millis(360);
 
 /// The driver's next action.
 #[derive(Clone, Debug, PartialEq)]
@@ -96,7 +96,7 @@ impl Caller {
     }
 
     /// Switches to another coordinator.
-    pub fn ask_at(&mut self, coordinator: NodeId) {
+    pub(crate) fn ask_at(&mut self, coordinator: NodeId) {
         self.coordinator = coordinator;
     }
 

@@ -9,7 +9,7 @@ use crate::runtime::tuning::Retries;
 use crate::system;
 
 use super::PORT;
-pub use super::call::{ATTEMPT, PATIENCE};
+pub(crate) use super::call::ATTEMPT;
 use super::call::{Caller, Step};
 use super::message::{NodeId, Packet, Request};
 

@@ -25,20 +25,19 @@ use super::message::{Age, Body, Epoch, Horizon, NodeId, Reason, Timestamp, Trans
 use super::output::{Commits, Context, CoordinatorState, Outcome, Record, TransactionEvent};
 use super::{Protocol, Settings};
 
-mod clients;
+pub(super) mod clients;
 mod deciding;
 mod shown;
 mod steps;
 mod voting;
 
-pub use clients::OPEN;
 use clients::{Requester, Session};
 use steps::RoundResult;
 
 /// The time limit for the shards to execute a client's steps, including conflicts.
-pub const EXECUTION: Duration = Duration::from_millis(350);
+pub(crate) const EXECUTION: Duration = Duration::from_millis(350);
 /// The time limit for all votes.
-pub const VOTES: Duration = Duration::from_millis(450);
+pub(crate) const VOTES: Duration = Duration::from_millis(450);
 /// The interval for resending unanswered messages.
 pub(crate) const AGAIN: Duration = Duration::from_millis(60);
 /// The time limit for the client's next request.
@@ -50,7 +49,7 @@ const UNKNOWN_EPOCH: Epoch = 0;
 
 /// A coordinator.
 #[derive(Clone, Debug, Hash)]
-pub struct Coordinator {
+pub(crate) struct Coordinator {
     me: NodeId,
     nodes: NodeId,
     epoch: Epoch,
@@ -72,7 +71,7 @@ pub struct Coordinator {
 
 /// A decision to submit to consensus.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Wish {
+pub(crate) struct Wish {
     /// The transaction.
     pub id: TransactionId,
     /// The participants.
@@ -143,7 +142,7 @@ pub(super) enum Stage {
 impl Coordinator {
     /// Creates a coordinator from the state recovered from its disk. It sends its decisions again, and aborts
     /// transactions that were undecided.
-    pub fn new(
+    pub(crate) fn new(
         (me, nodes, epoch): (NodeId, NodeId, Epoch),
         settings: Settings,
         bug: Option<Bug>,
@@ -186,7 +185,7 @@ impl Coordinator {
     }
 
     /// Returns the state for a checkpoint.
-    pub fn state(&self) -> CoordinatorState {
+    pub(crate) fn state(&self) -> CoordinatorState {
         let protocol = self.settings.protocol;
         let mut state = CoordinatorState { committed: self.committed.clone(), ..CoordinatorState::default() };
 
@@ -207,17 +206,17 @@ impl Coordinator {
     }
 
     /// Returns the decisions that this coordinator wants to propose to consensus, each only once.
-    pub fn take_wishes(&mut self) -> Vec<Wish> {
+    pub(crate) fn take_wishes(&mut self) -> Vec<Wish> {
         std::mem::take(&mut self.wishes)
     }
 
     /// Returns true if this node is waiting for consensus on a transaction that it coordinates.
-    pub fn is_consulting(&self, id: TransactionId) -> bool {
+    pub(crate) fn is_consulting(&self, id: TransactionId) -> bool {
         self.open.get(&id).is_some_and(|open| matches!(open.stage, Stage::Consulting(_)))
     }
 
     /// Returns the bound below which this coordinator's transactions have ended, so that other nodes may forget them.
-    pub fn horizon(&self) -> Horizon {
+    pub(crate) fn horizon(&self) -> Horizon {
         // In the current epoch, all transactions before the oldest open one have ended. The search skips transactions
         // recovered from earlier epochs, which sort first.
         let start_of_epoch = TransactionId { coordinator: self.me, epoch: self.epoch, number: 0 };
@@ -233,7 +232,7 @@ impl Coordinator {
     }
 
     /// Handles a message from a shard.
-    pub fn receive(&mut self, from: NodeId, id: TransactionId, body: Body, context: &mut Context) {
+    pub(crate) fn receive(&mut self, from: NodeId, id: TransactionId, body: Body, context: &mut Context) {
         match body {
             Body::Executed { epoch, round, found, settled } => {
                 // Results also tell which earlier epochs of this coordinator have no open transaction at the shard.
@@ -291,12 +290,12 @@ impl Coordinator {
     }
 
     /// Returns the time by which [`Coordinator::tick`] must be called.
-    pub fn deadline(&self) -> Duration {
+    pub(crate) fn deadline(&self) -> Duration {
         self.open.values().map(|open| open.due()).min().unwrap_or(Duration::MAX)
     }
 
     /// Handles expired timeouts.
-    pub fn tick(&mut self, context: &mut Context) {
+    pub(crate) fn tick(&mut self, context: &mut Context) {
         let now = context.now;
 
         let expired: Vec<TransactionId> =

@@ -207,7 +207,7 @@ pub enum Refusal {
 }
 
 /// The number of list elements that always fit into a datagram of 65,507 bytes, whatever their values.
-pub const ELEMENTS: usize = 6_000;
+pub(crate) const ELEMENTS: usize = 6_000;
 
 /// Returns true if a reply with these values fits into a datagram.
 pub fn fits<'a>(found: impl IntoIterator<Item = &'a Found>) -> bool {
@@ -334,7 +334,7 @@ pub enum Body {
 
 impl Body {
     /// Returns true for messages of the commitment itself, as opposed to the execution before it.
-    pub fn is_commitment(&self) -> bool {
+    pub(crate) fn is_commitment(&self) -> bool {
         !matches!(self, Body::Execute { .. } | Body::Executed { .. } | Body::Release)
     }
 }

@@ -23,7 +23,7 @@ pub enum Protocol {
 
 impl Protocol {
     /// Returns true if participants force a record of this outcome and acknowledge it.
-    pub fn acknowledges(self, commit: bool) -> bool {
+    pub(crate) fn acknowledges(self, commit: bool) -> bool {
         match self {
             Protocol::TwoPhase(presumption) => presumption.acknowledges(commit),
             Protocol::ThreePhase | Protocol::ReplicatedLog | Protocol::PaxosCommit => true,
@@ -31,7 +31,7 @@ impl Protocol {
     }
 
     /// Returns true if the coordinator writes a record of this outcome: a commit if `commit` is set, else an abort.
-    pub fn is_logged(self, commit: bool) -> bool {
+    pub(crate) fn is_logged(self, commit: bool) -> bool {
         match self {
             Protocol::TwoPhase(presumption) => commit || presumption != Presumption::Abort,
             Protocol::ThreePhase | Protocol::ReplicatedLog | Protocol::PaxosCommit => false,
@@ -39,12 +39,12 @@ impl Protocol {
     }
 
     /// Returns true if the coordinator makes its record of this outcome durable before it sends the outcome.
-    pub fn forces(self, commit: bool) -> bool {
+    pub(crate) fn forces(self, commit: bool) -> bool {
         matches!(self, Protocol::TwoPhase(presumption) if presumption.forces(commit))
     }
 
     /// Returns true if the coordinator records the participants before it asks for votes.
-    pub fn collects(self) -> bool {
+    pub(crate) fn collects(self) -> bool {
         matches!(self, Protocol::TwoPhase(presumption) if presumption.collects())
     }
 }
@@ -94,7 +94,7 @@ impl Settings {
     }
 
     /// Returns true if old versions are kept for snapshot reads.
-    pub fn keeps_versions(self) -> bool {
+    pub(crate) fn keeps_versions(self) -> bool {
         self.isolation == Isolation::Snapshots
     }
 }

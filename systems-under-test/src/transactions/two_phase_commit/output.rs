@@ -212,7 +212,7 @@ pub enum TransactionEvent {
 
 impl TransactionEvent {
     /// Returns true if the event must not be reported before the records forced ahead of it are durable.
-    pub fn is_durable(&self) -> bool {
+    pub(crate) fn is_durable(&self) -> bool {
         matches!(
             self,
             TransactionEvent::Voted(..)
@@ -261,7 +261,7 @@ impl Context {
     }
 
     /// Raises the logical clock to a timestamp seen elsewhere.
-    pub fn hear(&mut self, timestamp: Timestamp) {
+    pub(crate) fn hear(&mut self, timestamp: Timestamp) {
         self.clock = self.clock.max(timestamp);
 
         // With snapshots, the clock must not go back over a restart. So the disk holds an upper bound, from which the
@@ -273,7 +273,7 @@ impl Context {
     }
 
     /// Returns the upper bound of the clock, as a record for a checkpoint.
-    pub fn clock_record(&self) -> Record {
+    pub(crate) fn clock_record(&self) -> Record {
         Record::Clock(self.bound.unwrap_or(0))
     }
 
@@ -284,7 +284,7 @@ impl Context {
     }
 
     /// Returns a timestamp higher than all seen so far.
-    pub fn next_timestamp(&mut self) -> Timestamp {
+    pub(crate) fn next_timestamp(&mut self) -> Timestamp {
         self.hear(self.clock + 1);
         self.clock
     }

@@ -26,12 +26,12 @@ pub(crate) mod termination;
 mod vote;
 mod work;
 
-pub use doubt::DOUBT;
+pub(crate) use doubt::DOUBT;
 use doubt::Doubt;
 use work::Round;
 
 /// The time without a request after which a transaction that hasn't voted is aborted.
-pub const ABANDONED: Duration = Duration::from_millis(700);
+pub(crate) const ABANDONED: Duration = Duration::from_millis(700);
 
 /// The round of a recovered transaction, whose real round was not recorded. No request has this number, so each one is
 /// answered with the vote.
@@ -39,7 +39,7 @@ const UNKNOWN_ROUND: u8 = u8::MAX;
 
 /// A shard.
 #[derive(Clone, Debug, Hash)]
-pub struct Participant {
+pub(crate) struct Participant {
     me: NodeId,
     nodes: NodeId,
     pub(super) epoch: Epoch,
@@ -86,7 +86,7 @@ enum Stage {
 
 impl Participant {
     /// Creates a shard from the state recovered from its disk.
-    pub fn new(
+    pub(crate) fn new(
         (me, nodes, epoch): (NodeId, NodeId, Epoch),
         settings: Settings,
         bug: Option<Bug>,
@@ -146,7 +146,7 @@ impl Participant {
     }
 
     /// Returns the state for a checkpoint.
-    pub fn state(&mut self, context: &mut Context) -> ShardState {
+    pub(crate) fn state(&mut self, context: &mut Context) -> ShardState {
         // A transaction that has not voted is left out: the shard is free to lose it.
         let mut prepared = Vec::new();
         for (id, open) in &self.open {
@@ -178,7 +178,7 @@ impl Participant {
     }
 
     /// Handles a message about a transaction.
-    pub fn receive(&mut self, from: NodeId, id: TransactionId, body: Body, context: &mut Context) {
+    pub(crate) fn receive(&mut self, from: NodeId, id: TransactionId, body: Body, context: &mut Context) {
         match body {
             // The sender does not know of this shard's restart, and may rely on locks that are gone.
             _ if self.is_for_other_epoch(&body) => context.send(from, id, Body::OtherEpoch(self.epoch)),
@@ -229,12 +229,12 @@ impl Participant {
     }
 
     /// Returns the time by which [`Participant::tick`] must be called.
-    pub fn deadline(&self) -> Duration {
+    pub(crate) fn deadline(&self) -> Duration {
         self.open.values().map(Open::due).min().unwrap_or(Duration::MAX)
     }
 
     /// Handles expired timeouts.
-    pub fn tick(&mut self, context: &mut Context) {
+    pub(crate) fn tick(&mut self, context: &mut Context) {
         let now = context.now;
         let due: Vec<TransactionId> =
             self.open.iter().filter(|(_, open)| now >= open.due()).map(|(id, _)| *id).collect();
@@ -252,13 +252,13 @@ impl Participant {
     }
 
     /// Returns true if this shard has voted yes and doesn't know the decision.
-    pub fn is_in_doubt(&self, id: TransactionId) -> bool {
+    pub(crate) fn is_in_doubt(&self, id: TransactionId) -> bool {
         self.open.get(&id).is_some_and(Open::is_prepared)
     }
 
     /// Returns the transactions that have been in doubt for so long that consensus must decide them, each with its
     /// participants.
-    pub fn take_unresolved(&mut self) -> Vec<(TransactionId, BTreeSet<NodeId>)> {
+    pub(crate) fn take_unresolved(&mut self) -> Vec<(TransactionId, BTreeSet<NodeId>)> {
         std::mem::take(&mut self.unresolved)
     }
 
@@ -304,7 +304,7 @@ impl Participant {
     }
 
     /// Applies a decision made by consensus: a commit timestamp, or `None` for an abort.
-    pub fn resolved(&mut self, id: TransactionId, commit: Option<Timestamp>, context: &mut Context) {
+    pub(crate) fn resolved(&mut self, id: TransactionId, commit: Option<Timestamp>, context: &mut Context) {
         if self.is_in_doubt(id) {
             self.apply_decision(id, commit, context);
             self.run_ready(context);
@@ -362,7 +362,7 @@ impl Open {
         self.found.len() >= self.steps.len()
     }
 
-    pub fn is_prepared(&self) -> bool {
+    pub(crate) fn is_prepared(&self) -> bool {
         matches!(self.stage, Stage::Prepared(_))
     }
 

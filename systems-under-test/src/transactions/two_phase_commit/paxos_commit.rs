@@ -23,7 +23,7 @@ use super::message::{Ballot, Body, Horizon, Horizons, NodeId, Paxos, Timestamp, 
 use super::output::{Accepted, Context, Record, TransactionEvent};
 
 /// The ballot that belongs to the participants.
-pub const FIRST: Ballot = (0, 0);
+pub(crate) const FIRST: Ballot = (0, 0);
 /// The time limit of a ballot, before a higher one is started. It grows with the node's number, so that nodes take
 /// turns, and when ballots keep failing although a majority answers.
 pub(crate) const ROUND: Duration = Duration::from_millis(80);
@@ -32,7 +32,7 @@ const MAX_DOUBLINGS: u64 = 4;
 
 /// A node as an acceptor, and as the leader of ballots.
 #[derive(Clone, Debug, Hash)]
-pub struct Acceptor {
+pub(crate) struct Acceptor {
     me: NodeId,
     nodes: NodeId,
     accepted: LiteMap<TransactionId, Accepted>,
@@ -92,7 +92,7 @@ impl Backoff {
 
 impl Acceptor {
     /// Creates an acceptor from the state recovered from its disk.
-    pub fn new(
+    pub(crate) fn new(
         (me, nodes): (NodeId, NodeId),
         accepted: BTreeMap<TransactionId, Accepted>,
         horizons: Horizons,
@@ -102,12 +102,12 @@ impl Acceptor {
     }
 
     /// Returns the records for a checkpoint.
-    pub fn records(&self) -> impl Iterator<Item = Record> {
+    pub(crate) fn records(&self) -> impl Iterator<Item = Record> {
         self.accepted.iter().map(|(id, accepted)| Record::Accepted(*id, accepted.clone()))
     }
 
     /// Starts a ballot to end a transaction, unless one is in progress.
-    pub fn resolve(&mut self, id: TransactionId, participants: BTreeSet<NodeId>, context: &mut Context) {
+    pub(crate) fn resolve(&mut self, id: TransactionId, participants: BTreeSet<NodeId>, context: &mut Context) {
         let previous = self.rounds.get(&id);
         let is_in_progress = previous.is_some_and(|round| context.now < round.until);
         if is_in_progress {
@@ -164,7 +164,7 @@ impl Acceptor {
 
     /// Starts new ballots for those that timed out. It first drops the ballots of transactions for which `is_wanted` is
     /// false, because this node no longer needs their outcome.
-    pub fn tick(&mut self, is_wanted: impl Fn(TransactionId) -> bool, context: &mut Context) {
+    pub(crate) fn tick(&mut self, is_wanted: impl Fn(TransactionId) -> bool, context: &mut Context) {
         self.rounds.retain(|id, _| is_wanted(*id));
 
         let mut expired = Vec::new();
@@ -179,13 +179,13 @@ impl Acceptor {
     }
 
     /// Returns the time by which [`Acceptor::tick`] must be called.
-    pub fn deadline(&self) -> Duration {
+    pub(crate) fn deadline(&self) -> Duration {
         self.rounds.values().map(|round| round.until).min().unwrap_or(Duration::MAX)
     }
 
     /// Handles a message. If it completes a ballot that this node leads, returns the outcome: `Some(Some(timestamp))`
     /// for a commit, `Some(None)` for an abort. Otherwise returns `None`.
-    pub fn receive(
+    pub(crate) fn receive(
         &mut self,
         from: NodeId,
         id: TransactionId,

@@ -25,17 +25,17 @@ pub enum Presumption {
 
 impl Presumption {
     /// Returns true if the participants are recorded before the first request to vote.
-    pub fn collects(self) -> bool {
+    pub(crate) fn collects(self) -> bool {
         self == Presumption::Commit
     }
 
     /// Returns true if the coordinator forces a record of this outcome before sending it.
-    pub fn forces(self, commit: bool) -> bool {
+    pub(crate) fn forces(self, commit: bool) -> bool {
         commit || self == Presumption::Nothing
     }
 
     /// Returns true if participants force a record of this outcome and acknowledge it.
-    pub fn acknowledges(self, commit: bool) -> bool {
+    pub(crate) fn acknowledges(self, commit: bool) -> bool {
         match self {
             Presumption::Nothing => true,
             Presumption::Abort => commit,
@@ -44,7 +44,7 @@ impl Presumption {
     }
 
     /// Returns true if a transaction without a record is presumed committed.
-    pub fn guesses_commit(self) -> bool {
+    pub(crate) fn guesses_commit(self) -> bool {
         self == Presumption::Commit
     }
 }

@@ -23,7 +23,7 @@ const SNAPSHOT_AFTER: Index = 128;
 
 /// A node's replica of the log.
 #[derive(Clone, Debug, Hash)]
-pub struct Replicated {
+pub(crate) struct Replicated {
     pub(super) log: ReplicatedLog<Decision>,
     pub(super) applied: Index,
     pub(super) outcomes: BTreeMap<TransactionId, Option<Timestamp>>,
@@ -49,7 +49,12 @@ struct Proposal {
 
 impl Replicated {
     /// Creates a replica from the state recovered from its disk.
-    pub fn new((me, nodes): (NodeId, NodeId), kept: Kept<Decision>, seed: u64, context: &mut Context) -> Replicated {
+    pub(crate) fn new(
+        (me, nodes): (NodeId, NodeId),
+        kept: Kept<Decision>,
+        seed: u64,
+        context: &mut Context,
+    ) -> Replicated {
         let mut replicated = Replicated {
             log: ReplicatedLog::new((me, nodes), kept, seed, context.now),
             applied: 0,
@@ -69,13 +74,13 @@ impl Replicated {
     }
 
     /// Returns the records for a checkpoint.
-    pub fn records(&self) -> Vec<Record<Decision>> {
+    pub(crate) fn records(&self) -> Vec<Record<Decision>> {
         self.log.records()
     }
 
     /// Proposes a decision on behalf of this node. The proposal is repeated until the log has a decision on the
     /// transaction, which may be another node's. [`Replicated::take_decided`] returns that decision.
-    pub fn wish(&mut self, decision: Decision, context: &mut Context) {
+    pub(crate) fn wish(&mut self, decision: Decision, context: &mut Context) {
         if let Some(commit) = self.outcomes.get(&decision.id) {
             // The log has decided already, so there is nothing to propose.
             self.decided.push((decision.id, *commit));
@@ -114,7 +119,7 @@ impl Replicated {
     }
 
     /// Handles another node's proposal, and sends it the result as soon as there is one.
-    pub fn propose(&mut self, from: NodeId, decision: Decision, context: &mut Context) {
+    pub(crate) fn propose(&mut self, from: NodeId, decision: Decision, context: &mut Context) {
         let id = decision.id;
         if let Some(commit) = self.outcomes.get(&id) {
             return context.send(from, id, Body::Agreed(*commit));
@@ -129,24 +134,24 @@ impl Replicated {
     }
 
     /// Drops this node's proposal, because the decision is known.
-    pub fn grant(&mut self, id: TransactionId) {
+    pub(crate) fn grant(&mut self, id: TransactionId) {
         self.proposals.remove(&id);
     }
 
     /// Handles a Raft message.
-    pub fn receive(&mut self, from: NodeId, message: raft::Message<Decision>, context: &mut Context) {
+    pub(crate) fn receive(&mut self, from: NodeId, message: raft::Message<Decision>, context: &mut Context) {
         output_effects(self.log.receive(from, message, context.now), context);
     }
 
     /// Returns the time by which [`Replicated::tick`] must be called.
-    pub fn deadline(&self) -> Duration {
+    pub(crate) fn deadline(&self) -> Duration {
         let next_submission = self.proposals.values().map(|proposal| proposal.submit_at).min();
         self.log.raft().deadline().min(next_submission.unwrap_or(Duration::MAX))
     }
 
     /// Runs Raft's timers, and repeats this node's unanswered proposals. A proposal is dropped instead if `is_wanted`
     /// is false for its transaction, because the node no longer needs the decision.
-    pub fn tick(&mut self, is_wanted: impl Fn(TransactionId) -> bool, context: &mut Context) {
+    pub(crate) fn tick(&mut self, is_wanted: impl Fn(TransactionId) -> bool, context: &mut Context) {
         self.proposals.retain(|id, _| is_wanted(*id));
         output_effects(self.log.tick(context.now), context);
         self.repeat_due_proposals(context);
@@ -166,11 +171,6 @@ impl Replicated {
         }
     }
 
-    /// Reports that all records written so far are durable.
-    pub fn synced(&mut self, context: &mut Context) {
-        output_effects(self.log.synced(), context);
-    }
-
     /// Returns the last index of the log.
     pub(super) fn end(&self) -> Index {
         self.log.end()
@@ -183,7 +183,7 @@ impl Replicated {
 
     /// Replicates new proposals, and returns the decisions made since the last call: for each transaction a commit
     /// timestamp, or `None` for an abort.
-    pub fn take_decided(&mut self, context: &mut Context) -> Vec<(TransactionId, Option<Timestamp>)> {
+    pub(crate) fn take_decided(&mut self, context: &mut Context) -> Vec<(TransactionId, Option<Timestamp>)> {
         output_effects(self.log.step(Raft::replicate), context);
 
         // A node that no longer leads forgets its pending proposals and who made them. Their entries may be lost, and

@@ -115,7 +115,7 @@ impl Server {
     }
 
     /// Returns records that replace all earlier ones.
-    pub fn checkpoint(&mut self) -> Vec<Record> {
+    pub(crate) fn checkpoint(&mut self) -> Vec<Record> {
         let shard = Record::Shard(self.participant.state(&mut self.context));
         let mut records = vec![shard, Record::Coordinator(self.coordinator.state()), self.context.clock_record()];
 
@@ -180,7 +180,7 @@ impl Server {
     }
 
     /// Handles a message of the replicated log.
-    pub fn receive_raft(&mut self, from: NodeId, message: raft::Message<Decision>) {
+    pub(crate) fn receive_raft(&mut self, from: NodeId, message: raft::Message<Decision>) {
         if let Consensus::Log(log) = &mut self.consensus {
             log.receive(from, message, &mut self.context);
         }
@@ -206,7 +206,7 @@ impl Server {
     }
 
     /// Like [`Server::settle`], but puts the outputs into `out`, which must be empty. This reuses its memory.
-    pub fn settle_into(&mut self, out: &mut Vec<Output>) {
+    pub(crate) fn settle_into(&mut self, out: &mut Vec<Output>) {
         loop {
             self.step_into(out);
             self.take_own_messages(out);
@@ -302,13 +302,6 @@ impl Server {
         }
         if self.context.now >= acceptor.deadline() {
             acceptor.tick(|id| awaits_consensus(&self.participant, &self.coordinator, id), &mut self.context);
-        }
-    }
-
-    /// Reports that all records written so far are durable.
-    pub fn synced(&mut self) {
-        if let Consensus::Log(log) = &mut self.consensus {
-            log.synced(&mut self.context);
         }
     }
 

@@ -35,7 +35,7 @@ impl Store {
     }
 
     /// Returns the timestamp of the latest write to a key.
-    pub fn changed_at(&self, key: u32) -> Timestamp {
+    pub(crate) fn changed_at(&self, key: u32) -> Timestamp {
         self.latest_version(key).map_or(0, |(at, _)| *at)
     }
 

@@ -37,16 +37,16 @@ pub(super) struct Calls {
 }
 
 impl Calls {
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.spans.is_empty()
     }
 
     /// The memory used so far. A vector needs twice its size while it grows.
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         2 * (self.spans.len() * (size_of::<Call>() + size_of::<Span>()) + self.timeline.values.bytes.len())
     }
 
-    pub fn add(&mut self, mut decoded: Decoded<'_>, mapping: &Mapping, line: u32) -> Result<(), Problem> {
+    pub(crate) fn add(&mut self, mut decoded: Decoded<'_>, mapping: &Mapping, line: u32) -> Result<(), Problem> {
         if decoded.function.is_empty() {
             return Err("found an operation to which the mapping gives no `f`".to_owned().into());
         }
@@ -68,7 +68,7 @@ impl Calls {
 
     /// Adds a record that fits a stencil. Returns `None` if its times are wrong, which the decoder then reports.
     #[inline]
-    pub fn add_match(&mut self, record: &Match<'_, '_>, line: u32) -> Option<()> {
+    pub(crate) fn add_match(&mut self, record: &Match<'_, '_>, line: u32) -> Option<()> {
         let meaning = record.meaning;
         let stamps = [&meaning.start, &meaning.end, &meaning.duration].map(|field| record.found(field));
         let span = self.span(stamps.each_ref().map(Option::as_ref)).ok()?;
@@ -135,7 +135,7 @@ impl Calls {
         Ok((argument, result, if stated == EventType::Ok { outcome } else { stated }))
     }
 
-    pub fn doubt_persisted(&self, whole: &Whole<'_>, account: &mut Account) {
+    pub(crate) fn doubt_persisted(&self, whole: &Whole<'_>, account: &mut Account) {
         const FIELD: &str = "Output.Persisted";
         let Some(line) = self.first_persisted else { return };
 
@@ -149,7 +149,7 @@ impl Calls {
     }
 
     /// Gives the calls their times, and takes them out.
-    pub fn timeline(&mut self, is_declared: bool, account: &mut Account) -> Result<Timeline, Problem> {
+    pub(crate) fn timeline(&mut self, is_declared: bool, account: &mut Account) -> Result<Timeline, Problem> {
         self.decide_unit(is_declared, account)?;
 
         let mut timeline = std::mem::take(&mut self.timeline);

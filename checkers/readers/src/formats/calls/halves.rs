@@ -43,16 +43,20 @@ fn field<'a, 'r>(record: &'a Record<'r>, name: &str) -> Option<&'a Named<'r>> {
 }
 
 impl Halves {
-    pub fn are_used(&self) -> bool {
+    pub(crate) fn are_used(&self) -> bool {
         self.events > 0
     }
 
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.open.len()
     }
 
     /// Returns the operation that a return completes.
-    pub fn add(&mut self, record: &Record<'_>, (id, is_return): (String, bool)) -> Result<Option<Joined>, Problem> {
+    pub(crate) fn add(
+        &mut self,
+        record: &Record<'_>,
+        (id, is_return): (String, bool),
+    ) -> Result<Option<Joined>, Problem> {
         let [value, time] = if is_return { ["Output", "Return"] } else { ["Input", "Call"] };
         self.events += 1;
 
@@ -84,7 +88,7 @@ impl Halves {
     }
 
     /// The calls that never returned, in their order.
-    pub fn rest(&mut self) -> Vec<Joined> {
+    pub(crate) fn rest(&mut self) -> Vec<Joined> {
         let mut open: Vec<Joined> = std::mem::take(&mut self.open).into_values().collect();
         open.sort_unstable_by_key(|call| call.called);
         open
@@ -92,7 +96,7 @@ impl Halves {
 }
 
 impl Joined {
-    pub fn fields(&self) -> Vec<Named<'_>> {
+    pub(crate) fn fields(&self) -> Vec<Named<'_>> {
         self.fields.iter().map(|(name, json)| Named::new(name, Cell::Json(json))).collect()
     }
 }

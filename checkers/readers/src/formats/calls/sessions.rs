@@ -58,7 +58,7 @@ impl Sessions {
     }
 
     /// Notes on what the source leaves open.
-    pub fn assumptions(&self, names_clients: bool) -> Vec<String> {
+    pub(crate) fn assumptions(&self, names_clients: bool) -> Vec<String> {
         let mut notes = Vec::new();
         if self.have_ties && !names_clients {
             notes.push("no call names its client, so calls that touch are judged in order, as one client's".to_owned());

@@ -43,12 +43,12 @@ pub(super) struct Values {
 }
 
 impl Values {
-    pub fn of(ranges: [Range<usize>; 3]) -> Values {
+    pub(crate) fn of(ranges: [Range<usize>; 3]) -> Values {
         Values { begin: ranges[0].start, lengths: ranges.map(|range| range.len() as u32) }
     }
 
     #[inline]
-    pub fn packed(self, lists: &Lists) -> [&[u8]; 3] {
+    pub(crate) fn packed(self, lists: &Lists) -> [&[u8]; 3] {
         let [key, argument, result] = self.lengths.map(|length| length as usize);
         let (key, rest) = lists.bytes[self.begin..].split_at(key);
         let (argument, rest) = rest.split_at(argument);
@@ -59,7 +59,7 @@ impl Values {
 impl Timeline {
     /// Passes the events to `add`, which clears the batch. They have the lines of their records in the place of offsets.
     /// If the sessions have ties, that order is stricter than the times, and the history must be ordered by time again.
-    pub fn in_batches(
+    pub(crate) fn in_batches(
         mut self,
         add: &mut dyn FnMut(&mut Batch) -> Result<(), ReadError>,
     ) -> Result<Sessions, ReadError> {

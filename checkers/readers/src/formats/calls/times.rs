@@ -18,7 +18,7 @@ pub(super) enum Span {
 
 impl Span {
     /// The start and the end in nanoseconds.
-    pub fn times(self, times: &Times) -> (u64, Option<u64>) {
+    pub(crate) fn times(self, times: &Times) -> (u64, Option<u64>) {
         let time = |moment| times.nanoseconds(moment);
         match self {
             Span::Between(start, end) => (time(start), end.map(time)),
@@ -28,7 +28,7 @@ impl Span {
     }
 
     /// True if a duration counts from a number without a unit.
-    pub fn needs_unit(self) -> bool {
+    pub(crate) fn needs_unit(self) -> bool {
         matches!(self, Span::From(moment, _) | Span::Until(moment, _) if moment.plain().is_some())
     }
 }

@@ -65,7 +65,7 @@ enum Parsed {
 
 impl Class {
     /// `None` if no hole can take the place of this cell.
-    pub fn of(cell: &Cell<'_>, is_time: bool) -> Option<Class> {
+    pub(crate) fn of(cell: &Cell<'_>, is_time: bool) -> Option<Class> {
         let classes = match cell {
             Cell::Json(_) => [Class::Integer, Class::Fraction, Class::Quoted]
                 .into_iter()
@@ -80,7 +80,7 @@ impl Class {
     }
 
     /// A content of this class that stands for the hole at a position.
-    pub fn marker(self, position: usize) -> String {
+    pub(crate) fn marker(self, position: usize) -> String {
         let number = format!("{MARK}{position:03}");
         match self {
             Class::Integer => number,
@@ -91,7 +91,7 @@ impl Class {
         }
     }
 
-    pub fn is_bare(self) -> bool {
+    pub(crate) fn is_bare(self) -> bool {
         matches!(self, Class::Word | Class::Time)
     }
 }
@@ -102,7 +102,7 @@ pub(super) const MARK: &str = "73400329151";
 impl Hole {
     /// `source` returns the text of a content that has the class of the hole.
     #[inline]
-    pub fn admits<'t>(&self, source: impl Fn() -> &'t str, missing: Option<&Value>, decoder: &Decoder) -> bool {
+    pub(crate) fn admits<'t>(&self, source: impl Fn() -> &'t str, missing: Option<&Value>, decoder: &Decoder) -> bool {
         let is_usual = matches!(self.class, Class::Integer | Class::List(_)) && missing.is_none();
         is_usual || self.admits_cell(&cell_of(source(), self.class.is_bare()), missing, decoder)
     }
@@ -129,13 +129,13 @@ impl Hole {
 }
 
 impl<'t> Contents<'t> {
-    pub fn of(text: &'t str) -> Contents<'t> {
+    pub(crate) fn of(text: &'t str) -> Contents<'t> {
         Contents { text, start: 0, holes: Vec::new(), lists: Lists::default() }
     }
 
     /// Begins a record at this offset.
     #[inline]
-    pub fn begin(&mut self, at: usize) {
+    pub(crate) fn begin(&mut self, at: usize) {
         self.start = at;
         self.holes.clear();
         self.lists.bytes.clear();
@@ -143,7 +143,7 @@ impl<'t> Contents<'t> {
 
     /// Adds the content at an offset, if it has this class. Returns its end.
     #[inline(always)]
-    pub fn parse(&mut self, class: Class, at: usize) -> Option<usize> {
+    pub(crate) fn parse(&mut self, class: Class, at: usize) -> Option<usize> {
         let mut cursor = Cursor::new(self.text, at);
         let parsed = match class {
             Class::Integer => {
@@ -184,33 +184,33 @@ impl<'t> Contents<'t> {
 
     /// Takes back the last content.
     #[inline]
-    pub fn pop(&mut self) {
+    pub(crate) fn pop(&mut self) {
         self.holes.pop();
     }
 
     #[inline]
-    pub fn text_of(&self, hole: usize) -> &'t str {
+    pub(crate) fn text_of(&self, hole: usize) -> &'t str {
         &self.text[self.holes[hole].source.clone()]
     }
 
     #[inline]
-    pub fn integer(&self, hole: usize) -> Option<i64> {
+    pub(crate) fn integer(&self, hole: usize) -> Option<i64> {
         if let Parsed::Integer(number) = self.holes[hole].parsed { Some(number) } else { None }
     }
 
     #[inline]
-    pub fn start_of(&self, hole: usize) -> usize {
+    pub(crate) fn start_of(&self, hole: usize) -> usize {
         self.holes[hole].source.start
     }
 
     /// The offset behind this many holes, or that of the record.
     #[inline]
-    pub fn end_of_holes(&self, holes: usize) -> usize {
+    pub(crate) fn end_of_holes(&self, holes: usize) -> usize {
         holes.checked_sub(1).map_or(self.start, |last| self.holes[last].source.end)
     }
 
     #[inline]
-    pub fn pack(&self, hole: usize, lists: &mut Lists) {
+    pub(crate) fn pack(&self, hole: usize, lists: &mut Lists) {
         match &self.holes[hole].parsed {
             Parsed::Integer(number) => pack_int(*number, &mut lists.bytes),
             Parsed::Text => {

@@ -34,7 +34,7 @@ struct Sample<'s, 'r> {
 
 impl Stencils {
     /// Adds the stencil of a record, if it can have one. The caller has compared the field with the name `compared`.
-    pub fn learn(&mut self, record: &Record<'_>, compared: Option<&str>, decoder: &mut Decoder) {
+    pub(crate) fn learn(&mut self, record: &Record<'_>, compared: Option<&str>, decoder: &mut Decoder) {
         let is_paid = self.attempts < FREE_ATTEMPTS + self.matches / MATCHES_PER_ATTEMPT;
         if record.source.is_empty()
             || !is_paid

@@ -20,7 +20,7 @@ enum Next {
 
 impl Trie {
     /// Adds a stencil: its holes, each with the text before it, and its last text. Returns false if it is known.
-    pub fn insert(&mut self, holes: &[(&str, Class)], last: &str, stencil: usize) -> bool {
+    pub(crate) fn insert(&mut self, holes: &[(&str, Class)], last: &str, stencil: usize) -> bool {
         let Some((&(text, class), later)) = holes.split_first() else {
             let is_known = self.0.iter().any(|edge| *edge.text == *last && matches!(edge.next, Next::End(_)));
             if !is_known {
@@ -51,7 +51,7 @@ impl Trie {
 
     /// Parses the record at an offset. Returns the position of its stencil, and its end.
     #[inline]
-    pub fn find(&self, at: usize, contents: &mut Contents<'_>) -> Option<(usize, usize)> {
+    pub(crate) fn find(&self, at: usize, contents: &mut Contents<'_>) -> Option<(usize, usize)> {
         contents.begin(at);
         self.follow(at, contents)
     }

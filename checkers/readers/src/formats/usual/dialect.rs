@@ -20,14 +20,14 @@ use crate::words::is_same;
 const MOST: usize = u32::BITS as usize;
 
 #[derive(Default)]
-pub struct Dialect {
+pub(crate) struct Dialect {
     names: Vec<Meaning<Box<str>>>,
     types: Vec<(Box<str>, EventType)>,
     forms: FxHashSet<Form>,
 }
 
 /// A field that fills a slot.
-pub struct Meaning<N> {
+pub(crate) struct Meaning<N> {
     pub name: N,
     pub slot: Slot,
     /// For a time: its unit in nanoseconds, if the mapping has one.
@@ -36,7 +36,7 @@ pub struct Meaning<N> {
 
 /// The names and the word for its type that an event has, by their positions in the dialect.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
-pub struct Wording {
+pub(crate) struct Wording {
     pub names: u32,
     pub event_type: usize,
 }
@@ -84,41 +84,41 @@ impl Form {
 
 impl<N> Meaning<N> {
     /// The field of Jepsen's events that is parsed in the same way.
-    pub fn field(&self) -> Option<Field> {
+    pub(crate) fn field(&self) -> Option<Field> {
         if self.slot == Slot::Result { Some(Field::Value) } else { Field::named(self.slot.name_in_jepsen()) }
     }
 }
 
 impl Dialect {
     /// `None` if Jepsen's names have their usual meaning.
-    pub fn at_first(renaming: &Renaming) -> Option<Dialect> {
+    pub(crate) fn at_first(renaming: &Renaming) -> Option<Dialect> {
         (renaming.mapping().is_some() || renaming.concerns_events() || renaming.is_proposing).then(Dialect::default)
     }
 
     /// The position of a name, and its field.
-    pub fn field(&self, name: &str) -> Option<(u8, Field)> {
+    pub(crate) fn field(&self, name: &str) -> Option<(u8, Field)> {
         let position = self.position(name)?;
         Some((position, self.meaning(position).field()?))
     }
 
     #[inline(always)]
-    pub fn meaning(&self, position: u8) -> &Meaning<Box<str>> {
+    pub(crate) fn meaning(&self, position: u8) -> &Meaning<Box<str>> {
         &self.names[usize::from(position)]
     }
 
     /// The position of a word, and its type.
     #[inline(always)]
-    pub fn event_type(&self, word: &str) -> Option<(usize, EventType)> {
+    pub(crate) fn event_type(&self, word: &str) -> Option<(usize, EventType)> {
         let position = self.types.iter().position(|(known, _)| is_same(known, word))?;
         Some((position, self.types[position].1))
     }
 
-    pub fn knows(&self, event: &BatchedEvent, wording: Wording, lists: &Lists) -> bool {
+    pub(crate) fn knows(&self, event: &BatchedEvent, wording: Wording, lists: &Lists) -> bool {
         self.forms.contains(&Form::of(event, wording, lists))
     }
 
     /// Remembers the form of a decoded event. Returns `None` if it is known, or gives a name or a word a second meaning.
-    pub fn learn<'n>(
+    pub(crate) fn learn<'n>(
         &mut self,
         event: &BatchedEvent,
         fields: impl Iterator<Item = Meaning<&'n str>>,

@@ -11,7 +11,7 @@ use super::super::usual::{self, Cursor, Grammar, Unused};
 use crate::integer::integer;
 
 /// Adds the events from this offset on to a batch, while they have the usual shape. Returns the offset after them.
-pub fn events(text: &str, at: usize, batch: &mut Batch) -> usize {
+pub(crate) fn events(text: &str, at: usize, batch: &mut Batch) -> usize {
     if batch.has_learned() { events_with::<true>(text, at, batch) } else { events_with::<false>(text, at, batch) }
 }
 
@@ -27,7 +27,7 @@ fn events_with<const LEARNED: bool>(text: &str, at: usize, batch: &mut Batch) ->
     next.at()
 }
 
-pub struct Json;
+pub(crate) struct Json;
 
 #[inline(always)]
 fn skip_spaces(cursor: &mut Cursor<'_>) {

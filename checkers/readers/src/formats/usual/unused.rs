@@ -5,7 +5,7 @@ use crate::formats::extras::Positions;
 use crate::proposal::Objects;
 
 #[derive(Default)]
-pub struct Unused<'a> {
+pub(crate) struct Unused<'a> {
     /// The position of each name in [`Batch::extras`], and its content. Consecutive events reuse the list.
     fields: Vec<(usize, &'a str)>,
     positions: Positions,

@@ -30,11 +30,11 @@ pub(super) struct Explanation<'t, 'p, 's, 'e, 'h> {
 
 impl<'t, 'p, 's, 'e, 'h> Explanation<'t, 'p, 's, 'e, 'h> {
     /// Creates an explanation. `original` are the rows of the transactions in the whole history.
-    pub fn new(proof: &'t Proof<'p, 's>, explainer: &'t Explainer<'e, 'h>, original: &'t [u32]) -> Self {
+    pub(crate) fn new(proof: &'t Proof<'p, 's>, explainer: &'t Explainer<'e, 'h>, original: &'t [u32]) -> Self {
         Explanation { proof, explainer, original, described: FxHashSet::default(), why: Vec::new() }
     }
 
-    pub fn cycle(&mut self) -> Anomaly {
+    pub(crate) fn cycle(&mut self) -> Anomaly {
         let steps = self.proof.steps(&self.proof.cycle);
         let edges: Vec<Edge> = steps.iter().map(|step| self.edge(step)).collect();
         let reasons: Vec<&str> = edges.iter().map(|edge| edge.reason.as_str()).collect();
@@ -50,7 +50,7 @@ impl<'t, 'p, 's, 'e, 'h> Explanation<'t, 'p, 's, 'e, 'h> {
         Anomaly { name, proof: self.proof_rows(), sentence, why, edges, ..Anomaly::default() }
     }
 
-    pub fn no_source(&mut self, read: &Ambiguous) -> Anomaly {
+    pub(crate) fn no_source(&mut self, read: &Ambiguous) -> Anomaly {
         let at = self.proof.saturation.problem.versions.reads()[read.read as usize];
         let (reader, key) = (self.name(at.row), self.explainer.key(at.key));
         let value = self.explainer.value_read(self.original[at.row as usize], at.key);
@@ -76,7 +76,7 @@ impl<'t, 'p, 's, 'e, 'h> Explanation<'t, 'p, 's, 'e, 'h> {
         Anomaly { name: "no-possible-source", proof: self.proof_rows(), sentence, why, ..Anomaly::default() }
     }
 
-    pub fn seen(&mut self, read: u32, source: u32, by: u32, path: Path) -> Anomaly {
+    pub(crate) fn seen(&mut self, read: u32, source: u32, by: u32, path: Path) -> Anomaly {
         let at = self.proof.saturation.problem.versions.reads()[read as usize];
         let path = self.proof.shortest_path(path);
         let mut steps = self.proof.steps(&path);

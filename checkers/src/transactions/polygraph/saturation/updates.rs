@@ -30,7 +30,7 @@ impl Saturation<'_> {
 
     /// Returns the writers of the key whose writes the reading transaction could lose. For each of them, it must be
     /// decided whether the transaction came later.
-    pub fn possibly_lost(&self, at: u32) -> Vec<u32> {
+    pub(crate) fn possibly_lost(&self, at: u32) -> Vec<u32> {
         let versions = self.problem.versions;
         let read = versions.reads()[at as usize];
         let writers = || versions.keys[read.key as usize].writers.iter().copied().filter(|&other| other != read.row);

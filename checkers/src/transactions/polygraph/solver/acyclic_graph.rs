@@ -30,7 +30,7 @@ pub(super) struct AcyclicGraph {
 
 impl AcyclicGraph {
     /// Creates a graph over nodes in an order that respects the fixed `edges`.
-    pub fn new(order: &[u32], edges: &[(u32, u32)]) -> AcyclicGraph {
+    pub(crate) fn new(order: &[u32], edges: &[(u32, u32)]) -> AcyclicGraph {
         let nodes = order.len();
         let mut place = vec![0; nodes];
         (0..).zip(order).for_each(|(at, &node)| place[node as usize] = at);
@@ -49,17 +49,17 @@ impl AcyclicGraph {
     }
 
     /// The number of edges that were added and not removed.
-    pub fn added(&self) -> usize {
+    pub(crate) fn added(&self) -> usize {
         self.added.len()
     }
 
     /// True if an edge would follow the current order.
-    pub fn follows(&self, from: u32, to: u32) -> bool {
+    pub(crate) fn follows(&self, from: u32, to: u32) -> bool {
         self.place[from as usize] < self.place[to as usize]
     }
 
     /// Removes the added edges from this index on.
-    pub fn remove_from(&mut self, index: usize) {
+    pub(crate) fn remove_from(&mut self, index: usize) {
         for (from, to) in self.added.drain(index..).rev() {
             self.out_now[from as usize].pop();
             self.into_now[to as usize].pop();
@@ -67,7 +67,7 @@ impl AcyclicGraph {
     }
 
     /// Adds an edge. If that closes a cycle, returns its literals.
-    pub fn insert(&mut self, from: u32, to: u32, literal: Literal) -> Option<Vec<Literal>> {
+    pub(crate) fn insert(&mut self, from: u32, to: u32, literal: Literal) -> Option<Vec<Literal>> {
         if from == to {
             return Some(vec![literal]);
         }
@@ -129,7 +129,7 @@ impl AcyclicGraph {
     }
 
     /// Returns the literals of a shortest path between two nodes, if there is one.
-    pub fn path(&mut self, from: u32, to: u32) -> Option<Vec<Literal>> {
+    pub(crate) fn path(&mut self, from: u32, to: u32) -> Option<Vec<Literal>> {
         if from == to {
             return Some(Vec::new());
         }
@@ -169,12 +169,12 @@ impl AcyclicGraph {
     }
 
     /// Returns all current edges.
-    pub fn edges_now(&self, known: &[(u32, u32)]) -> Vec<(u32, u32)> {
+    pub(crate) fn edges_now(&self, known: &[(u32, u32)]) -> Vec<(u32, u32)> {
         known.iter().chain(&self.added).copied().collect()
     }
 
     /// Returns the nodes in an order that respects all current edges.
-    pub fn order(&self) -> Vec<u32> {
+    pub(crate) fn order(&self) -> Vec<u32> {
         let mut order = vec![0; self.place.len()];
         (0..).zip(&self.place).for_each(|(node, &place)| order[place as usize] = node);
         order

@@ -39,7 +39,7 @@ fn invoke((free_ms, client): &mut Scripted, at_ms: u64, operation: Json) {
 }
 
 /// Resets a plan without faults to the single operation that starts every search. Every message takes one millisecond.
-pub fn write_first<E: Explored>(system: &E, plan: &mut Plan) -> Result<(), serde_json::Error> {
+pub(crate) fn write_first<E: Explored>(system: &E, plan: &mut Plan) -> Result<(), serde_json::Error> {
     (plan.latency_ms, plan.sync_ms) = ([1, 1], [0, 0]);
     plan.clients.iter_mut().for_each(|client| client.operations.clear());
     let operation = operation_of(system, &plan.nodes, 0, 0, 0)?;
@@ -62,7 +62,7 @@ fn operation_of<E: Explored>(
 }
 
 /// Writes the moves into a plan whose [first operation](write_first) ends at `first_ended_ms`.
-pub fn write<E: Explored>(
+pub(crate) fn write<E: Explored>(
     system: &E,
     mut world: World<E>,
     found: &Found,

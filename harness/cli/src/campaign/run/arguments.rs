@@ -114,7 +114,7 @@ pub(crate) enum Keep {
 
 impl RunArguments {
     /// Makes the command a part of the name of its Compose file.
-    pub fn with_command(mut self) -> Result<RunArguments, CliError> {
+    pub(crate) fn with_command(mut self) -> Result<RunArguments, CliError> {
         let command = std::mem::take(&mut self.command);
         if command.is_empty() {
             return Ok(self);
@@ -138,7 +138,7 @@ impl RunArguments {
     }
 
     /// The seeds of a campaign that runs each of `wanted`.
-    pub fn seeds(&self, of_suite: Option<&str>, wanted: &[Selected<'_>]) -> Result<Range<u64>, CliError> {
+    pub(crate) fn seeds(&self, of_suite: Option<&str>, wanted: &[Selected<'_>]) -> Result<Range<u64>, CliError> {
         let Range { start, end } = self.seeds_without_offset(of_suite, wanted)?;
         let offset = self.seed_offset;
         let end =
@@ -162,27 +162,27 @@ impl RunArguments {
     }
 
     /// True if nothing says how long the campaign is.
-    pub fn has_usual_seeds(&self) -> bool {
+    pub(crate) fn has_usual_seeds(&self) -> bool {
         self.suite.is_none() && self.seed.is_none() && self.seeds.is_none() && self.at_most.is_none()
     }
 
-    pub fn is_default_suite(&self) -> bool {
+    pub(crate) fn is_default_suite(&self) -> bool {
         self.suite.is_none() && is_default_suite(&self.what)
     }
 
     /// True if each allowed anomaly gets its page. In a smaller campaign, these pages would take most of the time.
-    pub fn makes_examples(&self) -> bool {
+    pub(crate) fn makes_examples(&self) -> bool {
         self.is_default_suite() && self.seed.is_none() && self.seeds.is_none() && self.shard.is_none()
     }
 
     /// False for a campaign of somebody who has gone beyond the first steps.
-    pub fn is_trying_out(&self) -> bool {
+    pub(crate) fn is_trying_out(&self) -> bool {
         let is_scripted = self.suite.is_some() || self.shard.is_some() || self.resume || self.verbose;
         !is_scripted && self.what.origin().is_none() && self.what.defect.is_none()
     }
 
     /// True if a passing run is kept. `is_first_seed` and `is_first_of_system` give its place in the campaign.
-    pub fn keeps(&self, is_first_seed: bool, is_first_of_system: bool) -> bool {
+    pub(crate) fn keeps(&self, is_first_seed: bool, is_first_of_system: bool) -> bool {
         match self.keep {
             Some(Keep::All) => true,
             Some(Keep::None) => false,
@@ -192,13 +192,13 @@ impl RunArguments {
     }
 
     /// The shard of this process: its remainder modulo the number of shards, and that number.
-    pub fn shard(&self) -> Result<(u64, u64), CliError> {
+    pub(crate) fn shard(&self) -> Result<(u64, u64), CliError> {
         let Some(text) = &self.shard else { return Ok((0, 1)) };
         parse_shard(text).map_err(|expected| CliError(format!("--shard {text:?}: {expected}")))
     }
 
     /// Checks that some selected system has each required mark. The marks of a real system are its `sometimes` rules.
-    pub fn required_marks(&self, wanted: &[Selected<'_>]) -> Result<Vec<String>, CliError> {
+    pub(crate) fn required_marks(&self, wanted: &[Selected<'_>]) -> Result<Vec<String>, CliError> {
         let modes = wanted.iter().flat_map(|(pairing, _)| &pairing.system().modes);
         let mut known: Vec<&str> = modes.flat_map(|mode| mode.properties.marks).map(|(mark, _)| *mark).collect();
         known.sort_unstable();

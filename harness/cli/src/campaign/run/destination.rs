@@ -23,7 +23,7 @@ pub(super) struct Destination<'a> {
 }
 
 impl Destination<'_> {
-    pub fn open<'a>(arguments: &'a RunArguments, of: &CampaignRecord) -> Result<Destination<'a>, CliError> {
+    pub(crate) fn open<'a>(arguments: &'a RunArguments, of: &CampaignRecord) -> Result<Destination<'a>, CliError> {
         let out = (arguments.keep != Some(Keep::None)).then_some(arguments.out.as_path());
         if arguments.resume && out.is_none() {
             return Err(CliError("--resume needs the files of earlier runs: expected no --keep none".to_owned()));

@@ -33,12 +33,12 @@ pub(super) struct Reporter<'a> {
 }
 
 impl<'a> Reporter<'a> {
-    pub fn new(progress: Progress, journal: Option<&'a mut Writer>, json: bool, verbose: bool) -> Reporter<'a> {
+    pub(crate) fn new(progress: Progress, journal: Option<&'a mut Writer>, json: bool, verbose: bool) -> Reporter<'a> {
         let (shown, findings) = (BTreeMap::new(), BTreeMap::new());
         Reporter { progress, journal, json, verbose, shown, findings, unwritten: 0 }
     }
 
-    pub fn take(&mut self, judged: &JudgedRun, error: Option<WriteError>) {
+    pub(crate) fn take(&mut self, judged: &JudgedRun, error: Option<WriteError>) {
         let record = &judged.record;
         self.progress.finished(record);
         if self.json {

@@ -27,7 +27,7 @@ struct Span<'a> {
 }
 
 impl LockHistory {
-    pub fn new(log: &LockLog) -> LockHistory {
+    pub(crate) fn new(log: &LockLog) -> LockHistory {
         let (mut spans, acquisitions) = spans(log);
         spans.shared_sort_by_key(|span| log.entries[span.first].at);
         let lines = BTreeSet::from_iter(spans.iter().map(|span| log.lines[span.first]));
@@ -51,7 +51,7 @@ impl LockHistory {
     }
 
     /// Translates the proof of an anomaly. The holds of its holders are its context.
-    pub fn anomaly(&self, anomaly: &Anomaly) -> Anomaly {
+    pub(crate) fn anomaly(&self, anomaly: &Anomaly) -> Anomaly {
         let proof = BTreeSet::from_iter(anomaly.proof.iter().map(|entry| self.operations[entry.row()]));
         let holds = anomaly.proof.iter().filter_map(|entry| self.acquisitions[entry.row()]);
         let sources = BTreeSet::from_iter(holds.map(|entry| self.operations[entry]));

@@ -2,7 +2,7 @@
 
 use shakedown_system::paths::{Leg, Path, Placement, Quorum};
 
-pub fn of(path: Path, placement: Placement) -> String {
+pub(crate) fn of(path: Path, placement: Placement) -> String {
     let mut parts = round_trips(path.legs, placement);
     if parts.is_empty() {
         parts.push("no further round trip".to_owned());

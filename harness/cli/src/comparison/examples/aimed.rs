@@ -12,7 +12,7 @@ use super::trial::{Grade, Trial};
 use crate::comparison::guarantees::breach;
 
 /// A pairing whose runs have only the anomaly that breaks one guarantee.
-pub struct Aimed<'a> {
+pub(crate) struct Aimed<'a> {
     pub trial: &'a Trial<'a>,
     pub base: &'a dyn Pairing,
     pub guarantee: [String; 1],
@@ -21,14 +21,14 @@ pub struct Aimed<'a> {
 
 /// The anomalies that count.
 #[derive(Clone, Copy, PartialEq)]
-pub enum Counts {
+pub(crate) enum Counts {
     Any,
     /// Those whose writes are in the plan, in runs with at least this grade.
     Planned(Grade),
 }
 
 impl Aimed<'_> {
-    pub fn anomaly(&self, run: &JudgedRun) -> Option<AnomalyRecord> {
+    pub(crate) fn anomaly(&self, run: &JudgedRun) -> Option<AnomalyRecord> {
         let [name] = &self.guarantee;
         let found = match lessons::shown_by(run, name) {
             Some(shown) => shown.anomaly.clone(),

@@ -13,7 +13,7 @@ use super::trial::Trial;
 /// The parts of a plan that differ between examples.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Kept {
+pub(crate) struct Kept {
     pub system: String,
     /// The listed modes that replay the plan.
     pub modes: Vec<String>,
@@ -36,14 +36,14 @@ pub struct Kept {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
-pub enum Clients {
+pub(crate) enum Clients {
     /// For each client, its operations with the pauses before them.
     Listed(Vec<Vec<(u64, Json)>>),
     /// The operations are drawn from the seed, since an overload needs thousands of requests.
     Drawn { count: u32, operations: usize },
 }
 
-pub fn all() -> &'static [Kept] {
+pub(crate) fn all() -> &'static [Kept] {
     static ALL: LazyLock<Vec<Kept>> = LazyLock::new(|| {
         let parse = |line| serde_json::from_str(line).expect("each line of kept.jsonl is a kept plan");
         include_str!("kept.jsonl").lines().map(parse).collect()
@@ -53,7 +53,7 @@ pub fn all() -> &'static [Kept] {
 
 impl Kept {
     /// Keeps a plan. `is_drawn` says that its operations are still those of its seed.
-    pub fn of(plan: &Plan, is_drawn: bool) -> Kept {
+    pub(crate) fn of(plan: &Plan, is_drawn: bool) -> Kept {
         let steps = |client: &ClientPlan| {
             client.operations.iter().map(|step| (step.after_ms, step.operation.clone())).collect()
         };
@@ -80,13 +80,13 @@ impl Kept {
     }
 
     /// The operations of each client, unless they are drawn.
-    pub fn listed_operations(&self) -> Vec<Vec<&Json>> {
+    pub(crate) fn listed_operations(&self) -> Vec<Vec<&Json>> {
         let Clients::Listed(clients) = &self.clients else { return Vec::new() };
         clients.iter().map(|steps| steps.iter().map(|(_, operation)| operation).collect()).collect()
     }
 
     /// Builds the plan for a mode, with more nodes if the mode needs them.
-    pub fn plan(&self, trial: &Trial<'_>) -> Option<Plan> {
+    pub(crate) fn plan(&self, trial: &Trial<'_>) -> Option<Plan> {
         let (clients, operations) = match self.clients {
             Clients::Drawn { count, operations } => (count, operations),
             Clients::Listed(_) => (1, 1),

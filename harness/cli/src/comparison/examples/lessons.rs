@@ -4,7 +4,7 @@
 //! and times under which a mode shows it. A mode that cannot show a lesson keeps any other example.
 
 #[cfg(test)]
-pub mod search;
+pub(crate) mod search;
 
 use std::sync::LazyLock;
 
@@ -16,7 +16,7 @@ use shakedown_results::AnomalyRecord;
 use super::kept::Kept;
 use crate::comparison::guarantees::breach;
 
-pub struct Lesson {
+pub(crate) struct Lesson {
     /// The guarantee that the lesson is about.
     pub guarantee: &'static str,
     /// Stronger guarantees that it also illustrates.
@@ -31,7 +31,7 @@ pub struct Lesson {
 }
 
 /// All lessons. Of two that illustrate the same guarantee, the earlier one is preferred.
-pub fn all() -> &'static [Lesson] {
+pub(crate) fn all() -> &'static [Lesson] {
     static ALL: LazyLock<Vec<Lesson>> = LazyLock::new(|| {
         vec![
             reply_without_post(),
@@ -49,7 +49,7 @@ pub fn all() -> &'static [Lesson] {
 }
 
 /// A lesson that a run shows.
-pub struct Shown<'a> {
+pub(crate) struct Shown<'a> {
     pub lesson: &'static Lesson,
     /// The position of the lesson in [`all`].
     pub position: usize,
@@ -57,18 +57,18 @@ pub struct Shown<'a> {
 }
 
 /// Finds the first lesson that illustrates a guarantee, and that a run shows.
-pub fn shown_by<'a>(run: &'a JudgedRun, guarantee: &str) -> Option<Shown<'a>> {
+pub(crate) fn shown_by<'a>(run: &'a JudgedRun, guarantee: &str) -> Option<Shown<'a>> {
     let mut lessons = all().iter().enumerate().filter(|(_, lesson)| lesson.illustrates(guarantee));
     lessons.find_map(|(position, lesson)| Some(Shown { lesson, position, anomaly: lesson.anomaly_in(run)? }))
 }
 
 impl Lesson {
-    pub fn illustrates(&self, guarantee: &str) -> bool {
+    pub(crate) fn illustrates(&self, guarantee: &str) -> bool {
         self.guarantee == guarantee || self.also.contains(&guarantee)
     }
 
     /// True if each client of the script has a client in the plan that ends with the same operations.
-    pub fn is_in(&self, plan: &Kept) -> bool {
+    pub(crate) fn is_in(&self, plan: &Kept) -> bool {
         let planned = plan.listed_operations();
         let is_planned = |client: usize| {
             let own = self.script.iter().filter(|(other, _)| *other == client);

@@ -14,7 +14,7 @@ use crate::comparison::guarantees::breach;
 
 /// The work that goes into a page.
 #[derive(Clone, Copy, PartialEq)]
-pub enum Depth {
+pub(crate) enum Depth {
     /// One further run records the steps.
     Story,
     /// Dozens of further runs also test the causes.
@@ -22,13 +22,13 @@ pub enum Depth {
 }
 
 /// The name of the run that shows how a plan's mode breaks a guarantee.
-pub fn name(plan: &Plan, guarantee: &str) -> String {
+pub(crate) fn name(plan: &Plan, guarantee: &str) -> String {
     let name = format!("{}-{}-example-{guarantee}", plan.system.name, plan.system.mode);
     if plan.operations() <= MOST_OPERATIONS { reduced_name(&name) } else { name }
 }
 
 /// Runs a plan, and explains how it breaks a guarantee. The verdict stays that on the mode's own promises.
-pub fn of(trial: &Trial<'_>, plan: Plan, guarantee: &str, depth: Depth) -> Option<JudgedRun> {
+pub(crate) fn of(trial: &Trial<'_>, plan: Plan, guarantee: &str, depth: Depth) -> Option<JudgedRun> {
     let base = trial.pairing(&plan.workload.name)?;
     let aimed = Aimed { trial, base, guarantee: [guarantee.to_owned()], counts: Counts::Any };
     let mut run = trial.run(plan, &aimed.guarantee)?;

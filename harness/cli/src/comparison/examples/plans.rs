@@ -16,7 +16,7 @@ use super::trial::{REGISTERS, Trial};
 const CLIENTS: u32 = 6;
 
 /// Draws a plan with these kinds of faults. The seed also chooses the workload and the size of the cluster.
-pub fn draw(trial: &Trial<'_>, faults: &[&'static str], seed: u64) -> Option<Plan> {
+pub(crate) fn draw(trial: &Trial<'_>, faults: &[&'static str], seed: u64) -> Option<Plan> {
     let pairings = plainest(trial);
     let (pairing, round) = (*pairings.get(seed as usize % pairings.len())?, seed / pairings.len() as u64);
     if pairing.has_open_load() {

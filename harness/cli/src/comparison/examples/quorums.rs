@@ -29,7 +29,7 @@ const BREAK_MS: u64 = 20;
 const BREAKS_AT_MS: [u64; 6] = [250, 270, 290, 50, 70, 90];
 
 /// The plans for a mode with replicas, the plainest first. Each comes with the guarantee that it aims at.
-pub fn plans(trial: &Trial<'_>) -> Vec<(&'static str, Kept)> {
+pub(crate) fn plans(trial: &Trial<'_>) -> Vec<(&'static str, Kept)> {
     let Some(copies) = trial.mode.properties.copies else { return Vec::new() };
     let nodes = trial.least_nodes();
 

@@ -13,7 +13,7 @@ use super::{Examples, plans, quorums};
 
 /// The limits of a search.
 #[derive(Clone, Copy)]
-pub struct Effort {
+pub(crate) struct Effort {
     /// Number of entries of [`FAULTS`] to try.
     pub faults: usize,
     /// Number of plans for each entry.
@@ -23,10 +23,10 @@ pub struct Effort {
 }
 
 /// The effort while a user waits.
-pub const SHORT: Effort = Effort { faults: 4, plans: 4, reductions: 300 };
+pub(crate) const SHORT: Effort = Effort { faults: 4, plans: 4, reductions: 300 };
 
 /// The kinds of faults to draw from, the plainest first.
-pub const FAULTS: &[&[&str]] = &[
+pub(crate) const FAULTS: &[&[&str]] = &[
     &[],
     &[Kind::Partition.name()],
     &[Kind::Kill.name()],
@@ -47,7 +47,7 @@ pub const FAULTS: &[&[&str]] = &[
 const CONDITIONS: [&str; 2] = [Kind::Partition.name(), Kind::PowerLoss.name()];
 
 /// The largest number of operations that a kept plan lists.
-pub const MOST_OPERATIONS: usize = 60;
+pub(crate) const MOST_OPERATIONS: usize = 60;
 
 /// The number of operations above which a plan is kept as it was drawn. It shows an overload, which needs them all.
 const MOST_REDUCED: usize = 1_000;
@@ -59,7 +59,7 @@ const SMALL: usize = 11;
 const TEXTBOOK_REDUCTIONS: usize = 12;
 
 /// Tries the textbook plans on the open guarantees. Returns the plans of the new examples.
-pub fn try_textbook(trial: &Trial<'_>, examples: &mut Examples) -> Vec<Kept> {
+pub(crate) fn try_textbook(trial: &Trial<'_>, examples: &mut Examples) -> Vec<Kept> {
     let mut found = Vec::new();
     for (aim, kept) in quorums::plans(trial) {
         let is_fair = kept.faults.iter().all(|fault| is_fair(trial, fault.kind().name()));
@@ -82,7 +82,7 @@ fn is_fair(trial: &Trial<'_>, kind: &str) -> bool {
 }
 
 /// Looks for examples of the open guarantees. Returns the plans of the new examples.
-pub fn search(trial: &Trial<'_>, examples: &mut Examples, effort: Effort) -> Vec<Kept> {
+pub(crate) fn search(trial: &Trial<'_>, examples: &mut Examples, effort: Effort) -> Vec<Kept> {
     let (mut found, mut large) = (Vec::new(), Vec::new());
     for faults in FAULTS.iter().take(effort.faults).filter(|faults| faults.iter().all(|kind| is_fair(trial, kind))) {
         // After a reduction that stayed large, other faults are more promising than other seeds.
@@ -118,7 +118,7 @@ fn size(plan: &Plan) -> usize {
 }
 
 /// Reduces the plan of a run to the parts that it needs to break a guarantee. The run keeps its grade.
-pub fn reduce(trial: &Trial<'_>, run: &JudgedRun, guarantee: &str, runs: usize) -> Option<Plan> {
+pub(crate) fn reduce(trial: &Trial<'_>, run: &JudgedRun, guarantee: &str, runs: usize) -> Option<Plan> {
     let plan = &run.plan;
     if plan.operations() > MOST_REDUCED {
         return Some(plan.clone());

@@ -18,11 +18,11 @@ use crate::comparison::guarantees::table::{BOUND_MS, WRITES_KEPT};
 use crate::comparison::guarantees::{self, breach};
 
 /// The workloads that read and write registers, and write no value twice.
-pub const REGISTERS: [&str; 2] = ["registers", "kv"];
+pub(crate) const REGISTERS: [&str; 2] = ["registers", "kv"];
 
 /// How well a run illustrates a guarantee that it breaks. Better grades are greater.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Grade {
+pub(crate) enum Grade {
     /// The run seems to break another guarantee, which the mode promises.
     Misleading,
     Clear,
@@ -31,13 +31,13 @@ pub enum Grade {
 }
 
 impl Grade {
-    pub fn of_lesson(position: usize) -> Grade {
+    pub(crate) fn of_lesson(position: usize) -> Grade {
         Grade::Textbook(Reverse(position))
     }
 }
 
 /// A mode, with all pairings of its system.
-pub struct Trial<'a> {
+pub(crate) struct Trial<'a> {
     pub system: &'a str,
     pub mode: &'a ModeInfo,
     pub design: Design,
@@ -47,7 +47,7 @@ pub struct Trial<'a> {
 }
 
 impl<'a> Trial<'a> {
-    pub fn new(pairings: &'a [Box<dyn Pairing>], system: &str, mode: &str) -> Option<Trial<'a>> {
+    pub(crate) fn new(pairings: &'a [Box<dyn Pairing>], system: &str, mode: &str) -> Option<Trial<'a>> {
         let pairings: Vec<&dyn Pairing> =
             pairings.iter().map(|pairing| &**pairing).filter(|pairing| pairing.system().name == system).collect();
         let serving = *pairings.iter().find(|pairing| pairing.system().mode(mode).is_some())?;
@@ -63,29 +63,29 @@ impl<'a> Trial<'a> {
     }
 
     /// The pairings that can run the mode.
-    pub fn pairings(&self) -> impl Iterator<Item = &'a dyn Pairing> {
+    pub(crate) fn pairings(&self) -> impl Iterator<Item = &'a dyn Pairing> {
         self.pairings.iter().copied().filter(|pairing| pairing.system().mode(&self.mode.name).is_some())
     }
 
-    pub fn pairing(&self, workload: &str) -> Option<&'a dyn Pairing> {
+    pub(crate) fn pairing(&self, workload: &str) -> Option<&'a dyn Pairing> {
         self.pairings().find(|pairing| pairing.workload() == workload)
     }
 
     /// The size of the smallest cluster that has a minority and holds all replicas.
-    pub fn least_nodes(&self) -> u32 {
+    pub(crate) fn least_nodes(&self) -> u32 {
         let copies = self.mode.properties.copies.filter(|copies| *copies <= self.mode.properties.most_nodes);
         self.mode.properties.least_nodes.max(copies.unwrap_or(0)).max(3) as u32
     }
 
     /// A scenario of the mode in which all faults end.
-    pub fn scenario(&self, nodes: u32, clients: u32, faults: &[&'static str]) -> Scenario {
+    pub(crate) fn scenario(&self, nodes: u32, clients: u32, faults: &[&'static str]) -> Scenario {
         let usual = Scenario::new(self.system, &self.mode.name);
         Scenario { nodes: Some(nodes), clients, faults: Some(faults.to_vec()), heal_all: true, ..usual }
     }
 
     /// Runs a plan, and adds the anomalies that break the `wanted` guarantees to its record. Returns nothing if the
     /// plan is invalid, or if the run breaks a promise: that shows a bug, not a trade-off, and is kept as [`Trial::failure`].
-    pub fn run(&self, plan: Plan, wanted: &[String]) -> Option<JudgedRun> {
+    pub(crate) fn run(&self, plan: Plan, wanted: &[String]) -> Option<JudgedRun> {
         let mut run = self.pairing(&plan.workload.name)?.run(plan).ok()?;
         let is_excused = run.plan.faults.iter().any(|fault| fault.kind().is_in(&self.mode.properties.excludes));
         if run.record.verdict == VerdictWord::Invalid && !is_excused {
@@ -115,7 +115,7 @@ impl<'a> Trial<'a> {
     }
 
     /// Returns nothing if the run does not break the guarantee.
-    pub fn grade(&self, run: &JudgedRun, guarantee: &str) -> Option<Grade> {
+    pub(crate) fn grade(&self, run: &JudgedRun, guarantee: &str) -> Option<Grade> {
         let anomaly = breach(&run.record, guarantee)?;
         Some(match lessons::shown_by(run, guarantee) {
             _ if !self.is_clear(run, guarantee, &anomaly) => Grade::Misleading,

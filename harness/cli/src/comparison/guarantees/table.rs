@@ -11,7 +11,7 @@ use shakedown_system::{Design, FaultName, Mechanism, ModeInfo, SystemInfo};
 use shakedown_systems::stores::quorum_cache::staleness::BOUNDED;
 use shakedown_workloads::saga::SAGAS_WHOLE;
 
-pub const WRITES_KEPT: &str = shakedown_workloads::set::WRITES_KEPT.name;
+pub(crate) const WRITES_KEPT: &str = shakedown_workloads::set::WRITES_KEPT.name;
 pub(crate) const STALENESS_BOUNDED: &str = BOUNDED.name;
 /// The bound of [`STALENESS_BOUNDED`].
 pub(crate) const BOUND_MS: u64 = 200;
@@ -90,12 +90,12 @@ fn built_in(system: &str) -> impl Iterator<Item = &'static dyn Pairing> {
 }
 
 /// True if `shakedown list` shows the mode, false if it was created at run time.
-pub fn is_listed(system: &str, mode: &str) -> bool {
+pub(crate) fn is_listed(system: &str, mode: &str) -> bool {
     built_in(system).any(|pairing| pairing.system().mode(mode).is_some())
 }
 
 /// The columns of a system: those of its kind, then the other claims of its modes.
-pub fn names(system: &SystemInfo) -> Vec<&'static str> {
+pub(crate) fn names(system: &SystemInfo) -> Vec<&'static str> {
     let modes = built_in(&system.name).flat_map(|pairing| &pairing.system().modes).chain(&system.modes);
     let claims: Vec<Claim> = modes.flat_map(|mode| &mode.claims).copied().collect();
     let levels = || claims.iter().filter_map(|claim| claim.level());
@@ -142,7 +142,7 @@ pub(super) fn is_promised(mode: &ModeInfo, name: &str) -> bool {
 }
 
 /// The conditions under which a mode promises nothing, such as `power fails`.
-pub fn conditions(mode: &ModeInfo) -> Vec<String> {
+pub(crate) fn conditions(mode: &ModeInfo) -> Vec<String> {
     let mut excluded = mode.properties.excludes.clone();
     let mut conditions = Vec::new();
     for (condition, kinds) in CONDITIONS {
@@ -157,7 +157,7 @@ pub fn conditions(mode: &ModeInfo) -> Vec<String> {
 }
 
 /// Example: `linearizable, unless power fails`.
-pub fn promise(mode: &ModeInfo) -> String {
+pub(crate) fn promise(mode: &ModeInfo) -> String {
     let claims = Vec::from_iter(mode.claims.iter().map(|claim| claim.name())).join(", ");
     match &conditions(mode)[..] {
         [] => claims,
@@ -166,7 +166,7 @@ pub fn promise(mode: &ModeInfo) -> String {
 }
 
 /// The columns of a system that a mode promises without claiming them.
-pub fn implied(system: &SystemInfo, mode: &ModeInfo) -> Vec<&'static str> {
+pub(crate) fn implied(system: &SystemInfo, mode: &ModeInfo) -> Vec<&'static str> {
     let is_claimed = |name: &str| mode.claims.iter().any(|claim| claim.name() == name);
     names(system).into_iter().filter(|name| is_promised(mode, name) && !is_claimed(name)).collect()
 }

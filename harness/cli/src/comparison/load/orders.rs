@@ -9,19 +9,19 @@ const DECLINED: usize = 10;
 const FIRST_ITEM: u32 = 1 << 28;
 
 /// The orders so far. Their numbers decide their shards, so each gets one that puts its first step beside its item.
-pub struct Orders {
+pub(crate) struct Orders {
     placed: Vec<u32>,
     /// For each remainder modulo the number of shards, the next order that has it.
     next_by_remainder: Vec<u32>,
 }
 
 impl Orders {
-    pub fn new(shards: usize) -> Orders {
+    pub(crate) fn new(shards: usize) -> Orders {
         Orders { placed: Vec::new(), next_by_remainder: (0..shards as u32).collect() }
     }
 
     /// Places an order for the item of this rank.
-    pub fn place(&mut self, rank: usize) -> SagaOperation {
+    pub(crate) fn place(&mut self, rank: usize) -> SagaOperation {
         let shards = self.next_by_remainder.len();
         let next = &mut self.next_by_remainder[rank % shards];
         let order = *next;
@@ -34,13 +34,13 @@ impl Orders {
     }
 
     /// Reads the order after which `age` others were placed.
-    pub fn look(&self, age: usize) -> SagaOperation {
+    pub(crate) fn look(&self, age: usize) -> SagaOperation {
         let order = self.placed.get(self.placed.len().saturating_sub(1 + age));
         SagaOperation::Look { order: order.copied().unwrap_or(0), last: false }
     }
 
     /// A number above those of all orders.
-    pub fn limit(&self) -> u32 {
+    pub(crate) fn limit(&self) -> u32 {
         self.placed.iter().max().map_or(1, |order| order + 1)
     }
 }

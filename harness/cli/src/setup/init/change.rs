@@ -27,13 +27,16 @@ enum Action {
 
 impl Change {
     /// Creates a file unless it exists.
-    pub fn create(path: PathBuf, text: &str) -> Change {
+    pub(crate) fn create(path: PathBuf, text: &str) -> Change {
         let action = if path.symlink_metadata().is_ok() { Action::Keep } else { Action::Create(text.to_owned()) };
         Change { path, action }
     }
 
     /// Edits a TOML file, which need not exist. Its comments and its layout stay.
-    pub fn edit(path: &Path, edit: &dyn Fn(&mut DocumentMut) -> Result<(), CliError>) -> Result<Change, CliError> {
+    pub(crate) fn edit(
+        path: &Path,
+        edit: &dyn Fn(&mut DocumentMut) -> Result<(), CliError>,
+    ) -> Result<Change, CliError> {
         let old = match fs::read_to_string(path) {
             Err(error) if error.kind() == ErrorKind::NotFound => None,
             read => Some(read.map_err(|error| at(path, error))?),
@@ -54,7 +57,7 @@ impl Change {
         Ok(Change { path: path.to_owned(), action })
     }
 
-    pub fn lines(&self) -> Vec<String> {
+    pub(crate) fn lines(&self) -> Vec<String> {
         let (verb, old, new) = match &self.action {
             Action::Keep => ("keep", "", ""),
             Action::Create(new) if new.lines().count() > SHOWN_LINES => ("create", "", ""),
@@ -68,7 +71,7 @@ impl Change {
         lines
     }
 
-    pub fn write(&self) -> Result<(), CliError> {
+    pub(crate) fn write(&self) -> Result<(), CliError> {
         let written = match &self.action {
             Action::Keep => Ok(()),
             Action::Create(new) => create(&self.path, new),
@@ -78,7 +81,7 @@ impl Change {
     }
 
     /// Reverts [`Change::write`].
-    pub fn undo(&self) -> Result<(), CliError> {
+    pub(crate) fn undo(&self) -> Result<(), CliError> {
         let undone = match &self.action {
             Action::Keep => Ok(()),
             Action::Create(_) => fs::remove_file(&self.path),

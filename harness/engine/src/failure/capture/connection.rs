@@ -8,13 +8,13 @@ use super::{http, http2, plain, postgres, redis};
 
 /// The sender of a segment. The client opened the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Side {
+pub(crate) enum Side {
     Client,
     Server,
 }
 
 /// The data of one write.
-pub struct Segment<'a> {
+pub(crate) struct Segment<'a> {
     /// The position among all passages of the run.
     pub number: usize,
     pub side: Side,
@@ -25,7 +25,7 @@ pub struct Segment<'a> {
 
 /// A request or response, with the numbers of its first and its last segment.
 #[derive(Debug)]
-pub struct Joined {
+pub(crate) struct Joined {
     pub first: usize,
     pub last: usize,
     pub label: Label,
@@ -35,7 +35,7 @@ pub struct Joined {
 
 /// All data that one side has sent.
 #[derive(Default)]
-pub struct Stream {
+pub(crate) struct Stream {
     pub bytes: Vec<u8>,
     writes: Vec<Write>,
 }
@@ -53,20 +53,20 @@ impl Stream {
     }
 
     /// The steps from the first of these bytes to the last.
-    pub fn steps_of(&self, range: &Range<usize>) -> u64 {
+    pub(crate) fn steps_of(&self, range: &Range<usize>) -> u64 {
         let ends = self.write_at(range.start).zip(self.write_at(range.end.saturating_sub(1)));
         ends.map_or(0, |(first, last)| last.step.saturating_sub(first.step))
     }
 
     /// The offset after the last byte that was sent in the same step as the byte at this offset.
-    pub fn end_of_burst(&self, offset: usize) -> usize {
+    pub(crate) fn end_of_burst(&self, offset: usize) -> usize {
         let Some(Write { step, .. }) = self.write_at(offset) else { return self.bytes.len() };
         self.writes[self.writes.partition_point(|write| write.step <= *step) - 1].end
     }
 }
 
 /// A request or response within a stream.
-pub struct Frame {
+pub(crate) struct Frame {
     pub range: Range<usize>,
     pub label: Label,
     pub is_overhead: bool,
@@ -74,7 +74,7 @@ pub struct Frame {
 }
 
 impl Frame {
-    pub fn new(range: Range<usize>, label: Label) -> Frame {
+    pub(crate) fn new(range: Range<usize>, label: Label) -> Frame {
         Frame { range, label, is_overhead: false, session: None }
     }
 }
@@ -86,7 +86,7 @@ type Protocol = fn(&Stream, &Stream) -> Option<[Vec<Frame>; 2]>;
 const PROTOCOLS: [Protocol; 4] = [http2::frames, http::frames, postgres::frames, redis::frames];
 
 /// The messages of a connection: first those of the client, then those of the server.
-pub fn messages(segments: &[Segment<'_>]) -> Vec<Joined> {
+pub(crate) fn messages(segments: &[Segment<'_>]) -> Vec<Joined> {
     let mut streams: [Stream; 2] = Default::default();
     for Segment { number, side, step, bytes } in segments {
         let stream = &mut streams[*side as usize];

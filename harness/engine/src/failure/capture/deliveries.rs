@@ -14,7 +14,7 @@ use super::order::Calls;
 use super::{label, plain};
 
 /// The messages of a run, in the order of sending. Omits those still in flight when the run ended.
-pub fn messages(tap: &Tap, passages: &[Passage], nodes: &[String], places: &Places) -> Vec<Message> {
+pub(crate) fn messages(tap: &Tap, passages: &[Passage], nodes: &[String], places: &Places) -> Vec<Message> {
     let deliveries = Deliveries {
         tap,
         passages,

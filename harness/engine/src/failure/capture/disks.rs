@@ -8,7 +8,7 @@ use shakedown_simulator::simulation::trace::tap::{Cut, Tap};
 
 use super::{label, plain};
 
-pub fn syncs(tap: &Tap, nodes: &[String]) -> Vec<DiskSync> {
+pub(crate) fn syncs(tap: &Tap, nodes: &[String]) -> Vec<DiskSync> {
     let syncs = tap.syncs.iter().map(|(began, node, sync)| {
         let ended = began + sync.lasts.as_millis() as u64;
         let mut stops = tap.cuts.iter().filter(|(_, host, cut)| host == node && *cut == Cut::Stop);
@@ -25,7 +25,7 @@ pub fn syncs(tap: &Tap, nodes: &[String]) -> Vec<DiskSync> {
     syncs.collect()
 }
 
-pub fn changes(tap: &Tap, nodes: &[String]) -> Vec<FileChange> {
+pub(crate) fn changes(tap: &Tap, nodes: &[String]) -> Vec<FileChange> {
     let changes = tap.files.iter().map(|(step, node, change)| {
         let (action, object) = words(change);
         FileChange {

@@ -41,18 +41,18 @@ const SYMBOLS: [(u32, &[u8]); 11] = [
 ];
 
 /// A name and a value.
-pub type Header = (String, String);
+pub(crate) type Header = (String, String);
 
 /// The state of one direction of a connection.
 #[derive(Default)]
-pub struct Decoder {
+pub(crate) struct Decoder {
     /// The newest entry is first.
     dynamic: VecDeque<Header>,
 }
 
 impl Decoder {
     /// The headers of a block, up to the first malformed one.
-    pub fn decode(&mut self, block: &[u8]) -> Vec<Header> {
+    pub(crate) fn decode(&mut self, block: &[u8]) -> Vec<Header> {
         let mut cursor = Cursor::new(block);
         std::iter::from_fn(|| self.header(&mut cursor)).collect()
     }

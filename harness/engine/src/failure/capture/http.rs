@@ -13,7 +13,7 @@ const DETAIL_LENGTH: usize = 80;
 /// A response whose chunks span this many steps is a feed, such as a watch or the link between two replicas.
 const FEED_STEPS: u64 = 100;
 
-pub fn frames(client: &Stream, server: &Stream) -> Option<[Vec<Frame>; 2]> {
+pub(crate) fn frames(client: &Stream, server: &Stream) -> Option<[Vec<Frame>; 2]> {
     let mut cursor = Cursor::new(&client.bytes);
     let requests: Vec<Frame> = std::iter::from_fn(|| request(&mut cursor)).collect();
     let (mut cursor, mut responses, mut answered) = (Cursor::new(&server.bytes), Vec::new(), 0);

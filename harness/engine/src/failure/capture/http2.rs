@@ -34,7 +34,7 @@ const GRPC_PREFIX: usize = 5;
 /// The number of fields that are shown of a message of gRPC.
 const FIELDS: usize = 8;
 
-pub fn frames(client: &Stream, server: &Stream) -> Option<[Vec<Frame>; 2]> {
+pub(crate) fn frames(client: &Stream, server: &Stream) -> Option<[Vec<Frame>; 2]> {
     client.bytes.starts_with(PREFACE).then(|| {
         let mut requests = vec![overhead(0..PREFACE.len(), "HTTP/2")];
         requests.extend(direction(client, PREFACE.len()));

@@ -13,7 +13,7 @@ const FIELDS: usize = 12;
 const VALUE_LENGTH: usize = 24;
 
 /// `None` unless the bytes are a JSON object, array or string.
-pub fn label(bytes: &[u8]) -> Option<Label> {
+pub(crate) fn label(bytes: &[u8]) -> Option<Label> {
     let (kind, detail) = summary(bytes)?;
     Some(label::with_whole(label::new(kind.as_deref().unwrap_or("JSON"), &detail), &whole(bytes)?))
 }
@@ -27,7 +27,7 @@ pub fn label_of_json(message: &Value) -> Label {
 }
 
 /// The text of a JSON value without its credentials.
-pub fn whole(bytes: &[u8]) -> Option<String> {
+pub(crate) fn whole(bytes: &[u8]) -> Option<String> {
     Some(without_credentials(serde_json::from_slice(bytes).ok()?).to_string())
 }
 
@@ -46,7 +46,7 @@ fn without_credentials(value: Value) -> Value {
 }
 
 /// Like [`label()`], as one text.
-pub fn excerpt(bytes: &[u8]) -> Option<String> {
+pub(crate) fn excerpt(bytes: &[u8]) -> Option<String> {
     summary(bytes).map(|(kind, detail)| format!("{} {detail}", kind.unwrap_or_default()).trim().to_owned())
 }
 

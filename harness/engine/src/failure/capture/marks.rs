@@ -16,9 +16,9 @@ use super::label;
 const RESOLVED: usize = 150;
 
 /// The places in the code of the last marks with a stack, by their order.
-pub type Places = BTreeMap<u64, String>;
+pub(crate) type Places = BTreeMap<u64, String>;
 
-pub fn places(chronicle: &Chronicle, until: u64) -> Places {
+pub(crate) fn places(chronicle: &Chronicle, until: u64) -> Places {
     let marks = chronicle.marks.iter().rev().filter(|mark| mark.time <= until);
     let stacks = marks.filter_map(|mark| Some((mark.order, stack_of(mark)?)));
     stacks.take(RESOLVED).filter_map(|(order, stack)| Some((order, place(stack)?))).collect()
@@ -41,7 +41,7 @@ fn place(stack: &Stack) -> Option<String> {
     }
 }
 
-pub fn add_to(traffic: &mut Traffic, chronicle: &Chronicle, places: &Places, nodes: &[String]) {
+pub(crate) fn add_to(traffic: &mut Traffic, chronicle: &Chronicle, places: &Places, nodes: &[String]) {
     let mut last_wait: Option<&Wait> = None;
     for Mark { order, time, host, act } in &chronicle.marks {
         let node = host_name(nodes, *host).to_owned();
@@ -82,7 +82,7 @@ fn shown(name: &str, value: &FieldValue) -> String {
 }
 
 /// The task in an endless loop, or else the tasks of the nodes at the end of the run.
-pub fn waits(chronicle: &Chronicle, nodes: &[String]) -> Vec<TaskWait> {
+pub(crate) fn waits(chronicle: &Chronicle, nodes: &[String]) -> Vec<TaskWait> {
     let spinning = chronicle.tasks.spinning.as_ref();
     let waits: Vec<&Wait> = spinning.map_or_else(|| chronicle.tasks.waiting().collect(), |wait| vec![wait]);
 

@@ -13,7 +13,7 @@ const BACKLOG: usize = 256;
 
 /// The calls that sent and read the passages.
 #[derive(Default)]
-pub struct Calls<'a> {
+pub(crate) struct Calls<'a> {
     /// By the number of the passage.
     pub sendings: BTreeMap<usize, &'a Mark>,
     /// By the number of the passage, and the step of its arrival.
@@ -21,7 +21,7 @@ pub struct Calls<'a> {
 }
 
 impl<'a> Calls<'a> {
-    pub fn of(tap: &'a Tap, passages: &[Passage]) -> Calls<'a> {
+    pub(crate) fn of(tap: &'a Tap, passages: &[Passage]) -> Calls<'a> {
         let mut calls = Calls::default();
         if tap.chronicle.marks.is_empty() {
             return calls;

@@ -18,7 +18,7 @@ const SHOWN_WORDS: usize = 12;
 const SHOWN_BYTES: usize = 32;
 
 /// The label of a whole message.
-pub fn label(bytes: &[u8]) -> Label {
+pub(crate) fn label(bytes: &[u8]) -> Label {
     if let Some(label) = json::label(bytes) {
         return label;
     }
@@ -33,12 +33,12 @@ pub fn label(bytes: &[u8]) -> Label {
 }
 
 /// The content of a body, such as that of an HTTP request.
-pub fn excerpt(bytes: &[u8]) -> String {
+pub(crate) fn excerpt(bytes: &[u8]) -> String {
     json::excerpt(bytes).unwrap_or_else(|| label::without_credentials(&label::value(bytes)))
 }
 
 /// Like [`excerpt`], with all fields of JSON.
-pub fn whole(bytes: &[u8]) -> String {
+pub(crate) fn whole(bytes: &[u8]) -> String {
     json::whole(bytes).unwrap_or_else(|| excerpt(bytes))
 }
 
@@ -63,7 +63,7 @@ fn looks_random(bytes: &[u8]) -> bool {
 }
 
 /// The messages of a stream from an offset on. Without a known framing, the data of one step is one message.
-pub fn frames(stream: &Stream, from: usize) -> Vec<Frame> {
+pub(crate) fn frames(stream: &Stream, from: usize) -> Vec<Frame> {
     let bytes = stream.bytes.get(from..).unwrap_or_default();
     let prefixed =
         || PREFIXES.iter().find_map(|width| prefixed(bytes, *width, false).or(prefixed(bytes, *width, true)));

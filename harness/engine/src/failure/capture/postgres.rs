@@ -21,7 +21,7 @@ const SPECIAL_REQUEST: usize = 1234;
 /// The number of characters of a statement. Its conditions come last, and matter most.
 const STATEMENT_LENGTH: usize = 240;
 
-pub fn frames(client: &Stream, server: &Stream) -> Option<[Vec<Frame>; 2]> {
+pub(crate) fn frames(client: &Stream, server: &Stream) -> Option<[Vec<Frame>; 2]> {
     let (mut client, mut server) = (Cursor::new(&client.bytes), Cursor::new(&server.bytes));
     let (mut requests, mut responses) = (Vec::new(), Vec::new());
     let handshake = |range, kind| Frame { range, label: label::new(kind, ""), is_overhead: true, session: None };

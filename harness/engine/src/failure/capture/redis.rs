@@ -13,7 +13,7 @@ const SCALARS: usize = 2_001;
 /// The number of characters that are shown of an argument, so that a script leaves room for its keys.
 const ARGUMENT_LENGTH: usize = 28;
 
-pub fn frames(client: &Stream, server: &Stream) -> Option<[Vec<Frame>; 2]> {
+pub(crate) fn frames(client: &Stream, server: &Stream) -> Option<[Vec<Frame>; 2]> {
     let mut cursor = Cursor::new(&client.bytes);
     let mut commands: Vec<Frame> = std::iter::from_fn(|| command(&mut cursor)).collect();
     let step = |statement, part| Some(SessionStep { connection: 0, backend: None, statement, part });

@@ -12,7 +12,7 @@ const LAST_ROWS: usize = 3;
 const TWIN_LAG: usize = 10_000;
 
 /// Adds the steps and the states. The messages must be complete.
-pub fn add_to(traffic: &mut Traffic, chronicle: &Chronicle, nodes: &[String]) {
+pub(crate) fn add_to(traffic: &mut Traffic, chronicle: &Chronicle, nodes: &[String]) {
     let mut linker = Linker {
         traffic,
         nodes,

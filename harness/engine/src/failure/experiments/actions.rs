@@ -25,7 +25,7 @@ const NOT_ACTIONS: [&str; 11] = [
 
 /// An action of a node.
 #[derive(Debug, PartialEq)]
-pub struct Act {
+pub(crate) struct Act {
     pub at: u64,
     /// The action without its values: the name of the event, or the kind of message.
     pub step: String,
@@ -35,7 +35,7 @@ pub struct Act {
 }
 
 /// The actions of each node, in order.
-pub fn of(run: &JudgedRun, traffic: &Traffic) -> BTreeMap<String, Vec<Act>> {
+pub(crate) fn of(run: &JudgedRun, traffic: &Traffic) -> BTreeMap<String, Vec<Act>> {
     let trace = run.described_trace();
     let is_action = |event: &str| !NOT_ACTIONS.contains(&event) && !CHOICES.contains(&event);
     let lines = trace.iter().filter(|line| is_action(&line.event)).chain(&traffic.logs);

@@ -18,7 +18,7 @@ const LONGEST: usize = 200;
 type Recorded<'a> = (&'a JudgedRun, &'a Traffic);
 
 /// The first step of a node with another value, and the result that a client got.
-pub fn between(failure: &Failure, failing: Recorded<'_>, passing: Recorded<'_>) -> Vec<Difference> {
+pub(crate) fn between(failure: &Failure, failing: Recorded<'_>, passing: Recorded<'_>) -> Vec<Difference> {
     let until = failure.complete_at(failing.0).unwrap_or(u64::MAX);
     let ours = actions::of(failing.0, failing.1);
     let theirs = actions::of(passing.0, passing.1);

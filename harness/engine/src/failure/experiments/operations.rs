@@ -8,7 +8,7 @@ use crate::catalogue::JudgedRun;
 use crate::failure::shrink::Failure;
 
 /// The operations that prove the failure, in the order of completion, except that the wrong one comes last.
-pub fn proof<'a>(failure: &Failure, failing: &'a JudgedRun) -> Vec<Operation<'a>> {
+pub(crate) fn proof<'a>(failure: &Failure, failing: &'a JudgedRun) -> Vec<Operation<'a>> {
     let Some(anomaly) = failure.harm_in(failing) else { return Vec::new() };
     let operations = failing.execution.history.operations();
     let mut proof: Vec<_> = operations.filter(|operation| anomaly.operations.contains(&operation.index())).collect();
@@ -18,7 +18,11 @@ pub fn proof<'a>(failure: &Failure, failing: &'a JudgedRun) -> Vec<Operation<'a>
 }
 
 /// The same request of the same client in the same phase of another run.
-pub fn counterpart<'a>(operation: Operation<'_>, own: &JudgedRun, other: &'a JudgedRun) -> Option<Operation<'a>> {
+pub(crate) fn counterpart<'a>(
+    operation: Operation<'_>,
+    own: &JudgedRun,
+    other: &'a JudgedRun,
+) -> Option<Operation<'a>> {
     let wanted = Request::of(operation, own);
     let (here, there) = (operations_for(&wanted, own), operations_for(&wanted, other));
     if here.len() == there.len() {
@@ -57,7 +61,7 @@ impl<'a> Request<'a> {
 }
 
 /// Examples: `read key 1: nil`, `write key 1 = 5: ok`, `add 7: failed`.
-pub fn words(operation: Operation<'_>) -> String {
+pub(crate) fn words(operation: Operation<'_>) -> String {
     let (argument, result) = (operation.argument(), operation.result());
     let has_result = operation.function() == "read" || (result != argument && *result != Value::Nil);
     let request = request_words(operation);

@@ -10,7 +10,7 @@ use crate::failure::capture;
 /// The largest number of choices of one kind that are described one by one.
 const NAMED: usize = 4;
 
-pub fn facts(pairing: &dyn Pairing, failing: &JudgedRun, traffic: &Traffic) -> Vec<String> {
+pub(crate) fn facts(pairing: &dyn Pairing, failing: &JudgedRun, traffic: &Traffic) -> Vec<String> {
     let trace = failing.trace();
     let mut facts: Vec<String> =
         trace.iter().filter(|line| line.event == SHORT_WRITE).take(1).map(observation).collect();

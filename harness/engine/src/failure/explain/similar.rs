@@ -6,7 +6,7 @@ use shakedown_results::TraceLine;
 use shakedown_results::record::traffic::DEFECT_MARK;
 
 /// Returns the `count` events up to `last` that are most similar to it, in order of time.
-pub fn leading_to<'a>(trace: &'a [TraceLine], last: &TraceLine, count: usize) -> Vec<&'a TraceLine> {
+pub(crate) fn leading_to<'a>(trace: &'a [TraceLine], last: &TraceLine, count: usize) -> Vec<&'a TraceLine> {
     let trace = &trace[..trace.partition_point(|line| line.time <= last.time)];
     let trace = trace.iter().rposition(|line| line == last).map_or(trace, |position| &trace[..=position]);
     let shared = |line: &TraceLine| {

@@ -41,7 +41,7 @@ const NOUNS: [(&str, &str); 6] = [
 ];
 
 /// Sets [`Step::rank`] up to the failure, and marks the changes of the topic.
-pub fn rank(traffic: &mut Traffic, run: &JudgedRun, cause: &Cause) {
+pub(crate) fn rank(traffic: &mut Traffic, run: &JudgedRun, cause: &Cause) {
     let Some(slice) = Slice::of(traffic, run, cause) else { return };
     let distances = slice.distances();
     let ranks = slice.ranks(&distances);

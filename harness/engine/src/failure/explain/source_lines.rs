@@ -14,7 +14,7 @@ const LONGEST_LINE: usize = 200;
 const SHORTEST_TOKEN: usize = 16;
 
 /// `place` has only the end of a path: `raft.rs:12`. `files` has the paths that the compiler had.
-pub fn at(place: &str, files: &BTreeSet<String>) -> Option<Vec<SourceLine>> {
+pub(crate) fn at(place: &str, files: &BTreeSet<String>) -> Option<Vec<SourceLine>> {
     let (name, number) = place.rsplit_once(':')?;
     let number: usize = number.parse().ok()?;
 

@@ -10,7 +10,7 @@ use shakedown_simulator::run::runner::{HUNG_REQUEST, NO_SETUP};
 /// The number of awaits that are named.
 const NAMED: usize = 5;
 
-pub fn fact(record: &RunRecord, traffic: &Traffic) -> Option<String> {
+pub(crate) fn fact(record: &RunRecord, traffic: &Traffic) -> Option<String> {
     let waits = &traffic.waits[..];
     if let [wait @ TaskWait { is_spinning: true, .. }] = waits {
         return Some(format!("Shortly before {} was ended, a task of it was {}", wait.node, place(wait)?));

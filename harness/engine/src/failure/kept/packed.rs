@@ -15,7 +15,7 @@ const MOST_BYTES: u64 = 64 << 20;
 /// A plan with more operations and faults is packed.
 const MOST_READABLE: usize = 60;
 
-pub fn serialize<S: Serializer>(plan: &Plan, serializer: S) -> Result<S::Ok, S::Error> {
+pub(crate) fn serialize<S: Serializer>(plan: &Plan, serializer: S) -> Result<S::Ok, S::Error> {
     if plan.operations() + plan.faults.len() <= MOST_READABLE {
         return plan.serialize(serializer);
     }
@@ -27,7 +27,7 @@ pub fn serialize<S: Serializer>(plan: &Plan, serializer: S) -> Result<S::Ok, S::
     serializer.serialize_str(&STANDARD.encode(packed))
 }
 
-pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Plan, D::Error> {
+pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Plan, D::Error> {
     let json = match Json::deserialize(deserializer)? {
         Json::String(line) => unpack(&line).ok_or_else(|| de::Error::custom("a packed plan is damaged"))?,
         plan => plan,

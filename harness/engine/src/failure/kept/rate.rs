@@ -9,27 +9,27 @@ const FALSE_ALARMS: f64 = 1e-4;
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Rate {
+pub(crate) struct Rate {
     failed: u32,
     runs: u32,
 }
 
 impl Rate {
-    pub fn add(&mut self, have_failed: bool, runs: usize) {
+    pub(crate) fn add(&mut self, have_failed: bool, runs: usize) {
         self.runs += runs as u32;
         self.failed += if have_failed { runs as u32 } else { 0 };
     }
 
-    pub fn has_failures(self) -> bool {
+    pub(crate) fn has_failures(self) -> bool {
         self.failed > 0
     }
 
-    pub fn is_possible(self) -> bool {
+    pub(crate) fn is_possible(self) -> bool {
         self.failed <= self.runs
     }
 
     /// Fisher's exact test: the chance that the present runs get at least this many of all failures.
-    pub fn is_far_above(self, before: Rate) -> bool {
+    pub(crate) fn is_far_above(self, before: Rate) -> bool {
         let passed = self.runs - self.failed;
         let all_failed = f64::from(self.failed) + f64::from(before.failed);
         let all_runs = f64::from(self.runs) + f64::from(before.runs);

@@ -16,7 +16,7 @@ use crate::failure::variants::{has_free_order, shifted};
 
 impl Search<'_> {
     /// `whole` is the plan before the cuts. Each step gets a share of the work that these took.
-    pub fn simplify_story(&mut self, whole: &Plan) {
+    pub(crate) fn simplify_story(&mut self, whole: &Plan) {
         if self.pairing.has_open_load() || self.effort.is_interrupted() {
             return;
         }

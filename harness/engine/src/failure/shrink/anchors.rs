@@ -8,11 +8,11 @@ use shakedown_simulator::run::runner::{MILLISECOND, TraceEvent};
 use crate::catalogue::JudgedRun;
 
 /// The number of events that are tried for a fault.
-pub const ANCHORS: usize = 3;
+pub(crate) const ANCHORS: usize = 3;
 
 /// Moments that equal the start of the fault in this run. Each follows another event, and the nearest ones on the
 /// fault's own nodes come first.
-pub fn anchors(run: &JudgedRun, fault: &Fault) -> Vec<Moment> {
+pub(crate) fn anchors(run: &JudgedRun, fault: &Fault) -> Vec<Moment> {
     let applied = run.record.applied_faults.iter().find(|applied| applied.id == fault.id);
     let (Some(applied), Moment::At { .. }) = (applied, &fault.begins) else { return Vec::new() };
     let began = applied.began.unwrap_or(0);
@@ -58,7 +58,7 @@ fn is_repetition(one: &TraceEvent, other: &TraceEvent) -> bool {
 }
 
 /// Ties each fault of a plan to one of its [`anchors`] in `run`. `occurrence` maps the number of the event.
-pub fn tied(plan: &Plan, run: &JudgedRun, anchor: usize, occurrence: impl Fn(u32) -> u32) -> Plan {
+pub(crate) fn tied(plan: &Plan, run: &JudgedRun, anchor: usize, occurrence: impl Fn(u32) -> u32) -> Plan {
     plan.edited(|plan| {
         for fault in &mut plan.faults {
             if let Some(Moment::On { on, node, nth, plus_ms }) = anchors(run, fault).into_iter().nth(anchor) {
@@ -69,7 +69,7 @@ pub fn tied(plan: &Plan, run: &JudgedRun, anchor: usize, occurrence: impl Fn(u32
 }
 
 /// Aims each fault at the role that its node held in `run`, since another node may win the election under other timings.
-pub fn by_roles(plan: &Plan, run: &JudgedRun) -> Plan {
+pub(crate) fn by_roles(plan: &Plan, run: &JudgedRun) -> Plan {
     plan.edited(|plan| {
         for (fault, applied) in plan.faults.iter_mut().zip(&run.record.applied_faults) {
             // Two such faults could then destroy the disks of a majority.

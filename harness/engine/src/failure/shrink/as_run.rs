@@ -23,13 +23,11 @@ impl JudgedRun {
     }
 
     /// The plan with only the faults that began and the operations that were invoked.
-    #[doc(hidden)]
     pub fn plan_as_run(&self) -> Plan {
         if self.has_programs() { self.plan_with_times() } else { self.plan.clone() }
     }
 
     /// Writes the times of a run of programs, in real or simulated time, into its plan.
-    #[doc(hidden)]
     pub fn plan_with_times(&self) -> Plan {
         let mut plan = self.plan.clone();
         plan.stop_ms = self.execution.programs.stop_ms;

@@ -13,7 +13,7 @@ const AWAITS: u32 = 6;
 
 impl Search<'_> {
     /// Removes chance from a harsh plan before its parts are cut, so that fewer of them matter only for the timing.
-    pub fn simplify_harsh_plan(&mut self) {
+    pub(crate) fn simplify_harsh_plan(&mut self) {
         if self.plan.machines().is_none() {
             return;
         }
@@ -34,7 +34,7 @@ impl Search<'_> {
     }
 
     /// Switches off the kinds of choices that the failure does not need.
-    pub fn cut_chances(&mut self) {
+    pub(crate) fn cut_chances(&mut self) {
         self.cut(
             |plan| plan.machines().map_or(0, |machines| machines.chances.len()),
             |plan, chunk, _| plan.edit_machines(|machines| _ = machines.chances.drain(chunk)),
@@ -67,7 +67,7 @@ impl Search<'_> {
     }
 
     /// Replaces the chances by the choices that they have led to, and keeps those that matter.
-    pub fn list_choices(&mut self) {
+    pub(crate) fn list_choices(&mut self) {
         if self.plan.machines().is_none_or(|machines| machines.chances.is_empty()) {
             return;
         }
@@ -89,7 +89,7 @@ impl Search<'_> {
         }
     }
 
-    pub fn cut_choices(&mut self) {
+    pub(crate) fn cut_choices(&mut self) {
         self.cut(
             |plan| plan.machines().map_or(0, |machines| machines.choices.len()),
             |plan, chunk, _| plan.edit_machines(|machines| _ = machines.choices.drain(chunk)),
@@ -97,7 +97,7 @@ impl Search<'_> {
     }
 
     /// Removes the other details that the failure does not need.
-    pub fn weaken_harshness(&mut self) {
+    pub(crate) fn weaken_harshness(&mut self) {
         let Some(machines) = self.plan.machines().cloned() else { return };
 
         self.fix_latency();
@@ -114,6 +114,6 @@ impl Search<'_> {
 }
 
 /// False if another seed for latencies and choices gives the same run.
-pub fn has_timings(plan: &Plan) -> bool {
+pub(crate) fn has_timings(plan: &Plan) -> bool {
     plan.latency_ms[0] < plan.latency_ms[1] || plan.machines().is_none_or(|machines| !machines.chances.is_empty())
 }

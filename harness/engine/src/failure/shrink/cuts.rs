@@ -17,7 +17,7 @@ const SHORTEST_MS: u64 = 10;
 impl Search<'_> {
     /// Removes everything after the time of the failure, which cannot have caused it. Also skips the final reads until
     /// the last rounds.
-    pub fn cut_after_failure(&mut self) {
+    pub(crate) fn cut_after_failure(&mut self) {
         let Some(at) = self.failure.complete_at(&self.best) else { return };
         if at >= self.best.record.phases.healed {
             return;
@@ -28,7 +28,7 @@ impl Search<'_> {
     }
 
     /// Tries to end a harsh plan early, if only its ending has shown the failure. The damage may be much older.
-    pub fn cut_late_events(&mut self) {
+    pub(crate) fn cut_late_events(&mut self) {
         let is_late = self.failure.complete_at(&self.best).is_none_or(|at| at >= self.best.record.phases.healed);
         if !is_late || self.plan.machines().is_none() || self.pairing.has_open_load() {
             return;
@@ -42,7 +42,7 @@ impl Search<'_> {
 
     /// Tries to keep only the operations that prove the failure, or only those on the same keys. Also keeps the very
     /// last operation for now, because the faults end when that operation does.
-    pub fn keep_proof(&mut self) {
+    pub(crate) fn keep_proof(&mut self) {
         let Some(anomaly) = self.failure.harm_in(&self.best) else { return };
         let plan = &self.plan;
         let times = invocations(&self.best);
@@ -66,7 +66,7 @@ impl Search<'_> {
 
     /// Tries to start the plan later, with the faults that are still active by then. Events long before a failure are
     /// seldom relevant.
-    pub fn cut_early_events(&mut self) {
+    pub(crate) fn cut_early_events(&mut self) {
         loop {
             let times = invocations(&self.best);
             let begun_ms = begun_ms(&self.best);
@@ -88,16 +88,16 @@ impl Search<'_> {
     }
 
     /// Tries the whole load without any fault. With fewer operations, a fault may be needed only to make them meet.
-    pub fn cut_all_faults(&mut self) {
+    pub(crate) fn cut_all_faults(&mut self) {
         self.try_edit(Plan::remove_all_faults);
     }
 
     /// Comes before the other cuts, which would otherwise move the failure from the planned operations into the probes.
-    pub fn cut_all_probes(&mut self) {
+    pub(crate) fn cut_all_probes(&mut self) {
         self.try_edit(|plan| plan.ending.probes = Some(Vec::new()));
     }
 
-    pub fn cut_probes(&mut self) {
+    pub(crate) fn cut_probes(&mut self) {
         self.cut(
             |plan| plan.probes().len(),
             |plan, chunk, _| {
@@ -107,12 +107,12 @@ impl Search<'_> {
         );
     }
 
-    pub fn cut_faults(&mut self) {
+    pub(crate) fn cut_faults(&mut self) {
         self.cut(|plan| plan.faults.len(), |plan, chunk, _| _ = plan.faults.drain(chunk));
     }
 
     /// Replaces a fault by a waiting client, if the fault only keeps the clients busy until a later one is due.
-    pub fn cut_delaying_faults(&mut self) {
+    pub(crate) fn cut_delaying_faults(&mut self) {
         let healed_ms = self.best.record.phases.healed / MILLISECOND;
         let without = |fault: &Fault| {
             let mut plan = self.plan.edited(|plan| plan.remove_fault(fault.id));
@@ -125,7 +125,7 @@ impl Search<'_> {
     }
 
     /// Empties clients, then removes the empty ones.
-    pub fn cut_clients(&mut self) {
+    pub(crate) fn cut_clients(&mut self) {
         self.cut(|plan| plan.clients.len(), |plan, chunk, _| plan.clients[chunk].fill(ClientPlan::IDLE));
 
         // Renumbering moves clients to other regions. If the failure needs their places, empty clients fill the gaps.
@@ -141,7 +141,7 @@ impl Search<'_> {
 
     /// Reduces the number of keys, since the final reads cover every key. Renumbers the used keys from 0, or else drops
     /// only those above the highest used one.
-    pub fn cut_keys(&mut self) {
+    pub(crate) fn cut_keys(&mut self) {
         let used: BTreeSet<u64> = self.plan.steps().filter_map(|step| step.operation["key"].as_u64()).collect();
         let (Some(keys), Some(last)) = (self.plan.workload.parameters["keys"].as_u64(), used.last()) else { return };
         let fewer = |count: u64| {
@@ -157,7 +157,7 @@ impl Search<'_> {
         self.take_smaller([renamed].into_iter().chain(fewer(last + 1)).collect());
     }
 
-    pub fn cut_operations(&mut self) {
+    pub(crate) fn cut_operations(&mut self) {
         self.cut(Plan::operations, |plan, chunk, best| {
             let times = invocations(best);
 
@@ -175,7 +175,7 @@ impl Search<'_> {
     }
 
     /// Removes nodes that no fault names.
-    pub fn cut_nodes(&mut self) {
+    pub(crate) fn cut_nodes(&mut self) {
         let mode = self.pairing.system().mode(&self.plan.system.mode);
         let stand_ins = mode.map_or(&[][..], |mode| &mode.properties.stand_ins);
 
@@ -211,7 +211,7 @@ impl Search<'_> {
 
     /// If no operation succeeded, the system may never have started. Such runs are slow, so one step tries to remove
     /// everything.
-    pub fn cut_all_if_never_served(&mut self) {
+    pub(crate) fn cut_all_if_never_served(&mut self) {
         if self.best.record.operations.ok == 0 {
             let calm = self.plan.edited(Plan::remove_all_faults);
             self.take_first(vec![Plan { clients: vec![ClientPlan::IDLE], ..calm }]);
@@ -219,7 +219,7 @@ impl Search<'_> {
     }
 
     /// Halves the duration of each fault as long as the failure remains.
-    pub fn shorten_faults(&mut self) {
+    pub(crate) fn shorten_faults(&mut self) {
         for at in 0..self.plan.faults.len() {
             while (SHORTEST_MS + 1..LASTING_MS).contains(&self.plan.faults[at].lasts_ms) {
                 let halved_ms = (self.plan.faults[at].lasts_ms / 2).max(SHORTEST_MS);

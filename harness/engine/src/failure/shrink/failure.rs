@@ -39,18 +39,18 @@ impl Symptom {
     }
 
     /// Also tells a stale read from a lost write, and the exits of programs from each other.
-    pub fn exact(anomaly: &AnomalyRecord, run: &JudgedRun) -> Symptom {
+    pub(crate) fn exact(anomaly: &AnomalyRecord, run: &JudgedRun) -> Symptom {
         let Symptom { breaks, reason, .. } = Symptom::of(anomaly, run);
         let reason = reason.or_else(|| run.execution.programs.reasons.get(&anomaly.sentence).cloned());
         Symptom { breaks, name: Some(anomaly.name.clone()), reason }
     }
 
     /// Earlier releases stored no reasons for programs.
-    pub fn covers(&self, other: &Symptom) -> bool {
+    pub(crate) fn covers(&self, other: &Symptom) -> bool {
         self.breaks == other.breaks && self.name == other.name && (self.reason.is_none() || self.reason == other.reason)
     }
 
-    pub fn all_of(run: &JudgedRun) -> impl Iterator<Item = Symptom> {
+    pub(crate) fn all_of(run: &JudgedRun) -> impl Iterator<Item = Symptom> {
         claimed(run).map(|anomaly| Symptom::exact(anomaly, run))
     }
 
@@ -118,8 +118,7 @@ impl Failure {
     }
 
     /// True if the smaller run can stand for the larger one.
-    #[doc(hidden)]
-    pub fn is_kept_by(&self, smaller: &JudgedRun, larger: &JudgedRun) -> bool {
+    pub(crate) fn is_kept_by(&self, smaller: &JudgedRun, larger: &JudgedRun) -> bool {
         self.is_in(smaller) && !adds_exit(smaller, larger) && !ends_overload(smaller, larger)
     }
 

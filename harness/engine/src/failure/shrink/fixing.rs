@@ -12,7 +12,7 @@ use crate::failure::capture;
 
 impl Search<'_> {
     /// Replaces the holds by the reads and pauses that they have caused.
-    pub fn fix_holds(&mut self) {
+    pub(crate) fn fix_holds(&mut self) {
         let search = &self.plan.search;
         if search.holds.is_empty() {
             return;
@@ -39,7 +39,7 @@ impl Search<'_> {
     }
 
     /// Replaces the event that starts a fault by a fixed time, because the event may not occur in a smaller plan.
-    pub fn fix_fault_times(&mut self) {
+    pub(crate) fn fix_fault_times(&mut self) {
         if self.try_fixed_times(&|_| true) {
             return;
         }
@@ -65,7 +65,7 @@ impl Search<'_> {
     }
 
     /// Removes the releases and hits of removed faults, and the releases for which a plain delay does as well.
-    pub fn cut_releases(&mut self) {
+    pub(crate) fn cut_releases(&mut self) {
         self.try_edit(|Plan { faults, search, .. }| {
             search.releases.retain(|release| faults.iter().any(|fault| fault.id == release.fault));
             search.hits.retain(|hit| faults.iter().any(|fault| fault.id == hit.fault));
@@ -74,7 +74,7 @@ impl Search<'_> {
     }
 
     /// Replaces the rates of faults by the messages that they have hit, if the failure needs only a few of these.
-    pub fn list_hits(&mut self) {
+    pub(crate) fn list_hits(&mut self) {
         const MOST_TRIED: usize = 100;
         const FEW: usize = 4;
 
@@ -100,14 +100,14 @@ impl Search<'_> {
     }
 
     /// Turns off the switches that the failure does not need.
-    pub fn cut_tuning(&mut self) {
+    pub(crate) fn cut_tuning(&mut self) {
         for switch in self.plan.search.tuning.clone() {
             self.take_smaller(vec![self.plan.edited(|plan| plan.search.tuning.retain(|other| *other != switch))]);
         }
     }
 
     /// Lists the size limits, and gives them their usual values where the failure allows it.
-    pub fn cut_limits(&mut self) {
+    pub(crate) fn cut_limits(&mut self) {
         let limits = self.best.execution.limits.iter().map(|(name, limit)| ((*name).to_owned(), *limit)).collect();
         self.try_edit(|plan| {
             plan.search.limits = limits;

@@ -20,7 +20,7 @@ impl Search<'_> {
     ///
     /// A failure that needs a precise moment also needs every earlier fault, but only for the timing. Other latencies
     /// can bring that moment back. This step comes before the operations are cut, which makes such moments rarer.
-    pub fn cut_many_faults(&mut self) {
+    pub(crate) fn cut_many_faults(&mut self) {
         let usual = self.timings;
         for timings in [TIMINGS, MANY_TIMINGS] {
             self.timings = timings;
@@ -55,7 +55,7 @@ impl Search<'_> {
     }
 
     /// Switches off the details of the simulation that the failure does not need.
-    pub fn weaken_simulation(&mut self) {
+    pub(crate) fn weaken_simulation(&mut self) {
         loop {
             let milder = [
                 Details { splits_broadcasts: false, ..self.plan.details() },
@@ -74,7 +74,7 @@ impl Search<'_> {
 
     /// Gives each fault the mildest kind with which the failure remains, so that a report blames no needless detail. A
     /// failure under a kind that the test does not allow would outlive its fix.
-    pub fn weaken_faults(&mut self) {
+    pub(crate) fn weaken_faults(&mut self) {
         for at in 0..self.plan.faults.len() {
             while let Some(milder) = milder(self.pairing, &self.plan, &self.plan.faults[at])
                 && self.pairing.allows(milder.kind())

@@ -16,7 +16,7 @@ const SHORT_MS: u64 = 12;
 const LONG_MS: u64 = 200;
 
 /// The plans to try for a failing run, the most promising ones first.
-pub fn proposals(run: &JudgedRun) -> Vec<Plan> {
+pub(crate) fn proposals(run: &JudgedRun) -> Vec<Plan> {
     let plan = &run.plan;
     let [short_ms, long_ms] = [SHORT_MS, LONG_MS].map(|ms| ms * u64::from(plan.deployment.timeout_factor));
     let plan = plan.edited(|plan| extend(plan, long_ms));

@@ -13,7 +13,7 @@ const TIMINGS: u64 = 12;
 /// The distance of their seeds. Reports count under the seeds in between, so that a lucky choice does not flatter them.
 const SPACING: u64 = 1_000_000;
 /// A plan that passes under more of them is worth improving.
-pub const TOLERATED_PASSES: usize = 1;
+pub(crate) const TOLERATED_PASSES: usize = 1;
 /// A plan is dropped if it passes under this many of the timings under which the present one passes, and fails under none.
 const FIRST_LOOK: usize = 2;
 /// The number of shifted plans in which a fault must be needed.
@@ -37,7 +37,7 @@ impl Trial {
 
 impl Search<'_> {
     /// Removes the faults that only give the rest of the plan the right timing.
-    pub fn cut_faults_of_timing(&mut self) {
+    pub(crate) fn cut_faults_of_timing(&mut self) {
         while !self.is_spent() {
             let faults = &self.plan.faults;
             let alone = faults.iter().map(|fault| self.plan.edited(|plan| plan.faults = vec![fault.clone()]));
@@ -63,7 +63,7 @@ impl Search<'_> {
     }
 
     /// Moves the parts of the plan until it fails under all timings. Returns the number under which it still passes.
-    pub fn climb(&mut self) -> usize {
+    pub(crate) fn climb(&mut self) -> usize {
         let mut best = self.tester().trial(&self.plan, None);
         self.charge(&best);
 
@@ -94,7 +94,7 @@ impl Search<'_> {
     }
 
     /// The number of timings under which the plan passes.
-    pub fn passes(&self) -> usize {
+    pub(crate) fn passes(&self) -> usize {
         self.tester().trial(&self.plan, None).passed.len()
     }
 

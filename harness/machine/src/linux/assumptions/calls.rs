@@ -19,7 +19,7 @@ use crate::{ANSWERS, Access, Answers, Change, File, Files, Metadata, Process, si
 const NOWHERE: &str = "/dev/null/shakedown";
 const VARIABLE: &str = "SHAKEDOWN_PROBE";
 
-pub const ALL: &[Assumption] = &[
+pub(crate) const ALL: &[Assumption] = &[
     // First, because a thread draws its keys only once.
     Assumption { feature: "HashMap", holds: || arrives(|| _ = RandomState::new()) },
     Assumption { feature: "Instant::now", holds: || arrives(|| _ = Instant::now()) },
@@ -44,7 +44,7 @@ thread_local! {
 }
 
 /// True if a call asks the simulation.
-pub fn arrives(call: fn()) -> bool {
+pub(crate) fn arrives(call: fn()) -> bool {
     in_process(|| {
         WAS_ASKED.set(false);
         call();
@@ -67,7 +67,7 @@ fn new_threads_simulate() -> bool {
 }
 
 /// A simulation that only notes that it was asked.
-pub static PROBE: Answers = Answers {
+pub(crate) static PROBE: Answers = Answers {
     uptime: time,
     date: time,
     sleep: |_| WAS_ASKED.set(true),

@@ -12,7 +12,7 @@ use super::Assumption;
 
 const MOMENT: Duration = Duration::from_micros(1);
 
-pub const ALL: &[Assumption] = &[
+pub(crate) const ALL: &[Assumption] = &[
     Assumption { feature: "Mutex", holds: || static_mutex_is_shared() && mutex_on_heap_is_private() },
     Assumption { feature: "RwLock", holds: static_rw_lock_is_shared },
     Assumption { feature: "Once", holds: static_once_is_shared },
@@ -22,7 +22,7 @@ pub const ALL: &[Assumption] = &[
 ];
 
 /// True if the scheduler sees the wait, and takes it for one at a lock of the whole program.
-pub fn waits_for_shared_lock(block: fn()) -> bool {
+pub(crate) fn waits_for_shared_lock(block: fn()) -> bool {
     first_wait(Box::new(block)).is_some_and(|wait| wait.is_shared)
 }
 

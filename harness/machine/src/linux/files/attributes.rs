@@ -19,7 +19,7 @@ macro_rules! of_path {
         /// # Safety
         /// As for the function of the C library.
         #[unsafe(no_mangle)]
-        pub unsafe extern "C" fn $name($($argument: $kind),*) -> c_int {
+        pub(crate) unsafe extern "C" fn $name($($argument: $kind),*) -> c_int {
             // SAFETY: the path of each of these functions is null, or ends with a zero.
             let name = unsafe { Name::new($directory, $path) };
             match name.ask(|files, path| files.metadata(path)) {
@@ -52,7 +52,7 @@ macro_rules! of_descriptor {
         /// # Safety
         /// As for the function of the C library.
         #[unsafe(no_mangle)]
-        pub unsafe extern "C" fn $name(descriptor: c_int $(, $argument: $kind)*) -> c_int {
+        pub(crate) unsafe extern "C" fn $name(descriptor: c_int $(, $argument: $kind)*) -> c_int {
             type Call = unsafe extern "C" fn(c_int $(, $kind)*) -> c_int;
             match file(descriptor) {
                 Some(file) => done(file.map(drop)),

@@ -18,7 +18,7 @@ fn length(result: io::Result<usize>) -> ssize_t {
 /// # Safety
 /// As for `close(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn close(descriptor: c_int) -> c_int {
+pub(crate) unsafe extern "C" fn close(descriptor: c_int) -> c_int {
     if descriptor >= sockets::FIRST {
         sockets::close(descriptor);
         return 0;
@@ -82,7 +82,7 @@ macro_rules! transfers {
         /// # Safety
         /// As for `read(2)`.
         #[unsafe(no_mangle)]
-        pub unsafe extern "C" fn $read(descriptor: c_int, into: *mut c_void, space: size_t $(, $offset: off64_t)?) -> ssize_t {
+        pub(crate) unsafe extern "C" fn $read(descriptor: c_int, into: *mut c_void, space: size_t $(, $offset: off64_t)?) -> ssize_t {
             type Call = unsafe extern "C" fn(c_int, *mut c_void, size_t $(, $offset: off64_t)?) -> ssize_t;
             // SAFETY: the buffer of `read` has `space` bytes.
             match unsafe { read_into(descriptor, into, space, $at) } {
@@ -95,7 +95,7 @@ macro_rules! transfers {
         /// # Safety
         /// As for `write(2)`.
         #[unsafe(no_mangle)]
-        pub unsafe extern "C" fn $write(descriptor: c_int, from: *const c_void, count: size_t $(, $offset: off64_t)?) -> ssize_t {
+        pub(crate) unsafe extern "C" fn $write(descriptor: c_int, from: *const c_void, count: size_t $(, $offset: off64_t)?) -> ssize_t {
             type Call = unsafe extern "C" fn(c_int, *const c_void, size_t $(, $offset: off64_t)?) -> ssize_t;
             if descriptor < FIRST {
                 // SAFETY: the call is passed on unchanged.
@@ -108,7 +108,7 @@ macro_rules! transfers {
         /// # Safety
         /// As for `readv(2)`.
         #[unsafe(no_mangle)]
-        pub unsafe extern "C" fn $readv(descriptor: c_int, parts: *const iovec, count: c_int $(, $offset: off64_t)?) -> ssize_t {
+        pub(crate) unsafe extern "C" fn $readv(descriptor: c_int, parts: *const iovec, count: c_int $(, $offset: off64_t)?) -> ssize_t {
             type Call = unsafe extern "C" fn(c_int, *const iovec, c_int $(, $offset: off64_t)?) -> ssize_t;
             if descriptor < FIRST {
                 // SAFETY: the call is passed on unchanged.
@@ -121,7 +121,7 @@ macro_rules! transfers {
         /// # Safety
         /// As for `writev(2)`.
         #[unsafe(no_mangle)]
-        pub unsafe extern "C" fn $writev(descriptor: c_int, parts: *const iovec, count: c_int $(, $offset: off64_t)?) -> ssize_t {
+        pub(crate) unsafe extern "C" fn $writev(descriptor: c_int, parts: *const iovec, count: c_int $(, $offset: off64_t)?) -> ssize_t {
             type Call = unsafe extern "C" fn(c_int, *const iovec, c_int $(, $offset: off64_t)?) -> ssize_t;
             if descriptor < FIRST {
                 // SAFETY: the call is passed on unchanged.
@@ -172,7 +172,7 @@ macro_rules! with_two_names {
         /// # Safety
         /// As for the function of the C library.
         #[unsafe(no_mangle)]
-        pub unsafe extern "C" fn $name($($argument: $kind),*) -> $result {
+        pub(crate) unsafe extern "C" fn $name($($argument: $kind),*) -> $result {
             type Call = unsafe extern "C" fn($($kind),*) -> $result;
             // SAFETY: the call is passed on unchanged.
             $act($($argument),*).unwrap_or_else(|| unsafe { real!($text as Call)($($argument),*) })
@@ -227,7 +227,7 @@ fn allocate_or_error(descriptor: c_int, offset: off64_t, length: off64_t) -> Opt
 /// # Safety
 /// As for `mmap(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn mmap64(
+pub(crate) unsafe extern "C" fn mmap64(
     address: *mut c_void,
     length: size_t,
     protection: c_int,
@@ -251,7 +251,7 @@ pub unsafe extern "C" fn mmap64(
 /// # Safety
 /// As for `fcntl(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn fcntl(descriptor: c_int, command: c_int, argument: c_long) -> c_int {
+pub(crate) unsafe extern "C" fn fcntl(descriptor: c_int, command: c_int, argument: c_long) -> c_int {
     type Call = unsafe extern "C" fn(c_int, c_int, c_long) -> c_int;
     // A debug build of the standard library asks this before it closes a descriptor, and aborts if the call fails. A
     // `static` may keep a descriptor beyond its simulation, and other threads don't know the sockets.
@@ -296,7 +296,7 @@ macro_rules! refuse {
         /// # Safety
         /// As for the function of the C library.
         #[unsafe(no_mangle)]
-        pub unsafe extern "C" fn $name($($argument: $kind),*) -> $result {
+        pub(crate) unsafe extern "C" fn $name($($argument: $kind),*) -> $result {
             type Call = unsafe extern "C" fn($($kind),*) -> $result;
             if $from.max($to) >= FIRST {
                 return answer::<i64>(Err(error(libc::EINVAL))) as $result;

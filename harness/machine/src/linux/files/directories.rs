@@ -66,7 +66,7 @@ fn list(descriptor: c_int) -> Option<*mut DIR> {
 /// # Safety
 /// As for `opendir(3)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn opendir(path: *const c_char) -> *mut DIR {
+pub(crate) unsafe extern "C" fn opendir(path: *const c_char) -> *mut DIR {
     // SAFETY: the path of `opendir` ends with a zero.
     let name = unsafe { Name::new(libc::AT_FDCWD, path) };
     match name.ask(|files, path| open_simulated(files, path, libc::O_DIRECTORY)) {
@@ -82,7 +82,7 @@ pub unsafe extern "C" fn opendir(path: *const c_char) -> *mut DIR {
 /// # Safety
 /// As for `fdopendir(3)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn fdopendir(descriptor: c_int) -> *mut DIR {
+pub(crate) unsafe extern "C" fn fdopendir(descriptor: c_int) -> *mut DIR {
     type Call = unsafe extern "C" fn(c_int) -> *mut DIR;
     // SAFETY: the call is passed on unchanged.
     list(descriptor).unwrap_or_else(|| unsafe { real!(c"fdopendir" as Call)(descriptor) })
@@ -91,7 +91,7 @@ pub unsafe extern "C" fn fdopendir(descriptor: c_int) -> *mut DIR {
 /// # Safety
 /// As for `dirfd(3)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn dirfd(directory: *mut DIR) -> c_int {
+pub(crate) unsafe extern "C" fn dirfd(directory: *mut DIR) -> c_int {
     type Call = unsafe extern "C" fn(*mut DIR) -> c_int;
     with_listing(directory, |listing| listing.descriptor)
         // SAFETY: the call is passed on unchanged.
@@ -101,7 +101,7 @@ pub unsafe extern "C" fn dirfd(directory: *mut DIR) -> c_int {
 /// # Safety
 /// As for `closedir(3)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn closedir(directory: *mut DIR) -> c_int {
+pub(crate) unsafe extern "C" fn closedir(directory: *mut DIR) -> c_int {
     type Call = unsafe extern "C" fn(*mut DIR) -> c_int;
     let Some(descriptor) = with_listing(directory, |listing| listing.descriptor) else {
         // SAFETY: the call is passed on unchanged.
@@ -117,7 +117,7 @@ pub unsafe extern "C" fn closedir(directory: *mut DIR) -> c_int {
 /// # Safety
 /// As for `readdir(3)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn readdir64(directory: *mut DIR) -> *mut dirent64 {
+pub(crate) unsafe extern "C" fn readdir64(directory: *mut DIR) -> *mut dirent64 {
     type Call = unsafe extern "C" fn(*mut DIR) -> *mut dirent64;
     let next = with_listing(directory, |listing| {
         let Some((number, name, metadata)) = listing.entries.get(listing.next) else { return std::ptr::null_mut() };
@@ -139,7 +139,11 @@ pub unsafe extern "C" fn readdir64(directory: *mut DIR) -> *mut dirent64 {
 /// # Safety
 /// As for `readdir_r(3)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn readdir64_r(directory: *mut DIR, into: *mut dirent64, result: *mut *mut dirent64) -> c_int {
+pub(crate) unsafe extern "C" fn readdir64_r(
+    directory: *mut DIR,
+    into: *mut dirent64,
+    result: *mut *mut dirent64,
+) -> c_int {
     type Call = unsafe extern "C" fn(*mut DIR, *mut dirent64, *mut *mut dirent64) -> c_int;
     if with_listing(directory, |_| ()).is_none() {
         // SAFETY: the call is passed on unchanged.
@@ -156,7 +160,7 @@ pub unsafe extern "C" fn readdir64_r(directory: *mut DIR, into: *mut dirent64, r
 /// # Safety
 /// As for `telldir(3)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn telldir(directory: *mut DIR) -> c_long {
+pub(crate) unsafe extern "C" fn telldir(directory: *mut DIR) -> c_long {
     with_listing(directory, |listing| listing.next as c_long)
         // SAFETY: the call is passed on unchanged.
         .unwrap_or_else(|| unsafe { real!(c"telldir" as unsafe extern "C" fn(*mut DIR) -> c_long)(directory) })
@@ -165,7 +169,7 @@ pub unsafe extern "C" fn telldir(directory: *mut DIR) -> c_long {
 /// # Safety
 /// As for `seekdir(3)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn seekdir(directory: *mut DIR, to: c_long) {
+pub(crate) unsafe extern "C" fn seekdir(directory: *mut DIR, to: c_long) {
     if with_listing(directory, |listing| listing.next = to as usize).is_none() {
         // SAFETY: the call is passed on unchanged.
         unsafe { real!(c"seekdir" as unsafe extern "C" fn(*mut DIR, c_long))(directory, to) }
@@ -175,7 +179,7 @@ pub unsafe extern "C" fn seekdir(directory: *mut DIR, to: c_long) {
 /// # Safety
 /// As for `rewinddir(3)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn rewinddir(directory: *mut DIR) {
+pub(crate) unsafe extern "C" fn rewinddir(directory: *mut DIR) {
     let Some(descriptor) = with_listing(directory, |listing| listing.descriptor) else {
         // SAFETY: the call is passed on unchanged.
         return unsafe { real!(c"rewinddir" as unsafe extern "C" fn(*mut DIR))(directory) };

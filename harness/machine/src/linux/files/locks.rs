@@ -29,7 +29,7 @@ struct Lock {
 
 /// A file on one machine of one simulation.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub struct FileId {
+pub(crate) struct FileId {
     pub simulation: usize,
     pub owner: usize,
     pub number: u64,
@@ -95,13 +95,13 @@ fn address(description: &Description) -> usize {
 }
 
 /// Releases the locks of a description that is closed, and those of its process on the same file.
-pub fn release_of(description: &Description) {
+pub(crate) fn release_of(description: &Description) {
     let own = [Holder::Flock(address(description)), Holder::Description(address(description)), Holder::Process];
     with_locks(|locks| locks.retain(|lock| lock.file != description.id || !own.contains(&lock.holder)));
 }
 
 /// Releases the locks of machines that have stopped. Their threads close no files.
-pub fn release_all(is_over: impl Fn(usize) -> bool) {
+pub(crate) fn release_all(is_over: impl Fn(usize) -> bool) {
     let simulation = threads::simulation();
     with_locks(|locks| locks.retain(|lock| lock.file.simulation != simulation || !is_over(lock.file.owner)));
 }
@@ -109,7 +109,7 @@ pub fn release_all(is_over: impl Fn(usize) -> bool) {
 /// # Safety
 /// As for `flock(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn flock(descriptor: c_int, operation: c_int) -> c_int {
+pub(crate) unsafe extern "C" fn flock(descriptor: c_int, operation: c_int) -> c_int {
     let Some(description) = description(descriptor) else {
         if let Some(process) = process::current() {
             return done(Err(process.refuse("flock on a real file, which all nodes share: open it for writing")));
@@ -130,11 +130,15 @@ pub unsafe extern "C" fn flock(descriptor: c_int, operation: c_int) -> c_int {
 }
 
 /// The commands of `fcntl` for locks.
-pub const COMMANDS: [c_int; 6] =
+pub(crate) const COMMANDS: [c_int; 6] =
     [libc::F_GETLK, libc::F_SETLK, libc::F_SETLKW, libc::F_OFD_GETLK, libc::F_OFD_SETLK, libc::F_OFD_SETLKW];
 
 /// Executes one of [`COMMANDS`]. Returns the answer of a command that asks for a lock.
-pub fn control(description: &Description, command: c_int, asked: libc::flock) -> io::Result<Option<libc::flock>> {
+pub(crate) fn control(
+    description: &Description,
+    command: c_int,
+    asked: libc::flock,
+) -> io::Result<Option<libc::flock>> {
     let is_of_process = [libc::F_GETLK, libc::F_SETLK, libc::F_SETLKW].contains(&command);
     let holder = if is_of_process { Holder::Process } else { Holder::Description(address(description)) };
     let (kind, range) = (c_int::from(asked.l_type), range_of(description, &asked)?);

@@ -10,7 +10,7 @@ use crate::{ANSWERS, Files};
 
 /// A path with the directory to which it is relative. The kernel knows neither simulated descriptors nor the current
 /// directory of a simulated process, so a call that it answers gets the resolved path too.
-pub struct Name {
+pub(crate) struct Name {
     given: (c_int, *const c_char),
     /// `None` outside a simulation, and for an invalid path or descriptor.
     resolved: Option<CString>,
@@ -19,7 +19,7 @@ pub struct Name {
 impl Name {
     /// # Safety
     /// The path must be null, or end with a zero.
-    pub unsafe fn new(directory: c_int, path: *const c_char) -> Name {
+    pub(crate) unsafe fn new(directory: c_int, path: *const c_char) -> Name {
         let is_simulated = ANSWERS.get().is_some() && !path.is_null();
         // SAFETY: the path is not null, so it ends with a zero.
         let text = is_simulated.then(|| unsafe { CStr::from_ptr(path) }.to_bytes()).filter(|text| !text.is_empty());
@@ -28,28 +28,28 @@ impl Name {
         Name { given: (directory, path), resolved }
     }
 
-    pub fn path(&self) -> Option<&Path> {
+    pub(crate) fn path(&self) -> Option<&Path> {
         self.resolved.as_ref().map(|path| Path::new(OsStr::from_bytes(path.to_bytes())))
     }
 
     /// Asks the files of the simulation. Returns `None` if the operating system should answer.
-    pub fn ask<R>(&self, question: impl FnOnce(&dyn Files, &Path) -> Option<R>) -> Option<R> {
+    pub(crate) fn ask<R>(&self, question: impl FnOnce(&dyn Files, &Path) -> Option<R>) -> Option<R> {
         question(simulated()?, self.path()?)
     }
 
     /// The descriptor to which [`Name::text`] is relative.
-    pub fn directory(&self) -> c_int {
+    pub(crate) fn directory(&self) -> c_int {
         if self.resolved.is_some() { libc::AT_FDCWD } else { self.given.0 }
     }
 
     /// The path for the operating system. It is valid as long as this value and the given path are.
-    pub fn text(&self) -> *const c_char {
+    pub(crate) fn text(&self) -> *const c_char {
         self.resolved.as_ref().map_or(self.given.1, |path| path.as_ptr())
     }
 }
 
 /// The result is absolute, or relative to the current directory of the program.
-pub fn resolve(directory: c_int, path: &Path) -> Option<PathBuf> {
+pub(crate) fn resolve(directory: c_int, path: &Path) -> Option<PathBuf> {
     if path.is_absolute() {
         return Some(path.to_owned());
     }

@@ -49,7 +49,7 @@ pub(super) fn open_simulated(files: &dyn Files, path: &Path, flags: c_int) -> Op
 /// # Safety
 /// As for `openat(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn openat(directory: c_int, path: Text, flags: c_int, mode: c_uint) -> c_int {
+pub(crate) unsafe extern "C" fn openat(directory: c_int, path: Text, flags: c_int, mode: c_uint) -> c_int {
     type Call = unsafe extern "C" fn(c_int, Text, c_int, c_uint) -> c_int;
     // SAFETY: the path of `openat` ends with a zero.
     let name = unsafe { Name::new(directory, path) };
@@ -66,7 +66,7 @@ pub unsafe extern "C" fn openat(directory: c_int, path: Text, flags: c_int, mode
 /// # Safety
 /// As for `open(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn open(path: Text, flags: c_int, mut rest: ...) -> c_int {
+pub(crate) unsafe extern "C" fn open(path: Text, flags: c_int, mut rest: ...) -> c_int {
     let creates = flags & libc::O_CREAT != 0 || flags & libc::O_TMPFILE == libc::O_TMPFILE;
     // SAFETY: a call that creates a file has a mode.
     let mode = if creates { unsafe { rest.next_arg::<c_uint>() } } else { 0 };
@@ -77,7 +77,7 @@ pub unsafe extern "C" fn open(path: Text, flags: c_int, mut rest: ...) -> c_int 
 /// # Safety
 /// As for `mkdirat(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn mkdirat(directory: c_int, path: Text, mode: c_uint) -> c_int {
+pub(crate) unsafe extern "C" fn mkdirat(directory: c_int, path: Text, mode: c_uint) -> c_int {
     type Call = unsafe extern "C" fn(c_int, Text, c_uint) -> c_int;
     // SAFETY: the path of `mkdirat` ends with a zero.
     let name = unsafe { Name::new(directory, path) };
@@ -91,7 +91,7 @@ pub unsafe extern "C" fn mkdirat(directory: c_int, path: Text, mode: c_uint) -> 
 /// # Safety
 /// As for `unlinkat(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn unlinkat(directory: c_int, path: Text, flags: c_int) -> c_int {
+pub(crate) unsafe extern "C" fn unlinkat(directory: c_int, path: Text, flags: c_int) -> c_int {
     type Call = unsafe extern "C" fn(c_int, Text, c_int) -> c_int;
     // SAFETY: the path of `unlinkat` ends with a zero.
     let name = unsafe { Name::new(directory, path) };
@@ -111,7 +111,7 @@ pub unsafe extern "C" fn unlinkat(directory: c_int, path: Text, flags: c_int) ->
 /// # Safety
 /// As for `renameat2(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn renameat2(from_at: c_int, from: Text, to_at: c_int, to: Text, flags: c_uint) -> c_int {
+pub(crate) unsafe extern "C" fn renameat2(from_at: c_int, from: Text, to_at: c_int, to: Text, flags: c_uint) -> c_int {
     type Plain = unsafe extern "C" fn(c_int, Text, c_int, Text) -> c_int;
     type Call = unsafe extern "C" fn(c_int, Text, c_int, Text, c_uint) -> c_int;
     // SAFETY: both paths of `renameat2` end with a zero.
@@ -132,7 +132,7 @@ pub unsafe extern "C" fn renameat2(from_at: c_int, from: Text, to_at: c_int, to:
 /// # Safety
 /// As for `linkat(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn linkat(from_at: c_int, from: Text, to_at: c_int, to: Text, flags: c_int) -> c_int {
+pub(crate) unsafe extern "C" fn linkat(from_at: c_int, from: Text, to_at: c_int, to: Text, flags: c_int) -> c_int {
     type Call = unsafe extern "C" fn(c_int, Text, c_int, Text, c_int) -> c_int;
     // SAFETY: both paths of `linkat` end with a zero.
     let (old, new) = unsafe { (Name::new(from_at, from), Name::new(to_at, to)) };
@@ -167,7 +167,7 @@ forwarded! {
 /// # Safety
 /// As for `remove(3)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn remove(path: Text) -> c_int {
+pub(crate) unsafe extern "C" fn remove(path: Text) -> c_int {
     // SAFETY: `unlinkat` needs only a path that ends with a zero.
     let unlink = |flags| unsafe { unlinkat(AT_FDCWD, path, flags) };
     match unlink(0) {
@@ -179,7 +179,7 @@ pub unsafe extern "C" fn remove(path: Text) -> c_int {
 /// # Safety
 /// As for `truncate(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn truncate(path: Text, length: off64_t) -> c_int {
+pub(crate) unsafe extern "C" fn truncate(path: Text, length: off64_t) -> c_int {
     // SAFETY: the path of `truncate` ends with a zero.
     let name = unsafe { Name::new(AT_FDCWD, path) };
     let new = u64::try_from(length).map_err(|_| error(libc::EINVAL));
@@ -195,7 +195,7 @@ pub unsafe extern "C" fn truncate(path: Text, length: off64_t) -> c_int {
 /// # Safety
 /// As for `fopen(3)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn fopen(path: Text, mode: Text) -> *mut FILE {
+pub(crate) unsafe extern "C" fn fopen(path: Text, mode: Text) -> *mut FILE {
     // SAFETY: the path and the mode of `fopen` end with a zero.
     let (name, letters) = unsafe { (Name::new(AT_FDCWD, path), CStr::from_ptr(mode).to_bytes()) };
     if let (Some(process), Some(path)) = (process::current(), name.path()) {
@@ -218,7 +218,7 @@ pub unsafe extern "C" fn fopen(path: Text, mode: Text) -> *mut FILE {
 /// # Safety
 /// As for `realpath(3)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn realpath(path: Text, into: *mut c_char) -> *mut c_char {
+pub(crate) unsafe extern "C" fn realpath(path: Text, into: *mut c_char) -> *mut c_char {
     type Call = unsafe extern "C" fn(Text, *mut c_char) -> *mut c_char;
     // SAFETY: the path of `realpath` is null, or ends with a zero.
     let name = unsafe { Name::new(AT_FDCWD, path) };
@@ -245,7 +245,7 @@ fn enter(path: Option<&Path>) -> Option<c_int> {
 /// # Safety
 /// As for `chdir(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn chdir(path: Text) -> c_int {
+pub(crate) unsafe extern "C" fn chdir(path: Text) -> c_int {
     // SAFETY: the path of `chdir` ends with a zero.
     let entered = enter(unsafe { Name::new(AT_FDCWD, path) }.path());
     // SAFETY: the call is passed on unchanged.
@@ -255,7 +255,7 @@ pub unsafe extern "C" fn chdir(path: Text) -> c_int {
 /// # Safety
 /// As for `fchdir(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn fchdir(directory: c_int) -> c_int {
+pub(crate) unsafe extern "C" fn fchdir(directory: c_int) -> c_int {
     let entered = enter(file(directory).and_then(Result::ok).map(|directory| directory.path()).as_deref());
     // SAFETY: the call is passed on unchanged.
     entered.unwrap_or_else(|| unsafe { real!(c"fchdir" as unsafe extern "C" fn(c_int) -> c_int)(directory) })

@@ -37,7 +37,7 @@ fn mode(name: &Name, metadata: &Metadata) -> u32 {
 /// # Safety
 /// As for `statx(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn statx(
+pub(crate) unsafe extern "C" fn statx(
     directory: c_int,
     path: *const c_char,
     flags: c_int,
@@ -81,7 +81,7 @@ pub unsafe extern "C" fn statx(
 /// # Safety
 /// As for `fstatat(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn fstatat(directory: c_int, path: Text, into: *mut Status, flags: c_int) -> c_int {
+pub(crate) unsafe extern "C" fn fstatat(directory: c_int, path: Text, into: *mut Status, flags: c_int) -> c_int {
     // SAFETY: the path of `fstatat` ends with a zero.
     let name = unsafe { Name::new(directory, path) };
     let Some(described) = describe(&name, flags) else {
@@ -128,7 +128,7 @@ forwarded! {
 /// # Safety
 /// As for `faccessat(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn faccessat(directory: c_int, path: Text, mode: c_int, flags: c_int) -> c_int {
+pub(crate) unsafe extern "C" fn faccessat(directory: c_int, path: Text, mode: c_int, flags: c_int) -> c_int {
     type Call = unsafe extern "C" fn(c_int, Text, c_int, c_int) -> c_int;
     // SAFETY: the path of `faccessat` ends with a zero.
     let name = unsafe { Name::new(directory, path) };
@@ -144,7 +144,7 @@ pub unsafe extern "C" fn faccessat(directory: c_int, path: Text, mode: c_int, fl
 /// # Safety
 /// As for `readlinkat(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn readlinkat(directory: c_int, path: Text, into: *mut c_char, space: size_t) -> ssize_t {
+pub(crate) unsafe extern "C" fn readlinkat(directory: c_int, path: Text, into: *mut c_char, space: size_t) -> ssize_t {
     type Call = unsafe extern "C" fn(c_int, Text, *mut c_char, size_t) -> ssize_t;
     // SAFETY: the path of `readlinkat` ends with a zero.
     let name = unsafe { Name::new(directory, path) };

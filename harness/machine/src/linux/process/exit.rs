@@ -51,7 +51,7 @@ fn refuse_exit_of_std() -> ! {
 }
 
 /// Ends the program with an error. The thread must not simulate.
-pub fn fail_program() -> ! {
+pub(crate) fn fail_program() -> ! {
     if IS_GUARD_LOST.load(Ordering::Acquire) {
         // SAFETY: the function accepts any status.
         unsafe { _exit(FAILED) }
@@ -63,7 +63,7 @@ pub fn fail_program() -> ! {
 /// As for `exit(3)`.
 #[unsafe(no_mangle)]
 #[expect(invalid_runtime_symbol_definitions, reason = "it unwinds on purpose")]
-pub unsafe extern "C-unwind" fn exit(status: c_int) -> ! {
+pub(crate) unsafe extern "C-unwind" fn exit(status: c_int) -> ! {
     let Some(running) = current() else {
         // SAFETY: the call is passed on unchanged.
         unsafe { real!(c"exit" as unsafe extern "C" fn(c_int) -> !)(status) }
@@ -89,7 +89,7 @@ macro_rules! other_exits {
         /// # Safety
         /// As for the function of the C library.
         #[unsafe(no_mangle)]
-        pub unsafe extern "C" fn $name(status: c_int) -> ! {
+        pub(crate) unsafe extern "C" fn $name(status: c_int) -> ! {
             if current().is_some() {
                 refuse(stringify!($name), status);
             }
@@ -108,7 +108,7 @@ other_exits! { _exit c"_exit" _Exit c"_Exit" quick_exit c"quick_exit" }
 /// # Safety
 /// As for `pause(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C-unwind" fn pause() -> c_int {
+pub(crate) unsafe extern "C-unwind" fn pause() -> c_int {
     let is_guard_lost = IS_GUARD_LOST.load(Ordering::Acquire);
 
     match current() {

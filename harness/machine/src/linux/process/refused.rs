@@ -19,7 +19,7 @@ macro_rules! refused {
         /// # Safety
         /// As for the function of the C library.
         #[unsafe(no_mangle)]
-        pub unsafe extern "C" fn $name($($argument: $kind),*) -> $result {
+        pub(crate) unsafe extern "C" fn $name($($argument: $kind),*) -> $result {
             let Some(process) = current() else {
                 // SAFETY: the call is passed on unchanged.
                 return unsafe { real!($text as unsafe extern "C" fn($($kind),*) -> $result)($($argument),*) };

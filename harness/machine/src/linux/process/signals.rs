@@ -3,7 +3,7 @@
 use super::super::sockets;
 
 /// See [`send_sigterm`](crate::send_sigterm).
-pub fn send_sigterm() -> bool {
+pub(crate) fn send_sigterm() -> bool {
     // SAFETY: all fields are numbers or optional functions.
     let mut action: libc::sigaction = unsafe { std::mem::zeroed() };
     // SAFETY: without a new action, the call only fills the structure.

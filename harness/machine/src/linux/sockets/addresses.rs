@@ -11,7 +11,7 @@ use super::super::errno::error;
 use super::super::real::real;
 use crate::ANSWERS;
 
-pub enum Address {
+pub(crate) enum Address {
     Internet(SocketAddr),
     /// The `sun_path`, without a final zero. That of an abstract name begins with a zero.
     Unix(Vec<u8>),
@@ -24,7 +24,7 @@ const FAMILY: usize = size_of::<sa_family_t>();
 ///
 /// # Safety
 /// The address must be null or have this length.
-pub unsafe fn read(address: *const sockaddr, length: socklen_t) -> io::Result<Address> {
+pub(crate) unsafe fn read(address: *const sockaddr, length: socklen_t) -> io::Result<Address> {
     let length = length as usize;
     if address.is_null() || length < FAMILY {
         return Err(error(libc::EINVAL));
@@ -61,7 +61,7 @@ pub unsafe fn read(address: *const sockaddr, length: socklen_t) -> io::Result<Ad
 ///
 /// # Safety
 /// The address must be null or have this length.
-pub unsafe fn is_v6(address: *const sockaddr, length: socklen_t) -> bool {
+pub(crate) unsafe fn is_v6(address: *const sockaddr, length: socklen_t) -> bool {
     // SAFETY: the address is long enough for its first field.
     let family = || unsafe { address.cast::<sa_family_t>().read_unaligned() };
     !address.is_null() && length as usize >= FAMILY && c_int::from(family()) == libc::AF_INET6
@@ -71,7 +71,7 @@ pub unsafe fn is_v6(address: *const sockaddr, length: socklen_t) -> bool {
 ///
 /// # Safety
 /// One of the pointers must be null, or the first must have the length at the second.
-pub unsafe fn write(address: &Address, to: *mut sockaddr, length: *mut socklen_t) {
+pub(crate) unsafe fn write(address: &Address, to: *mut sockaddr, length: *mut socklen_t) {
     if to.is_null() || length.is_null() {
         return;
     }
@@ -102,7 +102,7 @@ pub unsafe fn write(address: &Address, to: *mut sockaddr, length: *mut socklen_t
 /// # Safety
 /// As for `getaddrinfo(3)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn getaddrinfo(
+pub(crate) unsafe extern "C" fn getaddrinfo(
     name: *const c_char,
     service: *const c_char,
     hints: *const addrinfo,

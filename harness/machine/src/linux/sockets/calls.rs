@@ -50,7 +50,7 @@ fn descriptor_of(open: Open, flags: c_int) -> c_int {
 /// # Safety
 /// As for `socket(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn socket(domain: c_int, kind: c_int, protocol: c_int) -> c_int {
+pub(crate) unsafe extern "C" fn socket(domain: c_int, kind: c_int, protocol: c_int) -> c_int {
     let is_internet = matches!(domain, libc::AF_INET | libc::AF_INET6);
     let is_in_process = process::current().is_some();
     if !(is_in_process || is_internet && ANSWERS.get().is_some()) {
@@ -72,7 +72,7 @@ pub unsafe extern "C" fn socket(domain: c_int, kind: c_int, protocol: c_int) -> 
 /// # Safety
 /// As for `socketpair(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn socketpair(domain: c_int, kind: c_int, protocol: c_int, into: *mut c_int) -> c_int {
+pub(crate) unsafe extern "C" fn socketpair(domain: c_int, kind: c_int, protocol: c_int, into: *mut c_int) -> c_int {
     type Call = unsafe extern "C" fn(c_int, c_int, c_int, *mut c_int) -> c_int;
     if process::current().is_none() {
         // SAFETY: the call is passed on unchanged.
@@ -182,7 +182,7 @@ unsafe fn option(
 /// # Safety
 /// As for `ioctl(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn ioctl(descriptor: c_int, request: c_ulong, argument: *mut c_void) -> c_int {
+pub(crate) unsafe extern "C" fn ioctl(descriptor: c_int, request: c_ulong, argument: *mut c_void) -> c_int {
     let Some(open) = open_socket(descriptor) else {
         type Call = unsafe extern "C" fn(c_int, c_ulong, *mut c_void) -> c_int;
         // SAFETY: the call is passed on unchanged.

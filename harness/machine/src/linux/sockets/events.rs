@@ -27,7 +27,7 @@ thread_local! {
 
 /// The queue of a reactor.
 #[derive(Default)]
-pub struct Queue {
+pub(crate) struct Queue {
     /// The descriptors that it has to look at.
     changed: Mutex<Vec<c_int>>,
     /// See [`threads::wait_in_reactor`].
@@ -39,7 +39,7 @@ pub struct Queue {
 
 /// The changes of a socket since its reactor last looked at it.
 #[derive(Default)]
-pub struct Changes(Mutex<State>);
+pub(crate) struct Changes(Mutex<State>);
 
 #[derive(Default)]
 struct State {
@@ -99,12 +99,12 @@ impl Wake for Report {
     }
 }
 
-pub fn waker(changes: &Arc<Changes>, event: c_int) -> Waker {
+pub(crate) fn waker(changes: &Arc<Changes>, event: c_int) -> Waker {
     Arc::new(Report { changes: Arc::clone(changes), event }).into()
 }
 
 /// Makes all reactors read their real descriptors, to which the handler of a signal may have written.
-pub fn report_signal() {
+pub(crate) fn report_signal() {
     HAS_CHANGES.set(true);
     OPEN.with_borrow(|open| {
         for descriptor in open.values() {
@@ -116,14 +116,14 @@ pub fn report_signal() {
     });
 }
 
-pub fn forget() {
+pub(crate) fn forget() {
     HAS_CHANGES.set(false);
 }
 
 /// # Safety
 /// As for `epoll_create1(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn epoll_create1(flags: c_int) -> c_int {
+pub(crate) unsafe extern "C" fn epoll_create1(flags: c_int) -> c_int {
     if network().is_some() {
         let queue = Arc::<Queue>::default();
         let descriptor = add(Descriptor::Reactor(Arc::clone(&queue)));
@@ -140,7 +140,7 @@ pub unsafe extern "C" fn epoll_create1(flags: c_int) -> c_int {
 /// # Safety
 /// As for `eventfd(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn eventfd(value: c_uint, flags: c_int) -> c_int {
+pub(crate) unsafe extern "C" fn eventfd(value: c_uint, flags: c_int) -> c_int {
     if network().is_some() || process::current().is_some() {
         return WAKER;
     }
@@ -151,7 +151,7 @@ pub unsafe extern "C" fn eventfd(value: c_uint, flags: c_int) -> c_int {
 /// # Safety
 /// As for `epoll_ctl(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn epoll_ctl(
+pub(crate) unsafe extern "C" fn epoll_ctl(
     reactor: c_int,
     operation: c_int,
     descriptor: c_int,
@@ -205,7 +205,12 @@ fn wait_on_other_thread(descriptor: c_int, time: Option<Duration>) -> Option<u64
 /// # Safety
 /// As for `epoll_wait(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn epoll_wait(reactor: c_int, events: *mut epoll_event, space: c_int, timeout: c_int) -> c_int {
+pub(crate) unsafe extern "C" fn epoll_wait(
+    reactor: c_int,
+    events: *mut epoll_event,
+    space: c_int,
+    timeout: c_int,
+) -> c_int {
     if reactor < FIRST {
         type Call = unsafe extern "C" fn(c_int, *mut epoll_event, c_int, c_int) -> c_int;
         // SAFETY: the call is passed on unchanged.

@@ -26,7 +26,7 @@ const BACKLOG: usize = 4_096;
 const LARGEST_DATAGRAM: usize = 65_507;
 
 /// An open socket.
-pub struct Open {
+pub(crate) struct Open {
     pub socket: Box<dyn Socket>,
     /// The same socket, if it is a Unix socket.
     unix: Option<Unix>,
@@ -47,7 +47,7 @@ pub struct Open {
 type Accepted = io::Result<(Box<dyn Socket>, SocketAddr)>;
 
 impl Open {
-    pub fn new(socket: Box<dyn Socket>) -> Open {
+    pub(crate) fn new(socket: Box<dyn Socket>) -> Open {
         let changes = Arc::new(Changes::default());
         let reader = events::waker(&changes, libc::EPOLLIN);
         let writer = events::waker(&changes, libc::EPOLLOUT);
@@ -70,7 +70,7 @@ impl Open {
         }
     }
 
-    pub fn of_unix(unix: Unix) -> Open {
+    pub(crate) fn of_unix(unix: Unix) -> Open {
         Open { unix: Some(unix.clone()), ..Open::new(Box::new(unix)) }
     }
 
@@ -85,7 +85,7 @@ impl Open {
     }
 
     /// `is_v6` is true if the address stands for one of version 6.
-    pub fn bind(&self, address: Address, is_v6: bool) -> io::Result<()> {
+    pub(crate) fn bind(&self, address: Address, is_v6: bool) -> io::Result<()> {
         match (address, &self.unix, process::current()) {
             (Address::Internet(address), ..) if is_v6 && let Some(ip) = self.only_v6(address.ip()) => {
                 self.socket.bind((ip, address.port()).into())
@@ -105,7 +105,7 @@ impl Open {
         (ip.is_unspecified() && lock(&self.options).is_only_v6()).then_some(Ipv6Addr::UNSPECIFIED)
     }
 
-    pub fn listen(&self, length: c_int) -> io::Result<()> {
+    pub(crate) fn listen(&self, length: c_int) -> io::Result<()> {
         if let Some(kernel) = self.socket.kernel() {
             self.socket.listen()?;
             kernel.set_backlog(usize::try_from(length).map_or(BACKLOG, |length| length.min(BACKLOG)));
@@ -122,7 +122,7 @@ impl Open {
     }
 
     /// Establishes the connections that wait at a listener, as the kernel does without `accept`.
-    pub fn fill_backlog(&self) {
+    pub(crate) fn fill_backlog(&self) {
         let Some(backlog) = &mut *lock(&self.backlog) else { return };
         while backlog.len() < BACKLOG
             && backlog.back().is_none_or(Result::is_ok)
@@ -132,7 +132,7 @@ impl Open {
         }
     }
 
-    pub fn accept(&self) -> io::Result<(Open, Address)> {
+    pub(crate) fn accept(&self) -> io::Result<(Open, Address)> {
         let mut context = Context::from_waker(&self.reader);
         if let Some(unix) = &self.unix {
             return Ok((Open::of_unix(self.now(unix.poll_next(&context))?), Address::Unix(Vec::new())));
@@ -145,7 +145,7 @@ impl Open {
         Ok((Open { options, ..Open::new(socket) }, Address::Internet(from)))
     }
 
-    pub fn connect(&self, to: Address) -> io::Result<()> {
+    pub(crate) fn connect(&self, to: Address) -> io::Result<()> {
         match (to, &self.unix, process::current()) {
             (Address::Internet(to), ..) => self.socket.connect(to)?,
             (Address::Unix(path), Some(unix), Some(process)) => unix.connect_at(&path, &process)?,
@@ -159,7 +159,7 @@ impl Open {
         }
     }
 
-    pub fn address(&self, of_peer: bool) -> io::Result<Address> {
+    pub(crate) fn address(&self, of_peer: bool) -> io::Result<Address> {
         match &self.unix {
             Some(unix) => Ok(Address::Unix(unix.path(of_peer))),
             None if of_peer => self.socket.peer_address().map(Address::Internet),
@@ -168,7 +168,7 @@ impl Open {
     }
 
     /// Continues to connect. Returns `None` while that lasts.
-    pub fn is_connected(&self) -> Option<io::Result<()>> {
+    pub(crate) fn is_connected(&self) -> Option<io::Result<()>> {
         match self.socket.poll_connected(&mut Context::from_waker(&self.writer)) {
             Poll::Ready(result) => {
                 self.is_connecting.store(false, Ordering::Relaxed);
@@ -178,7 +178,7 @@ impl Open {
         }
     }
 
-    pub fn receive(&self, into: &mut [u8], peek: bool) -> io::Result<(usize, Option<SocketAddr>)> {
+    pub(crate) fn receive(&self, into: &mut [u8], peek: bool) -> io::Result<(usize, Option<SocketAddr>)> {
         let mut context = Context::from_waker(&self.reader);
         let first = self.now(self.socket.poll_receive(&mut context, into, peek))?;
         if self.socket.kernel().is_some() {
@@ -200,14 +200,14 @@ impl Open {
         Ok((length, from))
     }
 
-    pub fn send(&self, bytes: &[u8], to: Option<SocketAddr>) -> io::Result<usize> {
+    pub(crate) fn send(&self, bytes: &[u8], to: Option<SocketAddr>) -> io::Result<usize> {
         if bytes.len() > LARGEST_DATAGRAM && self.socket.kernel().is_some_and(|kernel| !kernel.status().is_stream) {
             return Err(error(libc::EMSGSIZE));
         }
         self.now(self.socket.poll_send(&mut Context::from_waker(&self.writer), bytes, to))
     }
 
-    pub fn shut_down(&self, how: c_int) -> io::Result<()> {
+    pub(crate) fn shut_down(&self, how: c_int) -> io::Result<()> {
         if how != libc::SHUT_WR
             && let Some(kernel) = self.socket.kernel()
         {
@@ -216,7 +216,7 @@ impl Open {
         if how == libc::SHUT_RD { Ok(()) } else { self.socket.shut_down() }
     }
 
-    pub fn set_option(&self, level: c_int, name: c_int, value: &[u8]) -> io::Result<()> {
+    pub(crate) fn set_option(&self, level: c_int, name: c_int, value: &[u8]) -> io::Result<()> {
         let Some(kernel) = self.socket.kernel() else { return Ok(()) };
 
         let mut options = lock(&self.options);
@@ -226,7 +226,7 @@ impl Open {
     }
 
     /// Returns no bytes for an option that reads as zero in any size.
-    pub fn option(&self, level: c_int, name: c_int) -> io::Result<Vec<u8>> {
+    pub(crate) fn option(&self, level: c_int, name: c_int) -> io::Result<Vec<u8>> {
         match (level, name, self.socket.kernel()) {
             (libc::SOL_SOCKET, libc::SO_ERROR, kernel) => {
                 let failure = self.set_error(None).or_else(|| kernel?.take_error());
@@ -242,7 +242,7 @@ impl Open {
         }
     }
 
-    pub fn set_error(&self, error: Option<io::Error>) -> Option<io::Error> {
+    pub(crate) fn set_error(&self, error: Option<io::Error>) -> Option<io::Error> {
         std::mem::replace(&mut *lock(&self.error), error)
     }
 }

@@ -19,7 +19,6 @@ const SEGMENT_SIZE: c_int = 1_448;
 
 /// The treatment of a socket option.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum OptionPolicy {
     /// It has its effect, or changes nothing that a process could rely on.
     Simulated,
@@ -31,7 +30,6 @@ pub enum OptionPolicy {
     Essential,
 }
 
-#[doc(hidden)]
 impl OptionPolicy {
     pub fn of(level: c_int, name: c_int) -> OptionPolicy {
         match (level, name) {
@@ -165,10 +163,8 @@ fn name_of(level: c_int, name: c_int) -> String {
 
 /// The options that were set on a socket, by level and name.
 #[derive(Clone, Default)]
-#[doc(hidden)]
 pub struct StoredOptions(BTreeMap<(c_int, c_int), Vec<u8>>);
 
-#[doc(hidden)]
 impl StoredOptions {
     pub fn set(&mut self, level: c_int, name: c_int, value: &[u8]) -> io::Result<()> {
         if (level, name) == (IPPROTO_TCP, TCP_INFO) {
@@ -282,6 +278,6 @@ fn number_in(value: &[u8]) -> Option<c_int> {
     value.first_chunk().copied().map(c_int::from_ne_bytes)
 }
 
-pub fn bytes_of(number: c_int) -> Vec<u8> {
+pub(crate) fn bytes_of(number: c_int) -> Vec<u8> {
     number.to_ne_bytes().to_vec()
 }

@@ -34,7 +34,7 @@ enum Name {
 
 /// A handle of a socket.
 #[derive(Clone, Default)]
-pub struct Unix(Arc<Mutex<State>>);
+pub(crate) struct Unix(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
@@ -93,7 +93,7 @@ fn name_of(path: &[u8], creates: bool, process: &Running) -> io::Result<Name> {
 }
 
 impl Unix {
-    pub fn pair() -> [Unix; 2] {
+    pub(crate) fn pair() -> [Unix; 2] {
         let (one, other) = (Arc::<Mutex<Pipe>>::default(), Arc::<Mutex<Pipe>>::default());
         [[Arc::clone(&one), Arc::clone(&other)], [other, one]].map(|pipes| {
             let end = Unix::default();
@@ -102,7 +102,7 @@ impl Unix {
         })
     }
 
-    pub fn bind_at(&self, path: &[u8], process: &Running) -> io::Result<()> {
+    pub(crate) fn bind_at(&self, path: &[u8], process: &Running) -> io::Result<()> {
         let name = (process.id, name_of(path, true, process)?);
         BOUND.with_borrow_mut(|bound| {
             bound.retain(|_, socket| socket.strong_count() > 0);
@@ -115,7 +115,7 @@ impl Unix {
         })
     }
 
-    pub fn connect_at(&self, path: &[u8], process: &Running) -> io::Result<()> {
+    pub(crate) fn connect_at(&self, path: &[u8], process: &Running) -> io::Result<()> {
         let name = (process.id, name_of(path, false, process)?);
         let listener = BOUND.with_borrow(|bound| bound.get(&name).and_then(Weak::upgrade));
         let [own, accepted] = Unix::pair();
@@ -132,14 +132,14 @@ impl Unix {
         Ok(())
     }
 
-    pub fn poll_next(&self, context: &Context<'_>) -> Poll<io::Result<Unix>> {
+    pub(crate) fn poll_next(&self, context: &Context<'_>) -> Poll<io::Result<Unix>> {
         let mut state = lock(&self.0);
         let (backlog, waiting) = state.backlog.as_mut().ok_or_else(|| error(libc::EINVAL))?;
         *waiting = Some(context.waker().clone());
         backlog.pop_front().map_or(Poll::Pending, |next| Poll::Ready(Ok(next)))
     }
 
-    pub fn path(&self, of_peer: bool) -> Vec<u8> {
+    pub(crate) fn path(&self, of_peer: bool) -> Vec<u8> {
         lock(&self.0).paths[usize::from(of_peer)].clone()
     }
 
@@ -219,6 +219,6 @@ impl Socket for Unix {
 }
 
 /// Forgets the names of the simulation that has ended on this thread.
-pub fn forget() {
+pub(crate) fn forget() {
     BOUND.take();
 }

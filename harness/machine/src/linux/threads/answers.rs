@@ -12,14 +12,14 @@ const IDLE_SLEEP: Duration = Duration::from_micros(100);
 
 thread_local! {
     /// The random numbers of a thread other than that of the simulation.
-    pub static RANDOM: RefCell<u64> = const { RefCell::new(0) };
+    pub(crate) static RANDOM: RefCell<u64> = const { RefCell::new(0) };
     /// The last reading of the clocks, and the number of equal readings.
     static LAST_READING: Cell<(Clocks, u32)> =
         const { Cell::new((Clocks { uptime: Duration::ZERO, date: Duration::ZERO }, 0)) };
 }
 
 /// The answers for threads that a simulation has started.
-pub static OF_THREADS: Answers = Answers {
+pub(crate) static OF_THREADS: Answers = Answers {
     uptime: || read_clocks().uptime,
     date: || read_clocks().date,
     sleep: |duration| {

@@ -29,16 +29,16 @@ const PARKED_BY_STD: u32 = u32::MAX;
 
 /// A turn ends at this number of yields. A lock of parking_lot yields up to seven times for itself, and up to seven times for
 /// each try at a queue of waiting threads. All simulations share the queues, so these yields must not end a turn.
-pub const YIELDS: u32 = 64;
+pub(crate) const YIELDS: u32 = 64;
 
 thread_local! {
     /// The number of times that this thread has yielded since it last waited.
-    pub static YIELDED: Cell<u32> = const { Cell::new(0) };
+    pub(crate) static YIELDED: Cell<u32> = const { Cell::new(0) };
     static LAST_TURN: RefCell<Option<LastTurn>> = const { RefCell::new(None) };
 }
 
 /// Handles a `futex` call of a simulation. Returns none if the C library should handle it.
-pub fn futex(address: c_long, operation: c_int, value: u32, timeout: *const libc::timespec) -> Option<c_long> {
+pub(crate) fn futex(address: c_long, operation: c_int, value: u32, timeout: *const libc::timespec) -> Option<c_long> {
     let Some(here) = here() else {
         super::observer::record(address as usize, operation, value);
         return None;
@@ -155,7 +155,7 @@ struct BeginFree {
 /// # Safety
 /// As for `pthread_create(3)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn pthread_create(
+pub(crate) unsafe extern "C" fn pthread_create(
     thread: *mut pthread_t,
     attributes: *const pthread_attr_t,
     start: Start,
@@ -242,7 +242,7 @@ unsafe extern "C" fn run_thread(begin: *mut c_void) -> *mut c_void {
 /// # Safety
 /// As for `pthread_join(3)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn pthread_join(thread: pthread_t, result: *mut *mut c_void) -> c_int {
+pub(crate) unsafe extern "C" fn pthread_join(thread: pthread_t, result: *mut *mut c_void) -> c_int {
     type Join = unsafe extern "C" fn(pthread_t, *mut *mut c_void) -> c_int;
     if let Some(here) = here() {
         let id = here.threads.lock().known.iter().find_map(|(id, known)| (known.handle == Some(thread)).then_some(*id));
@@ -259,7 +259,7 @@ pub unsafe extern "C" fn pthread_join(thread: pthread_t, result: *mut *mut c_voi
 /// # Safety
 /// As for `sched_yield(2)`.
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn sched_yield() -> c_int {
+pub(crate) unsafe extern "C" fn sched_yield() -> c_int {
     YIELDED.set(YIELDED.get() + 1);
     if YIELDED.get() == YIELDS {
         YIELDED.set(0);

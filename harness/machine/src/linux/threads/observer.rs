@@ -15,7 +15,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// A thread's first wait for a futex.
 #[derive(Debug)]
 #[cfg_attr(not(test), allow(dead_code, reason = "only the tests of parking_lot need the details"))]
-pub struct FirstWait {
+pub(crate) struct FirstWait {
     pub address: usize,
     pub value: u32,
     pub is_shared: bool,
@@ -27,7 +27,7 @@ thread_local! {
 }
 
 /// Reports a `futex` call, if this thread is observed.
-pub fn record(address: usize, operation: c_int, value: u32) {
+pub(crate) fn record(address: usize, operation: c_int, value: u32) {
     let waits = [libc::FUTEX_WAIT, libc::FUTEX_WAIT_BITSET].contains(&(operation & !libc::FUTEX_PRIVATE_FLAG));
     if waits && let Ok(Some(observer)) = OBSERVER.try_with(RefCell::take) {
         _ = observer.send(FirstWait { address, value, is_shared: is_shared(address, value), yields: YIELDED.get() });
@@ -35,7 +35,7 @@ pub fn record(address: usize, operation: c_int, value: u32) {
 }
 
 /// Starts a thread that blocks. Returns `None` if the scheduler would not see that.
-pub fn first_wait(block: Box<dyn FnOnce() + Send>) -> Option<FirstWait> {
+pub(crate) fn first_wait(block: Box<dyn FnOnce() + Send>) -> Option<FirstWait> {
     let (observer, waits) = mpsc::channel();
     thread::spawn(move || {
         OBSERVER.set(Some(observer));

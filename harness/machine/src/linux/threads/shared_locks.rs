@@ -4,10 +4,10 @@
 use std::ffi::{c_int, c_void};
 
 /// The value at which threads of parking_lot wait.
-pub const PARKED: u32 = 1;
+pub(crate) const PARKED: u32 = 1;
 
 /// True if the lock of a futex is shared.
-pub fn is_shared(address: usize, value: u32) -> bool {
+pub(crate) fn is_shared(address: usize, value: u32) -> bool {
     is_static(address, value) || is_of_queues(address, value)
 }
 

@@ -6,25 +6,25 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use super::super::real::real_syscall;
 
 /// Tells a thread to continue.
-pub struct Signal(AtomicU32);
+pub(crate) struct Signal(AtomicU32);
 
 /// The values of a [`Signal`].
 const WAIT: u32 = 0;
 /// The thread can continue.
-pub const RUN: u32 = 1;
+pub(crate) const RUN: u32 = 1;
 /// No thread can run. Only the thread of the simulation gets this.
-pub const STUCK: u32 = 2;
+pub(crate) const STUCK: u32 = 2;
 /// The machine of the thread no longer exists.
-pub const VANISH: u32 = 3;
+pub(crate) const VANISH: u32 = 3;
 /// The simulation can't continue. Only the thread of the simulation gets this.
-pub const ABANDON: u32 = 4;
+pub(crate) const ABANDON: u32 = 4;
 
 impl Signal {
-    pub fn new() -> Signal {
+    pub(crate) fn new() -> Signal {
         Signal(AtomicU32::new(WAIT))
     }
 
-    pub fn send(&self, value: u32) {
+    pub(crate) fn send(&self, value: u32) {
         self.0.store(value, Ordering::Release);
         // SAFETY: the address is that of a living atomic.
         unsafe {
@@ -33,7 +33,7 @@ impl Signal {
     }
 
     /// Waits for a signal. Returns none after a second.
-    pub fn receive(&self) -> Option<u32> {
+    pub(crate) fn receive(&self) -> Option<u32> {
         let second = libc::timespec { tv_sec: 1, tv_nsec: 0 };
         let arguments = [
             self.0.as_ptr() as c_long,

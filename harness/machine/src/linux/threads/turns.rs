@@ -24,7 +24,7 @@ const MAX_PASSES: u32 = 50_000;
 
 impl Here {
     /// Lets other threads run until this one can continue and is drawn.
-    pub fn wait(&self, waits: Wait) {
+    pub(crate) fn wait(&self, waits: Wait) {
         self.read_clocks();
         let (mut passes, mut real_waits) = (0, 0);
         loop {
@@ -68,7 +68,7 @@ impl Here {
     ///
     /// Whoever unlocks a lock of parking_lot 0.12 either passes it on to the woken thread or only releases it, as a timer
     /// of the whole program decides. If the woken thread continues at once, it gets the lock in both cases.
-    pub fn continue_parked(&self, address: usize) -> bool {
+    pub(crate) fn continue_parked(&self, address: usize) -> bool {
         // parking_lot has reset the value. A `Condvar` has counted on, and a thread that parked again still has this one.
         let is_woken = |known: &Known| {
             matches!(known.waits.event, Event::Changed(at, PARKED) if at == address) && value_at(address) == 0
@@ -83,7 +83,7 @@ impl Here {
     }
 
     /// Lets the simulation delay this thread.
-    pub fn announce_ready(&self, after: &'static str) {
+    pub(crate) fn announce_ready(&self, after: &'static str) {
         if self.id != SIMULATION {
             let hook = self.threads.lock().on_ready;
             hook(after);
@@ -130,14 +130,14 @@ impl Here {
         }
     }
 
-    pub fn send(&self, id: u64, value: u32) {
+    pub(crate) fn send(&self, id: u64, value: u32) {
         let signal = self.threads.lock().known.get(&id).map(|known| Arc::clone(&known.signal));
         if let Some(signal) = signal {
             signal.send(value);
         }
     }
 
-    pub fn receive(&self) -> u32 {
+    pub(crate) fn receive(&self) -> u32 {
         let (mut idle, mut all) = (0, 0);
         let mut before = cpu_time();
         loop {
@@ -170,7 +170,7 @@ impl Here {
         }
     }
 
-    pub fn read_clocks(&self) {
+    pub(crate) fn read_clocks(&self) {
         if let (SIMULATION, Some(answers)) = (self.id, ANSWERS.get()) {
             let (owner, now) = ((answers.owner)(), Clocks { uptime: (answers.uptime)(), date: (answers.date)() });
             let mut state = self.threads.lock();
@@ -184,7 +184,7 @@ impl Here {
         }
     }
 
-    pub fn report_opened(&self) {
+    pub(crate) fn report_opened(&self) {
         if self.id == SIMULATION {
             let opened = std::mem::take(&mut self.threads.lock().opened);
             for path in &opened {
@@ -202,7 +202,7 @@ fn cpu_time() -> Duration {
     Duration::new(time.tv_sec.max(0) as u64, time.tv_nsec.max(0) as u32)
 }
 
-pub fn reason_for_deadlock() -> Option<&'static str> {
+pub(crate) fn reason_for_deadlock() -> Option<&'static str> {
     (ANSWERS.get()?.network)()?.reason_for_deadlock()
 }
 
@@ -217,7 +217,7 @@ fn abandon(awaited: &str) -> ! {
 }
 
 /// Ends the simulation from any of its threads, without unwinding. Its own thread stays behind, or else the program ends.
-pub fn abandon_simulation(why: &str) -> ! {
+pub(crate) fn abandon_simulation(why: &str) -> ! {
     if let Some(here) = here()
         && here.id != SIMULATION
     {
@@ -260,7 +260,7 @@ fn describe(what: &str, place: &Backtrace) -> String {
 }
 
 /// Ends the program with an error.
-pub fn give_up(why: &str) -> ! {
+pub(crate) fn give_up(why: &str) -> ! {
     HERE.set(None);
     ANSWERS.set(None);
     // `eprintln!` would write to the captured output of a test.

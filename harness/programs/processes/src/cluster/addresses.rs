@@ -10,16 +10,16 @@ use super::simulation;
 use crate::definition::{Address, Circumstances};
 
 /// The first three bytes of all addresses in namespaces. The last one is the number of the host, from 1.
-pub const NETWORK: [u8; 3] = [10, 77, 0];
+pub(crate) const NETWORK: [u8; 3] = [10, 77, 0];
 
 /// The address of a host in its namespace.
-pub fn isolated(position: usize, name: &str, below: &Path) -> Address {
+pub(crate) fn isolated(position: usize, name: &str, below: &Path) -> Address {
     let [a, b, c] = NETWORK;
     let host = Ipv4Addr::new(a, b, c, position as u8 + 1);
     Address { name: name.to_owned(), host, ports: [7000, 7001, 7002], directory: below.join(name) }
 }
 
-pub fn simulated_addresses(plan: &Plan) -> Vec<Address> {
+pub(crate) fn simulated_addresses(plan: &Plan) -> Vec<Address> {
     let mut addresses = Vec::new();
     for (at, name) in host_names(plan).iter().enumerate() {
         addresses.push(Address { host: ProgramHosts::address(at), ..isolated(at, name, simulation::directory()) });
@@ -27,7 +27,7 @@ pub fn simulated_addresses(plan: &Plan) -> Vec<Address> {
     addresses
 }
 
-pub fn simulated_circumstances(plan: &Plan) -> Circumstances {
+pub(crate) fn simulated_circumstances(plan: &Plan) -> Circumstances {
     // Nobody else can reach these hosts, and a random password would change the run.
     let password = "0123456789abcdef".repeat(2);
     let password_file = simulation::directory().join("password.txt");

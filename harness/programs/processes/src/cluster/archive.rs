@@ -11,14 +11,19 @@ use super::host::{Host, Running};
 use super::keeper::protocol::Program;
 
 /// `options` end in `f`, such as `-czf`.
-pub async fn pack(host: &Rc<dyn Host>, directory: &Path, options: &str, archive: &mut impl Write) -> io::Result<()> {
+pub(crate) async fn pack(
+    host: &Rc<dyn Host>,
+    directory: &Path,
+    options: &str,
+    archive: &mut impl Write,
+) -> io::Result<()> {
     let Running { output, errors, ended, .. } = tar(host, directory, &[options, "-", "."])?;
     let (copied, ()) = tokio::join!(output.copy_to(archive), errors.for_each(|_| {}));
     copied.and(ended.await.map_err(io::Error::other))
 }
 
 /// The files get the present time.
-pub async fn unpack(host: &Rc<dyn Host>, directory: &Path, archive: &[u8]) -> io::Result<()> {
+pub(crate) async fn unpack(host: &Rc<dyn Host>, directory: &Path, archive: &[u8]) -> io::Result<()> {
     let Running { mut input, ended, .. } = tar(host, directory, &["-xmpf", "-"])?;
     input.write_all(archive).await?;
     drop(input);

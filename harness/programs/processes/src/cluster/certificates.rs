@@ -20,7 +20,7 @@ const DEPTH: usize = 2;
 
 /// The latest beginning among the certificates that are valid by now: those in the project, and those that the recipes
 /// name. A campaign looks only once, before any setup has run.
-pub fn valid_from(project: &Path, recipes: &[Recipe]) -> Duration {
+pub(crate) fn valid_from(project: &Path, recipes: &[Recipe]) -> Duration {
     static KNOWN: Mutex<BTreeMap<PathBuf, Duration>> = Mutex::new(BTreeMap::new());
 
     let search = || {

@@ -46,7 +46,7 @@ const RESTART_INTERVAL: Duration = Duration::from_millis(500);
 /// Fifty of these pauses outlast the longest silence of TCP.
 const PAUSE_AFTER_LONG_FAULTS: Duration = Duration::from_millis(2_500);
 
-pub struct ClientPool {
+pub(crate) struct ClientPool {
     recorder: Rc<Recorder>,
     hosts: Vec<Rc<dyn Host>>,
     /// For each host, the number of faults that pause it.
@@ -78,7 +78,7 @@ pub struct ClientPool {
 }
 
 impl ClientPool {
-    pub fn new(
+    pub(crate) fn new(
         recorder: &Rc<Recorder>,
         plan: &Plan,
         hosts: &[Rc<dyn Host>],
@@ -120,12 +120,12 @@ impl ClientPool {
         }
     }
 
-    pub fn home(&self, client: u32) -> usize {
+    pub(crate) fn home(&self, client: u32) -> usize {
         self.routes.borrow()[client as usize][0]
     }
 
     /// Begins or ends a pause of the programs on one of the clients' hosts.
-    pub fn pause(&self, host: usize, fault: u32, begins: bool) {
+    pub(crate) fn pause(&self, host: usize, fault: u32, begins: bool) {
         let pauses = &self.pauses[host];
         pauses.update(|count| if begins { count + 1 } else { count - 1 });
         self.hosts[host].tell(if pauses.get() > 0 { &Order::Pause } else { &Order::Resume });
@@ -137,7 +137,7 @@ impl ClientPool {
     }
 
     /// Starts the first process of a client, so that its first operation does not wait for that.
-    pub async fn prepare(&self, client: u32) -> Result<(), Error> {
+    pub(crate) async fn prepare(&self, client: u32) -> Result<(), Error> {
         let node = self.home(client);
         let process = self.start(client, node).await?;
         self.idle.borrow_mut().insert((client, node), vec![process]);

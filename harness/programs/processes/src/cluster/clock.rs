@@ -10,7 +10,7 @@ use shakedown_simulator::stand_ins::installed::find_program;
 use crate::definition::Table;
 use crate::error::MachineError;
 
-pub fn library() -> Result<PathBuf, MachineError> {
+pub(crate) fn library() -> Result<PathBuf, MachineError> {
     let of_program =
         find_program(Path::new("faketime")).and_then(|program| Some(program.parent()?.parent()?.to_owned()));
     let prefixes = of_program.into_iter().chain(["/usr".into(), "/usr/local".into()]);
@@ -21,7 +21,7 @@ pub fn library() -> Result<PathBuf, MachineError> {
     files.find(|file| file.is_file()).ok_or_else(|| MachineError::MissingProgram(missing.to_owned()))
 }
 
-pub struct Clock {
+pub(crate) struct Clock {
     file: PathBuf,
     /// In nanoseconds.
     offset: Cell<i64>,
@@ -31,14 +31,14 @@ pub struct Clock {
 
 impl Clock {
     /// Creates a correct clock in a new directory.
-    pub fn create(directory: &Path) -> io::Result<Clock> {
+    pub(crate) fn create(directory: &Path) -> io::Result<Clock> {
         fs::create_dir(directory)?;
         let clock = Clock { file: directory.join("offset"), offset: Cell::new(0), readings: watch_reads(directory)? };
         clock.move_by(0).map(|()| clock)
     }
 
     /// The variables with which a program follows this clock.
-    pub fn variables(&self) -> Result<Table, MachineError> {
+    pub(crate) fn variables(&self) -> Result<Table, MachineError> {
         let [library, file] = [&library()?, &self.file].map(|path| path.display().to_string());
         let variables = [
             ("LD_PRELOAD", library.as_str()),
@@ -51,7 +51,7 @@ impl Clock {
         Ok(variables.map(|(name, value)| (name.to_owned(), value.to_owned())).into())
     }
 
-    pub fn move_by(&self, nanoseconds: i64) -> io::Result<()> {
+    pub(crate) fn move_by(&self, nanoseconds: i64) -> io::Result<()> {
         self.offset.update(|offset| offset + nanoseconds);
         // A reader must never see half a file.
         let next = self.file.with_extension("next");
@@ -60,7 +60,7 @@ impl Clock {
     }
 
     /// True if the clock is wrong, and a program has read it since the last call.
-    pub fn has_misled(&self) -> bool {
+    pub(crate) fn has_misled(&self) -> bool {
         let mut events = [0; 4096];
         (&self.readings).read(&mut events).is_ok() && self.offset.get() != 0
     }

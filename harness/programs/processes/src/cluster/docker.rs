@@ -19,7 +19,7 @@ use crate::driver::{Recorder, until};
 const ERROR: i32 = 1;
 const NOT_FOUND: i32 = 127;
 
-pub struct Request {
+pub(crate) struct Request {
     pub command: Words,
     /// The process whose standard streams a command gets.
     pub caller: i32,
@@ -27,7 +27,7 @@ pub struct Request {
 }
 
 #[derive(Default)]
-pub struct Reply {
+pub(crate) struct Reply {
     pub output: String,
     pub error: String,
     pub status: i32,
@@ -40,7 +40,7 @@ impl Reply {
 }
 
 /// `files` are those of the Compose project.
-pub async fn serve(
+pub(crate) async fn serve(
     mut requests: mpsc::UnboundedReceiver<Request>,
     nodes: Vec<Rc<Node>>,
     recorder: Rc<Recorder>,

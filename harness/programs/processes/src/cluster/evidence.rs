@@ -17,13 +17,13 @@ use crate::secrets::Secrets;
 /// A server that floods its output must not fill the disk.
 const MOST_LOG_BYTES: usize = 256 << 20;
 
-pub struct Evidence {
+pub(crate) struct Evidence {
     pub folder: Arc<Scratch>,
     secrets: Arc<Secrets>,
     _open: Open,
 }
 
-pub struct TextFile {
+pub(crate) struct TextFile {
     pub name: &'static str,
     pub text: String,
 }
@@ -59,12 +59,12 @@ pub fn keep_open_logs(out: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 impl Evidence {
-    pub fn empty() -> io::Result<Evidence> {
+    pub(crate) fn empty() -> io::Result<Evidence> {
         let folder = Arc::new(Scratch::new(None)?);
         Ok(Evidence { _open: Open(folder.path().to_owned()), secrets: Arc::default(), folder })
     }
 
-    pub fn new(definition: &Definition, run: &str) -> io::Result<Evidence> {
+    pub(crate) fn new(definition: &Definition, run: &str) -> io::Result<Evidence> {
         let evidence = Evidence { secrets: Arc::clone(&definition.secrets), ..Evidence::empty()? };
         open_runs().push((run.to_owned(), evidence.folder.path().to_owned()));
 
@@ -77,23 +77,23 @@ impl Evidence {
         Ok(evidence)
     }
 
-    pub fn file(&self, name: &str) -> io::Result<File> {
+    pub(crate) fn file(&self, name: &str) -> io::Result<File> {
         File::options().create(true).append(true).open(self.folder.path().join(name))
     }
 
     /// The verdict does not depend on these files, so errors are ignored.
-    pub fn add_files(&self, files: &[TextFile]) {
+    pub(crate) fn add_files(&self, files: &[TextFile]) {
         for TextFile { name, text } in files {
             _ = self.file(name).and_then(|mut file| file.write_all(text.as_bytes()));
         }
     }
 
-    pub fn versions(&self) -> io::Result<File> {
+    pub(crate) fn versions(&self) -> io::Result<File> {
         self.file("versions.txt")
     }
 
     /// Writes the configuration of a node, and opens its log.
-    pub fn add_node(&self, name: &str, recipe: &Recipe) -> io::Result<Log> {
+    pub(crate) fn add_node(&self, name: &str, recipe: &Recipe) -> io::Result<Log> {
         let mut text = String::new();
         let steps = [
             ("setup", &recipe.setup[..]),
@@ -115,7 +115,7 @@ impl Evidence {
         self.log(name)
     }
 
-    pub fn log(&self, name: &str) -> io::Result<Log> {
+    pub(crate) fn log(&self, name: &str) -> io::Result<Log> {
         let name = format!("{name}.log");
         Ok(Log { file: self.file(&name)?, bytes: 0 })
     }
@@ -134,14 +134,14 @@ fn command_line(program: &Program, secrets: &Secrets) -> String {
 }
 
 /// The output of a node, across its restarts.
-pub struct Log {
+pub(crate) struct Log {
     /// It has no buffer, so that an interrupt finds all lines.
     file: File,
     bytes: usize,
 }
 
 impl Log {
-    pub fn push(&mut self, line: &str) {
+    pub(crate) fn push(&mut self, line: &str) {
         if self.bytes > MOST_LOG_BYTES {
             return;
         }

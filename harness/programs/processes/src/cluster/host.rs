@@ -16,9 +16,9 @@ use super::keeper::protocol::{Answer, Order, Program, Reply};
 use crate::output::Lines;
 
 /// The usual patience of [`read_until_end`].
-pub const LAST_LINES: Duration = Duration::from_millis(100);
+pub(crate) const LAST_LINES: Duration = Duration::from_millis(100);
 
-pub trait Host {
+pub(crate) trait Host {
     /// Sends an order at once. The future only waits for the answer.
     fn query(&self, order: &Order) -> Local<'static, Answer>;
 
@@ -58,21 +58,21 @@ pub trait Host {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Symptom {
+pub(crate) enum Symptom {
     Exit,
     Hang,
 }
 
-pub struct Refusal {
+pub(crate) struct Refusal {
     pub sentence: String,
     /// True if no node has ever listened on that port, so that no fault explains it.
     pub is_misaddressed: bool,
 }
 
-pub type Input = Box<dyn AsyncWrite + Unpin>;
+pub(crate) type Input = Box<dyn AsyncWrite + Unpin>;
 
 /// A started program. Dropping `ended` kills it.
-pub struct Running {
+pub(crate) struct Running {
     pub input: Input,
     pub output: Lines,
     pub errors: Lines,
@@ -83,7 +83,7 @@ pub struct Running {
 
 /// Passes on each line of a program's outputs until it ends. One of its children may keep the pipes open, and gets the
 /// time of `patience`.
-pub async fn read_until_end(
+pub(crate) async fn read_until_end(
     [output, errors]: [Lines; 2],
     mut ended: Local<'static, Ended>,
     take: impl Fn(&str),
@@ -99,14 +99,14 @@ pub async fn read_until_end(
     result
 }
 
-pub type Ended = Result<(), Failed>;
+pub(crate) type Ended = Result<(), Failed>;
 
 /// A shell adds this to the number of the signal that has ended its command.
-pub const SIGNALLED: i32 = 128;
+pub(crate) const SIGNALLED: i32 = 128;
 
 /// The end of a program that did not exit with 0.
 #[derive(Debug, PartialEq)]
-pub enum Failed {
+pub(crate) enum Failed {
     Status(i32),
     Signal(i32),
     /// It did not start, or its host is gone.
@@ -114,7 +114,7 @@ pub enum Failed {
 }
 
 impl Failed {
-    pub fn unless_success(status: ExitStatus) -> Ended {
+    pub(crate) fn unless_success(status: ExitStatus) -> Ended {
         match status.code() {
             Some(0) => Ok(()),
             Some(code) => Err(Failed::Status(code)),

@@ -6,7 +6,7 @@
 mod damage;
 mod power;
 mod programs;
-pub mod protocol;
+pub(crate) mod protocol;
 mod segments;
 mod syncs;
 mod tunnels;

@@ -43,7 +43,7 @@ pub fn missing_namespaces() -> Option<&'static str> {
 }
 
 /// The reason why this machine can't filter the syncs of nodes.
-pub fn missing_sync_filter() -> Option<&'static str> {
+pub(crate) fn missing_sync_filter() -> Option<&'static str> {
     static REASON: LazyLock<Option<String>> = LazyLock::new(|| {
         let site = Site { copy: Some("/nowhere".into()), ..Site::plain("trial", Path::new("/")) };
         KeptHost::open(&site).err().map(|error| error.to_string())
@@ -52,7 +52,7 @@ pub fn missing_sync_filter() -> Option<&'static str> {
 }
 
 /// Dropping it ends all processes of the host.
-pub struct KeptHost {
+pub(crate) struct KeptHost {
     keeper: Child,
     orders: UnixStream,
     files: UnixStream,
@@ -62,7 +62,7 @@ pub struct KeptHost {
 
 impl KeptHost {
     /// Starts a keeper. Also returns the link of its network, if it has namespaces.
-    pub fn open(site: &Site) -> io::Result<(KeptHost, Option<OwnedFd>)> {
+    pub(crate) fn open(site: &Site) -> io::Result<(KeptHost, Option<OwnedFd>)> {
         let ((orders, input), (files, output)) = (UnixStream::pair()?, UnixStream::pair()?);
         // This path still works after cargo has replaced the program.
         let program = if cfg!(target_os = "linux") { "/proc/self/exe".into() } else { env::current_exe()? };

@@ -52,7 +52,7 @@ struct KeptTestbed {
     scratch: Scratch,
 }
 
-pub fn start_hosts(run: &ServerRun<'_>) -> Result<Hosts, Error> {
+pub(crate) fn start_hosts(run: &ServerRun<'_>) -> Result<Hosts, Error> {
     let ServerRun { definition, plan, recorder, .. } = *run;
     let has_distances = plan.latency_ms[1] > 0 || !plan.deployment.rtt_ms.is_empty();
     if has_distances && let Some(reason) = missing_namespaces() {
@@ -115,7 +115,7 @@ pub fn start_hosts(run: &ServerRun<'_>) -> Result<Hosts, Error> {
     Ok(Hosts { addresses, circumstances, all, testbed: Rc::new(testbed) })
 }
 
-pub fn start_plain_hosts(recorder: &Rc<Recorder>) -> io::Result<PlainHosts> {
+pub(crate) fn start_plain_hosts(recorder: &Rc<Recorder>) -> io::Result<PlainHosts> {
     let testbed = KeptTestbed::new(recorder, None)?;
 
     let mut all = Vec::new();

@@ -9,11 +9,11 @@ use crate::error::HostError;
 
 /// The ports of each node.
 #[derive(Default)]
-pub struct Localhost(RefCell<Vec<Tunnels>>);
+pub(crate) struct Localhost(RefCell<Vec<Tunnels>>);
 
 impl Localhost {
     /// Finds the ports on which the nodes listen now.
-    pub async fn publish(&self, nodes: impl Iterator<Item = &Rc<dyn Host>>) -> Result<(), HostError> {
+    pub(crate) async fn publish(&self, nodes: impl Iterator<Item = &Rc<dyn Host>>) -> Result<(), HostError> {
         let mut all = Vec::new();
         for node in nodes {
             let answer = node.query(&Order::Publish).await?;
@@ -24,7 +24,7 @@ impl Localhost {
     }
 
     /// The new connections of a host go to the node `home`, or else to the first one that has their port.
-    pub fn lead(&self, host: &dyn Host, home: usize) {
+    pub(crate) fn lead(&self, host: &dyn Host, home: usize) {
         let nodes = self.0.borrow();
         let tunnels: Tunnels = nodes.iter().rev().chain(nodes.get(home)).flat_map(Tunnels::clone).collect();
         if !tunnels.is_empty() {

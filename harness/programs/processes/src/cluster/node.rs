@@ -30,8 +30,8 @@ use crate::output::{Tail, gist, shortened};
 use commands::Stopper;
 use exits::{Exit, Symptoms};
 use restarts::Restarts;
-pub use service::Container;
-pub use steps::Step;
+pub(crate) use service::Container;
+pub(crate) use steps::Step;
 use steps::Steps;
 
 /// The number of lines of a node's output that the trace keeps.
@@ -39,7 +39,7 @@ const MOST_LINES: usize = 20_000;
 const PROBE_LIMIT: Duration = Duration::from_secs(10);
 const LEADER_INTERVAL: Duration = Duration::from_millis(300);
 
-pub struct Node {
+pub(crate) struct Node {
     pub position: usize,
     pub host: Rc<dyn Host>,
     pub recipe: Recipe,
@@ -90,7 +90,7 @@ struct State {
 }
 
 impl Node {
-    pub fn new(
+    pub(crate) fn new(
         position: usize,
         host: Rc<dyn Host>,
         recipe: Recipe,
@@ -122,27 +122,27 @@ impl Node {
     }
 
     /// True if it has exited over its damaged files, as a careful server does.
-    pub fn has_refused(&self) -> bool {
+    pub(crate) fn has_refused(&self) -> bool {
         self.is_damaged.get() && self.steps.are_done() && self.state.borrow().incarnation.is_none()
     }
 
-    pub fn is_ready(&self) -> bool {
+    pub(crate) fn is_ready(&self) -> bool {
         let State { is_running, is_recovering, is_terminating, .. } = *self.state.borrow();
         self.steps.are_done() && is_running && !is_recovering && !is_terminating
             || self.has_refused()
             || self.has_completed.get()
     }
 
-    pub fn name(&self) -> &str {
+    pub(crate) fn name(&self) -> &str {
         &self.recorder.nodes[self.position]
     }
 
     /// Its name among nodes that are alike.
-    pub fn role(&self) -> &str {
+    pub(crate) fn role(&self) -> &str {
         if self.recipe.role.is_empty() { "a node" } else { &self.recipe.role }
     }
 
-    pub fn start(self: &Rc<Node>) {
+    pub(crate) fn start(self: &Rc<Node>) {
         if self.incarnation().is_some() {
             return;
         }
@@ -193,7 +193,7 @@ impl Node {
     }
 
     /// With `wipes`, the next start finds an empty directory.
-    pub fn kill(&self, wipes: bool) {
+    pub(crate) fn kill(&self, wipes: bool) {
         self.host.tell(&Order::Kill);
         self.mark("the node is down");
         self.recorder.nemesis.borrow_mut().observe_start(self.position, false);
@@ -206,12 +206,12 @@ impl Node {
     }
 
     /// A server may take long to shut down after EIO, so it may exit at any time until its next start.
-    pub fn note_failed_syncs(&self) {
+    pub(crate) fn note_failed_syncs(&self) {
         let mut state = self.state.borrow_mut();
         state.has_failed_syncs = state.is_running;
     }
 
-    pub fn terminate(&self) {
+    pub(crate) fn terminate(&self) {
         let harmless = self.statuses_after_sigterm();
         self.host.tell(&match self.stop_signal() {
             Some(signal) => Order::SignalFirst { signal, harmless },
@@ -223,7 +223,7 @@ impl Node {
     }
 
     /// Ends the servers with SIGTERM after the run, when their exits are no longer judged.
-    pub async fn shut_down(&self) {
+    pub(crate) async fn shut_down(&self) {
         self.pause(false);
         self.terminate();
 
@@ -234,7 +234,7 @@ impl Node {
         }
     }
 
-    pub fn pause(&self, is_paused: bool) {
+    pub(crate) fn pause(&self, is_paused: bool) {
         self.state.borrow_mut().is_paused = is_paused;
         self.host.tell(if is_paused { &Order::Pause } else { &Order::Resume });
     }
@@ -437,7 +437,7 @@ impl Node {
     }
 
     /// Probes until the node is ready.
-    pub async fn ready(&self, deadline: Instant) -> Result<(), Error> {
+    pub(crate) async fn ready(&self, deadline: Instant) -> Result<(), Error> {
         // Each step has a limit of its own.
         until(|| self.steps.are_done()).await;
 
@@ -459,7 +459,7 @@ impl Node {
     }
 
     /// Prepares all nodes of this one's role.
-    pub async fn prepare(&self, migrations: &[Script], deadline: Instant) -> Result<(), Error> {
+    pub(crate) async fn prepare(&self, migrations: &[Script], deadline: Instant) -> Result<(), Error> {
         if let Some(migrate) = &self.recipe.migrate {
             for Script { source, sql } in migrations {
                 self.host.ask(&Order::Write("migration.sql".to_owned(), sql.clone())).await?;
@@ -477,7 +477,7 @@ impl Node {
     }
 
     /// The output of the command `version`.
-    pub async fn version(&self) -> String {
+    pub(crate) async fn version(&self) -> String {
         let Some(program) = &self.recipe.version else {
             return match &self.recipe.service {
                 Some(service) => format!("the image {}, {}\n", service.image.name, service.image.digest),
@@ -491,7 +491,7 @@ impl Node {
     }
 
     /// Reports each change of the node's role, as the node itself sees it.
-    pub async fn watch_role(self: Rc<Node>) {
+    pub(crate) async fn watch_role(self: Rc<Node>) {
         let Some(probe) = &self.recipe.leader else { return };
         loop {
             let is_leader = self.probe(probe).await.is_ok() && self.state.borrow().is_running;

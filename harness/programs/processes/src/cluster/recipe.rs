@@ -31,7 +31,7 @@ const SETTINGS: [&str; 5] = ["ETCD", "PG", "PSQL", "MYSQL_", "MARIADB_"];
 /// The time after which a service that can be no job, declares no port and has no healthcheck counts as one that needs none.
 const START_OF_WORKER: Duration = Duration::from_secs(5);
 
-pub struct Recipe {
+pub(crate) struct Recipe {
     /// Empty if the file has no roles.
     pub role: String,
     /// Its position among the nodes of its role.
@@ -69,13 +69,13 @@ pub struct Recipe {
 }
 
 /// See [`definition::OwnCommand`].
-pub struct OwnCommand {
+pub(crate) struct OwnCommand {
     pub run: Option<Program>,
     pub undo: Option<Program>,
     pub start: Option<Program>,
 }
 
-pub enum Probe {
+pub(crate) enum Probe {
     Port(u16),
     AnyPort,
     /// The server has printed this text since its start.
@@ -92,7 +92,7 @@ pub enum Probe {
 }
 
 /// A worker may inherit a port from its image, and a server may declare none. So only its first start tells them apart.
-pub struct Listening {
+pub(crate) struct Listening {
     /// Any port counts if this is empty.
     pub ports: Vec<u16>,
     /// The time after which it counts as a worker.
@@ -100,12 +100,12 @@ pub struct Listening {
 }
 
 /// [`Time::check_fault`] for callers that are also compiled for platforms without it.
-pub fn check_fault(time: &dyn Time, kind: Kind) -> Result<(), Error> {
+pub(crate) fn check_fault(time: &dyn Time, kind: Kind) -> Result<(), Error> {
     time.check_fault(kind)
 }
 
 /// Checks that this machine can run a plan with these kinds of faults.
-pub fn check(definition: &Definition, plan: &Plan, kinds: &[Kind]) -> Result<(), Error> {
+pub(crate) fn check(definition: &Definition, plan: &Plan, kinds: &[Kind]) -> Result<(), Error> {
     let time = time::of_plan(plan);
     if definition.needs_containers() && !time.has_containers() {
         return Err(
@@ -135,7 +135,7 @@ pub fn check(definition: &Definition, plan: &Plan, kinds: &[Kind]) -> Result<(),
 }
 
 /// A command with the client's environment, for a program that runs without a cluster.
-pub fn outside(definition: &Definition, mode: &str, words: &[String]) -> Result<Command, Error> {
+pub(crate) fn outside(definition: &Definition, mode: &str, words: &[String]) -> Result<Command, Error> {
     let nodes = &nowhere(&definition.node_names(definition.usual_nodes(mode)));
     let own = definition.serving_role().among(nodes.len()).start;
     let values = Placeholders { definition, mode, nodes, run: &Circumstances::default(), own };
@@ -159,7 +159,7 @@ fn nowhere(names: &[String]) -> Vec<Address> {
 }
 
 impl Recipe {
-    pub fn of_all(
+    pub(crate) fn of_all(
         definition: &Definition,
         mode: &str,
         nodes: &[Address],

@@ -12,7 +12,7 @@ use super::keeper::protocol::Program;
 use crate::driver::{Recorder, assertions};
 
 /// The reports of one run.
-pub struct Reports {
+pub(crate) struct Reports {
     recorder: Rc<Recorder>,
     /// It is inside a folder that only the run and its nodes can enter.
     root: PathBuf,
@@ -22,7 +22,7 @@ pub struct Reports {
 }
 
 /// The reports of one start of a program. They are read when it is dropped.
-pub struct Folder {
+pub(crate) struct Folder {
     recorder: Rc<Recorder>,
     path: PathBuf,
     number: i32,
@@ -30,7 +30,7 @@ pub struct Folder {
 }
 
 impl Reports {
-    pub fn create(recorder: &Rc<Recorder>, root: PathBuf) -> io::Result<Reports> {
+    pub(crate) fn create(recorder: &Rc<Recorder>, root: PathBuf) -> io::Result<Reports> {
         fs::create_dir(&root)?;
         let write = |path: &Path, text: &str, mode| {
             fs::write(path, text)?;
@@ -43,7 +43,7 @@ impl Reports {
         Ok(Reports { recorder: Rc::clone(recorder), root, requests, folders: Cell::new(0) })
     }
 
-    pub fn read_requests(&self) {
+    pub(crate) fn read_requests(&self) {
         let mut lines = Vec::new();
         if self.requests.borrow_mut().read_to_end(&mut lines).is_ok_and(|length| length > 0) {
             self.recorder.read_assertions(0, &lines, "a host");
@@ -51,7 +51,7 @@ impl Reports {
     }
 
     /// Gives a program a new folder, because an earlier one may have left half a line.
-    pub fn open(&self, program: &mut Program, host: &str) -> Folder {
+    pub(crate) fn open(&self, program: &mut Program, host: &str) -> Folder {
         self.folders.update(|folders| folders + 1);
         let number = self.folders.get();
         let path = self.root.join(number.to_string());

@@ -17,11 +17,11 @@ use super::addresses::NETWORK;
 use crate::driver::Recorder;
 
 /// Each packet costs two system calls, so they are larger than on Ethernet.
-pub const MTU: usize = 9_000;
+pub(crate) const MTU: usize = 9_000;
 /// Like a real queue, that of the delayed packets drops what exceeds it.
 const MOST_DELAYED: usize = 50_000;
 
-pub struct Router {
+pub(crate) struct Router {
     recorder: Rc<Recorder>,
     /// These are no pipes, but tokio waits for them in the same way.
     links: Vec<Receiver>,
@@ -37,7 +37,7 @@ type Packet = (usize, Vec<u8>);
 
 impl Router {
     /// Routes in tasks of its own, except that the caller must [`flush`](Router::flush) every millisecond.
-    pub fn start(recorder: &Rc<Recorder>, plan: &Plan, links: Vec<OwnedFd>) -> io::Result<Rc<Router>> {
+    pub(crate) fn start(recorder: &Rc<Recorder>, plan: &Plan, links: Vec<OwnedFd>) -> io::Result<Rc<Router>> {
         let register = |link: OwnedFd| {
             rustix::io::ioctl_fionbio(&link, true)?;
             Receiver::from_owned_fd_unchecked(link)
@@ -103,7 +103,7 @@ impl Router {
     }
 
     /// Delivers the delayed packets that are due.
-    pub fn flush(&self) {
+    pub(crate) fn flush(&self) {
         let due = ..(self.recorder.now() + MILLISECOND / 2, 0);
         for (_, (to, packet)) in self.delayed.borrow_mut().extract_if(due, |_, _| true) {
             _ = rustix::io::write(&self.links[to], &packet);

@@ -28,7 +28,7 @@ use crate::workloads::further_load::FurtherLoad;
 use crate::workloads::served::OWN;
 
 /// Runs a valid plan. If that is not possible, the run counts as aborted.
-pub fn execute(
+pub(crate) fn execute(
     definition: &Definition,
     plan: &Plan,
     clients: &Arc<dyn Clients>,
@@ -129,7 +129,7 @@ fn judge_rounds(definition: &Definition, plan: &Plan, recorder: &Recorder) {
 }
 
 /// Tries whether the tests of a plan that has passed notice that all nodes have lost their data.
-pub fn erase_under_tests(definition: &Definition, plan: &Plan, passed: &Exercise) -> Erasure {
+pub(crate) fn erase_under_tests(definition: &Definition, plan: &Plan, passed: &Exercise) -> Erasure {
     let erasure = without_faults(definition, plan, async |servers| servers.erase_under_tests(passed).await.ok());
     erasure.unwrap_or(Erasure::Untried)
 }

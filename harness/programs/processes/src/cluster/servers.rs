@@ -36,7 +36,7 @@ const SYNCS_FAILED: &str = "syncs failed";
 /// The time in which servers may write their files after the run.
 const SHUTDOWN_LIMIT: Duration = Duration::from_secs(5);
 
-pub struct Servers<'a> {
+pub(crate) struct Servers<'a> {
     definition: &'a Definition,
     plan: &'a Plan,
     recorder: &'a Rc<Recorder>,
@@ -53,7 +53,7 @@ pub struct Servers<'a> {
 }
 
 impl<'a> Servers<'a> {
-    pub fn new(
+    pub(crate) fn new(
         definition: &'a Definition,
         plan: &'a Plan,
         recorder: &'a Rc<Recorder>,
@@ -125,12 +125,12 @@ impl<'a> Servers<'a> {
     }
 
     /// Sends SIGTERM and waits, because programs write their coverage when they exit.
-    pub async fn shut_down(&self) {
+    pub(crate) async fn shut_down(&self) {
         _ = timeout(SHUTDOWN_LIMIT, join_all(self.nodes.iter().map(|node| node.shut_down()))).await;
     }
 
     /// Ends the nodes, and packs their directories.
-    pub async fn keep_data(&self) -> Result<(), Error> {
+    pub(crate) async fn keep_data(&self) -> Result<(), Error> {
         self.nodes.iter().for_each(|node| node.kill(false));
         for node in &self.nodes {
             let mut file = self.evidence.file(&format!("{}.data.tar.gz", node.name()))?;
@@ -149,7 +149,7 @@ impl<'a> Servers<'a> {
     }
 
     /// Runs the tests without faults, and erases all nodes under them.
-    pub async fn erase_under_tests(&self, passed: &Exercise) -> Result<Erasure, Error> {
+    pub(crate) async fn erase_under_tests(&self, passed: &Exercise) -> Result<Erasure, Error> {
         let tester =
             self.pool.tester.as_ref().ok_or_else(|| Error::Inconclusive("the file has no tests".to_owned()))?;
         self.start_servers().await?;
@@ -157,7 +157,7 @@ impl<'a> Servers<'a> {
     }
 
     /// Describes the mistake, if it also shows without faults.
-    pub async fn find_mistake_in(&self, suspect: Suspect) -> Option<String> {
+    pub(crate) async fn find_mistake_in(&self, suspect: Suspect) -> Option<String> {
         self.start_servers().await.ok()?;
         match suspect {
             Suspect::Test(test) => self.pool.tester.as_ref()?.find_mistake(&test).await,
@@ -174,7 +174,7 @@ impl<'a> Servers<'a> {
     }
 
     /// Returns the role and the problem of a server that shows no such round without faults.
-    pub async fn refute_rounds(&self, all: &[Rounds]) -> Result<Option<(String, String)>, Error> {
+    pub(crate) async fn refute_rounds(&self, all: &[Rounds]) -> Result<Option<(String, String)>, Error> {
         self.start_servers().await?;
 
         for Rounds { node, max_length, patience, problem } in all {

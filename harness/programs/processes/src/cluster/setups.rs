@@ -23,7 +23,7 @@ use crate::error::Error;
 const LIMIT: Duration = Duration::from_secs(5);
 
 /// The result of the setups of all nodes.
-pub struct Outcome {
+pub(crate) struct Outcome {
     /// For each node, an archive of its directory. `None` if it has no setup, or one that fails without the other nodes
     /// or sends them anything: that belongs into each run.
     pub archives: Vec<Option<Arc<[u8]>>>,
@@ -32,7 +32,7 @@ pub struct Outcome {
 }
 
 /// Must precede the simulation of the run, because an overlay need not show later changes of its folder.
-pub fn run_all(project: &Path, nodes: &[String], recipes: &[Recipe], date: Duration) -> Arc<Outcome> {
+pub(crate) fn run_all(project: &Path, nodes: &[String], recipes: &[Recipe], date: Duration) -> Arc<Outcome> {
     type Setups = Vec<Vec<Program>>;
     static KNOWN: Mutex<Vec<(Setups, Arc<Outcome>)>> = Mutex::new(Vec::new());
 

@@ -49,9 +49,10 @@ use host::SimulatedHost;
 use pipes::Pipes;
 use world::OfHost;
 
-pub use stops::{Stop, StopAt, StopError, Stopped, stop_and_visit};
-pub use surroundings::Surroundings;
-pub use testbed::{start_hosts, start_plain_hosts};
+pub(crate) use stops::Stop;
+pub use stops::{StopAt, Stopped, stop_and_visit};
+pub(crate) use surroundings::Surroundings;
+pub(crate) use testbed::{start_hosts, start_plain_hosts};
 
 /// This many idle milliseconds cost as much as a step of the supervisor.
 const MS_PER_STEP: u64 = 8;
@@ -65,7 +66,7 @@ pub fn check() -> Result<(), MachineError> {
 }
 
 /// The parent of the hosts' directories. It exists only for the programs.
-pub fn directory() -> &'static Path {
+pub(crate) fn directory() -> &'static Path {
     Path::new(shakedown_supervisor::DIRECTORY)
 }
 
@@ -73,7 +74,7 @@ fn hosts_of(plan: &Plan) -> Vec<names::Entry> {
     host_names(plan).iter().map(|name| name.to_string()).zip((0..).map(ProgramHosts::address)).collect()
 }
 
-pub struct Simulation {
+pub(crate) struct Simulation {
     recorder: Rc<Recorder>,
     /// It is dropped before the hosts, whose sockets it holds.
     supervisor: RefCell<Supervisor>,
@@ -127,7 +128,11 @@ impl Wake for Signal {
 }
 
 impl Simulation {
-    pub fn start(plan: &Plan, recorder: &Rc<Recorder>, surroundings: Surroundings) -> Result<Rc<Simulation>, Error> {
+    pub(crate) fn start(
+        plan: &Plan,
+        recorder: &Rc<Recorder>,
+        surroundings: Surroundings,
+    ) -> Result<Rc<Simulation>, Error> {
         check()?;
         let Surroundings { project, containers, shared, real, kept, layer, files_of_setups, earliest_date, stop } =
             surroundings;
@@ -199,24 +204,24 @@ impl Simulation {
         }))
     }
 
-    pub fn host(self: &Rc<Self>, position: usize) -> Rc<dyn Host> {
+    pub(crate) fn host(self: &Rc<Self>, position: usize) -> Rc<dyn Host> {
         Rc::new(SimulatedHost { simulation: Rc::clone(self), position })
     }
 
-    pub fn write_file(&self, path: &Path, content: &str) -> Result<(), shakedown_supervisor::Error> {
+    pub(crate) fn write_file(&self, path: &Path, content: &str) -> Result<(), shakedown_supervisor::Error> {
         self.supervisor.borrow_mut().write_file(path, content.as_bytes())
     }
 
-    pub fn let_syncs_keep_names(&self) {
+    pub(crate) fn let_syncs_keep_names(&self) {
         self.disks.borrow_mut().mirror.sync_keeps_name = true;
     }
 
     /// The changes of a host outside its data directory and the shared ones.
-    pub fn layer(&self, host: usize) -> Result<Layer, shakedown_supervisor::Error> {
+    pub(crate) fn layer(&self, host: usize) -> Result<Layer, shakedown_supervisor::Error> {
         self.supervisor.borrow_mut().layer(host)
     }
 
-    pub fn has_carried_messages(&self) -> bool {
+    pub(crate) fn has_carried_messages(&self) -> bool {
         self.hosts.borrow().has_carried_messages()
     }
 

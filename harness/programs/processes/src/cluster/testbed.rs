@@ -22,7 +22,7 @@ use crate::error::Error;
 use crate::verdict::Ran;
 
 /// A run of a system file that needs its [`Hosts`].
-pub struct ServerRun<'a> {
+pub(crate) struct ServerRun<'a> {
     pub definition: &'a Definition,
     pub plan: &'a Plan,
     pub recorder: &'a Rc<Recorder>,
@@ -32,7 +32,7 @@ pub struct ServerRun<'a> {
 }
 
 /// The hosts of a system file: the nodes, and then those of the clients.
-pub struct Hosts {
+pub(crate) struct Hosts {
     pub addresses: Vec<Address>,
     pub circumstances: Circumstances,
     pub all: Vec<Rc<dyn Host>>,
@@ -41,7 +41,7 @@ pub struct Hosts {
 }
 
 /// A run of Maelstrom's nodes that needs its [`PlainHosts`].
-pub struct NodeRun<'a> {
+pub(crate) struct NodeRun<'a> {
     /// The directory of the program.
     pub project: &'a Path,
     pub plan: &'a Plan,
@@ -50,19 +50,19 @@ pub struct NodeRun<'a> {
 }
 
 /// The hosts of nodes that need no network, because they talk on their standard input and output.
-pub struct PlainHosts {
+pub(crate) struct PlainHosts {
     pub all: Vec<PlainHost>,
     /// As in [`Hosts`], it is dropped last.
     pub testbed: Rc<dyn Testbed>,
 }
 
-pub struct PlainHost {
+pub(crate) struct PlainHost {
     pub host: Rc<dyn Host>,
     pub directory: PathBuf,
 }
 
 /// The network, the clocks and the files around the hosts of one run.
-pub trait Testbed {
+pub(crate) trait Testbed {
     /// Runs the main task of the run. All other tasks end with it.
     fn run(&self, main: Local<'_, ()>) -> io::Result<()>;
 
@@ -115,7 +115,7 @@ pub trait Testbed {
 
 impl dyn Testbed {
     /// Like [`Testbed::run`], for a task with a result.
-    pub fn block_on<T>(&self, main: impl Future<Output = T>) -> io::Result<T> {
+    pub(crate) fn block_on<T>(&self, main: impl Future<Output = T>) -> io::Result<T> {
         let mut result = None;
         self.run(Box::pin(async { result = Some(main.await) }))?;
         Ok(result.expect("the main task has ended"))

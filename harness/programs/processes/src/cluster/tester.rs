@@ -41,14 +41,14 @@ use crate::error::Error;
 use crate::protocol::starts::Start;
 use crate::workloads::served::draw_start;
 use attempt::{Attempt, End, Stakes};
-pub use ending::Aftermath;
+pub(crate) use ending::Aftermath;
 
 const USE_PLACEHOLDERS: &str =
     "give the tests {host} and {port} in their `env`, or start the server on the port that they use";
 const USE_SERVICES: &str = "let the tests use the published ports or the names of the services. A server that the tests start \
     themselves does not become a node, so make it a service";
 
-pub struct Tester {
+pub(crate) struct Tester {
     recorder: Rc<Recorder>,
     seed: Seed,
     tests: Vec<Test>,
@@ -101,7 +101,7 @@ struct Test {
 }
 
 impl Tester {
-    pub fn new(
+    pub(crate) fn new(
         definition: &Definition,
         plan: &Plan,
         recorder: &Rc<Recorder>,
@@ -188,7 +188,7 @@ impl Tester {
     }
 
     /// Runs the commands that precede the load.
-    pub async fn begin(&self) -> Result<(), Error> {
+    pub(crate) async fn begin(&self) -> Result<(), Error> {
         for test in self.chosen(|when| when == When::First) {
             self.recorder.await_start(format!("the test {}", test.name()));
             let attempt = self.attempt(test, self.seed_for(test, 0), 0, Stakes::Low).await;
@@ -199,7 +199,7 @@ impl Tester {
     }
 
     /// True if the load has nothing more to show.
-    pub fn is_done(&self) -> bool {
+    pub(crate) fn is_done(&self) -> bool {
         let mut drivers = self.chosen(|when| matches!(when, When::Serial | When::Parallel | When::Once)).peekable();
         let has_only_singles = self.is_whole_load && drivers.peek().is_some();
         self.has_failed.get()
@@ -207,7 +207,7 @@ impl Tester {
     }
 
     /// Runs a start of the plan.
-    pub async fn run(&self, client: u32, start: &Start) -> Outcome<Value> {
+    pub(crate) async fn run(&self, client: u32, start: &Start) -> Outcome<Value> {
         let test = self.tests.iter().find(|test| test.command.name == start.test).expect("the plan was checked");
         let began_ms = self.recorder.now() / MILLISECOND;
         let attempt = self.attempt_planned(test, start.seed, client as usize % self.hosts.len()).await;

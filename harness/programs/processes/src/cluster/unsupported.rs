@@ -28,7 +28,7 @@ pub fn missing_namespaces() -> Option<&'static str> {
     Some(&REASON)
 }
 
-pub fn check_fault(_: &dyn Time, _: Kind) -> Result<(), Error> {
+pub(crate) fn check_fault(_: &dyn Time, _: Kind) -> Result<(), Error> {
     Err(MachineError::UnsupportedPlatform.into())
 }
 
@@ -48,6 +48,6 @@ pub fn execute(_: &Definition, _: &Plan, _: &Arc<dyn Clients>, _: Option<Further
     unreachable!("`check` refuses every plan")
 }
 
-pub fn erase_under_tests(_: &Definition, _: &Plan, _: &Exercise) -> Erasure {
+pub(crate) fn erase_under_tests(_: &Definition, _: &Plan, _: &Exercise) -> Erasure {
     unreachable!("`check` refuses every plan")
 }

@@ -6,7 +6,7 @@
 //!                                      images ───┴──► a service for each role
 //! ```
 
-pub mod call;
+pub(crate) mod call;
 mod keys;
 mod project;
 mod secrets;
@@ -32,8 +32,9 @@ use crate::error::DefinitionError::{self, Invalid};
 use crate::images::{Image, Search, Sources};
 use crate::secrets::Secrets;
 use project::Project;
-pub use service::{Awaited, Service, role_name};
-pub use storage::{Backing, Volume};
+pub(crate) use service::Service;
+pub(crate) use service::{Awaited, role_name};
+pub(crate) use storage::{Backing, Volume};
 
 /// The variable that lists archives of images, as `PATH` lists folders.
 const ARCHIVES: &str = "SHAKEDOWN_IMAGES";
@@ -45,7 +46,6 @@ const MAX_READY_MS: u64 = 600_000;
 const SEPARATOR: &str = " -- ";
 
 /// A Compose file with the command that tests it. As the name of a system, it reads `compose.yaml -- pytest -q`.
-#[doc(hidden)]
 pub struct ComposeName {
     pub file: String,
     pub command: Words,
@@ -112,13 +112,13 @@ impl fmt::Display for ComposeName {
 /// The value of `compose` or `images` in a system file.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(untagged, expecting = "a path, or a list of paths")]
-pub enum Paths {
+pub(crate) enum Paths {
     One(PathBuf),
     Many(Vec<PathBuf>),
 }
 
 impl Paths {
-    pub fn all(&self) -> &[PathBuf] {
+    pub(crate) fn all(&self) -> &[PathBuf] {
         match self {
             Paths::One(path) => std::slice::from_ref(path),
             Paths::Many(paths) => paths,
@@ -127,7 +127,7 @@ impl Paths {
 }
 
 #[derive(Debug, Default)]
-pub struct Services {
+pub(crate) struct Services {
     pub all: Vec<Arc<Service>>,
     /// Each key without an effect, with the services that have it.
     pub unused_keys: BTreeMap<String, Vec<String>>,
@@ -231,7 +231,6 @@ fn find_images(
 }
 
 /// The words before a subcommand of Compose.
-#[doc(hidden)]
 pub fn compose_command(files: &[PathBuf]) -> Words {
     let here = env::current_dir().unwrap_or_default();
     let mut words = vec!["docker".to_owned(), "compose".to_owned()];

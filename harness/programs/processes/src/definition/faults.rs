@@ -8,17 +8,18 @@ use super::{Definition, Role, Words, check_name, position};
 use crate::error::DefinitionError::{self, Invalid};
 
 /// The faults of the network that can single out a node.
-pub const AIMED: [Kind; 6] = [Kind::Partition, Kind::OneWay, Kind::Flapping, Kind::SlowLink, Kind::Stall, Kind::Reset];
+pub(crate) const AIMED: [Kind; 6] =
+    [Kind::Partition, Kind::OneWay, Kind::Flapping, Kind::SlowLink, Kind::Stall, Kind::Reset];
 
 /// True if real or simulated time has the fault for the programs of a system file.
-pub fn meets_programs(kind: Kind) -> bool {
+pub(crate) fn meets_programs(kind: Kind) -> bool {
     kind.runs_in(Injector::Processes) || programs::is_simulated(kind)
 }
 
 /// A fault of the user's.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct OwnCommand {
+pub(crate) struct OwnCommand {
     pub role: Option<String>,
     pub run: Option<Words>,
     pub undo: Option<Words>,
@@ -30,14 +31,14 @@ pub struct OwnCommand {
 }
 
 impl OwnCommand {
-    pub fn stops(&self) -> bool {
+    pub(crate) fn stops(&self) -> bool {
         self.stops || self.start.is_some()
     }
 }
 
 /// An entry of a list of faults.
 #[derive(Clone, Copy)]
-pub struct Choice<'a> {
+pub(crate) struct Choice<'a> {
     pub kind: Kind,
     /// `None` for any nodes.
     pub role: Option<&'a Role>,

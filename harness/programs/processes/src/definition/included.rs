@@ -39,14 +39,14 @@ fn beside_command(program: &str) -> Option<PathBuf> {
 }
 
 /// True for an included client that came with this command, or that it has built.
-pub fn is_own_client(path: &Path) -> bool {
+pub(crate) fn is_own_client(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let is_shipped = || path.canonicalize().is_ok_and(|path| Some(path) == beside_command(&name));
     system_of_client(&name).is_some() && (is_shipped() || cache().is_ok_and(|cache| path.starts_with(cache)))
 }
 
 /// The path of an included client, which is built if necessary. Returns `None` for any other program.
-pub fn client(program: &str) -> Option<Result<PathBuf, MachineError>> {
+pub(crate) fn client(program: &str) -> Option<Result<PathBuf, MachineError>> {
     let system = system_of_client(program)?;
 
     if let Some(shipped) = beside_command(program).filter(|client| client.is_file()) {

@@ -13,7 +13,7 @@ const BUILT_IN: [&str; 11] =
 
 /// The place of a node or of clients in one run.
 #[derive(Clone, Debug)]
-pub struct Address {
+pub(crate) struct Address {
     pub name: String,
     pub host: Ipv4Addr,
     pub ports: [u16; 3],
@@ -22,7 +22,7 @@ pub struct Address {
 
 /// The values that a run has for all nodes.
 #[derive(Default)]
-pub struct Circumstances {
+pub(crate) struct Circumstances {
     pub password: String,
     pub password_file: PathBuf,
     /// True without namespaces, when all users of the machine can reach the nodes.
@@ -48,7 +48,7 @@ impl Circumstances {
 
 /// The values of the placeholders, as one node sees them.
 #[derive(Clone, Copy)]
-pub struct Placeholders<'a> {
+pub(crate) struct Placeholders<'a> {
     pub definition: &'a Definition,
     pub mode: &'a str,
     pub nodes: &'a [Address],
@@ -57,17 +57,17 @@ pub struct Placeholders<'a> {
 }
 
 impl<'a> Placeholders<'a> {
-    pub fn role(self) -> &'a Role {
+    pub(crate) fn role(self) -> &'a Role {
         self.definition.role_at(self.own)
     }
 
     /// A service has the ports that it declares.
-    pub fn port(self, nth: usize) -> u16 {
+    pub(crate) fn port(self, nth: usize) -> u16 {
         let declared = self.role().service.as_ref().and_then(|service| service.ports.get(nth));
         declared.copied().unwrap_or(self.nodes[self.own].ports[nth])
     }
 
-    pub fn expand(self, text: &str) -> Result<String, DefinitionError> {
+    pub(crate) fn expand(self, text: &str) -> Result<String, DefinitionError> {
         self.expand_within(text, &[])
     }
 
@@ -154,7 +154,7 @@ impl<'a> Placeholders<'a> {
 }
 
 /// The text that expands to this one.
-pub fn without_placeholders(mut text: &str) -> String {
+pub(crate) fn without_placeholders(mut text: &str) -> String {
     let mut escaped = String::new();
     while let Some((before, rest)) = text.split_once('{') {
         escaped += before;

@@ -19,7 +19,7 @@ const OWN_STATUSES: Range<u8> = 1..128;
 /// The keys of `[node]`, `[follower]` or a role.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Node {
+pub(crate) struct Node {
     pub setup: Option<Vec<Words>>,
     pub files: Option<Table>,
     pub start: Option<Words>,
@@ -50,7 +50,7 @@ pub struct Node {
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Probe {
+pub(crate) struct Probe {
     pub log: Option<String>,
     pub command: Option<Words>,
     pub output: Option<String>,
@@ -59,7 +59,7 @@ pub struct Probe {
 /// The exits after which a server starts again, as under systemd.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Restart {
+pub(crate) enum Restart {
     #[default]
     #[serde(alias = "no")]
     Never,
@@ -101,7 +101,7 @@ impl Node {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Role {
+pub(crate) struct Role {
     pub name: String,
     /// The positions of its nodes. `None` for all.
     positions: Option<Range<usize>>,
@@ -120,12 +120,12 @@ pub struct Role {
 
 impl Role {
     /// The positions of its nodes in a run with this many.
-    pub fn among(&self, nodes: usize) -> Range<usize> {
+    pub(crate) fn among(&self, nodes: usize) -> Range<usize> {
         self.positions.clone().unwrap_or(0..nodes)
     }
 
     /// True if its first node must be ready before the others start.
-    pub fn has_followers(&self) -> bool {
+    pub(crate) fn has_followers(&self) -> bool {
         self.follower.is_some()
     }
 
@@ -134,7 +134,7 @@ impl Role {
     }
 
     /// The keys of one of its nodes, from 0.
-    pub fn keys(&self, nth: usize) -> Node {
+    pub(crate) fn keys(&self, nth: usize) -> Node {
         match nth {
             0 => self.node.clone(),
             _ => self.follower.clone().unwrap_or_default().or(Node { first_start: None, ..self.node.clone() }),

@@ -3,11 +3,11 @@
 use shakedown_checkers::Rule;
 use shakedown_simulator::run::ending::FinalState;
 
-pub const RECOVERS: Rule =
+pub(crate) const RECOVERS: Rule =
     Rule { name: "recovers", summary: "after the faults, every node answers reads again, and writes succeed" };
 
 #[derive(Default)]
-pub struct Terms {
+pub(crate) struct Terms {
     pub state: FinalState,
     /// The time for which the final reads repeat until they show that state. The default depends on the faults.
     pub convergence_ms: Option<u64>,
@@ -20,7 +20,7 @@ pub struct Terms {
 
 /// The outages after the faults that fail a run. The others leave it undecided.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub enum Recovery {
+pub(crate) enum Recovery {
     /// Any, because the mode claims [`RECOVERS`].
     Claimed,
     /// Only an outage in which all nodes are ready, and none answers any request.

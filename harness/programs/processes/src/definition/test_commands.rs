@@ -5,7 +5,7 @@ mod antithesis;
 use std::path::Path;
 
 use serde::Deserialize;
-pub use shakedown_results::TESTS_PASS;
+pub(crate) use shakedown_results::TESTS_PASS;
 use shakedown_simulator::plan::Plan;
 
 use super::compose::call::Call;
@@ -14,8 +14,8 @@ use crate::error::DefinitionError::{self, Invalid};
 use crate::protocol::starts::TESTS;
 
 /// The name of the test follows in the names of findings.
-pub const FAILED: &str = "failed test: ";
-pub const HANGING: &str = "hanging test: ";
+pub(crate) const FAILED: &str = "failed test: ";
+pub(crate) const HANGING: &str = "hanging test: ";
 
 /// It separates the commands after `--`.
 pub(super) const THEN: &str = "--then";
@@ -28,7 +28,7 @@ const LONGEST_TIMEOUT_MS: u64 = 3_600_000;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum When {
+pub(crate) enum When {
     /// Before the load and the faults.
     First,
     /// Again and again, while no other serial or parallel command runs.
@@ -45,7 +45,7 @@ pub enum When {
 }
 
 impl When {
-    pub fn is_repeated(self) -> bool {
+    pub(crate) fn is_repeated(self) -> bool {
         matches!(self, When::Serial | When::Parallel | When::Anytime)
     }
 }
@@ -53,7 +53,7 @@ impl When {
 /// The keys of `[tests.NAME]`.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct TestTable {
+pub(crate) struct TestTable {
     run: Words,
     folder: Option<String>,
     /// The service in whose container it runs.
@@ -65,7 +65,7 @@ pub struct TestTable {
 }
 
 #[derive(Clone, Debug)]
-pub struct TestCommand {
+pub(crate) struct TestCommand {
     pub name: String,
     pub run: Words,
     /// True if its words have no placeholders, whatever their braces look like.

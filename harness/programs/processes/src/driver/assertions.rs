@@ -23,12 +23,12 @@ const FOLDER: &str = "ANTITHESIS_OUTPUT_DIR";
 const KEYS: [&str; 2] = ["\"antithesis_assert\"", "\"shakedown_stop_faults\""];
 
 /// The names of the script with which a program asks for a time without faults, and of the file that it writes.
-pub const STOP_FAULTS: &str = "stop-faults.sh";
-pub const REQUESTS: &str = "stop-faults.jsonl";
+pub(crate) const STOP_FAULTS: &str = "stop-faults.sh";
+pub(crate) const REQUESTS: &str = "stop-faults.jsonl";
 
 /// Makes a program write its assertions into a folder, unless the user has turned them off. `scripts` is the folder of
 /// [`STOP_FAULTS`].
-pub fn direct_to(folder: &Path, scripts: &Path, env: &mut BTreeMap<String, String>) {
+pub(crate) fn direct_to(folder: &Path, scripts: &Path, env: &mut BTreeMap<String, String>) {
     let is_off = env.get(VARIABLE).is_some_and(|file| file == "/dev/null");
     let keeps_folder = is_off && env.contains_key(FOLDER);
     let mut set = |name: &str, path: &Path| env.insert(name.to_owned(), path.display().to_string());
@@ -43,7 +43,7 @@ pub fn direct_to(folder: &Path, scripts: &Path, env: &mut BTreeMap<String, Strin
 }
 
 /// Its argument is a number of seconds. It writes a [`Line`] into this folder.
-pub fn script_to_stop_faults(folder: &Path) -> String {
+pub(crate) fn script_to_stop_faults(folder: &Path) -> String {
     let file = quoted(&folder.join(REQUESTS).display().to_string());
     format!("#!/bin/sh\nprintf '{{\"shakedown_stop_faults\": %s}}\\n' \"$1\" >> {file}\n")
 }
@@ -128,7 +128,7 @@ impl Assertion {
 }
 
 #[derive(Default)]
-pub struct Assertions {
+pub(crate) struct Assertions {
     /// The number of times that each state was reported as reached.
     pub reach: BTreeMap<String, u64>,
     /// The longest time without faults that was asked for, since this was last taken.
@@ -142,14 +142,14 @@ pub struct Assertions {
 
 #[derive(Debug, thiserror::Error)]
 #[error("a line in {VARIABLE} or {FOLDER} was not understood ({cause}): {line}")]
-pub struct Malformed {
+pub(crate) struct Malformed {
     cause: serde_json::Error,
     line: String,
 }
 
 impl Assertions {
     /// Takes the bytes of one write. Returns the first violation of each assertion.
-    pub fn read(
+    pub(crate) fn read(
         &mut self,
         process: i32,
         bytes: &[u8],

@@ -18,10 +18,10 @@ const FOR_FEW: &str =
     "Try --faults none: if that passes, give the run more --time, or the client a longer `timeout_ms`";
 
 /// The effect of a power loss on a node with files.
-pub const SET_BACK: &str = "disks set back";
+pub(crate) const SET_BACK: &str = "disks set back";
 
 /// The first reason why a run of servers shows too little.
-pub fn first(execution: &Execution, plan: &Plan, downtimes: &Downtimes) -> Option<String> {
+pub(crate) fn first(execution: &Execution, plan: &Plan, downtimes: &Downtimes) -> Option<String> {
     let of_operations = match plan.workload.name.as_str() {
         crate::workloads::served::OWN => few_of_a_type(execution, downtimes),
         // They have their own demands.
@@ -153,6 +153,6 @@ fn nothing_to_lose(execution: &Execution) -> Option<String> {
     })
 }
 
-pub fn moves_clock(kind: &str) -> bool {
+pub(crate) fn moves_clock(kind: &str) -> bool {
     Kind::named(kind).is_some_and(|kind| kind.group() == Group::Clock)
 }

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 /// In nanoseconds.
 #[derive(Default)]
-pub struct Downtimes {
+pub(crate) struct Downtimes {
     past: Vec<Range<u64>>,
     /// The nodes that are not ready, each with the time of its stop.
     present: BTreeMap<usize, u64>,
@@ -13,20 +13,20 @@ pub struct Downtimes {
 
 impl Downtimes {
     /// For a run whose clients are busy only around its faults, and retry until the system serves.
-    pub fn throughout() -> Downtimes {
+    pub(crate) fn throughout() -> Downtimes {
         Downtimes { present: [(0, 0)].into(), ..Downtimes::default() }
     }
 
-    pub fn begin(&mut self, node: usize, now: u64) {
+    pub(crate) fn begin(&mut self, node: usize, now: u64) {
         self.present.entry(node).or_insert(now);
     }
 
-    pub fn end(&mut self, node: usize, now: u64) {
+    pub(crate) fn end(&mut self, node: usize, now: u64) {
         self.past.extend(self.present.remove(&node).map(|since| since..now));
     }
 
     /// True if some node was not ready. A service also fails while its database is down, so any node counts.
-    pub fn contain(&self, time: u64) -> bool {
+    pub(crate) fn contain(&self, time: u64) -> bool {
         self.past.iter().any(|downtime| downtime.contains(&time)) || self.present.values().any(|since| *since <= time)
     }
 }

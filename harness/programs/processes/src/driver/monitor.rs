@@ -21,7 +21,7 @@ const INTERVAL_PER_THREAD: Duration = Duration::from_millis(1);
 /// The unit of the times in `/proc/PID/stat`.
 const CLOCK_TICK_NS: u64 = 10_000_000;
 
-pub struct Monitor {
+pub(crate) struct Monitor {
     stop: mpsc::Sender<()>,
     sampling: JoinHandle<Vec<Sample>>,
     is_crowded: Arc<AtomicBool>,
@@ -29,7 +29,7 @@ pub struct Monitor {
 
 impl Monitor {
     /// Watches the calling thread, and all processes that descend from it. Times count from `launched`.
-    pub fn start(launched: Instant) -> Monitor {
+    pub(crate) fn start(launched: Instant) -> Monitor {
         let driver = fs::canonicalize("/proc/thread-self").ok();
         let (stop, stopped) = mpsc::channel();
         let is_crowded = Arc::<AtomicBool>::default();
@@ -43,11 +43,11 @@ impl Monitor {
     }
 
     /// True once the run has had too many processes or threads.
-    pub fn is_crowded(&self) -> bool {
+    pub(crate) fn is_crowded(&self) -> bool {
         self.is_crowded.load(Ordering::Relaxed)
     }
 
-    pub fn finish(self) -> Vec<Sample> {
+    pub(crate) fn finish(self) -> Vec<Sample> {
         drop(self.stop);
         self.sampling.join().expect("sampling does not panic")
     }

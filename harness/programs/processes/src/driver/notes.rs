@@ -17,7 +17,7 @@ const USUAL_STARTS: usize = 20;
 /// The starts of a test after the healing.
 const LAST_STARTS: usize = 2;
 
-pub struct Notes {
+pub(crate) struct Notes {
     /// Continues "it waits for", during the start of the run.
     pub awaited: String,
     run: String,
@@ -28,7 +28,7 @@ pub struct Notes {
     due: Duration,
 }
 
-pub enum Stage {
+pub(crate) enum Stage {
     Start,
     /// With the share that is over.
     Load(f64),
@@ -36,7 +36,7 @@ pub enum Stage {
 }
 
 impl Notes {
-    pub fn new(plan: &Plan) -> Notes {
+    pub(crate) fn new(plan: &Plan) -> Notes {
         let planned: usize = plan.clients.iter().map(|client| client.operations.len()).sum();
         Notes {
             awaited: "its nodes".to_owned(),
@@ -48,12 +48,12 @@ impl Notes {
         }
     }
 
-    pub fn begin_load(&mut self) {
+    pub(crate) fn begin_load(&mut self) {
         self.began = Some(self.launched.elapsed());
     }
 
     /// Prints a note if one is due. `remark` follows the real time in it.
-    pub fn remind(&mut self, remark: impl FnOnce() -> String, stage: impl FnOnce() -> Stage) {
+    pub(crate) fn remind(&mut self, remark: impl FnOnce() -> String, stage: impl FnOnce() -> Stage) {
         let waited = self.launched.elapsed();
         if waited < self.due {
             return;
@@ -73,7 +73,7 @@ impl Notes {
     }
 
     /// Says once what a simulated run will cost, if this start of a repeated test shows that it is long.
-    pub fn estimate(&self, test: &str, took: Duration) {
+    pub(crate) fn estimate(&self, test: &str, took: Duration) {
         static ONCE: Once = Once::new();
 
         let all = took * self.expected_starts;

@@ -43,7 +43,7 @@ const MOST_LISTINGS: usize = 2;
 const MAX_MESSAGES: usize = 20;
 
 /// The cause of a failure, if that is a mistake of the setup. A run without faults shows whether it is.
-pub enum Suspect {
+pub(crate) enum Suspect {
     /// The name of a test.
     Test(String),
     /// A service that has exited with 0 after this time.
@@ -51,7 +51,7 @@ pub enum Suspect {
 }
 
 /// A server that keeps exiting cleanly after the faults. It works in rounds only if it does the same without faults.
-pub struct Rounds {
+pub(crate) struct Rounds {
     pub node: usize,
     /// A server that only finds a stale lock exits much sooner than it does without faults.
     pub max_length: Duration,
@@ -61,7 +61,7 @@ pub struct Rounds {
     pub problem: String,
 }
 
-pub struct Recorder {
+pub(crate) struct Recorder {
     pub time: &'static dyn Time,
     pub nodes: Vec<String>,
     pub secrets: Arc<Secrets>,
@@ -153,7 +153,7 @@ pub struct Recorder {
 
 impl Recorder {
     /// Must be called on the thread that starts the hosts, so that their load is measured.
-    pub fn new(plan: &Plan, clients: Shared) -> Recorder {
+    pub(crate) fn new(plan: &Plan, clients: Shared) -> Recorder {
         let time = time::of_plan(plan);
         let launched = Instant::now();
         Recorder {
@@ -214,12 +214,12 @@ impl Recorder {
         }
     }
 
-    pub fn with_secrets(self, secrets: &Arc<Secrets>) -> Recorder {
+    pub(crate) fn with_secrets(self, secrets: &Arc<Secrets>) -> Recorder {
         Recorder { secrets: Arc::clone(secrets), ..self }
     }
 
     /// A line of a program without its colours and secrets.
-    pub fn readable(&self, line: &str) -> String {
+    pub(crate) fn readable(&self, line: &str) -> String {
         self.secrets.mask(&anstream::adapter::strip_str(line).to_string()).into_owned()
     }
 
@@ -227,28 +227,28 @@ impl Recorder {
         self.time.since_launch(self.launched, self.stepped.get())
     }
 
-    pub fn time_since_change(&self) -> Duration {
+    pub(crate) fn time_since_change(&self) -> Duration {
         Duration::from_nanos(self.now() - self.changed_at.get())
     }
 
     /// Zero during a fault, and `None` before the first one.
-    pub fn time_since_fault(&self) -> Option<Duration> {
+    pub(crate) fn time_since_fault(&self) -> Option<Duration> {
         let since = if self.nemesis.borrow().has_active_fault() { self.now() } else { self.disturbed_at.get()? };
         Some(Duration::from_nanos(self.now() - since))
     }
 
     /// Keeps the first one.
-    pub fn note_suspect(&self, suspect: Option<Suspect>) {
+    pub(crate) fn note_suspect(&self, suspect: Option<Suspect>) {
         self.suspect.set(self.suspect.take().or(suspect));
     }
 
     /// In nanoseconds.
-    pub fn now(&self) -> u64 {
+    pub(crate) fn now(&self) -> u64 {
         self.began.get().map_or(0, |began| (self.since_launch() - *began).as_nanos() as u64)
     }
 
     /// Adds an event to the trace. Faults may wait for it.
-    pub fn emit(&self, host: usize, event: &'static str, fields: Vec<(&'static str, FieldValue)>) {
+    pub(crate) fn emit(&self, host: usize, event: &'static str, fields: Vec<(&'static str, FieldValue)>) {
         let event = TraceEvent { time: self.now(), host, event, fields };
         if event.event == "role" {
             self.changed_at.set(event.time);
@@ -259,25 +259,25 @@ impl Recorder {
         self.trace.borrow_mut().push(event);
     }
 
-    pub fn emit_text(&self, host: usize, event: &'static str, field: &'static str, text: impl Into<String>) {
+    pub(crate) fn emit_text(&self, host: usize, event: &'static str, field: &'static str, text: impl Into<String>) {
         self.emit(host, event, vec![(field, FieldValue::Text(text.into()))]);
     }
 
     /// Counts work without system calls against the budgets of a run and of its reduction.
-    pub fn charge(&self, steps: u64) {
+    pub(crate) fn charge(&self, steps: u64) {
         self.charged_steps.update(|charged| charged + steps);
         self.steps_of_load.update(|of_load| of_load + steps);
     }
 
     /// Counts a message that fails no run, but that the summary shows.
-    pub fn count_message(&self, kind: fn(&mut Excuses) -> &mut BTreeMap<String, u64>, message: &str) {
+    pub(crate) fn count_message(&self, kind: fn(&mut Excuses) -> &mut BTreeMap<String, u64>, message: &str) {
         let mut excuses = self.excuses.borrow_mut();
         let counts = kind(&mut excuses);
         let has_room = counts.len() < MAX_MESSAGES || counts.contains_key(message);
         *counts.entry(if has_room { message } else { "other messages" }.to_owned()).or_default() += 1;
     }
 
-    pub fn add_listing(&self, listing: Listing) {
+    pub(crate) fn add_listing(&self, listing: Listing) {
         let mut listings = self.listings.borrow_mut();
         if listings.len() < MOST_LISTINGS && !listing.lines.is_empty() {
             listings.push(listing);
@@ -285,7 +285,7 @@ impl Recorder {
     }
 
     /// Judges the bytes that a process has written for its assertions.
-    pub fn read_assertions(&self, process: i32, bytes: &[u8], host: &str) {
+    pub(crate) fn read_assertions(&self, process: i32, bytes: &[u8], host: &str) {
         let mut assertions = self.assertions.borrow_mut();
         match assertions.read(process, bytes, host, self.now(), &self.secrets) {
             Ok(violations) => self.findings.borrow_mut().extend(violations),
@@ -299,17 +299,17 @@ impl Recorder {
     }
 
     /// Fails the run. An acceptance of this failure covers only others with the same name and reason.
-    pub fn fail(&self, name: &'static str, claim: Option<Claim>, sentence: String, reason: String) {
+    pub(crate) fn fail(&self, name: &'static str, claim: Option<Claim>, sentence: String, reason: String) {
         self.reasons.borrow_mut().insert(sentence.clone(), reason);
         self.findings.borrow_mut().push(Finding { name, claim, sentence, at: self.now() });
     }
 
-    pub fn has_failed(&self) -> bool {
+    pub(crate) fn has_failed(&self) -> bool {
         !self.findings.borrow().is_empty()
     }
 
     /// A sentence that names the last fault, if one has begun.
-    pub fn last_fault(&self) -> Option<String> {
+    pub(crate) fn last_fault(&self) -> Option<String> {
         let faults = self.nemesis.borrow().records();
         let (began, last) =
             faults.iter().filter_map(|fault| Some((fault.began?, fault))).max_by_key(|(began, _)| *began)?;
@@ -319,31 +319,31 @@ impl Recorder {
 
     /// True if a fault may be the reason why a program has got no answer for this time. TCP may stay silent for as long as
     /// it was cut off.
-    pub fn may_explain_silence(&self, silence: Duration) -> bool {
+    pub(crate) fn may_explain_silence(&self, silence: Duration) -> bool {
         self.nemesis.borrow().has_active_fault() || self.time_since_change() < silence / 2
     }
 
-    pub fn abort(&self, error: String) {
+    pub(crate) fn abort(&self, error: String) {
         _ = self.error.set(error);
     }
 
     /// Ends the run as undecided.
-    pub fn give_up(&self, reason: String) {
+    pub(crate) fn give_up(&self, reason: String) {
         if self.error.set(reason).is_ok() {
             self.is_unsupported.set(true);
         }
     }
 
-    pub fn spoil(&self, fault: u32, reason: String) {
+    pub(crate) fn spoil(&self, fault: u32, reason: String) {
         self.spoiled.borrow_mut().insert(fault, Some(reason));
     }
 
-    pub fn note_interrupted(&self, fault: u32) {
+    pub(crate) fn note_interrupted(&self, fault: u32) {
         self.spoiled.borrow_mut().insert(fault, None);
     }
 
     /// Runs the main task of a run. All other tasks end with it.
-    pub fn block_on<T>(&self, main: impl Future<Output = T>) -> io::Result<T> {
+    pub(crate) fn block_on<T>(&self, main: impl Future<Output = T>) -> io::Result<T> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (recording, tasks) = (Recording::begin(Vec::new()), LocalSet::new());
         let mut all = pin!(tasks.run_until(main));
@@ -356,7 +356,7 @@ impl Recorder {
     }
 
     /// Like [`Recorder::block_on`], in simulated time. Once all tasks wait, `step` simulates the rest of that millisecond.
-    pub fn simulate<T>(&self, main: impl Future<Output = T>, step: impl Fn()) -> io::Result<T> {
+    pub(crate) fn simulate<T>(&self, main: impl Future<Output = T>, step: impl Fn()) -> io::Result<T> {
         const STEP: Duration = Duration::from_millis(1);
 
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build()?;
@@ -385,12 +385,12 @@ impl Recorder {
     }
 
     /// Names what the start of the run waits for from now on.
-    pub fn await_start(&self, awaited: String) {
+    pub(crate) fn await_start(&self, awaited: String) {
         self.notes.borrow_mut().awaited = awaited;
     }
 
     /// Starts the clock.
-    pub fn begin(&self) {
+    pub(crate) fn begin(&self) {
         _ = self.began.set(self.since_launch());
         self.notes.borrow_mut().begin_load();
     }
@@ -405,7 +405,7 @@ impl Recorder {
     }
 
     /// Advances the nemesis through every millisecond, because periodic faults count them.
-    pub async fn tick_until_aborted(&self, perform: impl Fn(Action), each_tick: impl Fn()) {
+    pub(crate) async fn tick_until_aborted(&self, perform: impl Fn(Action), each_tick: impl Fn()) {
         let mut ticks = interval(Duration::from_millis(1));
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         while self.error.get().is_none() {
@@ -430,7 +430,7 @@ impl Recorder {
     }
 
     /// Ends all faults.
-    pub fn heal(&self, perform: impl Fn(Action)) {
+    pub(crate) fn heal(&self, perform: impl Fn(Action)) {
         let actions = self.nemesis.borrow_mut().heal(&self.nodes, self.step.get());
         actions.into_iter().filter_map(|action| self.record(action)).for_each(perform);
         // The history uses this clock, so no final read seems to precede the healing.
@@ -449,7 +449,7 @@ impl Recorder {
     }
 
     /// Adds an action on a process to the trace, when it is carried out.
-    pub fn trace_action(&self, action: &Action) {
+    pub(crate) fn trace_action(&self, action: &Action) {
         let (node, events): (usize, &[&'static str]) = match *action {
             Action::Stop { node, loss: DiskLoss::Everything, .. } => (node, &["stopped", "wiped"]),
             Action::Stop { node, .. } => (node, &["stopped"]),
@@ -463,7 +463,7 @@ impl Recorder {
     }
 
     /// The recording. An aborted run has the reason as its doubt.
-    pub fn finish(&self) -> Ran {
+    pub(crate) fn finish(&self) -> Ran {
         let mut execution = Execution::of(self.history(), self.trace.take(), self.phases.take());
         execution.quiet = self.clients.last_round();
         execution.record_ending(self.ended.take());
@@ -529,11 +529,11 @@ impl Recorder {
 }
 
 /// Each run needs a thread, because the engine keeps the time of a run in variables of its thread.
-pub fn on_own_thread<T: Send>(run: impl FnOnce() -> T + Send) -> T {
+pub(crate) fn on_own_thread<T: Send>(run: impl FnOnce() -> T + Send) -> T {
     std::thread::scope(|scope| scope.spawn(run).join()).unwrap_or_else(|panicked| std::panic::resume_unwind(panicked))
 }
 
-pub async fn until(holds: impl Fn() -> bool) {
+pub(crate) async fn until(holds: impl Fn() -> bool) {
     while !holds() {
         sleep(Duration::from_millis(2)).await;
     }

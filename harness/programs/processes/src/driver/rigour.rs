@@ -9,7 +9,7 @@ use shakedown_simulator::plan::Plan;
 const IMPORTANT: [Kind; 7] =
     [Kind::Kill, Kind::Pause, Kind::Partition, Kind::PowerLoss, Kind::FailingSync, Kind::DiskFull, Kind::ClockJump];
 
-pub fn measure(plan: &Plan, faults: &[FaultRecord]) -> Rigour {
+pub(crate) fn measure(plan: &Plan, faults: &[FaultRecord]) -> Rigour {
     let outage_of = |fault: &FaultRecord| match Kind::named(&fault.kind)? {
         kind if kind.has(Tag::Kills) => Some(Outage::Kill),
         Kind::Pause | Kind::Partition | Kind::OneWay => Some(Outage::Silence),

@@ -19,7 +19,7 @@ const DEEPEST_INDEX: usize = 3;
 /// The annotations that may have the name of an image.
 const NAMES: [&str; 2] = ["io.containerd.image.name", "org.opencontainers.image.ref.name"];
 
-pub struct Archive {
+pub(crate) struct Archive {
     pub path: PathBuf,
     /// `None` for a folder.
     tar: Option<Tar>,
@@ -40,7 +40,7 @@ struct Extent {
 /// An entry of Docker's `manifest.json`. The paths are those of members.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub struct Manifest {
+pub(crate) struct Manifest {
     repo_tags: Option<Vec<String>>,
     pub config: PathBuf,
     pub layers: Vec<PathBuf>,
@@ -81,7 +81,7 @@ impl Descriptor {
 
 impl Archive {
     /// A compressed file needs room in `scratch` while it is open.
-    pub fn open(path: &Path, scratch: &Path) -> io::Result<Archive> {
+    pub(crate) fn open(path: &Path, scratch: &Path) -> io::Result<Archive> {
         let tar = if path.is_dir() { None } else { Some(Tar::open(path, scratch)?) };
         let mut archive = Archive { path: path.to_owned(), tar, manifests: Vec::new() };
 
@@ -121,19 +121,19 @@ impl Archive {
         Ok(all)
     }
 
-    pub fn find(&self, name: &str) -> Option<&Manifest> {
+    pub(crate) fn find(&self, name: &str) -> Option<&Manifest> {
         let has_name = |manifest: &&Manifest| manifest.names().any(|own| short_name(own) == short_name(name));
         self.manifests.iter().find(has_name)
     }
 
     /// Those of all its images, for a message.
-    pub fn names(&self) -> String {
+    pub(crate) fn names(&self) -> String {
         let all = Vec::from_iter(self.manifests.iter().flat_map(Manifest::names).map(|name| visible(name)));
         if all.is_empty() { "no image with a name".to_owned() } else { all.join(", ") }
     }
 
     /// A tar file has only one position, so read one member at a time.
-    pub fn member(&self, name: &Path) -> io::Result<impl Read + Send + use<>> {
+    pub(crate) fn member(&self, name: &Path) -> io::Result<impl Read + Send + use<>> {
         let Some(Tar { file, members }) = &self.tar else {
             return Ok(File::open(inside(&self.path, name)?).map_err(at(name))?.take(u64::MAX));
         };
@@ -145,7 +145,7 @@ impl Archive {
     }
 
     /// Reads a member that has JSON.
-    pub fn read(&self, name: &Path) -> io::Result<Vec<u8>> {
+    pub(crate) fn read(&self, name: &Path) -> io::Result<Vec<u8>> {
         let mut text = Vec::new();
         self.member(name)?.take(MOST_JSON_BYTES).read_to_end(&mut text)?;
         Ok(text)

@@ -18,7 +18,7 @@ use tar::EntryType;
 use super::{at, written_out};
 
 /// The limits of all layers of one image together, without their compression.
-pub const MOST_BYTES: u64 = 20 << 30;
+pub(crate) const MOST_BYTES: u64 = 20 << 30;
 const MOST_ENTRIES: u64 = 2_000_000;
 
 const WHITEOUT: &str = ".wh.";
@@ -28,26 +28,26 @@ const BUFFER: usize = 256 << 10;
 const ENTRIES: &str = "entries.json";
 const SIZE: &str = "size.json";
 
-pub fn too_large() -> io::Error {
+pub(crate) fn too_large() -> io::Error {
     io::Error::other(format!("an image may have at most {} GiB and {MOST_ENTRIES} files", MOST_BYTES >> 30))
 }
 
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
-pub struct Size {
+pub(crate) struct Size {
     bytes: u64,
     entries: u64,
 }
 
 impl Size {
     /// The sum, unless that is too large for an image.
-    pub fn with(self, other: Size) -> io::Result<Size> {
+    pub(crate) fn with(self, other: Size) -> io::Result<Size> {
         let sum = Size { bytes: self.bytes.saturating_add(other.bytes), entries: self.entries + other.entries };
         if sum.bytes > MOST_BYTES || sum.entries > MOST_ENTRIES { Err(too_large()) } else { Ok(sum) }
     }
 }
 
 /// A layer in the cache.
-pub struct Layer {
+pub(crate) struct Layer {
     folder: PathBuf,
     entries: Vec<(OsString, Kind)>,
     pub size: Size,
@@ -67,7 +67,7 @@ enum Kind {
 
 impl Layer {
     /// `digest` is that of the layer without its compression, and `before` the size of the layers below it.
-    pub fn unpack(layer: impl Read + Send, digest: &str, folder: &Path, before: Size) -> io::Result<()> {
+    pub(crate) fn unpack(layer: impl Read + Send, digest: &str, folder: &Path, before: Size) -> io::Result<()> {
         let hashing = Hashing { source: decompressed(layer)?.take(MOST_BYTES), hash: hmac_sha256::Hash::new() };
         let mut archive = tar::Archive::new(BufReader::with_capacity(BUFFER, hashing));
 
@@ -93,13 +93,13 @@ impl Layer {
         fs::write(folder.join(SIZE), serde_json::to_vec(&size)?)
     }
 
-    pub fn open(folder: PathBuf) -> io::Result<Layer> {
+    pub(crate) fn open(folder: PathBuf) -> io::Result<Layer> {
         let entries = serde_json::from_slice(&fs::read(folder.join(ENTRIES))?)?;
         Ok(Layer { entries, size: serde_json::from_slice(&fs::read(folder.join(SIZE))?)?, folder })
     }
 
     /// The bytes of the layer in this folder.
-    pub fn size(folder: &Path) -> Option<u64> {
+    pub(crate) fn size(folder: &Path) -> Option<u64> {
         Some(serde_json::from_slice::<Size>(&fs::read(folder.join(SIZE)).ok()?).ok()?.bytes)
     }
 }
@@ -128,19 +128,19 @@ fn store(entry: &mut tar::Entry<'_, impl Read>, content: &Path) -> io::Result<Ki
     })
 }
 
-pub struct Tree {
+pub(crate) struct Tree {
     root: PathBuf,
     /// The entries of the present layer, with their ancestors. Its whiteouts hide only those of earlier layers.
     fresh: BTreeSet<PathBuf>,
 }
 
 impl Tree {
-    pub fn create(root: PathBuf) -> io::Result<Tree> {
+    pub(crate) fn create(root: PathBuf) -> io::Result<Tree> {
         fs::create_dir(&root)?;
         Ok(Tree { root, fresh: BTreeSet::new() })
     }
 
-    pub fn apply(&mut self, layer: &Layer) -> io::Result<()> {
+    pub(crate) fn apply(&mut self, layer: &Layer) -> io::Result<()> {
         self.fresh.clear();
         for (number, (name, kind)) in layer.entries.iter().enumerate() {
             let name = Path::new(name);
@@ -215,7 +215,7 @@ fn is_directory(place: &Path) -> bool {
     place.symlink_metadata().is_ok_and(|status| status.is_dir())
 }
 
-pub fn remove(place: &Path) -> io::Result<()> {
+pub(crate) fn remove(place: &Path) -> io::Result<()> {
     match place.symlink_metadata() {
         Ok(status) if status.is_dir() => fs::remove_dir_all(place),
         Ok(_) => fs::remove_file(place),

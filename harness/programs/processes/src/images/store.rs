@@ -17,9 +17,9 @@ use super::{Configuration, at};
 
 /// The size of all layers, beyond which the images go that were not used for the longest time.
 const MAX_BYTES: u64 = 20 << 30;
-pub const CONFIGURATION: &str = "config.json";
+pub(crate) const CONFIGURATION: &str = "config.json";
 
-pub struct Store {
+pub(crate) struct Store {
     pub folder: PathBuf,
     pub max_bytes: u64,
 }
@@ -33,7 +33,7 @@ struct Cached {
 }
 
 impl Store {
-    pub fn open(folder: PathBuf) -> io::Result<Store> {
+    pub(crate) fn open(folder: PathBuf) -> io::Result<Store> {
         let mut builder = fs::DirBuilder::new();
         // Images may have secrets.
         #[cfg(unix)]
@@ -44,27 +44,27 @@ impl Store {
     }
 
     /// Keeps other campaigns from changing the cache while the result exists.
-    pub fn lock(&self) -> io::Result<File> {
+    pub(crate) fn lock(&self) -> io::Result<File> {
         let lock = File::create(self.folder.join("lock"))?;
         lock.lock()?;
         Ok(lock)
     }
 
-    pub fn image(&self, digest: &str) -> io::Result<PathBuf> {
+    pub(crate) fn image(&self, digest: &str) -> io::Result<PathBuf> {
         Ok(self.folder.join(digits_of(digest)?))
     }
 
-    pub fn layer(&self, digest: &str) -> io::Result<PathBuf> {
+    pub(crate) fn layer(&self, digest: &str) -> io::Result<PathBuf> {
         Ok(self.folder.join("layers").join(digits_of(digest)?))
     }
 
     /// An engine may give the same image a new id at each build.
-    pub fn id(&self, id: &str) -> io::Result<PathBuf> {
+    pub(crate) fn id(&self, id: &str) -> io::Result<PathBuf> {
         Ok(self.folder.join("ids").join(digits_of(id)?))
     }
 
     /// Calls `fill` with an empty folder, unless `folder` exists. It appears only once it is complete.
-    pub fn fill(&self, folder: &Path, fill: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
+    pub(crate) fn fill(&self, folder: &Path, fill: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
         if folder.exists() {
             return Ok(());
         }
@@ -78,7 +78,7 @@ impl Store {
     }
 
     /// Marks an image as used. It stays while the result exists.
-    pub fn hold(&self, folder: &Path) -> io::Result<File> {
+    pub(crate) fn hold(&self, folder: &Path) -> io::Result<File> {
         let file = File::open(folder.join(CONFIGURATION))?;
         file.lock_shared()?;
         file.set_modified(SystemTime::now())?;
@@ -86,7 +86,7 @@ impl Store {
     }
 
     /// Removes images until the cache is within its bound, and then all that no image needs.
-    pub fn trim(&self) -> io::Result<()> {
+    pub(crate) fn trim(&self) -> io::Result<()> {
         let mut images = BTreeSet::from_iter(entries(&self.folder).filter_map(|folder| self.cached(folder)));
 
         let mut kept = Vec::new();

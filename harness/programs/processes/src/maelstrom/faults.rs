@@ -9,7 +9,7 @@ use shakedown_simulator::simulation::chance::Seed;
 use super::Options;
 
 /// The kinds take turns. The seed decides which one begins.
-pub fn draw(options: &Options, plan: &Plan) -> Vec<Fault> {
+pub(crate) fn draw(options: &Options, plan: &Plan) -> Vec<Fault> {
     let kinds = options.possible_faults();
     let interval_ms = (options.nemesis_interval() * 1e3) as u64;
     let turns = kinds.iter().cycle().skip(plan.seed as usize % kinds.len().max(1));

@@ -14,7 +14,7 @@ use crate::workloads::{WorkloadKind, items, number};
 
 const WORST_STALE: usize = 8;
 
-pub fn of(workload: WorkloadKind, history: &History) -> Json {
+pub(crate) fn of(workload: WorkloadKind, history: &History) -> Json {
     match workload {
         WorkloadKind::Broadcast | WorkloadKind::GSet => of_set(history),
         WorkloadKind::GCounter | WorkloadKind::PnCounter => json!({
@@ -27,7 +27,7 @@ pub fn of(workload: WorkloadKind, history: &History) -> Json {
 }
 
 /// The figures of `results.edn` by which the challenges are judged, each with its name.
-pub fn for_page(results: &Json) -> Vec<(String, String)> {
+pub(crate) fn for_page(results: &Json) -> Vec<(String, String)> {
     // The name, the place, the decimals and the unit.
     let figures = [
         ("messages between servers", "/net/servers/msg-count", 0, ""),
@@ -88,7 +88,7 @@ fn sorted(elements: &[Element<'_>]) -> BTreeSet<i64> {
 }
 
 /// As in Jepsen, the quantile q of n values is the one at the position ⌊nq⌋.
-pub fn quantiles(mut values: Vec<u64>) -> Json {
+pub(crate) fn quantiles(mut values: Vec<u64>) -> Json {
     values.sort_unstable();
     let at = |quantile: f64| values.get((values.len() as f64 * quantile) as usize).or(values.last()).copied();
     [0.0, 0.5, 0.95, 0.99, 1.0].into_iter().map(|quantile: f64| (quantile.to_string(), at(quantile))).collect()

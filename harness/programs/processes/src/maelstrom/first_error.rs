@@ -12,7 +12,7 @@ use crate::output::shortened;
 const SURVIVED: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
-pub struct FirstError {
+pub(crate) struct FirstError {
     text: String,
     logged: Option<Instant>,
     /// Rust prints the message of a panic on the next line.
@@ -20,7 +20,7 @@ pub struct FirstError {
 }
 
 impl FirstError {
-    pub fn push(&mut self, line: &str) {
+    pub(crate) fn push(&mut self, line: &str) {
         if std::mem::take(&mut self.continues) {
             self.text = format!("{} {}", self.text, shortened(line));
         } else if is_error(line) && self.logged.is_none_or(|logged| logged.elapsed() > SURVIVED) {

@@ -13,7 +13,7 @@ const COLUMN: usize = 240;
 const ROW: usize = 16;
 
 /// Time runs downwards, by one row for each sending and each arrival. A lost message is red, and ends halfway.
-pub fn svg(journal: &[Envelope], nodes: &[String]) -> String {
+pub(crate) fn svg(journal: &[Envelope], nodes: &[String]) -> String {
     let shown = &journal[..journal.len().min(MOST_MESSAGES)];
     let peers = Vec::from_iter(shown.iter().flat_map(|one| [one.sender, one.to]).collect::<BTreeSet<Peer>>());
     let moments = Vec::from_iter(shown.iter().flat_map(moments_of).collect::<BTreeSet<Moment>>());

@@ -14,7 +14,7 @@ use crate::workloads::{Generator, MaelstromWorkload, Operation, Shape, Target, W
 /// The mean time between two crashes of one client of `kafka`, as in Jepsen.
 const CRASH_INTERVAL_MS: u64 = 30_000;
 
-pub fn workload(options: &Options, nodes: Vec<String>) -> Result<MaelstromWorkload, DefinitionError> {
+pub(crate) fn workload(options: &Options, nodes: Vec<String>) -> Result<MaelstromWorkload, DefinitionError> {
     let target = Target::MaelstromNodes { clients: options.clients_with_readers(), nodes };
 
     let mut all = Vec::new();
@@ -41,7 +41,7 @@ fn level_named(name: &str, subject: Subject) -> Result<Level, DefinitionError> {
 }
 
 /// The clients take turns, as they do in Jepsen while all are free.
-pub fn draw(options: &Options, seed: u64) -> Vec<ClientPlan> {
+pub(crate) fn draw(options: &Options, seed: u64) -> Vec<ClientPlan> {
     let Options { key_count, max_txn_length, max_writes_per_key, .. } = *options;
     let mut generator = Generator::new(options.workload, Shape { key_count, max_txn_length, max_writes_per_key });
     let chance = &mut Seed(seed).stream("operations");

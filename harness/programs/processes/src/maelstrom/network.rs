@@ -36,14 +36,14 @@ const MOST_KEPT: usize = 128 << 20;
 const MOST_WARNINGS: usize = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Peer {
+pub(crate) enum Peer {
     Client(usize),
     Node(usize),
     Service(Service),
 }
 
 impl Peer {
-    pub fn named(name: &str, nodes: &[String]) -> Option<Peer> {
+    pub(crate) fn named(name: &str, nodes: &[String]) -> Option<Peer> {
         if let Some(node) = nodes.iter().position(|node| node == name) {
             return Some(Peer::Node(node));
         }
@@ -53,7 +53,7 @@ impl Peer {
         }
     }
 
-    pub fn name(self, nodes: &[String]) -> Cow<'_, str> {
+    pub(crate) fn name(self, nodes: &[String]) -> Cow<'_, str> {
         match self {
             Peer::Client(client) => format!("c{client}").into(),
             Peer::Node(node) => nodes[node].as_str().into(),
@@ -64,7 +64,7 @@ impl Peer {
 
 /// A message. Times are in nanoseconds.
 #[derive(Clone)]
-pub struct Envelope {
+pub(crate) struct Envelope {
     pub id: u64,
     /// The real sender. A node that forwards a request may name the client as its `source`.
     pub sender: Peer,
@@ -95,7 +95,7 @@ impl Envelope {
         format!("{{\"id\":{id},\"src\":\"{source}\",\"dest\":\"{to}\",\"body\":{body}}}\n")
     }
 
-    pub fn into_message(self, nodes: &[String]) -> Message {
+    pub(crate) fn into_message(self, nodes: &[String]) -> Message {
         let Envelope { sender, to, body, operation, sent, arrived, is_late, is_duplicate, .. } = self;
         let mut body: Json = serde_json::from_str(&body).unwrap_or_default();
         body.as_object_mut()
@@ -120,7 +120,7 @@ impl Envelope {
 
 /// The lines that wait for the process of a node.
 #[derive(Default)]
-pub struct Inbox {
+pub(crate) struct Inbox {
     pub is_up: Cell<bool>,
     /// True once the node has answered its first `init`.
     pub has_started: Cell<bool>,
@@ -143,32 +143,32 @@ struct Request {
     misdirected: Option<usize>,
 }
 
-pub struct Reply {
+pub(crate) struct Reply {
     pub sender: Peer,
     pub body: Json,
 }
 
 /// A request timed out, or its node was killed.
-pub struct Unanswered {
+pub(crate) struct Unanswered {
     client: usize,
     misdirected: Option<usize>,
 }
 
 impl Unanswered {
-    pub fn reason(&self) -> Option<String> {
+    pub(crate) fn reason(&self) -> Option<String> {
         Some(format!("the answer went to c{}, not c{}", self.misdirected?, self.client))
     }
 }
 
 /// The numbers of sent and of received messages.
 #[derive(Clone, Copy, Default)]
-pub struct Counts {
+pub(crate) struct Counts {
     pub sent: u64,
     pub received: u64,
 }
 
 #[derive(Default)]
-pub struct State {
+pub(crate) struct State {
     pub services: Services,
     /// Of messages without a client, and of those with one.
     pub counts: [Counts; 2],
@@ -188,7 +188,7 @@ pub struct State {
     last_ids: BTreeMap<usize, u64>,
 }
 
-pub struct Network {
+pub(crate) struct Network {
     pub recorder: Rc<Recorder>,
     pub options: Options,
     pub inboxes: Vec<Inbox>,
@@ -199,7 +199,7 @@ pub struct Network {
 }
 
 impl Network {
-    pub fn new(recorder: Rc<Recorder>, options: Options, seed: u64) -> Network {
+    pub(crate) fn new(recorder: Rc<Recorder>, options: Options, seed: u64) -> Network {
         let inboxes = recorder.nodes.iter().map(|_| Inbox::default()).collect();
         Network {
             recorder,
@@ -212,7 +212,7 @@ impl Network {
     }
 
     /// Ends the run. `mistake` continues a sentence that begins with the name of the node.
-    pub fn blame(&self, node: usize, mistake: &str) {
+    pub(crate) fn blame(&self, node: usize, mistake: &str) {
         if self.recorder.error.get().is_none() {
             _ = self.culprit.set(node);
             self.recorder.abort(format!("{} {mistake}", self.recorder.nodes[node]));
@@ -220,7 +220,7 @@ impl Network {
     }
 
     /// Sends a request with the client's next `msg_id`.
-    pub async fn call(
+    pub(crate) async fn call(
         &self,
         (client, node): (usize, usize),
         request: &Json,
@@ -255,13 +255,13 @@ impl Network {
     }
 
     /// Drops what waits for a node, and ends the open requests to it.
-    pub fn disconnect(&self, node: usize) {
+    pub(crate) fn disconnect(&self, node: usize) {
         self.inboxes[node].is_up.set(false);
         self.inboxes[node].lines.take();
         self.state.borrow_mut().requests.retain(|_, request| request.node != node);
     }
 
-    pub fn send(&self, sender: Peer, source: Peer, to: Peer, body: &str) {
+    pub(crate) fn send(&self, sender: Peer, source: Peer, to: Peer, body: &str) {
         if let Peer::Node(node) = sender {
             cross(node, Boundary::Send, body);
         }
@@ -334,7 +334,7 @@ impl Network {
     }
 
     /// Delivers the messages that are due. The caller does so every millisecond.
-    pub fn flush(&self) {
+    pub(crate) fn flush(&self) {
         let until = (self.recorder.now() + MILLISECOND / 2, 0);
         let due: Vec<_> = self.state.borrow_mut().under_way.extract_if(..until, |_, _| true).collect();
         for (_, envelope) in due {

@@ -25,7 +25,7 @@ use crate::protocol::bodies::check_type;
 use crate::workloads::WorkloadKind;
 
 /// The limit for `init`, as in Maelstrom.
-pub const INIT_LIMIT: Duration = Duration::from_secs(10);
+pub(crate) const INIT_LIMIT: Duration = Duration::from_secs(10);
 /// Messages of other nodes wait for `init_ok`, but a node may need them to start. It gets them this long after its own
 /// first message, or shortly before [`INIT_LIMIT`].
 const HOLD_LIMIT: Duration = Duration::from_secs(1);
@@ -36,7 +36,7 @@ const LONGEST_LOG: usize = 32 << 20;
 /// The number of lines of all logs that the page shows.
 const TRACED_LINES: usize = 10_000;
 
-pub struct Node {
+pub(crate) struct Node {
     position: usize,
     host: Rc<dyn Host>,
     program: Program,
@@ -62,7 +62,7 @@ struct Line<'a> {
 }
 
 impl Node {
-    pub fn new(position: usize, host: Rc<dyn Host>, program: Program, network: Rc<Network>) -> Rc<Node> {
+    pub(crate) fn new(position: usize, host: Rc<dyn Host>, program: Program, network: Rc<Network>) -> Rc<Node> {
         Rc::new(Node {
             position,
             host,
@@ -79,7 +79,7 @@ impl Node {
     }
 
     /// The node must answer `init` within `limit`.
-    pub fn start(self: &Rc<Node>, limit: Duration) {
+    pub(crate) fn start(self: &Rc<Node>, limit: Duration) {
         let (node, inbox) = (Rc::clone(self), &self.network.inboxes[self.position]);
         inbox.is_up.set(true);
         inbox.held.replace(Some(String::new()));
@@ -89,7 +89,7 @@ impl Node {
         })));
     }
 
-    pub fn kill(&self) {
+    pub(crate) fn kill(&self) {
         self.host.tell(&Order::Kill);
         self.incarnation.take().inspect(|task| task.abort());
         self.is_ready.set(false);
@@ -98,7 +98,7 @@ impl Node {
         self.network.disconnect(self.position);
     }
 
-    pub fn pause(&self, is_paused: bool) {
+    pub(crate) fn pause(&self, is_paused: bool) {
         self.host.tell(if is_paused { &Order::Pause } else { &Order::Resume });
     }
 

@@ -1,7 +1,5 @@
 //! The flags of `maelstrom test`, with Maelstrom's names and defaults. Plans store them.
 
-#![allow(missing_docs, reason = "a doc comment on the struct would replace the help text of its command")]
-
 use std::fmt::Display;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
@@ -104,7 +102,7 @@ pub struct Options {
 
 #[derive(Clone, Copy, Debug, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Distribution {
+pub(crate) enum Distribution {
     Constant,
     Uniform,
     Exponential,
@@ -124,7 +122,6 @@ fn whole_seconds(text: &str) -> Result<u64, &'static str> {
 
 impl Options {
     /// Reads `--faults none` and `--nodes 3` as `run` does. For Maelstrom, `3` would be the name of a single node.
-    #[doc(hidden)]
     pub fn with_values_of_run(mut self) -> Options {
         self.nemesis.retain(|name| name != NONE);
 

@@ -10,13 +10,13 @@ use shakedown_results::visible;
 use crate::error::{DefinitionError, Error, MachineError};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Launch {
+pub(crate) enum Launch {
     Direct,
     /// Java gives a text without `#!` to the shell, so Maelstrom does.
     WithShell,
 }
 
-pub fn inspect(program: &Path) -> Result<Launch, Error> {
+pub(crate) fn inspect(program: &Path) -> Result<Launch, Error> {
     let path = program.display();
     let unreadable = |source| Error::Step { step: format!("{path} can't be read"), source };
     let file = File::open(program).map_err(unreadable)?;

@@ -36,7 +36,7 @@ use crate::workloads::{MaelstromWorkload, Operation, Request, WorkloadKind};
 /// The time between two checks of whether the nodes agree.
 const INTERVAL: Duration = Duration::from_millis(300);
 
-pub struct Recorded {
+pub(crate) struct Recorded {
     pub ran: Ran,
     /// In the order of sending.
     pub journal: Vec<Envelope>,
@@ -47,7 +47,7 @@ pub struct Recorded {
 }
 
 /// Runs a valid plan. If that is not possible, the run counts as aborted.
-pub fn execute(options: &Options, plan: &Plan, workload: &MaelstromWorkload) -> Recorded {
+pub(crate) fn execute(options: &Options, plan: &Plan, workload: &MaelstromWorkload) -> Recorded {
     let stop = Stop::take_requested();
     on_own_thread(|| {
         let clients = options.clients_with_readers() as u32;

@@ -6,7 +6,7 @@ use crate::output::shortened;
 use crate::workloads::WorkloadKind;
 
 /// Returns a warning about the first such field of a reply.
-pub fn rejection(workload: WorkloadKind, reply: &Json) -> Option<String> {
+pub(crate) fn rejection(workload: WorkloadKind, reply: &Json) -> Option<String> {
     let kind = reply["type"].as_str()?;
     let result = match kind {
         "echo_ok" => Some("echo"),
@@ -39,7 +39,7 @@ pub fn rejection(workload: WorkloadKind, reply: &Json) -> Option<String> {
 }
 
 /// Returns a warning about the first such field outside the body of a message.
-pub fn rejection_of_envelope(line: &str) -> Option<String> {
+pub(crate) fn rejection_of_envelope(line: &str) -> Option<String> {
     let envelope: Json = serde_json::from_str(line).ok()?;
     let name = envelope.as_object()?.keys().find(|name| !matches!(name.as_str(), "id" | "src" | "dest" | "body"))?;
     Some(format!(

@@ -18,7 +18,7 @@ struct Key {
 }
 
 /// `wrong` are the times of the wrong operation.
-pub fn facts(journal: &[Envelope], nodes: &[String], wrong: RangeInclusive<u64>) -> Vec<String> {
+pub(crate) fn facts(journal: &[Envelope], nodes: &[String], wrong: RangeInclusive<u64>) -> Vec<String> {
     let mut keys: BTreeMap<(Peer, String), Key> = BTreeMap::new();
     let mut old_reads = Vec::new();
     let mut blind_writes = Vec::new();

@@ -6,14 +6,14 @@ use rand::{Rng, RngExt};
 use serde_json::{Value as Json, json};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Service {
+pub(crate) enum Service {
     LinKv,
     SeqKv,
     LwwKv,
     LinTso,
 }
 
-pub const SERVICES: [(&str, Service); 4] =
+pub(crate) const SERVICES: [(&str, Service); 4] =
     [("lin-kv", Service::LinKv), ("seq-kv", Service::SeqKv), ("lww-kv", Service::LwwKv), ("lin-tso", Service::LinTso)];
 
 /// The number of recent states of `seq-kv` that a request may see.
@@ -21,7 +21,7 @@ const STATES: u64 = 32;
 
 /// Keys are JSON texts.
 #[derive(Default)]
-pub struct Services {
+pub(crate) struct Services {
     linearizable: BTreeMap<String, Json>,
     /// The recent values of each key, with the states that they belong to from then on.
     sequential: BTreeMap<String, Vec<(u64, Json)>>,
@@ -35,7 +35,7 @@ pub struct Services {
 
 impl Services {
     /// Returns the body of the reply.
-    pub fn handle(&mut self, service: Service, client: &str, request: &Json, chance: &mut impl Rng) -> Json {
+    pub(crate) fn handle(&mut self, service: Service, client: &str, request: &Json, chance: &mut impl Rng) -> Json {
         let key = request["key"].to_string();
         match service {
             Service::LinTso if request["type"] == "ts" => {

@@ -17,7 +17,7 @@ use super::Tested;
 use crate::workloads::checks::{AVAILABLE, by_function, never_succeeded, requests};
 
 /// The names of the counts of messages in a run's record.
-pub const NET_FIGURES: [&str; 4] =
+pub(crate) const NET_FIGURES: [&str; 4] =
     ["client-messages-sent", "client-messages-received", "server-messages-sent", "server-messages-received"];
 
 impl Tested {

@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 
 #[derive(Clone, Copy, Debug, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Topology {
+pub(crate) enum Topology {
     Grid,
     Line,
     Total,
@@ -17,7 +17,7 @@ pub enum Topology {
 }
 
 impl Topology {
-    pub fn request(self, nodes: &[String]) -> Json {
+    pub(crate) fn request(self, nodes: &[String]) -> Json {
         let neighbours = |node: usize| -> Json {
             let others = (0..nodes.len())
                 .filter(|other| *other != node && self.links(node.min(*other), node.max(*other), nodes.len()));

@@ -13,13 +13,13 @@ use crate::output::shortened;
 use crate::protocol::session::{Accept, NoReply, Transport};
 use crate::workloads::WorkloadKind;
 
-pub struct MessageTransport {
+pub(crate) struct MessageTransport {
     network: Rc<Network>,
     nodes: Vec<Rc<Node>>,
 }
 
 impl MessageTransport {
-    pub fn new(network: &Rc<Network>, nodes: &[Rc<Node>]) -> MessageTransport {
+    pub(crate) fn new(network: &Rc<Network>, nodes: &[Rc<Node>]) -> MessageTransport {
         MessageTransport { network: Rc::clone(network), nodes: nodes.to_vec() }
     }
 

@@ -12,7 +12,7 @@ use crate::workloads::{Ledger, WorkloadKind};
 /// The number of failures in a row at the end of a test that is worth a warning.
 const LONG_OUTAGE: usize = 10;
 
-pub fn of_options(options: &Options) -> Vec<String> {
+pub(crate) fn of_options(options: &Options) -> Vec<String> {
     let mut warnings: Vec<String> = options.arguments.iter().filter_map(|argument| mistyped_flag(argument)).collect();
 
     if let Some(name) = options.unusable_name() {
@@ -38,7 +38,7 @@ fn mistyped_flag(argument: &str) -> Option<String> {
     Some(format!("`{}` {problem}, so it was not read as a flag, but passed to the program", visible(argument)))
 }
 
-pub fn of_faults(options: &Options, record: &RunRecord) -> Vec<String> {
+pub(crate) fn of_faults(options: &Options, record: &RunRecord) -> Vec<String> {
     let mut warnings = Vec::new();
     for kind in options.faults() {
         let is_drawn = record
@@ -59,7 +59,7 @@ pub fn of_faults(options: &Options, record: &RunRecord) -> Vec<String> {
     warnings
 }
 
-pub fn of_requests(workload: WorkloadKind, requests: &[Operation<'_>], ledger: &Ledger) -> Vec<String> {
+pub(crate) fn of_requests(workload: WorkloadKind, requests: &[Operation<'_>], ledger: &Ledger) -> Vec<String> {
     let mut warnings = Vec::new();
     if !matches!(workload, WorkloadKind::Echo | WorkloadKind::UniqueIds) && !ledger.has_acknowledged_write() {
         warnings.push("no write was acknowledged, so none could be lost".to_owned());
@@ -82,7 +82,7 @@ pub fn of_requests(workload: WorkloadKind, requests: &[Operation<'_>], ledger: &
 }
 
 /// Only for a valid test, whose claims allow all of this.
-pub fn of_final_reads(nodes: &[String], ledger: &Ledger) -> Vec<String> {
+pub(crate) fn of_final_reads(nodes: &[String], ledger: &Ledger) -> Vec<String> {
     let all = plural(ledger.objects.len(), "key");
     let mut warnings = Vec::new();
 

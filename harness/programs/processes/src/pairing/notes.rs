@@ -10,7 +10,7 @@ use crate::pairing::plans;
 use crate::time;
 
 /// The conflicts between a system file and the options of a campaign.
-pub fn on_scenario(definition: &Definition, scenario: &Scenario) -> Vec<String> {
+pub(crate) fn on_scenario(definition: &Definition, scenario: &Scenario) -> Vec<String> {
     let name = &definition.name;
     let nodes = plans::nodes(definition, scenario);
     let mut notes = Vec::new();

@@ -9,14 +9,11 @@ use crate::cluster;
 use crate::definition::{Choice, Definition};
 use crate::error::{DefinitionError, Error};
 
-/// The name of the fault that sends SIGTERM, and kills only at its end.
-pub const GRACEFUL_STOP: &str = Kind::GracefulStop.name();
-
 /// MongoDB with its stock timeouts was measured at 22 s.
-pub const USUAL_FAILOVER_MS: u64 = 30_000;
+pub(crate) const USUAL_FAILOVER_MS: u64 = 30_000;
 
 /// The kinds of faults that are drawn by default. In real time, the first possible one is drawn half of the time.
-pub const USUAL_FAULTS: [Kind; 14] = [
+pub(crate) const USUAL_FAULTS: [Kind; 14] = [
     Kind::Partition,
     Kind::Kill,
     Kind::Pause,
@@ -33,12 +30,12 @@ pub const USUAL_FAULTS: [Kind; 14] = [
     Kind::Duplicate,
 ];
 
-pub fn nodes(definition: &Definition, scenario: &Scenario) -> usize {
+pub(crate) fn nodes(definition: &Definition, scenario: &Scenario) -> usize {
     scenario.nodes.map_or(definition.usual_nodes(&scenario.mode), |nodes| nodes as usize)
 }
 
 /// The planned duration of the load. It has room for one whole fault of the stated duration.
-pub fn stop_ms(definition: &Definition, scenario: &Scenario) -> u64 {
+pub(crate) fn stop_ms(definition: &Definition, scenario: &Scenario) -> u64 {
     let has_faults = stated_faults(definition, scenario).is_none_or(|kinds| !kinds.is_empty());
     match definition.fault_ms {
         Some(fault_ms) if has_faults => scenario.stop_ms.max(definition.time().shortest_load_ms(fault_ms)),
@@ -47,7 +44,7 @@ pub fn stop_ms(definition: &Definition, scenario: &Scenario) -> u64 {
 }
 
 /// The entries of `--faults`, or else those of the mode or the system file.
-pub fn stated_faults<'a>(definition: &'a Definition, scenario: &Scenario) -> Option<Vec<&'a str>> {
+pub(crate) fn stated_faults<'a>(definition: &'a Definition, scenario: &Scenario) -> Option<Vec<&'a str>> {
     let listed = definition.mode(&scenario.mode).and_then(|mode| mode.faults.as_ref()).or(definition.faults.as_ref());
     scenario.kinds().or_else(|| Some(listed?.iter().map(String::as_str).collect()))
 }
@@ -69,7 +66,7 @@ fn usual_faults<'a>(definition: &'a Definition, scenario: &Scenario) -> Vec<&'a 
 }
 
 /// The faults to draw for a plan. Those of `--faults` must all be possible on this machine.
-pub fn choices<'a>(definition: &'a Definition, scenario: &Scenario) -> Result<Vec<Choice<'a>>, Error> {
+pub(crate) fn choices<'a>(definition: &'a Definition, scenario: &Scenario) -> Result<Vec<Choice<'a>>, Error> {
     let time = definition.time();
     let mut choices = Vec::new();
     for entry in stated_faults(definition, scenario).unwrap_or_else(|| usual_faults(definition, scenario)) {
@@ -96,7 +93,7 @@ pub fn choices<'a>(definition: &'a Definition, scenario: &Scenario) -> Result<Ve
 }
 
 /// A plan with its nodes and the times of its ending, but without faults and operations.
-pub fn empty(definition: &Definition, scenario: &Scenario, seed: u64) -> Plan {
+pub(crate) fn empty(definition: &Definition, scenario: &Scenario, seed: u64) -> Plan {
     Plan {
         system: definition.origin.added_to(scenario.system_plan()),
         runner: Runner::RealTime { waits: None },

@@ -16,7 +16,7 @@ use crate::workloads::served::{Commands, draw_start};
 const PARALLEL: u32 = 3;
 
 /// The tests of one plan.
-pub struct Starts<'a> {
+pub(crate) struct Starts<'a> {
     tests: Vec<&'a TestCommand>,
     is_whole_load: bool,
     /// The number of clients, unless each seed may draw it.
@@ -24,11 +24,11 @@ pub struct Starts<'a> {
 }
 
 impl<'a> Starts<'a> {
-    pub fn of(definition: &'a Definition, plan: &Plan) -> Starts<'a> {
+    pub(crate) fn of(definition: &'a Definition, plan: &Plan) -> Starts<'a> {
         Starts { tests: definition.tests_of(plan), is_whole_load: definition.has_only_tests(), clients: None }
     }
 
-    pub fn repeated(&self) -> Vec<String> {
+    pub(crate) fn repeated(&self) -> Vec<String> {
         self.tests.iter().filter(|test| test.when.is_repeated()).map(|test| test.name.clone()).collect()
     }
 
@@ -36,7 +36,7 @@ impl<'a> Starts<'a> {
         self.tests.iter().any(|test| kinds.contains(&test.when))
     }
 
-    pub fn load(&self) -> Load {
+    pub(crate) fn load(&self) -> Load {
         match self.is_whole_load {
             false => Load::Requests,
             true if self.has(&[When::Serial, When::Parallel]) || !self.has(&[When::Once]) => Load::Commands,
@@ -45,21 +45,21 @@ impl<'a> Starts<'a> {
     }
 
     /// The longest time of a repeated or single start, if these are the whole load.
-    pub fn timeout_ms(&self) -> Option<u64> {
+    pub(crate) fn timeout_ms(&self) -> Option<u64> {
         let of_load =
             self.tests.iter().filter(|test| self.is_whole_load && !matches!(test.when, When::First | When::Finally));
         of_load.map(|test| test.timeout_ms).max()
     }
 
     /// The scenario with as many clients as the tests can use, unless the user has chosen that number.
-    pub fn fit(&mut self, scenario: &Scenario, is_chosen: bool) -> Scenario {
+    pub(crate) fn fit(&mut self, scenario: &Scenario, is_chosen: bool) -> Scenario {
         let of_tests = if self.has(&[When::Parallel, When::Anytime]) { PARALLEL } else { 1 };
         self.clients = if is_chosen { Some(scenario.clients) } else { self.is_whole_load.then_some(of_tests) };
         Scenario { clients: self.clients.unwrap_or(scenario.clients), ..scenario.clone() }
     }
 
     /// Adds the starts that the workload of the plan has not drawn.
-    pub fn add_to(&self, plan: &mut Plan, definition: &Definition) {
+    pub(crate) fn add_to(&self, plan: &mut Plan, definition: &Definition) {
         let time = definition.time();
         let chance = &mut Seed(plan.seed).stream("tests");
 

@@ -14,16 +14,16 @@ use crate::error::ProtocolError;
 
 /// The error codes after which an operation certainly takes no effect.
 const DEFINITE: [i64; 9] = [1, NOT_SUPPORTED, 11, 12, 14, NO_SUCH_KEY, 21, 22, 30];
-pub const TIMEOUT: i64 = 0;
+pub(crate) const TIMEOUT: i64 = 0;
 const NOT_SUPPORTED: i64 = 10;
-pub const UNAVAILABLE: i64 = 11;
-pub const NO_SUCH_KEY: i64 = 20;
-pub const REFUSED: i64 = 22;
+pub(crate) const UNAVAILABLE: i64 = 11;
+pub(crate) const NO_SUCH_KEY: i64 = 20;
+pub(crate) const REFUSED: i64 = 22;
 /// The error codes with which a working node refuses an operation.
 const REFUSALS: [i64; 5] = [14, NO_SUCH_KEY, 21, 22, 30];
 
 /// An operation that a client program can perform.
-pub trait Body {
+pub(crate) trait Body {
     /// The default is the result of a write, and of a read of nothing.
     type Result: DeserializeOwned + Default;
 
@@ -39,7 +39,11 @@ pub trait Body {
 ///
 /// # Errors
 /// If it is no reply to this request.
-pub fn outcome<B: Body>(operation: &B, request: &Json, reply: &Json) -> Result<Outcome<B::Result>, ProtocolError> {
+pub(crate) fn outcome<B: Body>(
+    operation: &B,
+    request: &Json,
+    reply: &Json,
+) -> Result<Outcome<B::Result>, ProtocolError> {
     if reply["type"] == "error" && reply["code"] == NO_SUCH_KEY && request["type"] == "read" {
         return Ok(Outcome::Ok(B::Result::default()));
     }
@@ -47,7 +51,7 @@ pub fn outcome<B: Body>(operation: &B, request: &Json, reply: &Json) -> Result<O
 }
 
 /// Like [`outcome`], with a function that reads a successful reply.
-pub fn outcome_with<T>(
+pub(crate) fn outcome_with<T>(
     request: &Json,
     reply: &Json,
     result: impl Fn(&Json) -> Result<T, ProtocolError>,
@@ -61,16 +65,16 @@ pub fn outcome_with<T>(
     Ok(failure(code, error_text(reply).unwrap_or_else(|| format!("error {code}")), request))
 }
 
-pub fn error_code(reply: &Json) -> Result<i64, ProtocolError> {
+pub(crate) fn error_code(reply: &Json) -> Result<i64, ProtocolError> {
     reply["code"].as_i64().ok_or_else(|| ProtocolError::WrongOutput("an error needs a number as its `code`".to_owned()))
 }
 
-pub fn error_text(reply: &Json) -> Option<String> {
+pub(crate) fn error_text(reply: &Json) -> Option<String> {
     reply["text"].as_str().map(|text| text.chars().take(300).collect())
 }
 
 /// Refuses the reply of a client program that does not know the request.
-pub fn check_supported(reply: &Json) -> Result<(), ProtocolError> {
+pub(crate) fn check_supported(reply: &Json) -> Result<(), ProtocolError> {
     if reply["type"] == "error" && reply["code"] == NOT_SUPPORTED {
         return Err(ProtocolError::WrongOutput(
             "it must support all requests of the `workloads` in the system file".to_owned(),
@@ -80,33 +84,33 @@ pub fn check_supported(reply: &Json) -> Result<(), ProtocolError> {
 }
 
 /// The outcome of a request that ended with this error code.
-pub fn failure<T>(code: i64, text: String, request: &Json) -> Outcome<T> {
+pub(crate) fn failure<T>(code: i64, text: String, request: &Json) -> Outcome<T> {
     // A read has no effect. As `info`, it would end the session whose guarantees are judged.
     if DEFINITE.contains(&code) || request["type"] == "read" { Outcome::Fail(text) } else { Outcome::Info(text) }
 }
 
-pub fn check_type(request: &Json, reply: &Json) -> Result<(), ProtocolError> {
+pub(crate) fn check_type(request: &Json, reply: &Json) -> Result<(), ProtocolError> {
     let expected = format!("{}_ok", request["type"].as_str().unwrap_or_default());
     if reply["type"] == expected { Ok(()) } else { Err(ProtocolError::WrongType { expected }) }
 }
 
 /// True if the reply shows that the node did not serve the request.
-pub fn is_outage(reply: &Json) -> bool {
+pub(crate) fn is_outage(reply: &Json) -> bool {
     reply["type"] == "error" && !reply["code"].as_i64().is_some_and(|code| REFUSALS.contains(&code))
 }
 
 /// True if the reply leaves open whether the request takes effect.
-pub fn is_indefinite(reply: &Json) -> bool {
+pub(crate) fn is_indefinite(reply: &Json) -> bool {
     reply["type"] == "error" && !reply["code"].as_i64().is_some_and(|code| DEFINITE.contains(&code))
 }
 
 /// True if a write has succeeded, or a rule of the application has refused it. A stale copy can refuse a `cas`.
-pub fn shows_service(request: &Json, reply: &Json) -> bool {
+pub(crate) fn shows_service(request: &Json, reply: &Json) -> bool {
     !only_reads(request) && (reply["type"] != "error" || reply["code"] == REFUSED && request["type"] != "cas")
 }
 
 /// True for a request that a node may serve without a leader or a quorum.
-pub fn only_reads(request: &Json) -> bool {
+pub(crate) fn only_reads(request: &Json) -> bool {
     match request["txn"].as_array() {
         Some(steps) => steps.iter().all(|step| step[0] == "r"),
         None => matches!(request["type"].as_str(), Some("read" | "poll" | "list_committed_offsets")),
@@ -114,7 +118,7 @@ pub fn only_reads(request: &Json) -> bool {
 }
 
 /// The form of a part of a message in the history.
-pub fn value(json: &Json) -> Value {
+pub(crate) fn value(json: &Json) -> Value {
     AValue::outermost().deserialize(json).unwrap_or_else(|_| {
         // A part that a history can't hold, such as a huge number, becomes text.
         let parts = match json {
@@ -129,7 +133,7 @@ pub fn value(json: &Json) -> Value {
 }
 
 /// Null stands for the default, as Go writes it for an empty list.
-pub fn field<T: DeserializeOwned + Default>(reply: &Json, name: &'static str) -> Result<T, ProtocolError> {
+pub(crate) fn field<T: DeserializeOwned + Default>(reply: &Json, name: &'static str) -> Result<T, ProtocolError> {
     match reply.get(name).ok_or(ProtocolError::MissingField(name))? {
         Json::Null => Ok(T::default()),
         value => T::deserialize(value).map_err(|source| ProtocolError::WrongField { name, source }),

@@ -21,7 +21,7 @@ use crate::protocol::bodies::{self, Body};
 use crate::protocol::starts::{Start, Starting, TESTS, with_starts};
 
 /// Carries the requests of clients to the nodes.
-pub trait Transport {
+pub(crate) trait Transport {
     /// Sends a request for a client, to the given node or else its own. Passes the reply to `accept`, and aborts the
     /// run if that refuses it.
     fn call<'a>(
@@ -48,10 +48,10 @@ pub trait Transport {
     }
 }
 
-pub type Accept<'a> = &'a mut dyn FnMut(&Json) -> Result<(), ProtocolError>;
+pub(crate) type Accept<'a> = &'a mut dyn FnMut(&Json) -> Result<(), ProtocolError>;
 
 /// The reason why a request has no acceptable reply, with the text for the history.
-pub enum NoReply {
+pub(crate) enum NoReply {
     NotSent(&'static str),
     TimedOut(String),
     /// A mistake of the program has ended the run.
@@ -60,14 +60,14 @@ pub enum NoReply {
 
 /// The connection of one client.
 #[derive(Clone)]
-pub struct Session {
+pub(crate) struct Session {
     pub transport: Rc<dyn Transport>,
     pub client: u32,
 }
 
 impl Session {
     /// Sends a request. `read` returns the outcome that a reply stands for, or what is wrong with the reply.
-    pub async fn call<T>(
+    pub(crate) async fn call<T>(
         &self,
         node: Option<&str>,
         request: &Json,
@@ -92,7 +92,7 @@ impl Session {
 }
 
 /// A workload that real nodes can serve.
-pub trait Served: Workload {
+pub(crate) trait Served: Workload {
     async fn perform(&self, session: &Session, node: Option<&str>, operation: &Self::Operation)
     -> Outcome<Self::Value>;
 
@@ -144,7 +144,7 @@ impl<W: Workload<Operation: Body<Result = W::Value>>> Served for W {
 }
 
 /// A [`Served`] workload without its types, so that the driver is compiled once.
-pub trait Clients: Send + Sync {
+pub(crate) trait Clients: Send + Sync {
     /// See [`Scenario::draw`].
     fn plan_of_scenario(&self, scenario: &Scenario, seed: u64, system: &SystemInfo) -> Plan;
 

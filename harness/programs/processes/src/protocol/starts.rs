@@ -11,28 +11,28 @@ use shakedown_workloads::{FinalRead, Invocation, Outcome, Reader, interned};
 use super::session::Session;
 
 /// The workload of a system file that has tests, and no client.
-pub const TESTS: &str = "tests";
+pub(crate) const TESTS: &str = "tests";
 
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Start {
+pub(crate) struct Start {
     pub test: String,
     /// It also chooses the node whose address the command gets.
     pub seed: u32,
 }
 
 impl Start {
-    pub fn of(step: &shakedown_simulator::plan::Step) -> Option<Start> {
+    pub(crate) fn of(step: &shakedown_simulator::plan::Step) -> Option<Start> {
         step.operation.get("test")?;
         Start::deserialize(&step.operation).ok()
     }
 
     /// Changes the seed, so that it chooses this one of the nodes that serve.
-    pub fn at_node(self, node: usize, serving: usize) -> Start {
+    pub(crate) fn at_node(self, node: usize, serving: usize) -> Start {
         Start { seed: self.seed - self.seed % serving as u32 + node as u32, ..self }
     }
 
-    pub fn invocation(&self) -> Invocation {
+    pub(crate) fn invocation(&self) -> Invocation {
         Invocation {
             function: interned(&format!("test:{}", self.test)),
             key: None,
@@ -47,7 +47,7 @@ struct Aside(Start);
 type Steps = Result<Vec<Vec<Step>>, PlanError>;
 
 /// Decodes the steps of a plan. `decode` gets it without the starts.
-pub fn with_starts(plan: &Plan, decode: fn(&Plan) -> Steps) -> Steps {
+pub(crate) fn with_starts(plan: &Plan, decode: fn(&Plan) -> Steps) -> Steps {
     if plan.clients.iter().flat_map(|client| &client.operations).all(|step| Start::of(step).is_none()) {
         return decode(plan);
     }
@@ -67,7 +67,7 @@ pub fn with_starts(plan: &Plan, decode: fn(&Plan) -> Steps) -> Steps {
 }
 
 /// A client that also performs the starts of [`with_starts`].
-pub struct Starting {
+pub(crate) struct Starting {
     client: Box<dyn AnyClient>,
     session: Session,
     /// The chosen step, if it is a start.
@@ -75,7 +75,7 @@ pub struct Starting {
 }
 
 impl Starting {
-    pub fn new(client: Box<dyn AnyClient>, session: Session) -> Starting {
+    pub(crate) fn new(client: Box<dyn AnyClient>, session: Session) -> Starting {
         Starting { client, session, start: None }
     }
 }

@@ -13,7 +13,7 @@ use shakedown_simulator::simulation::chance::{Seed, mix};
 use super::bodies;
 use crate::error::ProtocolError;
 
-pub const KEY_VALUE_WORKLOADS: [&str; 3] = ["kv", "register", "registers"];
+pub(crate) const KEY_VALUE_WORKLOADS: [&str; 3] = ["kv", "register", "registers"];
 
 /// One in this many writes becomes a delete.
 const WRITES_PER_DELETE: u32 = 5;
@@ -23,14 +23,14 @@ const DAMAGED: i64 = -1;
 
 /// The additions to the protocol that a client understands.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Supports {
+pub(crate) struct Supports {
     pub delete: bool,
     pub text: bool,
 }
 
 impl Supports {
     /// Ignores unknown names, which may be those of a later release.
-    pub fn of(init_ok: &Json) -> Result<Supports, ProtocolError> {
+    pub(crate) fn of(init_ok: &Json) -> Result<Supports, ProtocolError> {
         if init_ok.get("supports").is_none() {
             return Ok(Supports::default());
         }
@@ -41,7 +41,7 @@ impl Supports {
     }
 
     /// Replaces the offer of a plan by those parts of it that the client supports.
-    pub fn accept_offer(self, plan: &mut Plan) {
+    pub(crate) fn accept_offer(self, plan: &mut Plan) {
         let Some(Offer { most_bytes, deletes }) = plan.workload.values.offer.take() else { return };
         plan.workload.values.most_bytes = (self.text && most_bytes > 0).then_some(most_bytes);
         if !(self.delete && deletes) {
@@ -57,19 +57,19 @@ impl Supports {
     }
 }
 
-pub fn has_deletes(plan: &Plan) -> bool {
+pub(crate) fn has_deletes(plan: &Plan) -> bool {
     KEY_VALUE_WORKLOADS.contains(&plan.workload.name.as_str())
         && plan.steps().any(|step| step.operation["f"] == "delete")
 }
 
 /// Translates between numbers and their texts.
 #[derive(Clone, Copy)]
-pub struct Texts {
+pub(crate) struct Texts {
     pub most_bytes: u32,
 }
 
 impl Texts {
-    pub fn encode(self, request: &mut Json) {
+    pub(crate) fn encode(self, request: &mut Json) {
         let fields: &[&str] = match request["type"].as_str() {
             Some("write") => &["value"],
             Some("cas") => &["from", "to"],
@@ -82,7 +82,7 @@ impl Texts {
         }
     }
 
-    pub fn decode(self, reply: &mut Json) {
+    pub(crate) fn decode(self, reply: &mut Json) {
         let text = match &reply["value"] {
             _ if reply["type"] != "read_ok" => return,
             Json::String(text) => text.clone(),

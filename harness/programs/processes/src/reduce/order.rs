@@ -11,7 +11,7 @@ use shakedown_simulator::plan::{Plan, Waits};
 /// The time that stays of a calm phase. It leaves time for a restart.
 const GAP_MS: u64 = 1_000;
 
-pub struct Order<'a> {
+pub(crate) struct Order<'a> {
     run: &'a JudgedRun,
     /// With the times of that run.
     plan: Plan,
@@ -20,7 +20,7 @@ pub struct Order<'a> {
 }
 
 impl<'a> Order<'a> {
-    pub fn of(failing: &'a JudgedRun, shortens_faults: bool) -> Order<'a> {
+    pub(crate) fn of(failing: &'a JudgedRun, shortens_faults: bool) -> Order<'a> {
         // A failover takes another time in each run, so the plan still waits for it. It waits for no write, since cuts
         // remove writes.
         let waits = failing.plan.waits().map(|waits| Waits { serve_ms: 0, ..waits });
@@ -31,7 +31,7 @@ impl<'a> Order<'a> {
     }
 
     /// `is_whole` is true until a smaller plan has been accepted.
-    pub fn smaller_plans(&self, is_whole: bool) -> impl Iterator<Item = Plan> {
+    pub(crate) fn smaller_plans(&self, is_whole: bool) -> impl Iterator<Item = Plan> {
         let candidates = self.candidates();
         let others = candidates.other_operations();
 
@@ -44,7 +44,7 @@ impl<'a> Order<'a> {
         bold.into_iter().chain(cautious).filter(|plan| self.is_smaller(plan))
     }
 
-    pub fn candidates(&self) -> Candidates<'_> {
+    pub(crate) fn candidates(&self) -> Candidates<'_> {
         let Order { run, ref plan, ref failure, shortens_faults } = *self;
 
         // A system that needs long faults to react may need as long to recover.

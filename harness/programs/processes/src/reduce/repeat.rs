@@ -45,7 +45,7 @@ pub fn shrink(
 }
 
 /// The reproducer of real runs.
-pub struct Sampling {
+pub(crate) struct Sampling {
     /// The default of `--jobs`, if it is not the number of cores.
     pub jobs: Option<usize>,
     /// The number of rounds of smaller plans.
@@ -55,11 +55,11 @@ pub struct Sampling {
 
 impl Sampling {
     /// Servers take seconds to start, and as long to react to a fault.
-    pub const SERVERS: Sampling = Sampling { jobs: None, rounds: 4, shortens_faults: false };
+    pub(crate) const SERVERS: Sampling = Sampling { jobs: None, rounds: 4, shortens_faults: false };
     /// These nodes mostly wait.
-    pub const MAELSTROM: Sampling = Sampling { jobs: Some(5), rounds: 10, shortens_faults: true };
+    pub(crate) const MAELSTROM: Sampling = Sampling { jobs: Some(5), rounds: 10, shortens_faults: true };
 
-    pub fn shrink(
+    pub(crate) fn shrink(
         &self,
         pairing: &dyn Pairing,
         original: &Plan,
@@ -121,6 +121,6 @@ fn sample(pairing: &dyn Pairing, plan: &Plan, repetitions: Repetitions<'_>) -> R
 }
 
 /// Reports a run, or returns the reason why it was aborted.
-pub fn reported(run: JudgedRun, repetitions: Repetitions<'_>) -> Result<JudgedRun, RunError> {
+pub(crate) fn reported(run: JudgedRun, repetitions: Repetitions<'_>) -> Result<JudgedRun, RunError> {
     unless_aborted(run).inspect(|run| (repetitions.report)(&run.record))
 }

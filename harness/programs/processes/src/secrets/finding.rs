@@ -7,23 +7,23 @@ const OF_PLACES: [&str; 3] = ["FILE", "PATH", "DIR"];
 const QUOTES: [char; 2] = ['"', '\''];
 
 /// Each secret with its name.
-pub fn secrets_in(text: &str) -> impl Iterator<Item = (&str, &str)> {
+pub(crate) fn secrets_in(text: &str) -> impl Iterator<Item = (&str, &str)> {
     let of_urls = passwords_of_users(text).map(|password| ("PASSWORD", password));
     text.lines().flat_map(named_values).chain(of_urls).filter(|(_, value)| is_value(value))
 }
 
-pub fn is_name_of_secret(name: &str) -> bool {
+pub(crate) fn is_name_of_secret(name: &str) -> bool {
     let name = name.to_uppercase();
     let is_of_place = OF_PLACES.iter().any(|ending| name.ends_with(ending)) || matches!(&*name, "PWD" | "OLDPWD");
     !is_of_place && OF_SECRETS.iter().any(|part| name.contains(part)) || is_name_of_login(&name)
 }
 
-pub fn is_name_of_login(name: &str) -> bool {
+pub(crate) fn is_name_of_login(name: &str) -> bool {
     name.to_uppercase().ends_with("AUTH")
 }
 
 /// False for a reference to a variable, a placeholder, a path, and the option that follows a flag.
-pub fn is_value(word: &str) -> bool {
+pub(crate) fn is_value(word: &str) -> bool {
     !word.starts_with(['$', '{', '/', '-'])
 }
 

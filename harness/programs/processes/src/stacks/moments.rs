@@ -19,7 +19,7 @@ use crate::definition::test_commands::HANGING;
 const MOST: usize = 4;
 const MOST_HANGING_NODES: usize = 9;
 
-pub struct Moment {
+pub(crate) struct Moment {
     pub at: StopAt,
     pub nodes: Vec<String>,
     pub threads: Threads,
@@ -27,7 +27,7 @@ pub struct Moment {
     pub words: String,
 }
 
-pub fn of(run: &JudgedRun) -> Vec<Moment> {
+pub(crate) fn of(run: &JudgedRun) -> Vec<Moment> {
     if run.record.anomalies.iter().all(|anomaly| !anomaly.claimed) {
         return Vec::new();
     }

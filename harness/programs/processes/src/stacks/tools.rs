@@ -36,7 +36,7 @@ const LIBRARIES: [&str; 12] = [
 const MARK_OF_GO: &[u8] = b"\xff Go buildinf:";
 
 #[derive(Clone, Copy, PartialEq)]
-pub enum Threads {
+pub(crate) enum Threads {
     /// The one whose call has ended the node's last turn. If there is none, all of the process that ran last.
     Last,
     /// Those of all processes.
@@ -89,7 +89,7 @@ fn tools_for(executable: &Path) -> &'static [Tool] {
 }
 
 /// `moment` ends the title. Returns `None` for a node that is down.
-pub fn stack(stopped: &Stopped<'_>, threads: Threads, moment: &str) -> Option<Listing> {
+pub(crate) fn stack(stopped: &Stopped<'_>, threads: Threads, moment: &str) -> Option<Listing> {
     let last = stopped.processes().first()?;
     let is_one = threads == Threads::Last && last.thread.is_some();
     let count = if threads == Threads::All { MOST_PROCESSES.min(stopped.processes().len()) } else { 1 };
@@ -120,7 +120,7 @@ pub fn stack(stopped: &Stopped<'_>, threads: Threads, moment: &str) -> Option<Li
 }
 
 /// The top frames of a thread that computes. It may do so in a library, which only a native debugger shows.
-pub fn of_held_thread(stopped: &Stopped<'_>) -> Vec<String> {
+pub(crate) fn of_held_thread(stopped: &Stopped<'_>) -> Vec<String> {
     const NATIVE: &[Tool] = &[GDB, EU_STACK];
 
     let Some(process) = stopped.processes().first() else { return Vec::new() };

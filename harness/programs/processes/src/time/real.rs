@@ -2,7 +2,7 @@
 //! and libraries, and the load of the machine may decide a deadline.
 
 mod faketime;
-pub mod timetable;
+pub(crate) mod timetable;
 
 use std::time::Duration;
 
@@ -38,7 +38,7 @@ use crate::workloads::served::Commands;
 /// The pause before each start of a repeated test.
 const TEST_PAUSE_MS: u64 = 200;
 
-pub struct RealTime;
+pub(crate) struct RealTime;
 
 impl Time for RealTime {
     fn option(&self) -> &'static str {

@@ -38,7 +38,7 @@ use crate::workloads::served::Commands;
 /// Beside a client, a test starts before one in this number of its operations.
 const OPERATIONS_PER_START: u32 = 24;
 
-pub struct SimulatedTime;
+pub(crate) struct SimulatedTime;
 
 impl Time for SimulatedTime {
     fn option(&self) -> &'static str {

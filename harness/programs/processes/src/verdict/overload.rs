@@ -15,14 +15,15 @@ use crate::definition::test_commands::HANGING;
 use crate::protocol::starts::TESTS;
 use crate::verdict::Ran;
 use load::Overload;
-pub use load::{AssumedLoad, Demand, Load, Sample, Worker};
+pub(crate) use load::{AssumedLoad, Demand};
+pub(crate) use load::{Load, Sample, Worker};
 use shortfall::Throughput;
 
 /// A run that is aborted sooner has met no time limit.
 const SHORTEST_LIMIT_NS: u64 = 5_000_000_000;
 
 /// Withdraws the failures that an overload explains. Returns the reason why the run can't count as a pass.
-pub fn review(plan: &Plan, record: &mut RunRecord, ran: &Ran) -> Option<String> {
+pub(crate) fn review(plan: &Plan, record: &mut RunRecord, ran: &Ran) -> Option<String> {
     let Ran { execution, load, .. } = ran;
     let Phases { healed, ended, .. } = execution.phases;
 
@@ -65,7 +66,7 @@ fn withdraw_missed_deadlines(record: &mut RunRecord, execution: &Execution, load
 }
 
 /// Withdraws each failure that more time might have prevented.
-pub fn withdraw_all_deadlines(record: &mut RunRecord) {
+pub(crate) fn withdraw_all_deadlines(record: &mut RunRecord) {
     withdraw(record, |anomaly| Deadline::of(&anomaly.breaks, &anomaly.name).is_some());
 }
 

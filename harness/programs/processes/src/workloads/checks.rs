@@ -23,14 +23,14 @@ const DELIVERED: Rule = Rule {
 };
 const COUNTED: Rule =
     Rule { name: "counting", summary: "in the end, each node has counted every acknowledged add once" };
-pub const LOGGED: Rule =
+pub(crate) const LOGGED: Rule =
     Rule { name: "log-order", summary: "consumers get each acknowledged message once, in order, and at its offset" };
-pub const AVAILABLE: Rule = Rule { name: "availability", summary: "enough of the requests succeed" };
+pub(crate) const AVAILABLE: Rule = Rule { name: "availability", summary: "enough of the requests succeed" };
 
 /// The rules that a system file can claim.
-pub const RULES: [Rule; 5] = [ECHOED, UNIQUE, DELIVERED, COUNTED, LOGGED];
+pub(crate) const RULES: [Rule; 5] = [ECHOED, UNIQUE, DELIVERED, COUNTED, LOGGED];
 
-pub fn of(kind: WorkloadKind, target: Target) -> Check {
+pub(crate) fn of(kind: WorkloadKind, target: Target) -> Check {
     use WorkloadKind::*;
 
     match kind {
@@ -45,11 +45,11 @@ pub fn of(kind: WorkloadKind, target: Target) -> Check {
     }
 }
 
-pub fn level(subject: Subject, level: Level) -> Check {
+pub(crate) fn level(subject: Subject, level: Level) -> Check {
     Check::question(level, Question::new(subject, Consistency::Level(level)))
 }
 
-pub fn availability(kind: WorkloadKind, share: f64) -> Check {
+pub(crate) fn availability(kind: WorkloadKind, share: f64) -> Check {
     Check::claim(AVAILABLE, move |history, _| available(&requests(kind, history), share))
 }
 
@@ -119,7 +119,7 @@ fn last_round(history: &History) -> EventPosition {
 
 /// The operations that count in Maelstrom's figures. Of the final reads, it has only one of a set or a counter by each
 /// process. The crash of a client is no request.
-pub fn requests(kind: WorkloadKind, history: &History) -> Vec<Operation<'_>> {
+pub(crate) fn requests(kind: WorkloadKind, history: &History) -> Vec<Operation<'_>> {
     let round = read_rounds::all(history).first().map_or(NEVER, |round| round.start);
     let mut readers = BTreeSet::new();
 
@@ -128,7 +128,7 @@ pub fn requests(kind: WorkloadKind, history: &History) -> Vec<Operation<'_>> {
 }
 
 /// The successful reads of a set or a counter in the last round.
-pub fn final_reads(history: &History) -> Vec<Operation<'_>> {
+pub(crate) fn final_reads(history: &History) -> Vec<Operation<'_>> {
     let round = last_round(history);
     history.operations().filter(|read| read.invoked() > round && read.function() == "read" && is_ok(read)).collect()
 }
@@ -140,7 +140,7 @@ fn adds(history: &History, outcome: Outcome) -> impl Iterator<Item = Operation<'
 }
 
 /// The acknowledged adds whose elements a read lacks.
-pub fn missing_in<'a>(history: &'a History, read: Operation<'a>) -> impl Iterator<Item = Operation<'a>> {
+pub(crate) fn missing_in<'a>(history: &'a History, read: Operation<'a>) -> impl Iterator<Item = Operation<'a>> {
     let has = move |element| matches!(read.result(), Value::List(elements) if elements.binary_search(element).is_ok());
     adds(history, Outcome::Ok).filter(move |add| !has(add.argument()))
 }
@@ -169,7 +169,7 @@ fn delivered(history: &History, target: &Target) -> Verdict {
 }
 
 /// The sums of `certain` and any of the `uncertain` numbers.
-pub fn possible_sums(certain: i64, uncertain: impl Iterator<Item = i64>) -> BTreeSet<i64> {
+pub(crate) fn possible_sums(certain: i64, uncertain: impl Iterator<Item = i64>) -> BTreeSet<i64> {
     uncertain.fold(BTreeSet::from([certain]), |sums, delta| {
         sums.iter().flat_map(|sum| [*sum, sum.saturating_add(delta)]).collect()
     })
@@ -180,7 +180,7 @@ fn deltas(history: &History, outcome: Outcome) -> impl Iterator<Item = i64> {
 }
 
 /// The values that a final read of the counter may return.
-pub fn acceptable_sums(history: &History) -> BTreeSet<i64> {
+pub(crate) fn acceptable_sums(history: &History) -> BTreeSet<i64> {
     possible_sums(deltas(history, Outcome::Ok).sum(), deltas(history, Outcome::Info))
 }
 
@@ -204,7 +204,7 @@ fn counted(history: &History, target: &Target) -> Verdict {
 }
 
 /// Judges what the history of `kafka` does not record: the committed offsets, and the final logs of each node.
-pub fn logs_kept(history: &History, ledger: &Ledger, target: &Target) -> Verdict {
+pub(crate) fn logs_kept(history: &History, ledger: &Ledger, target: &Target) -> Verdict {
     uncommitted_offset(history, ledger, target)
         .or_else(|| lost_message(history, ledger))
         .or_else(|| ledger.unread().map(unknown))
@@ -246,14 +246,14 @@ fn operation_at(history: &History, index: u64) -> Option<Operation<'_>> {
 }
 
 /// The operations by their function.
-pub fn by_function<'a>(operations: &[Operation<'a>]) -> BTreeMap<&'a str, Vec<Operation<'a>>> {
+pub(crate) fn by_function<'a>(operations: &[Operation<'a>]) -> BTreeMap<&'a str, Vec<Operation<'a>>> {
     let mut all: BTreeMap<&str, Vec<_>> = BTreeMap::new();
     operations.iter().for_each(|&operation| all.entry(operation.function()).or_default().push(operation));
     all
 }
 
 /// Names a kind of request that never succeeded, and so was not tested. A few `cas` may all fail by chance.
-pub fn never_succeeded(requests: &[Operation<'_>]) -> Option<String> {
+pub(crate) fn never_succeeded(requests: &[Operation<'_>]) -> Option<String> {
     let is_untested =
         |(function, all): &(&str, Vec<_>)| !all.iter().any(is_ok) && (*function != "cas" || all.len() > 60);
     let (function, all) = by_function(requests).into_iter().find(is_untested)?;

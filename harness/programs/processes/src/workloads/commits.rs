@@ -6,10 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An offset for each log.
-pub type LogOffsets = BTreeMap<u32, i64>;
+pub(crate) type LogOffsets = BTreeMap<u32, i64>;
 
 #[derive(Default)]
-pub struct Commits {
+pub(crate) struct Commits {
     /// The highest offsets that clients have asked to commit, with any outcome.
     requested: LogOffsets,
     acknowledged: BTreeSet<u32>,
@@ -21,7 +21,7 @@ pub struct Commits {
 }
 
 #[derive(Clone, Copy)]
-pub struct UncommittedOffset {
+pub(crate) struct UncommittedOffset {
     /// The index of the `assign` in the history.
     pub index: u64,
     pub key: u32,
@@ -30,7 +30,7 @@ pub struct UncommittedOffset {
 }
 
 impl Commits {
-    pub fn request(&mut self, offsets: &LogOffsets) {
+    pub(crate) fn request(&mut self, offsets: &LogOffsets) {
         for (key, offset) in offsets {
             let highest = self.requested.entry(*key).or_insert(*offset);
             *highest = (*offset).max(*highest);
@@ -38,21 +38,21 @@ impl Commits {
     }
 
     /// Many nodes don't tell a commit of offset 0 from none.
-    pub fn acknowledge(&mut self, offsets: &LogOffsets) {
+    pub(crate) fn acknowledge(&mut self, offsets: &LogOffsets) {
         self.has_succeeded = true;
         self.acknowledged.extend(offsets.iter().filter(|(_, offset)| **offset > 0).map(|(key, _)| *key));
     }
 
-    pub fn have_all_failed(&self) -> bool {
+    pub(crate) fn have_all_failed(&self) -> bool {
         !self.requested.is_empty() && !self.has_succeeded
     }
 
-    pub fn acknowledged_among(&self, keys: &[u32]) -> Vec<u32> {
+    pub(crate) fn acknowledged_among(&self, keys: &[u32]) -> Vec<u32> {
         keys.iter().copied().filter(|key| self.acknowledged.contains(key)).collect()
     }
 
     /// `expected` are the requested logs that had an acknowledged commit when the request was sent.
-    pub fn enter_list(&mut self, index: u64, expected: &[u32], offsets: &LogOffsets) {
+    pub(crate) fn enter_list(&mut self, index: u64, expected: &[u32], offsets: &LogOffsets) {
         if expected.iter().any(|key| !offsets.contains_key(key)) {
             self.incomplete_lists += 1;
         }

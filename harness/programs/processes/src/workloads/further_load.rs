@@ -11,7 +11,7 @@ use crate::protocol::session::Clients;
 use crate::protocol::starts::{Start, TESTS};
 
 #[derive(Clone)]
-pub struct FurtherLoad {
+pub(crate) struct FurtherLoad {
     workload: Arc<dyn Clients>,
     seed: u64,
     /// The planned pauses of each client, which repeat.
@@ -20,7 +20,7 @@ pub struct FurtherLoad {
 
 impl FurtherLoad {
     /// Returns `None` unless the plan has the operations of its seed. Further ones could repeat an edited value.
-    pub fn of(plan: &Plan, workload: &Arc<dyn Clients>) -> Option<FurtherLoad> {
+    pub(crate) fn of(plan: &Plan, workload: &Arc<dyn Clients>) -> Option<FurtherLoad> {
         if plan.waits()?.serve_ms == 0 || plan.deployment.open_load {
             return None;
         }
@@ -45,7 +45,7 @@ impl FurtherLoad {
     }
 
     /// The next steps of a client that has had `done`. Each call draws those again, so the number doubles.
-    pub fn after(&self, client: u32, done: usize) -> Vec<clients::Step> {
+    pub(crate) fn after(&self, client: u32, done: usize) -> Vec<clients::Step> {
         let steps = self.steps(client as usize, done..2 * done).into_iter();
         steps
             .map(|step| clients::Step {
@@ -57,7 +57,7 @@ impl FurtherLoad {
     }
 
     /// Adds the further steps that a run has invoked to its plan, and for each client the next `ahead` ones.
-    pub fn record_in(&self, plan: &mut Plan, invoked: &[InvokedStep], ahead: usize) {
+    pub(crate) fn record_in(&self, plan: &mut Plan, invoked: &[InvokedStep], ahead: usize) {
         for (number, client) in plan.clients.iter_mut().enumerate() {
             let last = invoked.iter().rfind(|step| step.client == number);
             let positions = client.operations.len()..last.map_or(0, |step| step.position + 1 + ahead);

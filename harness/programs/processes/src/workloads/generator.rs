@@ -14,7 +14,7 @@ const PER_REGISTER: i64 = 60;
 
 /// The sizes of transactions and logs.
 #[derive(Clone, Copy)]
-pub struct Shape {
+pub(crate) struct Shape {
     pub key_count: usize,
     pub max_txn_length: usize,
     pub max_writes_per_key: i64,
@@ -22,10 +22,10 @@ pub struct Shape {
 
 impl Shape {
     /// Maelstrom's defaults.
-    pub const USUAL: Shape = Shape { key_count: 10, max_txn_length: 4, max_writes_per_key: 16 };
+    pub(crate) const USUAL: Shape = Shape { key_count: 10, max_txn_length: 4, max_writes_per_key: 16 };
 }
 
-pub struct Generator {
+pub(crate) struct Generator {
     kind: WorkloadKind,
     shape: Shape,
     client: u32,
@@ -44,18 +44,18 @@ struct ActiveKey {
 
 impl Generator {
     /// A generator for all clients together.
-    pub fn new(kind: WorkloadKind, shape: Shape) -> Generator {
+    pub(crate) fn new(kind: WorkloadKind, shape: Shape) -> Generator {
         let next_key = shape.key_count as u32;
         let active = (0..next_key).rev().map(|key| ActiveKey { key, writes: 0 }).collect();
         Generator { kind, shape, client: 0, clients: 1, drawn: 0, active, next_key, unseen: BTreeSet::new() }
     }
 
     /// A generator whose elements and messages differ from those of the other clients.
-    pub fn for_client(self, client: u32, clients: u32) -> Generator {
+    pub(crate) fn for_client(self, client: u32, clients: u32) -> Generator {
         Generator { client, clients, ..self }
     }
 
-    pub fn draw(&mut self, chance: &mut dyn Rng) -> Operation {
+    pub(crate) fn draw(&mut self, chance: &mut dyn Rng) -> Operation {
         use WorkloadKind::*;
 
         let nth = unique(self.client, self.clients, self.drawn) - 1;

@@ -14,7 +14,7 @@ use super::operations::items;
 use super::{Answer, Operation, Request};
 
 #[derive(Default)]
-pub struct Ledger {
+pub(crate) struct Ledger {
     added: Vec<i64>,
     /// The adds with unknown outcome.
     perhaps_added: Vec<i64>,
@@ -28,7 +28,7 @@ pub struct Ledger {
 }
 
 #[derive(Default)]
-pub struct Object {
+pub(crate) struct Object {
     /// The number of writes with any outcome.
     pub attempts: usize,
     pub acknowledged: Vec<Write>,
@@ -37,7 +37,7 @@ pub struct Object {
 }
 
 #[derive(Clone, Copy)]
-pub struct Write {
+pub(crate) struct Write {
     /// The index in the history.
     pub index: u64,
     pub value: i64,
@@ -47,7 +47,7 @@ pub struct Write {
 
 /// The state of an object at one node, according to the final reads.
 #[derive(Default)]
-pub struct Reading {
+pub(crate) struct Reading {
     /// The index of the latest read in the history.
     pub index: u64,
     /// False if the latest read failed.
@@ -64,7 +64,7 @@ pub struct Reading {
 
 impl Reading {
     /// True if another read may bring a missing write. A log does not return to a message that it has skipped.
-    pub fn may_catch_up(&self) -> bool {
+    pub(crate) fn may_catch_up(&self) -> bool {
         self.missing.iter().any(|write| write.offset.is_none_or(|offset| offset >= self.next))
     }
 
@@ -79,19 +79,19 @@ impl Reading {
 }
 
 impl Object {
-    pub fn answers(&self) -> impl Iterator<Item = (&String, &Reading)> {
+    pub(crate) fn answers(&self) -> impl Iterator<Item = (&String, &Reading)> {
         self.readings.iter().filter(|(_, reading)| reading.is_answered)
     }
 
-    pub fn is_answered(&self) -> bool {
+    pub(crate) fn is_answered(&self) -> bool {
         self.answers().next().is_some()
     }
 
-    pub fn differs_between_nodes(&self) -> bool {
+    pub(crate) fn differs_between_nodes(&self) -> bool {
         BTreeSet::from_iter(self.answers().map(|(_, reading)| &reading.value)).len() > 1
     }
 
-    pub fn lags_at(&self, node: &str) -> bool {
+    pub(crate) fn lags_at(&self, node: &str) -> bool {
         let reading = &self.readings[node];
         reading.is_answered && (reading.may_catch_up() || self.differs_between_nodes())
     }
@@ -99,7 +99,7 @@ impl Object {
 
 impl Ledger {
     /// `node` is the node of a final read.
-    pub fn enter(&mut self, index: u64, node: Option<&str>, request: &Request, outcome: &Outcome<Answer>) {
+    pub(crate) fn enter(&mut self, index: u64, node: Option<&str>, request: &Request, outcome: &Outcome<Answer>) {
         let answer = if let Outcome::Ok(answer) = outcome { Some(answer) } else { None };
         match &request.operation {
             Operation::Add(number) => match outcome {
@@ -172,7 +172,7 @@ impl Ledger {
     }
 
     /// Each node has to show the writes that are acknowledged so far, whatever it showed in earlier rounds.
-    pub fn begin_round(&mut self, nodes: &[String]) {
+    pub(crate) fn begin_round(&mut self, nodes: &[String]) {
         for object in self.objects.values_mut() {
             for node in nodes {
                 let reading = object.readings.entry(node.clone()).or_default();
@@ -182,12 +182,12 @@ impl Ledger {
         }
     }
 
-    pub fn has_lagging_node(&self) -> bool {
+    pub(crate) fn has_lagging_node(&self) -> bool {
         self.objects.values().any(|object| object.readings.keys().any(|node| object.lags_at(node)))
     }
 
     /// True if each key with acknowledged writes has an answer from the node, or one that can replace it.
-    pub fn can_do_without(&self, node: &str) -> bool {
+    pub(crate) fn can_do_without(&self, node: &str) -> bool {
         let mut written = self.objects.values().filter(|object| !object.acknowledged.is_empty());
         written.all(|object| object.readings[node].is_answered || self.is_excused(node, object))
     }
@@ -197,11 +197,11 @@ impl Ledger {
         self.followers.contains(node) && object.is_answered() && !object.readings[node].was_incomplete
     }
 
-    pub fn has_acknowledged_write(&self) -> bool {
+    pub(crate) fn has_acknowledged_write(&self) -> bool {
         !self.added.is_empty() || self.objects.values().any(|object| !object.acknowledged.is_empty())
     }
 
-    pub fn set_follower(&mut self, node: &str, is_follower: bool) {
+    pub(crate) fn set_follower(&mut self, node: &str, is_follower: bool) {
         if is_follower {
             self.followers.insert(node.to_owned());
         } else {
@@ -210,7 +210,7 @@ impl Ledger {
     }
 
     /// Names a key with acknowledged writes that the last round could not read.
-    pub fn unread(&self) -> Option<String> {
+    pub(crate) fn unread(&self) -> Option<String> {
         for (key, object) in self.objects.iter().filter(|(_, object)| !object.acknowledged.is_empty()) {
             for (node, reading) in object.readings.iter().filter(|(_, reading)| !reading.is_answered) {
                 if !object.is_answered() {
@@ -234,7 +234,7 @@ impl Ledger {
     }
 
     /// True if a read of the set or the counter reflects all acknowledged adds.
-    pub fn is_complete(&self, read: &Value) -> bool {
+    pub(crate) fn is_complete(&self, read: &Value) -> bool {
         match read {
             Value::List(elements) => self.added.iter().all(|added| elements.binary_search(&Value::Int(*added)).is_ok()),
             Value::Int(sum) => possible_sums(self.added.iter().sum(), self.perhaps_added.iter().copied()).contains(sum),

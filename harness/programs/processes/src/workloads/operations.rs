@@ -19,7 +19,7 @@ use crate::protocol::bodies::{self, Body, NO_SUCH_KEY, field, value};
 /// An operation in a plan.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Operation {
+pub(crate) enum Operation {
     Echo(String),
     Generate,
     /// Adds to a set or a counter, or broadcasts.
@@ -44,13 +44,13 @@ pub enum Operation {
 
 /// An operation as a client invokes it.
 #[derive(Clone)]
-pub struct Request {
+pub(crate) struct Request {
     pub operation: Operation,
     pub offsets: Offsets,
 }
 
 #[derive(Default)]
-pub struct Answer {
+pub(crate) struct Answer {
     /// The result, as the history records it.
     pub value: Value,
     /// Empty unless the operation is a poll.
@@ -62,22 +62,22 @@ pub struct Answer {
 }
 
 impl Answer {
-    pub fn of(value: Value) -> Answer {
+    pub(crate) fn of(value: Value) -> Answer {
         Answer { value, ..Answer::default() }
     }
 }
 
 /// The items of a list in a history; none for another value.
-pub fn items(value: &Value) -> &[Value] {
+pub(crate) fn items(value: &Value) -> &[Value] {
     if let Value::List(items) = value { items } else { &[] }
 }
 
-pub fn number(value: &Value) -> Option<i64> {
+pub(crate) fn number(value: &Value) -> Option<i64> {
     if let Value::Int(number) = value { Some(*number) } else { None }
 }
 
 impl Operation {
-    pub fn invocation(&self) -> Invocation {
+    pub(crate) fn invocation(&self) -> Invocation {
         let (function, value) = match self {
             Operation::Echo(text) => ("echo", Value::text(text)),
             Operation::Generate => ("generate", Value::Nil),
@@ -97,11 +97,11 @@ impl Operation {
 
 impl Request {
     /// A request of a client that polls no log.
-    pub fn of(operation: Operation) -> Request {
+    pub(crate) fn of(operation: Operation) -> Request {
         Request { operation, offsets: Offsets::default() }
     }
 
-    pub fn body(&self, kind: WorkloadKind) -> Json {
+    pub(crate) fn body(&self, kind: WorkloadKind) -> Json {
         match (&self.operation, kind) {
             (Operation::Echo(text), _) => json!({"type": "echo", "echo": text}),
             (Operation::Generate, _) => json!({"type": "generate"}),
@@ -121,7 +121,7 @@ impl Request {
     }
 
     /// The outcome that a reply to this `body` stands for, or what is wrong with the reply.
-    pub fn outcome(
+    pub(crate) fn outcome(
         &self,
         kind: WorkloadKind,
         target: &Target,
@@ -182,7 +182,7 @@ impl Request {
 }
 
 /// The outcome of an error; `None` for a successful reply of the right type.
-pub fn failure_in<T>(body: &Json, reply: &Json) -> Result<Option<Outcome<T>>, ProtocolError> {
+pub(crate) fn failure_in<T>(body: &Json, reply: &Json) -> Result<Option<Outcome<T>>, ProtocolError> {
     if reply["type"] != "error" {
         return bodies::check_type(body, reply).map(|()| None);
     }

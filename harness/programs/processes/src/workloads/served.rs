@@ -12,13 +12,16 @@ use shakedown_checkers::Rule;
 use shakedown_checkers::locks::TOKENS_GROW;
 use shakedown_workloads::bank::{NO_OVERDRAFT, TOTALS_CONSTANT};
 
-pub use commands::{Commands, draw_start};
-pub use deleting::Deleting;
-pub use lock::Lock;
-pub use own::{OWN, Own, was_refused};
-pub use program::SystemFile;
-pub use queue::Queue;
-pub use rules::{Rules, WRONG_FINAL_STATE};
+pub(crate) use commands::Commands;
+pub(crate) use commands::draw_start;
+pub(crate) use deleting::Deleting;
+pub(crate) use lock::Lock;
+pub(crate) use own::Own;
+pub(crate) use own::{OWN, was_refused};
+pub(crate) use program::SystemFile;
+pub(crate) use queue::Queue;
+pub(crate) use rules::Rules;
+pub(crate) use rules::WRONG_FINAL_STATE;
 
 /// The rules of these workloads and of the bank, which a mode can claim.
-pub const RULES: [Rule; 5] = [TOTALS_CONSTANT, NO_OVERDRAFT, queue::EXACTLY_ONCE, lock::EXCLUSIVE, TOKENS_GROW];
+pub(crate) const RULES: [Rule; 5] = [TOTALS_CONSTANT, NO_OVERDRAFT, queue::EXACTLY_ONCE, lock::EXCLUSIVE, TOKENS_GROW];

@@ -12,7 +12,7 @@ const MOST_UNCERTAIN: usize = 12;
 const MOST_LISTED: usize = 4;
 
 /// Returns `None` unless the read is wrong by itself, whatever other reads have returned.
-pub fn sentence(anomaly: &AnomalyRecord, history: &History) -> Option<String> {
+pub(crate) fn sentence(anomaly: &AnomalyRecord, history: &History) -> Option<String> {
     let read = wrong_operation(anomaly, history).filter(|read| read.function() == "read")?;
     let result = number(read.result())?;
 

@@ -13,7 +13,7 @@ use object::{Object, ObjectSection, ObjectSymbol, SectionKind, SymbolKind};
 
 type Elf<'a> = ElfFile64<'a>;
 
-pub struct Atomic {
+pub(crate) struct Atomic {
     /// In the file.
     pub offset: u64,
     pub code: Box<[u8]>,
@@ -22,7 +22,7 @@ pub struct Atomic {
 }
 
 /// Returns `None` if the file does not list its functions.
-pub fn find(file: &[u8]) -> Option<Vec<Atomic>> {
+pub(crate) fn find(file: &[u8]) -> Option<Vec<Atomic>> {
     let elf = Elf::parse(file).ok()?;
     let mut functions = unwound_functions(&elf).unwrap_or_default();
     functions.extend(go_functions(&elf).unwrap_or_default());

@@ -1,23 +1,23 @@
 //! The handlers of system calls. A handler never waits: it names what the thread waits for, and runs again afterwards.
 #![allow(non_upper_case_globals, reason = "patterns name system calls as the crate libc does")]
 
-pub mod aio;
-pub mod arguments;
-pub mod blocking;
-pub mod clocks;
-pub mod disks;
-pub mod file_uses;
-pub mod files;
-pub mod futex;
-pub mod machine;
-pub mod network;
-pub mod own_proc;
-pub mod polling;
-pub mod processes;
-pub mod signals;
-pub mod status;
-pub mod timers;
-pub mod transfer;
+pub(crate) mod aio;
+pub(crate) mod arguments;
+pub(crate) mod blocking;
+pub(crate) mod clocks;
+pub(crate) mod disks;
+pub(crate) mod file_uses;
+pub(crate) mod files;
+pub(crate) mod futex;
+pub(crate) mod machine;
+pub(crate) mod network;
+pub(crate) mod own_proc;
+pub(crate) mod polling;
+pub(crate) mod processes;
+pub(crate) mod signals;
+pub(crate) mod status;
+pub(crate) mod timers;
+pub(crate) mod transfer;
 
 use std::cell::RefCell;
 use std::os::fd::OwnedFd;
@@ -32,10 +32,10 @@ use super::tracer::clock::{Clock, Deadline, Nanos};
 use super::tracer::thread::{Progress, Thread, Wait};
 use crate::Error;
 
-pub type Handled = Result<Outcome, Failure>;
-pub type Handler = fn(&mut Tracer, &mut Call) -> Handled;
+pub(crate) type Handled = Result<Outcome, Failure>;
+pub(crate) type Handler = fn(&mut Tracer, &mut Call) -> Handled;
 
-pub enum Outcome {
+pub(crate) enum Outcome {
     /// The kernel performs the call when the thread resumes. The call must not wait.
     Pass,
     Return(i64),
@@ -50,7 +50,7 @@ pub enum Outcome {
 
 /// What becomes of a call after a signal handler. The values are the kernel's `ERESTARTSYS` and `ERESTARTNOHAND`.
 #[derive(Clone, Copy)]
-pub enum Restart {
+pub(crate) enum Restart {
     /// It is repeated if the handler has `SA_RESTART`.
     IfRequested = -512,
     /// It fails with `EINTR`.
@@ -58,12 +58,12 @@ pub enum Restart {
 }
 
 impl Restart {
-    pub fn unless_timed(deadline: Option<Deadline>) -> Restart {
+    pub(crate) fn unless_timed(deadline: Option<Deadline>) -> Restart {
         if deadline.is_some() { Restart::Never } else { Restart::IfRequested }
     }
 }
 
-pub enum Failure {
+pub(crate) enum Failure {
     /// From a handler, it becomes the result of the call.
     Errno(Errno),
     /// The thread has ended, or a new program has replaced it.
@@ -84,7 +84,7 @@ impl From<Error> for Failure {
 }
 
 /// A system call at which a thread has stopped.
-pub struct Call {
+pub(crate) struct Call {
     pub thread: Tid,
     pub process: Tid,
     pub host: usize,
@@ -103,7 +103,7 @@ pub struct Call {
 }
 
 impl Call {
-    pub fn new(thread: Tid, state: &Thread, clock: Clock, position: u64) -> Result<Call, Errno> {
+    pub(crate) fn new(thread: Tid, state: &Thread, clock: Clock, position: u64) -> Result<Call, Errno> {
         let registers = thread.registers()?;
 
         Ok(Call {
@@ -122,17 +122,17 @@ impl Call {
         })
     }
 
-    pub fn int(&self, position: usize) -> i32 {
+    pub(crate) fn int(&self, position: usize) -> i32 {
         self.arguments[position] as i32
     }
 
     /// An argument that is a path, in a form that the supervisor can open.
-    pub fn path(&self, position: usize) -> Result<PathBuf, Errno> {
+    pub(crate) fn path(&self, position: usize) -> Result<PathBuf, Errno> {
         Ok(self.thread.resolve(libc::AT_FDCWD, &self.thread.read_path(self.arguments[position])?))
     }
 
     /// Like [`Call::path`], for a directory at this position and a path after it.
-    pub fn path_at(&self, position: usize) -> Result<PathBuf, Errno> {
+    pub(crate) fn path_at(&self, position: usize) -> Result<PathBuf, Errno> {
         let path = match self.arguments[position + 1] {
             0 => PathBuf::new(),
             address => self.thread.read_path(address)?,
@@ -141,7 +141,7 @@ impl Call {
     }
 
     /// True for a read or a write that any descriptor allows.
-    pub fn is_transfer(&self) -> bool {
+    pub(crate) fn is_transfer(&self) -> bool {
         use libc::*;
 
         matches!(
@@ -150,52 +150,52 @@ impl Call {
         )
     }
 
-    pub fn is_first_attempt(&self) -> bool {
+    pub(crate) fn is_first_attempt(&self) -> bool {
         self.progress.since.is_none()
     }
 
     /// The end of a timeout that began with the first attempt.
-    pub fn deadline_after(&mut self, timeout: Option<Nanos>) -> Option<Deadline> {
+    pub(crate) fn deadline_after(&mut self, timeout: Option<Nanos>) -> Option<Deadline> {
         if self.progress.deadline.is_none() {
             self.progress.deadline = timeout.map(|timeout| self.clock.after(timeout));
         }
         self.progress.deadline
     }
 
-    pub fn note_written(&mut self, bytes: &[u8]) {
+    pub(crate) fn note_written(&mut self, bytes: &[u8]) {
         self.progress.written_hash = xxhash_rust::xxh3::xxh3_64_with_seed(bytes, self.progress.written_hash);
     }
 
     /// Makes [`Tracer::perform`] perform another call. The program finds its registers unchanged afterwards.
-    pub fn replace(&mut self, number: i64, given: &[u64]) {
+    pub(crate) fn replace(&mut self, number: i64, given: &[u64]) {
         let mut arguments = [0; 6];
         arguments[..given.len()].copy_from_slice(given);
         self.replacement = Some((number, arguments));
     }
 
-    pub fn replace_argument(&mut self, position: usize, value: u64) {
+    pub(crate) fn replace_argument(&mut self, position: usize, value: u64) {
         let mut arguments = self.arguments;
         arguments[position] = value;
         self.replace(self.number, &arguments);
     }
 
-    pub fn was_performed(&self) -> bool {
+    pub(crate) fn was_performed(&self) -> bool {
         self.kernel_result.is_some()
     }
 
-    pub fn kernel_error(&self) -> Option<Errno> {
+    pub(crate) fn kernel_error(&self) -> Option<Errno> {
         self.kernel_result
             .filter(|result| (-4095..0).contains(result))
             .map(|result| Errno::from_raw_os_error(-result as i32))
     }
 
     /// Ends a performed call with the result of the kernel, and with its own arguments.
-    pub fn keep_kernel_result(&self) -> Result<(), Errno> {
+    pub(crate) fn keep_kernel_result(&self) -> Result<(), Errno> {
         self.set_result(self.kernel_result.expect("the kernel has performed the call"))
     }
 
     /// Overrules the result of the kernel, or skips the call if it was not performed.
-    pub fn set_result(&self, result: i64) -> Result<(), Errno> {
+    pub(crate) fn set_result(&self, result: i64) -> Result<(), Errno> {
         if self.kernel_result == Some(result) && self.replacement.is_none() {
             return Ok(());
         }
@@ -206,7 +206,7 @@ impl Call {
 }
 
 /// The supervisor's duplicate of a program's descriptor.
-pub struct Descriptor {
+pub(crate) struct Descriptor {
     /// Its number in the program.
     pub number: i32,
     pub file: OwnedFd,
@@ -214,22 +214,22 @@ pub struct Descriptor {
 }
 
 impl Descriptor {
-    pub fn kind(&self) -> FileType {
+    pub(crate) fn kind(&self) -> FileType {
         FileType::from_raw_mode(self.status.st_mode)
     }
 
     /// The path under which the supervisor can open the file again.
-    pub fn path(&self) -> PathBuf {
+    pub(crate) fn path(&self) -> PathBuf {
         super::sandbox::views::path_of(&self.file).into()
     }
 
-    pub fn is_blocking(&self) -> bool {
+    pub(crate) fn is_blocking(&self) -> bool {
         rustix::fs::fcntl_getfl(&self.file).is_ok_and(|flags| !flags.contains(OFlags::NONBLOCK))
     }
 }
 
 impl Tracer {
-    pub fn descriptor(&self, call: &Call, number: i32) -> Result<Descriptor, Errno> {
+    pub(crate) fn descriptor(&self, call: &Call, number: i32) -> Result<Descriptor, Errno> {
         if let Some(known) = call.descriptor.borrow_mut().take_if(|known| known.number == number) {
             return Ok(known);
         }
@@ -239,7 +239,7 @@ impl Tracer {
     }
 
     /// Lets the kernel perform a call that does not wait.
-    pub fn perform(&mut self, call: &mut Call) -> Result<i64, Failure> {
+    pub(crate) fn perform(&mut self, call: &mut Call) -> Result<i64, Failure> {
         assert!(!call.was_performed(), "a call is performed once for each stop");
         if let Some((number, [rdi, rsi, rdx, r10, r8, r9])) = call.replacement {
             let orig_rax = number as u64;
@@ -256,7 +256,7 @@ impl Tracer {
 
     /// Lets the kernel try any call. Returns `None` if it would have waited: the pending interrupt of `ptrace` ends
     /// every wait at once, as a signal does.
-    pub fn attempt(&mut self, call: &mut Call) -> Result<Option<i64>, Failure> {
+    pub(crate) fn attempt(&mut self, call: &mut Call) -> Result<Option<i64>, Failure> {
         call.thread.interrupt()?;
 
         match self.perform(call) {

@@ -54,7 +54,6 @@ impl Supervisor {
         Supervisor::start_with(setup, &Machines::default())
     }
 
-    #[doc(hidden)]
     pub fn start_with(setup: &Setup, machines: &Machines) -> Result<Supervisor, Error> {
         let start =
             Start { setup: setup.clone(), machines: machines.clone(), adopted: owners::adopted(&setup.overlays) };
@@ -73,7 +72,6 @@ impl Supervisor {
     }
 
     /// Starts a supervisor and a program. Only missing rights and an old kernel are [`Error::Unsupported`].
-    #[doc(hidden)]
     pub fn trial() -> Result<(), Error> {
         let hosts = vec![("trial".to_owned(), Ipv4Addr::new(10, 0, 0, 1))];
         let setup = Setup { seed: 0, hosts, overlays: Vec::new(), mirrors_files: false };
@@ -83,11 +81,6 @@ impl Supervisor {
         let mut supervisor = Supervisor::start(&setup)?;
         supervisor.spawn(0, &command);
         supervisor.ask(Order::TakeJournal).map(drop)
-    }
-
-    /// The directories in which writes are real. There are none: a directory without an overlay is read-only.
-    pub fn unprotected(&self) -> &[PathBuf] {
-        &[]
     }
 
     /// Starts a program in a process group of its own. It first runs in the host's next turn.
@@ -127,7 +120,6 @@ impl Supervisor {
 
     /// Lets the running programs of a host outlive a first process that dies of SIGTERM. Such a program ends with the
     /// first of its orphans whose status in a shell is not `harmless`, or else when none is left.
-    #[doc(hidden)]
     pub fn watch_orphans(&mut self, host: usize, harmless: Vec<i32>) {
         self.orders.push(Order::WatchOrphans(host, harmless));
     }
@@ -153,7 +145,6 @@ impl Supervisor {
     }
 
     /// Like [`Supervisor::write_file`], for a file that the programs can run.
-    #[doc(hidden)]
     pub fn write_script(&mut self, path: &Path, text: &str) -> Result<(), Error> {
         self.ask(Order::WriteScript(path.to_owned(), text.to_owned())).map(drop)
     }
@@ -184,7 +175,6 @@ impl Supervisor {
 
     /// Saves the files of a host outside [`DIRECTORY`](crate::DIRECTORY) for its next boot. Returns the changes
     /// within it that were made through mappings.
-    #[doc(hidden)]
     pub fn write_back(&mut self, host: usize) -> Result<Vec<FileChange>, Error> {
         match self.ask(Order::WriteBack(host))? {
             Report::Changes(changes) => Ok(changes),
@@ -194,13 +184,11 @@ impl Supervisor {
 
     /// Gives a host without processes a new boot id, and empties its `/run`, `/dev/shm` and System V objects. Its
     /// later turns may have an uptime that is lower by `lost_uptime`.
-    #[doc(hidden)]
     pub fn reboot(&mut self, host: usize, boot: Boot, lost_uptime: Duration) {
         self.orders.push(Order::Reboot { host, boot, lost_uptime });
     }
 
     /// The changes of the files that only this host sees.
-    #[doc(hidden)]
     pub fn layer(&mut self, host: usize) -> Result<Layer, Error> {
         match self.ask(Order::ReadLayer(host))? {
             Report::Layer(layer) => Ok(layer),
@@ -210,7 +198,6 @@ impl Supervisor {
 
     /// If files are mirrored, or the host has an image: those in [`Setup::overlays`] that a host has changed since the last call, or has ever
     /// mapped for writing.
-    #[doc(hidden)]
     pub fn take_shared_changes(&mut self, host: usize) -> Result<Vec<PathBuf>, Error> {
         match self.ask(Order::TakeSharedChanges(host))? {
             Report::Paths(paths) => Ok(paths),
@@ -219,7 +206,6 @@ impl Supervisor {
     }
 
     /// Copies the files in each of [`Machines::kept`] to a new folder of the real one, whose name begins with `name`.
-    #[doc(hidden)]
     pub fn keep(&mut self, name: &str) -> Result<(), Error> {
         self.ask(Order::Keep(name.to_owned())).map(drop)
     }
@@ -282,19 +268,16 @@ impl Supervisor {
     }
 
     /// A measure of the CPU time so far that does not depend on the machine: the turns and the stops of threads.
-    #[doc(hidden)]
     pub fn steps(&self) -> u64 {
         self.steps
     }
 
     /// Names an instant of the run. It grows with each step, and with each write to a log.
-    #[doc(hidden)]
     pub fn position(&self) -> u64 {
         self.position
     }
 
     /// Stops the processes of a host for good, so that a debugger can attach to them. No turn may follow.
-    #[doc(hidden)]
     pub fn release(&mut self, host: usize) -> Result<StoppedHost, Error> {
         let Report::Released { processes, view_of_tools } = self.ask(Order::Release(host))? else {
             return Err(Error::Failed("the stopped processes were not sent".to_owned()));
@@ -304,7 +287,6 @@ impl Supervisor {
     }
 
     /// The limit behind the last error, if it was one.
-    #[doc(hidden)]
     pub fn reached_limit(&mut self) -> Option<Limit> {
         self.orders.clear();
         if let Ok(Report::Limit(limit)) = self.ask(Order::TellLimit) { limit } else { None }
@@ -319,7 +301,6 @@ impl Supervisor {
     }
 
     /// Takes the status of a program after its [`Event::Ended`]. `None` if it did not start.
-    #[doc(hidden)]
     pub fn take_status(&mut self, program: ProgramId) -> Option<ExitStatus> {
         self.statuses.remove(&program)
     }

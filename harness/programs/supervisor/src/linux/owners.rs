@@ -21,7 +21,7 @@ const OF_KERNEL: [&str; 3] = ["/dev", "/proc", "/sys"];
 
 /// The directories that each layer has from the start: the shared ones, the home, and those near them or the root
 /// that the user may change, although they or their ancestors belong to others.
-pub fn adopted(shared: &[PathBuf]) -> Vec<PathBuf> {
+pub(crate) fn adopted(shared: &[PathBuf]) -> Vec<PathBuf> {
     static FOUND: Mutex<BTreeMap<PathBuf, Vec<PathBuf>>> = Mutex::new(BTreeMap::new());
 
     let shared: Vec<PathBuf> = shared.iter().filter_map(|directory| directory.canonicalize().ok()).collect();

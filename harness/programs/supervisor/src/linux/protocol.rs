@@ -24,16 +24,16 @@ use crate::{
 };
 
 /// The first argument of a supervisor process.
-pub const MARKER: &str = "--shakedown-supervisor";
+pub(crate) const MARKER: &str = "--shakedown-supervisor";
 
 /// The number of preemption points that one question covers.
-pub const PREEMPTION_WINDOW: u32 = 512;
+pub(crate) const PREEMPTION_WINDOW: u32 = 512;
 
-pub type SocketId = u32;
+pub(crate) type SocketId = u32;
 
 /// The first message.
 #[derive(Serialize, Deserialize)]
-pub struct Start {
+pub(crate) struct Start {
     pub setup: Setup,
     pub machines: Machines,
     /// See [`owners`](super::owners).
@@ -41,7 +41,7 @@ pub struct Start {
 }
 
 #[derive(Serialize, Deserialize)]
-pub enum Order {
+pub(crate) enum Order {
     Spawn { program: ProgramId, host: usize, command: Command, streams_of: Option<i32> },
     WriteInput(ProgramId, #[serde(with = "bytes")] Vec<u8>),
     CloseInput(ProgramId),
@@ -71,7 +71,7 @@ pub enum Order {
 }
 
 #[derive(Serialize, Deserialize)]
-pub enum Report {
+pub(crate) enum Report {
     Done,
     Failed(Error),
     Journal(Journal),
@@ -120,7 +120,7 @@ pub enum Report {
 
 /// The form in which an [`Event`](crate::Event) is sent.
 #[derive(Serialize, Deserialize)]
-pub enum Notice {
+pub(crate) enum Notice {
     Wrote(ProgramId, Stream, #[serde(with = "bytes")] Vec<u8>),
     Reported(i32, Vec<u8>),
     Closed(ProgramId, Stream),
@@ -130,7 +130,7 @@ pub enum Notice {
 }
 
 #[derive(Serialize, Deserialize)]
-pub enum SocketCall {
+pub(crate) enum SocketCall {
     Open {
         program: ProgramId,
         is_stream: bool,
@@ -173,7 +173,7 @@ pub enum SocketCall {
 }
 
 #[derive(Serialize, Deserialize)]
-pub struct SocketReply {
+pub(crate) struct SocketReply {
     /// An error is a value of `errno`.
     pub result: Result<SocketOutput, i32>,
     pub readiness: Readiness,
@@ -182,7 +182,7 @@ pub struct SocketReply {
 
 /// The results of a call. Each call sets only those that it has.
 #[derive(Default, Serialize, Deserialize)]
-pub struct SocketOutput {
+pub(crate) struct SocketOutput {
     pub number: usize,
     #[serde(with = "bytes")]
     pub bytes: Vec<u8>,
@@ -191,7 +191,7 @@ pub struct SocketOutput {
 }
 
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
-pub struct Readiness {
+pub(crate) struct Readiness {
     pub is_readable: bool,
     pub is_writable: bool,
     pub is_read_closed: bool,
@@ -200,18 +200,18 @@ pub struct Readiness {
 }
 
 /// One end of the connection. Each message follows its length.
-pub struct Channel(BufReader<UnixStream>);
+pub(crate) struct Channel(BufReader<UnixStream>);
 
 impl Channel {
-    pub fn new(stream: UnixStream) -> Channel {
+    pub(crate) fn new(stream: UnixStream) -> Channel {
         Channel(BufReader::new(stream))
     }
 
-    pub fn stream(&self) -> &UnixStream {
+    pub(crate) fn stream(&self) -> &UnixStream {
         self.0.get_ref()
     }
 
-    pub fn send(&mut self, message: &impl Serialize) -> io::Result<()> {
+    pub(crate) fn send(&mut self, message: &impl Serialize) -> io::Result<()> {
         let mut frame = Vec::with_capacity(256);
         frame.extend([0; size_of::<usize>()]);
         postcard::to_extend(message, &mut frame).map_err(io::Error::other)?;
@@ -221,7 +221,7 @@ impl Channel {
         self.stream().write_all(&frame)
     }
 
-    pub fn receive<T: DeserializeOwned>(&mut self) -> io::Result<T> {
+    pub(crate) fn receive<T: DeserializeOwned>(&mut self) -> io::Result<T> {
         // A blocking read would also wake when the peer takes our last message, which costs two context switches.
         if self.0.buffer().is_empty() {
             descriptors::poll(&mut [descriptors::interest(self.stream(), libc::POLLIN)], -1);

@@ -5,7 +5,7 @@ mod interfaces;
 mod layers;
 mod mounts;
 mod system;
-pub mod views;
+pub(crate) mod views;
 mod volumes;
 
 use std::fs::File;
@@ -28,7 +28,7 @@ use views::Views;
 const OLDEST_KERNEL: [u32; 2] = [5, 11];
 
 /// Returns in the first process of new namespaces.
-pub fn enter(start: Start) -> Result<Views, Error> {
+pub(crate) fn enter(start: Start) -> Result<Views, Error> {
     check_kernel()?;
     let namespaces = Namespaces::try_enter("supervisor").map_err(error_of)?;
 
@@ -62,7 +62,7 @@ fn configure_process() -> rustix::io::Result<()> {
 }
 
 /// The host name, network interfaces, abstract sockets and System V objects of one host.
-pub struct HostNamespaces {
+pub(crate) struct HostNamespaces {
     network: OwnedFd,
     name: OwnedFd,
     objects: OwnedFd,
@@ -72,7 +72,7 @@ pub struct HostNamespaces {
 
 impl HostNamespaces {
     /// Creates them, and leaves this process in them.
-    pub fn enter(name: &str, address: Ipv4Addr) -> io::Result<HostNamespaces> {
+    pub(crate) fn enter(name: &str, address: Ipv4Addr) -> io::Result<HostNamespaces> {
         process::unshare(libc::CLONE_NEWIPC | libc::CLONE_NEWNET | libc::CLONE_NEWUTS)?;
         rustix::system::sethostname(name.as_bytes())?;
 
@@ -83,13 +83,13 @@ impl HostNamespaces {
     }
 
     /// Drops all System V objects, and leaves this process where the new ones are.
-    pub fn renew_objects(&mut self) -> io::Result<()> {
+    pub(crate) fn renew_objects(&mut self) -> io::Result<()> {
         process::unshare(libc::CLONE_NEWIPC)?;
         self.objects = current("ipc")?;
         Ok(())
     }
 
-    pub fn files(&self) -> [&OwnedFd; 3] {
+    pub(crate) fn files(&self) -> [&OwnedFd; 3] {
         [&self.objects, &self.network, &self.name]
     }
 }

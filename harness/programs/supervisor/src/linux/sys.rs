@@ -1,10 +1,10 @@
 //! Safe wrappers of the system calls that rustix does not offer here. All unsafe code of the package is in this module.
 
-pub mod clock_page;
-pub mod cpu;
-pub mod descriptors;
-pub mod process;
-pub mod tracee;
+pub(crate) mod clock_page;
+pub(crate) mod cpu;
+pub(crate) mod descriptors;
+pub(crate) mod process;
+pub(crate) mod tracee;
 
 use rustix::io::{Errno, Result};
 

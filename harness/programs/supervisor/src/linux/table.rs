@@ -15,10 +15,10 @@ use super::calls::{
 };
 use Class::{Fixed, Free, Handled, HandledIf, Kernel, Preemptible, Unsupported};
 use Test::{HasBit, IsOneOf, LacksBit};
-pub use filter::filter;
+pub(crate) use filter::filter;
 
 #[derive(Clone, Copy)]
-pub enum Class {
+pub(crate) enum Class {
     /// The kernel performs the call, and the thread does not stop.
     Kernel,
     /// The call does nothing, and returns this error, as on many real machines.
@@ -35,13 +35,13 @@ pub enum Class {
 }
 
 #[derive(Clone, Copy)]
-pub enum Test {
+pub(crate) enum Test {
     HasBit(i32),
     LacksBit(i32),
     IsOneOf(&'static [i32]),
 }
 
-pub struct Row {
+pub(crate) struct Row {
     pub number: i64,
     constant: &'static str,
     class: Class,
@@ -54,17 +54,17 @@ macro_rules! table {
 }
 
 /// The kernel performs these, but they can take long, since they wait for all CPUs to forget a mapping.
-pub const OF_MAPPINGS: [i64; 2] = [SYS_munmap, SYS_mremap];
+pub(crate) const OF_MAPPINGS: [i64; 2] = [SYS_munmap, SYS_mremap];
 
 /// The entrypoint of an image may become another user. A host has only one, so these calls succeed there without an effect.
-pub const OF_USERS: [i64; 7] =
+pub(crate) const OF_USERS: [i64; 7] =
     [SYS_setuid, SYS_setreuid, SYS_setresuid, SYS_setgid, SYS_setregid, SYS_setresgid, SYS_setgroups];
 
 const LOCK_COMMANDS: &[i32] = &[F_SETLK, F_SETLKW, F_OFD_SETLK, F_OFD_SETLKW];
 const SOCKET_REQUESTS: &[i32] =
     &[FIONREAD as i32, TIOCOUTQ as i32, SIOCGIFADDR as i32, SIOCGIFBRDADDR as i32, SIOCGIFNETMASK as i32];
 
-pub static TABLE: &[Row] = table! {
+pub(crate) static TABLE: &[Row] = table! {
     // Memory
     Kernel => SYS_brk SYS_mprotect SYS_munmap SYS_mremap SYS_madvise SYS_mincore SYS_mlock SYS_mlock2
         SYS_munlock SYS_mlockall SYS_munlockall SYS_membarrier SYS_memfd_create SYS_remap_file_pages SYS_pkey_alloc
@@ -231,14 +231,14 @@ static BY_NUMBER: LazyLock<[Option<&Row>; 512]> = LazyLock::new(|| {
     rows
 });
 
-pub fn row(number: i64) -> Option<&'static Row> {
+pub(crate) fn row(number: i64) -> Option<&'static Row> {
     *BY_NUMBER.get(number as usize)?
 }
 
-pub fn class(number: i64) -> Class {
+pub(crate) fn class(number: i64) -> Class {
     row(number).map_or(Unsupported, |row| row.class)
 }
 
-pub fn name(number: i64) -> &'static str {
+pub(crate) fn name(number: i64) -> &'static str {
     row(number).map_or("unknown", |row| &row.constant["SYS_".len()..])
 }

@@ -2,15 +2,15 @@
 //! of the programs runs at any time.
 
 mod breakpoints;
-pub mod clock;
+pub(crate) mod clock;
 mod dispatch;
 mod gaps;
-pub mod host;
+pub(crate) mod host;
 mod instructions;
 mod lifecycle;
-pub mod memory;
+pub(crate) mod memory;
 mod preemptions;
-pub mod procfs;
+pub(crate) mod procfs;
 mod programs;
 mod release;
 mod scheduler;
@@ -18,7 +18,7 @@ mod spins;
 mod stops;
 mod switches;
 mod terminals;
-pub mod thread;
+pub(crate) mod thread;
 mod watchdog;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,7 +43,7 @@ use programs::Program;
 use switches::Switcher;
 use thread::{Process, Thread};
 
-pub struct Tracer {
+pub(crate) struct Tracer {
     pub channel: Channel,
     pub hosts: Vec<Host>,
     pub processes: BTreeMap<Tid, Process>,
@@ -260,23 +260,23 @@ impl Tracer {
         self.stop_at.is_some_and(|position| self.position() >= position)
     }
 
-    pub fn thread(&mut self, thread: Tid) -> &mut Thread {
+    pub(crate) fn thread(&mut self, thread: Tid) -> &mut Thread {
         self.threads.get_mut(&thread).expect("the thread is alive")
     }
 
-    pub fn process(&mut self, process: Tid) -> &mut Process {
+    pub(crate) fn process(&mut self, process: Tid) -> &mut Process {
         self.processes.get_mut(&process).expect("the process is alive")
     }
 
-    pub fn processes_of(&self, host: usize) -> Vec<Tid> {
+    pub(crate) fn processes_of(&self, host: usize) -> Vec<Tid> {
         self.processes.iter().filter(|(_, process)| process.host == host).map(|(id, _)| *id).collect()
     }
 
-    pub fn threads_of(&self, process: Tid) -> Vec<Tid> {
+    pub(crate) fn threads_of(&self, process: Tid) -> Vec<Tid> {
         self.threads.iter().filter(|(_, thread)| thread.process == process).map(|(id, _)| *id).collect()
     }
 
-    pub fn program_name(&self, thread: Tid) -> &str {
+    pub(crate) fn program_name(&self, thread: Tid) -> &str {
         let process = self.threads.get(&thread).and_then(|thread| self.processes.get(&thread.process));
         process.map_or("?", |process| &self.journal.program_names[usize::from(process.name)])
     }

@@ -14,19 +14,19 @@ use crate::files::{Data, Extent, Listed, Name};
 /// The longest extent.
 const PIECE: usize = 64 << 10;
 
-pub fn write_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
+pub(crate) fn write_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
     if let Some(parent) = path.parent() {
         fs::create_dir_all(parent)?;
     }
     fs::write(path, bytes)
 }
 
-pub fn write_script(path: &Path, text: &str) -> io::Result<()> {
+pub(crate) fn write_script(path: &Path, text: &str) -> io::Result<()> {
     write_file(path, text.as_bytes())?;
     fs::set_permissions(path, std::os::unix::fs::PermissionsExt::from_mode(0o755))
 }
 
-pub fn empty_directory(path: &Path) -> io::Result<()> {
+pub(crate) fn empty_directory(path: &Path) -> io::Result<()> {
     fs::create_dir_all(path)?;
 
     for entry in fs::read_dir(path)? {
@@ -41,7 +41,7 @@ pub fn empty_directory(path: &Path) -> io::Result<()> {
 }
 
 /// The name at a path, and all names below it, in order.
-pub fn names(path: &Path) -> io::Result<Vec<Name>> {
+pub(crate) fn names(path: &Path) -> io::Result<Vec<Name>> {
     let Ok(status) = fs::symlink_metadata(path) else { return Ok(Vec::new()) };
     let target = if status.is_symlink() { Some(fs::read_link(path)?.into()) } else { None };
 
@@ -52,7 +52,7 @@ pub fn names(path: &Path) -> io::Result<Vec<Name>> {
     Ok(all)
 }
 
-pub fn names_below(directory: &Path) -> io::Result<Vec<Name>> {
+pub(crate) fn names_below(directory: &Path) -> io::Result<Vec<Name>> {
     let mut paths: Vec<_> = fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>()?;
     paths.sort();
 
@@ -64,7 +64,7 @@ pub fn names_below(directory: &Path) -> io::Result<Vec<Name>> {
 }
 
 /// Reads a range of a file, without its holes and long runs of zeros.
-pub fn read(path: &Path, range: Range<usize>) -> io::Result<Data> {
+pub(crate) fn read(path: &Path, range: Range<usize>) -> io::Result<Data> {
     static ZEROS: [u8; PIECE] = [0; _];
 
     let file = File::open(path)?;
@@ -87,7 +87,7 @@ pub fn read(path: &Path, range: Range<usize>) -> io::Result<Data> {
 }
 
 /// Moves all files aside under their numbers, and builds the tree from them.
-pub fn restore(directory: &Path, tree: &[Listed]) -> io::Result<()> {
+pub(crate) fn restore(directory: &Path, tree: &[Listed]) -> io::Result<()> {
     let aside = Path::new(DIRECTORY).join(".aside");
     fs::create_dir(&aside)?;
 
@@ -117,7 +117,7 @@ pub fn restore(directory: &Path, tree: &[Listed]) -> io::Result<()> {
     fs::remove_dir_all(aside)
 }
 
-pub fn recreate(place: &Path, name: &Name) -> io::Result<()> {
+pub(crate) fn recreate(place: &Path, name: &Name) -> io::Result<()> {
     match FileType::from_raw_mode(name.mode) {
         FileType::Symlink => return symlink(name.target.as_ref().ok_or(ErrorKind::InvalidInput)?, place),
         FileType::Directory => fs::create_dir(place)?,
@@ -126,7 +126,7 @@ pub fn recreate(place: &Path, name: &Name) -> io::Result<()> {
     fs::set_permissions(place, Permissions::from_mode(name.mode))
 }
 
-pub fn rewrite(path: &Path, data: &Data) -> io::Result<()> {
+pub(crate) fn rewrite(path: &Path, data: &Data) -> io::Result<()> {
     let file = File::create(path)?;
     file.set_len(data.length as u64)?;
     data.extents.iter().try_for_each(|extent| file.write_all_at(&extent.bytes, extent.at as u64))

@@ -9,7 +9,7 @@ use super::Phase;
 
 /// A command of a fault.
 #[derive(Clone)]
-pub struct FaultCommand {
+pub(crate) struct FaultCommand {
     /// The number of the fault.
     pub fault: u32,
     pub command: Command,
@@ -19,7 +19,7 @@ pub struct FaultCommand {
 
 /// The commands that the runner shares with the operator.
 #[derive(Default)]
-pub struct Commands {
+pub(crate) struct Commands {
     pending: RefCell<VecDeque<FaultCommand>>,
     /// The distinct commands whose last attempt has failed, each with its error.
     failed: RefCell<Vec<(FaultCommand, String)>>,
@@ -31,7 +31,7 @@ pub struct Commands {
 }
 
 impl Commands {
-    pub fn push(&self, command: FaultCommand) {
+    pub(crate) fn push(&self, command: FaultCommand) {
         if command.ends_fault && self.ending_of(command.fault).is_none() {
             self.endings.borrow_mut().push(command.clone());
         }
@@ -39,34 +39,34 @@ impl Commands {
     }
 
     /// The first command that has not completed.
-    pub fn first(&self) -> Option<FaultCommand> {
+    pub(crate) fn first(&self) -> Option<FaultCommand> {
         self.pending.borrow().front().cloned()
     }
 
-    pub fn pending(&self) -> usize {
+    pub(crate) fn pending(&self) -> usize {
         self.pending.borrow().len()
     }
 
-    pub fn take_completed(&self) -> Vec<(u32, bool)> {
+    pub(crate) fn take_completed(&self) -> Vec<(u32, bool)> {
         self.completed.take()
     }
 
     /// The commands whose last attempt has failed, oldest first.
-    pub fn failed(&self) -> Vec<FaultCommand> {
+    pub(crate) fn failed(&self) -> Vec<FaultCommand> {
         self.failed.borrow().iter().map(|(failed, _)| failed.clone()).collect()
     }
 
     /// The error of a command's last attempt.
-    pub fn error_of(&self, command: &Command) -> Option<String> {
+    pub(crate) fn error_of(&self, command: &Command) -> Option<String> {
         self.failed.borrow().iter().find(|(failed, _)| failed.command == *command).map(|(_, error)| error.clone())
     }
 
     /// The command that ends a fault.
-    pub fn ending_of(&self, fault: u32) -> Option<FaultCommand> {
+    pub(crate) fn ending_of(&self, fault: u32) -> Option<FaultCommand> {
         self.endings.borrow().iter().find(|ending| ending.fault == fault).cloned()
     }
 
-    pub fn complete(&self, first: FaultCommand, result: Result<(), String>) {
+    pub(crate) fn complete(&self, first: FaultCommand, result: Result<(), String>) {
         self.pending.borrow_mut().pop_front();
         self.completed.borrow_mut().push((first.fault, result.is_ok()));
 
@@ -79,7 +79,7 @@ impl Commands {
     }
 
     /// True if the operator must keep running: a command is pending, or one may still be queued.
-    pub fn are_expected(&self, phase: Phase) -> bool {
+    pub(crate) fn are_expected(&self, phase: Phase) -> bool {
         let may_repeat = phase <= Phase::Recovery && self.has_ever_failed.get();
         phase < Phase::Healed || may_repeat || self.pending() > 0
     }

@@ -16,7 +16,7 @@ use crate::run::untyped::Planned;
 const PAUSE_MS: u64 = 8;
 
 #[derive(Default)]
-pub struct Holds {
+pub(crate) struct Holds {
     planned: Vec<Hold>,
     reads: Vec<Planned>,
     /// The holds whose times are known and that may not have ended, sorted by their beginnings.
@@ -43,7 +43,7 @@ pub struct HeldRead {
 }
 
 impl Holds {
-    pub fn of<W: Workload>(search: &SearchSetting) -> Result<Holds, PlanError> {
+    pub(crate) fn of<W: Workload>(search: &SearchSetting) -> Result<Holds, PlanError> {
         let mut reads = Vec::new();
         for read in &search.reads {
             let read = W::Planned::deserialize(read).map_err(|error| invalid_at("search.reads", error.to_string()))?;
@@ -56,7 +56,7 @@ impl Holds {
     }
 
     /// Fixes the times of the holds that follow a trigger, or the start of the run.
-    pub fn schedule(&self, trigger: Option<&str>, now_ms: u64) {
+    pub(crate) fn schedule(&self, trigger: Option<&str>, now_ms: u64) {
         for hold in self.planned.iter().filter(|hold| hold.on.as_deref() == trigger) {
             let begins = now_ms + hold.after_ms;
             let is_idle = hold.is_idle || self.reads.is_empty();
@@ -94,7 +94,7 @@ impl Holds {
         scheduled.front().filter(|hold| hold.span_ms.start <= now_ms()).cloned()
     }
 
-    pub fn take_reads(&self) -> Vec<HeldRead> {
+    pub(crate) fn take_reads(&self) -> Vec<HeldRead> {
         self.performed.take()
     }
 }

@@ -88,7 +88,7 @@ impl Inspector {
     }
 
     /// Takes part in the rounds and the probes as the runner announces them. Never returns if the plan reads first.
-    pub async fn follow_phases(&mut self, probes_first: bool) {
+    pub(crate) async fn follow_phases(&mut self, probes_first: bool) {
         if probes_first {
             self.client.await_recovery().await;
             self.client.read_once(&self.nodes).await;

@@ -89,7 +89,7 @@ impl Shared {
     }
 
     /// True if all reads have succeeded, or none has for too long.
-    pub fn is_round_over(&self) -> bool {
+    pub(crate) fn is_round_over(&self) -> bool {
         let of_clients = self.rounds.progress.borrow();
         let is_done = |of_nodes: &Vec<Progress>| of_nodes.iter().all(|progress| progress.is_done);
         !self.lasts(self.rounds.count.get()) || of_clients.iter().all(|own| own.as_ref().is_some_and(is_done))
@@ -110,7 +110,7 @@ impl Shared {
     }
 
     /// True if the last round had reads, and all have succeeded.
-    pub fn has_read_all(&self) -> bool {
+    pub(crate) fn has_read_all(&self) -> bool {
         self.rounds.progress.borrow().iter().flatten().any(|of_nodes| !of_nodes.is_empty()) && self.unread().is_none()
     }
 

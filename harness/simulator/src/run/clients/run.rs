@@ -146,7 +146,7 @@ impl ClientRun {
     }
 
     /// Like [`ClientRun::perform`], for a read that asks one replica for its state.
-    pub async fn perform_final_read(&mut self, read: &Planned, at: Option<&str>) -> bool {
+    pub(crate) async fn perform_final_read(&mut self, read: &Planned, at: Option<&str>) -> bool {
         self.record(read, at.map_or(Contact::Any, Contact::Replica)).await
     }
 

@@ -58,7 +58,7 @@ pub(super) fn join(shared: &Rc<Shared>, client: u32, steps: Vec<Step>) -> mpsc::
 }
 
 impl Schedule {
-    pub fn release(&self, client: u32) {
+    pub(crate) fn release(&self, client: u32) {
         self.free.borrow_mut().push_back(client);
         self.released.notify_one();
     }

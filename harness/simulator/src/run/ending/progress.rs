@@ -48,12 +48,12 @@ pub struct Deadline {
 }
 
 impl Progress {
-    pub fn new(now_ms: u64) -> Progress {
+    pub(crate) fn new(now_ms: u64) -> Progress {
         Progress { began_ms: now_ms, changed_ms: now_ms, seen: Vec::new(), is_steady: false }
     }
 
     /// Compares the last round with the earlier ones.
-    pub fn observe(&mut self, history: &History, now_ms: u64) {
+    pub(crate) fn observe(&mut self, history: &History, now_ms: u64) {
         let round = read_rounds::last(history).unwrap_or_default();
         let reads =
             history.operations().filter(|read| round.contains(&read.invoked()) && read.outcome() == Outcome::Ok);
@@ -68,17 +68,17 @@ impl Progress {
     }
 
     /// The end of the wait for a state that is right, but may still change.
-    pub fn first_deadline_ms(&self, ending: &Ending) -> u64 {
+    pub(crate) fn first_deadline_ms(&self, ending: &Ending) -> u64 {
         self.began_ms + ending.convergence_ms
     }
 
     /// The end of the wait, if the answers may stay the same for `patience_ms`.
-    pub fn deadline_ms(&self, patience_ms: u64) -> u64 {
+    pub(crate) fn deadline_ms(&self, patience_ms: u64) -> u64 {
         let extension_ms = LONGEST_EXTENSION_MS.min(MOST_EXTENSIONS * patience_ms);
         self.changed_ms.min(self.began_ms + extension_ms) + patience_ms
     }
 
-    pub fn deadline_at(&self, now_ms: u64, patience_ms: u64) -> Deadline {
+    pub(crate) fn deadline_at(&self, now_ms: u64, patience_ms: u64) -> Deadline {
         Deadline {
             waited_ms: now_ms - self.began_ms,
             patience_ms,
@@ -89,28 +89,28 @@ impl Progress {
 
 impl Streak {
     /// Begins another series of rounds.
-    pub fn begin(&mut self) {
+    pub(crate) fn begin(&mut self) {
         self.right = 0;
         self.demanded = 0;
         self.series += 1;
     }
 
-    pub fn is_first_series(&self) -> bool {
+    pub(crate) fn is_first_series(&self) -> bool {
         self.series == 1
     }
 
-    pub fn demand(&mut self, rounds: u32) {
+    pub(crate) fn demand(&mut self, rounds: u32) {
         self.demanded = rounds;
     }
 
-    pub fn observe(&mut self, is_right: bool) {
+    pub(crate) fn observe(&mut self, is_right: bool) {
         if !is_right && (self.right > 0 || self.needed == 0) {
             self.needed = (2 * self.needed).clamp(SHORTEST_STREAK, LONGEST_STREAK);
         }
         self.right = if is_right { self.right + 1 } else { 0 };
     }
 
-    pub fn is_short(&self) -> bool {
+    pub(crate) fn is_short(&self) -> bool {
         self.right < self.needed.max(self.demanded)
     }
 }

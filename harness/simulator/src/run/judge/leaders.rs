@@ -4,7 +4,7 @@ use crate::run::runner::TraceEvent;
 use crate::simulation::host::Host;
 
 #[derive(Default)]
-pub struct Leaders {
+pub(crate) struct Leaders {
     /// Neighbours have different hosts.
     takeovers: Vec<Takeover>,
     /// The hosts that claim the role now.
@@ -18,7 +18,11 @@ struct Takeover {
 }
 
 impl Leaders {
-    pub fn of<'a>(events: impl Iterator<Item = &'a TraceEvent>, role: &str, first_fault: Option<u64>) -> Leaders {
+    pub(crate) fn of<'a>(
+        events: impl Iterator<Item = &'a TraceEvent>,
+        role: &str,
+        first_fault: Option<u64>,
+    ) -> Leaders {
         let mut leaders = Leaders::default();
         for event in events {
             match event.event {
@@ -31,11 +35,11 @@ impl Leaders {
     }
 
     /// The number of times that the role moved to another node. `None` if no node ever had it.
-    pub fn changes(&self) -> Option<u64> {
+    pub(crate) fn changes(&self) -> Option<u64> {
         (self.takeovers.len() as u64).checked_sub(1)
     }
 
-    pub fn at(&self, time: u64) -> Option<Host> {
+    pub(crate) fn at(&self, time: u64) -> Option<Host> {
         self.takeovers.iter().rfind(|takeover| takeover.time <= time).map(|takeover| takeover.host)
     }
 

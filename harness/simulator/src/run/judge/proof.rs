@@ -1,8 +1,8 @@
 //! Converts the proof of an anomaly to its record, which refers to operations by their index in the history.
 
 use shakedown_checkers::history::EventPosition;
-use shakedown_checkers::verdict::{Edge, PartialOrder, Zone};
 use shakedown_checkers::{Anomaly, History, OperationId};
+use shakedown_checkers::{Edge, PartialOrder, Zone};
 use shakedown_record::{AnomalyRecord, EdgeRecord, ExplanationRecord, OrderRecord, RefusalRecord, ZoneRecord};
 
 pub fn proved(anomaly: &Anomaly, breaks: &str, claimed: bool, history: &History) -> AnomalyRecord {

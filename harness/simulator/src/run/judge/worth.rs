@@ -10,7 +10,7 @@ use crate::faults::{Group, Kind};
 use crate::plan::Plan;
 use crate::run::runner::Execution;
 
-pub fn measure(plan: &Plan, mode: &ModeInfo, execution: &Execution) -> Worth {
+pub(crate) fn measure(plan: &Plan, mode: &ModeInfo, execution: &Execution) -> Worth {
     let Execution { history, phases, faults, .. } = execution;
     let mut worth = Worth::default();
 

@@ -51,7 +51,7 @@ impl Count {
 }
 
 impl Calls {
-    pub fn open_window(&mut self, until: &Until) {
+    pub(crate) fn open_window(&mut self, until: &Until) {
         for node in self.0.values_mut() {
             node.changes.open_window();
             node.rare = 0;
@@ -64,38 +64,38 @@ impl Calls {
     }
 
     /// `missed` has the nodes for whose next rare change the window has waited in vain.
-    pub fn close_window(&mut self, until: &Until, missed: &[Host]) {
+    pub(crate) fn close_window(&mut self, until: &Until, missed: &[Host]) {
         for (host, node) in &mut self.0 {
             node.changes.close_window(until, missed.contains(host));
         }
     }
 
     /// `None` for a node that has made no call.
-    pub fn changes_of(&self, node: Host) -> Option<&Changes> {
+    pub(crate) fn changes_of(&self, node: Host) -> Option<&Changes> {
         self.0.get(&node).map(|node| &node.changes)
     }
 
     /// Returns true if a window with this aim waits for the change.
-    pub fn observe_change(&mut self, node: Host, change: &Change, aim: Option<Aim>) -> bool {
+    pub(crate) fn observe_change(&mut self, node: Host, change: &Change, aim: Option<Aim>) -> bool {
         let node = self.0.entry(node).or_default();
         node.starting.is_none() && node.changes.observe(change, aim)
     }
 
-    pub fn observe_start(&mut self, node: Host, is_starting: bool) {
+    pub(crate) fn observe_start(&mut self, node: Host, is_starting: bool) {
         self.0.entry(node).or_default().starting = is_starting.then_some(0);
     }
 
-    pub fn observe_ready(&mut self, node: Host) {
+    pub(crate) fn observe_ready(&mut self, node: Host) {
         let node = self.0.entry(node).or_default();
         node.whole_start = node.starting.take().or(node.whole_start);
     }
 
-    pub fn is_starting(&self, node: Host) -> bool {
+    pub(crate) fn is_starting(&self, node: Host) -> bool {
         self.0.get(&node).is_some_and(|node| node.starting.is_some())
     }
 
     /// Observes a call in the window `until`. Returns true if that waits for it, provided that it is about this node.
-    pub fn observe(&mut self, node: Host, call: Call, until: Option<&Until>) -> bool {
+    pub(crate) fn observe(&mut self, node: Host, call: Call, until: Option<&Until>) -> bool {
         let node = self.0.entry(node).or_default();
         let is_change = call.0 == Boundary::Disk;
         node.starting = node.starting.map(|changes| changes + u32::from(is_change));

@@ -46,20 +46,20 @@ impl Changes {
         self.known.iter().filter(|(_, known)| known.is_rare(self.services))
     }
 
-    pub fn has_rare(&self) -> bool {
+    pub(crate) fn has_rare(&self) -> bool {
         self.rare().next().is_some()
     }
 
-    pub fn has_any(&self) -> bool {
+    pub(crate) fn has_any(&self) -> bool {
         !self.known.is_empty()
     }
 
-    pub fn has_synced(&self) -> bool {
+    pub(crate) fn has_synced(&self) -> bool {
         self.known.keys().any(|change| change.verb == Verb::Sync)
     }
 
     /// Observes a change. Returns true if a window with this aim waits for it.
-    pub fn observe(&mut self, change: &Change, aim: Option<Aim>) -> bool {
+    pub(crate) fn observe(&mut self, change: &Change, aim: Option<Aim>) -> bool {
         if !self.known.contains_key(change) && self.known.len() < MOST_CHANGES {
             self.known.insert(change.clone(), Known::default());
         }
@@ -83,12 +83,12 @@ impl Changes {
         [Verb::Rename, Verb::Remove, Verb::Resize, Verb::Sync].into_iter().find(is_used)
     }
 
-    pub fn open_window(&mut self) {
+    pub(crate) fn open_window(&mut self) {
         self.known.values_mut().for_each(|known| known.in_window = 0);
     }
 
     /// `is_missed` is true if the window has waited for this node's next rare change in vain.
-    pub fn close_window(&mut self, until: &Until, is_missed: bool) {
+    pub(crate) fn close_window(&mut self, until: &Until, is_missed: bool) {
         // A step has run without a strike, so all its calls have had their turn.
         if is_missed && self.rare().any(|(_, known)| known.in_window > 0) {
             self.lap = (self.lap + 1) % LAPS;

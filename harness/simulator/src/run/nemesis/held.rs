@@ -58,21 +58,21 @@ impl Cue {
 }
 
 impl HeldMessages {
-    pub fn new(releases: &[MessageRelease], timeout_factor: u32) -> HeldMessages {
+    pub(crate) fn new(releases: &[MessageRelease], timeout_factor: u32) -> HeldMessages {
         let round_ms = ROUND_MS * u64::from(timeout_factor);
         HeldMessages { releases: releases.to_vec(), round_ms, ..HeldMessages::default() }
     }
 
-    pub fn release_of(&self, fault: u32) -> Option<MessageRelease> {
+    pub(crate) fn release_of(&self, fault: u32) -> Option<MessageRelease> {
         self.releases.iter().find(|release| release.fault == fault).copied()
     }
 
-    pub fn watches_rounds(&self) -> bool {
+    pub(crate) fn watches_rounds(&self) -> bool {
         self.releases.iter().any(|release| release.on == Cue::NewRound)
     }
 
     /// Returns `None` for a copy that is not kept.
-    pub fn hold(&mut self, held: Held, is_copy: bool) -> Option<Ticket> {
+    pub(crate) fn hold(&mut self, held: Held, is_copy: bool) -> Option<Ticket> {
         if is_copy && !self.make_room(&held) {
             return None;
         }
@@ -98,7 +98,7 @@ impl HeldMessages {
         true
     }
 
-    pub fn observe_event(&mut self, host: Host, event: &str, now: u64) {
+    pub(crate) fn observe_event(&mut self, host: Host, event: &str, now: u64) {
         match event {
             "wiped" => _ = self.wiped.insert(host),
             "started" => {
@@ -112,7 +112,7 @@ impl HeldMessages {
     }
 
     /// Notes that a host sends or is sent a kind of message.
-    pub fn observe_message(&mut self, host: Host, kind: u64, now: u64) {
+    pub(crate) fn observe_message(&mut self, host: Host, kind: u64, now: u64) {
         if self.seen.insert((host, kind), now).is_none_or(|last| now >= last + self.round_ms) {
             self.release(host, Cue::NewRound, now);
         }
@@ -134,7 +134,7 @@ impl HeldMessages {
     }
 
     /// Ends the waits up to this deadline. All that waited arrives then.
-    pub fn expire(&mut self, deadline: u64) {
+    pub(crate) fn expire(&mut self, deadline: u64) {
         if self.first_deadline.is_none_or(|first| first > deadline) {
             return;
         }
@@ -144,13 +144,13 @@ impl HeldMessages {
         self.first_deadline = self.waiting.iter().map(|(_, held)| held.deadline).min();
     }
 
-    pub fn take_released(&mut self, now: u64) -> Vec<(Ticket, u64)> {
+    pub(crate) fn take_released(&mut self, now: u64) -> Vec<(Ticket, u64)> {
         self.expire(now);
         std::mem::take(&mut self.released)
     }
 
     /// The first time at which [`HeldMessages::take_released`] has work without an event.
-    pub fn next_action(&self) -> u64 {
+    pub(crate) fn next_action(&self) -> u64 {
         if self.released.is_empty() { self.first_deadline.unwrap_or(u64::MAX) } else { 0 }
     }
 }

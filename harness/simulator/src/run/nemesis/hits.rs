@@ -28,17 +28,17 @@ pub(super) struct Hits {
 }
 
 impl Hits {
-    pub fn new(nodes: &[String], listed: &[Hit]) -> Hits {
+    pub(crate) fn new(nodes: &[String], listed: &[Hit]) -> Hits {
         Hits { nodes: nodes.to_vec(), listed: listed.to_vec(), ..Hits::default() }
     }
 
     /// False if the kinds of messages do not matter, which saves their decoding.
-    pub fn are_counted(&self) -> bool {
+    pub(crate) fn are_counted(&self) -> bool {
         self.recorded.is_some() || !self.listed.is_empty()
     }
 
     /// Returns a random number for the effect, if the fault hits the message.
-    pub fn draw(&mut self, rule: &ActiveRule, probability: f64, message: Sent) -> Option<u64> {
+    pub(crate) fn draw(&mut self, rule: &ActiveRule, probability: f64, message: Sent) -> Option<u64> {
         let seed = mix(&[rule.seed, message.number]);
         let by_chance = (fraction(seed) < probability).then_some(seed);
         if !self.are_counted() {
@@ -73,7 +73,7 @@ impl Hits {
     }
 
     /// Example: `vote 1 from n1 to n2`. `None` if the fault hits by chance.
-    pub fn describe(&self, fault: u32) -> Option<String> {
+    pub(crate) fn describe(&self, fault: u32) -> Option<String> {
         let hits = self.of(fault).map(|Hit { message, from, to, nth, .. }| {
             format!("{} {nth} from {from} to {to}", message.as_deref().unwrap_or("message"))
         });

@@ -15,7 +15,7 @@ impl Nemesis {
     }
 
     /// Records that a process has exited. If it was in its grace period, returns true and starts it after this time.
-    pub fn leave_grace(&mut self, node: Host, restart_ms: u64) -> bool {
+    pub(crate) fn leave_grace(&mut self, node: Host, restart_ms: u64) -> bool {
         let Some(sender) = self.in_grace.remove(&node) else { return false };
 
         // After its end, the fault no longer holds the node.

@@ -51,7 +51,7 @@ pub(super) struct Timetable {
 }
 
 impl Timetable {
-    pub fn new(waits: Waits, stop_ms: u64, recovery_ms: u64) -> Timetable {
+    pub(crate) fn new(waits: Waits, stop_ms: u64, recovery_ms: u64) -> Timetable {
         Timetable {
             waits,
             recovery_ms,
@@ -69,7 +69,7 @@ impl Timetable {
         }
     }
 
-    pub fn with_triggers(self, triggers: &[Trigger]) -> Timetable {
+    pub(crate) fn with_triggers(self, triggers: &[Trigger]) -> Timetable {
         Timetable { triggers: triggers.to_vec(), ..self }
     }
 
@@ -80,7 +80,7 @@ impl Timetable {
     }
 
     /// Earlier writes no longer show that the system serves.
-    pub fn forget_service(&mut self, now: u64) {
+    pub(crate) fn forget_service(&mut self, now: u64) {
         self.changed_ms = now;
         self.serves_since = None;
     }

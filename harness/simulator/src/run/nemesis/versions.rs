@@ -16,12 +16,12 @@ pub(super) struct Installed {
 }
 
 impl Installed {
-    pub const FIRST: Installed = Installed { version: 1, started: 1, before_rollback: None };
+    pub(crate) const FIRST: Installed = Installed { version: 1, started: 1, before_rollback: None };
 }
 
 impl Nemesis {
     /// Sets the number of versions that the system has.
-    pub fn with_versions(self, newest: u32) -> Nemesis {
+    pub(crate) fn with_versions(self, newest: u32) -> Nemesis {
         Nemesis { newest, ..self }
     }
 

@@ -88,7 +88,7 @@ struct Open {
 }
 
 impl Windows {
-    pub fn new(timeline: &Timeline, stop_ms: u64) -> Windows {
+    pub(crate) fn new(timeline: &Timeline, stop_ms: u64) -> Windows {
         Windows {
             timeline: timeline.clone(),
             stop_ms,
@@ -105,11 +105,11 @@ impl Windows {
         }
     }
 
-    pub fn waited(&self) -> Waited {
+    pub(crate) fn waited(&self) -> Waited {
         self.waited
     }
 
-    pub fn has_time_left(&self, now: u64) -> bool {
+    pub(crate) fn has_time_left(&self, now: u64) -> bool {
         self.planned(now) < self.stop_ms
     }
 
@@ -119,7 +119,7 @@ impl Windows {
     }
 
     /// Lets the plan's time stand still for a millisecond, if it may.
-    pub fn hold(&mut self) -> bool {
+    pub(crate) fn hold(&mut self) -> bool {
         let may_hold = self.next < self.timeline.windows.len() && self.waited.total_ms < LONGEST_HOLD_MS;
         self.waited.total_ms += u64::from(may_hold);
         may_hold
@@ -134,7 +134,7 @@ impl Windows {
         self.open.as_ref().map(|_| &self.timeline.windows[self.next].until)
     }
 
-    pub fn observe_answer(&mut self, until: &Until, sent_ms: u64) {
+    pub(crate) fn observe_answer(&mut self, until: &Until, sent_ms: u64) {
         if self.awaited() == Some(until)
             && let Some(open) = &mut self.open
         {

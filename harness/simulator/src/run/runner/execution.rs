@@ -81,11 +81,9 @@ pub struct Execution {
     /// A final read whose absence rules out a pass.
     pub(crate) unread: Option<Unread>,
     /// The steps of the plan that were invoked, in order. Only real runs record them.
-    #[doc(hidden)]
     pub invoked_steps: Vec<InvokedStep>,
     /// The logs and the configuration of real servers.
     #[cfg(unix)]
-    #[doc(hidden)]
     pub server_files: Option<Arc<crate::stand_ins::installed::Scratch>>,
     /// The totals of the network.
     pub messages: Messages,
@@ -104,12 +102,9 @@ pub struct Execution {
     pub tap: Option<Box<Tap>>,
     pub usage: Usage,
     /// The choices of the harsh simulation that took effect.
-    #[doc(hidden)]
     pub choices: Vec<Choice>,
     /// Present if the nodes were programs in the simulation.
-    #[doc(hidden)]
     pub system_calls: Option<Arc<dyn SystemCalls>>,
-    #[doc(hidden)]
     pub programs: OfPrograms,
     /// The triggers that fired, each with its node.
     pub fired: BTreeMap<String, Host>,
@@ -181,7 +176,6 @@ impl Execution {
     }
 
     /// Adds what the ending of a real run has found.
-    #[doc(hidden)]
     pub fn record_ending(&mut self, ended: Ended) {
         self.before_probes = ended.allowed;
         self.unread = ended.unread;

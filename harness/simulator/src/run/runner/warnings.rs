@@ -17,7 +17,7 @@ pub const HUNG_REQUEST: Rule =
 pub const WARNINGS: [Rule; 4] = [THREAD_PANIC, REPEATED_EXITS, SLOW_CONVERGENCE, HUNG_REQUEST];
 
 /// A request that fails sooner was refused, and did not hang.
-pub const SHORTEST_HANG: u64 = 100 * MILLISECOND;
+pub(crate) const SHORTEST_HANG: u64 = 100 * MILLISECOND;
 
 /// A failed request has hung only if it took this many times as long as the median answer.
 const HANG_FACTOR: u64 = 2;

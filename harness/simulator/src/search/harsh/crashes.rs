@@ -8,11 +8,11 @@ use crate::search::swarm::{pick, spread};
 use crate::simulation::chance::Seed;
 use crate::simulation::network::boundaries::Boundary;
 
-pub const KINDS: [Kind; 3] = [Kind::Kill, Kind::PowerLoss, Kind::PowerLoss];
+pub(crate) const KINDS: [Kind; 3] = [Kind::Kill, Kind::PowerLoss, Kind::PowerLoss];
 const PERIOD_MS: usize = 300;
 
 impl Generator<'_> {
-    pub fn add_disk_crashes(&self, plan: &mut Plan, kinds: &[Kind]) {
+    pub(crate) fn add_disk_crashes(&self, plan: &mut Plan, kinds: &[Kind]) {
         for (id, after_ms) in (0..).zip((plan.stop_ms / 20..plan.stop_ms).step_by(PERIOD_MS)) {
             let name = format!("boundary-{}", id + 1);
             let seed = Seed(plan.seed).below(&name);

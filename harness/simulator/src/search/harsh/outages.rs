@@ -41,12 +41,12 @@ const SHORTEST_MS: f64 = 6_000.0;
 const LONGEST_MS: f64 = 120_000.0;
 const MOST_OUTAGES: usize = 12;
 /// Longer than the usual lifetimes of tokens, leases and entries of caches.
-pub const VERY_LONG_MS: u64 = 600_000;
+pub(crate) const VERY_LONG_MS: u64 = 600_000;
 /// No further outage is added once the timers of the idle processes would fire this often. That costs about as much as
 /// two ordinary runs.
 const IDLE_TURNS: u64 = 8_000;
 
-pub fn insert(generator: &Generator, plan: &mut Plan, not_before_ms: &mut [u64]) {
+pub(crate) fn insert(generator: &Generator, plan: &mut Plan, not_before_ms: &mut [u64]) {
     let seed = Seed(plan.seed).below("outages");
     let chance = &mut seed.stream("when");
     let kinds = match generator.disturbance() {

@@ -36,7 +36,7 @@ const OF_EVERY_NODE: [Kind; 3] = [Kind::Pause, Kind::FailingSync, Kind::PowerLos
 const LARGEST_DRIFT: f64 = 0.1;
 
 impl Generator<'_> {
-    pub fn fit_to_usage(&self, plan: &mut Plan) {
+    pub(crate) fn fit_to_usage(&self, plan: &mut Plan) {
         for fault in &mut plan.faults {
             if let FaultKind::ClockDrift(drift) = &mut fault.fault {
                 let most = self.mode.properties.drift_bound.unwrap_or(LARGEST_DRIFT);

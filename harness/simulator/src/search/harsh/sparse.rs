@@ -12,9 +12,9 @@ use crate::plan::{Fault, Moment, Plan};
 use crate::search::swarm::{pick, spread};
 use crate::simulation::chance::Seed;
 
-pub const CRASHES: [Kind; 2] = [Kind::Crash, Kind::Kill];
+pub(crate) const CRASHES: [Kind; 2] = [Kind::Crash, Kind::Kill];
 /// The long outages after which a process continues.
-pub const SURVIVED_OUTAGES: [Kind; 3] = [Kind::Partition, Kind::Stall, Kind::Pause];
+pub(crate) const SURVIVED_OUTAGES: [Kind; 3] = [Kind::Partition, Kind::Stall, Kind::Pause];
 
 /// The number of faults that wait for a write which does not fit into its buffer.
 const AMID_TRANSFERS: u32 = 3;
@@ -36,7 +36,7 @@ impl Generator<'_> {
         kinds
     }
 
-    pub fn add_sparse_faults(&self, plan: &mut Plan, kinds: &[Kind]) {
+    pub(crate) fn add_sparse_faults(&self, plan: &mut Plan, kinds: &[Kind]) {
         self.add_faults_of_stand_ins(plan);
         plan.faults.retain(|fault| kinds.contains(&fault.kind()));
         if kinds.is_empty() {

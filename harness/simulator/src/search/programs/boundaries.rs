@@ -9,7 +9,7 @@ use crate::simulation::chance::Seed;
 use crate::simulation::network::boundaries::Boundary;
 
 /// Such a run has few faults, so one whose boundary does not come begins at the next multiple of this time.
-pub const PATIENCE_MS: u64 = 300;
+pub(crate) const PATIENCE_MS: u64 = 300;
 const BOUNDARIES: [Boundary; 5] = [Boundary::Send, Boundary::Send, Boundary::Receive, Boundary::Disk, Boundary::Disk];
 
 pub fn simulate(plan: &mut Plan) {

@@ -83,7 +83,7 @@ impl Sweep {
 }
 
 impl<'a> Episodes<'a> {
-    pub fn new(programs: &'a Programs, style: &'a Style, plan: &'a Plan, has_reads: bool) -> Episodes<'a> {
+    pub(crate) fn new(programs: &'a Programs, style: &'a Style, plan: &'a Plan, has_reads: bool) -> Episodes<'a> {
         let mut script = Script::new(Seed(plan.seed), style.clients, has_reads, programs.load != Load::Requests);
         let [of_calls, of_recovery] = [(); 2].map(|()| Sweep(script.chance.random_range(0..100)));
         let nodes = &plan.nodes;
@@ -104,7 +104,7 @@ impl<'a> Episodes<'a> {
         }
     }
 
-    pub fn draw(mut self, scenario: &Scenario) -> Script {
+    pub(crate) fn draw(mut self, scenario: &Scenario) -> Script {
         let episodes = if self.style.faults.is_empty() { 0 } else { self.count_episodes(scenario) };
         let operations = (scenario.operations_per_client() * self.style.clients as usize) as u64;
 

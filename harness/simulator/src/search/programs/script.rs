@@ -54,7 +54,7 @@ pub(super) struct Script {
 }
 
 impl Script {
-    pub fn new(seed: Seed, clients: u32, has_reads: bool, has_commands: bool) -> Script {
+    pub(crate) fn new(seed: Seed, clients: u32, has_reads: bool, has_commands: bool) -> Script {
         Script {
             now_ms: 0,
             faults: Vec::new(),
@@ -71,7 +71,7 @@ impl Script {
         }
     }
 
-    pub fn renew_objects(&mut self) {
+    pub(crate) fn renew_objects(&mut self) {
         if self.writes >= WRITES_PER_ERA {
             self.era += 1;
             self.writes = 0;
@@ -79,45 +79,45 @@ impl Script {
     }
 
     /// Returns the position of the fault, which lasts until [`Script::end`].
-    pub fn begin(&mut self, fault: FaultKind) -> usize {
+    pub(crate) fn begin(&mut self, fault: FaultKind) -> usize {
         let id = self.faults.len() as u32;
         let seed = self.seed.below(&format!("fault/{id}")).0;
         self.faults.push(Fault::new(id, seed, Moment::At { at_ms: self.now_ms }, 0, fault));
         id as usize
     }
 
-    pub fn end(&mut self, fault: usize) {
+    pub(crate) fn end(&mut self, fault: usize) {
         let fault = &mut self.faults[fault];
         let Moment::At { at_ms } = fault.begins else { unreachable!("a script has only times") };
         fault.lasts_ms = fault.kind().duration(self.now_ms - at_ms).min(LASTING_MS - 1);
     }
 
     /// Adds a window from now on, and moves to its end.
-    pub fn wait(&mut self, longest_ms: u64, until: Until) {
+    pub(crate) fn wait(&mut self, longest_ms: u64, until: Until) {
         let to_ms = self.now_ms + longest_ms.max(1);
         self.windows.push(Window { from_ms: self.now_ms, to_ms, until });
         self.now_ms = to_ms;
     }
 
-    pub fn call(&mut self, plus_ms: u64, client: u32, want: Want) {
+    pub(crate) fn call(&mut self, plus_ms: u64, client: u32, want: Want) {
         self.writes += u32::from(want != Want::Read);
         self.slots.push(Slot { at_ms: self.now_ms + plus_ms, client, want, era: Some(self.era) });
     }
 
-    pub fn any_client(&mut self) -> u32 {
+    pub(crate) fn any_client(&mut self) -> u32 {
         self.chance.random_range(0..self.clients)
     }
 
-    pub fn any_want(&mut self, share_of_reads: f64) -> Want {
+    pub(crate) fn any_want(&mut self, share_of_reads: f64) -> Want {
         if self.chance.random_bool(share_of_reads) && self.has_reads { Want::Read } else { Want::Change }
     }
 
-    pub fn requests_per_operation(&self) -> u64 {
+    pub(crate) fn requests_per_operation(&self) -> u64 {
         if self.has_commands { REQUESTS_PER_COMMAND } else { 1 }
     }
 
     /// Adds the work of some requests of any client, at random times from now on.
-    pub fn scatter(&mut self, requests: u64, within_ms: Range<u64>) {
+    pub(crate) fn scatter(&mut self, requests: u64, within_ms: Range<u64>) {
         for _ in 0..requests {
             self.scattered += 1;
             if !self.scattered.is_multiple_of(self.requests_per_operation()) {
@@ -132,7 +132,7 @@ impl Script {
     }
 
     /// Adds an operation of each of several clients. With as many as there are nodes, each node gets one.
-    pub fn call_at_once(&mut self, want: Want, callers: u32) {
+    pub(crate) fn call_at_once(&mut self, want: Want, callers: u32) {
         let first = self.any_client();
         for nth in 0..callers.min(self.clients) {
             self.call(0, (first + nth) % self.clients, want);
@@ -140,7 +140,7 @@ impl Script {
     }
 
     /// Waits until the system serves. Some clients try at once, and then all take turns, ever more rarely.
-    pub fn await_service(&mut self, want: Want, callers: u32, longest_ms: u64) {
+    pub(crate) fn await_service(&mut self, want: Want, callers: u32, longest_ms: u64) {
         self.call_at_once(want, callers);
 
         let era = (want == Want::Read).then_some(self.era);

@@ -115,7 +115,7 @@ impl Candidate {
 }
 
 impl Style {
-    pub fn draw(programs: &Programs, seed: u64, clients: Option<u32>) -> Style {
+    pub(crate) fn draw(programs: &Programs, seed: u64, clients: Option<u32>) -> Style {
         let turn = seed as usize % THEME_COUNT;
         let theme = if THEMES[turn].suits(programs) { THEMES[turn] } else { Theme::Rest };
         let round = seed as usize / THEME_COUNT;

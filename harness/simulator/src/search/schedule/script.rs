@@ -17,7 +17,7 @@ use crate::simulation::network::boundaries::Boundary;
 /// Changes of the members are slow, and the operator completes every one.
 const MEMBERSHIP_PERIOD_MS: u64 = 500;
 
-pub struct Script<'a> {
+pub(crate) struct Script<'a> {
     pub bounds: &'a Bounds<'a>,
     seed: Seed,
     pub chance: Xoshiro256PlusPlus,
@@ -28,20 +28,20 @@ pub struct Script<'a> {
 }
 
 impl<'a> Script<'a> {
-    pub fn new(bounds: &'a Bounds<'a>, seed: Seed, search: &'a mut SearchSetting) -> Script<'a> {
+    pub(crate) fn new(bounds: &'a Bounds<'a>, seed: Seed, search: &'a mut SearchSetting) -> Script<'a> {
         let chance = seed.stream("episodes");
         Script { bounds, seed, chance, origin: Moment::At { at_ms: 0 }, faults: Vec::new(), search }
     }
 
     /// Returns the moment at which it fires.
-    pub fn add_trigger(&mut self, after_ms: u64, boundary: Boundary, seed: u64) -> Moment {
+    pub(crate) fn add_trigger(&mut self, after_ms: u64, boundary: Boundary, seed: u64) -> Moment {
         let name = format!("boundary-{}", self.search.triggers.len() + 1);
         self.search.triggers.push(Trigger { name: name.clone(), after_ms, boundary, seed, call: None });
         Moment::On { on: name, node: None, nth: 1, plus_ms: 0 }
     }
 
     /// A node, or a role.
-    pub fn any_subject(&mut self) -> String {
+    pub(crate) fn any_subject(&mut self) -> String {
         let Bounds { mode, nodes, .. } = self.bounds;
         if !mode.properties.roles.is_empty() && self.chance.random_bool(0.5) {
             one_of(mode.properties.roles, &mut self.chance)
@@ -50,7 +50,7 @@ impl<'a> Script<'a> {
         }
     }
 
-    pub fn moment(&self, plus_ms: u64) -> Moment {
+    pub(crate) fn moment(&self, plus_ms: u64) -> Moment {
         let mut moment = self.origin.clone();
         let (Moment::At { at_ms: time } | Moment::On { plus_ms: time, .. }) = &mut moment;
         *time = (*time + plus_ms).min(self.bounds.stop);
@@ -58,7 +58,7 @@ impl<'a> Script<'a> {
     }
 
     /// Adds a fault, if the run may have it.
-    pub fn add(&mut self, plus_ms: u64, lasts_ms: u64, fault: FaultKind) {
+    pub(crate) fn add(&mut self, plus_ms: u64, lasts_ms: u64, fault: FaultKind) {
         if self.allows(fault.kind()) {
             let id = self.faults.len() as u32;
             let seed = self.seed.below(&format!("fault/{id}")).0;
@@ -66,7 +66,7 @@ impl<'a> Script<'a> {
         }
     }
 
-    pub fn allows(&self, kind: Kind) -> bool {
+    pub(crate) fn allows(&self, kind: Kind) -> bool {
         let changes = self.faults.iter().filter(|fault| fault.kind().has(Tag::ChangesMembers));
         let is_too_many =
             kind.has(Tag::ChangesMembers) && changes.count() as u64 > self.bounds.stop / MEMBERSHIP_PERIOD_MS;

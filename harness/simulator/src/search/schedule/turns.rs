@@ -23,7 +23,7 @@ const TURNS: [Turn; 11] = {
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Turn {
+pub(crate) enum Turn {
     Tour,
     Episodes,
     Rounds,
@@ -31,7 +31,7 @@ pub enum Turn {
 }
 
 impl Generator<'_> {
-    pub fn turn(&self) -> Turn {
+    pub(crate) fn turn(&self) -> Turn {
         if !self.searches() {
             return Turn::Episodes;
         }
@@ -51,7 +51,7 @@ impl Generator<'_> {
 
     /// True if the run is short and light, and may have disks that stay slow. That needs knowledge of what a system
     /// tolerates, so it is only for the built-in ones.
-    pub fn is_short(&self) -> bool {
+    pub(crate) fn is_short(&self) -> bool {
         matches!(self.turn(), Turn::Rounds | Turn::Messages) && self.is_built_in()
     }
 

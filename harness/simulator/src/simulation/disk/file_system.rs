@@ -16,7 +16,8 @@ use std::time::Duration;
 use rand::RngExt;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
-pub use inode::{Appends, Inode};
+pub(crate) use inode::Appends;
+pub use inode::Inode;
 use log::LoggedChange;
 pub use pages::Pages;
 
@@ -132,7 +133,7 @@ impl FileSystem {
     ///
     /// # Errors
     /// If its directory does not exist.
-    pub fn import(&mut self, path: &Path, content: Option<Vec<u8>>) -> io::Result<()> {
+    pub(crate) fn import(&mut self, path: &Path, content: Option<Vec<u8>>) -> io::Result<()> {
         let path = absolute(path);
         self.check_parent(&path)?;
         self.imported.insert(path.clone());
@@ -166,7 +167,7 @@ impl FileSystem {
     ///
     /// # Errors
     /// If it exists and `all` is not set, or if a parent does not exist or is a file.
-    pub fn create_directory(&mut self, path: &Path, all: bool) -> io::Result<()> {
+    pub(crate) fn create_directory(&mut self, path: &Path, all: bool) -> io::Result<()> {
         let path = absolute(path);
         match self.entry(&path) {
             Ok(Entry::Directory) if all => return Ok(()),
@@ -199,7 +200,7 @@ impl FileSystem {
     ///
     /// # Errors
     /// If there is no such directory, or if it is not empty and `all` is not set.
-    pub fn remove_directory(&mut self, path: &Path, all: bool) -> io::Result<()> {
+    pub(crate) fn remove_directory(&mut self, path: &Path, all: bool) -> io::Result<()> {
         if let Entry::File(_) = self.entry(path)? {
             return Err(failure(ErrorKind::NotADirectory, path, "it is a file"));
         }
@@ -294,7 +295,7 @@ impl FileSystem {
     }
 
     /// Makes the changes durable that gave a file its names, of the first `renames`.
-    pub fn persist_names_of(&mut self, renames: usize, file: &Inode) {
+    pub(crate) fn persist_names_of(&mut self, renames: usize, file: &Inode) {
         self.persist_changes(renames, |_, inode| inode.is_some_and(|inode| inode.is(file)));
     }
 
@@ -353,7 +354,7 @@ impl FileSystem {
     }
 
     /// Permanently removes the last file from the disk. Returns false if there is no file.
-    pub fn lose_last(&mut self) -> bool {
+    pub(crate) fn lose_last(&mut self) -> bool {
         let Some(path) = in_order(&self.files).last().map(|(path, _)| path.clone()) else { return false };
         self.files.remove(&path);
         // Otherwise a power loss could restore the file under the name that it had before a rename.

@@ -21,7 +21,7 @@ use crate::simulation::scheduling::preemption;
 use process::Running;
 use yields::Yields;
 
-pub struct Runtimes {
+pub(crate) struct Runtimes {
     seed: Seed,
     hosts: Vec<Slot>,
     network: Network,
@@ -51,7 +51,7 @@ impl Slot {
 
 impl Runtimes {
     /// Creates the hosts, which start in this order. The service's own nodes come first.
-    pub fn new(
+    pub(crate) fn new(
         seed: u64,
         programs: Vec<(Arc<str>, Process)>,
         own_nodes: usize,

@@ -18,7 +18,7 @@ use crate::simulation::trace::tap::Content;
 
 /// The engine of the mild simulation, with one turmoil host for each host. Every link is held, so that turmoil never
 /// delivers messages itself.
-pub struct Turmoil {
+pub(crate) struct Turmoil {
     pub(super) sim: Sim<'static>,
     pub(super) names: Vec<Arc<str>>,
     pub(super) addresses: Vec<IpAddr>,
@@ -46,7 +46,7 @@ struct Carried {
 
 impl Turmoil {
     /// Creates the hosts, which start in this order.
-    pub fn new(seed: u64, hosts: Vec<(Arc<str>, Process)>) -> Turmoil {
+    pub(crate) fn new(seed: u64, hosts: Vec<(Arc<str>, Process)>) -> Turmoil {
         streams::forget_all();
         let mut settings = simulation(seed);
         if shakedown_machine::IS_SUPPORTED {

@@ -28,7 +28,7 @@ use crate::simulation::network::fabric::Fabric;
 const TICK: Duration = Duration::from_millis(100);
 
 /// All nodes and clients on one turmoil host. Its steps must be awaited in [`Driver::complete`].
-pub struct SharedHost {
+pub(crate) struct SharedHost {
     processes: Vec<Process>,
     hosts: Vec<Tasks>,
     runner: Arc<Runner>,
@@ -116,7 +116,7 @@ impl Tasks {
 
 impl SharedHost {
     /// Creates the hosts, which start in this order.
-    pub fn new(seed: u64, processes: Vec<Process>) -> (SharedHost, Driver) {
+    pub(crate) fn new(seed: u64, processes: Vec<Process>) -> (SharedHost, Driver) {
         let (runner, failure) = (Arc::default(), Failure::default());
         let hosts = processes.iter().map(|_| Tasks::new(&runner)).collect();
         let mut engine =
@@ -200,7 +200,7 @@ impl Engine for SharedHost {
 }
 
 /// Runs the future that steps a [`SharedHost`] as the task of a turmoil host.
-pub struct Driver {
+pub(crate) struct Driver {
     seed: u64,
     failure: Failure,
 }
@@ -208,7 +208,7 @@ pub struct Driver {
 impl Driver {
     /// Returns the output of the future. If turmoil fails, the future is completed outside turmoil, and its next step
     /// returns the error.
-    pub fn complete<T: 'static>(self, future: impl Future<Output = T> + 'static) -> T {
+    pub(crate) fn complete<T: 'static>(self, future: impl Future<Output = T> + 'static) -> T {
         let (future, output) = (Rc::new(RefCell::new(Box::pin(future))), Rc::new(RefCell::new(None)));
         let (inner_future, inner_output) = (Rc::clone(&future), Rc::clone(&output));
         let task = poll_fn(move |context| {

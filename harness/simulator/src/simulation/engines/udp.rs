@@ -15,14 +15,14 @@ use crate::simulation::network::mailboxes::Mailboxes;
 use crate::simulation::network::udp::{self, Transit};
 
 /// A turmoil host for each host, for systems that use only datagrams.
-pub struct UdpHosts {
+pub(crate) struct UdpHosts {
     turmoil: Turmoil,
     mailboxes: Arc<Mailboxes>,
 }
 
 impl UdpHosts {
     /// Creates the hosts, and makes the ports of `mailboxes` use turmoil's sockets.
-    pub fn new(seed: u64, hosts: Vec<(Arc<str>, Process)>, mailboxes: &Arc<Mailboxes>) -> UdpHosts {
+    pub(crate) fn new(seed: u64, hosts: Vec<(Arc<str>, Process)>, mailboxes: &Arc<Mailboxes>) -> UdpHosts {
         let turmoil = Turmoil::new(seed, hosts);
         mailboxes.use_udp(turmoil.addresses.clone());
         UdpHosts { turmoil, mailboxes: Arc::clone(mailboxes) }

@@ -95,17 +95,17 @@ impl Recording {
     }
 
     /// Also records the log lines that the trace leaves out.
-    pub fn keep_logs(&self) {
+    pub(crate) fn keep_logs(&self) {
         KEEPS_LOGS.set(true);
     }
 
     /// Also tells the chronicle where tasks wait.
-    pub fn follow_tasks(&self) {
+    pub(crate) fn follow_tasks(&self) {
         FOLLOWS_TASKS.set(true);
     }
 
     /// Returns the log lines that were recorded since [`Recording::keep_logs`].
-    pub fn take_logs(&self) -> Vec<TraceEvent> {
+    pub(crate) fn take_logs(&self) -> Vec<TraceEvent> {
         record(|recorder| std::mem::take(&mut recorder.logs)).unwrap_or_default()
     }
 
@@ -116,17 +116,17 @@ impl Recording {
     }
 
     /// Appends the events since the last call to a trace.
-    pub fn move_events(&self, trace: &mut Vec<TraceEvent>) {
+    pub(crate) fn move_events(&self, trace: &mut Vec<TraceEvent>) {
         record(|recorder| trace.append(&mut recorder.events));
     }
 
     /// Returns the processes that exited since the last call.
-    pub fn take_exits(&self) -> Vec<ProcessExit> {
+    pub(crate) fn take_exits(&self) -> Vec<ProcessExit> {
         record(|recorder| std::mem::take(&mut recorder.exits)).unwrap_or_default()
     }
 
     /// Sorts the events that followed a panic of a spawned task, because their order is not deterministic.
-    pub fn sort_since_panic(&self) {
+    pub(crate) fn sort_since_panic(&self) {
         record(|recorder| {
             let from = recorder.panicked_at.take().unwrap_or(recorder.events.len()).min(recorder.events.len());
             recorder.events[from..].shared_sort_by_key(TraceEvent::order);
@@ -137,7 +137,7 @@ impl Recording {
     }
 
     /// True if a process has exited since the last call of [`Recording::take_exits`].
-    pub fn has_exits(&self) -> bool {
+    pub(crate) fn has_exits(&self) -> bool {
         record(|recorder| !recorder.exits.is_empty()).unwrap_or(false)
     }
 }
@@ -168,7 +168,7 @@ pub(in crate::simulation) const ENDLESS_LOOP: &str = "it is in an endless loop";
 ///
 /// # Panics
 /// If the count reaches the limit. The current process is then in an endless loop, and the panic ends it.
-pub fn count_activity() {
+pub(crate) fn count_activity() {
     let activity = ACTIVITY.get() + 1;
     // Resets the count, so that the panic hits only this process.
     ACTIVITY.set(activity % MAX_ACTIVITY);
@@ -197,12 +197,12 @@ pub fn exited(exit: ProcessExit) {
 }
 
 /// True on the thread of a run, as opposed to those that its hosts start.
-pub fn is_recording() -> bool {
+pub(crate) fn is_recording() -> bool {
     RECORDER.with(|recorder| recorder.try_borrow().map_or(true, |recorder| recorder.is_some()))
 }
 
 /// True if a task of the current host has panicked in this step.
-pub fn has_panicked() -> bool {
+pub(crate) fn has_panicked() -> bool {
     record(|recorder| recorder.exits.iter().any(|exit| (exit.host, exit.how) == (current(), Exit::Panic)))
         .unwrap_or(false)
 }
@@ -214,14 +214,14 @@ pub(in crate::simulation) fn has_task_unwound() -> bool {
 }
 
 /// Prepares for a task that unwinds without a panic. If tokio spawned it, its runtime drops all tasks in any order.
-pub fn expect_abort() {
+pub(crate) fn expect_abort() {
     if CURRENT.get().0 == NOBODY {
         record(Recorder::mark_panic);
     }
 }
 
 /// Drops the tasks of a host. Sorts the events that they emit, because their order is not deterministic.
-pub fn drop_on<R>(host: Host, act: impl FnOnce() -> R) -> R {
+pub(crate) fn drop_on<R>(host: Host, act: impl FnOnce() -> R) -> R {
     let (events, logs) = record(|recorder| (recorder.events.len(), recorder.logs.len())).unwrap_or_default();
     let marks = chronicle::length();
     let before = CURRENT.replace((host, None));
@@ -239,7 +239,7 @@ pub fn drop_on<R>(host: Host, act: impl FnOnce() -> R) -> R {
 /// Drops the tasks of a process. Some of their values start a task when they are dropped, such as a connection that returns
 /// to its pool. This needs a runtime: without one they panic, and the second panic aborts the program. As the runtime has
 /// ended, it drops the new tasks at once.
-pub fn drop_tasks<R>(act: impl FnOnce() -> R) -> R {
+pub(crate) fn drop_tasks<R>(act: impl FnOnce() -> R) -> R {
     time::stopped(|| {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("it opens no files");
         let ended = runtime.handle().clone();
@@ -251,7 +251,7 @@ pub fn drop_tasks<R>(act: impl FnOnce() -> R) -> R {
 }
 
 /// Runs a process, and remembers its waker for [`wake_current`].
-pub fn with_waker(host: Host, mut process: Local<'static, ()>) -> impl Future<Output = ()> {
+pub(crate) fn with_waker(host: Host, mut process: Local<'static, ()>) -> impl Future<Output = ()> {
     poll_fn(move |context| {
         PROCESSES.with_borrow_mut(|processes| match processes.get_mut(&host) {
             Some(known) => known.clone_from(context.waker()),
@@ -263,7 +263,7 @@ pub fn with_waker(host: Host, mut process: Local<'static, ()>) -> impl Future<Ou
 
 /// Wakes the process of the current host. tokio would otherwise advance the clock before it runs tasks that wait for the
 /// network.
-pub fn wake_current() {
+pub(crate) fn wake_current() {
     PROCESSES.with_borrow(|processes| {
         if let Some(waker) = processes.get(&current()) {
             waker.wake_by_ref();
@@ -272,12 +272,12 @@ pub fn wake_current() {
 }
 
 /// Runs a future as part of a host. If it panics, the panic is recorded and the future never completes.
-pub fn run_on<F: Future>(host: Host, future: F) -> OnHost<F> {
+pub(crate) fn run_on<F: Future>(host: Host, future: F) -> OnHost<F> {
     OnHost { host, operation: None, dead: false, future: Box::pin(future) }
 }
 
 /// Runs a future for an operation. Its events carry the index of the operation.
-pub fn for_operation<F: Future>(host: Host, operation: u64, future: F) -> OnHost<F> {
+pub(crate) fn for_operation<F: Future>(host: Host, operation: u64, future: F) -> OnHost<F> {
     OnHost { host, operation: Some(operation), dead: false, future: Box::pin(future) }
 }
 
@@ -323,7 +323,7 @@ fn is_suspended(host: Host, context: &Context<'_>) -> bool {
 }
 
 /// The message and location of a caught panic.
-pub fn message_of(panicked: &(dyn Any + Send)) -> String {
+pub(crate) fn message_of(panicked: &(dyn Any + Send)) -> String {
     message_and_place(panicked).0
 }
 

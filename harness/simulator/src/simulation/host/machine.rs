@@ -107,7 +107,7 @@ pub fn time_apart() -> Duration {
 }
 
 /// Sets the machines of the run on this thread. Client hosts have no clock of their own, and get a correct one.
-pub fn set_machines(seed: Seed, hosts: &[Arc<str>], clocks: impl Iterator<Item = Clock>) {
+pub(crate) fn set_machines(seed: Seed, hosts: &[Arc<str>], clocks: impl Iterator<Item = Clock>) {
     let clocks = clocks.chain(std::iter::repeat_with(|| Clock::new(time::elapsed)));
     let machine = |(name, clock): (&Arc<str>, Clock)| Machine {
         clock,

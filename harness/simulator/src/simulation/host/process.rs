@@ -33,7 +33,7 @@ pub struct Reports {
 
 impl Reports {
     /// The features that a newer standard library keeps from being simulated, as reports of the first host.
-    pub fn at_start() -> Reports {
+    pub(crate) fn at_start() -> Reports {
         let refused = shakedown_machine::refused_features().into_iter().map(|what| (0, Report::Unsupported(what)));
 
         let reports = Reports::default();
@@ -48,12 +48,12 @@ impl Reports {
         result
     }
 
-    pub fn has_exit(&self) -> bool {
+    pub(crate) fn has_exit(&self) -> bool {
         self.with(|waiting| waiting.iter().any(|(_, report)| matches!(report, Report::Exit { .. })))
     }
 
     /// Forgets the panics of a process that is being stopped. Its threads may panic over their closed channels.
-    pub fn forget_panics(&self, of: Host) {
+    pub(crate) fn forget_panics(&self, of: Host) {
         self.with(|waiting| waiting.retain(|(host, report)| *host != of || !matches!(report, Report::Panic(..))));
     }
 

@@ -17,7 +17,7 @@ fn seen() -> MutexGuard<'static, BTreeMap<String, bool>> {
 }
 
 /// Remembers what a run opens.
-pub fn opens(opened: Opened<'_>) {
+pub(crate) fn opens(opened: Opened<'_>) {
     let what = match opened {
         Opened::File(path) if OF_SYSTEM.iter().any(|system| path.starts_with(system)) || is_own(path) => return,
         Opened::File(path) => format!("the real file {}, which all runs share", path.display()),

@@ -9,7 +9,7 @@ use crate::simulation::disk::SimulatedDisk;
 
 /// Runs a second process as part of the node's host, so that it stops, pauses and restarts with the first one.
 #[derive(Default)]
-pub struct SecondProcess {
+pub(crate) struct SecondProcess {
     /// The disk of the copy, if there is one.
     disk: RefCell<Option<Arc<SimulatedDisk>>>,
     changed: Notify,
@@ -17,13 +17,13 @@ pub struct SecondProcess {
 
 impl SecondProcess {
     /// Starts a second process on `disk`, or ends that process if `disk` is `None`.
-    pub fn set(&self, disk: Option<SimulatedDisk>) {
+    pub(crate) fn set(&self, disk: Option<SimulatedDisk>) {
         self.disk.replace(disk.map(Arc::new));
         self.changed.notify_one();
     }
 
     /// Runs the process whenever there is a disk for it. Returns only if the process itself ends.
-    pub async fn run<P: Future>(&self, process: impl Fn(Arc<SimulatedDisk>) -> P) -> P::Output {
+    pub(crate) async fn run<P: Future>(&self, process: impl Fn(Arc<SimulatedDisk>) -> P) -> P::Output {
         loop {
             let disk = self.disk.borrow().clone();
             let running = async {

@@ -9,7 +9,7 @@ use crate::simulation::disk::SimulatedDisk;
 use crate::simulation::host::Host;
 use crate::simulation::scheduling::choices::Chooser;
 
-pub struct Shared {
+pub(crate) struct Shared {
     /// The disks of the hosts.
     pub disks: Vec<Arc<SimulatedDisk>>,
     /// The name and the first address of each host.
@@ -39,13 +39,13 @@ pub(crate) fn share(
 }
 
 /// The facts, and the host to which this thread belongs.
-pub fn shared() -> Option<(Arc<Shared>, Host)> {
+pub(crate) fn shared() -> Option<(Arc<Shared>, Host)> {
     let (shared, host) = shakedown_machine::shared()?;
     Some((shared.downcast().ok()?, host))
 }
 
 /// The address of the host with this name.
-pub fn address_of(name: &str) -> Option<IpAddr> {
+pub(crate) fn address_of(name: &str) -> Option<IpAddr> {
     let (shared, _) = shared()?;
     let host = shared.hosts.iter().position(|(known, _)| **known == *name)?;
     Some(shared.moved().get(&host).copied().unwrap_or(shared.hosts[host].1))

@@ -18,12 +18,12 @@ thread_local! {
 
 /// Must be false until the first step: turmoil panics if a host that never ran is asked for its time, as when a fault
 /// stops it at the start. On a shared host it stays false, because time does not pass within a step there.
-pub fn follow_turmoil(follows: bool) {
+pub(crate) fn follow_turmoil(follows: bool) {
     FOLLOWS_TURMOIL.set(follows);
 }
 
 /// Stops the time while this code runs.
-pub fn stopped<R>(act: impl FnOnce() -> R) -> R {
+pub(crate) fn stopped<R>(act: impl FnOnce() -> R) -> R {
     STOPPED.set(Some(elapsed()));
     let result = act();
     STOPPED.set(None);
@@ -31,7 +31,7 @@ pub fn stopped<R>(act: impl FnOnce() -> R) -> R {
 }
 
 /// True if time can pass within the current step.
-pub fn can_pass() -> bool {
+pub(crate) fn can_pass() -> bool {
     FOLLOWS_TURMOIL.get() && STOPPED.get().is_none()
 }
 

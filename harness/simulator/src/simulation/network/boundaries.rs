@@ -93,7 +93,7 @@ fn note(boundary: Boundary, bytes: &[u8]) {
     if boundary == Boundary::Send { chronicle::note_sending(bytes) } else { chronicle::note_reading(bytes) }
 }
 
-pub fn datagram(boundary: Boundary, bytes: &[u8]) {
+pub(crate) fn datagram(boundary: Boundary, bytes: &[u8]) {
     note(boundary, bytes);
     cross(current::current(), boundary, || Detail::Datagram(bytes.to_vec()));
 }
@@ -108,7 +108,7 @@ pub fn connection(call: &'static str) {
 }
 
 /// Identifies the kind of a message by the name that its system gives it, or else by a guess.
-pub fn hash_of_kind(name: Option<&str>, bytes: &[u8]) -> u64 {
+pub(crate) fn hash_of_kind(name: Option<&str>, bytes: &[u8]) -> u64 {
     match name {
         Some(name) => xxh3_64(name.as_bytes()),
         None => xxh3_64(guess_kind(bytes).as_bytes()),
@@ -117,7 +117,7 @@ pub fn hash_of_kind(name: Option<&str>, bytes: &[u8]) -> u64 {
 
 /// Guesses the kind of a message in an unknown protocol: its first two words, such as `INSERT INTO`, or else its
 /// rounded size. A wrong guess only changes how often faults meet the message.
-pub fn guess_kind(bytes: &[u8]) -> String {
+pub(crate) fn guess_kind(bytes: &[u8]) -> String {
     let head = &bytes[..bytes.len().min(HEAD)];
     let words = head.split(|byte| !byte.is_ascii_alphabetic()).filter(|word| word.len() >= 3);
     let words: Vec<_> = words.take(2).map(String::from_utf8_lossy).collect();

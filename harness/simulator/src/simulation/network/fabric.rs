@@ -221,7 +221,7 @@ impl Fabric {
     }
 
     /// Accepts a datagram that was sent in this step. Returns its arrival and the additional effects of faults.
-    pub fn take_datagram(
+    pub(crate) fn take_datagram(
         &mut self,
         rules: &mut dyn LinkRules,
         from: Host,
@@ -245,7 +245,14 @@ impl Fabric {
     }
 
     /// Decides again about a held message.
-    pub fn ask_again(&mut self, rules: &mut dyn LinkRules, from: Host, to: Host, carriage: Carriage, step: u64) -> Due {
+    pub(crate) fn ask_again(
+        &mut self,
+        rules: &mut dyn LinkRules,
+        from: Host,
+        to: Host,
+        carriage: Carriage,
+        step: u64,
+    ) -> Due {
         if rules.holds(from, to) {
             return Due::Held;
         }
@@ -283,7 +290,7 @@ impl Fabric {
     }
 
     /// Records that a message was due, but no process of its receiver is linked to the sender.
-    pub fn count_loss(&mut self) {
+    pub(crate) fn count_loss(&mut self) {
         self.counts.lost += 1;
     }
 

@@ -34,11 +34,12 @@ use ports::Ports;
 use socket::{Datagrams, Owner, Role, Socket};
 use tcp::Connection;
 
-pub use calls::Descriptor;
-pub use localhost::{Exchanges, NameServer};
-pub use network::Network;
-pub use tcp::LONGEST_TIMEOUT_MS;
-pub use wire::first_address_of;
+pub(crate) use calls::Descriptor;
+pub use localhost::Exchanges;
+pub(crate) use localhost::NameServer;
+pub(crate) use network::Network;
+pub(crate) use tcp::LONGEST_TIMEOUT_MS;
+pub(crate) use wire::first_address_of;
 
 /// The keepalive of clients and stand-ins. They are not under test, so they must not wait forever for a machine that has
 /// lost power, nor keep its locks. Its probes outlast the longest outage.
@@ -48,16 +49,16 @@ thread_local! {
     static KERNEL: RefCell<Option<Kernel>> = const { RefCell::new(None) };
 }
 
-pub fn install(kernel: Option<Kernel>) {
+pub(crate) fn install(kernel: Option<Kernel>) {
     KERNEL.set(kernel);
 }
 
 /// Returns `None` if the run of this thread has no kernel.
-pub fn with<R>(act: impl FnOnce(&mut Kernel) -> R) -> Option<R> {
+pub(crate) fn with<R>(act: impl FnOnce(&mut Kernel) -> R) -> Option<R> {
     KERNEL.try_with(|kernel| kernel.borrow_mut().as_mut().map(act)).ok()?
 }
 
-pub struct Kernel {
+pub(crate) struct Kernel {
     machines: Vec<Machine>,
     own_nodes: usize,
     /// The ends of connections that never answer again, not even with a reset.
@@ -101,7 +102,7 @@ struct Machine {
 
 impl Kernel {
     /// The service's own nodes come first.
-    pub fn new(addresses: &[IpAddr], own_nodes: usize, chooser: Arc<Chooser>) -> Kernel {
+    pub(crate) fn new(addresses: &[IpAddr], own_nodes: usize, chooser: Arc<Chooser>) -> Kernel {
         let machines = addresses.iter().enumerate().map(|(host, &address)| Machine {
             address,
             former_addresses: Vec::new(),
@@ -180,7 +181,7 @@ impl Kernel {
     }
 
     /// Closes the sockets of a process. With `sudden`, it has ended before its writes of this step.
-    pub fn close_all(&mut self, host: Host, sudden: bool) {
+    pub(crate) fn close_all(&mut self, host: Host, sudden: bool) {
         if sudden {
             self.outbox.retain(|packet| packet.route.from.host != host || packet.kind != Kind::Datagram);
         }
@@ -194,7 +195,7 @@ impl Kernel {
     }
 
     /// Forgets the sockets of a machine without telling their peers. Returns the number of its connections.
-    pub fn power_off(&mut self, host: Host) -> u64 {
+    pub(crate) fn power_off(&mut self, host: Host) -> u64 {
         self.machines[host].has_power = false;
         self.outbox.retain(|packet| packet.route.from.host != host);
 
@@ -207,12 +208,12 @@ impl Kernel {
         connections
     }
 
-    pub fn power_on(&mut self, host: Host) {
+    pub(crate) fn power_on(&mut self, host: Host) {
         self.machines[host].has_power = true;
     }
 
     /// Gives a machine an address that none has had.
-    pub fn move_machine(&mut self, host: Host) -> IpAddr {
+    pub(crate) fn move_machine(&mut self, host: Host) -> IpAddr {
         const FIRST: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
 
         let moves: usize = self.machines.iter().map(|machine| machine.former_addresses.len()).sum();
@@ -223,7 +224,7 @@ impl Kernel {
     }
 
     /// Resets both ends of all connections between these hosts and others. Returns their number.
-    pub fn reset(&mut self, hosts: &[Host]) -> u64 {
+    pub(crate) fn reset(&mut self, hosts: &[Host]) -> u64 {
         let mut connections = Vec::new();
         for id in self.find(Socket::is_stream) {
             let Some(Ok(connection)) = self.socket(id).map(Socket::established) else { continue };
@@ -241,7 +242,7 @@ impl Kernel {
     }
 
     /// True if a socket accepts connections to this port of the host's address.
-    pub fn is_listening(&self, host: Host, port: u16) -> bool {
+    pub(crate) fn is_listening(&self, host: Host, port: u16) -> bool {
         self.has_listener(host, (self.machines[host].address, port).into())
     }
 
@@ -250,22 +251,22 @@ impl Kernel {
         bound.any(|id| matches!(self.sockets[id.0].as_deref(), Some(Socket { role: Role::Listener(_), .. })))
     }
 
-    pub fn has_any_listener(&self, host: Host) -> bool {
+    pub(crate) fn has_any_listener(&self, host: Host) -> bool {
         self.machines[host]
             .served_ports
             .iter()
             .any(|port| self.has_listener(host, (Ipv4Addr::UNSPECIFIED, *port).into()))
     }
 
-    pub fn served_ports(&self, host: Host) -> Vec<u16> {
+    pub(crate) fn served_ports(&self, host: Host) -> Vec<u16> {
         self.machines[host].served_ports.iter().copied().collect()
     }
 
-    pub fn take_refused(&mut self, host: Host) -> Option<SocketAddr> {
+    pub(crate) fn take_refused(&mut self, host: Host) -> Option<SocketAddr> {
         self.machines[host].refused.take()
     }
 
-    pub fn take_woken(&mut self) -> Vec<Host> {
+    pub(crate) fn take_woken(&mut self) -> Vec<Host> {
         std::mem::take(&mut self.woken)
     }
 

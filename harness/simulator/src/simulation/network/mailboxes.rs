@@ -27,7 +27,7 @@ const FIRST_FREE_PORT: u16 = 49_152;
 const FIRST_SPARE_PORT: u16 = 8_192;
 
 /// All ports of all hosts.
-pub struct Mailboxes {
+pub(crate) struct Mailboxes {
     names: Arc<[Arc<str>]>,
     hosts: FxHashMap<Arc<str>, Host>,
     state: Mutex<State>,
@@ -138,7 +138,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Mailboxes {
-    pub fn new(names: Arc<[Arc<str>]>) -> Mailboxes {
+    pub(crate) fn new(names: Arc<[Arc<str>]>) -> Mailboxes {
         Mailboxes { hosts: names.iter().cloned().zip(0..).collect(), names, state: Mutex::default() }
     }
 
@@ -146,7 +146,7 @@ impl Mailboxes {
     ///
     /// # Errors
     /// If the port is in use.
-    pub fn bind(self: &Arc<Self>, process: Instance, port: u16) -> io::Result<Socket> {
+    pub(crate) fn bind(self: &Arc<Self>, process: Instance, port: u16) -> io::Result<Socket> {
         let mut state = lock(&self.state);
         let free = |port: &u16| !state.ports.contains_key(&(process, *port));
         let next =
@@ -183,25 +183,25 @@ impl Mailboxes {
     }
 
     /// True if a process of the host has a port.
-    pub fn is_bound(&self, host: Host) -> bool {
+    pub(crate) fn is_bound(&self, host: Host) -> bool {
         lock(&self.state).ports.keys().any(|(process, _)| process.host == host)
     }
 
     /// Sorts the datagrams that a process sent while it was dropped, because their order is not deterministic.
-    pub fn sort_last_messages(&self) {
+    pub(crate) fn sort_last_messages(&self) {
         lock(&self.state)
             .sent
             .shared_sort_by(|one, other| (one.from, one.to, &one.bytes).cmp(&(other.from, other.to, &other.bytes)));
     }
 
     /// Drops what a host sent since the last call of [`Mailboxes::carry`].
-    pub fn drop_sent(&self, host: Host) {
+    pub(crate) fn drop_sent(&self, host: Host) {
         lock(&self.state).sent.retain(|datagram| datagram.from.0.host != host);
     }
 
     /// Like [`Mailboxes::drop_sent`], but keeps the first few datagrams. `chance` decides how many. Returns the number
     /// of the others.
-    pub fn split_sent(&self, host: Host, chance: u64) -> u64 {
+    pub(crate) fn split_sent(&self, host: Host, chance: u64) -> u64 {
         let sent = &mut lock(&self.state).sent;
         let is_own = |datagram: &Datagram| datagram.from.0.host == host;
         let all = sent.iter().filter(|datagram| is_own(datagram)).count() as u64;
@@ -214,7 +214,7 @@ impl Mailboxes {
     }
 
     /// The step in which the last datagram that is on its way arrives.
-    pub fn last_arrival(&self) -> Option<u64> {
+    pub(crate) fn last_arrival(&self) -> Option<u64> {
         lock(&self.state).in_flight.by_arrival.back().map(|(due, _)| *due)
     }
 
@@ -237,7 +237,7 @@ impl Mailboxes {
     }
 
     /// Passes the datagrams sent since the last call to the fabric, and delivers those that arrive in the next step.
-    pub fn carry(&self, fabric: &mut Fabric, rules: &mut dyn LinkRules, step: u64) {
+    pub(crate) fn carry(&self, fabric: &mut Fabric, rules: &mut dyn LinkRules, step: u64) {
         let State { sent, in_flight, ports, has_twins, udp, .. } = &mut *lock(&self.state);
         for mut datagram in sent.drain(..) {
             let (due, extra) = fabric.take_datagram(rules, datagram.from.0.host, datagram.to.0, &datagram.bytes, step);

@@ -22,9 +22,9 @@ use crate::simulation::trace::{spans, usage};
 
 /// The network of the simulated hosts.
 #[derive(Debug)]
-pub struct Sockets;
+pub(crate) struct Sockets;
 
-pub static SOCKETS: Sockets = Sockets;
+pub(crate) static SOCKETS: Sockets = Sockets;
 
 impl Network for Sockets {
     fn socket(&self, is_stream: bool) -> Option<Box<dyn Socket>> {

@@ -82,23 +82,23 @@ fn with_flow<R>(ends: (SocketAddr, SocketAddr), act: impl FnOnce(&mut Flow) -> R
 }
 
 /// The span in which the last data from one address to another was written.
-pub fn cause(ends: (SocketAddr, SocketAddr)) -> Option<SpanContext> {
+pub(crate) fn cause(ends: (SocketAddr, SocketAddr)) -> Option<SpanContext> {
     with_flow(ends, |flow| flow.written)
 }
 
 /// Records that a message with data arrives.
-pub fn arrives(ends: (SocketAddr, SocketAddr), message: SpanContext) {
+pub(crate) fn arrives(ends: (SocketAddr, SocketAddr), message: SpanContext) {
     with_flow(ends, |flow| flow.arrived = Some(message));
 }
 
 /// Removes connections that are left over from an earlier run on this thread.
-pub fn forget_all() {
+pub(crate) fn forget_all() {
     OPEN.take();
     FLOWS.take();
 }
 
 /// Resets all connections from and to these hosts. Returns their number.
-pub fn reset(hosts: &[IpAddr]) -> u64 {
+pub(crate) fn reset(hosts: &[IpAddr]) -> u64 {
     let concerned = OPEN.with_borrow_mut(|open| {
         open.retain(|end| end.strong_count() > 0);
         let is_of = |end: &Arc<End>| [end.local, end.peer].iter().any(|address| hosts.contains(&address.ip()));

@@ -15,7 +15,7 @@ use crate::simulation::host::Host;
 
 /// The state of a datagram on a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Transit {
+pub(crate) enum Transit {
     Waits,
     /// It reaches its socket in the next step.
     Arrives,
@@ -23,7 +23,7 @@ pub enum Transit {
 }
 
 /// The sockets of all hosts, and the datagrams on their links.
-pub struct Udp {
+pub(crate) struct Udp {
     addresses: Vec<IpAddr>,
     sockets: FxHashMap<(Host, u16), Weak<Endpoint>>,
     /// The datagrams that are not lost, by number.
@@ -34,26 +34,26 @@ pub struct Udp {
 }
 
 /// A socket. The two processes of a twinned node share one.
-pub struct Endpoint {
+pub(crate) struct Endpoint {
     socket: UdpSocket,
     /// The datagrams that were read from the socket before their turn, by number.
     early: Mutex<FxHashMap<u64, Vec<u8>>>,
 }
 
 /// The number with which a datagram on a link begins.
-pub fn number_of(datagram: &[u8]) -> Option<u64> {
+pub(crate) fn number_of(datagram: &[u8]) -> Option<u64> {
     datagram.first_chunk().copied().map(u64::from_le_bytes)
 }
 
 impl Udp {
     /// `addresses` has the address of each host.
-    pub fn new(addresses: Vec<IpAddr>) -> Udp {
+    pub(crate) fn new(addresses: Vec<IpAddr>) -> Udp {
         let (sockets, in_transit) = Default::default();
         Udp { addresses, sockets, in_transit, last_number: 0, buffer: Vec::new() }
     }
 
     /// Binds a port of the host whose code is running.
-    pub fn bind(&mut self, host: Host, port: u16) -> io::Result<Arc<Endpoint>> {
+    pub(crate) fn bind(&mut self, host: Host, port: u16) -> io::Result<Arc<Endpoint>> {
         if let Some(shared) = self.sockets.get(&(host, port)).and_then(Weak::upgrade) {
             return Ok(shared);
         }
@@ -64,7 +64,7 @@ impl Udp {
     }
 
     /// Puts a datagram on its link, and returns its number.
-    pub fn send(&mut self, from: &Endpoint, (host, port): (Host, u16), bytes: &[u8]) -> u64 {
+    pub(crate) fn send(&mut self, from: &Endpoint, (host, port): (Host, u16), bytes: &[u8]) -> u64 {
         self.last_number += 1;
         let datagram = [&self.last_number.to_le_bytes(), bytes].concat();
         self.buffer.resize(self.buffer.len().max(datagram.len()), 0);
@@ -73,7 +73,7 @@ impl Udp {
     }
 
     /// Returns the content of a datagram, if it has reached this socket. With `is_shared`, it can be received again.
-    pub fn receive(&mut self, at: &Endpoint, number: u64, is_shared: bool) -> Option<Vec<u8>> {
+    pub(crate) fn receive(&mut self, at: &Endpoint, number: u64, is_shared: bool) -> Option<Vec<u8>> {
         let mut early = at.early.lock().unwrap_or_else(PoisonError::into_inner);
         while let Ok((length, _)) = at.socket.try_recv_from(&mut self.buffer) {
             let (head, content) = self.buffer[..length].split_first_chunk()?;

@@ -58,14 +58,14 @@ impl ChoiceKind {
         ChoiceKind::NewAddress,
     ];
     /// These change only the timing.
-    pub const OF_TIMING: [ChoiceKind; 3] = [ChoiceKind::Yield, ChoiceKind::Preemption, ChoiceKind::Split];
+    pub(crate) const OF_TIMING: [ChoiceKind; 3] = [ChoiceKind::Yield, ChoiceKind::Preemption, ChoiceKind::Split];
 
     pub fn event(self) -> &'static str {
         CHOICES[self as usize]
     }
 
     /// True if it can fail a request of a correct service. Such choices end with the faults.
-    pub fn is_fault(self) -> bool {
+    pub(crate) fn is_fault(self) -> bool {
         matches!(self, ChoiceKind::AcceptError | ChoiceKind::Vanish | ChoiceKind::NewAddress)
     }
 
@@ -168,18 +168,18 @@ impl Chooser {
     }
 
     /// False if no choice of this kind is ever made on the host.
-    pub fn may_choose(&self, kind: ChoiceKind, host: Host) -> bool {
+    pub(crate) fn may_choose(&self, kind: ChoiceKind, host: Host) -> bool {
         let is_planned = self.chances[kind as usize].is_some() || !self.listed.is_empty();
         is_planned && (host < self.own_nodes || !kind.is_of_own_nodes())
     }
 
     /// Marks the beginning or the end of the faults.
-    pub fn set_faults(&self, are_on: bool) {
+    pub(crate) fn set_faults(&self, are_on: bool) {
         self.are_faults_on.store(are_on, Ordering::Relaxed);
     }
 
     /// Decides on the next occasion that a host has for a kind.
-    pub fn decide_next(&self, kind: ChoiceKind, host: Host, length: usize) -> Option<Decision> {
+    pub(crate) fn decide_next(&self, kind: ChoiceKind, host: Host, length: usize) -> Option<Decision> {
         if self.may_choose(kind, host) { self.decide(self.next_point(kind, host), length) } else { None }
     }
 
@@ -232,7 +232,7 @@ impl Chooser {
         Some(Decision { point, after: chance.after.unwrap_or(after as u32), wait_ms: least + longer_by as u16 })
     }
 
-    pub fn next_point(&self, kind: ChoiceKind, host: Host) -> Point {
+    pub(crate) fn next_point(&self, kind: ChoiceKind, host: Host) -> Point {
         let nth = *self.log().points.entry((kind, host)).and_modify(|points| *points += 1).or_insert(1);
         Point { kind, host, of: 0, nth }
     }
@@ -257,15 +257,15 @@ impl Chooser {
     }
 
     /// The events since the last call, without their time.
-    pub fn take_events(&self) -> Vec<TraceEvent> {
+    pub(crate) fn take_events(&self) -> Vec<TraceEvent> {
         if self.listed.is_empty() { Vec::new() } else { std::mem::take(&mut self.log().events) }
     }
 
-    pub fn has_made_fault(&self) -> bool {
+    pub(crate) fn has_made_fault(&self) -> bool {
         self.log().has_fault
     }
 
-    pub fn take_choices(&self) -> Vec<Choice> {
+    pub(crate) fn take_choices(&self) -> Vec<Choice> {
         std::mem::take(&mut self.log().made)
     }
 

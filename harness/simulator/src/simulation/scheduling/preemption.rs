@@ -9,7 +9,7 @@ use crate::simulation::host::host_context;
 use crate::simulation::host::shared::shared;
 use crate::simulation::trace::event::FieldValue;
 
-pub fn around<R>(call: &'static str, path: &Path, perform: impl FnOnce() -> R) -> R {
+pub(crate) fn around<R>(call: &'static str, path: &Path, perform: impl FnOnce() -> R) -> R {
     if host_context::is_recording() {
         return perform();
     }
@@ -21,7 +21,7 @@ pub fn around<R>(call: &'static str, path: &Path, perform: impl FnOnce() -> R) -
     result
 }
 
-pub fn after(call: &'static str) {
+pub(crate) fn after(call: &'static str) {
     offer_turn(&[("when", "after"), ("call", call)]);
 }
 

@@ -38,12 +38,12 @@ pub fn choose(schedules: Schedules) {
 }
 
 /// Gives each host of the run on this thread its random stream.
-pub fn set_hosts(seed: Seed, hosts: &[Arc<str>]) {
+pub(crate) fn set_hosts(seed: Seed, hosts: &[Arc<str>]) {
     STREAMS.set(hosts.iter().map(|name| seed.stream(&format!("schedule/{name}"))).collect());
 }
 
 /// Draws how long the current task has to wait before it uses a connection.
-pub fn draw_delay() -> Option<Duration> {
+pub(crate) fn draw_delay() -> Option<Duration> {
     if SCHEDULES.get() == Schedules::Fair {
         return None;
     }

@@ -14,7 +14,7 @@ use super::tasks::{Tasks, Wait};
 use crate::simulation::host::{Host, current};
 
 /// The target of the `tracing` events with which a node shows its state.
-pub const STATE: &str = "shakedown::state";
+pub(crate) const STATE: &str = "shakedown::state";
 
 const MOST_MARKS: usize = 2_000_000;
 /// The number of bytes by which a message is recognised.
@@ -66,7 +66,7 @@ thread_local! {
 
 /// A number above all earlier ones, also those of a node's other threads. Runs share the counter, so only the order of
 /// its numbers repeats.
-pub fn next_order() -> u64 {
+pub(crate) fn next_order() -> u64 {
     static NEXT: AtomicU64 = AtomicU64::new(1);
     NEXT.fetch_add(1, Ordering::Relaxed)
 }
@@ -76,7 +76,7 @@ pub fn begin() {
 }
 
 /// Also records the steps of built-in systems.
-pub fn follow_steps() {
+pub(crate) fn follow_steps() {
     steps::listen(Some(|step, fact| note(current::current(), || Act::Step(step, fact))));
 }
 
@@ -121,7 +121,7 @@ pub fn note(host: Host, act: impl FnOnce() -> Act) {
     with(|chronicle| chronicle.add(host, act()));
 }
 
-pub fn note_source_file(path: &str) {
+pub(crate) fn note_source_file(path: &str) {
     // A panic may occur while the chronicle is borrowed.
     _ = CHRONICLE.try_with(|chronicle| {
         if let Ok(Some(chronicle)) = chronicle.try_borrow_mut().as_deref_mut() {
@@ -131,7 +131,7 @@ pub fn note_source_file(path: &str) {
 }
 
 /// Notes an event of the simulation itself.
-pub fn note_event(host: Host, event: &'static str) {
+pub(crate) fn note_event(host: Host, event: &'static str) {
     with(|chronicle| {
         chronicle.add(host, Act::Event(event, None));
         if event == "stopped" {
@@ -140,14 +140,14 @@ pub fn note_event(host: Host, event: &'static str) {
     });
 }
 
-pub fn note_sending(bytes: &[u8]) {
+pub(crate) fn note_sending(bytes: &[u8]) {
     with(|chronicle| {
         let stack = chronicle.tasks.stack();
         chronicle.add(current::current(), Act::Sent(head(bytes), stack));
     });
 }
 
-pub fn note_reading(bytes: &[u8]) {
+pub(crate) fn note_reading(bytes: &[u8]) {
     note(current::current(), || Act::Read(head(bytes), current::current_operation()));
 }
 
@@ -155,7 +155,7 @@ fn head(bytes: &[u8]) -> Vec<u8> {
     bytes[..bytes.len().min(HEAD)].to_vec()
 }
 
-pub fn note_state(host: Host, mut fields: Fields) {
+pub(crate) fn note_state(host: Host, mut fields: Fields) {
     with(|chronicle| {
         // Room must be left for saying so.
         if chronicle.state_bytes > MOST_STATE || chronicle.marks.len() > MOST_MARKS / 2 {
@@ -177,7 +177,7 @@ pub fn note_state(host: Host, mut fields: Fields) {
     });
 }
 
-pub fn length() -> usize {
+pub(crate) fn length() -> usize {
     with(|chronicle| chronicle.marks.len()).unwrap_or(0)
 }
 

@@ -109,7 +109,7 @@ pub fn current(question: Option<SpanContext>) -> Option<SpanContext> {
 }
 
 /// The message that the current task handles.
-pub fn handled() -> Option<SpanContext> {
+pub(crate) fn handled() -> Option<SpanContext> {
     STATE.with_borrow(State::handled)
 }
 
@@ -129,7 +129,7 @@ pub fn handle(message: Option<SpanContext>) {
 }
 
 /// Records a disk sync.
-pub fn record_sync(lasts: Duration) {
+pub(crate) fn record_sync(lasts: Duration) {
     if !ARE_WANTED.get() {
         return;
     }
@@ -229,7 +229,7 @@ pub fn exit(span: usize) {
 }
 
 /// The span that the current task has entered, for `Span::current`.
-pub fn entered() -> Option<(usize, &'static Metadata<'static>)> {
+pub(crate) fn entered() -> Option<(usize, &'static Metadata<'static>)> {
     STATE.with_borrow(|state| {
         let span = state.entered()?;
         Some((span, state.emitted[span].as_ref()?.metadata))

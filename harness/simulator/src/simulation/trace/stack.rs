@@ -46,7 +46,7 @@ fn own_lines(backtrace: &str) -> Vec<String> {
     lines
 }
 
-pub fn is_own(path: &str) -> bool {
+pub(crate) fn is_own(path: &str) -> bool {
     !FOREIGN.iter().any(|part| path.contains(part))
 }
 

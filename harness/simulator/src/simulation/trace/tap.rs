@@ -128,7 +128,7 @@ impl Tap {
     }
 
     /// Sets the content of the latest message, and the effects that only datagrams have.
-    pub fn record_datagram(&mut self, datagram: &[u8], extra: &Extra) {
+    pub(crate) fn record_datagram(&mut self, datagram: &[u8], extra: &Extra) {
         self.record(Content::Datagram(datagram.to_vec()));
         let Some(latest) = self.messages.last_mut() else { return };
         latest.is_corrupted = extra.altered_by.is_some() && !datagram.is_empty();

@@ -103,11 +103,11 @@ pub fn exit() {
 }
 
 /// The next poll is that of a task which is held at its await.
-pub fn skip_next_wait() {
+pub(crate) fn skip_next_wait() {
     chronicle::with(|chronicle| chronicle.tasks.has_waited = true);
 }
 
-pub fn clone_waker(task: u64) {
+pub(crate) fn clone_waker(task: u64) {
     chronicle::with(|chronicle| {
         if let Some(wait) = chronicle.tasks.wait(task) {
             chronicle.add(wait.host, Act::Wait(wait));
@@ -120,7 +120,7 @@ pub fn end(task: u64) {
 }
 
 /// The current process is in an endless loop.
-pub fn note_spinning() {
+pub(crate) fn note_spinning() {
     chronicle::with(|chronicle| {
         let Tasks { latest, spinning, .. } = &mut chronicle.tasks;
         if spinning.is_none() {

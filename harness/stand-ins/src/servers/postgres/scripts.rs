@@ -8,7 +8,7 @@ use super::wire;
 use crate::servers::template::Setup;
 
 /// Runs the script on a connection of its own.
-pub fn run(script: &Script, server: &mut Setup, user: &str, database: &str) -> io::Result<()> {
+pub(crate) fn run(script: &Script, server: &mut Setup, user: &str, database: &str) -> io::Result<()> {
     let failed = |problem: String| io::Error::other(format!("{} failed{problem}", script.source));
     let startup = wire::startup(&[("user", user), ("database", database), ("default_transaction_read_only", "off")]);
     let input = [startup, wire::query(&script.sql), wire::terminate()].concat();

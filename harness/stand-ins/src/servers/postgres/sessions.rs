@@ -18,7 +18,7 @@ const PREPARE_WAITS: &str = "PREPARE waits (INT[]) AS SELECT pid, locktype, arra
                              FROM pg_lock_status() WHERE NOT granted AND pid = ANY ($1) ORDER BY pid";
 
 #[derive(Default)]
-pub struct Sessions(BTreeMap<u32, Session>);
+pub(crate) struct Sessions(BTreeMap<u32, Session>);
 
 #[derive(Default)]
 struct Session {

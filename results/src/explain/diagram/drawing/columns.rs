@@ -13,12 +13,12 @@ const NARROWEST: usize = 36;
 const CHARACTER: usize = 7;
 const LONGEST_NAME: usize = 64;
 
-pub struct Columns<'a> {
+pub(crate) struct Columns<'a> {
     pub all: Vec<Column<'a>>,
     pub width: i32,
 }
 
-pub struct Column<'a> {
+pub(crate) struct Column<'a> {
     pub x: i32,
     pub name: String,
     /// `None` for the column that clients share.
@@ -27,7 +27,7 @@ pub struct Column<'a> {
 
 impl<'a> Columns<'a> {
     /// Gives a column to each lane that a row of the view touches. It is as wide as its name.
-    pub fn of(view: &View<'a>) -> Columns<'a> {
+    pub(crate) fn of(view: &View<'a>) -> Columns<'a> {
         let mut all = Vec::new();
         let mut width = 0;
         for lane in used_lanes(view) {
@@ -39,12 +39,12 @@ impl<'a> Columns<'a> {
         Columns { all, width: width.max(NARROWEST as i32) }
     }
 
-    pub fn has(&self, name: &str) -> bool {
+    pub(crate) fn has(&self, name: &str) -> bool {
         self.all.iter().any(|column| column.lane.is_some_and(|lane| lane.name == name))
     }
 
     /// Returns the position of a lane. Lanes without a column of their own are in the first.
-    pub fn x(&self, name: &str) -> i32 {
+    pub(crate) fn x(&self, name: &str) -> i32 {
         let own = self.all.iter().find(|column| column.lane.is_some_and(|lane| lane.name == name));
         own.or(self.all.first()).map_or(0, |column| column.x)
     }

@@ -32,7 +32,7 @@ const TICK_NS: u64 = 1_000_000;
 const STOPPED: &str = "processes stopped";
 
 /// The lane on which an item is marked. An operation ends on that of its client.
-pub fn lane_of(scene: &Scene<'_>, item: &Item<'_>) -> String {
+pub(crate) fn lane_of(scene: &Scene<'_>, item: &Item<'_>) -> String {
     match (item.source, item.places.first()) {
         (Source::Invocation(proof, _) | Source::Completion(proof, _), _) => Actor::Client(proof.process).name(),
         (Source::Message(message), _) if message.arrived.is_none() => scene.ends(message).1.name(),
@@ -51,7 +51,7 @@ fn struck_nodes(scene: &Scene<'_>, fault: &FaultRecord) -> Vec<String> {
 }
 
 /// `chosen` has the item of each moment.
-pub fn add_to<'a>(outline: &mut Outline, scene: &Scene<'a>, items: &[Item<'a>], chosen: &[&Item<'a>]) {
+pub(crate) fn add_to<'a>(outline: &mut Outline, scene: &Scene<'a>, items: &[Item<'a>], chosen: &[&Item<'a>]) {
     let last = chosen.last().map_or(scene.end, |item| time_of(scene, item));
 
     for item in chosen {

@@ -23,7 +23,7 @@ const LOOK_BACK: usize = 40;
 const JUST_BEFORE: u64 = 5_000_000;
 
 /// The writes that a power loss has undone. Those with a value of the proof leave no room for others.
-pub fn lost_writes(items: &[Item<'_>]) -> Vec<usize> {
+pub(crate) fn lost_writes(items: &[Item<'_>]) -> Vec<usize> {
     let is_loss = |item: &usize| matches!(items[*item].source, Source::File(change) if change.is_loss);
     let losses = Vec::from_iter((0..items.len()).rev().filter(is_loss));
     let with_values = Vec::from_iter(losses.iter().copied().filter(|item| items[*item].values.is_any()));
@@ -31,7 +31,7 @@ pub fn lost_writes(items: &[Item<'_>]) -> Vec<usize> {
 }
 
 /// The first lost message with a value of the proof, if no message with that value ever reached the node.
-pub fn lost_message(scene: &Scene<'_>, items: &[Item<'_>], node: Option<&str>) -> Option<usize> {
+pub(crate) fn lost_message(scene: &Scene<'_>, items: &[Item<'_>], node: Option<&str>) -> Option<usize> {
     let is_missed = |message: &Message| Some(&*message.to) == node && message.arrived.is_none();
     scene.traffic.messages.iter().find(|message| is_missed(message))?;
 
@@ -48,7 +48,7 @@ pub fn lost_message(scene: &Scene<'_>, items: &[Item<'_>], node: Option<&str>) -
 
 /// The last two equal queries that got the same answer on different connections, and the other statement that followed
 /// each. The second query comes before the first connection goes on from there, as with a commit, which is the last item.
-pub fn race(items: &[Item<'_>]) -> Vec<usize> {
+pub(crate) fn race(items: &[Item<'_>]) -> Vec<usize> {
     let mut statements = Vec::from_iter((0..items.len()).filter_map(|item| Some((item, statement(&items[item])?))));
     statements.drain(..statements.len().saturating_sub(LOOK_BACK));
 
@@ -94,7 +94,7 @@ fn sequel<'a>(statements: &[Statement<'a>], (item, query): Statement<'a>) -> Vec
 }
 
 /// The last request of a client to a node that one of the chosen faults has struck before it answered.
-pub fn interrupted_request(items: &[Item<'_>], chosen: &[usize]) -> Option<usize> {
+pub(crate) fn interrupted_request(items: &[Item<'_>], chosen: &[usize]) -> Option<usize> {
     chosen.iter().filter(|item| items[**item].kind() == Kind::Fault).find_map(|fault| {
         let is_exchange = |item: &Item<'_>| {
             item.message().is_some_and(|message| !message.is_overhead && message.arrived.is_some())
@@ -109,7 +109,7 @@ pub fn interrupted_request(items: &[Item<'_>], chosen: &[usize]) -> Option<usize
 
 /// The last changes of files by a node before one of the chosen faults has stopped it. A node that gets SIGTERM goes
 /// on for a moment.
-pub fn interrupted(items: &[Item<'_>], chosen: &[usize]) -> Vec<usize> {
+pub(crate) fn interrupted(items: &[Item<'_>], chosen: &[usize]) -> Vec<usize> {
     let mut changes = Vec::new();
     for item in chosen.iter().map(|position| &items[*position]) {
         let Source::Fault(fault) = item.source else { continue };
@@ -133,13 +133,13 @@ fn is_change_of_disk(item: &Item<'_>) -> bool {
     }
 }
 
-pub fn log_line<'a>(item: &Item<'a>) -> Option<&'a TraceLine> {
+pub(crate) fn log_line<'a>(item: &Item<'a>) -> Option<&'a TraceLine> {
     item.line().filter(|line| line.event == "log")
 }
 
 /// The lines that a run seldom has, and that no program printed at its first start. Of the lines that a node printed
 /// at once, such as a traceback, one stands for all.
-pub fn rare_logs(scene: &Scene<'_>, items: &[Item<'_>]) -> Vec<usize> {
+pub(crate) fn rare_logs(scene: &Scene<'_>, items: &[Item<'_>]) -> Vec<usize> {
     let mut counts: HashMap<String, usize> = HashMap::new();
     for line in scene.trace.iter().chain(&scene.traffic.logs).filter(|line| line.event == "log") {
         *counts.entry(gist(line)).or_default() += if scene.is_of_start(line) { RARE + 1 } else { 1 };
@@ -186,7 +186,7 @@ fn is_alarming(line: &TraceLine) -> bool {
 
 /// What the story has on the topic of the failure, one item of each sort and node. Recorded steps have headlines
 /// instead.
-pub fn background(items: &[Item<'_>], story: &[usize]) -> Vec<usize> {
+pub(crate) fn background(items: &[Item<'_>], story: &[usize]) -> Vec<usize> {
     let is_telling = |item: &Item<'_>| match item.source {
         Source::File(_) => item.values.is_any(),
         Source::Event(_) | Source::Log(_) => item.is_on_topic && !item.has_client() && !UNTOLD.contains(&item.name()),

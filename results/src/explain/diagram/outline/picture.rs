@@ -26,7 +26,7 @@ const AFTER_START: f64 = 1.6;
 const AFTER_OTHER: f64 = 0.4;
 
 #[derive(Default)]
-pub struct Picture {
+pub(crate) struct Picture {
     pub height: i32,
     pub names_width: usize,
     pub names: Vec<Name>,
@@ -38,13 +38,13 @@ pub struct Picture {
     pub followed: Option<String>,
 }
 
-pub struct Name {
+pub(crate) struct Name {
     pub y: i32,
     pub text: String,
 }
 
 /// A rectangle with a label, which it clips.
-pub struct Block {
+pub(crate) struct Block {
     pub class: String,
     pub x: String,
     pub width: String,
@@ -57,7 +57,7 @@ pub struct Block {
 }
 
 /// A message, drawn upright.
-pub struct Wire {
+pub(crate) struct Wire {
     pub class: &'static str,
     pub x: String,
     pub from: i32,
@@ -67,7 +67,7 @@ pub struct Wire {
 }
 
 /// The number of a moment.
-pub struct Mark {
+pub(crate) struct Mark {
     pub number: usize,
     pub is_wrong: bool,
     pub x: String,
@@ -180,7 +180,7 @@ struct Layout<'a> {
 }
 
 impl Picture {
-    pub fn of(outline: &Outline) -> Picture {
+    pub(crate) fn of(outline: &Outline) -> Picture {
         let lanes = &outline.lanes[..outline.lanes.len().min(MOST_LANES)];
         let axis = Axis::of(outline);
         let mut layout = Layout { outline, lanes, axis, caption_ends: BTreeMap::new(), picture: Picture::default() };

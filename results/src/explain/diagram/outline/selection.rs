@@ -15,7 +15,7 @@ use crate::record::traffic::{CHOICES, LEMMA_BROKEN, STRUCK, Subject};
 /// Records that only give background are added until an outline has this many moments.
 const USUAL_MOMENTS: usize = 5;
 /// The events that other moments tell already.
-pub const UNTOLD: [&str; 5] = [LEMMA_BROKEN, STRUCK, "started", "stopped", "lost-power"];
+pub(crate) const UNTOLD: [&str; 5] = [LEMMA_BROKEN, STRUCK, "started", "stopped", "lost-power"];
 /// A step up to this rank is a few causes away from the failure.
 const CLOSE: u32 = 12;
 /// A message that a fault has delayed is worth a moment after this many nanoseconds.
@@ -25,14 +25,14 @@ const RECENT: u64 = 1_000_000_000;
 
 /// A moment that has no words yet.
 #[derive(Clone, Copy)]
-pub struct Choice<'a> {
+pub(crate) struct Choice<'a> {
     pub item: usize,
     pub aspect: Aspect<'a>,
 }
 
 /// A recorded step does many things, and a moment tells one of them.
 #[derive(Clone, Copy)]
-pub enum Aspect<'a> {
+pub(crate) enum Aspect<'a> {
     Whole,
     Event(&'a TraceLine),
     /// With the template of its headline.
@@ -54,7 +54,7 @@ struct Selection<'s, 'a> {
 }
 
 /// Returns the moments in their true order.
-pub fn choose<'a>(scene: &Scene<'a>, items: &[Item<'a>], story: &[usize]) -> Vec<Choice<'a>> {
+pub(crate) fn choose<'a>(scene: &Scene<'a>, items: &[Item<'a>], story: &[usize]) -> Vec<Choice<'a>> {
     let mut selection = Selection { scene, items, chosen: Vec::new() };
 
     // What went wrong.
@@ -299,17 +299,17 @@ impl<'a> Selection<'_, 'a> {
 }
 
 /// True for a failure that belongs to the end of the run, and to no step or node.
-pub fn is_final_verdict(scene: &Scene<'_>, item: &Item<'_>) -> bool {
+pub(crate) fn is_final_verdict(scene: &Scene<'_>, item: &Item<'_>) -> bool {
     item.kind() == Kind::Failure && scene.is_judged_at_end()
 }
 
 /// The time of the moment of an item.
-pub fn time_of(scene: &Scene<'_>, item: &Item<'_>) -> u64 {
+pub(crate) fn time_of(scene: &Scene<'_>, item: &Item<'_>) -> u64 {
     if is_final_verdict(scene, item) { item.at.max(scene.record.phases.ended) } else { item.at }
 }
 
 /// The operation that ends with an item, or that begins with it and never ends.
-pub fn operation_of(item: &Item<'_>) -> Option<u64> {
+pub(crate) fn operation_of(item: &Item<'_>) -> Option<u64> {
     match item.source {
         Source::Completion(proof, _) => Some(proof.index),
         Source::Invocation(proof, _) if proof.to.is_none() => Some(proof.index),
@@ -317,12 +317,12 @@ pub fn operation_of(item: &Item<'_>) -> Option<u64> {
     }
 }
 
-pub fn is_broken_lemma(item: &Item<'_>) -> bool {
+pub(crate) fn is_broken_lemma(item: &Item<'_>) -> bool {
     item.line().is_some_and(|line| line.event == LEMMA_BROKEN)
 }
 
 /// The recorded step that an item is, or in which its node went wrong.
-pub fn step_of(scene: &Scene<'_>, items: &[Item<'_>], position: usize) -> Option<usize> {
+pub(crate) fn step_of(scene: &Scene<'_>, items: &[Item<'_>], position: usize) -> Option<usize> {
     let item = &items[position];
     match item.source {
         _ if scene.traffic.steps.is_empty() || is_final_verdict(scene, item) => None,

@@ -17,14 +17,14 @@ const LONGEST_VALUE: usize = 48;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Variables {
+pub(crate) struct Variables {
     nodes: Vec<String>,
     pub rows: Vec<VariableRow>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct VariableRow {
+pub(crate) struct VariableRow {
     name: String,
     /// One for each node.
     pub cells: Vec<Cell>,
@@ -32,7 +32,7 @@ pub struct VariableRow {
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Cell {
+pub(crate) struct Cell {
     value: String,
     /// The value before the moment, if the moment has changed it.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -40,7 +40,7 @@ pub struct Cell {
 }
 
 impl Variables {
-    pub fn nodes(&self) -> Vec<String> {
+    pub(crate) fn nodes(&self) -> Vec<String> {
         self.nodes.iter().map(|node| visible(node)).collect()
     }
 }
@@ -55,17 +55,17 @@ impl VariableRow {
         VariableRow { name, cells }
     }
 
-    pub fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         visible(&self.name)
     }
 }
 
 impl Cell {
-    pub fn value(&self) -> String {
+    pub(crate) fn value(&self) -> String {
         visible(&self.value)
     }
 
-    pub fn before(&self) -> Option<String> {
+    pub(crate) fn before(&self) -> Option<String> {
         self.before.as_deref().map(visible)
     }
 }
@@ -74,7 +74,7 @@ impl Cell {
 type Name<'a> = (&'a str, &'a str);
 
 /// The states of all nodes at an instant that only moves forward.
-pub struct States<'a> {
+pub(crate) struct States<'a> {
     later: &'a [StateChange],
     /// A node whose process has ended has no values.
     nodes: BTreeMap<&'a str, HashMap<Name<'a>, &'a str>>,
@@ -84,17 +84,17 @@ pub struct States<'a> {
 }
 
 impl<'a> States<'a> {
-    pub fn new(scene: &Scene<'a>) -> States<'a> {
+    pub(crate) fn new(scene: &Scene<'a>) -> States<'a> {
         let headlines = headline_variables(scene);
         States { later: &scene.traffic.states, nodes: BTreeMap::new(), recent: Vec::new(), headlines }
     }
 
     /// The changes of a step have the order after its own.
-    pub fn advance_past(&mut self, step: Instant) {
+    pub(crate) fn advance_past(&mut self, step: Instant) {
         self.advance_before(Instant { order: step.order.saturating_add(2), ..step });
     }
 
-    pub fn advance_before(&mut self, to: Instant) {
+    pub(crate) fn advance_before(&mut self, to: Instant) {
         let is_past = |change: &StateChange| (change.at, change.order) < (to.at, to.order);
         let (past, later) = self.later.split_at(self.later.iter().take_while(|change| is_past(change)).count());
         self.later = later;
@@ -115,7 +115,7 @@ impl<'a> States<'a> {
     }
 
     /// `step` is the step of the moment, if it has one.
-    pub fn variables(&self, scene: &Scene<'a>, step: Option<&'a Step>) -> Variables {
+    pub(crate) fn variables(&self, scene: &Scene<'a>, step: Option<&'a Step>) -> Variables {
         // A twin has a column only while it runs.
         let is_shown =
             |node: &&&str| scene.record.nodes.iter().any(|own| own == **node) || !self.nodes[**node].is_empty();
@@ -164,7 +164,7 @@ impl<'a> States<'a> {
 }
 
 /// For each headline, its field or the row of its table on which the failure depends most closely.
-pub fn headline_variables<'a>(scene: &Scene<'a>) -> Vec<Name<'a>> {
+pub(crate) fn headline_variables<'a>(scene: &Scene<'a>) -> Vec<Name<'a>> {
     let mut names = Vec::new();
     for headline in &scene.traffic.headlines {
         let name = (headline.field, closest_key(scene, headline.field).unwrap_or_default());

@@ -32,7 +32,7 @@ const VERBS: [(&str, &str); 7] = [
     ("wipe", "emptied"),
 ];
 
-pub fn sentence(scene: &Scene<'_>, item: &Item<'_>, aspect: Aspect<'_>) -> String {
+pub(crate) fn sentence(scene: &Scene<'_>, item: &Item<'_>, aspect: Aspect<'_>) -> String {
     let node = item.node().map_or_else(|| client_of(item), str::to_owned);
     match (aspect, item.source) {
         (Aspect::Event(line), _) => format!("{node} {}", event_words(line)),
@@ -70,7 +70,7 @@ pub fn sentence(scene: &Scene<'_>, item: &Item<'_>, aspect: Aspect<'_>) -> Strin
     }
 }
 
-pub fn note(scene: &Scene<'_>, item: &Item<'_>) -> Option<String> {
+pub(crate) fn note(scene: &Scene<'_>, item: &Item<'_>) -> Option<String> {
     match item.source {
         Source::Fault(fault) => scene.explanation.without(fault).map(|result| format!("Without it, {result}")),
         Source::Completion(proof, _) if Some(proof.index) == scene.wrong => {
@@ -170,7 +170,7 @@ fn message_words(scene: &Scene<'_>, item: &Item<'_>, message: &Message) -> Strin
 }
 
 /// The input of a recorded step, and its first outputs.
-pub fn step_context(row: &Row) -> Vec<String> {
+pub(crate) fn step_context(row: &Row) -> Vec<String> {
     let input = match row.arrows.first() {
         Some(arrow) if row.is_duplicate => format!("read a duplicate from {}: {} {}", arrow.from, row.title, row.text),
         Some(arrow) => format!("read from {}: {} {}", arrow.from, row.title, row.text),
@@ -180,7 +180,7 @@ pub fn step_context(row: &Row) -> Vec<String> {
 }
 
 /// Example: `0.022 n1 renamed next to 16`.
-pub fn short_row(row: &Row) -> String {
+pub(crate) fn short_row(row: &Row) -> String {
     let is_operation = matches!(row.kind, Kind::Invocation | Kind::Completion);
     let parts: [&str; 4] = [&seconds(row.at), &row.route(), &row.title, if is_operation { "" } else { &row.text }];
     clipped(&Vec::from_iter(parts.into_iter().filter(|part| !part.is_empty())).join(" "), LONGEST_CONTENT)

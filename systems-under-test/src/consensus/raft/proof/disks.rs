@@ -35,7 +35,7 @@ enum Update {
 }
 
 impl Disk {
-    pub fn new<C: Command>(life: Option<Life>, log: &Log<C>) -> Disk {
+    pub(crate) fn new<C: Command>(life: Option<Life>, log: &Log<C>) -> Disk {
         let Place { index: base, term, .. } = log.base();
         let mut disk = Disk { life, base, terms: vec![LogEnd { term, index: base }], unsynced: VecDeque::new() };
 
@@ -45,7 +45,7 @@ impl Disk {
         disk
     }
 
-    pub fn write(&mut self, change: &Change, position: Position) {
+    pub(crate) fn write(&mut self, change: &Change, position: Position) {
         let update = match *change {
             Change::State(state) => Update::Life(state.life),
             Change::Entry(term) => Update::Entry(term),
@@ -133,7 +133,7 @@ impl<C: Command> RaftProof<C> {
 
 impl<C: Command> Judge<'_, '_, C> {
     /// Follows the syncs of this node's disk, and judges the theorem if that disk or the committed log has changed.
-    pub fn judge_disks(&mut self) {
+    pub(crate) fn judge_disks(&mut self) {
         let host = self.step.host;
         let has_synced = self.cluster.disks[usize::from(host.me)].sync(self.step.synced);
         let has_changed = std::mem::take(&mut self.cluster.has_unjudged_disks) || has_synced;

@@ -13,7 +13,7 @@ use crate::runtime::proof::{DUTIES, Duty};
 
 /// An action that a node must take before a deadline.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum RaftDuty {
+pub(crate) enum RaftDuty {
     /// Apply the committed entry after this index.
     ApplyEntryAfter(Index),
     /// Stand for election, unless a leader or a candidate of this term is heard.
@@ -66,7 +66,7 @@ impl Duty for RaftDuty {
 impl<C: Command> Judge<'_, '_, C> {
     /// Reports an action that the node should have taken by now, such as a heartbeat or an election. `applied` is the
     /// index that the node's state machine has reached.
-    pub fn judge_duties(&mut self, applied: Index) {
+    pub(crate) fn judge_duties(&mut self, applied: Index) {
         if !self.process.duties.needs_audit(self.step.now) || self.cluster.has_diverged {
             return;
         }

@@ -16,7 +16,7 @@ pub(super) struct Digests {
 }
 
 impl Digests {
-    pub fn of<C: Command>(log: &Log<C>) -> Digests {
+    pub(crate) fn of<C: Command>(log: &Log<C>) -> Digests {
         let mut digests = Digests { base: log.base().index, digests: Vec::new() };
         digests.extend(log);
         digests

@@ -45,7 +45,7 @@ struct LogRecord {
 impl Written {
     /// The position of the write that must be durable for the log to be durable up to `index`. It is 0 if that write is
     /// known to be synced, and `None` if the writes do not reach `index`.
-    pub fn position_of(&self, index: Index) -> Option<Position> {
+    pub(crate) fn position_of(&self, index: Index) -> Option<Position> {
         if index > self.end {
             return None;
         }
@@ -89,7 +89,7 @@ impl Written {
 impl<C: Command> RaftProof<C> {
     /// The history variables of a process that has found this state and log on its disk. `state` is `None` if the disk
     /// is empty.
-    pub fn start(&mut self, state: Option<HardState>, log: &Log<C>, step: &Step) -> RaftProcess {
+    pub(crate) fn start(&mut self, state: Option<HardState>, log: &Log<C>, step: &Step) -> RaftProcess {
         let me = usize::from(step.host.me);
         self.machines[me].received = Acknowledgement::default();
         self.disks[me] = Disk::new(state.map(|state| state.life), log);
@@ -230,7 +230,7 @@ impl<C: Command> Judge<'_, '_, C> {
 
     /// Notes a record that the node writes to its disk, and checks it if it is a snapshot. `position` is the number of
     /// the write in this process.
-    pub fn write(&mut self, change: Change, position: Position) {
+    pub(crate) fn write(&mut self, change: Change, position: Position) {
         self.process.written.forget_synced(self.step.synced);
         self.process.written.apply(&change, position);
         self.cluster.disks[usize::from(self.step.host.me)].write(&change, position);
@@ -262,7 +262,7 @@ impl<C: Command> Judge<'_, '_, C> {
 
     /// Checks a checkpoint, which replaces all earlier records on the disk. It must restore the same term, vote and end
     /// of the log, and its snapshot must cover the compacted entries.
-    pub fn judge_checkpoint(&mut self, state: HardState, log: &Log<C>, snapshot: Option<&Snapshot>) {
+    pub(crate) fn judge_checkpoint(&mut self, state: HardState, log: &Log<C>, snapshot: Option<&Snapshot>) {
         let snapshot_index = snapshot.map_or(0, |snapshot| snapshot.index);
         let parts = [
             ("term or vote", state == self.process.written.state.unwrap_or_default()),
@@ -280,7 +280,7 @@ impl<C: Command> Judge<'_, '_, C> {
 
     /// Checks that the log on disk, once all issued writes complete, ends where the log in memory does. Call it only
     /// when the node has no buffered writes.
-    pub fn judge_records(&mut self) {
+    pub(crate) fn judge_records(&mut self) {
         let end = self.process.before.end.index;
         let written = self.process.written.end;
         require!(
@@ -292,7 +292,7 @@ impl<C: Command> Judge<'_, '_, C> {
     }
 
     /// Checks a message that the node sends, and adds to `promise` the writes that must be durable before it leaves.
-    pub fn judge_message(&mut self, to: NodeId, message: &Message<C>, promise: &mut Promise) {
+    pub(crate) fn judge_message(&mut self, to: NodeId, message: &Message<C>, promise: &mut Promise) {
         let term = message.term;
         let recorded = self.process.written.state.unwrap_or_default();
         require!(self.step, PERSISTENT_STATE, term <= recorded.term, "used term {term} without a record of it");

@@ -71,7 +71,7 @@ impl<C: Command> Judge<'_, '_, C> {
     }
 
     /// Captures the state at the arrival of a read, against which the read is checked when it is answered.
-    pub fn arrival(&self) -> Arrival {
+    pub(crate) fn arrival(&self) -> Arrival {
         Arrival {
             committed: self.cluster.commit(),
             term: self.raft.state.term,
@@ -80,7 +80,7 @@ impl<C: Command> Judge<'_, '_, C> {
     }
 
     /// A read that is answered at `index` must include every entry that was committed when the read arrived.
-    pub fn judge_read_index(&mut self, Arrival { committed, .. }: Arrival, index: Index) {
+    pub(crate) fn judge_read_index(&mut self, Arrival { committed, .. }: Arrival, index: Index) {
         require!(
             self.step,
             CURRENT_READS,
@@ -92,7 +92,7 @@ impl<C: Command> Judge<'_, '_, C> {
     /// Checks a read that the node allows without asking another node for a read index. It must be a leader that has
     /// committed an entry in its term, and have either a majority for a heartbeat round after the read's arrival, or a
     /// lease.
-    pub fn judge_confirmation(&mut self, arrival: Arrival) {
+    pub(crate) fn judge_confirmation(&mut self, arrival: Arrival) {
         let term = self.raft.state.term;
         require!(
             self.step,

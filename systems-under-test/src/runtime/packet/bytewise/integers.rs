@@ -15,7 +15,7 @@ const LONGEST: usize = 10;
 /// Marks each byte of an element but the last.
 const MORE: u8 = 0x80;
 
-pub fn serialize<S: Serializer>(list: &[i64], serializer: S) -> Result<S::Ok, S::Error> {
+pub(crate) fn serialize<S: Serializer>(list: &[i64], serializer: S) -> Result<S::Ok, S::Error> {
     if serializer.is_human_readable() {
         return list.serialize(serializer);
     }
@@ -26,7 +26,7 @@ pub fn serialize<S: Serializer>(list: &[i64], serializer: S) -> Result<S::Ok, S:
     elements.end()
 }
 
-pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<i64>, D::Error> {
+pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<i64>, D::Error> {
     if deserializer.is_human_readable() { Vec::deserialize(deserializer) } else { deserializer.deserialize_seq(List) }
 }
 

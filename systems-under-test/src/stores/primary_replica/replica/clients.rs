@@ -18,7 +18,7 @@ const MAX_WAITING: usize = crate::runtime::MAX_PENDING;
 
 /// The answer to an operation whose entry is applied.
 #[derive(Clone, Debug, Hash)]
-pub struct Answer {
+pub(crate) struct Answer {
     pub index: Index,
     pub client: Address,
     pub request: Request,
@@ -29,7 +29,7 @@ pub struct Answer {
 
 impl Replica {
     /// Handles a client's request.
-    pub fn request(&mut self, client: Address, request: Request, time: Time, out: &mut Vec<Output>) {
+    pub(crate) fn request(&mut self, client: Address, request: Request, time: Time, out: &mut Vec<Output>) {
         let is_read = matches!(request.operation, StoreOperation::Read { .. });
         match self.policy.reads {
             Reads::Replicas if is_read => return self.read(client, &request, out),
@@ -83,7 +83,7 @@ impl Replica {
     }
 
     /// Returns true if the node is the primary and has a lease, if it needs one.
-    pub fn may_answer(&self, now: Duration) -> bool {
+    pub(crate) fn may_answer(&self, now: Duration) -> bool {
         self.leading.is_some() && (!self.has_lease_ended(now) || self.bug == Some(Bug::OldPrimaryUnfenced))
     }
 

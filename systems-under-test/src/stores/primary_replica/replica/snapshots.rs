@@ -27,7 +27,7 @@ const PIECE: usize = 4 * 1024;
 
 /// The state found on the disk.
 #[derive(Clone, Debug, Default)]
-pub struct Start {
+pub(crate) struct Start {
     /// The last epoch that the node has joined.
     pub epoch: Epoch,
     /// The state before its log, if the log was cut.
@@ -38,7 +38,7 @@ pub struct Start {
 
 /// A partly received state.
 #[derive(Clone, Debug, Hash)]
-pub struct Incoming {
+pub(crate) struct Incoming {
     head: SnapshotHead,
     state: Vec<u8>,
 }
@@ -116,7 +116,7 @@ impl Replica {
     }
 
     /// Handles a replica's request for the next piece.
-    pub fn wanted(&mut self, from: NodeId, wanted: Wanted, out: &mut Vec<Output>) {
+    pub(crate) fn wanted(&mut self, from: NodeId, wanted: Wanted, out: &mut Vec<Output>) {
         if wanted.epoch > self.epoch {
             return self.join(wanted.epoch, out);
         }
@@ -131,7 +131,7 @@ impl Replica {
     // A replica.
 
     /// Handles a piece of the primary's state, which replaces the log once it is complete.
-    pub fn piece(&mut self, from: NodeId, piece: Piece, out: &mut Vec<Output>) {
+    pub(crate) fn piece(&mut self, from: NodeId, piece: Piece, out: &mut Vec<Output>) {
         if piece.epoch > self.epoch {
             self.join(piece.epoch, out);
         }

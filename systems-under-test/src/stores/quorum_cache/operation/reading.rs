@@ -17,7 +17,7 @@ const NO_OPERATION: u64 = 0;
 impl CoordinatedOperation {
     /// Handles [`Message::Seen`], a replica's response to a read request. Once the responses suffice, a read produces
     /// its result, and a write that had to read first starts to store its change.
-    pub fn seen(&mut self, from: NodeId, response: Seen, mut cx: OperationContext<'_>, out: &mut Vec<Step>) {
+    pub(crate) fn seen(&mut self, from: NodeId, response: Seen, mut cx: OperationContext<'_>, out: &mut Vec<Step>) {
         // The response is obsolete if the operation has left its read phase.
         let Phase::Look(responses) = &mut self.phase else { return };
         responses.record(from, response);

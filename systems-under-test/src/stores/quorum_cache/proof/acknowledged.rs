@@ -15,7 +15,7 @@ use crate::system::FaultName;
 
 /// The acknowledged writes of a cluster, and the disks that it has lost.
 #[derive(Clone)]
-pub struct Acknowledged {
+pub(crate) struct Acknowledged {
     /// False if the plan has faults that take data from a disk unnoticed.
     is_judged: bool,
     by_key: BTreeMap<u32, Writes>,
@@ -38,7 +38,7 @@ struct Writes {
 
 /// A reply that waits for the sync of a record. A crash would lose both.
 #[derive(Clone)]
-pub struct HeldReply {
+pub(crate) struct HeldReply {
     pub key: u32,
     pub version: Version,
     pub position: Position,
@@ -56,19 +56,19 @@ enum Fate {
 }
 
 impl Acknowledged {
-    pub fn new(host: &Host) -> Acknowledged {
+    pub(crate) fn new(host: &Host) -> Acknowledged {
         let is_judged = !host.terms.faults.contains(&FaultName::Twin) && !host.may_lose_synced_records();
         Acknowledged { is_judged, by_key: BTreeMap::new(), lost: NodeSet::default(), losses: 0 }
     }
 
     /// The stamp of the latest write of a register.
-    pub fn latest_stamp(&self, key: u32) -> Option<Stamp> {
+    pub(crate) fn latest_stamp(&self, key: u32) -> Option<Stamp> {
         let writes = self.by_key.get(&key)?;
         writes.settled.iter().chain(&writes.spreading).filter_map(Version::stamp).max()
     }
 
     /// Notes that a replica has collected the tombstone of a key.
-    pub fn collect(&mut self, key: u32, tombstone: Stamp) {
+    pub(crate) fn collect(&mut self, key: u32, tombstone: Stamp) {
         let writes = self.by_key.entry(key).or_default();
         writes.collected = writes.collected.max(Some(tombstone));
         writes.settled.take_if(|write| write.stamp() <= Some(tombstone));
@@ -102,7 +102,7 @@ impl Writes {
 
 impl Judge<'_, '_> {
     /// Adds the writes whose replies are free to leave the node.
-    pub fn release_replies(&mut self) {
+    pub(crate) fn release_replies(&mut self) {
         let synced = self.step.synced;
         while let Some(reply) = self.process.held_replies.pop_front_if(|reply| reply.position <= synced) {
             // A fault may have taken a copy that the coordinator had counted, without its knowledge.
@@ -140,7 +140,7 @@ impl Judge<'_, '_> {
     }
 
     /// Notes that a fault has taken this node's disk, which had these records.
-    pub fn lose_disk(&mut self, lost: &Written) {
+    pub(crate) fn lose_disk(&mut self, lost: &Written) {
         let is_sloppy = self.is_sloppy();
         let acknowledged = &mut self.cluster.acknowledged;
         acknowledged.lost.insert(self.step.host.me);
@@ -155,7 +155,7 @@ impl Judge<'_, '_> {
     }
 
     /// A lost disk is excused until its node claims to have its data again. A power failure can take that claim back.
-    pub fn follow_refill(&mut self, is_restart: bool) {
+    pub(crate) fn follow_refill(&mut self, is_restart: bool) {
         let me = self.step.host.me;
         let lost = &mut self.cluster.acknowledged.lost;
 
@@ -174,14 +174,14 @@ impl Judge<'_, '_> {
     }
 
     /// Judges all writes after a `deed` of the node that may concern any of them.
-    pub fn judge_all_keys(&mut self, deed: &str) {
+    pub(crate) fn judge_all_keys(&mut self, deed: &str) {
         for key in Vec::from_iter(self.cluster.acknowledged.by_key.keys().copied()) {
             self.judge_key(key, deed);
         }
     }
 
     /// Judges all writes of a key, and forgets those that a fault has taken.
-    pub fn judge_key(&mut self, key: u32, deed: &str) {
+    pub(crate) fn judge_key(&mut self, key: u32, deed: &str) {
         self.judge_spreading_writes(key, deed);
 
         let Some(writes) = self.cluster.acknowledged.by_key.get_mut(&key) else { return };
@@ -192,7 +192,7 @@ impl Judge<'_, '_> {
     }
 
     /// Judges only the writes of a key that may depend on hints.
-    pub fn judge_spreading_writes(&mut self, key: u32, deed: &str) {
+    pub(crate) fn judge_spreading_writes(&mut self, key: u32, deed: &str) {
         let Some(writes) = self.cluster.acknowledged.by_key.get_mut(&key) else { return };
         let mut spreading = std::mem::take(&mut writes.spreading);
 
@@ -253,13 +253,13 @@ impl Judge<'_, '_> {
     }
 
     /// Those of the nodes whose own copy of a key includes a write.
-    pub fn copies_of(&self, key: u32, write: &Version, nodes: NodeSet) -> NodeSet {
+    pub(crate) fn copies_of(&self, key: u32, write: &Version, nodes: NodeSet) -> NodeSet {
         let has_copy = |node| self.disk(node).cells.get(&key).is_some_and(|held| held.version.covers(write));
         nodes.iter().filter(|node| has_copy(*node)).collect()
     }
 
     /// The latest collected tombstone of a key, if a replica is without the key. A power failure may have put it back.
-    pub fn hidden_tombstone(&self, key: u32) -> Option<Stamp> {
+    pub(crate) fn hidden_tombstone(&self, key: u32) -> Option<Stamp> {
         let collected = self.cluster.acknowledged.by_key.get(&key)?.collected?;
         let is_hidden = self.latest_replicas(key).iter().any(|node| !self.disk(node).cells.contains_key(&key));
         is_hidden.then_some(collected)
@@ -271,7 +271,7 @@ impl Judge<'_, '_> {
 
     /// If all quorums intersect, a read of a register must find the latest write that was acknowledged before it began.
     /// `expected` is the stamp of that write, and `found` that of the result.
-    pub fn judge_read_is_current(&mut self, key: u32, expected: Option<Stamp>, found: Option<Stamp>) {
+    pub(crate) fn judge_read_is_current(&mut self, key: u32, expected: Option<Stamp>, found: Option<Stamp>) {
         let system = &self.cluster.system;
         if self.is_sloppy() || !system.quorums().intersect(system.copies()) {
             return;

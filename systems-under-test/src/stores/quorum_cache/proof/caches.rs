@@ -18,7 +18,7 @@ use crate::stores::quorum_cache::version::Stamp;
 
 /// The invalidations that a node has sent, whether or not they have arrived.
 #[derive(Clone, Copy)]
-pub struct Announcer {
+pub(crate) struct Announcer {
     /// The first of its processes that has sent any.
     first_life: u32,
     /// The latest one, and the number of its last invalidation.
@@ -27,14 +27,14 @@ pub struct Announcer {
 }
 
 /// A cache that starts now is empty, so it needs exactly the invalidations that follow those sent so far.
-pub fn streams_from_now(announcers: &LiteMap<NodeId, Announcer>) -> LiteMap<NodeId, Stream> {
+pub(crate) fn streams_from_now(announcers: &LiteMap<NodeId, Announcer>) -> LiteMap<NodeId, Stream> {
     let stream = |sent: &Announcer| Stream { life: sent.life, last: sent.last, missing: BTreeMap::new() };
     announcers.iter().map(|(node, sent)| (*node, stream(sent))).collect()
 }
 
 /// The numbered invalidations that one process has sent to this node.
 #[derive(Clone, Default)]
-pub struct Stream {
+pub(crate) struct Stream {
     life: u32,
     /// The highest number that it has announced.
     last: u64,
@@ -50,7 +50,7 @@ struct Gap {
 
 /// An invalidation that has reached this node's cache.
 #[derive(Clone, Copy)]
-pub struct Announced {
+pub(crate) struct Announced {
     stamp: Stamp,
     /// The id of the last operation that had begun before.
     last_operation: u64,
@@ -58,7 +58,7 @@ pub struct Announced {
 
 /// A change of a register, which the node must announce within the step.
 #[derive(Clone, Copy)]
-pub struct Unannounced {
+pub(crate) struct Unannounced {
     key: u32,
     stamp: Stamp,
     /// The nodes to which no invalidation was sent yet.
@@ -94,7 +94,7 @@ impl Stream {
 impl Judge<'_, '_> {
     /// Notes the invalidation number `nth` from the process `life` of another node. Returns the keys whose cached
     /// values must be checked after the step.
-    pub fn receive_invalidation(&mut self, from: NodeId, life: u32, nth: u64, keys: &[(u32, Stamp)]) -> Input {
+    pub(crate) fn receive_invalidation(&mut self, from: NodeId, life: u32, nth: u64, keys: &[(u32, Stamp)]) -> Input {
         for &(key, stamp) in keys {
             self.note_invalidation(key, stamp);
         }
@@ -114,7 +114,7 @@ impl Judge<'_, '_> {
     }
 
     /// The replicas of another view may have had a write for long, and so announce it no more.
-    pub fn judge_cache_is_emptied(&mut self) {
+    pub(crate) fn judge_cache_is_emptied(&mut self) {
         if self.cluster.system.settings.caching == Caching::Invalidated {
             self.process.last_operation_before_loss = self.server.last;
             self.server.cache.entries.keys().for_each(|key| self.judge_cached(*key));
@@ -122,7 +122,7 @@ impl Judge<'_, '_> {
     }
 
     /// Notes that the node has changed a register, and so owes an invalidation to all caches, its own included.
-    pub fn expect_invalidation(&mut self, key: u32, cell: &Cell) {
+    pub(crate) fn expect_invalidation(&mut self, key: u32, cell: &Cell) {
         if self.cluster.system.settings.caching != Caching::Invalidated {
             return;
         }
@@ -133,7 +133,7 @@ impl Judge<'_, '_> {
     }
 
     /// Notes that the node has sent the invalidation number `nth` of these keys to the cache of `to`.
-    pub fn note_announcement(&mut self, to: NodeId, life: u32, nth: u64, keys: &[(u32, Stamp)]) {
+    pub(crate) fn note_announcement(&mut self, to: NodeId, life: u32, nth: u64, keys: &[(u32, Stamp)]) {
         let first = Announcer { first_life: life, life, last: nth };
         let announcer = self.cluster.announcers.entry(self.step.host.me).or_insert(first);
         *announcer = Announcer { life, last: nth, ..*announcer };
@@ -146,7 +146,7 @@ impl Judge<'_, '_> {
     }
 
     /// By the end of a step, the node must have sent each change of a register to all other caches.
-    pub fn judge_announcements(&mut self) {
+    pub(crate) fn judge_announcements(&mut self) {
         while let Some(Unannounced { key, stamp, uninformed }) = self.process.unannounced.pop() {
             if let Some(node) = uninformed.iter().next() {
                 let name = self.step.host.name(node);
@@ -169,7 +169,7 @@ impl Judge<'_, '_> {
     }
 
     /// A cache may keep a value only if no invalidation since the start of its read can concern that value.
-    pub fn judge_cached(&mut self, key: u32) {
+    pub(crate) fn judge_cached(&mut self, key: u32) {
         let Some(entry) = self.server.cache.entries.get(&key) else { return };
         let CellAnswer::Found { stamp: cached, .. } = entry.answer else { return };
 
@@ -204,7 +204,7 @@ impl Judge<'_, '_> {
 
     /// Judges the cache after the operation with the id `read`, which may have cached its result. The age of such an
     /// entry must count from `began`, the start of the read.
-    pub fn judge_cache_fill(&mut self, key: u32, read: u64, began: Duration) {
+    pub(crate) fn judge_cache_fill(&mut self, key: u32, read: u64, began: Duration) {
         let Some(entry) = self.server.cache.entries.get(&key) else { return };
         let is_filled_by_read = entry.read == read;
         if is_filled_by_read {
@@ -219,7 +219,7 @@ impl Judge<'_, '_> {
     }
 
     /// A read that was answered from the cache needs an entry that has not expired.
-    pub fn judge_cache_hit(&mut self, key: u32) {
+    pub(crate) fn judge_cache_hit(&mut self, key: u32) {
         let entries_expire = self.cluster.system.settings.caching == Caching::Ttl;
         let is_valid = match self.server.cache.entries.get(&key) {
             Some(entry) if entries_expire => self.step.now <= entry.since + TTL,

@@ -15,7 +15,7 @@ use crate::stores::quorum_cache::server::upkeep::{COMPARE_INTERVAL, HINT_INTERVA
 use crate::stores::quorum_cache::{Caching, Hints};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum CacheDuty {
+pub(crate) enum CacheDuty {
     /// Offer the hint of a key to its home.
     Offer(NodeId, u32),
     /// Ask for a range of a lost disk.
@@ -49,7 +49,7 @@ impl Duty for CacheDuty {
 
 /// A write for which each replica needs an acknowledgement or a hint.
 #[derive(Clone)]
-pub struct Spreading {
+pub(crate) struct Spreading {
     id: u64,
     key: u32,
     missing: NodeSet,
@@ -61,7 +61,7 @@ pub struct Spreading {
 
 /// The messages of one step, as far as duties depend on them.
 #[derive(Default)]
-pub struct Sent {
+pub(crate) struct Sent {
     /// True if the sender of the step's message got an answer.
     has_answered: bool,
     pub repaired: NodeSet,
@@ -69,7 +69,7 @@ pub struct Sent {
 
 impl Judge<'_, '_> {
     /// Notes the duty that a sent message fulfils, if any.
-    pub fn note_message(&mut self, to: NodeId, message: &Message) {
+    pub(crate) fn note_message(&mut self, to: NodeId, message: &Message) {
         let duties = &mut self.process.duties;
         match *message {
             Message::Store { key, by: By::Hint, .. } => duties.fulfil(CacheDuty::Offer(to, key)),
@@ -88,7 +88,7 @@ impl Judge<'_, '_> {
     }
 
     /// A node must answer a query or a request for a refill within the same step.
-    pub fn judge_request_was_answered(&mut self, input: &Input) {
+    pub(crate) fn judge_request_was_answered(&mut self, input: &Input) {
         let request = match input {
             Input::Look(_) => "for its copy",
             Input::Refill(_) => "for the data of a lost disk",
@@ -99,7 +99,7 @@ impl Judge<'_, '_> {
 
     /// Notes that a write has begun to store its cell: each other replica must now acknowledge it, or this node must
     /// keep a hint for that replica. `began` is the start of the operation.
-    pub fn expect_hints(&mut self, id: u64, key: u32, began: Duration) {
+    pub(crate) fn expect_hints(&mut self, id: u64, key: u32, began: Duration) {
         if self.cluster.system.settings.hints != Hints::Extra {
             return;
         }
@@ -113,21 +113,21 @@ impl Judge<'_, '_> {
     }
 
     /// Notes that a replica has stored the write `id`, and so needs no hint of it.
-    pub fn note_acknowledgement(&mut self, from: NodeId, id: u64) {
+    pub(crate) fn note_acknowledgement(&mut self, from: NodeId, id: u64) {
         if let Some(write) = self.process.spreading.iter_mut().find(|write| write.id == id) {
             write.missing.remove(from);
         }
     }
 
     /// Notes that the node keeps a hint for the replica `home`. That counts for all open writes of the key.
-    pub fn note_hint(&mut self, home: NodeId, key: u32) {
+    pub(crate) fn note_hint(&mut self, home: NodeId, key: u32) {
         for write in self.process.spreading.iter_mut().filter(|write| write.key == key) {
             write.missing.remove(home);
         }
     }
 
     /// Reports the steps that the node should have taken by now, but has omitted.
-    pub fn judge_duties(&mut self) {
+    pub(crate) fn judge_duties(&mut self) {
         self.judge_overdue_hints();
         if self.process.duties.needs_audit(self.step.now) {
             self.judge_overdue_duties();

@@ -17,7 +17,7 @@ use crate::stores::quorum_cache::version::Context;
 
 /// The copies that a read has received.
 #[derive(Clone, Default)]
-pub struct Merged {
+pub(crate) struct Merged {
     version: Option<Version>,
     /// The copies that are part of that version.
     included: SmallVec<Outline, 4>,
@@ -40,7 +40,7 @@ impl Merged {
     }
 
     /// The nodes whose copies the merge includes. A digest counts if an equal copy has arrived in full.
-    pub fn sources(&self) -> NodeSet {
+    pub(crate) fn sources(&self) -> NodeSet {
         let mut sources = NodeSet::default();
         for (node, outline) in &self.reported {
             if self.included.contains(outline) {
@@ -53,7 +53,7 @@ impl Merged {
 
 impl Judge<'_, '_> {
     /// Starts the merge of a read. A coordinator that is a replica reads its own copy first, without a message.
-    pub fn begin_merge(&self, key: u32) -> Box<Merged> {
+    pub(crate) fn begin_merge(&self, key: u32) -> Box<Merged> {
         let me = self.step.host.me;
         let mut merged = Box::<Merged>::default();
         if self.is_replica(me, key) {
@@ -63,7 +63,7 @@ impl Judge<'_, '_> {
     }
 
     /// Adds a replica's answer to the merge of the operation `id`, if that operation has one.
-    pub fn merge_copy(&mut self, from: NodeId, id: u64, reported: &Seen) {
+    pub(crate) fn merge_copy(&mut self, from: NodeId, id: u64, reported: &Seen) {
         let Some(operation) = self.process.operations.get_mut(&id) else { return };
         let Some(merged) = &mut operation.merged else { return };
 
@@ -80,7 +80,7 @@ impl Judge<'_, '_> {
     }
 
     /// Two copies with equal digests count as equal, so a digest must not stand for two versions.
-    pub fn judge_digest(&mut self, key: u32, digest: Digest, outline: Outline) {
+    pub(crate) fn judge_digest(&mut self, key: u32, digest: Digest, outline: Outline) {
         let first = *self.cluster.outlines.entry(digest).or_insert(outline);
         require!(
             self.step,
@@ -91,7 +91,7 @@ impl Judge<'_, '_> {
     }
 
     /// The result of a read must be the merge of the copies that it has received. Only siblings have a `context`.
-    pub fn judge_merged_result(&mut self, key: u32, merged: &Merged, values: &[Value], context: &Context) {
+    pub(crate) fn judge_merged_result(&mut self, key: u32, merged: &Merged, values: &[Value], context: &Context) {
         let is_merge = match &merged.version {
             None => values.is_empty(),
             // Dots name the live writes without their values, so only the number of values is compared.

@@ -24,7 +24,7 @@ use crate::system::Address;
 
 /// An operation without a reply, and the answers that are still valid.
 #[derive(Clone)]
-pub struct Operation {
+pub(crate) struct Operation {
     client: Address,
     /// The client's number of the request.
     number: u64,
@@ -66,7 +66,7 @@ struct Acknowledgement {
 
 impl Operation {
     /// Discards all answers. The coordinator's own copy is one too.
-    pub fn discard_answers(&mut self) {
+    pub(crate) fn discard_answers(&mut self) {
         self.merged = None;
         self.copies.clear();
         self.acknowledgements.clear();
@@ -103,7 +103,7 @@ impl<'a> Judge<'a, '_> {
     }
 
     /// Starts to track the operation that the node has begun in this step for a client's request, if any.
-    pub fn begin_operation(&mut self, input: &Input) {
+    pub(crate) fn begin_operation(&mut self, input: &Input) {
         let Input::Request { ref from, client, number, key, seen_by_client, is_local, id } = *input else { return };
         let Some(coordinated) = self.coordinated(id) else { return };
         let me = self.step.host.me;
@@ -137,7 +137,7 @@ impl<'a> Judge<'a, '_> {
     }
 
     /// Notes a replica's answer to the query of the operation `id`.
-    pub fn receive_copy(&mut self, from: NodeId, id: u64, reported: &Seen) -> Input {
+    pub(crate) fn receive_copy(&mut self, from: NodeId, id: u64, reported: &Seen) -> Input {
         self.merge_copy(from, id, reported);
 
         let stamp = self.stamp_of(reported);
@@ -147,7 +147,7 @@ impl<'a> Judge<'a, '_> {
     }
 
     /// Notes that a node has stored the cell of the operation `id`: for the replica `home`, or else for itself.
-    pub fn receive_acknowledgement(&mut self, from: NodeId, id: u64, home: Option<NodeId>) -> Input {
+    pub(crate) fn receive_acknowledgement(&mut self, from: NodeId, id: u64, home: Option<NodeId>) -> Input {
         self.note_acknowledgement(from, id);
 
         let Some(operation) = self.process.operations.get_mut(&id) else { return Input::Other };
@@ -156,7 +156,7 @@ impl<'a> Judge<'a, '_> {
     }
 
     /// Judges the operations that the step may have changed.
-    pub fn judge_operations(&mut self, input: &Input) {
+    pub(crate) fn judge_operations(&mut self, input: &Input) {
         // A request or an answer concerns one operation. A timer, an ignored message or void answers may concern any.
         let has_voided_answers = std::mem::take(&mut self.process.transfers.has_voided_answers);
         let may_concern_all = has_voided_answers || matches!(input, Input::Timer | Input::Void(..));
@@ -209,7 +209,7 @@ impl<'a> Judge<'a, '_> {
     }
 
     /// Right after a change of the view, no operation may count any answer, not even the node's own.
-    pub fn judge_answers_were_discarded(&mut self) {
+    pub(crate) fn judge_answers_were_discarded(&mut self) {
         for id in Vec::from_iter(self.process.operations.keys().copied()) {
             let Some(coordinated) = self.coordinated(id) else { continue };
             let first_counted = match &coordinated.phase {

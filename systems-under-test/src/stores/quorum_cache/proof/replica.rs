@@ -15,7 +15,7 @@ use crate::stores::quorum_cache::version::Stamp;
 
 /// The reason why a message must have no effect.
 #[derive(Clone, Copy)]
-pub enum Void {
+pub(crate) enum Void {
     LostDisk,
     /// The sender has ended an epoch since, by its last confirmation of a tombstone.
     EarlierEpoch,
@@ -27,7 +27,7 @@ pub enum Void {
 
 impl Judge<'_, '_> {
     /// Notes the epochs of a message. Returns a reason if its content must have no effect.
-    pub fn reason_to_ignore(&mut self, from: NodeId, envelope: &Envelope) -> Option<Void> {
+    pub(crate) fn reason_to_ignore(&mut self, from: NodeId, envelope: &Envelope) -> Option<Void> {
         // Each message carries the epochs of all nodes, as far as its sender knows them.
         let Envelope { epochs: heard, view, message } = envelope;
         let known = &self.server.epochs;
@@ -63,7 +63,7 @@ impl Judge<'_, '_> {
 
     /// A node must not give a request an id that it used before a restart. An answer names its request only by that id,
     /// so a late answer to the old request would count for the new one.
-    pub fn judge_id_not_reused_after_restart(&mut self, id: u64) {
+    pub(crate) fn judge_id_not_reused_after_restart(&mut self, id: u64) {
         let host = self.step.host;
         let this_process = host.start;
         let first_process = *self.cluster.ids.entry((host.me, id)).or_insert(this_process);
@@ -76,7 +76,7 @@ impl Judge<'_, '_> {
     }
 
     /// Reports that the node has acted on a message that it had to ignore.
-    pub fn report_forbidden_effect(&mut self, from: NodeId, void: Void) {
+    pub(crate) fn report_forbidden_effect(&mut self, from: NodeId, void: Void) {
         let (lemma, reason) = match void {
             Void::LostDisk => (&CURRENT_ANSWERS, "its sender has lost its disk since"),
             Void::EarlierEpoch => (&DELETIONS, "its sender has agreed since to collect a tombstone"),
@@ -90,7 +90,7 @@ impl Judge<'_, '_> {
 
     /// The stamp of the copy that a replica has reported. It is `None` for a missing cell and for one that is no
     /// register.
-    pub fn stamp_of(&self, reported: &Seen) -> Option<Stamp> {
+    pub(crate) fn stamp_of(&self, reported: &Seen) -> Option<Stamp> {
         match reported {
             Seen::Cell(cell) => cell.as_ref()?.stamp(),
             Seen::Digest(digest) => self.cluster.stamps.get(digest).copied(),
@@ -100,7 +100,7 @@ impl Judge<'_, '_> {
 
     /// A replica's answer to a query must show the version in its records, and may leave only once that version is
     /// durable.
-    pub fn judge_reported_copy(&mut self, key: u32, reported: &Seen, promise: &mut Promise) {
+    pub(crate) fn judge_reported_copy(&mut self, key: u32, reported: &Seen, promise: &mut Promise) {
         let reportable = self.reportable_version(key);
         let stored = reportable.as_deref();
         let outline = Outline::of(stored);
@@ -120,12 +120,12 @@ impl Judge<'_, '_> {
     }
 
     /// The version that the node must report to a read. In a sloppy quorum, that includes its hints.
-    pub fn reportable_version(&self, key: u32) -> Option<Cow<'_, Version>> {
+    pub(crate) fn reportable_version(&self, key: u32) -> Option<Cow<'_, Version>> {
         if self.is_sloppy() { self.version_with_hints(key) } else { self.version(key).map(Cow::Borrowed) }
     }
 
     /// The merge of the node's own copy of a key and its hints.
-    pub fn version_with_hints(&self, key: u32) -> Option<Cow<'_, Version>> {
+    pub(crate) fn version_with_hints(&self, key: u32) -> Option<Cow<'_, Version>> {
         let mut version = self.version(key).map(Cow::Borrowed);
         for hint in self.written.hints_of(key) {
             let merged = version.get_or_insert(Cow::Borrowed(&hint.version));
@@ -135,7 +135,7 @@ impl Judge<'_, '_> {
     }
 
     /// The recorded cell in a slot, if that cell includes this version.
-    pub fn held_covering(&self, key: u32, version: &Version, slot: Slot) -> Option<&Held> {
+    pub(crate) fn held_covering(&self, key: u32, version: &Version, slot: Slot) -> Option<&Held> {
         self.held(key, slot).filter(|held| held.version.covers(version))
     }
 
@@ -149,7 +149,7 @@ impl Judge<'_, '_> {
     }
 
     /// An acknowledgement promises that the cells are durable. `judge_merges` checks that they have records at all.
-    pub fn judge_acknowledgement(&mut self, cells: &[(u32, Version)], slot: Slot, promise: &mut Promise) {
+    pub(crate) fn judge_acknowledgement(&mut self, cells: &[(u32, Version)], slot: Slot, promise: &mut Promise) {
         for (key, _) in cells {
             if let Some(held) = self.held(*key, slot) {
                 promise.relies_on(held.position, "its copy of a key");
@@ -158,7 +158,7 @@ impl Judge<'_, '_> {
     }
 
     /// After a step, the node's records must include each cell that it has received.
-    pub fn judge_merges(&mut self, cells: &[(u32, Version)], slot: Slot) {
+    pub(crate) fn judge_merges(&mut self, cells: &[(u32, Version)], slot: Slot) {
         for (key, version) in cells {
             if self.held_covering(*key, version, slot).is_some() {
                 continue;
@@ -178,7 +178,7 @@ impl Judge<'_, '_> {
     }
 
     /// Notes the stamp behind the digest of a register, and returns both. Other cells have no stamp.
-    pub fn note_stamp(&mut self, cell: &Cell) -> Option<(Stamp, Digest)> {
+    pub(crate) fn note_stamp(&mut self, cell: &Cell) -> Option<(Stamp, Digest)> {
         let stamp = cell.stamp()?;
         let digest = cell.digest();
         self.cluster.stamps.insert(digest, stamp);
@@ -187,7 +187,7 @@ impl Judge<'_, '_> {
 
     /// Judges a register that the node stores: its stamp must stand for one value only, and must not bring back a
     /// deleted value.
-    pub fn judge_new_cell(&mut self, key: u32, cell: &Cell) {
+    pub(crate) fn judge_new_cell(&mut self, key: u32, cell: &Cell) {
         let Some((stamp, digest)) = self.note_stamp(cell) else { return };
 
         let first_digest = *self.cluster.digests.entry(stamp).or_insert(digest);
@@ -203,7 +203,7 @@ impl Judge<'_, '_> {
 
     /// A dot identifies a write, so two operations must not use the same one. This is judged when the write reaches a
     /// replica, because a coordinator that crashes before that may use the dot again.
-    pub fn judge_dots(&mut self, key: u32, cell: &Cell, operation: u64) {
+    pub(crate) fn judge_dots(&mut self, key: u32, cell: &Cell, operation: u64) {
         let Cell::Siblings(write) = cell else { return };
         for dot in write.live.keys() {
             let first_operation = *self.cluster.dots.entry((key, *dot)).or_insert(operation);
@@ -218,7 +218,7 @@ impl Judge<'_, '_> {
 
     /// Judges a write that the node sends. Dots and counts come from the node's counter for the key. That counter must
     /// be durable first, or a restarted node would give the same dot or count to another write.
-    pub fn judge_write_counter(&mut self, key: u32, cell: &Cell, promise: &mut Promise) {
+    pub(crate) fn judge_write_counter(&mut self, key: u32, cell: &Cell, promise: &mut Promise) {
         let uses_counter = match cell {
             Cell::Register(..) => false,
             Cell::Siblings(write) => !write.live.is_empty(),

@@ -11,7 +11,7 @@ use crate::stores::quorum_cache::ring::NodeId;
 use crate::stores::quorum_cache::version::Stamp;
 
 #[derive(Clone)]
-pub struct Round {
+pub(crate) struct Round {
     id: u64,
     stamp: Stamp,
     is_last: bool,
@@ -32,7 +32,7 @@ impl Judge<'_, '_> {
 
     /// Judges a request that the node sends to have a tombstone confirmed. The first request of a round begins that
     /// round. `is_last` marks the second of the two rounds.
-    pub fn judge_round(&mut self, id: u64, key: u32, stamp: Stamp, is_last: bool) {
+    pub(crate) fn judge_round(&mut self, id: u64, key: u32, stamp: Stamp, is_last: bool) {
         let has_begun = self.process.rounds.get(&key).is_some_and(|round| round.id == id && round.is_last == is_last);
         if has_begun {
             return;
@@ -53,7 +53,7 @@ impl Judge<'_, '_> {
     }
 
     /// Notes that a node has confirmed the tombstone of the round `id`.
-    pub fn receive_confirmation(&mut self, from: NodeId, id: u64) -> Input {
+    pub(crate) fn receive_confirmation(&mut self, from: NodeId, id: u64) -> Input {
         if let Some(round) = self.process.rounds.values_mut().find(|round| round.id == id) {
             round.confirmed.insert(from);
         }
@@ -61,7 +61,7 @@ impl Judge<'_, '_> {
     }
 
     /// Judges this node's confirmation that a tombstone may be collected. `is_last` marks the second of the two rounds.
-    pub fn judge_confirmation(&mut self, key: u32, stamp: Stamp, is_last: bool, promise: &mut Promise) {
+    pub(crate) fn judge_confirmation(&mut self, key: u32, stamp: Stamp, is_last: bool, promise: &mut Promise) {
         promise.relies_on(self.written.last, "its earlier records");
 
         if let Some(obstacle) = self.obstacle_to_collection(key, stamp, is_last) {
@@ -98,7 +98,7 @@ impl Judge<'_, '_> {
     }
 
     /// A node may collect a tombstone, or tell others to, only once all other nodes have confirmed the second round.
-    pub fn judge_both_rounds_confirmed(&mut self, key: u32, stamp: Stamp) {
+    pub(crate) fn judge_both_rounds_confirmed(&mut self, key: u32, stamp: Stamp) {
         let is_last_complete = self.is_round_complete(key, stamp, true);
         require!(
             self.step,
@@ -110,7 +110,7 @@ impl Judge<'_, '_> {
 
     /// A replica may remove only a tombstone, and only after both rounds. Another node may remove a copy that it
     /// keeps for the replicas.
-    pub fn judge_removal(&mut self, key: u32, input: &Input) {
+    pub(crate) fn judge_removal(&mut self, key: u32, input: &Input) {
         let me = self.step.host.me;
         if !self.is_replica(me, key) {
             let is_kept = self.version(key).is_none_or(|version| self.is_passed_on(me, key, version));
@@ -151,7 +151,7 @@ impl Judge<'_, '_> {
     }
 
     /// A node must not store a version that a tombstone had deleted before it was collected.
-    pub fn judge_revival(&mut self, key: u32, stamp: Stamp) {
+    pub(crate) fn judge_revival(&mut self, key: u32, stamp: Stamp) {
         // With stamps from clocks, a new write may be older than a collected tombstone.
         if self.cluster.system.settings.stamps != Stamps::Quorum {
             return;

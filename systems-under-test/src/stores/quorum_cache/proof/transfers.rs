@@ -16,7 +16,7 @@ use crate::stores::quorum_cache::merkle::Range;
 use crate::stores::quorum_cache::ring::{NodeId, token};
 
 #[derive(Clone, Default)]
-pub struct Transfers {
+pub(crate) struct Transfers {
     /// The ranges of a lost disk that other nodes have returned in this view.
     returned: BTreeSet<(NodeId, Range)>,
     /// By recipient and id.
@@ -43,18 +43,18 @@ struct Offer {
 
 /// True if the epochs in a message, `heard`, show a node on a newer disk than the `known` ones do: it has lost its
 /// disk.
-pub fn has_later_disk(heard: &Epochs, known: &Epochs, node: NodeId) -> bool {
+pub(crate) fn has_later_disk(heard: &Epochs, known: &Epochs, node: NodeId) -> bool {
     heard.of(node) > known.of(node) && !heard.of(node).is_on_disk_of(known.of(node))
 }
 
 impl Judge<'_, '_> {
     /// False from the loss of this node's disk until the other nodes have returned all its ranges.
-    pub fn has_its_data(&self) -> bool {
+    pub(crate) fn has_its_data(&self) -> bool {
         !self.written.is_refilling
     }
 
     /// Notes the start of a process on a disk that replaces a lost one.
-    pub fn begin_process(&mut self, input: &Input) {
+    pub(crate) fn begin_process(&mut self, input: &Input) {
         if let Input::Recovery { lost_disk: Some(lost) } = input {
             self.lose_disk(lost);
             self.process.transfers.needs_new_disk = true;
@@ -70,7 +70,7 @@ impl Judge<'_, '_> {
     }
 
     /// Notes the epochs in a received message. `judge_transfers` checks after the step that the node has adopted them.
-    pub fn learn_epochs(&mut self, heard: &Epochs) {
+    pub(crate) fn learn_epochs(&mut self, heard: &Epochs) {
         let known = &self.server.epochs;
         self.process.transfers.heard = Some(heard.clone());
 
@@ -93,7 +93,7 @@ impl Judge<'_, '_> {
     }
 
     /// Judges what a node has done about new epochs, at the end of a step.
-    pub fn judge_transfers(&mut self) {
+    pub(crate) fn judge_transfers(&mut self) {
         self.process.transfers.has_heard_of_loss = false;
         if let Some(heard) = self.process.transfers.heard.take() {
             self.judge_learnt_epochs(&heard);
@@ -115,7 +115,7 @@ impl Judge<'_, '_> {
     // Hints.
 
     /// Notes that the node has sent a cell that it keeps for `to`, as a hint or for a handover.
-    pub fn note_offer(&mut self, to: NodeId, id: u64, key: u32) {
+    pub(crate) fn note_offer(&mut self, to: NodeId, id: u64, key: u32) {
         self.judge_id_not_reused_after_restart(id);
 
         // An offer is repeated under the same id, and the acknowledgement may answer any of those messages. So it
@@ -126,7 +126,7 @@ impl Judge<'_, '_> {
 
     /// Notes that a node has acknowledged the offer `id`, and so has received the key as it was recorded before that
     /// offer.
-    pub fn receive_delivery(&mut self, from: NodeId, id: u64) -> Input {
+    pub(crate) fn receive_delivery(&mut self, from: NodeId, id: u64) -> Input {
         let Transfers { offers, delivered, .. } = &mut self.process.transfers;
         if let Some(Offer { key, position }) = offers.remove(&(from, id)) {
             let latest = delivered.entry((from, key)).or_default();
@@ -136,13 +136,13 @@ impl Judge<'_, '_> {
     }
 
     /// True if a node has acknowledged an offer of a key that was made after the record at `position`.
-    pub fn is_delivered(&self, to: NodeId, key: u32, position: Position) -> bool {
+    pub(crate) fn is_delivered(&self, to: NodeId, key: u32, position: Position) -> bool {
         self.process.transfers.delivered.get(&(to, key)).is_some_and(|delivered| *delivered >= position)
     }
 
     /// Judges the removal of a hint for the replica `home`, or its `replacement` by another cell. In a sloppy quorum, a
     /// hint counts as a copy, so its write must not be lost.
-    pub fn judge_end_of_hint(&mut self, home: NodeId, key: u32, replacement: Option<&Cell>) {
+    pub(crate) fn judge_end_of_hint(&mut self, home: NodeId, key: u32, replacement: Option<&Cell>) {
         if !self.is_sloppy() {
             return;
         }
@@ -163,7 +163,7 @@ impl Judge<'_, '_> {
     }
 
     /// True if `home` is no longer a replica of the key, and this node keeps the version for each present replica.
-    pub fn is_passed_on(&self, home: NodeId, key: u32, version: &Version) -> bool {
+    pub(crate) fn is_passed_on(&self, home: NodeId, key: u32, version: &Version) -> bool {
         for replica in self.replica_groups(key).into_iter().flat_map(NodeSet::iter) {
             if replica == home || self.held_covering(key, version, self.slot_for(replica)).is_none() {
                 return false;
@@ -173,7 +173,7 @@ impl Judge<'_, '_> {
     }
 
     /// Answers and deliveries count only in their own view.
-    pub fn forget_answers(&mut self) {
+    pub(crate) fn forget_answers(&mut self) {
         self.process.transfers.returned.clear();
         self.process.transfers.delivered.clear();
         self.process.spreading.clear();
@@ -184,7 +184,7 @@ impl Judge<'_, '_> {
     // Lost disks. Any other member may hold the only remaining copy of a write.
 
     /// Judges the first records of a new disk. Only a fault may take the old one, and the new one needs a refill.
-    pub fn begin_disk(&mut self) {
+    pub(crate) fn begin_disk(&mut self) {
         let is_lost = std::mem::take(&mut self.process.transfers.needs_new_disk);
         require!(self.step, TRANSFERS, is_lost, "discarded its data, although no fault had damaged its disk");
         require!(self.step, TRANSFERS, self.written.is_refilling, "began a new disk without waiting for its data");
@@ -198,7 +198,7 @@ impl Judge<'_, '_> {
     }
 
     /// The ranges that the other members of the view have yet to return.
-    pub fn awaited_ranges(&self) -> Vec<(NodeId, Range)> {
+    pub(crate) fn awaited_ranges(&self) -> Vec<(NodeId, Range)> {
         let me = self.step.host.me;
         let members: NodeSet = self.written.view.rings().flatten().copied().filter(|node| *node != me).collect();
 
@@ -207,7 +207,7 @@ impl Judge<'_, '_> {
     }
 
     /// A node may end its refill only once each other member has returned each range.
-    pub fn judge_end_of_refill(&mut self) {
+    pub(crate) fn judge_end_of_refill(&mut self) {
         if let Some((node, _)) = self.awaited_ranges().first() {
             let name = self.step.host.name(*node);
             self.step.breaks(&TRANSFERS, format_args!("stopped waiting for data that {name} has not returned"));
@@ -224,7 +224,7 @@ impl Judge<'_, '_> {
 
     /// The `cells` of the last range must be recorded before the record that the refill is complete. A power failure
     /// may keep that record and lose all later ones.
-    pub fn judge_refill_is_recorded(&mut self, cells: &[(u32, Version)]) {
+    pub(crate) fn judge_refill_is_recorded(&mut self, cells: &[(u32, Version)]) {
         for (key, version) in cells {
             let is_recorded = self.held_covering(*key, version, Slot::Own).is_some();
             require!(
@@ -238,7 +238,7 @@ impl Judge<'_, '_> {
 
     /// Notes that a node has returned a range of this node's lost disk. The cells must be stored only if the node
     /// still asks for the range.
-    pub fn receive_refill(&mut self, from: NodeId, range: Range, cells: &[(u32, Cell)]) -> Input {
+    pub(crate) fn receive_refill(&mut self, from: NodeId, range: Range, cells: &[(u32, Cell)]) -> Input {
         let begins_again = self.written.is_refilling && self.process.transfers.has_heard_of_loss;
         let is_asked = begins_again || self.server.is_asking_for(from, range);
         if !is_asked || !self.process.transfers.returned.insert((from, range)) {
@@ -248,7 +248,7 @@ impl Judge<'_, '_> {
     }
 
     /// Judges the cells of a range that the node returns to one that has lost its disk.
-    pub fn judge_refill(&mut self, to: NodeId, range: Range, cells: &[(u32, Cell)], promise: &mut Promise) {
+    pub(crate) fn judge_refill(&mut self, to: NodeId, range: Range, cells: &[(u32, Cell)], promise: &mut Promise) {
         promise.relies_on(self.written.last, "its earlier records");
 
         for (key, cell) in cells {

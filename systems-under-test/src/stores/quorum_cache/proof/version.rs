@@ -11,7 +11,7 @@ use crate::stores::cells::cell::Cell;
 use crate::stores::cells::version::{Actor, Context, Dot, Stamp};
 
 #[derive(Clone, Debug, PartialEq)]
-pub enum Version {
+pub(crate) enum Version {
     Register {
         stamp: Stamp,
         is_tombstone: bool,
@@ -29,12 +29,12 @@ type Counts = BTreeMap<Actor, (u64, u64)>;
 
 /// A hash of a version, which takes little time even for a large set: its live dots are only counted.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub struct Outline(u64);
+pub(crate) struct Outline(u64);
 
 impl Outline {
-    pub const MISSING: Outline = Outline(0);
+    pub(crate) const MISSING: Outline = Outline(0);
 
-    pub fn of(version: Option<&Version>) -> Outline {
+    pub(crate) fn of(version: Option<&Version>) -> Outline {
         // The hash of zeros alone would be 0, so an empty cell would pass for a missing one.
         const IS_PRESENT: bool = true;
 
@@ -51,7 +51,7 @@ impl Outline {
 }
 
 impl Version {
-    pub fn of(cell: &Cell) -> Version {
+    pub(crate) fn of(cell: &Cell) -> Version {
         match cell {
             Cell::Register(stamp, value) => Version::Register { stamp: *stamp, is_tombstone: value.is_none() },
             Cell::Siblings(set) => Version::Dots { seen: set.seen.clone(), live: set.live.keys().copied().collect() },
@@ -59,12 +59,12 @@ impl Version {
         }
     }
 
-    pub fn stamp(&self) -> Option<Stamp> {
+    pub(crate) fn stamp(&self) -> Option<Stamp> {
         if let Version::Register { stamp, .. } = self { Some(*stamp) } else { None }
     }
 
     /// Makes this version the least upper bound of both.
-    pub fn join(&mut self, other: &Version) {
+    pub(crate) fn join(&mut self, other: &Version) {
         match (&mut *self, other) {
             (Version::Register { stamp, .. }, Version::Register { stamp: their_stamp, .. }) if their_stamp > stamp => {
                 *self = other.clone();
@@ -96,7 +96,7 @@ impl Version {
     }
 
     /// True if a merge of the other version would change nothing.
-    pub fn covers(&self, other: &Version) -> bool {
+    pub(crate) fn covers(&self, other: &Version) -> bool {
         match (self, other) {
             (Version::Register { stamp, .. }, Version::Register { stamp: their_stamp, .. }) => stamp >= their_stamp,
             (Version::Dots { seen, live }, Version::Dots { seen: their_seen, live: their_live }) => {
@@ -111,7 +111,7 @@ impl Version {
     }
 
     /// True if this is the version of the cell. Sets can be large, so their live dots are only counted.
-    pub fn describes(&self, cell: &Cell) -> bool {
+    pub(crate) fn describes(&self, cell: &Cell) -> bool {
         match (self, cell) {
             (Version::Dots { seen, live }, Cell::Siblings(set)) => *seen == set.seen && live.len() == set.live.len(),
             (Version::Counter(own), Cell::Counter(counts)) => nonzero(own).eq(nonzero(counts)),
@@ -121,7 +121,7 @@ impl Version {
 }
 
 /// Like [`Version::describes`], but also true if both the version and the cell are missing.
-pub fn is_version_of(version: Option<&Version>, cell: Option<&Cell>) -> bool {
+pub(crate) fn is_version_of(version: Option<&Version>, cell: Option<&Cell>) -> bool {
     match (version, cell) {
         (Some(version), Some(cell)) => version.describes(cell),
         (None, None) => true,

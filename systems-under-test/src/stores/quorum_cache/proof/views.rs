@@ -10,7 +10,7 @@ use crate::stores::quorum_cache::ring::{NodeId, Ring, VIRTUAL_NODES, View};
 
 /// The latest view that any node has recorded.
 #[derive(Clone)]
-pub struct LatestView {
+pub(crate) struct LatestView {
     pub view: View,
     /// The ring of its members.
     pub ring: Ring,
@@ -20,7 +20,7 @@ pub struct LatestView {
 
 /// The holdings of a process when its handover began.
 #[derive(Clone)]
-pub struct Handover {
+pub(crate) struct Handover {
     /// Its copies and hints, by key.
     owed: Vec<(u32, Version)>,
     /// The number of lost disks at that time.
@@ -28,7 +28,7 @@ pub struct Handover {
 }
 
 impl LatestView {
-    pub fn new(view: View, host: &Host) -> LatestView {
+    pub(crate) fn new(view: View, host: &Host) -> LatestView {
         let ring = Ring::new(&view.members, VIRTUAL_NODES).over_zones(host.terms.zones.clone());
         LatestView { view, ring, ready: NodeSet::default() }
     }
@@ -36,7 +36,7 @@ impl LatestView {
 
 impl Judge<'_, '_> {
     /// Judges the record of a new view.
-    pub fn judge_view(&mut self, view: &View) {
+    pub(crate) fn judge_view(&mut self, view: &View) {
         let version = view.version;
         require!(self.step, TRANSFERS, version > self.written.view.version, "went back to view {version}");
 
@@ -85,7 +85,7 @@ impl Judge<'_, '_> {
     }
 
     /// Notes what the process must hand over, once it is in a view with two rings and has its own data.
-    pub fn note_handover(&mut self) {
+    pub(crate) fn note_handover(&mut self) {
         if self.process.handover.is_some() || self.written.view.next.is_none() || self.written.is_refilling {
             return;
         }
@@ -97,7 +97,7 @@ impl Judge<'_, '_> {
     }
 
     /// Judges an answer to the operator. `is_ready` is the node's claim that it has handed over its data.
-    pub fn judge_readiness(&mut self, is_ready: bool, promise: &mut Promise) {
+    pub(crate) fn judge_readiness(&mut self, is_ready: bool, promise: &mut Promise) {
         promise.relies_on(self.written.last, "its earlier records");
         if !is_ready {
             return;
@@ -114,7 +114,7 @@ impl Judge<'_, '_> {
     }
 
     /// Before this `deed`, the disks of all next replicas must hold what the process had to hand over.
-    pub fn judge_handover_is_complete(&mut self, deed: &str) {
+    pub(crate) fn judge_handover_is_complete(&mut self, deed: &str) {
         if let Some((key, node)) = self.missed_recipient() {
             let name = self.step.host.name(node);
             self.step.breaks(&TRANSFERS, format_args!("{deed}, although its data of key {key} had not reached {name}"));

@@ -17,7 +17,7 @@ use crate::stores::quorum_cache::record::Record;
 use crate::stores::quorum_cache::ring::{NodeId, View};
 
 #[derive(Clone)]
-pub struct Written {
+pub(crate) struct Written {
     pub cells: BTreeMap<u32, Held>,
     /// By key and recipient.
     pub hints: BTreeMap<(u32, NodeId), Held>,
@@ -37,7 +37,7 @@ pub struct Written {
 }
 
 #[derive(Clone)]
-pub struct Held {
+pub(crate) struct Held {
     pub version: Version,
     /// The last record that has changed it.
     pub position: Position,
@@ -45,7 +45,7 @@ pub struct Held {
 
 /// Where a node keeps a cell.
 #[derive(Clone, Copy, PartialEq)]
-pub enum Slot {
+pub(crate) enum Slot {
     /// As its own copy.
     Own,
     /// As a hint for another node.
@@ -54,7 +54,7 @@ pub enum Slot {
 
 /// The identifiers that the node has given to its writes of a key.
 #[derive(Clone, Copy)]
-pub struct Counter {
+pub(crate) struct Counter {
     pub given: Given,
     pub position: Position,
 }
@@ -74,7 +74,7 @@ impl PartialEq for Held {
 
 impl Written {
     /// Replays the records of a disk or a checkpoint. All of them get the same `position`.
-    pub fn of(records: &[Record], position: Position, nodes: NodeId) -> Written {
+    pub(crate) fn of(records: &[Record], position: Position, nodes: NodeId) -> Written {
         let mut written = Written {
             cells: BTreeMap::new(),
             hints: BTreeMap::new(),
@@ -126,7 +126,7 @@ impl Written {
         }
     }
 
-    pub fn hints_of(&self, key: u32) -> impl Iterator<Item = &Held> {
+    pub(crate) fn hints_of(&self, key: u32) -> impl Iterator<Item = &Held> {
         self.hints.range((key, 0)..=(key, NodeId::MAX)).map(|(_, hint)| hint)
     }
 
@@ -156,13 +156,13 @@ impl Written {
 }
 
 /// True if `epochs` is at least as recent as `others`, for each node and for the collected tombstones.
-pub fn includes(epochs: &Epochs, others: &Epochs, nodes: NodeId) -> bool {
+pub(crate) fn includes(epochs: &Epochs, others: &Epochs, nodes: NodeId) -> bool {
     epochs.collected() >= others.collected() && (0..nodes).all(|node| epochs.of(node) >= others.of(node))
 }
 
 impl Judge<'_, '_> {
     /// Judges a record against the earlier ones, and then adds it to them.
-    pub fn judge_record(&mut self, record: &Record, position: Position, input: &Input) {
+    pub(crate) fn judge_record(&mut self, record: &Record, position: Position, input: &Input) {
         if let Record::All(records) = record {
             self.judge_summary(records, position);
             return;
@@ -228,7 +228,7 @@ impl Judge<'_, '_> {
     }
 
     /// Judges records that replace all earlier ones: a checkpoint, or the first state of a new disk.
-    pub fn judge_summary(&mut self, records: &[Record], position: Position) {
+    pub(crate) fn judge_summary(&mut self, records: &[Record], position: Position) {
         let host = self.step.host;
         let summary = Written::of(records, position, host.nodes());
         let written = &mut *self.written;
@@ -251,7 +251,7 @@ impl Judge<'_, '_> {
     }
 
     /// A process must start with the content of its disk. `is_replaced` is true if that disk is a new, empty one.
-    pub fn judge_recovery(&mut self, is_replaced: bool) {
+    pub(crate) fn judge_recovery(&mut self, is_replaced: bool) {
         let host = self.step.host;
         let memory = Written::of(&[self.server.all()], 0, host.nodes());
         if let Some(part) = self.written.difference(&memory, host.nodes()) {
@@ -266,7 +266,7 @@ impl Judge<'_, '_> {
     }
 
     /// Compares the node's memory with its records, at the end of a step.
-    pub fn judge_memory(&mut self) {
+    pub(crate) fn judge_memory(&mut self) {
         for key in std::mem::take(&mut self.written.changed) {
             self.judge_memory_of_key(key);
         }
@@ -300,7 +300,7 @@ impl Judge<'_, '_> {
     }
 
     /// True if the records of a key yield this cell.
-    pub fn matches_recorded_copy(&self, key: u32, cell: Option<&Cell>) -> bool {
+    pub(crate) fn matches_recorded_copy(&self, key: u32, cell: Option<&Cell>) -> bool {
         is_version_of(self.version(key), cell)
     }
 }

@@ -7,7 +7,7 @@ use crate::system::{Invariant, Observation, Violation};
 /// **Features known:** no node uses a feature of version 2 while another one still runs version 1. A node that was rolled
 /// back and refuses to start does not count.
 #[derive(Default)]
-pub struct FeaturesKnown {
+pub(crate) struct FeaturesKnown {
     /// The installed version of each node that was upgraded.
     versions: BTreeMap<String, u64>,
     /// The nodes that took part in the cluster with version 1, and have not been upgraded since.

@@ -14,7 +14,7 @@ pub(super) struct SentAcks {
 
 impl SentAcks {
     /// Records a message that has left the node, if it is an acknowledgement (`Matched`).
-    pub fn note<C>(&mut self, sent: &Message<C>) {
+    pub(crate) fn note<C>(&mut self, sent: &Message<C>) {
         let Body::Matched { index, round, .. } = sent.body else { return };
 
         if sent.term == self.term {
@@ -27,7 +27,7 @@ impl SentAcks {
 
     /// True if the message need not wait for a sync: it is about a read, or acknowledges only entries that this process
     /// has already acknowledged in the same term.
-    pub fn can_skip_sync<C>(&self, message: &Message<C>) -> bool {
+    pub(crate) fn can_skip_sync<C>(&self, message: &Message<C>) -> bool {
         match message.body {
             Body::AskReadIndex { .. } | Body::ReadIndex { .. } => true,
             Body::Matched { index, .. } => message.term == self.term && index <= self.index,
@@ -37,7 +37,7 @@ impl SentAcks {
 
     /// `waiting` is held back until a sync. If it acknowledges a new heartbeat round, returns a copy that can leave
     /// without that sync, because the copy has the index that was acknowledged before.
-    pub fn early_answer<C>(&self, waiting: &Message<C>) -> Option<Message<C>> {
+    pub(crate) fn early_answer<C>(&self, waiting: &Message<C>) -> Option<Message<C>> {
         let Body::Matched { round, life, .. } = waiting.body else { return None };
 
         // An index that was acknowledged in another term says nothing about this leader's log.

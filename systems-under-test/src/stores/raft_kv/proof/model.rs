@@ -20,14 +20,14 @@ const SESSIONS_PER_ENTRY: usize = 16;
 
 /// A value in constant space. The checkers of the history compare whole lists.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub enum Outline {
+pub(crate) enum Outline {
     Nothing,
     Int(i64),
     List { length: usize, last: i64 },
 }
 
 impl Outline {
-    pub fn of(value: Option<&Value>) -> Outline {
+    pub(crate) fn of(value: Option<&Value>) -> Outline {
         match value {
             None => Outline::Nothing,
             Some(Value::Int(value)) => Outline::Int(*value),
@@ -69,7 +69,7 @@ impl Answer {
 }
 
 #[derive(Clone)]
-pub struct Model {
+pub(crate) struct Model {
     /// If false, a request without a session is executed instead of rejected.
     has_sessions: bool,
     tuning: Tuning,
@@ -124,7 +124,7 @@ impl Session {
 }
 
 impl Model {
-    pub fn new(has_sessions: bool, tuning: Tuning) -> Model {
+    pub(crate) fn new(has_sessions: bool, tuning: Tuning) -> Model {
         let sessions_expire = !tuning.has(Switch::LargeTables);
         Model {
             has_sessions,
@@ -140,7 +140,7 @@ impl Model {
     }
 
     /// Applies the entries that were committed since the last call.
-    pub fn apply_committed(&mut self, raft: &mut RaftProof<Command>) {
+    pub(crate) fn apply_committed(&mut self, raft: &mut RaftProof<Command>) {
         while let Some((index, command)) = raft.next_committed() {
             let mut key = None;
             if let Some(command) = command {
@@ -283,12 +283,12 @@ impl Model {
     }
 
     /// True if the model has applied the entry at this index.
-    pub fn has_applied(&self, index: Index) -> bool {
+    pub(crate) fn has_applied(&self, index: Index) -> bool {
         index < self.effects.len() as Index
     }
 
     /// The value of a key after the entry at an index.
-    pub fn value_at(&self, key: u32, index: Index) -> Outline {
+    pub(crate) fn value_at(&self, key: u32, index: Index) -> Outline {
         let Some(Key { versions, .. }) = self.keys.get(&key) else { return Outline::Nothing };
 
         let first_later = versions.partition_point(|version| version.written_at <= index);
@@ -299,14 +299,14 @@ impl Model {
     }
 
     /// True if a committed entry of the request has this result.
-    pub fn has_answer(&self, request: RequestId, answer: &StoreAnswer) -> bool {
+    pub(crate) fn has_answer(&self, request: RequestId, answer: &StoreAnswer) -> bool {
         let Some(answer) = Answer::of(answer) else { return false };
         self.answers.contains(&(request, answer))
     }
 
     /// Checks that a node's state machine equals the model at `index`. The node has just advanced from the index
     /// `before`, by applying entries or by loading a snapshot.
-    pub fn judge_machine(&self, machine: &Machine, before: Index, index: Index, step: &mut Step) {
+    pub(crate) fn judge_machine(&self, machine: &Machine, before: Index, index: Index, step: &mut Step) {
         // There is nothing to compare if the model has not reached `index`, or if the node has not advanced.
         let Some(effects) = self.effects.get(before as usize + 1..=index as usize) else { return };
         let Some(last) = effects.last() else { return };

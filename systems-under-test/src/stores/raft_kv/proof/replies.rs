@@ -10,7 +10,7 @@ use crate::stores::raft_kv::message::{Command, Reply, Request, StoreAnswer, Stor
 
 impl PendingReads {
     /// Records a received message about a read index: a follower's request, or a leader's answer to this node.
-    pub fn receive(&mut self, from: NodeId, body: &Body<Command>, judge: &RaftJudge) {
+    pub(crate) fn receive(&mut self, from: NodeId, body: &Body<Command>, judge: &RaftJudge) {
         match body {
             Body::AskReadIndex { id } => {
                 self.of_followers.entry((from, *id)).or_insert(judge.arrival());
@@ -30,7 +30,7 @@ impl PendingReads {
 
 impl StoreFacts {
     /// Notes the arrival of a read that bypasses the log.
-    pub fn receive_request(&self, request: &Request, reads: &mut PendingReads, judge: &RaftJudge) {
+    pub(crate) fn receive_request(&self, request: &Request, reads: &mut PendingReads, judge: &RaftJudge) {
         let Request { session, sequence, at_least, .. } = *request;
         let StoreOperation::Read { key } = request.operation else { return };
         if self.settings.reads == Reads::Log {
@@ -43,7 +43,7 @@ impl StoreFacts {
 
     /// Checks an outgoing message about a read index. A follower's request needs an id that the node has never used,
     /// even before a restart. A leader's answer needs confirmed leadership and a current index.
-    pub fn judge_read_message(
+    pub(crate) fn judge_read_message(
         &mut self,
         to: NodeId,
         body: &Body<Command>,
@@ -73,7 +73,7 @@ impl StoreFacts {
     }
 
     /// Checks a reply to a client against the committed log. Redirects and refusals promise nothing.
-    pub fn judge_reply(&self, reply: &Reply, reads: &PendingReads, judge: &mut RaftJudge) {
+    pub(crate) fn judge_reply(&self, reply: &Reply, reads: &PendingReads, judge: &mut RaftJudge) {
         let request = RequestId { session: reply.session, sequence: reply.sequence };
         match &reply.answer {
             StoreAnswer::Redirect(_) | StoreAnswer::Refused => {}

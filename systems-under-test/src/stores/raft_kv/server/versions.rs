@@ -49,7 +49,7 @@ pub(super) struct Release {
 }
 
 impl Release {
-    pub fn new(version: u32, nodes: NodeId, bug: Option<Bug>) -> Release {
+    pub(crate) fn new(version: u32, nodes: NodeId, bug: Option<Bug>) -> Release {
         // The defects of this module are in the code of version 2.
         let bug = if version > 1 { bug } else { None };
         Release { version, bug, nodes, flag: None, agreed: BTreeSet::new() }
@@ -57,7 +57,7 @@ impl Release {
 
     /// The operation that a leader logs for a client's operation. While the features of version 2 are on, a
     /// compare-and-set is logged as a conditional write.
-    pub fn operation_to_log(&self, operation: &StoreOperation) -> StoreOperation {
+    pub(crate) fn operation_to_log(&self, operation: &StoreOperation) -> StoreOperation {
         // Planted defect: a leader uses the new field as soon as it is upgraded.
         let uses_new_operation = self.flag == Some(true) || self.bug == Some(Bug::FieldDropped);
         match operation.clone() {
@@ -69,7 +69,13 @@ impl Release {
     }
 
     /// Applies a logged command as this version understands it. `wall_millis` is this node's wall-clock time.
-    pub fn apply(&mut self, machine: &mut Machine, index: Index, command: &Command, wall_millis: u64) -> Applied {
+    pub(crate) fn apply(
+        &mut self,
+        machine: &mut Machine,
+        index: Index,
+        command: &Command,
+        wall_millis: u64,
+    ) -> Applied {
         match self.interpret(&command.operation) {
             None => machine.apply(index, command, wall_millis),
             Some(operation) => machine.apply(index, &Command { operation, ..command.clone() }, wall_millis),
@@ -102,7 +108,7 @@ impl Release {
 
     /// Encodes the state for a snapshot. Until the features of version 2 are first turned on, that is the state alone,
     /// which version 1 can read. The new format puts a header and the feature flag before the state.
-    pub fn encode(&self, state: Vec<u8>) -> Vec<u8> {
+    pub(crate) fn encode(&self, state: Vec<u8>) -> Vec<u8> {
         // Planted defect: an upgraded node uses the new format at once.
         let uses_new_format = self.flag.is_some() || self.bug == Some(Bug::SnapshotTooNew);
         if !uses_new_format {
@@ -119,7 +125,7 @@ impl Release {
 
     /// Returns the state in a snapshot, and adopts the snapshot's flag. Returns `None` if this version does not know
     /// the format.
-    pub fn decode<'a>(&mut self, snapshot: &'a [u8]) -> Option<&'a [u8]> {
+    pub(crate) fn decode<'a>(&mut self, snapshot: &'a [u8]) -> Option<&'a [u8]> {
         // The old format is the state alone.
         let Some(body) = snapshot.strip_prefix(&NEW_FORMAT) else { return Some(snapshot) };
         if self.version <= 1 {
@@ -137,7 +143,7 @@ impl Release {
 
     /// Returns the reason to exit if a received snapshot seems to list too many learners. Without the planted defect
     /// [`Bug::OldSnapshotTrusted`], this is always `None`.
-    pub fn check_members(&self, snapshot: &Snapshot) -> Option<Unfit> {
+    pub(crate) fn check_members(&self, snapshot: &Snapshot) -> Option<Unfit> {
         // Planted defect: the old format lists promoted members as learners. An upgraded node corrects its own files, but
         // not a snapshot that it receives.
         let trusts_old_format = self.bug == Some(Bug::OldSnapshotTrusted) && !snapshot.state.starts_with(&NEW_FORMAT);
@@ -223,7 +229,7 @@ impl Server {
     }
 
     /// Records that a node knows the features of version 2, and will not be rolled back.
-    pub fn agrees(&mut self, node: NodeId, life: Life) {
+    pub(crate) fn agrees(&mut self, node: NodeId, life: Life) {
         self.release.agreed.insert((node, life));
     }
 

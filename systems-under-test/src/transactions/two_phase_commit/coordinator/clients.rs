@@ -13,7 +13,7 @@ use super::super::output::{Context, Output, TransactionEvent};
 use super::{Coordinator, EXECUTION, OpenTransaction};
 
 /// The maximum number of open transactions. Further ones are refused at once, so that the client can try another node.
-pub const OPEN: usize = 2_048;
+pub(crate) const OPEN: usize = 2_048;
 /// The maximum number of sessions. A client whose session was dropped can still begin transactions.
 const SESSIONS: usize = 2 * OPEN;
 
@@ -39,7 +39,7 @@ pub(super) struct Requester {
 
 impl Requester {
     /// Matches no session, because clients count their attempts from 1.
-    pub const NOBODY: Requester = Requester { client: 0, sequence: 0 };
+    pub(crate) const NOBODY: Requester = Requester { client: 0, sequence: 0 };
 }
 
 /// The fields of a request that its reply repeats, so that the client can match the two.
@@ -58,7 +58,7 @@ impl RequestId {
 
 impl Coordinator {
     /// Handles a client's request.
-    pub fn request(&mut self, from: Address, request: Request, context: &mut Context) {
+    pub(crate) fn request(&mut self, from: Address, request: Request, context: &mut Context) {
         let Request { client, sequence, part, transaction, age, ask } = request;
         let request = RequestId { client, sequence, part };
         let session = self.sessions.get(&client);

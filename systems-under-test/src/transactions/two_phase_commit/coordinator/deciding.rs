@@ -75,7 +75,7 @@ impl Coordinator {
     }
 
     /// Adopts a decision made by consensus: a commit timestamp, or `None` for an abort.
-    pub fn chosen(&mut self, id: TransactionId, commit: Option<Timestamp>, context: &mut Context) {
+    pub(crate) fn chosen(&mut self, id: TransactionId, commit: Option<Timestamp>, context: &mut Context) {
         let Some(open) = self.open.get(&id) else { return };
         let proposed_commit = match open.stage {
             Stage::Consulting(proposal) => proposal,

@@ -145,7 +145,13 @@ impl Coordinator {
     }
 
     /// Counts the acceptors of each vote. A vote is chosen once a majority has accepted it (Gray & Lamport 2006, §4).
-    pub fn accepted(&mut self, from: NodeId, id: TransactionId, votes: BTreeMap<NodeId, Vote>, context: &mut Context) {
+    pub(crate) fn accepted(
+        &mut self,
+        from: NodeId,
+        id: TransactionId,
+        votes: BTreeMap<NodeId, Vote>,
+        context: &mut Context,
+    ) {
         let majority = usize::from(self.nodes) / 2 + 1;
         for (participant, vote) in votes {
             // An earlier vote of this message may have ended the transaction.

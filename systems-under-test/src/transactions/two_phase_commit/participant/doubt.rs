@@ -17,9 +17,9 @@ use super::termination::{ANSWERS, Poll};
 use super::{Open, Participant};
 
 /// The time without a decision after which a shard asks, and the interval between its requests.
-pub const DOUBT: Duration = Duration::from_millis(120);
+pub(crate) const DOUBT: Duration = Duration::from_millis(120);
 /// The time after which a shard decides on its own, in modes that allow it.
-pub const HEURISTIC: Duration = Duration::from_millis(300);
+pub(crate) const HEURISTIC: Duration = Duration::from_millis(300);
 /// The time after which prepared transactions are dropped with [`Bug::PreparedReaped`].
 const REAPED: Duration = Duration::from_millis(500);
 /// The time by which each participant asks later than the one ranked before it. It allows for two polls of the other
@@ -47,7 +47,7 @@ pub(super) struct Doubt {
 impl Doubt {
     /// Starts the wait for the decision. `rank` is this shard's position among the participants, which ask for the
     /// decision one after another in that order.
-    pub fn begin(rank: u32, prepared: &Prepared, now: Duration) -> Doubt {
+    pub(crate) fn begin(rank: u32, prepared: &Prepared, now: Duration) -> Doubt {
         Doubt {
             participants: prepared.participants.clone(),
             at: prepared.at,
@@ -62,7 +62,7 @@ impl Doubt {
     }
 
     /// Returns the time at which the running poll ends or, without one, at which the shard next asks for the decision.
-    pub fn due(&self) -> Duration {
+    pub(crate) fn due(&self) -> Duration {
         match &self.poll {
             Some(poll) => poll.deadline,
             None => self.ask_at,

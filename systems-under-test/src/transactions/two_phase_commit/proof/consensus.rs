@@ -19,7 +19,7 @@ use crate::transactions::two_phase_commit::server::Consensus;
 
 /// The promises and acceptances that a node has received for a transaction.
 #[derive(Clone, Default)]
-pub struct Ballots {
+pub(crate) struct Ballots {
     /// By ballot and acceptor, the vote of each participant that the acceptor had accepted last.
     promises: BTreeMap<(Ballot, NodeId), BTreeMap<NodeId, (Ballot, Vote)>>,
     acceptances: Vec<Acceptance>,
@@ -57,7 +57,7 @@ impl Ballots {
 }
 
 #[derive(Clone)]
-pub struct DecisionLog {
+pub(crate) struct DecisionLog {
     raft: RaftProof<Decision>,
     /// The first committed decision on each transaction. True is a commit.
     chosen: FxHashMap<TransactionId, bool>,
@@ -66,13 +66,13 @@ pub struct DecisionLog {
 }
 
 impl DecisionLog {
-    pub fn new(nodes: NodeId) -> DecisionLog {
+    pub(crate) fn new(nodes: NodeId) -> DecisionLog {
         let promises = Promises { syncs_entries: true, has_leases: false };
         DecisionLog { raft: RaftProof::new(nodes, promises), chosen: FxHashMap::default(), entries: Vec::new() }
     }
 
     /// Starts Raft's proof for a process that has found these records on its disk.
-    pub fn start(&mut self, found: &[Record], step: &Step) -> RaftProcess {
+    pub(crate) fn start(&mut self, found: &[Record], step: &Step) -> RaftProcess {
         let written = WrittenLog::of(found);
         self.raft.start(Some(written.state), &written.log, step)
     }
@@ -127,7 +127,7 @@ impl<'a> WrittenLog<'a> {
 
 impl<'h> Judge<'_, 'h> {
     /// True if consensus has chosen this outcome. For Paxos, the node itself must have heard that.
-    pub fn is_chosen(&self, id: TransactionId, is_commit: bool) -> bool {
+    pub(crate) fn is_chosen(&self, id: TransactionId, is_commit: bool) -> bool {
         match &self.cluster.log {
             // Once Raft's logs have diverged, no single log says what is chosen, so any outcome passes.
             Some(log) => log.chosen.get(&id) == Some(&is_commit) || log.raft.has_diverged(),
@@ -163,12 +163,12 @@ impl<'h> Judge<'_, 'h> {
         recorded.copied().chain(self.shards_of(id))
     }
 
-    pub fn is_majority(&self, count: usize) -> bool {
+    pub(crate) fn is_majority(&self, count: usize) -> bool {
         2 * count > self.step.host.nodes().into()
     }
 
     /// Notes the promises and acceptances that the node receives, and judges a received proposal.
-    pub fn receive_paxos(&mut self, from: NodeId, id: TransactionId, paxos: &Paxos) {
+    pub(crate) fn receive_paxos(&mut self, from: NodeId, id: TransactionId, paxos: &Paxos) {
         match *paxos {
             Paxos::Promise(ballot, ref votes) => {
                 let ballots = self.process.ballots.entry(id).or_default();
@@ -216,7 +216,7 @@ impl<'h> Judge<'_, 'h> {
     }
 
     /// Judges a message of Paxos that the node sends, other than its own vote.
-    pub fn judge_paxos(&mut self, id: TransactionId, paxos: &Paxos, promise: &mut Promise) {
+    pub(crate) fn judge_paxos(&mut self, id: TransactionId, paxos: &Paxos, promise: &mut Promise) {
         match paxos {
             Paxos::Prepare(_) | Paxos::Refused(_) => {}
             Paxos::Accept { ballot, votes, .. } => {
@@ -274,7 +274,7 @@ impl<'h> Judge<'_, 'h> {
 
     /// An acceptor's new record must keep the promise and the votes of its last one, unless the transaction has ended
     /// everywhere and may have been forgotten.
-    pub fn judge_acceptor_record(&mut self, id: TransactionId, new: &Accepted) {
+    pub(crate) fn judge_acceptor_record(&mut self, id: TransactionId, new: &Accepted) {
         let Some(old) = self.process.written.accepted.get(&id) else { return };
         require!(
             self.step,
@@ -287,7 +287,7 @@ impl<'h> Judge<'_, 'h> {
     // The replicated log.
 
     /// The judge of Raft's lemmas, in the mode with a replicated log.
-    pub fn raft_judge(&mut self) -> Option<raft::Judge<'_, 'h, Decision>> {
+    pub(crate) fn raft_judge(&mut self) -> Option<raft::Judge<'_, 'h, Decision>> {
         let Consensus::Log(replica) = &self.server.consensus else { return None };
         let cluster = &mut self.cluster.log.as_mut()?.raft;
         let process = self.process.raft.as_mut()?;
@@ -295,7 +295,7 @@ impl<'h> Judge<'_, 'h> {
     }
 
     /// Judges the state of Raft after a step, and the decisions that the node has applied.
-    pub fn judge_log(&mut self) {
+    pub(crate) fn judge_log(&mut self) {
         let answer = match self.last_output_of_step() {
             Some(Output::SendRaft(_, message)) => Some(message),
             _ => None,
@@ -346,7 +346,7 @@ impl<'h> Judge<'_, 'h> {
     }
 
     /// Passes a record of the replicated log on to Raft's proof.
-    pub fn judge_log_record(&mut self, record: &LogRecord<Decision>, position: Position) {
+    pub(crate) fn judge_log_record(&mut self, record: &LogRecord<Decision>, position: Position) {
         let Some(mut raft) = self.raft_judge() else { return };
         let change = match *record {
             LogRecord::State(term, vote, life) => Change::State(HardState { term, vote, life }),
@@ -358,7 +358,7 @@ impl<'h> Judge<'_, 'h> {
         raft.write(change, position);
     }
 
-    pub fn judge_log_checkpoint(&mut self, records: &[Record]) {
+    pub(crate) fn judge_log_checkpoint(&mut self, records: &[Record]) {
         if let Some(mut raft) = self.raft_judge() {
             let WrittenLog { state, log, snapshot } = WrittenLog::of(records);
             raft.judge_checkpoint(state, &log, snapshot);
@@ -366,7 +366,7 @@ impl<'h> Judge<'_, 'h> {
     }
 
     /// A node may propose a commit to the replicated log only with the consent of all shards. An abort needs none.
-    pub fn judge_proposal(&mut self, decision: &Decision) {
+    pub(crate) fn judge_proposal(&mut self, decision: &Decision) {
         if let Some(at) = decision.commit {
             self.judge_all_shards_consent(decision.id, at);
         }

@@ -18,7 +18,7 @@ use crate::transactions::two_phase_commit::message::{Body, Epoch, NodeId, Transa
 
 /// The messages of a coordinator's transaction.
 #[derive(Clone, Default)]
-pub struct Coordinated {
+pub(crate) struct Coordinated {
     shards: LiteMap<NodeId, Shard>,
     /// The shards that were asked to write.
     writers: NodeSet,
@@ -62,7 +62,7 @@ struct Round {
 
 impl Judge<'_, '_> {
     /// Notes a shard's answer to the coordinator.
-    pub fn receive_answer(&mut self, from: NodeId, id: TransactionId, body: &Body) {
+    pub(crate) fn receive_answer(&mut self, from: NodeId, id: TransactionId, body: &Body) {
         // An acknowledgement may concern a decision of an earlier process, which only the records have.
         if let Body::Acknowledged = body {
             self.process.written.acknowledge(id, from);
@@ -92,7 +92,7 @@ impl Judge<'_, '_> {
 
     /// Judges the coordinator's state after a shard has returned results. A restart of the shard raises its epoch and
     /// frees its locks, so the coordinator must not use results from an earlier epoch than the one it relies on.
-    pub fn judge_results(&mut self, from: NodeId, id: TransactionId) {
+    pub(crate) fn judge_results(&mut self, from: NodeId, id: TransactionId) {
         let Some(open) = self.server.coordinator.open.get(&id) else { return };
         if !matches!(open.stage, Stage::Executing(_) | Stage::Idle) {
             return;
@@ -120,7 +120,7 @@ impl Judge<'_, '_> {
     /// All requests of a transaction to a shard must name the same epoch of that shard, because a restart raises the
     /// epoch and frees the locks. `round` numbers the requests for steps, and is `None` for one that asks only for a
     /// vote.
-    pub fn judge_request(&mut self, to: NodeId, id: TransactionId, epoch: Epoch, round: Option<u8>) {
+    pub(crate) fn judge_request(&mut self, to: NodeId, id: TransactionId, epoch: Epoch, round: Option<u8>) {
         let coordinated = self.process.coordinated.entry(id).or_default();
         let shard = coordinated.shards.entry(to).or_default();
 
@@ -142,7 +142,12 @@ impl Judge<'_, '_> {
 
     /// A request to vote must list all shards of the transaction. With presumed commit, that list must be durable
     /// first.
-    pub fn judge_call_for_votes(&mut self, id: TransactionId, participants: &BTreeSet<NodeId>, promise: &mut Promise) {
+    pub(crate) fn judge_call_for_votes(
+        &mut self,
+        id: TransactionId,
+        participants: &BTreeSet<NodeId>,
+        promise: &mut Promise,
+    ) {
         let coordinated = self.process.coordinated.entry(id).or_default();
         let is_complete = coordinated.shards.keys().all(|shard| participants.contains(shard));
         require!(self.step, DECISIONS, is_complete, "left a shard of {id} out of its participants");
@@ -161,7 +166,7 @@ impl Judge<'_, '_> {
     }
 
     /// A coordinator may ask for a commit in one phase only if the transaction has a single shard.
-    pub fn judge_one_phase_request(&mut self, id: TransactionId) {
+    pub(crate) fn judge_one_phase_request(&mut self, id: TransactionId) {
         let coordinated = self.process.coordinated.entry(id).or_default();
         require!(self.step, DECISIONS, coordinated.shards.len() == 1, "let one of several shards decide {id}");
 
@@ -171,16 +176,16 @@ impl Judge<'_, '_> {
         }
     }
 
-    pub fn note_writer(&mut self, shard: NodeId, id: TransactionId) {
+    pub(crate) fn note_writer(&mut self, shard: NodeId, id: TransactionId) {
         self.process.coordinated.entry(id).or_default().writers.insert(shard);
     }
 
-    pub fn writers_of(&self, id: TransactionId) -> NodeSet {
+    pub(crate) fn writers_of(&self, id: TransactionId) -> NodeSet {
         self.process.coordinated.get(&id).map(|coordinated| coordinated.writers).unwrap_or_default()
     }
 
     /// The shards to which this process has sent requests as the coordinator of a transaction.
-    pub fn shards_of(&self, id: TransactionId) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn shards_of(&self, id: TransactionId) -> impl Iterator<Item = NodeId> {
         self.process.coordinated.get(&id).into_iter().flat_map(|coordinated| coordinated.shards.keys().copied())
     }
 }

@@ -10,7 +10,7 @@ use crate::transactions::two_phase_commit::message::{Ending, NodeId, Transaction
 use crate::transactions::two_phase_commit::output::{Outcome, Prepared, Record};
 
 #[derive(Clone)]
-pub struct Disks {
+pub(crate) struct Disks {
     pub synced: Vec<Disk>,
     /// For each node, the records that a power loss would remove, oldest first.
     unsynced: Vec<VecDeque<(Position, Update)>>,
@@ -19,7 +19,7 @@ pub struct Disks {
 }
 
 #[derive(Clone, Default)]
-pub struct Disk {
+pub(crate) struct Disk {
     pub prepared: FxHashMap<TransactionId, InDoubt>,
     /// The commits that the shard can still tell others.
     pub commits: FxHashSet<TransactionId>,
@@ -30,7 +30,7 @@ pub struct Disk {
 }
 
 #[derive(Clone, Copy)]
-pub struct InDoubt {
+pub(crate) struct InDoubt {
     pub participants: NodeSet,
     pub is_pre_committed: bool,
 }
@@ -131,7 +131,7 @@ impl Disk {
 }
 
 impl Disks {
-    pub fn new(nodes: NodeId) -> Disks {
+    pub(crate) fn new(nodes: NodeId) -> Disks {
         Disks {
             synced: vec![Disk::default(); nodes.into()],
             unsynced: vec![VecDeque::new(); nodes.into()],
@@ -139,23 +139,23 @@ impl Disks {
         }
     }
 
-    pub fn committed(&self, id: TransactionId) -> NodeSet {
+    pub(crate) fn committed(&self, id: TransactionId) -> NodeSet {
         self.committed.get(&id).copied().unwrap_or_default()
     }
 
-    pub fn write(&mut self, node: NodeId, record: &Record, position: Position) {
+    pub(crate) fn write(&mut self, node: NodeId, record: &Record, position: Position) {
         if let Some((id, fact)) = Fact::in_record(record) {
             self.unsynced[usize::from(node)].push_back((position, Update::Transaction(id, fact)));
         }
     }
 
-    pub fn checkpoint(&mut self, node: NodeId, records: &[Record], position: Position) {
+    pub(crate) fn checkpoint(&mut self, node: NodeId, records: &[Record], position: Position) {
         let disk = Box::new(Disk::from_records(records));
         self.unsynced[usize::from(node)].push_back((position, Update::Checkpoint(disk)));
     }
 
     /// Applies a node's records up to a position. Adds the transactions that they may affect to `affected`.
-    pub fn sync(&mut self, node: NodeId, synced: Position, affected: &mut Vec<TransactionId>) {
+    pub(crate) fn sync(&mut self, node: NodeId, synced: Position, affected: &mut Vec<TransactionId>) {
         let index = usize::from(node);
         while let Some((_, update)) = self.unsynced[index].pop_front_if(|(position, _)| *position <= synced) {
             match update {
@@ -172,7 +172,7 @@ impl Disks {
     }
 
     /// Adopts the records that a new process has found.
-    pub fn restart(&mut self, node: NodeId, found: &[Record], affected: &mut Vec<TransactionId>) {
+    pub(crate) fn restart(&mut self, node: NodeId, found: &[Record], affected: &mut Vec<TransactionId>) {
         let index = usize::from(node);
         let found = Disk::from_records(found);
 

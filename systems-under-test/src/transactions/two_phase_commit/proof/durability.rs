@@ -16,7 +16,7 @@ use crate::transactions::two_phase_commit::message::{NodeId, Reply, TransactionA
 use crate::transactions::two_phase_commit::output::Record;
 
 #[derive(Clone)]
-pub struct Durability {
+pub(crate) struct Durability {
     pub disks: Disks,
     acknowledged: FxHashMap<TransactionId, Acknowledged>,
     /// The transactions whose facts have changed since they were judged.
@@ -33,7 +33,7 @@ enum Acknowledged {
 }
 
 impl Durability {
-    pub fn new(host: &Host) -> Durability {
+    pub(crate) fn new(host: &Host) -> Durability {
         Durability {
             disks: Disks::new(host.nodes()),
             acknowledged: FxHashMap::default(),
@@ -42,7 +42,7 @@ impl Durability {
         }
     }
 
-    pub fn start(&mut self, host: &Host, found: &[Record]) {
+    pub(crate) fn start(&mut self, host: &Host, found: &[Record]) {
         // A shard has one copy of its data, and tolerates no damage.
         let may_have_lost_records = host.start > 1 && (host.damages() > 0 || host.may_lose_synced_records());
         self.is_excused |= host.has_new_disk || may_have_lost_records;
@@ -52,7 +52,7 @@ impl Durability {
 
 impl Judge<'_, '_> {
     /// Notes a reply that leaves the node.
-    pub fn note_acknowledgement(&mut self, reply: &Reply) {
+    pub(crate) fn note_acknowledgement(&mut self, reply: &Reply) {
         let Some(id) = reply.transaction else { return };
         let acknowledged = match reply.answer {
             TransactionAnswer::Committed => Acknowledged::Commit { writers: self.writers_of(id) },
@@ -66,7 +66,7 @@ impl Judge<'_, '_> {
     }
 
     /// Follows the syncs of this node's disk, and judges the acknowledged transactions whose facts have changed.
-    pub fn judge_disks(&mut self) {
+    pub(crate) fn judge_disks(&mut self) {
         let Durability { disks, affected, is_excused, .. } = &mut self.cluster.durability;
         disks.sync(self.step.host.me, self.step.synced, affected);
         if *is_excused {
@@ -152,7 +152,7 @@ impl Judge<'_, '_> {
         self.is_majority(votes.filter(|yes_votes| yes_votes.contains(voter)).count())
     }
 
-    pub fn disk(&self, node: NodeId) -> &Disk {
+    pub(crate) fn disk(&self, node: NodeId) -> &Disk {
         &self.cluster.durability.disks.synced[usize::from(node)]
     }
 }

@@ -16,7 +16,7 @@ use crate::transactions::two_phase_commit::presumption::Presumption;
 use crate::transactions::two_phase_commit::server::Consensus;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum CommitDuty {
+pub(crate) enum CommitDuty {
     Inquire(TransactionId),
     Tell(TransactionId, NodeId),
 }
@@ -47,7 +47,7 @@ impl Duty for CommitDuty {
 
 /// The effect that a message must have by the end of its batch.
 #[derive(Clone, Copy, PartialEq)]
-pub enum Reaction {
+pub(crate) enum Reaction {
     End(TransactionId),
     /// The shard ends a transaction, unless it has prepared it.
     Release(TransactionId),
@@ -56,7 +56,7 @@ pub enum Reaction {
 
 impl Judge<'_, '_> {
     /// Notes what the shard must have done about a message of another node by the end of the batch.
-    pub fn expect_reaction(&mut self, from: NodeId, id: TransactionId, body: &Body) {
+    pub(crate) fn expect_reaction(&mut self, from: NodeId, id: TransactionId, body: &Body) {
         let own_epoch = self.cluster.epochs[usize::from(self.step.host.me)];
         let is_prepared = self.process.written.prepared.contains_key(&id);
 
@@ -89,7 +89,7 @@ impl Judge<'_, '_> {
     }
 
     /// Judges the reactions that are due at the end of a batch.
-    pub fn judge_reactions(&mut self) {
+    pub(crate) fn judge_reactions(&mut self) {
         while let Some(reaction) = self.process.reactions.pop() {
             match reaction {
                 Reaction::End(id) => self.judge_closed(id, &DUTIES, format_args!("received the decision on {id}")),
@@ -103,7 +103,7 @@ impl Judge<'_, '_> {
     }
 
     /// Reports the steps that the node should have taken by now, but has omitted.
-    pub fn judge_duties(&mut self) {
+    pub(crate) fn judge_duties(&mut self) {
         if let Consensus::Log(replica) = &self.server.consensus
             && let Some(mut raft) = self.raft_judge()
         {

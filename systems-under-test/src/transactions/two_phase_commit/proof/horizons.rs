@@ -11,7 +11,7 @@ use crate::transactions::two_phase_commit::message::{Epoch, Horizon, NodeId, Tra
 
 /// The transactions that their coordinators have reported as ended everywhere.
 #[derive(Clone, Default)]
-pub struct EndedEverywhere {
+pub(crate) struct EndedEverywhere {
     /// For each coordinator, the epoch before which all transactions have ended.
     epochs: FxHashMap<NodeId, Epoch>,
     /// For each of its epochs, the number below which they have.
@@ -21,7 +21,7 @@ pub struct EndedEverywhere {
 impl EndedEverywhere {
     /// Adds the transactions that a coordinator reports as ended everywhere: all of its epochs before
     /// `horizon.settled`, and those of `horizon.epoch` below `horizon.number`.
-    pub fn add(&mut self, coordinator: NodeId, horizon: Horizon) {
+    pub(crate) fn add(&mut self, coordinator: NodeId, horizon: Horizon) {
         let epoch = self.epochs.entry(coordinator).or_default();
         *epoch = horizon.settled.max(*epoch);
 
@@ -30,7 +30,7 @@ impl EndedEverywhere {
     }
 
     /// True if the transaction's coordinator has reported that it has ended everywhere.
-    pub fn includes(&self, id: TransactionId) -> bool {
+    pub(crate) fn includes(&self, id: TransactionId) -> bool {
         if self.epochs.get(&id.coordinator).is_some_and(|settled| id.epoch < *settled) {
             return true;
         }
@@ -41,7 +41,7 @@ impl EndedEverywhere {
 impl Judge<'_, '_> {
     /// Judges a horizon that this coordinator sends: its claim that all its transactions below that bound have ended
     /// everywhere. Nodes then forget those transactions, so no shard may still need their outcomes.
-    pub fn judge_horizon(&mut self, horizon: Horizon) {
+    pub(crate) fn judge_horizon(&mut self, horizon: Horizon) {
         let host = self.step.host;
         self.cluster.ended_everywhere.add(host.me, horizon);
 
@@ -62,7 +62,7 @@ impl Judge<'_, '_> {
 
     /// With its results, a shard reports that no transaction of the coordinator's epochs before `settled` is open there.
     /// Once all shards have, the outcomes of those transactions are forgotten.
-    pub fn judge_settled_epochs(&mut self, coordinator: NodeId, settled: Epoch) {
+    pub(crate) fn judge_settled_epochs(&mut self, coordinator: NodeId, settled: Epoch) {
         let first = TransactionId { coordinator, epoch: 0, number: 0 };
         if let Some((id, _)) =
             self.process.written.prepared.range(first..TransactionId { epoch: settled, ..first }).next()
@@ -73,7 +73,7 @@ impl Judge<'_, '_> {
     }
 
     /// True if no process coordinates the transaction any more: it was reported as ended, or its coordinator has restarted.
-    pub fn is_past(&self, id: TransactionId) -> bool {
+    pub(crate) fn is_past(&self, id: TransactionId) -> bool {
         self.cluster.epochs[usize::from(id.coordinator)] > id.epoch || self.cluster.ended_everywhere.includes(id)
     }
 

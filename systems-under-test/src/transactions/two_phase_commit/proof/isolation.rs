@@ -22,7 +22,7 @@ type Steps = SmallVec<Step, 4>;
 
 /// The steps that a shard was asked for, and those that it has executed.
 #[derive(Clone, Default)]
-pub struct Executions {
+pub(crate) struct Executions {
     /// By transaction and round.
     requested: FxHashMap<(TransactionId, u8), Requested>,
     open: BTreeMap<TransactionId, Work>,
@@ -68,30 +68,30 @@ impl Work {
 
 impl Executions {
     /// The executions with which a process starts: only prepared transactions survive a restart.
-    pub fn after(written: &Written) -> Executions {
+    pub(crate) fn after(written: &Written) -> Executions {
         let open = written.prepared.iter().map(|(id, prepared)| (*id, Work::recovered(&prepared.value))).collect();
         Executions { open, served: written.clock.value, ..Executions::default() }
     }
 
     /// True if the transaction, open or closed, has executed steps at this shard, and none of them is a write.
-    pub fn has_only_read(&self, id: TransactionId) -> bool {
+    pub(crate) fn has_only_read(&self, id: TransactionId) -> bool {
         self.open.get(&id).is_some_and(|work| work.writes.is_empty()) || self.closed.get(&id) == Some(&true)
     }
 
     /// Notes that the shard has reported the end of a transaction, even of one whose steps have not arrived.
-    pub fn close(&mut self, id: TransactionId) {
+    pub(crate) fn close(&mut self, id: TransactionId) {
         self.closed.entry(id).or_default();
     }
 
     /// True if the transaction is open, and was prepared before the last restart.
-    pub fn is_recovered(&self, id: TransactionId) -> bool {
+    pub(crate) fn is_recovered(&self, id: TransactionId) -> bool {
         self.open.get(&id).is_some_and(|work| work.rounds == RECOVERED)
     }
 }
 
 impl Judge<'_, '_> {
     /// Notes a request to execute steps, or to release a transaction.
-    pub fn receive_work(&mut self, id: TransactionId, body: &Body) {
+    pub(crate) fn receive_work(&mut self, id: TransactionId, body: &Body) {
         // The request can change the locks without any output, so `end_batch` must judge the state again.
         self.process.is_state_judged = false;
 
@@ -106,7 +106,7 @@ impl Judge<'_, '_> {
 
     /// Judges the results that a shard sends for a round, which is one request's steps. A transaction's rounds are
     /// numbered from 0, and one process must execute all of them in order.
-    pub fn judge_execution(&mut self, id: TransactionId, round: u8, promise: &mut Promise) {
+    pub(crate) fn judge_execution(&mut self, id: TransactionId, round: u8, promise: &mut Promise) {
         require!(self.step, LOCKS, !self.is_reopened(id), "executed steps of {id}, which had ended there");
 
         let executions = &mut self.process.executions;
@@ -175,7 +175,7 @@ impl Judge<'_, '_> {
     }
 
     /// The record of a yes must have the transaction's writes, and the locks that a restart must restore.
-    pub fn judge_preparation(&mut self, Prepared { id, locks, writes, at, .. }: &Prepared) {
+    pub(crate) fn judge_preparation(&mut self, Prepared { id, locks, writes, at, .. }: &Prepared) {
         self.judge_writes(*id, writes, *at);
 
         let Some(work) = self.process.executions.open.get(id) else { return };
@@ -187,7 +187,7 @@ impl Judge<'_, '_> {
 
     /// A record must have exactly the writes that the transaction has executed. `at`, their earliest commit timestamp,
     /// must be later than every snapshot that the shard may have served.
-    pub fn judge_writes(&mut self, id: TransactionId, writes: &[Step], at: Timestamp) {
+    pub(crate) fn judge_writes(&mut self, id: TransactionId, writes: &[Step], at: Timestamp) {
         let executions = &self.process.executions;
         require!(
             self.step,
@@ -205,7 +205,7 @@ impl Judge<'_, '_> {
 
     /// Compares the shard's transactions and locks with its records and outputs so far. Moves the transactions that the
     /// shard has ended from `open` to `closed`.
-    pub fn judge_shard(&mut self) {
+    pub(crate) fn judge_shard(&mut self) {
         let shard = &self.server.participant;
         let Executions { open, closed, .. } = &mut self.process.executions;
         let recorded = &self.process.written.prepared;

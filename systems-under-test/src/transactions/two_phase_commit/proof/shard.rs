@@ -13,7 +13,7 @@ use crate::transactions::two_phase_commit::{Isolation, Protocol};
 
 /// The decisions and states that a shard has received for a transaction.
 #[derive(Clone, Default)]
-pub struct Heard {
+pub(crate) struct Heard {
     commit: bool,
     abort: bool,
     pre_commit: bool,
@@ -25,7 +25,7 @@ pub struct Heard {
 
 impl Judge<'_, '_> {
     /// Notes a decision, a pre-commit or the state of another participant that the shard has received.
-    pub fn note_heard(&mut self, from: NodeId, id: TransactionId, body: &Body) {
+    pub(crate) fn note_heard(&mut self, from: NodeId, id: TransactionId, body: &Body) {
         let heard = self.process.heard.entry(id).or_default();
         match *body {
             Body::Decided { commit: Some(_), .. } | Body::State { progress: Progress::Committed(_), .. } => {
@@ -42,7 +42,7 @@ impl Judge<'_, '_> {
     }
 
     /// Notes that the node has asked a participant for its state. That participant's earlier answer no longer counts.
-    pub fn note_request_for_state(&mut self, to: NodeId, id: TransactionId) {
+    pub(crate) fn note_request_for_state(&mut self, to: NodeId, id: TransactionId) {
         let is_pre_committed = self.disk(to).prepared.get(&id).is_some_and(|in_doubt| in_doubt.is_pre_committed);
 
         let heard = self.process.heard.entry(id).or_default();
@@ -53,12 +53,12 @@ impl Judge<'_, '_> {
     }
 
     /// True if a message has told this process of this outcome of the transaction.
-    pub fn has_heard(&self, id: TransactionId, is_commit: bool) -> bool {
+    pub(crate) fn has_heard(&self, id: TransactionId, is_commit: bool) -> bool {
         let Some(heard) = self.process.heard.get(&id) else { return false };
         if is_commit { heard.commit } else { heard.abort }
     }
 
-    pub fn judge_vote(&mut self, id: TransactionId, vote: Vote, promise: &mut Promise) {
+    pub(crate) fn judge_vote(&mut self, id: TransactionId, vote: Vote, promise: &mut Promise) {
         match vote {
             Vote::Yes(at) => self.judge_yes(id, at, promise),
             Vote::ReadOnly => {
@@ -93,7 +93,7 @@ impl Judge<'_, '_> {
 
     /// Checks the state that a shard promises when it reports the end of a transaction: it has closed the transaction,
     /// and late steps cannot open it again. `report` says what the shard did.
-    pub fn judge_closed(&mut self, id: TransactionId, lemma: &'static Lemma, report: fmt::Arguments) {
+    pub(crate) fn judge_closed(&mut self, id: TransactionId, lemma: &'static Lemma, report: fmt::Arguments) {
         let shard = &self.server.participant;
         let is_open = shard.open.contains_key(&id) || self.process.written.prepared.contains_key(&id);
         require!(self.step, *lemma, !is_open, "{report}, but keeps it open");
@@ -104,13 +104,13 @@ impl Judge<'_, '_> {
     }
 
     /// A shard that reports a transaction as aborted must have closed it, so that it cannot vote yes later.
-    pub fn judge_refusal(&mut self, id: TransactionId) {
+    pub(crate) fn judge_refusal(&mut self, id: TransactionId) {
         self.judge_closed(id, &BINDING_VOTES, format_args!("reported {id} as aborted"));
     }
 
     /// Judges a step in which another participant has asked about a transaction that this shard did not know. The shard
     /// must not take a commit that it has forgotten for an abort.
-    pub fn judge_unknown_inquiry(&mut self, id: TransactionId) {
+    pub(crate) fn judge_unknown_inquiry(&mut self, id: TransactionId) {
         // The transaction was unknown before the step, so the shard has ended it because of the question.
         let took_for_aborted = self.server.participant.ended.contains_key(&id);
         require!(
@@ -122,7 +122,7 @@ impl Judge<'_, '_> {
     }
 
     /// Judges the answer to a request to commit in one phase.
-    pub fn judge_one_phase_answer(&mut self, id: TransactionId, has_committed: bool, promise: &mut Promise) {
+    pub(crate) fn judge_one_phase_answer(&mut self, id: TransactionId, has_committed: bool, promise: &mut Promise) {
         if has_committed {
             self.cluster.commits.insert(id);
         }
@@ -154,7 +154,7 @@ impl Judge<'_, '_> {
 
     /// An acknowledgement promises that the shard has heard the decision and ended the transaction, in whichever state
     /// the decision found it.
-    pub fn judge_acknowledgement(&mut self, id: TransactionId, promise: &mut Promise) {
+    pub(crate) fn judge_acknowledgement(&mut self, id: TransactionId, promise: &mut Promise) {
         self.process.reactions.retain(|reaction| *reaction != Reaction::Acknowledge(id));
 
         let has_heard = self.has_heard(id, true) || self.has_heard(id, false);
@@ -177,7 +177,7 @@ impl Judge<'_, '_> {
     }
 
     /// Judges the record that ends a prepared transaction: with a commit at a timestamp, or with an abort.
-    pub fn judge_ending(&mut self, id: TransactionId, commit: Option<Timestamp>) {
+    pub(crate) fn judge_ending(&mut self, id: TransactionId, commit: Option<Timestamp>) {
         let is_commit = commit.is_some();
         let knows_decision = self.has_heard(id, is_commit) || self.is_chosen(id, is_commit);
         if !knows_decision {
@@ -262,13 +262,13 @@ impl Judge<'_, '_> {
 
     /// A shard may record a pre-commit only if it has received one, or has heard that another participant has
     /// pre-committed.
-    pub fn judge_pre_commit_record(&mut self, id: TransactionId) {
+    pub(crate) fn judge_pre_commit_record(&mut self, id: TransactionId) {
         let is_told = self.process.heard.get(&id).is_some_and(|heard| heard.pre_commit);
         require!(self.step, NON_BLOCKING, is_told, "pre-committed {id} without knowing that all had voted yes");
     }
 
     /// A shard may confirm a pre-commit only once its record of that pre-commit is durable.
-    pub fn judge_pre_commit_confirmation(&mut self, id: TransactionId, promise: &mut Promise) {
+    pub(crate) fn judge_pre_commit_confirmation(&mut self, id: TransactionId, promise: &mut Promise) {
         let Some(prepared) = self.process.written.prepared.get(&id) else {
             // Nobody counts the answer to a late request.
             require!(
@@ -290,7 +290,7 @@ impl Judge<'_, '_> {
     }
 
     /// Judges the state that a shard reports to another node.
-    pub fn judge_progress(&mut self, id: TransactionId, progress: Progress, promise: &mut Promise) {
+    pub(crate) fn judge_progress(&mut self, id: TransactionId, progress: Progress, promise: &mut Promise) {
         promise.relies_on(self.process.written.last, "its earlier records");
 
         let has_committed = self.process.written.ended.get(&id).is_some_and(|ended| ended.is_commit);

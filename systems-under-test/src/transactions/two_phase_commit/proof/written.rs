@@ -13,7 +13,7 @@ use crate::transactions::two_phase_commit::message::{Ending, NodeId, Timestamp, 
 use crate::transactions::two_phase_commit::output::{Accepted, Outcome, Prepared, Record, ShardState};
 
 #[derive(Clone, Default)]
-pub struct Written {
+pub(crate) struct Written {
     pub prepared: BTreeMap<TransactionId, Recorded<Prepared>>,
     /// The outcomes at the shard.
     pub ended: FxHashMap<TransactionId, RecordedOutcome>,
@@ -35,26 +35,26 @@ pub struct Written {
 
 /// A value, and the position of the last record that has changed it.
 #[derive(Clone, Copy, Default)]
-pub struct Recorded<T> {
+pub(crate) struct Recorded<T> {
     pub value: T,
     pub position: Position,
 }
 
 #[derive(Clone, Copy)]
-pub struct RecordedOutcome {
+pub(crate) struct RecordedOutcome {
     pub is_commit: bool,
     pub position: Position,
 }
 
 /// The record that a coordinator asks these participants for their votes.
 #[derive(Clone)]
-pub struct Collecting {
+pub(crate) struct Collecting {
     participants: NodeSet,
     pub position: Position,
 }
 
 impl Written {
-    pub fn of(records: &[Record]) -> Written {
+    pub(crate) fn of(records: &[Record]) -> Written {
         let mut written = Written::default();
         for record in records {
             written.apply(record, 0);
@@ -150,7 +150,7 @@ impl Written {
     }
 
     /// Notes that a shard has acknowledged the decision on a transaction.
-    pub fn acknowledge(&mut self, id: TransactionId, shard: NodeId) {
+    pub(crate) fn acknowledge(&mut self, id: TransactionId, shard: NodeId) {
         if let Some(waiting) = self.unacknowledged.get_mut(&id) {
             waiting.remove(shard);
         } else if !self.decided.contains_key(&id) {
@@ -188,7 +188,7 @@ impl Written {
 
 impl Judge<'_, '_> {
     /// Judges a record against the earlier ones, and then adds it to them.
-    pub fn judge_record(&mut self, record: &Record, position: Position) {
+    pub(crate) fn judge_record(&mut self, record: &Record, position: Position) {
         match record {
             Record::Prepared(prepared) => {
                 self.judge_preparation(prepared);
@@ -212,7 +212,7 @@ impl Judge<'_, '_> {
     }
 
     /// Judges records that replace all earlier ones.
-    pub fn judge_checkpoint(&mut self, records: &[Record], position: Position) {
+    pub(crate) fn judge_checkpoint(&mut self, records: &[Record], position: Position) {
         self.cluster.durability.disks.checkpoint(self.step.host.me, records, position);
         self.judge_log_checkpoint(records);
 
@@ -264,7 +264,7 @@ impl Judge<'_, '_> {
     }
 
     /// The store must show each recorded commit, also after a restart.
-    pub fn judge_store(&mut self) {
+    pub(crate) fn judge_store(&mut self) {
         let Written { changed, unchecked, .. } = &mut self.process.written;
         for key in unchecked.drain(..) {
             let versions = self.server.participant.store.keys.get(&key);
@@ -291,7 +291,7 @@ impl Judge<'_, '_> {
     }
 
     /// A restarted coordinator must resume each transaction that its records leave unfinished.
-    pub fn judge_recovered_decisions(&mut self) {
+    pub(crate) fn judge_recovered_decisions(&mut self) {
         let written = &self.process.written;
         for id in written.unacknowledged.keys().chain(written.collecting.keys()) {
             let is_open = self.server.coordinator.open.contains_key(id);

@@ -1,7 +1,7 @@
 //! Tests that a node's state is bounded, and that forgotten transactions don't come back.
 
 use super::*;
-use crate::transactions::two_phase_commit::coordinator::OPEN;
+use crate::transactions::two_phase_commit::coordinator::clients::OPEN;
 use crate::transactions::two_phase_commit::message::{ELEMENTS, Reason};
 
 impl Cluster {

@@ -37,7 +37,7 @@ const ELECTION_MS: u64 = 300;
 const OPERATION_MS: u64 = 40;
 
 /// Looks for the lessons that would improve the examples of a mode. Returns the plans of the new examples.
-pub fn search(trial: &Trial<'_>, examples: &mut Examples) -> Vec<Kept> {
+pub(crate) fn search(trial: &Trial<'_>, examples: &mut Examples) -> Vec<Kept> {
     let mut found = Vec::new();
     for (position, lesson) in super::all().iter().enumerate() {
         let grade = Grade::of_lesson(position);

@@ -25,7 +25,7 @@ const JSONB: usize = 3802;
 const EPOCH_SECONDS: u64 = 946_684_800;
 
 /// `binary_type` is the type of a value in the binary format.
-pub fn value(bytes: &[u8], binary_type: Option<usize>) -> String {
+pub(crate) fn value(bytes: &[u8], binary_type: Option<usize>) -> String {
     let decoded = binary_type.and_then(|kind| binary(bytes, kind));
     decoded.unwrap_or_else(|| match label::text(bytes).map(|text| label::shortened(text, LENGTH)) {
         Some(text) if binary_type.is_none() && text.parse::<f64>().is_ok() => text,

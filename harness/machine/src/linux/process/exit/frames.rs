@@ -11,7 +11,7 @@ unsafe extern "C" {
 
 /// The frames from a caller down to a callee, without the callee's own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Frames {
+pub(crate) enum Frames {
     /// The caller is not on the stack, or was inlined.
     Absent,
     /// Unwinding passes them, because they have nothing to drop.
@@ -26,7 +26,7 @@ struct Frame {
 }
 
 /// Examines the stack of this thread between two functions.
-pub fn between(caller: *const (), callee: *const ()) -> Frames {
+pub(crate) fn between(caller: *const (), callee: *const ()) -> Frames {
     let stack = stack();
     let callers = stack.iter().skip_while(|frame| frame.function != callee as usize).skip(1);
 

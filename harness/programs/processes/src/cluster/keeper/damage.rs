@@ -13,7 +13,7 @@ use shakedown_simulator::simulation::chance::Seed;
 use super::protocol::Damage;
 
 /// Returns a description of what was changed.
-pub fn apply(directory: &Path, Damage { bits, seed, since }: Damage) -> io::Result<String> {
+pub(crate) fn apply(directory: &Path, Damage { bits, seed, since }: Damage) -> io::Result<String> {
     let chance = &mut Seed(seed).stream("damage");
     let mut files = Vec::new();
     collect(directory, since, &mut files)?;

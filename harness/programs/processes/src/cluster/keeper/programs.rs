@@ -12,7 +12,7 @@ use crate::process_tree;
 
 /// By the numbers of their orders.
 #[derive(Default)]
-pub struct Programs(BTreeMap<u64, Group>);
+pub(crate) struct Programs(BTreeMap<u64, Group>);
 
 struct Group {
     leader: Pid,
@@ -25,7 +25,7 @@ struct Group {
 }
 
 impl Programs {
-    pub fn add(&mut self, id: u64, leader: Pid) {
+    pub(crate) fn add(&mut self, id: u64, leader: Pid) {
         self.0.insert(
             id,
             Group { leader, terminated: Vec::new(), harmless: Vec::new(), status: None, failure_of_orphan: None },
@@ -33,13 +33,13 @@ impl Programs {
     }
 
     /// Returns false if the program has ended.
-    pub fn kill(&self, id: u64) -> bool {
+    pub(crate) fn kill(&self, id: u64) -> bool {
         self.0.get(&id).is_some_and(|group| kill_process_group(group.leader, Signal::KILL).is_ok())
     }
 
     /// Notes the processes of each program, which can't be looked up after they are reaped, and makes orphans of the
     /// servers behind wrappers. Only Linux lets the keeper reap orphans.
-    pub fn expect_sigterm(&mut self, harmless: &[i32]) {
+    pub(crate) fn expect_sigterm(&mut self, harmless: &[i32]) {
         if !cfg!(target_os = "linux") {
             return;
         }
@@ -53,7 +53,7 @@ impl Programs {
         process_tree::end_wrappers();
     }
 
-    pub fn note_death(&mut self, pid: Pid, status: WaitStatus) {
+    pub(crate) fn note_death(&mut self, pid: Pid, status: WaitStatus) {
         for group in self.0.values_mut() {
             if pid == group.leader {
                 group.status = Some(status);
@@ -63,7 +63,7 @@ impl Programs {
         }
     }
 
-    pub fn take_ended(&mut self) -> BTreeMap<u64, WaitStatus> {
+    pub(crate) fn take_ended(&mut self) -> BTreeMap<u64, WaitStatus> {
         let ended: BTreeMap<_, _> = self.0.iter().filter_map(|(id, group)| Some((*id, group.end()?))).collect();
         self.0.retain(|id, _| !ended.contains_key(id));
         ended

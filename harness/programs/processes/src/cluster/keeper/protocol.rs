@@ -18,10 +18,10 @@ use serde::{Deserialize, Serialize};
 use crate::error::HostError;
 
 /// The first argument of a keeper. The second one is its [`Site`].
-pub const ARGUMENT: &str = "--keeper";
+pub(crate) const ARGUMENT: &str = "--keeper";
 
 #[derive(Serialize, Deserialize)]
-pub struct Site {
+pub(crate) struct Site {
     pub name: String,
     pub address: Ipv4Addr,
     pub directory: PathBuf,
@@ -37,7 +37,7 @@ pub struct Site {
 
 impl Site {
     /// A host without namespaces.
-    pub fn plain(name: &str, directory: &Path) -> Site {
+    pub(crate) fn plain(name: &str, directory: &Path) -> Site {
         let (name, directory) = (name.to_owned(), directory.to_owned());
         Site {
             name,
@@ -52,7 +52,7 @@ impl Site {
 }
 
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
-pub struct Program {
+pub(crate) struct Program {
     /// The path, and the arguments.
     pub words: Vec<String>,
     pub env: BTreeMap<String, String>,
@@ -66,14 +66,14 @@ pub struct Program {
 }
 
 impl Program {
-    pub fn name(&self) -> &str {
+    pub(crate) fn name(&self) -> &str {
         self.words[0].rsplit('/').next().unwrap_or_default()
     }
 }
 
 /// A keeper carries out its orders one after the other.
 #[derive(Serialize, Deserialize)]
-pub enum Order {
+pub(crate) enum Order {
     /// Starts a program with the three files that were sent before. When it ends, the answer is its wait status.
     Run(Program),
     /// Kills the program of the order with this number.
@@ -119,7 +119,7 @@ pub enum Order {
 }
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
-pub struct SyncFault {
+pub(crate) struct SyncFault {
     pub delay_ms: u64,
     /// The probability of EIO.
     pub failure: f64,
@@ -127,7 +127,7 @@ pub struct SyncFault {
 }
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
-pub struct Damage {
+pub(crate) struct Damage {
     /// The number of bits to flip. `None` cuts off the end of the file.
     pub bits: Option<u32>,
     pub seed: u64,
@@ -136,7 +136,7 @@ pub struct Damage {
 }
 
 #[derive(Serialize, Deserialize)]
-pub enum PowerCut {
+pub(crate) enum PowerCut {
     SetBack,
     /// The load changed nothing in the directory.
     NoData,
@@ -145,18 +145,18 @@ pub enum PowerCut {
 }
 
 /// For some ports, the address at which their servers are reached.
-pub type Tunnels = BTreeMap<u16, SocketAddr>;
+pub(crate) type Tunnels = BTreeMap<u16, SocketAddr>;
 
 /// A reply with the text that some orders return.
-pub type Answer = Result<String, HostError>;
-pub type Reply = Result<(), HostError>;
+pub(crate) type Answer = Result<String, HostError>;
+pub(crate) type Reply = Result<(), HostError>;
 
-pub fn send(mut socket: &UnixStream, message: &impl Serialize) -> io::Result<()> {
+pub(crate) fn send(mut socket: &UnixStream, message: &impl Serialize) -> io::Result<()> {
     socket.write_all((serde_json::to_string(message)? + "\n").as_bytes())
 }
 
 /// Sends up to three open files.
-pub fn send_files(socket: impl AsFd, files: &[BorrowedFd<'_>]) -> io::Result<()> {
+pub(crate) fn send_files(socket: impl AsFd, files: &[BorrowedFd<'_>]) -> io::Result<()> {
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(3))];
     let mut control = SendAncillaryBuffer::new(&mut space);
     control.push(SendAncillaryMessage::ScmRights(files));
@@ -164,7 +164,7 @@ pub fn send_files(socket: impl AsFd, files: &[BorrowedFd<'_>]) -> io::Result<()>
     Ok(())
 }
 
-pub fn receive_files<const N: usize>(socket: impl AsFd) -> io::Result<[OwnedFd; N]> {
+pub(crate) fn receive_files<const N: usize>(socket: impl AsFd) -> io::Result<[OwnedFd; N]> {
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(3))];
     let mut control = RecvAncillaryBuffer::new(&mut space);
     #[cfg(target_os = "linux")]

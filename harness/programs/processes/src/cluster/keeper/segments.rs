@@ -8,18 +8,18 @@ struct Segment {
     creator: i32,
 }
 
-pub struct Segments {
+pub(crate) struct Segments {
     /// The creator of an earlier segment may have had the number of one of the host's processes.
     earlier: Vec<Segment>,
     pub processes: Vec<i32>,
 }
 
 impl Segments {
-    pub fn watch() -> Segments {
+    pub(crate) fn watch() -> Segments {
         Segments { earlier: all(), processes: Vec::new() }
     }
 
-    pub fn remove_own(&self) {
+    pub(crate) fn remove_own(&self) {
         for segment in all() {
             if self.processes.contains(&segment.creator) && !self.earlier.contains(&segment) {
                 _ = Command::new("ipcrm").args(["-m", &segment.id.to_string()]).output();

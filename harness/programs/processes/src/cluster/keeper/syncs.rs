@@ -12,7 +12,7 @@ use shakedown_simulator::simulation::chance::Seed;
 use super::protocol::SyncFault;
 
 #[derive(Clone)]
-pub struct Syncs {
+pub(crate) struct Syncs {
     filter: Arc<SyncFilter>,
     state: Arc<Mutex<State>>,
 }
@@ -28,7 +28,7 @@ struct State {
 
 impl Syncs {
     /// Covers all processes that this thread starts from now on.
-    pub fn supervise() -> io::Result<Syncs> {
+    pub(crate) fn supervise() -> io::Result<Syncs> {
         let syncs = Syncs { filter: Arc::new(SyncFilter::install().map_err(explained)?), state: Arc::default() };
         let supervisor = syncs.clone();
         thread::spawn(move || {
@@ -42,24 +42,24 @@ impl Syncs {
     }
 
     /// Begins or ends a fault. Returns the number of syncs that it has delayed or failed.
-    pub fn set(&self, id: u32, fault: Option<SyncFault>) -> u64 {
+    pub(crate) fn set(&self, id: u32, fault: Option<SyncFault>) -> u64 {
         let faults = &mut self.state().faults;
         let ended = faults.remove(&id);
         faults.extend(fault.map(|fault| (id, (fault, 0))));
         ended.map_or(0, |(_, count)| count)
     }
 
-    pub fn hold(&self) {
+    pub(crate) fn hold(&self) {
         self.state().is_holding = true;
     }
 
     /// See [`Call::bypass`].
-    pub fn bypass(&self) -> Option<&'static str> {
+    pub(crate) fn bypass(&self) -> Option<&'static str> {
         self.state().bypass
     }
 
     /// Must be called when all processes have ended.
-    pub fn forget_processes(&self) {
+    pub(crate) fn forget_processes(&self) {
         let mut state = self.state();
         state.is_holding = false;
         state.bypass = None;

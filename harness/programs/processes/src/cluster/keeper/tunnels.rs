@@ -15,21 +15,21 @@ use super::protocol::Tunnels;
 const LOOPBACK: [IpAddr; 2] = [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)];
 
 #[derive(Default)]
-pub struct Relays {
+pub(crate) struct Relays {
     published: Tunnels,
     forwarded: Arc<Mutex<Tunnels>>,
 }
 
 impl Relays {
     /// The ports on which a node's programs listen.
-    pub fn ports_of_programs(&self) -> Vec<u16> {
+    pub(crate) fn ports_of_programs(&self) -> Vec<u16> {
         let mut ports = listening_ports();
         ports.retain(|port| self.published.values().all(|own| own.port() != *port));
         ports
     }
 
     /// Opens a port at the node's address for each of its listeners. It stays open while the server is down.
-    pub fn publish(&mut self, address: Ipv4Addr) -> io::Result<&Tunnels> {
+    pub(crate) fn publish(&mut self, address: Ipv4Addr) -> io::Result<&Tunnels> {
         for port in self.ports_of_programs() {
             if self.published.contains_key(&port) {
                 continue;
@@ -43,7 +43,7 @@ impl Relays {
     }
 
     /// A program of this host keeps a port that it already has.
-    pub fn forward(&self, tunnels: Tunnels) {
+    pub(crate) fn forward(&self, tunnels: Tunnels) {
         let mut forwarded = self.forwarded.lock().unwrap_or_else(PoisonError::into_inner);
         for (port, address) in tunnels {
             if forwarded.insert(port, address).is_some() {

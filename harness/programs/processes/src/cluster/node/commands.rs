@@ -12,18 +12,18 @@ use crate::driver::until;
 const MAX_RAW_LINES: usize = 10_000;
 
 #[derive(Clone, Copy, PartialEq)]
-pub enum Stopper {
+pub(crate) enum Stopper {
     Fault,
     Test,
 }
 
 impl Node {
-    pub fn is_stopped_by_test(&self) -> bool {
+    pub(crate) fn is_stopped_by_test(&self) -> bool {
         self.stopped_by.get() == Some(Stopper::Test)
     }
 
     /// Asks the service to stop, and kills it after `grace` or its own period.
-    pub async fn stop_for_test(&self, grace: Option<Duration>) {
+    pub(crate) async fn stop_for_test(&self, grace: Option<Duration>) {
         let grace = grace.or(self.recipe.service.as_ref().map(|service| service.stop_grace)).unwrap_or_default();
         if self.incarnation().is_none() || self.stopped_by.get().is_some() {
             return;
@@ -43,7 +43,7 @@ impl Node {
     }
 
     /// Has no effect unless a test has stopped the node.
-    pub fn start_for_test(self: &Rc<Node>) {
+    pub(crate) fn start_for_test(self: &Rc<Node>) {
         if !self.is_stopped_by_test() {
             return;
         }

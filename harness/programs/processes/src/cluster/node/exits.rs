@@ -36,7 +36,7 @@ const DEAD_THREADS: [&str; 5] = [
 const LAST_WORDS: Duration = Duration::from_secs(1);
 const MOST_ERRORS: usize = 2;
 
-pub struct Exit {
+pub(crate) struct Exit {
     pub description: String,
     /// The [`gist`] of its last words.
     message: String,
@@ -48,33 +48,33 @@ pub struct Exit {
 }
 
 impl Exit {
-    pub fn is_clean(&self) -> bool {
+    pub(crate) fn is_clean(&self) -> bool {
         self.death == Death::Clean
     }
 
-    pub fn is_success(&self) -> bool {
+    pub(crate) fn is_success(&self) -> bool {
         self.status == Some(0)
     }
 
     /// True for a death by a signal that reports a bug. A panic may end with SIGABRT, but has its own message.
-    pub fn is_crash(&self) -> bool {
+    pub(crate) fn is_crash(&self) -> bool {
         let signal = self.status.and_then(|status| Signal::from_named_raw(status - SIGNALLED));
         let is_fatal = matches!(signal, Some(Signal::ABORT | Signal::TRAP | Signal::SYS)) && self.panic.is_none();
         is_fatal || matches!(self.death, Death::Crash | Death::BusError)
     }
 
-    pub fn is_panic(&self) -> bool {
+    pub(crate) fn is_panic(&self) -> bool {
         self.death == Death::Panic
     }
 
-    pub fn has_run(&self) -> bool {
+    pub(crate) fn has_run(&self) -> bool {
         self.status.is_some()
     }
 }
 
 /// The facts in a node's log, since its start, that tell a panic from a deliberate exit.
 #[derive(Default)]
-pub struct Symptoms {
+pub(crate) struct Symptoms {
     last_panic: Option<String>,
     has_disk_error: bool,
     /// True if Go has turned SIGSEGV into a panic.
@@ -84,7 +84,7 @@ pub struct Symptoms {
 }
 
 impl Symptoms {
-    pub fn push(&mut self, line: &str, now: Instant) {
+    pub(crate) fn push(&mut self, line: &str, now: Instant) {
         let start = line[..line.floor_char_boundary(400)].to_owned();
         // Rust prints the message of a panic below its place.
         let follows_panic = self.last_line.as_ref().is_some_and(|(_, last)| last.contains(" panicked at "));
@@ -345,7 +345,7 @@ impl Node {
     }
 
     /// A sentence on the refusal that may explain a symptom.
-    pub fn suspicion(&self, symptom: Symptom) -> Option<String> {
+    pub(crate) fn suspicion(&self, symptom: Symptom) -> Option<String> {
         let gap = self.host.suspect_gap(symptom)?;
         let advice = self.testbed.advise_real_time("If it needs that, use");
         Some(format!("On {}, the simulation had refused {gap}{advice}", self.name()))

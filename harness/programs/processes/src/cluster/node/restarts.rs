@@ -28,7 +28,7 @@ const INTERVAL: Duration = Duration::from_millis(100);
 
 /// The exits of a server since a fault last stopped it.
 #[derive(Default)]
-pub struct Restarts {
+pub(crate) struct Restarts {
     count: Cell<u32>,
     /// The longest life that has ended with an error.
     longest_life: Cell<Duration>,
@@ -39,7 +39,7 @@ pub struct Restarts {
 }
 
 impl Restarts {
-    pub fn clear(&self) {
+    pub(crate) fn clear(&self) {
         self.count.take();
         self.in_a_row.take();
         self.clean_life.take();
@@ -125,7 +125,7 @@ impl Node {
 
     /// Waits until a server that was started under load has lived for longer than it did between its errors. A worker has no
     /// port that would show whether it works.
-    pub async fn stay_up(&self, patience: Duration) -> Result<(), Error> {
+    pub(crate) async fn stay_up(&self, patience: Duration) -> Result<(), Error> {
         let is_watched = self.recipe.service.is_some() || self.recipe.restart != Restart::Never;
         let needed = STEADY.max(2 * self.restarts.longest_life.get()).min(patience.max(STEADY));
         let needed = if self.is_restarted_worker() { needed.max(WORKER_TIMEOUTS) } else { needed };
@@ -190,12 +190,12 @@ impl Node {
         is_worker && self.restarts.clean_life.get().is_some()
     }
 
-    pub fn exits(&self) -> u32 {
+    pub(crate) fn exits(&self) -> u32 {
         self.restarts.count.get()
     }
 
     /// The length of the last life, if it began after this many exits and has ended cleanly.
-    pub fn round_since(&self, exits: u32) -> Option<Duration> {
+    pub(crate) fn round_since(&self, exits: u32) -> Option<Duration> {
         if self.exits() < exits + 2 { None } else { self.restarts.clean_life.get() }
     }
 }

@@ -59,7 +59,7 @@ impl Node {
     }
 
     /// Waits until a service listens, but not for its healthcheck, which may need the services that start later.
-    pub async fn started(&self, deadline: Instant) -> Result<(), Error> {
+    pub(crate) async fn started(&self, deadline: Instant) -> Result<(), Error> {
         let Probe::Service { listening, .. } = &self.recipe.ready else { return self.ready(deadline).await };
 
         let began = Instant::now();
@@ -132,7 +132,7 @@ impl Node {
         true
     }
 
-    pub fn container(&self) -> Container {
+    pub(crate) fn container(&self) -> Container {
         let state = self.state.borrow();
         let is_up = state.is_running && !state.is_terminating && !state.is_losing_power;
         match self.incarnation() {
@@ -192,7 +192,7 @@ impl Node {
 
 /// The state of a service, for a test that runs in it.
 #[derive(Clone, Copy, PartialEq)]
-pub enum Container {
+pub(crate) enum Container {
     Down,
     Completed,
     /// With its incarnation.

@@ -19,7 +19,7 @@ use crate::error::HostError;
 const UNDO_INTERVAL: Duration = Duration::from_millis(300);
 
 #[derive(Clone)]
-pub enum Step {
+pub(crate) enum Step {
     /// A start, a stop or SIGTERM.
     Process(Action),
     /// See [`Damage`].
@@ -30,7 +30,7 @@ pub enum Step {
 
 /// In each queue, the first step is under way.
 #[derive(Default)]
-pub struct Steps {
+pub(crate) struct Steps {
     of_process: Queue,
     /// The commands beside a running server, which a kill may interrupt.
     beside: Queue,
@@ -39,13 +39,13 @@ pub struct Steps {
 type Queue = Rc<RefCell<VecDeque<Step>>>;
 
 impl Steps {
-    pub fn are_done(&self) -> bool {
+    pub(crate) fn are_done(&self) -> bool {
         self.of_process.borrow().is_empty() && self.beside.borrow().is_empty()
     }
 }
 
 impl Node {
-    pub fn enqueue(self: &Rc<Node>, step: Step) {
+    pub(crate) fn enqueue(self: &Rc<Node>, step: Step) {
         let queue = match step {
             Step::Command { stops: false, .. } => &self.steps.beside,
             _ => &self.steps.of_process,

@@ -12,7 +12,7 @@ use crate::cluster::recipe::Recipe;
 use crate::definition::compose::{Awaited, Backing, Volume};
 
 #[derive(Default)]
-pub struct Containers {
+pub(crate) struct Containers {
     /// One for each node.
     pub all: Vec<Container>,
     /// The nodes whose images have the user's code.
@@ -31,7 +31,7 @@ pub struct Containers {
 }
 
 impl Containers {
-    pub fn new(plan: &Plan, recipes: &[Recipe], project: &Path) -> Containers {
+    pub(crate) fn new(plan: &Plan, recipes: &[Recipe], project: &Path) -> Containers {
         let nodes = &plan.nodes;
         let hosts = hosts_of(plan);
         let aliases = (0..hosts.len()).map(|host| names::aliases_for(host, &hosts, recipes, plan.seed));
@@ -68,7 +68,7 @@ impl Containers {
         containers
     }
 
-    pub fn has_image(&self, host: usize) -> bool {
+    pub(crate) fn has_image(&self, host: usize) -> bool {
         self.all.get(host).is_some_and(|container| container.root.is_some())
     }
 }

@@ -24,7 +24,7 @@ use mirror::{Covered, Mirror, OutOfModel};
 /// The fault id for the syncs that hang before a power loss. It can't collide with the id of a planned fault.
 const HANG: u32 = u32::MAX;
 
-pub struct Disks {
+pub(crate) struct Disks {
     pub mirror: Mirror,
     /// The syncs that have begun and will succeed.
     pending: Vec<Pending>,
@@ -52,7 +52,7 @@ struct Openers {
 }
 
 impl Disks {
-    pub fn new(nodes: &[String], disks: &[Arc<SimulatedDisk>]) -> Disks {
+    pub(crate) fn new(nodes: &[String], disks: &[Arc<SimulatedDisk>]) -> Disks {
         Disks {
             mirror: Mirror::new(nodes, disks),
             pending: Vec::new(),
@@ -65,7 +65,7 @@ impl Disks {
     }
 
     /// All that is outside the disks counts as durable from now on.
-    pub fn begin_load(&mut self, supervisor: &mut Supervisor) -> Result<(), Error> {
+    pub(crate) fn begin_load(&mut self, supervisor: &mut Supervisor) -> Result<(), Error> {
         for node in 0..self.nodes {
             self.catch_up(node, supervisor)?;
             supervisor.take_shared_changes(node)?;
@@ -77,7 +77,7 @@ impl Disks {
     }
 
     /// Makes old changes durable, as the kernel does from time to time.
-    pub fn write_back(&mut self, supervisor: &mut Supervisor) -> Result<(), Error> {
+    pub(crate) fn write_back(&mut self, supervisor: &mut Supervisor) -> Result<(), Error> {
         for node in 0..self.nodes {
             self.catch_up(node, supervisor)?;
             self.mirror.disk(node).write_back();
@@ -91,14 +91,14 @@ impl Disks {
         Ok(())
     }
 
-    pub fn apply(&mut self, change: FileChange) {
+    pub(crate) fn apply(&mut self, change: FileChange) {
         if let FileChange::Write { file, opener, .. } = change {
             self.openers.entry(file).or_default().all.insert(opener);
         }
         self.mirror.apply(change);
     }
 
-    pub fn begin_sync(&mut self, host: usize, call: SyncCall) -> SyncReply {
+    pub(crate) fn begin_sync(&mut self, host: usize, call: SyncCall) -> SyncReply {
         let Some(place) = self.mirror.place_of(&call.path) else {
             if call.scope != Scope::Disk && !call.is_clean {
                 self.outside.insert(host, call.path);
@@ -130,7 +130,7 @@ impl Disks {
     }
 
     /// No sync that begins from now on ends before the power loss.
-    pub fn hold_syncs(&mut self, node: usize) {
+    pub(crate) fn hold_syncs(&mut self, node: usize) {
         self.disturb(node, HANG, Some(SyncFault { delay_ms: 2 * HANG_MS, failure: 0.0, seed: 0 }));
     }
 
@@ -143,7 +143,7 @@ impl Disks {
     }
 
     /// Ends the syncs whose threads may continue in this step.
-    pub fn begin_step(&mut self) {
+    pub(crate) fn begin_step(&mut self) {
         self.pending.iter_mut().for_each(|sync| sync.steps_left -= 1);
         self.end_syncs(|sync| sync.steps_left == 0);
     }
@@ -155,7 +155,7 @@ impl Disks {
     }
 
     /// Begins or ends a fault. Returns the number of syncs that it has met.
-    pub fn disturb(&mut self, node: usize, fault: u32, what: Option<SyncFault>) -> u64 {
+    pub(crate) fn disturb(&mut self, node: usize, fault: u32, what: Option<SyncFault>) -> u64 {
         let disk = self.mirror.disk(node);
         match what {
             Some(SyncFault { delay_ms, failure, seed }) => {
@@ -172,7 +172,7 @@ impl Disks {
     }
 
     /// Makes the present files of a node durable.
-    pub fn settle(&mut self, node: usize, supervisor: &mut Supervisor) -> Result<(), Error> {
+    pub(crate) fn settle(&mut self, node: usize, supervisor: &mut Supervisor) -> Result<(), Error> {
         self.catch_up(node, supervisor)?;
         self.settle_disk(node, supervisor)
     }
@@ -185,7 +185,12 @@ impl Disks {
     }
 
     /// The processes of the node must be gone.
-    pub fn lose_power(&mut self, node: usize, has_image: bool, supervisor: &mut Supervisor) -> Result<PowerCut, Error> {
+    pub(crate) fn lose_power(
+        &mut self,
+        node: usize,
+        has_image: bool,
+        supervisor: &mut Supervisor,
+    ) -> Result<PowerCut, Error> {
         self.disturb(node, HANG, None);
 
         // A service may sync a cache or a log beside its volumes. All its other files then survive, which any disk allows.
@@ -213,7 +218,7 @@ impl Disks {
     }
 
     /// The files that power losses have spared, and those that one of these nodes has synced outside its disk.
-    pub fn out_of_reach(&self, nodes: &[usize]) -> BTreeSet<&PathBuf> {
+    pub(crate) fn out_of_reach(&self, nodes: &[usize]) -> BTreeSet<&PathBuf> {
         self.spared.iter().chain(nodes.iter().filter_map(|node| self.outside.get(node))).collect()
     }
 }

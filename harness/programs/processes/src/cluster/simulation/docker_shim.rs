@@ -12,7 +12,7 @@ use crate::cluster::docker::{Reply, Request};
 /// A report is this word, the number of further words, and those. Each ends with a zero byte.
 const MARK: &str = "shakedown-docker";
 
-pub struct DockerShim {
+pub(crate) struct DockerShim {
     /// A shell may need several writes for one report.
     unfinished: BTreeMap<i32, Vec<u8>>,
     requests: mpsc::UnboundedSender<Request>,
@@ -21,12 +21,12 @@ pub struct DockerShim {
 }
 
 /// The folder that precedes the `PATH` of the tests.
-pub fn folder() -> PathBuf {
+pub(crate) fn folder() -> PathBuf {
     super::directory().join(".docker")
 }
 
 impl DockerShim {
-    pub fn install(supervisor: &mut Supervisor) -> Result<DockerShim, Error> {
+    pub(crate) fn install(supervisor: &mut Supervisor) -> Result<DockerShim, Error> {
         let folder = folder();
         let script = format!(
             "#!/bin/sh\nreply={}/reply-$$\nrm -f $reply\nprintf '%s\\0' {MARK} $(($# + 1)) \"$0\" \"$@\" >> {REPORTS}/docker\n\
@@ -44,7 +44,7 @@ impl DockerShim {
     }
 
     /// Returns false if these bytes of a process are another kind of report.
-    pub fn read(&mut self, process: i32, bytes: &[u8]) -> bool {
+    pub(crate) fn read(&mut self, process: i32, bytes: &[u8]) -> bool {
         if !self.unfinished.contains_key(&process) && !bytes.starts_with(MARK.as_bytes()) {
             return false;
         }
@@ -60,7 +60,7 @@ impl DockerShim {
         true
     }
 
-    pub fn send_replies(&mut self, supervisor: &mut Supervisor) -> Result<(), Error> {
+    pub(crate) fn send_replies(&mut self, supervisor: &mut Supervisor) -> Result<(), Error> {
         for (process, mut awaited) in std::mem::take(&mut self.awaited) {
             let Ok(Reply { output, error, status }) = awaited.try_recv() else {
                 self.awaited.push((process, awaited));

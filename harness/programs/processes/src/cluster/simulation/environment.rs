@@ -30,13 +30,13 @@ fn is_of_session(name: &str) -> bool {
 }
 
 #[derive(Default)]
-pub struct Environment {
+pub(crate) struct Environment {
     /// The words of all commands, as paths. Some are scripts.
     named: BTreeSet<PathBuf>,
 }
 
 impl Environment {
-    pub fn command(&mut self, program: &Program) -> Command {
+    pub(crate) fn command(&mut self, program: &Program) -> Command {
         let Program { words, env: mut own, directory, .. } = program.clone();
         let mut command =
             if program.is_in_image { Command { words, env: [].into(), directory } } else { self.of_machine(program) };
@@ -63,7 +63,7 @@ impl Environment {
     }
 
     /// A line for the machine, one for the variables, and one for each image and file. Variables may be secrets, so they share a hash.
-    pub fn describe(&self, executables: &BTreeSet<PathBuf>, containers: &Containers) -> String {
+    pub(crate) fn describe(&self, executables: &BTreeSet<PathBuf>, containers: &Containers) -> String {
         let kernel = rustix::system::uname().release().to_string_lossy().into_owned();
         let mut text = format!("shakedown {} on Linux {kernel}, {}\n", env!("CARGO_PKG_VERSION"), processor());
 

@@ -8,10 +8,10 @@ use shakedown_supervisor::{FileNote, FileUse};
 use crate::secrets::Secrets;
 
 /// The number of uses that a run keeps.
-pub const MOST: usize = 50_000;
+pub(crate) const MOST: usize = 50_000;
 
 /// Describes the uses, each with its node and its time.
-pub fn describe_all(mut uses: Vec<(String, u64, FileNote)>, secrets: &Secrets) -> Vec<FileChange> {
+pub(crate) fn describe_all(mut uses: Vec<(String, u64, FileNote)>, secrets: &Secrets) -> Vec<FileChange> {
     secrets.mask_bytes(uses.iter_mut().filter_map(|(.., note)| match &mut note.what {
         FileUse::Read { start, .. } | FileUse::Wrote { start, .. } => Some(&mut start[..]),
         _ => None,

@@ -17,11 +17,11 @@ const SUSPECT: Duration = Duration::from_secs(1);
 const SHOWN: usize = 4;
 
 /// The file of a run that has the whole record.
-pub const FILE: &str = "gaps.txt";
+pub(crate) const FILE: &str = "gaps.txt";
 
 /// In the order in which they were first met.
 #[derive(Default)]
-pub struct Gaps(Vec<Met>);
+pub(crate) struct Gaps(Vec<Met>);
 
 struct Met {
     gap: Gap,
@@ -30,12 +30,12 @@ struct Met {
 }
 
 impl Gaps {
-    pub fn note(&mut self, gap: Gap, at: Option<Duration>) {
+    pub(crate) fn note(&mut self, gap: Gap, at: Option<Duration>) {
         self.0.push(Met { gap, at });
     }
 
     /// The latest refusal for which the host has not yet shown a fallback.
-    pub fn suspect(&self, symptom: Symptom, now: Option<Duration>) -> Option<String> {
+    pub(crate) fn suspect(&self, symptom: Symptom, now: Option<Duration>) -> Option<String> {
         let is_suspect = |met: &&Met| match (met.gap.kind, met.at, now) {
             (GapKind::Stubbed, ..) => false,
             (_, _, None) => true,
@@ -49,7 +49,7 @@ impl Gaps {
 
     /// Names the latest gaps of each kind on which a failure may depend. A program that has outlived the lack of a call
     /// has done without it.
-    pub fn summary(&self, now: Option<Duration>) -> Option<String> {
+    pub(crate) fn summary(&self, now: Option<Duration>) -> Option<String> {
         let is_outlived = |met: &Met| {
             met.gap.kind == GapKind::Missing && now.is_some_and(|now| met.at.is_none_or(|at| now >= at + SUSPECT))
         };
@@ -70,7 +70,7 @@ impl Gaps {
     }
 
     /// A line for each gap.
-    pub fn lines(&self, host: &str) -> impl Iterator<Item = String> {
+    pub(crate) fn lines(&self, host: &str) -> impl Iterator<Item = String> {
         self.0.iter().map(move |Met { gap, at }| {
             let time = at.map_or("start".to_owned(), |at| format!("{:.3} s", at.as_secs_f64()));
             format!("{host}\t{time}\t{} {}\n", verb(gap.kind), words(gap))
@@ -85,7 +85,7 @@ fn verb(kind: GapKind) -> &'static str {
     }
 }
 
-pub fn words(gap: &Gap) -> String {
+pub(crate) fn words(gap: &Gap) -> String {
     visible(&format!("{} for `{}`", gap.what, gap.program))
 }
 

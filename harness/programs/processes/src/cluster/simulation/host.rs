@@ -17,7 +17,7 @@ use crate::cluster::host::{Failed, Host, Refusal, Running, Symptom};
 use crate::cluster::keeper::protocol::{Answer, Order, PowerCut, Program};
 use crate::error::HostError;
 
-pub struct SimulatedHost {
+pub(crate) struct SimulatedHost {
     pub simulation: Rc<Simulation>,
     pub position: usize,
 }

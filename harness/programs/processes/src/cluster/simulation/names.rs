@@ -10,11 +10,11 @@ use crate::cluster::recipe::Recipe;
 /// That of Docker's name server.
 const TTL_SECONDS: u32 = 600;
 
-pub type Entry = (String, Ipv4Addr);
+pub(crate) type Entry = (String, Ipv4Addr);
 
 /// The names that a host knows beside those of the `hosts`. Replicas share a name, and which comes first depends on the
 /// host and the seed.
-pub fn aliases_for(host: usize, hosts: &[Entry], recipes: &[Recipe], seed: u64) -> Vec<Entry> {
+pub(crate) fn aliases_for(host: usize, hosts: &[Entry], recipes: &[Recipe], seed: u64) -> Vec<Entry> {
     let asker = recipes.get(host).and_then(|recipe| recipe.service.as_deref());
 
     let mut aliases = Vec::new();
@@ -34,7 +34,7 @@ pub fn aliases_for(host: usize, hosts: &[Entry], recipes: &[Recipe], seed: u64) 
 }
 
 /// Answers a question of DNS (RFC 1035). A known name has no records but its addresses of IPv4.
-pub fn answer(question: &[u8], entries: &[Entry]) -> Option<Vec<u8>> {
+pub(crate) fn answer(question: &[u8], entries: &[Entry]) -> Option<Vec<u8>> {
     let question = Packet::parse(question).ok()?;
     let asked = question.questions.first()?.clone();
     let name = asked.qname.to_string();

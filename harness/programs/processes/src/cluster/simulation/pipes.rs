@@ -16,7 +16,7 @@ use crate::output::{LONGEST_LINE, Lines};
 const MOST_UNREAD: usize = 16 * LONGEST_LINE;
 
 #[derive(Default)]
-pub struct Pipes(BTreeMap<ProgramId, Senders>);
+pub(crate) struct Pipes(BTreeMap<ProgramId, Senders>);
 
 struct Senders {
     host: usize,
@@ -26,7 +26,7 @@ struct Senders {
     crashes: mpsc::UnboundedSender<Crash>,
 }
 
-pub struct Receivers {
+pub(crate) struct Receivers {
     pub output: Lines,
     pub errors: Lines,
     pub exit: oneshot::Receiver<Ended>,
@@ -34,7 +34,7 @@ pub struct Receivers {
 }
 
 impl Pipes {
-    pub fn open(&mut self, host: usize, program: ProgramId) -> Receivers {
+    pub(crate) fn open(&mut self, host: usize, program: ProgramId) -> Receivers {
         let (its_output, output) = duplex(MOST_UNREAD);
         let (its_errors, errors) = duplex(MOST_UNREAD);
         let (its_exit, exit) = oneshot::channel();
@@ -46,7 +46,7 @@ impl Pipes {
         Receivers { output: Lines::new(output), errors: Lines::new(errors), exit, crashes }
     }
 
-    pub fn write(&mut self, program: ProgramId, stream: Stream, bytes: &[u8]) {
+    pub(crate) fn write(&mut self, program: ProgramId, stream: Stream, bytes: &[u8]) {
         if let Some(pipe) = self.0.get_mut(&program).and_then(|senders| senders.streams[stream as usize].as_mut()) {
             // tokio would refuse further writes of a task that has made many without yielding.
             let write = pin!(unconstrained(pipe.write(bytes)));
@@ -54,29 +54,29 @@ impl Pipes {
         }
     }
 
-    pub fn close(&mut self, program: ProgramId, stream: Stream) {
+    pub(crate) fn close(&mut self, program: ProgramId, stream: Stream) {
         if let Some(senders) = self.0.get_mut(&program) {
             senders.streams[stream as usize] = None;
         }
     }
 
-    pub fn end(&mut self, program: ProgramId, result: Ended) {
+    pub(crate) fn end(&mut self, program: ProgramId, result: Ended) {
         if let Some(exit) = self.0.get_mut(&program).and_then(|senders| senders.exit.take()) {
             _ = exit.send(result);
         }
     }
 
-    pub fn note_crash(&self, program: ProgramId, crash: Crash) {
+    pub(crate) fn note_crash(&self, program: ProgramId, crash: Crash) {
         if let Some(senders) = self.0.get(&program) {
             _ = senders.crashes.send(crash);
         }
     }
 
-    pub fn is_running(&self, program: ProgramId) -> bool {
+    pub(crate) fn is_running(&self, program: ProgramId) -> bool {
         self.0.get(&program).is_some_and(|senders| senders.exit.is_some())
     }
 
-    pub fn close_all_of(&mut self, host: usize) {
+    pub(crate) fn close_all_of(&mut self, host: usize) {
         self.0.retain(|_, senders| senders.host != host);
     }
 }

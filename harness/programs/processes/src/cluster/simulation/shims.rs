@@ -7,7 +7,7 @@ use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 
 /// The program that really runs if this one is started in a directory.
-pub fn resolve(program: &str, directory: &Path) -> String {
+pub(crate) fn resolve(program: &str, directory: &Path) -> String {
     static KNOWN: Mutex<BTreeMap<(String, PathBuf), String>> = Mutex::new(BTreeMap::new());
 
     let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);

@@ -23,7 +23,7 @@ pub enum StopAt {
     Time(u64),
 }
 
-pub struct Stop {
+pub(crate) struct Stop {
     pub(super) at: StopAt,
     nodes: Vec<String>,
     visit: Box<dyn Fn(&Stopped<'_>) + Send>,
@@ -42,7 +42,6 @@ pub struct Stopped<'a> {
 
 /// The reason why a run did not reach its stop.
 #[derive(Debug, thiserror::Error)]
-#[doc(hidden)]
 #[non_exhaustive]
 pub enum StopError {
     #[error(transparent)]
@@ -86,7 +85,7 @@ pub fn stop_and_visit<T: Send + 'static>(
 
 impl Stop {
     /// The stop for the run that this thread is about to start.
-    pub fn take_requested() -> Option<Stop> {
+    pub(crate) fn take_requested() -> Option<Stop> {
         REQUESTED.take()
     }
 }

@@ -10,7 +10,7 @@ use shakedown_supervisor::files::Layer;
 use super::{Containers, Stop};
 
 #[derive(Default)]
-pub struct Surroundings {
+pub(crate) struct Surroundings {
     pub project: PathBuf,
     pub containers: Containers,
     /// The directories whose changes all hosts see.
@@ -30,14 +30,14 @@ pub struct Surroundings {
 
 impl Surroundings {
     /// As in real time, the hosts share the project and the temporary files.
-    pub fn of_run(project: &Path, stop: Option<Stop>) -> Surroundings {
+    pub(crate) fn of_run(project: &Path, stop: Option<Stop>) -> Surroundings {
         let shared = vec!["/tmp".into(), env::temp_dir(), project.to_owned()];
         Surroundings { project: project.to_owned(), shared, stop, ..Surroundings::default() }
     }
 
     /// A setup builds programs in the project, and fills the caches of its compiler. A folder that holds the home is
     /// no project.
-    pub fn of_setup(project: &Path) -> Surroundings {
+    pub(crate) fn of_setup(project: &Path) -> Surroundings {
         let home = env::home_dir().and_then(|home| home.canonicalize().ok());
         let caches = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).or_else(|| Some(home.as_ref()?.join(".cache")));
         if let Some(caches) = &caches {

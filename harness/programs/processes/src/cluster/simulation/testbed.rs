@@ -26,7 +26,7 @@ use crate::verdict::{Observations, Ran};
 /// The number of files that a record names as out of reach.
 const MOST_NAMED: usize = 8;
 
-pub fn start_hosts(ServerRun { definition, plan, recorder, stop, .. }: ServerRun<'_>) -> Result<Hosts, Error> {
+pub(crate) fn start_hosts(ServerRun { definition, plan, recorder, stop, .. }: ServerRun<'_>) -> Result<Hosts, Error> {
     let nodes = &simulated_addresses(plan)[..plan.nodes.len()];
     let recipes = Recipe::of_all(definition, &plan.system.mode, nodes, &simulated_circumstances(plan))?;
     let earliest_date = certificates::valid_from(&definition.here, &recipes);
@@ -54,7 +54,7 @@ pub fn start_hosts(ServerRun { definition, plan, recorder, stop, .. }: ServerRun
     Ok(Hosts::simulated(plan, &simulation)?)
 }
 
-pub fn start_plain_hosts(NodeRun { project, plan, recorder, stop }: NodeRun<'_>) -> Result<PlainHosts, Error> {
+pub(crate) fn start_plain_hosts(NodeRun { project, plan, recorder, stop }: NodeRun<'_>) -> Result<PlainHosts, Error> {
     let simulation = Simulation::start(plan, recorder, Surroundings::of_run(project, stop))?;
 
     let mut all = Vec::new();
@@ -65,7 +65,7 @@ pub fn start_plain_hosts(NodeRun { project, plan, recorder, stop }: NodeRun<'_>)
 }
 
 impl Hosts {
-    pub fn simulated(plan: &Plan, simulation: &Rc<Simulation>) -> io::Result<Hosts> {
+    pub(crate) fn simulated(plan: &Plan, simulation: &Rc<Simulation>) -> io::Result<Hosts> {
         let addresses = simulated_addresses(plan);
         let circumstances = simulated_circumstances(plan);
         simulation.write_file(&circumstances.password_file, &circumstances.password).map_err(io::Error::other)?;

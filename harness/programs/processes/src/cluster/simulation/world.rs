@@ -15,7 +15,7 @@ use shakedown_supervisor::{Crash, FileNote, Gap, GapKind, ProgramId, SwitchNote,
 use super::{Simulation, file_uses, gaps};
 use crate::verdict::STRUCK;
 
-pub struct OfHost<'a> {
+pub(crate) struct OfHost<'a> {
     simulation: &'a Simulation,
     hosts: &'a ProgramHosts,
     host: usize,
@@ -24,7 +24,7 @@ pub struct OfHost<'a> {
 }
 
 impl<'a> OfHost<'a> {
-    pub fn new(simulation: &'a Simulation, hosts: &'a ProgramHosts, host: usize) -> OfHost<'a> {
+    pub(crate) fn new(simulation: &'a Simulation, hosts: &'a ProgramHosts, host: usize) -> OfHost<'a> {
         OfHost { simulation, hosts, host, calls: RefCell::default() }
     }
 

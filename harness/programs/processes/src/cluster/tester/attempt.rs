@@ -26,7 +26,7 @@ const STEPS_OF_START: u64 = 4_000;
 /// A start is quick if its time limit is this many times as long.
 const QUICK: u32 = 10;
 
-pub struct Attempt {
+pub(crate) struct Attempt {
     pub seed: u32,
     /// Its position among the hosts of the clients.
     pub host: usize,
@@ -45,21 +45,21 @@ pub struct Attempt {
 
 impl Attempt {
     /// True if it has failed in a way that no system can cause: a shell lacks its program, or its address is wrong.
-    pub fn is_mistaken(&self) -> bool {
+    pub(crate) fn is_mistaken(&self) -> bool {
         let is_misaddressed = !self.has_reached && self.refusal.as_ref().is_some_and(|refusal| refusal.is_misaddressed);
         matches!(self.end, End::Failed(Failed::Status(126 | 127)))
             || matches!(self.end, End::Failed(_)) && is_misaddressed
     }
 
     /// Adds the refused address and the last lines to a message.
-    pub fn explained(&self, message: String) -> String {
+    pub(crate) fn explained(&self, message: String) -> String {
         followed_by(message, self.refusal.as_ref().map(|refusal| refusal.sentence.clone())) + &self.output.to_string()
     }
 }
 
 /// The consequence of exceeding the time limit.
 #[derive(Clone, Copy, PartialEq)]
-pub enum Stakes {
+pub(crate) enum Stakes {
     /// Another attempt may follow.
     Low,
     /// It would fail the run.
@@ -67,7 +67,7 @@ pub enum Stakes {
 }
 
 #[derive(PartialEq)]
-pub enum End {
+pub(crate) enum End {
     Passed,
     Failed(Failed),
     TimedOut(Duration),

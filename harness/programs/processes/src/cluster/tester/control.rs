@@ -22,7 +22,7 @@ impl Tester {
     }
 
     /// Describes the mistake, if the test with this name also fails after one start of each repeated test.
-    pub async fn find_mistake(&self, name: &str) -> Option<String> {
+    pub(crate) async fn find_mistake(&self, name: &str) -> Option<String> {
         self.begin().await.ok()?;
         self.recorder.await_start("its tests, in a run without faults".to_owned());
         for test in self.chosen(|when| when == When::Once || when.is_repeated()) {

@@ -11,7 +11,7 @@ use crate::definition::test_commands::{TESTS_PASS, When};
 use crate::error::Error;
 
 /// The state of a system after its faults.
-pub struct Aftermath {
+pub(crate) struct Aftermath {
     /// The time in which it must serve again, and the time that it then gets to settle.
     pub recovery: Duration,
     pub quiet: Duration,
@@ -26,7 +26,7 @@ struct Stuck;
 
 impl Tester {
     /// An error is the reason why the run can't count as a pass.
-    pub async fn finish(&self, aftermath: &Aftermath) -> Result<(), Error> {
+    pub(crate) async fn finish(&self, aftermath: &Aftermath) -> Result<(), Error> {
         // The commands of the ending must not count as a load.
         let weakness = self.weakness_of_load();
 

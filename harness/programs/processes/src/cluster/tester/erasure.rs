@@ -23,7 +23,7 @@ const ELECTION: Duration = Duration::from_secs(5);
 
 impl Tester {
     /// `passed` describes a run of the same tests under faults.
-    pub async fn try_erasure(
+    pub(crate) async fn try_erasure(
         &self,
         passed: &Exercise,
         erase: &impl AsyncFn() -> Result<(), Error>,

@@ -12,8 +12,8 @@ use crate::driver::followed_by;
 use crate::error::Error;
 
 /// The pause between two attempts begins with this time, and grows fast.
-pub const FIRST_PAUSE: Duration = Duration::from_secs(1);
-pub const GROWTH: u32 = 4;
+pub(crate) const FIRST_PAUSE: Duration = Duration::from_secs(1);
+pub(crate) const GROWTH: u32 = 4;
 /// The patience with a test that reaches no node. No election explains that.
 const UNREACHED: Duration = Duration::from_secs(5);
 

@@ -19,7 +19,7 @@ const CAUSES: [&str; 6] = ["error", "assert", "panic", "exception", "not ok", "_
 
 /// The gists of the lines of one start.
 #[derive(Default)]
-pub struct Message {
+pub(crate) struct Message {
     all: BTreeSet<String>,
     errors: BTreeSet<String>,
     last: String,
@@ -27,7 +27,7 @@ pub struct Message {
 }
 
 impl Message {
-    pub fn push(&mut self, line: &str) {
+    pub(crate) fn push(&mut self, line: &str) {
         let line = &line[..line.floor_char_boundary(SHOWN)];
         let words = gist([line]);
         if words.is_empty() {
@@ -49,12 +49,12 @@ impl Message {
     }
 
     /// The one line that tells most. `None` without any output.
-    pub fn headline(&self) -> Option<&str> {
+    pub(crate) fn headline(&self) -> Option<&str> {
         Some(self.last_cause.as_ref().unwrap_or(&self.last).as_str()).filter(|line| !line.is_empty())
     }
 
     /// The lines are sorted, since tests may end in any order.
-    pub fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let mut lines = if self.all.len() <= SHORT { self.all.clone() } else { self.errors.clone() };
         lines.insert(self.last.clone());
 

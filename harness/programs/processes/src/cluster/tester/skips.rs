@@ -6,7 +6,7 @@ const WORDS: [&str; 3] = ["skipped", "skip", "skips"];
 const COMMON_WORDS: [&str; 2] = ["pending", "ignored"];
 
 /// A line such as `3 skipped` or `skipped=3` has its number, and any other line with such a word counts once.
-pub fn count_in(line: &str) -> u64 {
+pub(crate) fn count_in(line: &str) -> u64 {
     let plain = anstream::adapter::strip_str(line).to_string();
     let parts = Vec::from_iter(plain.split([' ', '\t', ',', ';', '(', ')', '|']).filter(|part| !part.is_empty()));
     let number_at = |at: usize| parts.get(at)?.parse().ok();

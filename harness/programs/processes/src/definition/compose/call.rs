@@ -25,7 +25,7 @@ struct CommandLine {
 }
 
 #[derive(Subcommand)]
-pub enum Call {
+pub(crate) enum Call {
     Exec(Launch),
     Run(Launch),
     Logs(Logs),
@@ -36,7 +36,7 @@ pub enum Call {
 
 #[derive(Args)]
 #[command(args_override_self = true)]
-pub struct Launch {
+pub(crate) struct Launch {
     #[arg(short, long)]
     env: Vec<String>,
     #[arg(short, long)]
@@ -59,7 +59,7 @@ pub struct Launch {
 
 #[derive(Args)]
 #[command(args_override_self = true)]
-pub struct Logs {
+pub(crate) struct Logs {
     #[arg(short = 'n', long, default_value = "all")]
     tail: String,
     #[arg(long)]
@@ -70,7 +70,7 @@ pub struct Logs {
 }
 
 #[derive(Args)]
-pub struct Targets {
+pub(crate) struct Targets {
     /// The seconds between SIGTERM and SIGKILL.
     #[arg(short, long)]
     pub timeout: Option<u64>,
@@ -81,7 +81,7 @@ pub struct Targets {
 impl Call {
     /// Returns `None` for a command that is not Docker's. An error is a sentence for the user. `files` are those of
     /// the run's project.
-    pub fn parse(command: &[String], files: &[PathBuf]) -> Option<Result<Call, String>> {
+    pub(crate) fn parse(command: &[String], files: &[PathBuf]) -> Option<Result<Call, String>> {
         let (program, words) = command.split_first()?;
         let words = match (program.rsplit('/').next()?, words) {
             ("docker-compose", words) => words,
@@ -114,17 +114,17 @@ fn problem_of(error: &clap::Error) -> String {
 }
 
 impl Launch {
-    pub fn service(&self) -> &str {
+    pub(crate) fn service(&self) -> &str {
         &self.words[0]
     }
 
     /// The command as it was given, which `exec` runs.
-    pub fn command(&self) -> &[String] {
+    pub(crate) fn command(&self) -> &[String] {
         &self.words[1..]
     }
 
     /// The command that `run` starts: the given one or that of the service, behind the entrypoint.
-    pub fn command_in(&self, service: &Service) -> Words {
+    pub(crate) fn command_in(&self, service: &Service) -> Words {
         match (&self.entrypoint, self.command()) {
             (Some(entrypoint), command) => [shlex::split(entrypoint).unwrap_or_default(), command.to_vec()].concat(),
             (None, []) => service.start.clone(),
@@ -133,12 +133,12 @@ impl Launch {
     }
 
     /// The names of `--env` without a value.
-    pub fn inherited(&self) -> impl Iterator<Item = &String> {
+    pub(crate) fn inherited(&self) -> impl Iterator<Item = &String> {
         self.env.iter().filter(|entry| !entry.contains('='))
     }
 
     /// The variables of `--env`. One without a value has that of this process.
-    pub fn variables(&self) -> Table {
+    pub(crate) fn variables(&self) -> Table {
         let variable = |entry: &String| match entry.split_once('=') {
             Some((name, value)) => Some((name.to_owned(), value.to_owned())),
             None => Some((entry.clone(), std::env::var(entry).ok()?)),
@@ -149,7 +149,7 @@ impl Launch {
 
 impl Logs {
     /// The number of last lines.
-    pub fn tail(&self) -> usize {
+    pub(crate) fn tail(&self) -> usize {
         self.tail.parse().unwrap_or(usize::MAX)
     }
 }

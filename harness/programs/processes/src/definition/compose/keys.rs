@@ -35,7 +35,7 @@ const RESOLVED: [&str; 7] = [
 ];
 
 impl Keys {
-    pub fn refuse_impossible(&self) -> Result<(), DefinitionError> {
+    pub(crate) fn refuse_impossible(&self) -> Result<(), DefinitionError> {
         let refuse = |key: &str, reason: &str| Err(Invalid(format!("`{key}` can't work: {reason}")));
 
         if let Some((key, reason)) = IMPOSSIBLE.iter().find(|(key, _)| self.others.get(*key).is_some_and(is_set)) {
@@ -54,7 +54,7 @@ impl Keys {
         Ok(())
     }
 
-    pub fn without_effect(&self, project: &Project) -> Vec<String> {
+    pub(crate) fn without_effect(&self, project: &Project) -> Vec<String> {
         let mut keys = Vec::new();
         let mut add = |prefix: &str, others: &Others| {
             let set = others.iter().filter(|(key, value)| is_set(value) && !key.starts_with("x-"));

@@ -19,11 +19,11 @@ use crate::images::ask;
 const TOOLS: [&[&str]; 3] = [&["docker", "compose"], &["docker-compose"], &["podman", "compose"]];
 
 /// The keys that have no field.
-pub type Others = BTreeMap<String, Json>;
+pub(crate) type Others = BTreeMap<String, Json>;
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub struct Project {
+pub(crate) struct Project {
     pub name: String,
     pub services: BTreeMap<String, Keys>,
     pub volumes: BTreeMap<String, Option<Others>>,
@@ -38,7 +38,7 @@ pub struct Project {
 /// The keys of a service.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub struct Keys {
+pub(crate) struct Keys {
     pub image: Option<String>,
     pub build: Option<Json>,
     pub entrypoint: Option<Words>,
@@ -75,7 +75,7 @@ pub struct Keys {
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub struct Healthcheck {
+pub(crate) struct Healthcheck {
     pub test: Option<Words>,
     pub disable: bool,
     pub interval: Option<String>,
@@ -87,7 +87,7 @@ pub struct Healthcheck {
 /// Older versions of Compose write a table.
 #[derive(Deserialize)]
 #[serde(untagged)]
-pub enum ExtraHosts {
+pub(crate) enum ExtraHosts {
     List(Vec<String>),
     Table(BTreeMap<String, String>),
 }
@@ -100,7 +100,7 @@ impl Default for ExtraHosts {
 
 impl ExtraHosts {
     /// Each name with its address, unless that is `host-gateway` or one of IPv6.
-    pub fn entries(&self) -> Vec<(String, Option<Ipv4Addr>)> {
+    pub(crate) fn entries(&self) -> Vec<(String, Option<Ipv4Addr>)> {
         let entry = |(name, address): (&str, &str)| (name.to_owned(), address.parse().ok());
         match self {
             ExtraHosts::List(all) => all.iter().filter_map(|both| both.split_once(['=', ':'])).map(entry).collect(),
@@ -110,7 +110,7 @@ impl ExtraHosts {
 }
 
 #[derive(Deserialize)]
-pub struct Dependency {
+pub(crate) struct Dependency {
     pub condition: String,
     #[serde(flatten)]
     pub others: Others,
@@ -118,7 +118,7 @@ pub struct Dependency {
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub struct Deploy {
+pub(crate) struct Deploy {
     replicas: Option<usize>,
     pub restart_policy: Option<RestartPolicy>,
     #[serde(flatten)]
@@ -126,7 +126,7 @@ pub struct Deploy {
 }
 
 #[derive(Deserialize)]
-pub struct RestartPolicy {
+pub(crate) struct RestartPolicy {
     pub condition: Option<String>,
     pub max_attempts: Option<u32>,
     #[serde(flatten)]
@@ -135,14 +135,14 @@ pub struct RestartPolicy {
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub struct Attachment {
+pub(crate) struct Attachment {
     pub aliases: Vec<String>,
     #[serde(flatten)]
     pub others: Others,
 }
 
 #[derive(Deserialize)]
-pub struct Port {
+pub(crate) struct Port {
     pub target: u16,
     /// A port, or a range for the replicas.
     pub published: Option<String>,
@@ -151,7 +151,7 @@ pub struct Port {
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub struct Mount {
+pub(crate) struct Mount {
     #[serde(rename = "type")]
     pub kind: String,
     pub source: Option<String>,
@@ -164,7 +164,7 @@ pub struct Mount {
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub struct VolumeOptions {
+pub(crate) struct VolumeOptions {
     pub subpath: PathBuf,
     #[serde(flatten)]
     pub others: Others,
@@ -172,7 +172,7 @@ pub struct VolumeOptions {
 
 /// A service's use of a secret or a config.
 #[derive(Deserialize)]
-pub struct Grant {
+pub(crate) struct Grant {
     pub source: String,
     pub target: Option<String>,
     pub mode: Option<Mode>,
@@ -183,13 +183,13 @@ pub struct Grant {
 /// Newer versions of Compose write the permissions of a file in octal.
 #[derive(Deserialize)]
 #[serde(untagged)]
-pub enum Mode {
+pub(crate) enum Mode {
     Number(u32),
     Octal(String),
 }
 
 #[derive(Deserialize)]
-pub struct Content {
+pub(crate) struct Content {
     pub file: Option<PathBuf>,
     pub content: Option<String>,
     pub environment: Option<String>,
@@ -204,7 +204,7 @@ struct Variables {
 
 impl Project {
     /// The services in `run` take part even if their profiles are off, as with `docker compose run`.
-    pub fn read(files: &[PathBuf], run: &[String]) -> Result<Project, DefinitionError> {
+    pub(crate) fn read(files: &[PathBuf], run: &[String]) -> Result<Project, DefinitionError> {
         for file in files {
             file.metadata().map_err(|error| DefinitionError::unreadable(file.display(), error))?;
         }
@@ -257,7 +257,7 @@ impl Project {
     }
 
     /// The names that the image of a service may have. Compose 1 and podman-compose join them with an underscore.
-    pub fn image_names(&self, service: &str) -> Vec<String> {
+    pub(crate) fn image_names(&self, service: &str) -> Vec<String> {
         match &self.services[service].image {
             Some(image) => vec![image.clone()],
             None => ["-", "_"].map(|joint| format!("{}{joint}{}", self.name, service.to_lowercase())).into(),
@@ -266,13 +266,13 @@ impl Project {
 }
 
 impl Keys {
-    pub fn replicas(&self) -> usize {
+    pub(crate) fn replicas(&self) -> usize {
         self.deploy.replicas.or(self.scale).unwrap_or(1)
     }
 }
 
 impl Port {
-    pub fn is_tcp(&self) -> bool {
+    pub(crate) fn is_tcp(&self) -> bool {
         self.protocol.as_ref().is_none_or(|protocol| protocol == "tcp")
     }
 }
@@ -293,7 +293,7 @@ fn unreadable(error: impl Display) -> DefinitionError {
     Invalid(format!("Compose can't read it: {error}"))
 }
 
-pub fn parse<T: DeserializeOwned>(output: &str) -> Result<T, DefinitionError> {
+pub(crate) fn parse<T: DeserializeOwned>(output: &str) -> Result<T, DefinitionError> {
     // The output is a Compose file again, so each dollar sign is doubled.
     serde_json::from_str(&output.replace("$$", "$"))
         .map_err(|error| Invalid(format!("the output of `docker compose config` was not understood: {error}")))

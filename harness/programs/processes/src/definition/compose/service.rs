@@ -38,7 +38,7 @@ const STOP_SIGNALS: [(&str, i32); 9] = [
 const SIGTERM: i32 = 15;
 
 #[derive(Debug)]
-pub struct Service {
+pub(crate) struct Service {
     /// As the Compose file has it.
     pub name: String,
     pub role: String,
@@ -88,7 +88,7 @@ pub struct Service {
 
 /// The most that another service waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Awaited {
+pub(crate) enum Awaited {
     Start,
     Health,
     Completion,
@@ -102,7 +102,11 @@ struct Published {
 
 impl Service {
     /// `images` has that of each service.
-    pub fn of(name: &str, project: &Project, images: &BTreeMap<String, Image>) -> Result<Service, DefinitionError> {
+    pub(crate) fn of(
+        name: &str,
+        project: &Project,
+        images: &BTreeMap<String, Image>,
+    ) -> Result<Service, DefinitionError> {
         let keys = &project.services[name];
         let image = &images[name];
         let root = root(keys, image);
@@ -164,7 +168,7 @@ impl Service {
     }
 
     /// The names under which a service finds a replica. A host without a service is in all networks.
-    pub fn names_for(&self, asker: Option<&Service>, replica: usize) -> BTreeSet<String> {
+    pub(crate) fn names_for(&self, asker: Option<&Service>, replica: usize) -> BTreeSet<String> {
         let mut names = self.names.clone();
         names.insert(self.container(replica));
 
@@ -179,12 +183,12 @@ impl Service {
     }
 
     /// The ports of `localhost` that lead to a replica, each with its own port.
-    pub fn published_by(&self, replica: usize) -> impl Iterator<Item = (u16, u16)> {
+    pub(crate) fn published_by(&self, replica: usize) -> impl Iterator<Item = (u16, u16)> {
         self.published.iter().filter_map(move |port| Some((port.on_localhost.clone().nth(replica)?, port.target)))
     }
 
     /// The real place of the file that a new container has at a path.
-    pub fn real_path(&self, path: &Path) -> PathBuf {
+    pub(crate) fn real_path(&self, path: &Path) -> PathBuf {
         let bound = self.volumes.iter().rev().find_map(|volume| match &volume.backing {
             Backing::Real(source) => Some(source.iter().chain(path.strip_prefix(&volume.target).ok()?).collect()),
             _ => None,
@@ -193,14 +197,14 @@ impl Service {
     }
 
     /// The entries of a folder that lead to a mount.
-    pub fn mounted_in(&self, folder: &Path) -> Vec<PathBuf> {
+    pub(crate) fn mounted_in(&self, folder: &Path) -> Vec<PathBuf> {
         let entry = |volume: &Volume| Some(folder.join(volume.target.strip_prefix(folder).ok()?.iter().next()?));
         self.volumes.iter().filter_map(entry).collect()
     }
 }
 
 /// A node has a name of letters, digits and hyphens, and plans use some names for other things.
-pub fn role_name(service: &str) -> String {
+pub(crate) fn role_name(service: &str) -> String {
     let name = service.replace(['_', '.'], "-");
     let is_reserved = is_of_clients(&name) || [THERE, "leader", "nemesis"].contains(&name.as_str());
     if is_reserved || !name.starts_with(char::is_alphabetic) { format!("service-{name}") } else { name }

@@ -18,14 +18,14 @@ const USUAL_MODE: u32 = 0o444;
 const MANY_FILES: usize = 1_000;
 
 #[derive(Clone, Debug)]
-pub struct Volume {
+pub(crate) struct Volume {
     pub target: PathBuf,
     pub backing: Backing,
     pub is_read_only: bool,
 }
 
 #[derive(Clone, Debug)]
-pub enum Backing {
+pub(crate) enum Backing {
     /// A volume that no other node has.
     Own,
     Named {
@@ -44,18 +44,18 @@ pub enum Backing {
 }
 
 impl Volume {
-    pub fn writable(target: PathBuf, backing: Backing) -> Volume {
+    pub(crate) fn writable(target: PathBuf, backing: Backing) -> Volume {
         Volume { target, backing, is_read_only: false }
     }
 }
 
 /// Refuses the mounts that can't work, so that nobody first builds an image for them.
-pub fn check(keys: &Keys) -> Result<(), DefinitionError> {
+pub(crate) fn check(keys: &Keys) -> Result<(), DefinitionError> {
     keys.volumes.iter().try_for_each(|mount| backing(mount).map(drop))
 }
 
 /// Each one follows those above its target.
-pub fn volumes(keys: &Keys, project: &Project, image: &Image) -> Result<Vec<Volume>, DefinitionError> {
+pub(crate) fn volumes(keys: &Keys, project: &Project, image: &Image) -> Result<Vec<Volume>, DefinitionError> {
     let mut all = Vec::new();
     for mount in &keys.volumes {
         all.push(Volume { target: mount.target.clone(), backing: backing(mount)?, is_read_only: mount.read_only });

@@ -27,10 +27,10 @@ const PREFIXES: [(&str, When); 7] = [
 const FINALLY: &str = "finally_";
 const HELPER: &str = "helper_";
 /// The folder of the templates in a container.
-pub const IN_IMAGES: &str = "/opt/antithesis/test/v1";
+pub(crate) const IN_IMAGES: &str = "/opt/antithesis/test/v1";
 
 /// Reads a real folder, or one in the container of a role.
-pub fn read(folder: &Path, role: Option<&Role>, table: &TestTable) -> Result<Vec<TestCommand>, DefinitionError> {
+pub(crate) fn read(folder: &Path, role: Option<&Role>, table: &TestTable) -> Result<Vec<TestCommand>, DefinitionError> {
     let commands = Files { role }.commands(folder, table)?;
     if commands.is_empty() {
         let prefixes = PREFIXES.map(|(prefix, _)| prefix).join(", ");
@@ -40,7 +40,7 @@ pub fn read(folder: &Path, role: Option<&Role>, table: &TestTable) -> Result<Vec
 }
 
 /// A template may have commands in several containers. A command runs in the first one that has it.
-pub fn read_in_images(roles: &[&Role], table: &TestTable) -> Result<Vec<TestCommand>, DefinitionError> {
+pub(crate) fn read_in_images(roles: &[&Role], table: &TestTable) -> Result<Vec<TestCommand>, DefinitionError> {
     let mut all: Vec<TestCommand> = Vec::new();
     for role in roles {
         let files = Files { role: Some(role) };
@@ -139,7 +139,7 @@ impl Files<'_> {
 
 /// A run has one template, and of that one first command, one last one, and either a singleton or the other drivers.
 /// The seeds take turns.
-pub fn choose<'a>(all: &[&'a TestCommand], seed: u64) -> Vec<&'a TestCommand> {
+pub(crate) fn choose<'a>(all: &[&'a TestCommand], seed: u64) -> Vec<&'a TestCommand> {
     let templates = Vec::from_iter(BTreeSet::from_iter(all.iter().map(|command| &command.template)));
     let turn = seed as usize;
     let Some(template) = in_turn(templates.clone(), turn) else { return Vec::new() };

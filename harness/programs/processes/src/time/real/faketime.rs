@@ -10,7 +10,7 @@ use crate::time::RunOnce;
 use crate::verdict::EXIT;
 
 /// If a plan with faults of the clock fails, it also runs without them, with the library and without.
-pub fn run_with_controls(plan: Plan, run_once: RunOnce<'_>) -> Result<JudgedRun, PlanError> {
+pub(crate) fn run_with_controls(plan: Plan, run_once: RunOnce<'_>) -> Result<JudgedRun, PlanError> {
     let mut control = plan.clone();
     control.faults.retain(|fault| fault.kind().group() != Group::Clock);
     if control.faults.len() == plan.faults.len() {

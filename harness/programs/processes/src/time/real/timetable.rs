@@ -17,7 +17,7 @@ const USUAL_FAULT_MS: u64 = 2_000;
 const AROUND_INSTANT_MS: u64 = 1_000;
 
 /// Sets the times of a plan's operations in real time, and adds its faults.
-pub fn add_timetable(plan: &mut Plan, definition: &Definition, mode: &ModeInfo, choices: &[Choice<'_>]) {
+pub(crate) fn add_timetable(plan: &mut Plan, definition: &Definition, mode: &ModeInfo, choices: &[Choice<'_>]) {
     for client in &mut plan.clients {
         spread(client, plan.stop_ms);
     }
@@ -54,7 +54,7 @@ fn spread(client: &mut ClientPlan, stop_ms: u64) {
 
 /// Draws a series of faults with calm times between them, numbered from 0. `kind_at` gets consecutive numbers, which
 /// begin with the seed.
-pub fn faults<'a, C: Into<Choice<'a>>>(
+pub(crate) fn faults<'a, C: Into<Choice<'a>>>(
     plan: &Plan,
     roles: &[&str],
     usual_ms: u64,

@@ -18,7 +18,7 @@ const SEEDS_PER_ZEROS: u64 = 7;
 /// The idle time after which the user's rules are judged again. Most leases of jobs have expired then.
 const LATE_MS: u64 = 120_000;
 
-pub fn draw(plan: &mut Plan, draft: &Draft<'_>) {
+pub(crate) fn draw(plan: &mut Plan, draft: &Draft<'_>) {
     if plan.workload.name == OWN {
         plan.ending.late_ms = draft.definition.converge_ms.unwrap_or(LATE_MS);
     }

@@ -21,7 +21,7 @@ const LATE_PERCENT: u64 = 50;
 
 /// The samples of one run.
 #[derive(Default)]
-pub struct Load {
+pub(crate) struct Load {
     pub samples: Vec<Sample>,
     /// The time of the samples at which the clock of the run starts.
     pub startup_ns: u64,
@@ -31,7 +31,7 @@ pub struct Load {
 /// Replaces the samples when a deadline was missed. It decides between a failed and an undecided run, and so can't
 /// cause a pass.
 #[derive(Clone, Copy)]
-pub enum AssumedLoad {
+pub(crate) enum AssumedLoad {
     Idle,
     Overloaded,
 }
@@ -39,7 +39,7 @@ pub enum AssumedLoad {
 impl AssumedLoad {
     const VARIABLE: &str = "SHAKEDOWN_ASSUME_MACHINE";
 
-    pub fn from_environment() -> Result<Option<AssumedLoad>, DefinitionError> {
+    pub(crate) fn from_environment() -> Result<Option<AssumedLoad>, DefinitionError> {
         match &*env::var_os(Self::VARIABLE).unwrap_or_default().to_string_lossy() {
             "" => Ok(None),
             "idle" => Ok(Some(AssumedLoad::Idle)),
@@ -51,7 +51,7 @@ impl AssumedLoad {
     }
 }
 
-pub struct Sample {
+pub(crate) struct Sample {
     /// The time since the previous sample, in nanoseconds from the launch.
     pub period: Range<u64>,
     /// The lateness of the timer that took the sample.
@@ -60,7 +60,7 @@ pub struct Sample {
     pub demands: Vec<Demand>,
 }
 
-pub struct Demand {
+pub(crate) struct Demand {
     pub worker: Worker,
     /// True if one of its threads had a core, or waited for one, at the end of the period.
     pub is_runnable: bool,
@@ -69,14 +69,14 @@ pub struct Demand {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Worker {
+pub(crate) enum Worker {
     Driver,
     Process(u32),
 }
 
 /// The measurement that shows an overload, as a share of the time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Overload {
+pub(crate) enum Overload {
     Stalled { percent: u64 },
     Starved { percent: u64 },
     DriverBusy { percent: u64 },
@@ -91,12 +91,12 @@ struct Usage {
 
 impl Load {
     /// `window` is on the clock of the run.
-    pub fn during(&self, window: Range<u64>) -> Option<Overload> {
+    pub(crate) fn during(&self, window: Range<u64>) -> Option<Overload> {
         self.since_launch(window.start + self.startup_ns..window.end + self.startup_ns)
     }
 
     /// The overload that excuses a deadline at the end of `window`.
-    pub fn before_deadline(&self, window: Range<u64>) -> Option<Overload> {
+    pub(crate) fn before_deadline(&self, window: Range<u64>) -> Option<Overload> {
         match self.assumed {
             None => self.during(window),
             Some(AssumedLoad::Idle) => None,
@@ -104,7 +104,7 @@ impl Load {
         }
     }
 
-    pub fn since_launch(&self, window: Range<u64>) -> Option<Overload> {
+    pub(crate) fn since_launch(&self, window: Range<u64>) -> Option<Overload> {
         let length = window.end.saturating_sub(window.start);
         if length < SHORTEST_NS {
             return None;

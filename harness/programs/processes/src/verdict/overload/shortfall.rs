@@ -12,7 +12,7 @@ use super::load::Overload;
 
 /// The operations before the faults were healed.
 #[derive(Clone, Copy)]
-pub struct Throughput {
+pub(crate) struct Throughput {
     pub planned: u64,
     pub ran: u64,
     /// The share of the time in which no fault can have held up a client.
@@ -23,7 +23,7 @@ pub struct Throughput {
 }
 
 impl Throughput {
-    pub fn of(plan: &Plan, execution: &Execution) -> Throughput {
+    pub(crate) fn of(plan: &Plan, execution: &Execution) -> Throughput {
         let healed = execution.phases.healed;
 
         let mut latencies = Vec::new();
@@ -44,7 +44,7 @@ impl Throughput {
     }
 
     /// The reason why too few operations ran, if that is so.
-    pub fn shortfall(&self, overload: Option<Overload>) -> Option<String> {
+    pub(crate) fn shortfall(&self, overload: Option<Overload>) -> Option<String> {
         let Throughput { planned, ran, median_latency_ms, .. } = *self;
         let expected = (planned as f64 * self.calm_share) as u64;
         let count = format!("only {ran} of {planned} planned operations ran");
@@ -79,7 +79,7 @@ fn disturbances(execution: &Execution) -> Vec<Range<u64>> {
 }
 
 /// The time before `end` that is in none of the periods.
-pub fn uncovered(mut periods: Vec<Range<u64>>, end: u64) -> u64 {
+pub(crate) fn uncovered(mut periods: Vec<Range<u64>>, end: u64) -> u64 {
     periods.shared_sort_by_key(|period| period.start);
 
     let mut free = 0;

@@ -12,17 +12,17 @@ use crate::protocol::starts::{Start, TESTS};
 const SEEDS: u32 = 1_000_000;
 
 #[derive(Clone, Default)]
-pub struct Commands {
+pub(crate) struct Commands {
     /// The names of the tests to draw from.
     pub repeated: Vec<String>,
 }
 
-pub fn draw_start(test: &str, chance: &mut impl Rng) -> Start {
+pub(crate) fn draw_start(test: &str, chance: &mut impl Rng) -> Start {
     Start { test: test.to_owned(), seed: chance.random_range(0..SEEDS) }
 }
 
 impl Commands {
-    pub fn draw(&self, chance: &mut impl Rng) -> Option<Start> {
+    pub(crate) fn draw(&self, chance: &mut impl Rng) -> Option<Start> {
         Some(draw_start(self.repeated.choose(chance)?, chance))
     }
 }

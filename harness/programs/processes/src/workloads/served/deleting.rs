@@ -13,11 +13,11 @@ use crate::protocol::bodies::Body;
 
 /// The released operations of [`Kv`] can't gain a variant.
 #[derive(Clone)]
-pub struct Deleting(pub Kv);
+pub(crate) struct Deleting(pub Kv);
 
 #[derive(Clone, Copy, Serialize)]
 #[serde(untagged)]
-pub enum OrDelete<O> {
+pub(crate) enum OrDelete<O> {
     Other(O),
     /// Always a [`RegistersOperation::Delete`].
     Delete(RegistersOperation),

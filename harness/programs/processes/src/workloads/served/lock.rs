@@ -19,7 +19,7 @@ use tokio::time::sleep;
 use crate::protocol::bodies;
 use crate::protocol::session::{Served, Session};
 
-pub const EXCLUSIVE: Rule =
+pub(crate) const EXCLUSIVE: Rule =
     Rule { name: "exclusive", summary: "no two clients work under the lock at once, however long one is paused" };
 
 const WORK: Duration = Duration::from_millis(20);
@@ -28,18 +28,18 @@ const RELEASES: usize = 100;
 const RELEASE_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Copy)]
-pub struct Lock;
+pub(crate) struct Lock;
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Hold {
+pub(crate) struct Hold {
     /// Each attempt has its own, so that a late release frees no later holder.
     owner: i64,
 }
 
 /// The time from the answer that granted the lock until the release was sent.
 #[derive(Serialize)]
-pub struct Tenure {
+pub(crate) struct Tenure {
     from_ns: i64,
     to_ns: i64,
     token: Option<i64>,

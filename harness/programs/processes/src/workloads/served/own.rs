@@ -18,7 +18,7 @@ use super::rules::{self, Rules};
 use crate::protocol::bodies;
 use crate::protocol::session::{Served, Session};
 
-pub const OWN: &str = "own";
+pub(crate) const OWN: &str = "own";
 
 /// The types of the protocol itself.
 const RESERVED: [&str; 4] = ["init", "draw", "final_reads", "judge"];
@@ -28,7 +28,7 @@ const REFUSED: &str = "refused: ";
 const PROBE_DRAWS: i64 = 50;
 
 #[derive(Clone)]
-pub struct Own {
+pub(crate) struct Own {
     pub(super) program: Arc<Program>,
     round: Arc<Mutex<Round>>,
 }
@@ -46,7 +46,7 @@ pub(super) struct Round {
 
 /// An operation, in plans and as a request.
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub struct Request {
+pub(crate) struct Request {
     #[serde(rename = "type", deserialize_with = "own_type")]
     kind: String,
     #[serde(flatten)]
@@ -71,12 +71,12 @@ struct FinalReads {
 }
 
 /// True if the application has answered an operation with "no", as a shop that is sold out does.
-pub fn was_refused(operation: &Operation<'_>) -> bool {
+pub(crate) fn was_refused(operation: &Operation<'_>) -> bool {
     matches!(operation.error(), Some(Value::Text(error)) if error.starts_with(REFUSED))
 }
 
 impl Own {
-    pub fn new(file: Arc<dyn SystemFile>) -> Own {
+    pub(crate) fn new(file: Arc<dyn SystemFile>) -> Own {
         Own { program: Arc::new(Program::new(file, "", Arc::default())), round: Arc::default() }
     }
 

@@ -16,7 +16,7 @@ use crate::protocol::dialogue::Dialogue;
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// The parts of a system file that its own workload needs.
-pub trait SystemFile: Send + Sync {
+pub(crate) trait SystemFile: Send + Sync {
     fn rules(&self) -> Option<&Rules>;
 
     /// The command line of the client program, and its first request.
@@ -26,7 +26,7 @@ pub trait SystemFile: Send + Sync {
     fn command(&self, mode: &str, words: &[String]) -> Result<Command, Error>;
 }
 
-pub struct Program {
+pub(crate) struct Program {
     pub file: Arc<dyn SystemFile>,
     mode: String,
     /// `None` until the first question.
@@ -36,19 +36,19 @@ pub struct Program {
 }
 
 impl Program {
-    pub fn new(file: Arc<dyn SystemFile>, mode: &str, mistake: Arc<OnceLock<String>>) -> Program {
+    pub(crate) fn new(file: Arc<dyn SystemFile>, mode: &str, mistake: Arc<OnceLock<String>>) -> Program {
         Program { file, mode: mode.to_owned(), dialogue: Mutex::default(), mistake }
     }
 
     /// Starts any command of the system file.
-    pub fn start(&self, words: &[String]) -> Result<Dialogue, Error> {
+    pub(crate) fn start(&self, words: &[String]) -> Result<Dialogue, Error> {
         let mut command = self.file.command(&self.mode, words)?;
         Dialogue::with(&mut command)
             .map_err(|source| Error::Step { step: format!("`{}` did not start", words[0]), source })
     }
 
     /// Returns `None` after a mistake of the program, which ends the campaign.
-    pub fn ask<A: DeserializeOwned>(&self, requests: &[Json]) -> Option<Vec<A>> {
+    pub(crate) fn ask<A: DeserializeOwned>(&self, requests: &[Json]) -> Option<Vec<A>> {
         if self.mistake.get().is_some() {
             return None;
         }
@@ -56,7 +56,7 @@ impl Program {
     }
 
     /// After an error, the next question starts another process.
-    pub fn try_to_ask<A: DeserializeOwned>(&self, requests: &[Json]) -> Result<Vec<A>, Error> {
+    pub(crate) fn try_to_ask<A: DeserializeOwned>(&self, requests: &[Json]) -> Result<Vec<A>, Error> {
         let mut idle = self.dialogue.lock().unwrap_or_else(PoisonError::into_inner);
         let mut dialogue = idle.take().map_or_else(|| self.greet(), Ok)?;
         let answers = exchange(&mut dialogue, requests)?;

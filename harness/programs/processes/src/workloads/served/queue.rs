@@ -16,14 +16,14 @@ use shakedown_workloads::{Check, FinalRead, Invocation, Outcome, Reader, Workloa
 use crate::protocol::bodies;
 use crate::protocol::session::{Served, Session};
 
-pub const EXACTLY_ONCE: Rule =
+pub(crate) const EXACTLY_ONCE: Rule =
     Rule { name: "exactly-once", summary: "every enqueued element is dequeued exactly once" };
 
 /// A queue that returns each element this often at each node may never become empty.
 const MOST_COPIES: usize = 10;
 
 #[derive(Clone, Default)]
-pub struct Queue {
+pub(crate) struct Queue {
     /// The answer to the latest dequeue.
     was_empty: Arc<AtomicBool>,
     /// The number of elements that the current round may still take.
@@ -33,7 +33,7 @@ pub struct Queue {
 /// An operation, in plans and as a request.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
-pub enum Operation {
+pub(crate) enum Operation {
     Enqueue { element: i64 },
     Dequeue,
 }

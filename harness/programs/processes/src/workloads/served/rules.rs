@@ -17,13 +17,13 @@ use super::program::Program;
 use crate::error::DefinitionError::{self, Invalid};
 use crate::protocol::own_model::own_model;
 
-pub const WRONG_FINAL_STATE: &str = "wrong-final-state";
+pub(crate) const WRONG_FINAL_STATE: &str = "wrong-final-state";
 const BROKEN_RULE: &str = "broken-rule";
 const MODEL: Rule = Rule { name: "model", summary: "the system acts as one copy of the model's state" };
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct Rules {
+pub(crate) struct Rules {
     always: Vec<String>,
     finally: Vec<String>,
     sometimes: Vec<String>,
@@ -36,7 +36,7 @@ fn named<'a>(names: &'a [String], summary: &'static str) -> impl Iterator<Item =
 
 impl Rules {
     /// Each rule counts in every mode.
-    pub fn claims(&self) -> impl Iterator<Item = Claim> {
+    pub(crate) fn claims(&self) -> impl Iterator<Item = Claim> {
         let always = named(&self.always, "the client's rule for all calls");
         let finally = named(&self.finally, "the client's rule for the final reads");
         always.chain(finally).chain(self.model.iter().map(|_| MODEL)).map(Claim::Rule)
@@ -50,7 +50,7 @@ impl Rules {
         self.finally.iter().any(|name| name == rule.name)
     }
 
-    pub fn validate(&self) -> Result<(), DefinitionError> {
+    pub(crate) fn validate(&self) -> Result<(), DefinitionError> {
         if self.claims().next().is_none() {
             return Err(Invalid(
                 "[rules] has no `always`, `finally` or `model`, so nothing would be judged".to_owned(),

@@ -31,7 +31,7 @@ const RING_BYTES: u64 = 4_096;
 
 /// The contexts of a host, by process and id.
 #[derive(Default)]
-pub struct Contexts(BTreeMap<(Tid, Address), Context>);
+pub(crate) struct Contexts(BTreeMap<(Tid, Address), Context>);
 
 #[derive(Default)]
 struct Context {
@@ -92,11 +92,11 @@ impl Request {
 }
 
 impl Contexts {
-    pub fn have_pending(&self) -> bool {
+    pub(crate) fn have_pending(&self) -> bool {
         self.0.values().any(|context| !context.pending.is_empty())
     }
 
-    pub fn remove_all(&mut self, owner: Tid) {
+    pub(crate) fn remove_all(&mut self, owner: Tid) {
         self.0.retain(|(process, _), _| *process != owner);
     }
 
@@ -105,7 +105,7 @@ impl Contexts {
     }
 }
 
-pub fn set_up(tracer: &mut Tracer, call: &mut Call, capacity: u32, id: Address) -> Handled {
+pub(crate) fn set_up(tracer: &mut Tracer, call: &mut Call, capacity: u32, id: Address) -> Handled {
     if capacity == 0 || call.thread.read_words(id)? != [0] {
         return Err(Errno::INVAL.into());
     }
@@ -120,7 +120,7 @@ pub fn set_up(tracer: &mut Tracer, call: &mut Call, capacity: u32, id: Address) 
 }
 
 /// Waits for the pending requests.
-pub fn destroy(tracer: &mut Tracer, call: &mut Call, id: Address) -> Handled {
+pub(crate) fn destroy(tracer: &mut Tracer, call: &mut Call, id: Address) -> Handled {
     let contexts = &mut tracer.hosts[call.host].contexts;
     if !contexts.get(call, id)?.pending.is_empty() {
         return Ok(Outcome::Block(Wait::because(Reason::Completion), Restart::IfRequested));
@@ -133,7 +133,7 @@ pub fn destroy(tracer: &mut Tracer, call: &mut Call, id: Address) -> Handled {
     Ok(Outcome::Return(tracer.perform(call)?))
 }
 
-pub fn submit(tracer: &mut Tracer, call: &mut Call, id: Address, count: i64, requests: Address) -> Handled {
+pub(crate) fn submit(tracer: &mut Tracer, call: &mut Call, id: Address, count: i64, requests: Address) -> Handled {
     tracer.hosts[call.host].contexts.get(call, id)?;
 
     let mut submitted = 0;
@@ -201,7 +201,7 @@ fn carry_out(
 }
 
 /// Called at the beginning of each turn of a host.
-pub fn count_turn(tracer: &mut Tracer, host: usize) {
+pub(crate) fn count_turn(tracer: &mut Tracer, host: usize) {
     for pending in tracer.hosts[host].contexts.0.values_mut().flat_map(|context| &mut context.pending) {
         pending.turns_left -= 1;
     }
@@ -225,7 +225,7 @@ fn end_due_requests(tracer: &mut Tracer, host: usize) {
     }
 }
 
-pub fn take_events(
+pub(crate) fn take_events(
     tracer: &mut Tracer,
     call: &mut Call,
     id: Address,

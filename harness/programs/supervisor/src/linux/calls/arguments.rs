@@ -10,9 +10,9 @@ use super::{Call, Descriptor, Handled};
 use crate::linux::tracer::Tracer;
 
 /// A pointer into the memory of the calling thread.
-pub type Address = u64;
+pub(crate) type Address = u64;
 
-pub trait Argument: Sized {
+pub(crate) trait Argument: Sized {
     /// An error becomes the result of the call.
     fn decode(word: u64, tracer: &Tracer, call: &Call) -> Result<Self, Errno>;
 }
@@ -36,7 +36,7 @@ impl Argument for Descriptor {
 }
 
 /// A handler that takes the first arguments of its call, whose types are the tuple `Arguments`.
-pub trait Typed<Arguments> {
+pub(crate) trait Typed<Arguments> {
     fn invoke(self, tracer: &mut Tracer, call: &mut Call) -> Handled;
 }
 

@@ -10,7 +10,7 @@ use crate::linux::tracer::clock::{MILLISECOND, NANOSECOND, Nanos};
 use crate::linux::tracer::thread::Wait;
 
 /// Tries a call on a descriptor, and waits for these events if it would block.
-pub fn attempt_on(tracer: &mut Tracer, call: &mut Call, descriptor: Descriptor, events: i16) -> Handled {
+pub(crate) fn attempt_on(tracer: &mut Tracer, call: &mut Call, descriptor: Descriptor, events: i16) -> Handled {
     match tracer.attempt(call)? {
         Some(result) => Ok(Outcome::Return(result)),
         None => wait_for(call, descriptor, events),
@@ -18,7 +18,7 @@ pub fn attempt_on(tracer: &mut Tracer, call: &mut Call, descriptor: Descriptor, 
 }
 
 /// Waits for `POLLIN` or `POLLOUT`, at most for the timeout of a socket.
-pub fn wait_for(call: &mut Call, descriptor: Descriptor, events: i16) -> Handled {
+pub(crate) fn wait_for(call: &mut Call, descriptor: Descriptor, events: i16) -> Handled {
     let direction = if events == POLLIN { Timeout::Recv } else { Timeout::Send };
     let timeout = socket_timeout(&descriptor.file, direction).ok().flatten();
     let deadline = call.deadline_after(timeout.and_then(|timeout| Nanos::try_from(timeout.as_nanos()).ok()));
@@ -29,12 +29,12 @@ pub fn wait_for(call: &mut Call, descriptor: Descriptor, events: i16) -> Handled
     Ok(Outcome::Block(Wait::for_file(descriptor.file, events, deadline), Restart::unless_timed(deadline)))
 }
 
-pub fn lock_range(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn lock_range(tracer: &mut Tracer, call: &mut Call) -> Handled {
     if matches!(call.int(1), F_SETLK | F_OFD_SETLK) { Ok(Outcome::Pass) } else { acquire(tracer, call) }
 }
 
 /// Tries a call whose object can't be polled. The pauses grow with the wait, so that a long one stays cheap.
-pub fn acquire(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn acquire(tracer: &mut Tracer, call: &mut Call) -> Handled {
     if call.number == SYS_semtimedop {
         call.deadline_after(call.thread.read_timeout(call.arguments[3], NANOSECOND)?);
         call.replace_argument(3, 0);

@@ -20,7 +20,7 @@ const MOST_DOUBLINGS: u32 = 4;
 /// A thread that yields is usually waiting in a loop, which this pause makes cheaper.
 const YIELD_PAUSE: Nanos = 20 * MICROSECOND;
 
-pub fn clock_gettime(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn clock_gettime(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let time = match ClockKind::of(call.int(0))? {
         ClockKind::Uptime => call.clock.now(),
         ClockKind::Date => call.clock.date(),
@@ -31,7 +31,7 @@ pub fn clock_gettime(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(0))
 }
 
-pub fn gettimeofday(_: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn gettimeofday(_: &mut Tracer, call: &mut Call) -> Handled {
     let [time, zone, ..] = call.arguments;
 
     call.thread.write_time(time, call.clock.date(), MICROSECOND)?;
@@ -39,19 +39,19 @@ pub fn gettimeofday(_: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(0))
 }
 
-pub fn time(_: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn time(_: &mut Tracer, call: &mut Call) -> Handled {
     let seconds = call.clock.date() / SECOND;
 
     call.thread.write_words(call.arguments[0], [seconds])?;
     Ok(Outcome::Return(seconds))
 }
 
-pub fn adjust_clock(tracer: &mut Tracer, call: &mut Call, _clock: i32, state: Address) -> Handled {
+pub(crate) fn adjust_clock(tracer: &mut Tracer, call: &mut Call, _clock: i32, state: Address) -> Handled {
     adjust(tracer, call, state)
 }
 
 /// Shows a synchronised clock without an error. As for any ordinary user, changing it is not permitted.
-pub fn adjust(tracer: &mut Tracer, call: &mut Call, state: Address) -> Handled {
+pub(crate) fn adjust(tracer: &mut Tracer, call: &mut Call, state: Address) -> Handled {
     const TICK_MICROS: i64 = 10_000;
 
     let modes = call.thread.read_int(state)?;
@@ -66,7 +66,7 @@ pub fn adjust(tracer: &mut Tracer, call: &mut Call, state: Address) -> Handled {
     Ok(Outcome::Return(TIME_OK.into()))
 }
 
-pub fn sleep(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn sleep(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let [clock, flags, request, remainder, ..] = match call.number {
         SYS_nanosleep => [CLOCK_MONOTONIC as u64, 0, call.arguments[0], call.arguments[1], 0, 0],
         _ => call.arguments,
@@ -95,6 +95,6 @@ pub fn sleep(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Block(Wait::until(Some(deadline)), Restart::Never))
 }
 
-pub fn yield_now(_: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn yield_now(_: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::ReturnLater(0, Wait::pause(call.clock, YIELD_PAUSE)))
 }

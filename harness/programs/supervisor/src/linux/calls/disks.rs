@@ -1,7 +1,7 @@
 //! Reports the changes of the hosts' directories, so that the simulation can mirror them on its disks.
 
 mod shared_files;
-pub mod syncs;
+pub(crate) mod syncs;
 mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,12 +19,13 @@ use crate::linux::sandbox::views::{DISKS, Views};
 use crate::linux::tracer::Tracer;
 use crate::linux::{Context, trees};
 use crate::{DIRECTORY, Error, Setup};
-pub use shared_files::{SharedFiles, Use, note_name, note_use};
-pub use writes::{Source, Write, write};
+pub(crate) use shared_files::Use;
+pub(crate) use shared_files::{SharedFiles, note_name, note_use};
+pub(crate) use writes::{Source, Write, write};
 
 const PAGE: usize = 4_096;
 
-pub struct Disks {
+pub(crate) struct Disks {
     /// The changes that the simulation does not know yet.
     pub changes: Vec<FileChange>,
     device: u64,
@@ -38,7 +39,7 @@ pub struct Disks {
 }
 
 impl Disks {
-    pub fn new(setup: &Setup) -> io::Result<Disks> {
+    pub(crate) fn new(setup: &Setup) -> io::Result<Disks> {
         Ok(Disks {
             changes: Vec::new(),
             device: rustix::fs::stat(DISKS)?.st_dev,
@@ -50,7 +51,7 @@ impl Disks {
         })
     }
 
-    pub fn holds(&self, file: &Stat) -> bool {
+    pub(crate) fn holds(&self, file: &Stat) -> bool {
         file.st_dev == self.device
     }
 
@@ -58,7 +59,7 @@ impl Disks {
         self.is_mirrored && self.holds(file)
     }
 
-    pub fn fill(&mut self, host: usize, is_full: bool) {
+    pub(crate) fn fill(&mut self, host: usize, is_full: bool) {
         if is_full {
             self.full_hosts.insert(host);
         } else {
@@ -79,11 +80,11 @@ impl Disks {
     }
 
     /// Checks that a file may reach this length.
-    pub fn check_room(&self, views: &Views, file: &Descriptor, length: usize) -> Result<(), Errno> {
+    pub(crate) fn check_room(&self, views: &Views, file: &Descriptor, length: usize) -> Result<(), Errno> {
         if self.limit_of(views, file).is_some_and(|limit| length > limit) { Err(Errno::NOSPC) } else { Ok(()) }
     }
 
-    pub fn reserve(&mut self, file: &Stat, length: usize) {
+    pub(crate) fn reserve(&mut self, file: &Stat, length: usize) {
         if self.holds(file) {
             let reserved = self.reserved.entry(file.st_ino).or_default();
             *reserved = length.max(*reserved);
@@ -91,24 +92,24 @@ impl Disks {
     }
 
     /// A truncation frees the reserved room.
-    pub fn note_truncation(&mut self, file: &Stat) {
+    pub(crate) fn note_truncation(&mut self, file: &Stat) {
         self.reserved.remove(&file.st_ino);
     }
 
-    pub fn note_mapping(&mut self, file: &Stat) {
+    pub(crate) fn note_mapping(&mut self, file: &Stat) {
         if self.holds(file) {
             self.mapped.insert(file.st_ino);
         }
     }
 
-    pub fn note_length(&mut self, file: &Stat) {
+    pub(crate) fn note_length(&mut self, file: &Stat) {
         if self.mirrors(file) {
             self.changes.push(FileChange::Resize { file: file.st_ino, length: file.st_size as usize });
         }
     }
 
     /// Reports the pages of a range whose new content no call has shown.
-    pub fn reread(&mut self, path: &Path, range: Range<usize>) -> Result<(), Error> {
+    pub(crate) fn reread(&mut self, path: &Path, range: Range<usize>) -> Result<(), Error> {
         let file = rustix::fs::stat(path).context("examining a changed file")?;
         if self.mirrors(&file) {
             let range = range.start / PAGE * PAGE..range.end.next_multiple_of(PAGE);
@@ -141,7 +142,7 @@ impl Disks {
         place.starts_with(DIRECTORY).then_some(place)
     }
 
-    pub fn note_creation(&mut self, views: &Views, path: &Path) -> Result<(), Error> {
+    pub(crate) fn note_creation(&mut self, views: &Views, path: &Path) -> Result<(), Error> {
         if let Some(place) = self.place_of(views, path) {
             self.changes.push(FileChange::Names { before: Vec::new(), after: names_at(&[place])? });
         }
@@ -160,7 +161,7 @@ fn opener(call: &Call, file: Option<&Descriptor>) -> Opener {
 }
 
 /// Performs a call that may change the names at these paths, and those below them.
-pub fn change_names(tracer: &mut Tracer, call: &mut Call, paths: &[PathBuf]) -> Result<(), Failure> {
+pub(crate) fn change_names(tracer: &mut Tracer, call: &mut Call, paths: &[PathBuf]) -> Result<(), Failure> {
     let places: Vec<PathBuf> = paths.iter().filter_map(|path| tracer.disks.place_of(&tracer.views, path)).collect();
 
     let before = names_at(&places)?;
@@ -174,7 +175,7 @@ pub fn change_names(tracer: &mut Tracer, call: &mut Call, paths: &[PathBuf]) -> 
 }
 
 /// See [`Supervisor::write_back`](crate::Supervisor::write_back).
-pub fn write_back(tracer: &mut Tracer, host: usize) -> Result<Vec<FileChange>, Error> {
+pub(crate) fn write_back(tracer: &mut Tracer, host: usize) -> Result<Vec<FileChange>, Error> {
     save_private_files(tracer, host)?;
     tracer.disks.reread_mapped(host)?;
     Ok(std::mem::take(&mut tracer.disks.changes))
@@ -185,7 +186,7 @@ fn save_private_files(tracer: &mut Tracer, host: usize) -> Result<(), Error> {
 }
 
 /// See [`Supervisor::scan`](crate::Supervisor::scan).
-pub fn scan(tracer: &mut Tracer, directory: &Path) -> io::Result<Vec<Listed>> {
+pub(crate) fn scan(tracer: &mut Tracer, directory: &Path) -> io::Result<Vec<Listed>> {
     let mut tree = Vec::new();
     for name in trees::names_below(directory)? {
         tracer.inodes.dirty.remove(&Inode { device: tracer.disks.device, number: name.file });

@@ -16,7 +16,7 @@ const EXCERPT: usize = 400;
 
 /// The file that a call has used with this result, and in which way. The result is 0 if the kernel is yet
 /// to perform the call.
-pub fn describe(tracer: &Tracer, call: &Call, result: i64) -> Option<(String, FileUse)> {
+pub(crate) fn describe(tracer: &Tracer, call: &Call, result: i64) -> Option<(String, FileUse)> {
     let what = match call.number {
         _ if result < 0 => return None,
         SYS_read | SYS_readv | SYS_pread64 | SYS_preadv => return read(tracer, call),
@@ -59,7 +59,7 @@ fn read(tracer: &Tracer, call: &Call) -> Option<(String, FileUse)> {
 }
 
 /// The file of a call's first descriptor or path, if that is in the directory of a host.
-pub fn file_of(tracer: &Tracer, call: &Call) -> Option<String> {
+pub(crate) fn file_of(tracer: &Tracer, call: &Call) -> Option<String> {
     let has_descriptor =
         call.is_transfer() || matches!(call.number, SYS_ftruncate | SYS_fallocate | SYS_fsync | SYS_fdatasync);
     if !has_descriptor {
@@ -71,7 +71,7 @@ pub fn file_of(tracer: &Tracer, call: &Call) -> Option<String> {
 }
 
 /// The same for a path alone.
-pub fn named_file(tracer: &Tracer, call: &Call) -> Option<String> {
+pub(crate) fn named_file(tracer: &Tracer, call: &Call) -> Option<String> {
     let path = files::subject(call)?;
     match call.number {
         SYS_openat | SYS_mkdirat | SYS_unlinkat | SYS_renameat | SYS_renameat2 => {

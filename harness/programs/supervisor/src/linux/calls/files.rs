@@ -15,7 +15,7 @@ use crate::linux::tracer::clock::{MICROSECOND, NANOSECOND, Nanos, SECOND};
 use crate::linux::tracer::thread::{Reason, Wait};
 
 /// True if the call may change the content or the name of a file, or make them durable.
-pub fn may_change(tracer: &Tracer, call: &Call) -> bool {
+pub(crate) fn may_change(tracer: &Tracer, call: &Call) -> bool {
     match call.number {
         SYS_open | SYS_openat | SYS_creat => open_flags(call) & (O_CREAT | O_TRUNC) != 0,
         SYS_write | SYS_writev | SYS_pwrite64 | SYS_pwritev | SYS_sendfile => {
@@ -29,14 +29,14 @@ pub fn may_change(tracer: &Tracer, call: &Call) -> bool {
 }
 
 /// The descriptor that is the first argument, with the name of its file.
-pub fn target(call: &Call) -> Option<(i32, String)> {
+pub(crate) fn target(call: &Call) -> Option<(i32, String)> {
     let descriptor = i32::try_from(call.arguments[0]).ok()?;
     let path = std::fs::read_link(call.thread.descriptor_path(descriptor)).ok()?;
     Some((descriptor, path.file_name()?.to_string_lossy().into_owned()))
 }
 
 /// The file that a call opens or changes, as the program names it.
-pub fn subject(call: &Call) -> Option<PathBuf> {
+pub(crate) fn subject(call: &Call) -> Option<PathBuf> {
     let position = match call.number {
         SYS_open | SYS_creat | SYS_mkdir | SYS_mknod | SYS_rmdir | SYS_unlink | SYS_rename | SYS_link => 0,
         SYS_truncate | SYS_utime | SYS_utimes => 0,
@@ -49,7 +49,7 @@ pub fn subject(call: &Call) -> Option<PathBuf> {
     call.thread.read_path(call.arguments[position]).ok()
 }
 
-pub fn open_flags(call: &Call) -> i32 {
+pub(crate) fn open_flags(call: &Call) -> i32 {
     match call.number {
         SYS_open => call.int(1),
         SYS_openat => call.int(2),
@@ -57,7 +57,7 @@ pub fn open_flags(call: &Call) -> i32 {
     }
 }
 
-pub fn open(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn open(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let flags = open_flags(call);
     let is_read = flags & (O_ACCMODE | O_CREAT | O_TRUNC) == O_RDONLY;
     if is_read && let Some(file) = own_proc::file_of_first_process(tracer, call) {
@@ -110,7 +110,7 @@ fn open_fifo(tracer: &mut Tracer, call: &mut Call, path: &Path, fifo: Inode) -> 
     Ok(Outcome::ReturnLater(tracer.perform(call)?, Wait::because(reason)))
 }
 
-pub fn create(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn create(tracer: &mut Tracer, call: &mut Call) -> Handled {
     tracer.perform(call)?;
 
     let path = match call.number {
@@ -132,7 +132,7 @@ pub fn create(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(0))
 }
 
-pub fn change_names(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn change_names(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let paths = match call.number {
         SYS_unlink | SYS_rmdir => vec![call.path(0)?],
         SYS_unlinkat => vec![call.path_at(0)?],
@@ -154,7 +154,7 @@ pub fn change_names(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(0))
 }
 
-pub fn resize(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn resize(tracer: &mut Tracer, call: &mut Call) -> Handled {
     tracer.perform(call)?;
 
     let path = if call.number == SYS_truncate { call.path(0)? } else { call.thread.descriptor_path(call.int(0)) };
@@ -163,7 +163,14 @@ pub fn resize(tracer: &mut Tracer, call: &mut Call) -> Handled {
 }
 
 /// Files are in memory. So an allocation on a disk only sets the length, and a zeroed range is a hole.
-pub fn allocate(tracer: &mut Tracer, call: &mut Call, file: Descriptor, mode: i32, start: u64, length: u64) -> Handled {
+pub(crate) fn allocate(
+    tracer: &mut Tracer,
+    call: &mut Call,
+    file: Descriptor,
+    mode: i32,
+    start: u64,
+    length: u64,
+) -> Handled {
     let end = start.saturating_add(length);
     let kind = mode & !FALLOC_FL_KEEP_SIZE;
     let least_length = if mode & FALLOC_FL_KEEP_SIZE == 0 { end } else { 0 };
@@ -209,7 +216,7 @@ fn modify_parent(tracer: &mut Tracer, call: &mut Call, path: &Path) {
     }
 }
 
-pub fn map(
+pub(crate) fn map(
     tracer: &mut Tracer,
     call: &mut Call,
     _hint: Address,
@@ -230,13 +237,13 @@ pub fn map(
     Ok(Outcome::Pass)
 }
 
-pub fn watch(tracer: &mut Tracer, _: &mut Call) -> Handled {
+pub(crate) fn watch(tracer: &mut Tracer, _: &mut Call) -> Handled {
     tracer.hosts_interact = true;
     Ok(Outcome::Pass)
 }
 
 /// A worker of Gunicorn shows that it lives by the time of such a change.
-pub fn change_mode(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn change_mode(tracer: &mut Tracer, call: &mut Call) -> Handled {
     tracer.perform(call)?;
 
     let path = match call.number {
@@ -251,7 +258,7 @@ pub fn change_mode(tracer: &mut Tracer, call: &mut Call) -> Handled {
 }
 
 /// The entrypoint of an image may hand its files to a user. A host has only one, so their owner stays.
-pub fn change_owner(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn change_owner(tracer: &mut Tracer, call: &mut Call) -> Handled {
     const UNCHANGED: u64 = u32::MAX as u64;
 
     if tracer.views.root_of(call.host).is_some() {
@@ -275,7 +282,7 @@ pub fn change_owner(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(0))
 }
 
-pub fn set_times(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn set_times(tracer: &mut Tracer, call: &mut Call) -> Handled {
     tracer.perform(call)?;
 
     let (path, address) = match call.number {

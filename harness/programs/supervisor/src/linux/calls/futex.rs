@@ -20,7 +20,7 @@ enum Key {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub struct Waiter {
+pub(crate) struct Waiter {
     pub thread: Tid,
     key: Key,
     bits: i32,
@@ -29,7 +29,7 @@ pub struct Waiter {
     has_private_flag: bool,
 }
 
-pub fn futex(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn futex(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let woken = match call.int(1) & FUTEX_CMD_MASK {
         FUTEX_WAIT => return wait(call, ALL_BITS, false),
         FUTEX_WAIT_BITSET => return wait(call, call.int(5), true),
@@ -97,7 +97,7 @@ fn wake(tracer: &mut Tracer, key: Key, most: i32, bits: i32) -> i64 {
 
 /// Wakes the waiters whose word has changed. When a thread dies, the kernel clears its id and marks its robust
 /// mutexes, but can't wake the threads that wait here.
-pub fn wake_changed(tracer: &mut Tracer) {
+pub(crate) fn wake_changed(tracer: &mut Tracer) {
     wake_matching(tracer, usize::MAX, |waiter| {
         !waiter.has_private_flag && waiter.thread.read_int(waiter.address) != Ok(waiter.expected)
     });

@@ -1,6 +1,6 @@
 //! Describes the simulated machine: idle CPUs, fixed memory, and seeded random bytes.
 
-pub mod proc_files;
+pub(crate) mod proc_files;
 
 use std::mem::offset_of;
 
@@ -14,25 +14,25 @@ use crate::linux::table;
 use crate::linux::tracer::Tracer;
 use crate::linux::tracer::clock::{MICROSECOND, MILLISECOND, Nanos, SECOND};
 
-pub const TOTAL_MEMORY: i64 = 4 << 30;
+pub(crate) const TOTAL_MEMORY: i64 = 4 << 30;
 const FREE_MEMORY: i64 = 3 << 30;
 
 /// The most random bytes that one call returns.
-pub const MOST_RANDOM_BYTES: usize = 32 << 20;
+pub(crate) const MOST_RANDOM_BYTES: usize = 32 << 20;
 
 /// The unit of `times`.
 const TICK: Nanos = 10 * MILLISECOND;
 /// In a loop around `times`.
 const CALLS_PER_TICK: u32 = 100;
 
-pub fn getrandom(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn getrandom(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let length = MOST_RANDOM_BYTES.min(call.arguments[1] as usize);
 
     call.thread.write(call.arguments[0], &tracer.hosts[call.host].random_bytes(length))?;
     Ok(Outcome::Return(length as i64))
 }
 
-pub fn getrusage(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn getrusage(tracer: &mut Tracer, call: &mut Call) -> Handled {
     call.thread.clear(call.arguments[1], size_of::<libc::rusage>())?;
 
     if call.int(0) != libc::RUSAGE_CHILDREN {
@@ -41,7 +41,7 @@ pub fn getrusage(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(0))
 }
 
-pub fn times(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn times(tracer: &mut Tracer, call: &mut Call) -> Handled {
     // A thread that does nothing else waits for the next tick, which would otherwise take ten thousand calls.
     if tracer.thread(call.thread).repetitions_of(call.number) >= CALLS_PER_TICK {
         call.clock.advance_to(call.clock.now() + TICK / Nanos::from(CALLS_PER_TICK));
@@ -51,7 +51,7 @@ pub fn times(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(call.clock.now() / TICK))
 }
 
-pub fn sysinfo(_: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn sysinfo(_: &mut Tracer, call: &mut Call) -> Handled {
     let address = call.arguments[0];
 
     call.thread.clear(address, size_of::<libc::sysinfo>())?;
@@ -61,7 +61,7 @@ pub fn sysinfo(_: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(0))
 }
 
-pub fn getcpu(_: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn getcpu(_: &mut Tracer, call: &mut Call) -> Handled {
     let [cpu, node, ..] = call.arguments;
 
     call.thread.clear(cpu, size_of::<u32>())?;
@@ -69,7 +69,7 @@ pub fn getcpu(_: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(0))
 }
 
-pub fn affinity(tracer: &mut Tracer, call: &mut Call, _thread: i32, room: usize, set: Address) -> Handled {
+pub(crate) fn affinity(tracer: &mut Tracer, call: &mut Call, _thread: i32, room: usize, set: Address) -> Handled {
     if room < size_of::<u64>() {
         return Err(Errno::INVAL.into());
     }
@@ -83,7 +83,7 @@ fn cpu_mask(cpus: usize) -> u64 {
 }
 
 /// Fails a call that would work on a real machine.
-pub fn refuse<const ERROR: i32>(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn refuse<const ERROR: i32>(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let program = tracer.program_name(call.thread).to_owned();
     tracer.hosts[call.host].notices.push(Notice::Refused { program, call: call.number });
 
@@ -93,7 +93,7 @@ pub fn refuse<const ERROR: i32>(tracer: &mut Tracer, call: &mut Call) -> Handled
 }
 
 /// Lets a call succeed without its effect.
-pub fn ignore(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn ignore(tracer: &mut Tracer, call: &mut Call) -> Handled {
     tracer.note_stub(call, format!("the system call {}", table::name(call.number)));
     Ok(Outcome::Return(0))
 }

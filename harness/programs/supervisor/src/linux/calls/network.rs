@@ -1,13 +1,13 @@
 //! TCP and UDP. The simulation owns each socket and answers its calls; the program holds only a [`Doorbell`].
 
-pub mod addresses;
-pub mod connections;
+pub(crate) mod addresses;
+pub(crate) mod connections;
 mod destinations;
 mod doorbell;
-pub mod options;
-pub mod tables;
-pub mod traffic;
-pub mod unix;
+pub(crate) mod options;
+pub(crate) mod tables;
+pub(crate) mod traffic;
+pub(crate) mod unix;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -22,7 +22,7 @@ use crate::linux::protocol::{Readiness, Report, SocketCall, SocketId, SocketOutp
 use crate::linux::tracer::Tracer;
 use doorbell::{Connector, Doorbell};
 
-pub struct Network {
+pub(crate) struct Network {
     sockets: BTreeMap<SocketId, Socket>,
     by_inode: BTreeMap<Inode, SocketId>,
     next_id: SocketId,
@@ -52,7 +52,7 @@ enum Role {
 }
 
 impl Network {
-    pub fn new() -> io::Result<Network> {
+    pub(crate) fn new() -> io::Result<Network> {
         Ok(Network {
             sockets: BTreeMap::new(),
             by_inode: BTreeMap::new(),
@@ -62,11 +62,11 @@ impl Network {
         })
     }
 
-    pub fn socket_of(&self, descriptor: &Descriptor) -> Option<SocketId> {
+    pub(crate) fn socket_of(&self, descriptor: &Descriptor) -> Option<SocketId> {
         self.by_inode.get(&Inode::of(&descriptor.status)).copied()
     }
 
-    pub fn apply(&mut self, changes: &[(SocketId, Readiness)]) {
+    pub(crate) fn apply(&mut self, changes: &[(SocketId, Readiness)]) {
         for (id, readiness) in changes {
             if let Some(socket) = self.sockets.get_mut(id) {
                 let is_queue = matches!(socket.role, Role::Datagrams | Role::Listener);
@@ -77,7 +77,7 @@ impl Network {
     }
 
     /// Returns true if these events of a doorbell mean that its last descriptor was closed.
-    pub fn remove_if_closed(&mut self, id: SocketId, events: u32) -> bool {
+    pub(crate) fn remove_if_closed(&mut self, id: SocketId, events: u32) -> bool {
         let Some(socket) = self.sockets.get(&id).filter(|socket| socket.doorbell.is_closed(events)) else {
             return false;
         };

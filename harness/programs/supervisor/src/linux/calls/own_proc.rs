@@ -22,7 +22,7 @@ const RED_ZONE: u64 = 128;
 
 /// Lists a directory, but no process of another host. Such an entry becomes `.`, which each reader skips. Removing it could
 /// leave an empty answer, which would end the listing.
-pub fn list(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn list(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let length = tracer.perform(call)?;
     let directory = Inode::at(&call.thread.descriptor_path(call.int(0)));
     if directory != Some(Inode { device: tracer.inodes.proc_device, number: ROOT }) {
@@ -51,7 +51,7 @@ fn process_named(name: &[u8]) -> Option<Tid> {
 }
 
 /// The file of the host's oldest process that an `open` means, if it names one of the process 1.
-pub fn file_of_first_process(tracer: &Tracer, call: &Call) -> Option<PathBuf> {
+pub(crate) fn file_of_first_process(tracer: &Tracer, call: &Call) -> Option<PathBuf> {
     // Programs open many files, so the others cost only this short read.
     let position = usize::from(call.number == libc::SYS_openat);
     if call.thread.read(call.arguments[position], FIRST_PROCESS.len()).ok()? != FIRST_PROCESS.as_bytes() {
@@ -64,7 +64,7 @@ pub fn file_of_first_process(tracer: &Tracer, call: &Call) -> Option<PathBuf> {
 }
 
 /// The stream of the host's oldest process that a path means, if it leads to one of the process 1.
-pub fn stream_of_first_process(tracer: &Tracer, call: &Call, path: &Path) -> Option<PathBuf> {
+pub(crate) fn stream_of_first_process(tracer: &Tracer, call: &Call, path: &Path) -> Option<PathBuf> {
     let mut paths = successors(Some(path.to_owned()), |path| fs::read_link(path).ok()).take(MAX_LINKS);
     let stream = paths.find_map(|path| Some(path.strip_prefix("/proc/1/fd").ok()?.to_owned()))?;
 
@@ -73,7 +73,7 @@ pub fn stream_of_first_process(tracer: &Tracer, call: &Call, path: &Path) -> Opt
 }
 
 /// Performs an `open` with another path, which borrows some unused bytes of the thread's stack.
-pub fn open_instead(tracer: &mut Tracer, call: &mut Call, path: &Path) -> Handled {
+pub(crate) fn open_instead(tracer: &mut Tracer, call: &mut Call, path: &Path) -> Handled {
     let path = [path.as_os_str().as_encoded_bytes(), b"\0"].concat();
     let place = call.registers.rsp - RED_ZONE - path.len() as u64;
 

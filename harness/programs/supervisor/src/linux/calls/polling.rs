@@ -60,7 +60,7 @@ impl Timeout {
     }
 }
 
-pub fn wait(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn wait(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let timeout = Timeout::of(call);
     let duration = timeout.read(call)?;
     if duration == Some(0) {

@@ -7,7 +7,7 @@ use super::{Call, Handled, Outcome, Restart, futex};
 use crate::linux::tracer::Tracer;
 use crate::linux::tracer::thread::{Ending, Reason, Wait};
 
-pub fn execute(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn execute(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let path = if call.number == SYS_execve { call.path(0)? } else { call.path_at(0)? };
 
     tracer.process(call.process).requested_path = path;
@@ -15,7 +15,7 @@ pub fn execute(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Pass)
 }
 
-pub fn exit_thread(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn exit_thread(tracer: &mut Tracer, call: &mut Call) -> Handled {
     if call.thread != call.process || tracer.threads_of(call.process).len() == 1 {
         tracer.thread(call.thread).ending = Some(Ending::Caller);
         return Ok(Outcome::Pass);
@@ -28,13 +28,13 @@ pub fn exit_thread(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Block(Wait::because(Reason::Exited), Restart::Never))
 }
 
-pub fn exit_process(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn exit_process(tracer: &mut Tracer, call: &mut Call) -> Handled {
     tracer.thread(call.thread).ending = Some(Ending::AllThreads);
     call.note_written(&call.int(0).to_ne_bytes());
     Ok(Outcome::Pass)
 }
 
-pub fn set_tid_address(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn set_tid_address(tracer: &mut Tracer, call: &mut Call) -> Handled {
     if call.thread == call.process {
         tracer.process(call.process).tid_address = call.arguments[0];
     }
@@ -42,7 +42,7 @@ pub fn set_tid_address(tracer: &mut Tracer, call: &mut Call) -> Handled {
 }
 
 /// The death of a child wakes all threads of its parent.
-pub fn wait(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn wait(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let Some(result) = tracer.attempt(call)? else {
         return Ok(Outcome::Block(Wait::default(), Restart::IfRequested));
     };
@@ -52,7 +52,7 @@ pub fn wait(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(result))
 }
 
-pub fn control(tracer: &mut Tracer, call: &mut Call, option: i32, signal: i32) -> Handled {
+pub(crate) fn control(tracer: &mut Tracer, call: &mut Call, option: i32, signal: i32) -> Handled {
     match option {
         PR_SET_TSC => return Err(tracer.refuse(call, "prctl(PR_SET_TSC)".to_owned(), Errno::INVAL)),
         PR_SET_SECCOMP => return Err(tracer.refuse(call, "a seccomp filter".to_owned(), Errno::INVAL)),

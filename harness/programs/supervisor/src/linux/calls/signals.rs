@@ -12,7 +12,7 @@ use crate::linux::tracer::thread::{Reason, Wait};
 
 impl Tracer {
     /// Sends a signal from the supervisor.
-    pub fn signal_process(&mut self, process: Tid, signal: i32) -> Result<(), Error> {
+    pub(crate) fn signal_process(&mut self, process: Tid, signal: i32) -> Result<(), Error> {
         let Some(state) = self.processes.get_mut(&process) else { return Ok(()) };
 
         match signal {
@@ -27,7 +27,7 @@ impl Tracer {
     }
 
     /// Schedules the threads of a process that got a signal. As on Linux, the main thread has the first chance at it.
-    pub fn notify_process(&mut self, process: Tid, signal: i32) {
+    pub(crate) fn notify_process(&mut self, process: Tid, signal: i32) {
         let Some(state) = self.processes.get_mut(&process) else { return };
         let host = state.host;
         if signal == SIGCONT {
@@ -47,7 +47,7 @@ impl Tracer {
         }
     }
 
-    pub fn notify_thread(&mut self, thread: Tid, signal: i32) {
+    pub(crate) fn notify_thread(&mut self, thread: Tid, signal: i32) {
         let Some(state) = self.threads.get_mut(&thread) else { return };
         state.is_signalled = true;
 
@@ -63,7 +63,7 @@ impl Tracer {
     }
 }
 
-pub fn send(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn send(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let (thread, signal) = match call.number {
         SYS_tkill => (Some(Tid(call.int(0))), call.int(1)),
         SYS_tgkill | SYS_rt_tgsigqueueinfo => (Some(Tid(call.int(1))), call.int(2)),
@@ -121,7 +121,7 @@ fn members(tracer: &Tracer, group: Option<Tid>) -> Vec<Tid> {
     tracer.processes.keys().copied().filter(|process| tracee::group_of(*process) == group).collect()
 }
 
-pub fn wait(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn wait(tracer: &mut Tracer, call: &mut Call) -> Handled {
     if call.number == SYS_rt_sigtimedwait {
         call.deadline_after(call.thread.read_timeout(call.arguments[2], NANOSECOND)?);
         call.replace_argument(2, 0);
@@ -136,7 +136,7 @@ pub fn wait(tracer: &mut Tracer, call: &mut Call) -> Handled {
     }
 }
 
-pub fn create_file(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn create_file(tracer: &mut Tracer, call: &mut Call) -> Handled {
     tracer.process(call.process).has_signalfd = true;
     Ok(Outcome::Pass)
 }

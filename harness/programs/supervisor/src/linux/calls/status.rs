@@ -15,23 +15,23 @@ use crate::linux::tracer::Tracer;
 use crate::linux::tracer::clock::{Nanos, SECOND};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Inode {
+pub(crate) struct Inode {
     pub device: u64,
     pub number: u64,
 }
 
 impl Inode {
-    pub fn of(status: &Stat) -> Inode {
+    pub(crate) fn of(status: &Stat) -> Inode {
         Inode { device: status.st_dev, number: status.st_ino }
     }
 
-    pub fn at(path: &Path) -> Option<Inode> {
+    pub(crate) fn at(path: &Path) -> Option<Inode> {
         rustix::fs::stat(path).ok().as_ref().map(Inode::of)
     }
 }
 
 #[derive(Clone, Copy)]
-pub struct Times {
+pub(crate) struct Times {
     pub accessed: Nanos,
     pub modified: Nanos,
     pub changed: Nanos,
@@ -44,7 +44,7 @@ impl Times {
     }
 }
 
-pub struct Inodes {
+pub(crate) struct Inodes {
     pub proc_device: u64,
     pub reports_device: u64,
     pub disk_device: u64,
@@ -60,7 +60,7 @@ pub struct Inodes {
 }
 
 impl Inodes {
-    pub fn new() -> io::Result<Inodes> {
+    pub(crate) fn new() -> io::Result<Inodes> {
         // `/proc` is the first file system that the run has mounted.
         let proc = rustix::fs::stat("/proc")?;
 
@@ -78,25 +78,25 @@ impl Inodes {
         })
     }
 
-    pub fn note_first_date(&mut self, date: Duration) {
+    pub(crate) fn note_first_date(&mut self, date: Duration) {
         self.first_date.get_or_insert(date.as_secs() as Nanos * SECOND);
     }
 
     /// Notes a change of a file's status, and returns its times.
-    pub fn change(&mut self, inode: Inode, date: Nanos) -> &mut Times {
+    pub(crate) fn change(&mut self, inode: Inode, date: Nanos) -> &mut Times {
         let times = self.times.entry(inode).or_insert(Times::all(date));
         times.changed = date;
         times
     }
 
     /// Like [`Inodes::change`], but a file that is older than the run keeps its other times.
-    pub fn change_status(&mut self, status: &Stat, date: Nanos) {
+    pub(crate) fn change_status(&mut self, status: &Stat, date: Nanos) {
         let inode = Inode::of(status);
         let times = self.shown_times(inode, status.st_mode, status.st_mtime * SECOND + status.st_mtime_nsec);
         self.times.insert(inode, Times { changed: date, ..times });
     }
 
-    pub fn modify(&mut self, inode: Inode, date: Nanos) {
+    pub(crate) fn modify(&mut self, inode: Inode, date: Nanos) {
         self.change(inode, date).modified = date;
         self.dirty.insert(inode);
     }
@@ -153,7 +153,7 @@ impl Fields {
     }
 }
 
-pub fn stat(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn stat(tracer: &mut Tracer, call: &mut Call) -> Handled {
     type Layout = libc::stat;
 
     tracer.perform(call)?;
@@ -180,7 +180,7 @@ pub fn stat(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(0))
 }
 
-pub fn statx(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn statx(tracer: &mut Tracer, call: &mut Call) -> Handled {
     type Layout = libc::statx;
 
     tracer.perform(call)?;
@@ -211,7 +211,7 @@ pub fn statx(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(0))
 }
 
-pub fn statfs(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn statfs(tracer: &mut Tracer, call: &mut Call) -> Handled {
     const TOTAL: i64 = 16 << 20;
     const FREE: i64 = 12 << 20;
 

@@ -20,7 +20,7 @@ const FIRST_TAG: u64 = 1 << 30;
 const CPU_TIMER: &str = "a timer of CPU time";
 
 #[derive(Default)]
-pub struct Timers {
+pub(crate) struct Timers {
     all: BTreeMap<Key, Timer>,
     created: u64,
 }
@@ -60,15 +60,15 @@ enum Action {
 }
 
 impl Timers {
-    pub fn deadlines(&self) -> impl Iterator<Item = Deadline> {
+    pub(crate) fn deadlines(&self) -> impl Iterator<Item = Deadline> {
         self.all.values().filter_map(|timer| timer.deadline)
     }
 
-    pub fn remove_posix_timers(&mut self, owner: Tid) {
+    pub(crate) fn remove_posix_timers(&mut self, owner: Tid) {
         self.all.retain(|key, _| !matches!(key, Key::Posix { process, .. } if *process == owner));
     }
 
-    pub fn remove_all(&mut self, owner: Tid) {
+    pub(crate) fn remove_all(&mut self, owner: Tid) {
         self.remove_posix_timers(owner);
         self.all.retain(|key, _| !matches!(key, Key::Interval { process, .. } if *process == owner));
     }
@@ -139,7 +139,7 @@ impl Timer {
 }
 
 /// Performs the actions of the timers that are due. Returns true if there were any.
-pub fn expire(tracer: &mut Tracer, host: usize) -> Result<bool, Error> {
+pub(crate) fn expire(tracer: &mut Tracer, host: usize) -> Result<bool, Error> {
     let clock = tracer.hosts[host].clock;
     let mut actions = Vec::new();
     for timer in tracer.hosts[host].timers.all.values_mut() {
@@ -182,7 +182,7 @@ fn search_file(tracer: &Tracer, host: usize, tag: u64) -> Option<OwnedFd> {
     })
 }
 
-pub fn alarm(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn alarm(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let timer = tracer.hosts[call.host].timers.interval_timer(call.process, ITIMER_REAL);
     let seconds_left = match timer.remaining(call.clock) {
         0 => 0,
@@ -193,7 +193,7 @@ pub fn alarm(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(seconds_left))
 }
 
-pub fn interval_timer(tracer: &mut Tracer, call: &mut Call, which: i32) -> Handled {
+pub(crate) fn interval_timer(tracer: &mut Tracer, call: &mut Call, which: i32) -> Handled {
     match which {
         ITIMER_REAL => {}
         ITIMER_VIRTUAL | ITIMER_PROF => tracer.note_stub(call, CPU_TIMER.to_owned()),
@@ -207,7 +207,7 @@ pub fn interval_timer(tracer: &mut Tracer, call: &mut Call, which: i32) -> Handl
     }
 }
 
-pub fn create(tracer: &mut Tracer, call: &mut Call, clock: i32, event: Address, result: Address) -> Handled {
+pub(crate) fn create(tracer: &mut Tracer, call: &mut Call, clock: i32, event: Address, result: Address) -> Handled {
     let kind = ClockKind::of(clock)?;
     if kind == ClockKind::CpuTime {
         tracer.note_stub(call, CPU_TIMER.to_owned());
@@ -237,7 +237,7 @@ fn requested_action(call: &Call, event: Address, id: u64) -> Result<Action, Errn
     Ok(Action::Signal { process: call.process, thread, signal: signal_and_method as i32, id, value })
 }
 
-pub fn posix_timer(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn posix_timer(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let timers = &mut tracer.hosts[call.host].timers;
     let key = Key::Posix { process: call.process, id: call.int(0) as u64 };
     let timer = timers.get(key)?;
@@ -253,7 +253,7 @@ pub fn posix_timer(tracer: &mut Tracer, call: &mut Call) -> Handled {
     }
 }
 
-pub fn create_file(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn create_file(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let kind = ClockKind::of(call.int(0))?;
     let descriptor = tracer.perform(call)?;
     let file = tracer.process(call.process).duplicate(descriptor as i32)?;
@@ -265,7 +265,7 @@ pub fn create_file(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(descriptor))
 }
 
-pub fn file_timer(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn file_timer(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let file = tracer.process(call.process).duplicate(call.int(0))?;
     let tag = timer_interval_seconds(&file)?;
     let timer = tracer.hosts[call.host].timers.get(Key::File { tag })?;
@@ -279,7 +279,7 @@ pub fn file_timer(tracer: &mut Tracer, call: &mut Call) -> Handled {
 }
 
 /// Answers `read` on the timerfd with this tag.
-pub fn read(tracer: &mut Tracer, call: &mut Call, descriptor: Descriptor, tag: u64) -> Handled {
+pub(crate) fn read(tracer: &mut Tracer, call: &mut Call, descriptor: Descriptor, tag: u64) -> Handled {
     if call.arguments[2] < size_of::<u64>() as u64 {
         return Err(Errno::INVAL.into());
     }

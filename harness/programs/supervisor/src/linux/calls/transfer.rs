@@ -1,6 +1,6 @@
 //! All forms of reading and writing. The kind of the descriptor decides who answers.
 
-pub mod message;
+pub(crate) mod message;
 
 use libc::*;
 use rustix::fs::{FileType, SeekFrom};
@@ -21,7 +21,7 @@ const RANDOM_DEVICES: [u64; 2] = [makedev(1, 8), makedev(1, 9)];
 /// The journal covers this much of each write to a file or a pipe.
 const HASHED_BYTES: usize = 1 << 20;
 
-pub fn receive(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn receive(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let descriptor = tracer.descriptor(call, call.int(0))?;
     let message = Message::of(call)?;
 
@@ -32,7 +32,7 @@ pub fn receive(tracer: &mut Tracer, call: &mut Call) -> Handled {
     keep_partial_result(call, outcome)
 }
 
-pub fn send(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn send(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let descriptor = tracer.descriptor(call, call.int(0))?;
     let message = Message::of(call)?;
 
@@ -176,7 +176,7 @@ fn transfer_all(
     Ok(Outcome::Return(call.progress.transferred as i64))
 }
 
-pub fn send_file(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn send_file(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let target = tracer.descriptor(call, call.int(0))?;
     let source = tracer.descriptor(call, call.int(1))?;
     if source.kind() != FileType::RegularFile || source.status.st_dev == tracer.inodes.proc_device {

@@ -15,14 +15,14 @@ use crate::linux::Context;
 use crate::linux::protocol::{Channel, MARKER, Report};
 use crate::linux::sys::cpu;
 
-pub struct Connection {
+pub(crate) struct Connection {
     child: Child,
     channel: Channel,
     _pinned: Option<Pinned>,
 }
 
 impl Connection {
-    pub fn open() -> io::Result<Connection> {
+    pub(crate) fn open() -> io::Result<Connection> {
         let pinned = Pinned::to_least_used_cpu();
         let (ours, theirs) = UnixStream::pair()?;
 
@@ -36,11 +36,11 @@ impl Connection {
     }
 
     /// The parent of the supervisor process, which has created its namespaces.
-    pub fn process(&self) -> u32 {
+    pub(crate) fn process(&self) -> u32 {
         self.child.id()
     }
 
-    pub fn exchange(&mut self, message: &impl Serialize) -> Result<Report, Error> {
+    pub(crate) fn exchange(&mut self, message: &impl Serialize) -> Result<Report, Error> {
         let report = self.channel.send(message).and_then(|()| self.channel.receive());
 
         match report.context("the supervisor process ended")? {

@@ -12,7 +12,7 @@ use shakedown_machine::{Socket, StoredOptions, error_number};
 use crate::World;
 use crate::linux::protocol::{Readiness, SocketCall, SocketId, SocketOutput, SocketReply};
 
-pub struct Sockets {
+pub(crate) struct Sockets {
     open: BTreeMap<SocketId, Open>,
     inboxes: Vec<Arc<Mutex<Inbox>>>,
 }
@@ -55,33 +55,33 @@ fn wake(inbox: &Mutex<Inbox>) {
 }
 
 impl Sockets {
-    pub fn new(hosts: usize) -> Sockets {
+    pub(crate) fn new(hosts: usize) -> Sockets {
         Sockets { open: BTreeMap::new(), inboxes: (0..hosts).map(|_| Arc::default()).collect() }
     }
 
     /// Returns the sockets that changed.
-    pub fn begin_turn(&mut self, host: usize, waker: &Waker) -> Vec<(SocketId, Readiness)> {
+    pub(crate) fn begin_turn(&mut self, host: usize, waker: &Waker) -> Vec<(SocketId, Readiness)> {
         let empty = Inbox { changed: BTreeSet::new(), waker: Some(waker.clone()) };
         let inbox = std::mem::replace(&mut *lock(&self.inboxes[host]), empty);
 
         inbox.changed.into_iter().filter_map(|id| Some((id, self.open.get(&id)?.readiness()))).collect()
     }
 
-    pub fn wake(&self, host: usize) {
+    pub(crate) fn wake(&self, host: usize) {
         wake(&self.inboxes[host]);
     }
 
-    pub fn close(&mut self, sockets: &[SocketId]) {
+    pub(crate) fn close(&mut self, sockets: &[SocketId]) {
         for id in sockets {
             self.open.remove(id);
         }
     }
 
-    pub fn close_all(&mut self, host: usize) {
+    pub(crate) fn close_all(&mut self, host: usize) {
         self.open.retain(|_, open| open.host != host);
     }
 
-    pub fn answer(&mut self, host: usize, id: SocketId, call: SocketCall, world: &dyn World) -> SocketReply {
+    pub(crate) fn answer(&mut self, host: usize, id: SocketId, call: SocketCall, world: &dyn World) -> SocketReply {
         if let SocketCall::Open { program, is_stream } = call {
             let socket = world.socket(program, is_stream);
             self.add(id, Open { host, socket, options: StoredOptions::default(), is_listening: false });

@@ -15,7 +15,7 @@ use super::layers::create_directory;
 use super::mounts::Mounts;
 use crate::containers::below;
 
-pub struct Cover<'a> {
+pub(crate) struct Cover<'a> {
     pub mounts: &'a Mounts,
     /// The root of the changes. Its subdirectories are the upper layers of the overlays.
     pub layer: &'a Path,
@@ -28,7 +28,7 @@ pub struct Cover<'a> {
 }
 
 impl Cover<'_> {
-    pub fn apply(&self, top: &Path) -> io::Result<()> {
+    pub(crate) fn apply(&self, top: &Path) -> io::Result<()> {
         for directory in self.adopted.iter().filter(|directory| directory.starts_with(top) && directory.is_dir()) {
             create_directory(self.layer, directory)?;
         }

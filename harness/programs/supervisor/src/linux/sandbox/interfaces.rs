@@ -19,7 +19,7 @@ const DRIVERS: [&str; 2] = ["dummy", "ifb"];
 const LINK_HEADER_BYTES: usize = 16;
 
 /// Configures the current network namespace, to which the socket must belong.
-pub fn configure(socket: &OwnedFd, address: Ipv4Addr) -> io::Result<()> {
+pub(crate) fn configure(socket: &OwnedFd, address: Ipv4Addr) -> io::Result<()> {
     bring_up(socket, "lo")?;
 
     let has_ethernet = DRIVERS.iter().any(|driver| add_ethernet(socket, driver, address).is_ok());

@@ -17,7 +17,7 @@ const OPAQUE: &str = "user.overlay.opaque";
 
 /// Creates a directory and its ancestors in such a tree, with the modes of the real ones. Returns false if a file or a
 /// link is in the way.
-pub fn create_directory(root: &Path, directory: &Path) -> io::Result<bool> {
+pub(crate) fn create_directory(root: &Path, directory: &Path) -> io::Result<bool> {
     for real in Vec::from_iter(directory.ancestors()).into_iter().rev() {
         let own = below(root, real);
         match own.symlink_metadata() {
@@ -73,7 +73,7 @@ fn is_opaque(directory: &Path) -> bool {
 }
 
 /// Frees the memory of the files below a directory. Removing them would also remove the mounts on them.
-pub fn truncate_all(directory: &Path) -> io::Result<()> {
+pub(crate) fn truncate_all(directory: &Path) -> io::Result<()> {
     for name in trees::names_below(directory)? {
         if FileType::from_raw_mode(name.mode) == FileType::RegularFile {
             File::create(name.path)?;

@@ -10,7 +10,7 @@ use libc::{MS_BIND, MS_MOVE, MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY, MS_REC, 
 use rustix::fs::{Mode, OFlags};
 use shakedown_machine::Namespaces;
 
-pub struct Mounts {
+pub(crate) struct Mounts {
     pub namespaces: Namespaces,
     /// In the order of their creation.
     real: Vec<RealMount>,
@@ -25,40 +25,40 @@ struct RealMount {
 const AUTOMATIC: &str = "autofs";
 
 /// The points of the mounts at which a call may wait for a daemon or another machine.
-pub fn slow_points() -> io::Result<Vec<PathBuf>> {
+pub(crate) fn slow_points() -> io::Result<Vec<PathBuf>> {
     let is_slow =
         |mount: &RealMount| [AUTOMATIC, "cifs", "fuse.", "nfs", "smb"].iter().any(|kind| mount.kind.starts_with(kind));
     Ok(RealMount::all()?.into_iter().filter(is_slow).map(|mount| mount.point).collect())
 }
 
 impl Mounts {
-    pub fn new(namespaces: Namespaces) -> io::Result<Mounts> {
+    pub(crate) fn new(namespaces: Namespaces) -> io::Result<Mounts> {
         Ok(Mounts { namespaces, real: RealMount::all()? })
     }
 
     /// The points of the real mounts strictly below a directory.
-    pub fn below<'a>(&'a self, directory: &'a Path) -> impl Iterator<Item = &'a Path> {
+    pub(crate) fn below<'a>(&'a self, directory: &'a Path) -> impl Iterator<Item = &'a Path> {
         let points = self.real.iter().map(|mount| mount.point.as_path());
         points.filter(move |point| point.starts_with(directory) && *point != directory)
     }
 
-    pub fn is_automatic(&self, directory: &Path) -> bool {
+    pub(crate) fn is_automatic(&self, directory: &Path) -> bool {
         self.real.iter().rfind(|mount| mount.point == directory).is_some_and(|mount| mount.kind == AUTOMATIC)
     }
 
     /// Mounts a new file system on a directory, which may be missing.
-    pub fn create(&self, kind: &str, target: &Path, options: &str) -> io::Result<()> {
+    pub(crate) fn create(&self, kind: &str, target: &Path, options: &str) -> io::Result<()> {
         fs::create_dir_all(target)?;
         self.namespaces.mount_with(Path::new(kind), target, 0, options)
     }
 
     /// Shows `source`, with all mounts below it, at `target`.
-    pub fn bind(&self, source: &Path, target: &Path) -> io::Result<()> {
+    pub(crate) fn bind(&self, source: &Path, target: &Path) -> io::Result<()> {
         self.namespaces.mount_with(source, target, MS_BIND | MS_REC, "")
     }
 
     /// Like [`Mounts::bind`], but the mounts below `source` stay writable.
-    pub fn bind_read_only(&self, source: &Path, target: &Path) -> io::Result<()> {
+    pub(crate) fn bind_read_only(&self, source: &Path, target: &Path) -> io::Result<()> {
         self.bind(source, target)?;
 
         // A user namespace must not drop these flags. `statvfs` reports them with the bits that `mount` takes.
@@ -67,7 +67,7 @@ impl Mounts {
     }
 
     /// Shows `lower` at `target`, and keeps its changes in `upper`. `work` is an empty directory beside that.
-    pub fn overlay(&self, lower: &Path, upper: &Path, work: &Path, target: &Path) -> io::Result<()> {
+    pub(crate) fn overlay(&self, lower: &Path, upper: &Path, work: &Path, target: &Path) -> io::Result<()> {
         // The options have no room for names with commas or colons.
         let [lower, upper] = [open_path(lower)?, open_path(upper)?];
         let layers = format!("lowerdir={},upperdir={}", path_of(&lower), path_of(&upper));
@@ -77,18 +77,18 @@ impl Mounts {
     }
 
     /// Hides all other mounts of this namespace, from each process that enters it afterwards.
-    pub fn make_root(&self, root: &Path) -> io::Result<()> {
+    pub(crate) fn make_root(&self, root: &Path) -> io::Result<()> {
         self.namespaces.mount_with(root, Path::new("/"), MS_MOVE, "")
     }
 }
 
 /// Opens a file only to name it later.
-pub fn open_path(path: &Path) -> io::Result<OwnedFd> {
+pub(crate) fn open_path(path: &Path) -> io::Result<OwnedFd> {
     Ok(rustix::fs::open(path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?)
 }
 
 /// A name of an open file that is valid in every view.
-pub fn path_of(file: &OwnedFd) -> String {
+pub(crate) fn path_of(file: &OwnedFd) -> String {
     format!("/proc/self/fd/{}", file.as_raw_fd())
 }
 

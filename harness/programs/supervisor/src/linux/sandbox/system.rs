@@ -20,7 +20,7 @@ const DEVICE_LINKS: [(&str, &str); 5] = [
 ];
 
 /// A read-only mount of a device still permits writes, but no change of its mode.
-pub fn create_dev(mounts: &Mounts, dev: &Path) -> io::Result<()> {
+pub(crate) fn create_dev(mounts: &Mounts, dev: &Path) -> io::Result<()> {
     fs::create_dir_all(dev.join("shm"))?;
     mounts.create("devpts", &dev.join("pts"), "newinstance,ptmxmode=0666,mode=0620")?;
 
@@ -35,7 +35,7 @@ pub fn create_dev(mounts: &Mounts, dev: &Path) -> io::Result<()> {
 }
 
 /// Only the directories of processes stay writable. The programs of root own all other files, such as `/proc/sys`.
-pub fn create_proc(mounts: &Mounts, proc: &Path) -> io::Result<()> {
+pub(crate) fn create_proc(mounts: &Mounts, proc: &Path) -> io::Result<()> {
     fs::create_dir(proc)?;
     mounts.bind(Path::new("/proc"), proc)?;
 
@@ -49,7 +49,7 @@ pub fn create_proc(mounts: &Mounts, proc: &Path) -> io::Result<()> {
     Ok(())
 }
 
-pub fn create_sys(sys: &Path, cpus: usize) -> io::Result<()> {
+pub(crate) fn create_sys(sys: &Path, cpus: usize) -> io::Result<()> {
     let all = sys.join("devices/system/cpu");
     for cpu in 0..cpus {
         fs::create_dir_all(all.join(format!("cpu{cpu}")))?;
@@ -60,12 +60,12 @@ pub fn create_sys(sys: &Path, cpus: usize) -> io::Result<()> {
 }
 
 /// The first CPUs, as the kernel lists them.
-pub fn cpu_list(cpus: usize) -> String {
+pub(crate) fn cpu_list(cpus: usize) -> String {
     if cpus == 1 { "0".to_owned() } else { format!("0-{}", cpus - 1) }
 }
 
 /// The new `/run` has the links and the empty directories of the real one, which a boot would create again.
-pub fn create_run(run: &Path) -> io::Result<()> {
+pub(crate) fn create_run(run: &Path) -> io::Result<()> {
     fs::create_dir_all(run)?;
 
     let mut paths: Vec<_> = fs::read_dir("/run").into_iter().flatten().flatten().map(|entry| entry.path()).collect();
@@ -81,15 +81,15 @@ pub fn create_run(run: &Path) -> io::Result<()> {
     Ok(())
 }
 
-pub fn create_shm(shm: &Path) -> io::Result<()> {
+pub(crate) fn create_shm(shm: &Path) -> io::Result<()> {
     fs::create_dir_all(shm)?;
     fs::set_permissions(shm, Permissions::from_mode(0o1777))
 }
 
 /// The files through which programs find hosts and users.
-pub const NAME_FILES: [&str; 3] = ["/etc/hosts", "/etc/nsswitch.conf", "/etc/resolv.conf"];
+pub(crate) const NAME_FILES: [&str; 3] = ["/etc/hosts", "/etc/nsswitch.conf", "/etc/resolv.conf"];
 
-pub fn write_name_files(layer: &Path, hosts: &[(String, Ipv4Addr)], name_server: Ipv4Addr) -> io::Result<()> {
+pub(crate) fn write_name_files(layer: &Path, hosts: &[(String, Ipv4Addr)], name_server: Ipv4Addr) -> io::Result<()> {
     if !create_directory(layer, Path::new("/etc"))? {
         return Ok(());
     }
@@ -102,7 +102,7 @@ pub fn write_name_files(layer: &Path, hosts: &[(String, Ipv4Addr)], name_server:
 }
 
 /// An engine writes this file into each container.
-pub fn write_hostname(root: &Path, name: &str) -> io::Result<()> {
+pub(crate) fn write_hostname(root: &Path, name: &str) -> io::Result<()> {
     if create_directory(root, Path::new("/etc"))? {
         replace(root, "/etc/hostname", &format!("{name}\n"))
     } else {
@@ -118,7 +118,7 @@ fn replace(layer: &Path, file: &str, text: &str) -> io::Result<()> {
 }
 
 /// Names the user of this process in an image. Programs such as `initdb` refuse to run without that.
-pub fn write_account(root: &Path, Account { name, home }: &Account) -> io::Result<()> {
+pub(crate) fn write_account(root: &Path, Account { name, home }: &Account) -> io::Result<()> {
     let user = rustix::process::geteuid().as_raw();
     let group = rustix::process::getegid().as_raw();
 

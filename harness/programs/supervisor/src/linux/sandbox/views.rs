@@ -27,8 +27,9 @@ use shakedown_machine::rights::Right;
 use super::cover::Cover;
 use super::layers::{create_directory, truncate_all};
 use super::mounts::Mounts;
-pub use super::mounts::{open_path, path_of, slow_points};
-pub use super::system::cpu_list;
+pub(crate) use super::mounts::path_of;
+pub(crate) use super::mounts::{open_path, slow_points};
+pub(crate) use super::system::cpu_list;
 use super::volumes::{Mounter, Volumes};
 use super::{current, system};
 use crate::containers::{Container, NAME_SERVER, Root, Source, below, inside, resolve};
@@ -39,18 +40,18 @@ use crate::linux::{Context, Privileged};
 use crate::{Boot, DIRECTORY, Error, Machines, REPORTS};
 
 /// The parts of the views are kept here, outside all of them. The real `/sys` is the one tree that no view needs.
-pub const PARTS: &str = "/sys";
+pub(crate) const PARTS: &str = "/sys";
 /// The part that the views show as [`DIRECTORY`].
-pub const DISKS: &str = "/sys/disks";
+pub(crate) const DISKS: &str = "/sys/disks";
 /// The part that the views show as [`REPORTS`].
-pub const REPORTED: &str = "/sys/reports";
+pub(crate) const REPORTED: &str = "/sys/reports";
 /// The part that has the shared directories, at their real paths.
-pub const SHARED: &str = "/sys/shared";
+pub(crate) const SHARED: &str = "/sys/shared";
 /// The part that has each [`Source::Shared`].
-pub const SHARED_VOLUMES: &str = "/sys/volumes";
+pub(crate) const SHARED_VOLUMES: &str = "/sys/volumes";
 
 /// The most bytes in [`DIRECTORY`], and the most in all other changed files.
-pub const MOST_BYTES: u64 = 4 << 30;
+pub(crate) const MOST_BYTES: u64 = 4 << 30;
 
 const OF_BOOT: [&str; 4] = ["/dev", "/proc", "/run", "/sys"];
 const MEMORY: [&str; 2] = ["/run", "/dev/shm"];
@@ -59,14 +60,14 @@ const COVERED_IN_RUN: [&str; 4] = ["/run/host", "/run/media", "/run/user", "/run
 
 /// The kind of storage behind a path outside [`DIRECTORY`].
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Storage {
+pub(crate) enum Storage {
     Memory,
     Kept,
     Shared,
     Private,
 }
 
-pub struct Views {
+pub(crate) struct Views {
     mounts: Mounts,
     /// The namespace that has the real files and the parts.
     outside: OwnedFd,
@@ -93,7 +94,7 @@ struct View {
 
 impl Views {
     /// Creates the parts that all hosts share. [`Views::boot`] adds the view of each.
-    pub fn new(namespaces: Namespaces, Start { setup, mut machines, adopted }: Start) -> Result<Views, Error> {
+    pub(crate) fn new(namespaces: Namespaces, Start { setup, mut machines, adopted }: Start) -> Result<Views, Error> {
         let mounts = Mounts::new(namespaces).context("listing the mounts")?;
         let private = libc::MS_REC | libc::MS_PRIVATE;
         mounts.namespaces.mount_with(Path::new("none"), Path::new("/"), private, "").needing(Right::Mounts)?;
@@ -147,31 +148,31 @@ impl Views {
         self.shared.iter().try_for_each(|directory| cover.apply(directory))
     }
 
-    pub fn namespaces(&self) -> &Namespaces {
+    pub(crate) fn namespaces(&self) -> &Namespaces {
         &self.mounts.namespaces
     }
 
-    pub fn cpus(&self, host: usize) -> usize {
+    pub(crate) fn cpus(&self, host: usize) -> usize {
         self.machines.cpus.get(host).copied().unwrap_or(1)
     }
 
     /// The image of a host.
-    pub fn root_of(&self, host: usize) -> Option<&Root> {
+    pub(crate) fn root_of(&self, host: usize) -> Option<&Root> {
         self.machines.containers[host].root.as_ref()
     }
 
     /// The first host that has the real files, and no mounts on its disk.
-    pub fn plain_host(&self) -> usize {
+    pub(crate) fn plain_host(&self) -> usize {
         self.machines.containers.iter().position(Container::is_plain).unwrap_or(0)
     }
 
     /// The descriptor of the namespace that has the user's tools, if this host has an image instead.
-    pub fn view_of_tools(&self, host: usize) -> Option<RawFd> {
+    pub(crate) fn view_of_tools(&self, host: usize) -> Option<RawFd> {
         self.root_of(host).map(|_| self.views[self.plain_host()].namespace.as_raw_fd())
     }
 
     /// Gives a host a new view. The first calls must follow the order of the hosts.
-    pub fn boot(&mut self, host: usize, boot: Boot) -> io::Result<()> {
+    pub(crate) fn boot(&mut self, host: usize, boot: Boot) -> io::Result<()> {
         self.leave()?;
         let mut saved = None;
         if let Some(old) = self.views.get_mut(host) {
@@ -295,7 +296,7 @@ impl Views {
         if create_directory(root, directory)? { self.mounts.bind(source, &below(root, directory)) } else { Ok(()) }
     }
 
-    pub fn enter(&mut self, host: usize) -> io::Result<()> {
+    pub(crate) fn enter(&mut self, host: usize) -> io::Result<()> {
         if self.entered != Some(host) {
             let view = self.views.get(host).ok_or_else(|| io::Error::other("there is no such host"))?;
             process::enter_namespace(&view.namespace)?;
@@ -310,7 +311,7 @@ impl Views {
     }
 
     /// Each start of a container has a new `/dev/shm` and new mounts of tmpfs. A machine keeps them until it boots.
-    pub fn empty_memory(&mut self, host: usize) -> io::Result<()> {
+    pub(crate) fn empty_memory(&mut self, host: usize) -> io::Result<()> {
         if self.root_of(host).is_none() {
             return Ok(());
         }
@@ -320,7 +321,7 @@ impl Views {
     }
 
     /// Leaves the supervisor in the view of this host.
-    pub fn read_layer(&mut self, host: usize) -> io::Result<Layer> {
+    pub(crate) fn read_layer(&mut self, host: usize) -> io::Result<Layer> {
         self.leave()?;
         let layer = Layer::read(&self.views[host].parts.join("layer"));
         self.enter(host)?;
@@ -328,7 +329,7 @@ impl Views {
     }
 
     /// Lets the private files of a host survive its next reboot as they are now.
-    pub fn save(&mut self, host: usize) -> io::Result<()> {
+    pub(crate) fn save(&mut self, host: usize) -> io::Result<()> {
         self.views[host].saved = Some(self.read_layer(host)?);
         Ok(())
     }
@@ -342,7 +343,7 @@ impl Views {
     }
 
     /// Translates a path of the entered view that is in a volume to one below [`DIRECTORY`].
-    pub fn on_disk(&self, path: PathBuf) -> PathBuf {
+    pub(crate) fn on_disk(&self, path: PathBuf) -> PathBuf {
         match self.mount_of(&path) {
             Some((Source::Disk(volume), rest)) => Path::new(DIRECTORY).join(volume).iter().chain(rest).collect(),
             _ => path,
@@ -350,7 +351,7 @@ impl Views {
     }
 
     /// The real file that a path of the entered view began as. `None` for one of an image.
-    pub fn real_file(&self, path: PathBuf) -> Option<PathBuf> {
+    pub(crate) fn real_file(&self, path: PathBuf) -> Option<PathBuf> {
         match self.mount_of(&path) {
             Some((Source::Real(source), rest)) => Some(source.iter().chain(rest).collect()),
             None if !self.is_in_image() => Some(path),
@@ -358,7 +359,7 @@ impl Views {
         }
     }
 
-    pub fn storage_of(&self, path: &Path) -> Storage {
+    pub(crate) fn storage_of(&self, path: &Path) -> Storage {
         let is_within = |directories: &[PathBuf]| directories.iter().any(|directory| path.starts_with(directory));
 
         match self.mount_of(path) {
@@ -374,13 +375,13 @@ impl Views {
     }
 
     /// True if either file system holds more than [`MOST_BYTES`].
-    pub fn are_overfull(&self) -> bool {
+    pub(crate) fn are_overfull(&self) -> bool {
         let sizes = self.file_systems.iter().filter_map(|root| rustix::fs::fstatvfs(root).ok());
         sizes.into_iter().any(|size| (size.f_blocks - size.f_bfree) * size.f_frsize > MOST_BYTES)
     }
 
     /// See [`Supervisor::keep`](crate::Supervisor::keep).
-    pub fn keep(&mut self, name: &str) -> io::Result<()> {
+    pub(crate) fn keep(&mut self, name: &str) -> io::Result<()> {
         self.leave()?;
 
         for directory in &self.machines.kept {

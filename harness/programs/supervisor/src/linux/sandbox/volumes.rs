@@ -16,7 +16,7 @@ use crate::containers::{Mount, Source, below, inside, resolve};
 use crate::files::Layer;
 use crate::{DIRECTORY, REPORTS};
 
-pub struct Mounter<'a> {
+pub(crate) struct Mounter<'a> {
     pub mounts: &'a Mounts,
     /// The root of the view that is being built.
     pub root: &'a Path,
@@ -30,10 +30,10 @@ pub struct Mounter<'a> {
 
 /// The mounts of a view, with resolved targets.
 #[derive(Default)]
-pub struct Volumes(Vec<Mount>);
+pub(crate) struct Volumes(Vec<Mount>);
 
 impl Mounter<'_> {
-    pub fn apply(&self, all: &[Mount]) -> io::Result<Volumes> {
+    pub(crate) fn apply(&self, all: &[Mount]) -> io::Result<Volumes> {
         // These must be opened before any mount hides them.
         let mut of_image = BTreeMap::new();
         for (number, mount) in all.iter().enumerate().filter(|(_, mount)| mount.source == Source::Image) {
@@ -117,7 +117,7 @@ fn create_point(point: &Path, is_directory: bool) -> io::Result<()> {
 
 impl Volumes {
     /// Empties `/dev/shm` and each [`Source::Memory`] of the entered view.
-    pub fn empty_memory(&self) -> io::Result<()> {
+    pub(crate) fn empty_memory(&self) -> io::Result<()> {
         let of_mounts = self.0.iter().filter(|mount| mount.source == Source::Memory && !mount.is_read_only);
         let shm = Path::new("/dev/shm");
         let own_shm = self.0.iter().all(|mount| mount.target != shm).then_some(shm);
@@ -147,7 +147,7 @@ impl Volumes {
     }
 
     /// The source of the mount that has a path, and the rest of the path.
-    pub fn find<'a>(&self, path: &'a Path) -> Option<(&Source, &'a Path)> {
+    pub(crate) fn find<'a>(&self, path: &'a Path) -> Option<(&Source, &'a Path)> {
         self.0.iter().rev().find_map(|mount| Some((&mount.source, path.strip_prefix(&mount.target).ok()?)))
     }
 }

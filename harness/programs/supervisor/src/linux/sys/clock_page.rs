@@ -21,19 +21,19 @@ const SLOT: usize = 128;
 const FUNCTIONS: [&str; 3] = ["clock_gettime", "gettimeofday", "time"];
 
 /// The simulated duration of a system call, and of a reading of the clock.
-pub const STEP_NANOS: i64 = 1_000;
+pub(crate) const STEP_NANOS: i64 = 1_000;
 
 /// Sets of clocks, with one bit for each id.
-pub const DATE_CLOCKS: u32 =
+pub(crate) const DATE_CLOCKS: u32 =
     1 << CLOCK_REALTIME | 1 << CLOCK_REALTIME_COARSE | 1 << CLOCK_REALTIME_ALARM | 1 << CLOCK_TAI;
-pub const UPTIME_CLOCKS: u32 = 1 << CLOCK_MONOTONIC
+pub(crate) const UPTIME_CLOCKS: u32 = 1 << CLOCK_MONOTONIC
     | 1 << CLOCK_MONOTONIC_RAW
     | 1 << CLOCK_MONOTONIC_COARSE
     | 1 << CLOCK_BOOTTIME
     | 1 << CLOCK_BOOTTIME_ALARM;
 
 #[repr(C)]
-pub struct Counters {
+pub(crate) struct Counters {
     pub uptime_nanos: AtomicI64,
     /// The date minus the uptime.
     pub date_offset_nanos: AtomicI64,
@@ -132,7 +132,7 @@ unsafe extern "C" {
 }
 
 /// Creates the memory in the current IPC namespace. Returns the id of its segment, and its counters.
-pub fn create() -> Result<(u64, &'static Counters)> {
+pub(crate) fn create() -> Result<(u64, &'static Counters)> {
     // SAFETY: the new segment has `SIZE` zeroed bytes, begins at a page, and is never detached.
     unsafe {
         let segment = syscall(SYS_shmget, [IPC_PRIVATE as usize, SIZE, 0o700])?;

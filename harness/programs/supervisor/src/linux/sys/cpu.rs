@@ -8,12 +8,12 @@ use rustix::io::Result;
 use super::process::set_handler;
 use super::syscall;
 
-pub const ARCH_SET_CPUID: u64 = 0x1012;
+pub(crate) const ARCH_SET_CPUID: u64 = 0x1012;
 
 type CpuSet = [u64; 64];
 
 /// The CPUs on which the main thread may run.
-pub fn allowed() -> Vec<usize> {
+pub(crate) fn allowed() -> Vec<usize> {
     let mut set: CpuSet = [0; _];
     let arguments = [std::process::id() as usize, size_of::<CpuSet>(), set.as_mut_ptr() as usize];
 
@@ -22,13 +22,13 @@ pub fn allowed() -> Vec<usize> {
     (0..64 * set.len()).filter(|cpu| set[cpu / 64] >> (cpu % 64) & 1 == 1).collect()
 }
 
-pub fn current() -> usize {
+pub(crate) fn current() -> usize {
     // SAFETY: the call has no arguments.
     unsafe { sched_getcpu() as usize }
 }
 
 /// Restricts this thread and its future children. That only gains speed, so a failure is ignored.
-pub fn pin(cpus: &[usize]) {
+pub(crate) fn pin(cpus: &[usize]) {
     let mut set: CpuSet = [0; _];
     for cpu in cpus {
         set[cpu / 64] |= 1 << (cpu % 64);
@@ -40,14 +40,14 @@ pub fn pin(cpus: &[usize]) {
 
 /// An instruction that raises SIGSEGV while it is trapped.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Instruction {
+pub(crate) enum Instruction {
     Rdtsc,
     Rdtscp,
     Cpuid,
 }
 
 impl Instruction {
-    pub fn decode(code: [u8; 3]) -> Option<Instruction> {
+    pub(crate) fn decode(code: [u8; 3]) -> Option<Instruction> {
         match code {
             [0x0f, 0x31, _] => Some(Instruction::Rdtsc),
             [0x0f, 0x01, 0xf9] => Some(Instruction::Rdtscp),
@@ -56,7 +56,7 @@ impl Instruction {
         }
     }
 
-    pub fn length(self) -> u64 {
+    pub(crate) fn length(self) -> u64 {
         if self == Instruction::Rdtscp { 3 } else { 2 }
     }
 }
@@ -65,7 +65,7 @@ impl Instruction {
 ///
 /// The supervisor traps its own instructions too. Otherwise each switch to a program would rewrite control registers,
 /// which is slow in a virtual machine.
-pub fn trap_instructions() -> Result<bool> {
+pub(crate) fn trap_instructions() -> Result<bool> {
     // SAFETY: the handler only makes system calls.
     unsafe { set_handler(SIGSEGV, execute_own_instruction) };
 
@@ -84,7 +84,7 @@ fn allow_cpuid(is_allowed: bool) -> Result<usize> {
 }
 
 /// The registers from `eax` to `edx`, in a process that traps `cpuid`.
-pub fn real_cpuid(leaf: u32, subleaf: u32) -> [u32; 4] {
+pub(crate) fn real_cpuid(leaf: u32, subleaf: u32) -> [u32; 4] {
     _ = allow_cpuid(true);
     let result = __cpuid_count(leaf, subleaf);
     _ = allow_cpuid(false);

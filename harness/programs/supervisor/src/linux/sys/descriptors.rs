@@ -7,31 +7,31 @@ use rustix::io::{Errno, Result, retry_on_intr};
 
 use super::syscall;
 
-pub fn interest(file: &impl AsRawFd, events: i16) -> pollfd {
+pub(crate) fn interest(file: &impl AsRawFd, events: i16) -> pollfd {
     pollfd { fd: file.as_raw_fd(), events, revents: 0 }
 }
 
 /// Returns true if any descriptor is ready.
-pub fn poll(interests: &mut [pollfd], timeout_ms: i32) -> bool {
+pub(crate) fn poll(interests: &mut [pollfd], timeout_ms: i32) -> bool {
     let arguments = [interests.as_mut_ptr() as usize, interests.len(), timeout_ms as usize];
     // SAFETY: the array has this length.
     retry_on_intr(|| unsafe { syscall(SYS_poll, arguments) }).is_ok_and(|ready| ready > 0)
 }
 
-pub fn is_ready(file: &impl AsRawFd, events: i16) -> bool {
+pub(crate) fn is_ready(file: &impl AsRawFd, events: i16) -> bool {
     poll(&mut [interest(file, events)], 0)
 }
 
-pub struct Epoll(pub OwnedFd);
+pub(crate) struct Epoll(pub OwnedFd);
 
 impl Epoll {
-    pub fn new() -> Result<Epoll> {
+    pub(crate) fn new() -> Result<Epoll> {
         // SAFETY: the call takes no pointers, and returns a new descriptor.
         unsafe { Ok(Epoll(OwnedFd::from_raw_fd(syscall(SYS_epoll_create1, [EPOLL_CLOEXEC as usize])? as i32))) }
     }
 
     /// Watches a file, edge-triggered, until it is closed.
-    pub fn add(&self, file: &OwnedFd, events: i32, token: u64) -> Result<()> {
+    pub(crate) fn add(&self, file: &OwnedFd, events: i32, token: u64) -> Result<()> {
         let event = epoll_event { events: (events | EPOLLET) as u32, u64: token };
         let epoll = self.0.as_raw_fd() as usize;
         let arguments = [epoll, EPOLL_CTL_ADD as usize, file.as_raw_fd() as usize, &raw const event as usize];
@@ -40,7 +40,7 @@ impl Epoll {
         unsafe { syscall(SYS_epoll_ctl, arguments) }.map(drop)
     }
 
-    pub fn take_events(&self) -> Vec<epoll_event> {
+    pub(crate) fn take_events(&self) -> Vec<epoll_event> {
         let mut events = Vec::new();
         let mut batch = [epoll_event { events: 0, u64: 0 }; 32];
 
@@ -57,7 +57,7 @@ impl Epoll {
 }
 
 /// Disarms a timerfd, or makes it readable. The kernel stores the interval in both cases.
-pub fn set_timer(timer: &OwnedFd, interval_seconds: u64, is_expired: bool) -> Result<()> {
+pub(crate) fn set_timer(timer: &OwnedFd, interval_seconds: u64, is_expired: bool) -> Result<()> {
     let setting = [interval_seconds, 0, 0, u64::from(is_expired)];
     // SAFETY: the array has the layout of an `itimerspec`.
     unsafe { syscall(SYS_timerfd_settime, [timer.as_raw_fd() as usize, 0, setting.as_ptr() as usize]) }?;
@@ -68,7 +68,7 @@ pub fn set_timer(timer: &OwnedFd, interval_seconds: u64, is_expired: bool) -> Re
     Ok(())
 }
 
-pub fn timer_interval_seconds(timer: &OwnedFd) -> Result<u64> {
+pub(crate) fn timer_interval_seconds(timer: &OwnedFd) -> Result<u64> {
     let mut setting = [0_u64; 4];
     // SAFETY: the array has the layout of an `itimerspec`.
     unsafe { syscall(SYS_timerfd_gettime, [timer.as_raw_fd() as usize, setting.as_mut_ptr() as usize]) }?;
@@ -76,9 +76,9 @@ pub fn timer_interval_seconds(timer: &OwnedFd) -> Result<u64> {
 }
 
 /// An `ifreq`: the name of an interface, followed by a value.
-pub type InterfaceRequest = [u8; size_of::<ifreq>()];
+pub(crate) type InterfaceRequest = [u8; size_of::<ifreq>()];
 
-pub fn ask_interface(socket: &OwnedFd, request: u64, argument: &mut InterfaceRequest) -> Result<()> {
+pub(crate) fn ask_interface(socket: &OwnedFd, request: u64, argument: &mut InterfaceRequest) -> Result<()> {
     if !(SIOCGIFFLAGS..=SIOCSIFNETMASK).contains(&request) {
         return Err(Errno::INVAL);
     }

@@ -13,19 +13,19 @@ use rustix::io::{Errno, Result};
 use super::syscall;
 use super::tracee::Tid;
 
-pub fn unshare(namespaces: i32) -> Result<()> {
+pub(crate) fn unshare(namespaces: i32) -> Result<()> {
     // SAFETY: the call takes no pointers, and the descriptors stay as they are.
     unsafe { syscall(SYS_unshare, [(namespaces & !CLONE_FILES) as usize]) }.map(drop)
 }
 
 /// Entering a mount namespace also moves the process to the root of that.
-pub fn enter_namespace(namespace: &OwnedFd) -> Result<()> {
+pub(crate) fn enter_namespace(namespace: &OwnedFd) -> Result<()> {
     // SAFETY: the call takes no pointers.
     unsafe { syscall(SYS_setns, [namespace.as_raw_fd() as usize]) }.map(drop)
 }
 
 /// Lets a command start in these namespaces, with the right to trace their processes.
-pub fn run_as_debugger_in(command: &mut Command, namespaces: Arc<[OwnedFd]>) {
+pub(crate) fn run_as_debugger_in(command: &mut Command, namespaces: Arc<[OwnedFd]>) {
     let enter = move || {
         namespaces.iter().try_for_each(enter_namespace)?;
         // Only Yama demands it.
@@ -53,26 +53,26 @@ fn inherit_right_to_trace() -> Result<usize> {
 }
 
 /// Applies to all programs that this process starts.
-pub fn disable_address_randomization() -> Result<()> {
+pub(crate) fn disable_address_randomization() -> Result<()> {
     // SAFETY: the call takes no pointers.
     unsafe { syscall(SYS_personality, [ADDR_NO_RANDOMIZE as usize]) }.map(drop)
 }
 
 /// Fails if a seccomp filter can't pass calls to a tracer.
-pub fn check_seccomp() -> Result<()> {
+pub(crate) fn check_seccomp() -> Result<()> {
     let action = SECCOMP_RET_TRACE;
     // SAFETY: the call reads one action.
     unsafe { syscall(SYS_seccomp, [SECCOMP_GET_ACTION_AVAIL as usize, 0, &raw const action as usize]) }.map(drop)
 }
 
 /// Fails if this call, which copies memory between processes, is not allowed.
-pub fn check_copying(call: c_long) -> Result<()> {
+pub(crate) fn check_copying(call: c_long) -> Result<()> {
     // SAFETY: with empty vectors, the call touches no memory.
     unsafe { syscall(call, [0; 6]) }.map(drop)
 }
 
 /// Makes the blocking calls of this process fail with `EINTR` at regular intervals.
-pub fn start_ticks(interval_micros: u64) -> Result<()> {
+pub(crate) fn start_ticks(interval_micros: u64) -> Result<()> {
     extern "C" fn ignore(_: c_int, _: *mut siginfo_t, _: *mut c_void) {}
 
     let setting = [0, interval_micros, 0, interval_micros];
@@ -95,7 +95,7 @@ pub(super) unsafe fn set_handler(signal: i32, handler: extern "C" fn(c_int, *mut
 }
 
 /// All that a child needs to become a program.
-pub struct Launch<'a> {
+pub(crate) struct Launch<'a> {
     pub path: CString,
     pub words: Vec<CString>,
     pub variables: Vec<CString>,
@@ -111,7 +111,7 @@ pub struct Launch<'a> {
 
 impl Launch<'_> {
     /// Forks the child. If a step fails, its exit status is the error number.
-    pub fn fork(self) -> Result<Tid> {
+    pub(crate) fn fork(self) -> Result<Tid> {
         let words = pointers(&self.words);
         let variables = pointers(&self.variables);
 

@@ -5,40 +5,40 @@ use rustix::io::{Errno, Result};
 
 use super::syscall;
 
-pub const SYSCALL_INSTRUCTION: u16 = 0x050f;
+pub(crate) const SYSCALL_INSTRUCTION: u16 = 0x050f;
 
-pub type Registers = user_regs_struct;
+pub(crate) type Registers = user_regs_struct;
 
 /// A traced thread. A process has the id of its main thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Tid(pub i32);
+pub(crate) struct Tid(pub i32);
 
 impl Tid {
-    pub fn seize(self) -> Result<()> {
+    pub(crate) fn seize(self) -> Result<()> {
         let births = PTRACE_O_TRACECLONE | PTRACE_O_TRACEFORK | PTRACE_O_TRACEVFORK | PTRACE_O_TRACEEXEC;
         let options = births | PTRACE_O_TRACESECCOMP | PTRACE_O_TRACESYSGOOD | PTRACE_O_EXITKILL;
         self.command(PTRACE_SEIZE, 0, options as usize)
     }
 
-    pub fn resume(self, signal: i32) -> Result<()> {
+    pub(crate) fn resume(self, signal: i32) -> Result<()> {
         self.command(PTRACE_CONT, 0, signal as usize)
     }
 
     /// Resumes the thread until it enters or leaves a system call.
-    pub fn step_call(self) -> Result<()> {
+    pub(crate) fn step_call(self) -> Result<()> {
         self.command(PTRACE_SYSCALL, 0, 0)
     }
 
-    pub fn step_instruction(self, signal: i32) -> Result<()> {
+    pub(crate) fn step_instruction(self, signal: i32) -> Result<()> {
         self.command(PTRACE_SINGLESTEP, 0, signal as usize)
     }
 
-    pub fn interrupt(self) -> Result<()> {
+    pub(crate) fn interrupt(self) -> Result<()> {
         self.command(PTRACE_INTERRUPT, 0, 0)
     }
 
     /// Ends the tracing. The thread stops before its next instruction, and makes no pending call.
-    pub fn release_stopped(self, process: Tid) -> Result<()> {
+    pub(crate) fn release_stopped(self, process: Tid) -> Result<()> {
         self.set_registers(&Registers { orig_rax: u64::MAX, ..self.registers()? })?;
         // One signal for the whole process would let the other threads run until it is handled.
         // SAFETY: the call takes no pointers.
@@ -47,7 +47,7 @@ impl Tid {
     }
 
     /// Writes a word, even to memory that is not writable.
-    pub fn patch(self, address: u64, word: u64) -> Result<()> {
+    pub(crate) fn patch(self, address: u64, word: u64) -> Result<()> {
         self.command(PTRACE_POKETEXT, address as usize, word as usize)
     }
 
@@ -56,7 +56,7 @@ impl Tid {
         unsafe { syscall(SYS_ptrace, [request as usize, self.0 as usize, address, value]) }.map(drop)
     }
 
-    pub fn registers(self) -> Result<Registers> {
+    pub(crate) fn registers(self) -> Result<Registers> {
         // SAFETY: zeros are valid registers, and the request fills in exactly one set.
         unsafe {
             let mut registers: Registers = std::mem::zeroed();
@@ -66,7 +66,7 @@ impl Tid {
     }
 
     /// The general and the floating-point registers.
-    pub fn register_bytes(self) -> Result<Vec<u8>> {
+    pub(crate) fn register_bytes(self) -> Result<Vec<u8>> {
         let mut bytes = vec![0_u8; size_of::<Registers>() + size_of::<user_fpregs_struct>()];
         let (general, floating) = bytes.split_at_mut(size_of::<Registers>());
 
@@ -77,40 +77,40 @@ impl Tid {
         Ok(bytes)
     }
 
-    pub fn set_registers(self, registers: &Registers) -> Result<()> {
+    pub(crate) fn set_registers(self, registers: &Registers) -> Result<()> {
         let address = std::ptr::from_ref(registers) as usize;
         // SAFETY: the request reads one set of registers.
         unsafe { syscall(SYS_ptrace, [PTRACE_SETREGS as usize, self.0 as usize, 0, address]) }.map(drop)
     }
 
     /// The blocked signals, with signal 1 as the lowest bit.
-    pub fn signal_mask(self) -> Result<u64> {
+    pub(crate) fn signal_mask(self) -> Result<u64> {
         let mut mask = 0_u64;
         let request = [PTRACE_GETSIGMASK as usize, self.0 as usize, size_of::<u64>(), &raw mut mask as usize];
         // SAFETY: the request writes one word.
         unsafe { syscall(SYS_ptrace, request) }.map(|_| mask)
     }
 
-    pub fn set_signal_mask(self, mask: u64) -> Result<()> {
+    pub(crate) fn set_signal_mask(self, mask: u64) -> Result<()> {
         let request = [PTRACE_SETSIGMASK as usize, self.0 as usize, size_of::<u64>(), &raw const mask as usize];
         // SAFETY: the request reads one word.
         unsafe { syscall(SYS_ptrace, request) }.map(drop)
     }
 
     /// The thread that this one has just created.
-    pub fn new_child(self) -> Result<Tid> {
+    pub(crate) fn new_child(self) -> Result<Tid> {
         let mut child = 0_u64;
         // SAFETY: the request writes one word.
         unsafe { syscall(SYS_ptrace, [PTRACE_GETEVENTMSG as usize, self.0 as usize, 0, &raw mut child as usize]) }?;
         Ok(Tid(child as i32))
     }
 
-    pub fn read_into(self, address: u64, into: &mut [u8]) -> Result<()> {
+    pub(crate) fn read_into(self, address: u64, into: &mut [u8]) -> Result<()> {
         // SAFETY: the buffer is writable, and has this length.
         unsafe { self.copy(SYS_process_vm_readv, into.as_mut_ptr() as usize, address, into.len()) }
     }
 
-    pub fn write(self, address: u64, bytes: &[u8]) -> Result<()> {
+    pub(crate) fn write(self, address: u64, bytes: &[u8]) -> Result<()> {
         // SAFETY: the buffer has this length, and the target is another process.
         unsafe { self.copy(SYS_process_vm_writev, bytes.as_ptr() as usize, address, bytes.len()) }
     }
@@ -129,11 +129,11 @@ impl Tid {
 }
 
 /// Waits until this thread, or any, stops or ends. Returns it with its status.
-pub fn wait(thread: Option<Tid>) -> Result<(Tid, i32)> {
+pub(crate) fn wait(thread: Option<Tid>) -> Result<(Tid, i32)> {
     wait_with(thread.map_or(-1, |thread| thread.0), __WALL)
 }
 
-pub fn try_wait() -> Option<(Tid, i32)> {
+pub(crate) fn try_wait() -> Option<(Tid, i32)> {
     wait_with(-1, __WALL | WNOHANG).ok().filter(|(thread, _)| thread.0 != 0)
 }
 
@@ -144,13 +144,13 @@ fn wait_with(target: i32, flags: i32) -> Result<(Tid, i32)> {
     Ok((Tid(thread as i32), status))
 }
 
-pub fn send_signal(process: Tid, signal: i32) -> Result<()> {
+pub(crate) fn send_signal(process: Tid, signal: i32) -> Result<()> {
     // SAFETY: the call takes no pointers.
     unsafe { syscall(SYS_kill, [process.0 as usize, signal as usize]) }.map(drop)
 }
 
 /// Sends the signal of a POSIX timer to a process, or to one of its threads.
-pub fn send_timer_signal(process: Tid, thread: Option<Tid>, signal: i32, timer: u64, value: u64) -> Result<()> {
+pub(crate) fn send_timer_signal(process: Tid, thread: Option<Tid>, signal: i32, timer: u64, value: u64) -> Result<()> {
     let mut info = [0_u64; 16];
     info[..4].copy_from_slice(&[signal as u64, u64::from(SI_TIMER as u32), timer, value]);
     let info = info.as_ptr() as usize;
@@ -168,7 +168,7 @@ pub fn send_timer_signal(process: Tid, thread: Option<Tid>, signal: i32, timer: 
 }
 
 /// The real CPU time of a process, in nanoseconds.
-pub fn cpu_time(process: Tid) -> Option<i64> {
+pub(crate) fn cpu_time(process: Tid) -> Option<i64> {
     // As `clock_getcpuclockid` encodes it: the inverted id, above the kind of the scheduler's clock.
     let clock = (!process.0 << 3) | 2;
     let mut time = [0_i64; 2];
@@ -179,7 +179,7 @@ pub fn cpu_time(process: Tid) -> Option<i64> {
     Some(seconds * 1_000_000_000 + nanoseconds)
 }
 
-pub fn group_of(process: Tid) -> Option<Tid> {
+pub(crate) fn group_of(process: Tid) -> Option<Tid> {
     // SAFETY: the call takes no pointers.
     unsafe { syscall(SYS_getpgid, [process.0 as usize]) }.ok().map(|group| Tid(group as i32))
 }

@@ -14,7 +14,7 @@ const GROUP: usize = 16;
 
 /// With switches, the calls that change a mask of signals, or the handler of SIGTRAP, stop too. So do [`OF_MAPPINGS`], if threads
 /// are parked there. The `skipped` calls only return 0.
-pub fn filter(switches: Option<&Switches>, skipped: &[i64]) -> Vec<sock_filter> {
+pub(crate) fn filter(switches: Option<&Switches>, skipped: &[i64]) -> Vec<sock_filter> {
     let follows_signals = switches.is_some();
     let follows_mappings = switches.is_some_and(|switches| switches.mappings);
 

@@ -16,10 +16,10 @@ use super::stops::Stop;
 use crate::linux::calls::Failure;
 use crate::linux::sys::tracee::{Registers, Tid};
 
-pub const BREAKPOINT: u8 = 0xcc;
+pub(crate) const BREAKPOINT: u8 = 0xcc;
 
 /// An atomic instruction in a process.
-pub struct Site {
+pub(crate) struct Site {
     /// The file with the name of the instruction, or else its offset: `app:main.add#2`, or `libc.so.6+0x8c1a2`.
     pub name: String,
     pub code: Box<[u8]>,
@@ -27,7 +27,7 @@ pub struct Site {
 
 /// The part of a process that its children inherit.
 #[derive(Clone, Default)]
-pub struct Breakpoints {
+pub(crate) struct Breakpoints {
     /// By address.
     pub sites: Rc<BTreeMap<u64, Site>>,
     /// The `sigaction` of SIGTRAP: its handler, flags, restorer and mask.
@@ -36,13 +36,13 @@ pub struct Breakpoints {
 
 impl Breakpoints {
     /// A new program keeps only the fact that it ignores the signal.
-    pub fn after_exec(&self) -> Breakpoints {
+    pub(crate) fn after_exec(&self) -> Breakpoints {
         let handler = if self.action[0] == SIG_IGN as i64 { SIG_IGN } else { SIG_DFL };
         Breakpoints { action: [handler as i64, 0, 0, 0], ..Breakpoints::default() }
     }
 
     /// Sets or removes a breakpoint. Returns false if the instruction is no longer there, as after `dlclose`.
-    pub fn set(&self, thread: Tid, address: u64, is_set: bool) -> bool {
+    pub(crate) fn set(&self, thread: Tid, address: u64, is_set: bool) -> bool {
         let Some(Site { code, .. }) = self.sites.get(&address) else { return false };
         let mut found = vec![0; code.len()];
         let is_there = thread.read_into(address, &mut found).is_ok()
@@ -168,7 +168,7 @@ impl Tracer {
     }
 
     /// Removes all breakpoints of a process that uses SIGTRAP itself, because two such signals merge into one.
-    pub fn give_up_breakpoints(&mut self, process: Tid) {
+    pub(crate) fn give_up_breakpoints(&mut self, process: Tid) {
         let breakpoints = self.process(process).breakpoints.clone();
         let thread = self.threads_of(process).pop().unwrap_or(process);
         for address in breakpoints.sites.keys() {

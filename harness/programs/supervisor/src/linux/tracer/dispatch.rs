@@ -266,7 +266,7 @@ impl Tracer {
     }
 
     /// Ends the run because of a feature, which is a noun phrase.
-    pub fn unsupported(&self, thread: Tid, feature: &str) -> Failure {
+    pub(crate) fn unsupported(&self, thread: Tid, feature: &str) -> Failure {
         Error::Unsupported(format!("{feature}, which `{}` used", self.program_name(thread))).into()
     }
 }

@@ -15,14 +15,14 @@ const MOST_OF_A_KIND: usize = 200;
 
 /// The gaps that the programs of one host have met.
 #[derive(Default)]
-pub struct Gaps {
+pub(crate) struct Gaps {
     /// Without their examples.
     known: BTreeSet<Gap>,
     new: Vec<Gap>,
 }
 
 impl Gaps {
-    pub fn take_new(&mut self) -> Vec<Gap> {
+    pub(crate) fn take_new(&mut self) -> Vec<Gap> {
         std::mem::take(&mut self.new)
     }
 
@@ -40,17 +40,17 @@ impl Gaps {
 
 impl Tracer {
     /// Fails a call that would work on a real machine. `what` is a noun phrase.
-    pub fn refuse(&mut self, call: &Call, what: String, error: Errno) -> Failure {
+    pub(crate) fn refuse(&mut self, call: &Call, what: String, error: Errno) -> Failure {
         self.note_gap(call, what, GapKind::Refused, None);
         error.into()
     }
 
     /// Records that a call succeeds without its effect, or with made-up values.
-    pub fn note_stub(&mut self, call: &Call, what: String) {
+    pub(crate) fn note_stub(&mut self, call: &Call, what: String) {
         self.note_gap(call, what, GapKind::Stubbed, None);
     }
 
-    pub fn note_gap(&mut self, call: &Call, what: String, kind: GapKind, example: Option<&Path>) {
+    pub(crate) fn note_gap(&mut self, call: &Call, what: String, kind: GapKind, example: Option<&Path>) {
         let gap = Gap { program: self.program_name(call.thread).to_owned(), what, kind };
         self.hosts[call.host].gaps.note(gap, example);
     }

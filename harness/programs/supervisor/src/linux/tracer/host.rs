@@ -22,7 +22,7 @@ use crate::linux::sandbox::HostNamespaces;
 use crate::linux::sys::descriptors::Epoll;
 use crate::linux::sys::tracee::Tid;
 
-pub struct Host {
+pub(crate) struct Host {
     pub address: Ipv4Addr,
     pub namespaces: HostNamespaces,
     pub clock: Clock,
@@ -59,7 +59,7 @@ pub struct Host {
 }
 
 impl Host {
-    pub fn new(name: &str, hostname: &str, address: Ipv4Addr, seed: u64) -> io::Result<Host> {
+    pub(crate) fn new(name: &str, hostname: &str, address: Ipv4Addr, seed: u64) -> io::Result<Host> {
         let namespaces = HostNamespaces::enter(hostname, address)?;
 
         Ok(Host {
@@ -90,7 +90,7 @@ impl Host {
     }
 
     /// The clock is a System V object too.
-    pub fn reboot(&mut self, lost_uptime: Duration) -> io::Result<()> {
+    pub(crate) fn reboot(&mut self, lost_uptime: Duration) -> io::Result<()> {
         self.namespaces.renew_objects()?;
         self.clock = Clock::new()?;
         self.first_uptime = self.first_uptime.map(|first| first - lost_uptime.as_nanos() as Nanos);
@@ -98,38 +98,38 @@ impl Host {
         Ok(())
     }
 
-    pub fn random_bytes(&mut self, length: usize) -> Vec<u8> {
+    pub(crate) fn random_bytes(&mut self, length: usize) -> Vec<u8> {
         let mut bytes = vec![0; length];
         self.random.fill_bytes(&mut bytes);
         bytes
     }
 
-    pub fn counts_turns(&self) -> bool {
+    pub(crate) fn counts_turns(&self) -> bool {
         self.waiting.values().any(|wait| wait.turns_left.is_some()) || self.contexts.have_pending()
     }
 
     /// The uptime at which the first timer expires, or the first wait ends.
-    pub fn next_deadline(&self) -> Option<Nanos> {
+    pub(crate) fn next_deadline(&self) -> Option<Nanos> {
         let waits = self.waiting.values().filter_map(|wait| wait.deadline);
         waits.chain(self.timers.deadlines()).map(|deadline| self.clock.uptime_at(deadline)).min()
     }
 }
 
 /// The owner of a descriptor in [`Host::epoll`].
-pub enum Source {
+pub(crate) enum Source {
     Pipes(ProgramId),
     Doorbell(SocketId),
 }
 
 impl Source {
-    pub fn token(self) -> u64 {
+    pub(crate) fn token(self) -> u64 {
         match self {
             Source::Pipes(ProgramId(program)) => u64::from(program),
             Source::Doorbell(socket) => 1 << 32 | u64::from(socket),
         }
     }
 
-    pub fn of(token: u64) -> Source {
+    pub(crate) fn of(token: u64) -> Source {
         if token >> 32 == 0 { Source::Pipes(ProgramId(token as u32)) } else { Source::Doorbell(token as u32) }
     }
 }

@@ -8,19 +8,19 @@ use super::clock::Clock;
 use crate::linux::sys::cpu::{self, Instruction};
 use crate::linux::sys::tracee::Tid;
 
-pub struct Cpu {
+pub(crate) struct Cpu {
     pub traps_cpuid: bool,
     /// The answers by leaf and subleaf, because the instruction is slow in a virtual machine.
     answers: BTreeMap<(u32, u32), [u32; 4]>,
 }
 
 impl Cpu {
-    pub fn new() -> Result<Cpu> {
+    pub(crate) fn new() -> Result<Cpu> {
         Ok(Cpu { traps_cpuid: cpu::trap_instructions()?, answers: BTreeMap::new() })
     }
 
     /// Returns false if the thread's SIGSEGV has another cause.
-    pub fn emulate(&mut self, thread: Tid, clock: Clock) -> Result<bool> {
+    pub(crate) fn emulate(&mut self, thread: Tid, clock: Clock) -> Result<bool> {
         let mut registers = thread.registers()?;
         let mut code = [0; 3];
         _ = thread.read_into(registers.rip, &mut code);

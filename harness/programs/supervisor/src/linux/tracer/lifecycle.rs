@@ -129,7 +129,7 @@ impl Tracer {
     }
 
     /// The files of an image need no entry, because its digest covers them.
-    pub fn note_executable(&mut self, path: PathBuf) {
+    pub(crate) fn note_executable(&mut self, path: PathBuf) {
         self.journal.executables.extend(self.views.real_file(path));
     }
 
@@ -242,7 +242,7 @@ impl Tracer {
     }
 
     /// Processes die one at a time, or their descriptors would close in any order.
-    pub fn kill_process(&mut self, process: Tid) -> Result<(), Error> {
+    pub(crate) fn kill_process(&mut self, process: Tid) -> Result<(), Error> {
         while self.processes.contains_key(&process) {
             _ = tracee::send_signal(process, SIGKILL);
             self.thread(process).ending = Some(Ending::AllThreads);

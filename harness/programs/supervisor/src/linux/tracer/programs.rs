@@ -30,7 +30,7 @@ const LIMITS: &[(u32, u64)] = &[(RLIMIT_STACK, 8 << 20), (RLIMIT_NOFILE, 65_536)
 /// Turns off `rdrand` and `rdseed` in OpenSSL, for CPUs that can't trap `cpuid`.
 const OPENSSL_MASK: &str = "~0x4000000000000000:~0x40000";
 
-pub struct Program {
+pub(crate) struct Program {
     pub host: usize,
     path: String,
     /// The first process, which leads the group.

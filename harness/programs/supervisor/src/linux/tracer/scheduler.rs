@@ -13,11 +13,11 @@ use crate::linux::sys::descriptors::{interest, poll};
 use crate::linux::sys::tracee::Tid;
 use crate::{Clocks, Error};
 
-pub const TURN: Nanos = MILLISECOND;
+pub(crate) const TURN: Nanos = MILLISECOND;
 const SLICE: Nanos = 200 * MICROSECOND;
 
 /// The state of a thread after a step.
-pub enum Step {
+pub(crate) enum Step {
     Continues,
     Yields,
     Waits(Wait),
@@ -150,7 +150,7 @@ impl Tracer {
     }
 
     /// Ends the wait of a thread, if it has one.
-    pub fn wake(&mut self, thread: Tid) {
+    pub(crate) fn wake(&mut self, thread: Tid) {
         let Some(state) = self.threads.get(&thread) else { return };
         let host = &mut self.hosts[state.host];
         let Some(wait) = host.waiting.remove(&thread) else { return };
@@ -162,7 +162,7 @@ impl Tracer {
         }
     }
 
-    pub fn wake_where(&mut self, host: usize, is_over: impl Fn(&Wait) -> bool) {
+    pub(crate) fn wake_where(&mut self, host: usize, is_over: impl Fn(&Wait) -> bool) {
         let waits = self.hosts[host].waiting.iter();
         let threads: Vec<Tid> = waits.filter(|(_, wait)| is_over(wait)).map(|(thread, _)| *thread).collect();
 
@@ -201,7 +201,7 @@ impl Tracer {
     }
 
     /// Moves the bytes of the standard streams, and notes the sockets that were closed.
-    pub fn serve_descriptors(&mut self, host: usize) {
+    pub(crate) fn serve_descriptors(&mut self, host: usize) {
         for event in self.hosts[host].epoll.take_events() {
             match Source::of(event.u64) {
                 Source::Pipes(program) => self.serve_pipes(program),

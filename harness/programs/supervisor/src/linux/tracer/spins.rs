@@ -34,7 +34,7 @@ const STACK_BYTES: usize = 1_024;
 
 /// The pauses of a thread that has spun.
 #[derive(Clone, Copy, Default)]
-pub struct Spins {
+pub(crate) struct Spins {
     since_start: usize,
     /// Each of these is twice as long as the one before.
     since_stop: u32,
@@ -55,7 +55,7 @@ impl Spins {
     }
 }
 
-pub enum Halt {
+pub(crate) enum Halt {
     Stopped(Stop),
     Parked(Wait),
 }

@@ -9,7 +9,7 @@ use crate::linux::Context;
 use crate::linux::calls::Failure;
 use crate::linux::sys::tracee::{self, Tid};
 
-pub struct Stop {
+pub(crate) struct Stop {
     pub signal: i32,
     /// A `PTRACE_EVENT_…`, or 0.
     pub event: i32,
@@ -17,7 +17,7 @@ pub struct Stop {
 
 impl Tracer {
     /// Fails with [`Failure::Gone`] once the thread, and all that die with it, have been reaped.
-    pub fn await_stop(&mut self, thread: Tid) -> Result<Stop, Failure> {
+    pub(crate) fn await_stop(&mut self, thread: Tid) -> Result<Stop, Failure> {
         self.await_stop_with(thread, &mut Watch::default())
     }
 

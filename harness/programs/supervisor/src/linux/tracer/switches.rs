@@ -34,7 +34,7 @@ const TARGET_INTERVAL: Nanos = MILLISECOND;
 /// One in this many calls that change a mapping parks its thread.
 const MAPPINGS_PER_PARK: u64 = 3;
 
-pub struct Switcher {
+pub(crate) struct Switcher {
     settings: Switches,
     random: Xoshiro256PlusPlus,
     /// The sites of each file that was searched, by its path and inode.
@@ -43,7 +43,7 @@ pub struct Switcher {
 
 /// The state of a process that has got its breakpoints.
 #[derive(Default)]
-pub struct Rotation {
+pub(crate) struct Rotation {
     /// The sites in use, without their breakpoints.
     waiting: VecDeque<u64>,
     targets: BTreeSet<u64>,
@@ -55,14 +55,14 @@ pub struct Rotation {
 }
 
 /// Whether a stop was for the sake of switches, and what follows from it.
-pub enum OwnStop {
+pub(crate) enum OwnStop {
     No,
     Continues,
     Parks(Wait),
 }
 
 impl Switcher {
-    pub fn new(settings: Switches) -> Switcher {
+    pub(crate) fn new(settings: Switches) -> Switcher {
         let random = Xoshiro256PlusPlus::seed_from_u64(settings.seed);
         Switcher { settings, random, files: BTreeMap::new() }
     }

@@ -17,7 +17,7 @@ use crate::linux::calls::futex::Waiter;
 use crate::linux::calls::status::Inode;
 use crate::linux::sys::tracee::Tid;
 
-pub struct Process {
+pub(crate) struct Process {
     pub host: usize,
     /// An index of the journal's program names.
     pub name: u16,
@@ -46,7 +46,7 @@ pub struct Process {
 }
 
 impl Process {
-    pub fn new(id: Tid, host: usize, program: ProgramId, name: u16) -> Result<Process> {
+    pub(crate) fn new(id: Tid, host: usize, program: ProgramId, name: u16) -> Result<Process> {
         let pidfd = rustix::process::pidfd_open(Pid::from_raw(id.0).ok_or(Errno::SRCH)?, PidfdFlags::empty())?;
 
         Ok(Process {
@@ -71,12 +71,12 @@ impl Process {
     }
 
     /// Copies one of its descriptors into the supervisor.
-    pub fn duplicate(&self, descriptor: i32) -> Result<OwnedFd> {
+    pub(crate) fn duplicate(&self, descriptor: i32) -> Result<OwnedFd> {
         rustix::process::pidfd_getfd(&self.pidfd, descriptor, PidfdGetfdFlags::empty())
     }
 }
 
-pub struct Thread {
+pub(crate) struct Thread {
     pub host: usize,
     pub process: Tid,
     /// The call at whose entry the thread stands. Its handler runs again when the thread is scheduled.
@@ -95,7 +95,7 @@ pub struct Thread {
 }
 
 impl Thread {
-    pub fn new(host: usize, process: Tid) -> Thread {
+    pub(crate) fn new(host: usize, process: Tid) -> Thread {
         Thread {
             host,
             process,
@@ -111,28 +111,28 @@ impl Thread {
         }
     }
 
-    pub fn finish_call(&mut self, number: i64) {
+    pub(crate) fn finish_call(&mut self, number: i64) {
         self.progress = Progress::default();
         self.repetitions = self.repetitions_of(number).saturating_add(1);
         self.last_call = number;
     }
 
     /// How often it has just made this call, without another one in between.
-    pub fn repetitions_of(&self, number: i64) -> u32 {
+    pub(crate) fn repetitions_of(&self, number: i64) -> u32 {
         if self.last_call == number { self.repetitions } else { 0 }
     }
 }
 
 /// The threads that a call may end.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Ending {
+pub(crate) enum Ending {
     Caller,
     AllThreads,
 }
 
 /// The state of a call that takes several attempts.
 #[derive(Clone, Copy, Default)]
-pub struct Progress {
+pub(crate) struct Progress {
     /// The uptime of the first attempt, if this is a later one.
     pub since: Option<Nanos>,
     pub deadline: Option<Deadline>,
@@ -144,7 +144,7 @@ pub struct Progress {
 
 /// The events that make a thread ready. Waking early is harmless for a call, which is then tried again.
 #[derive(Default)]
-pub struct Wait {
+pub(crate) struct Wait {
     pub reason: Reason,
     pub deadline: Option<Deadline>,
     /// The wait also ends once this many turns have begun.
@@ -154,7 +154,7 @@ pub struct Wait {
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub enum Reason {
+pub(crate) enum Reason {
     #[default]
     Call,
     Futex(Waiter),
@@ -171,22 +171,22 @@ pub enum Reason {
 }
 
 impl Wait {
-    pub fn until(deadline: Option<Deadline>) -> Wait {
+    pub(crate) fn until(deadline: Option<Deadline>) -> Wait {
         Wait { deadline, ..Wait::default() }
     }
 
     /// A delay by the scheduler. Unlike a timeout, it also ends while the host's clock stands still.
-    pub fn pause(clock: Clock, duration: Nanos) -> Wait {
+    pub(crate) fn pause(clock: Clock, duration: Nanos) -> Wait {
         // The current turn may be almost over. With one more, the deadline comes first on a normal clock.
         let turns = (duration as u64).div_ceil(TURN as u64) + 1;
         Wait { turns_left: Some(turns), ..Wait::until(Some(clock.after(duration))) }
     }
 
-    pub fn because(reason: Reason) -> Wait {
+    pub(crate) fn because(reason: Reason) -> Wait {
         Wait { reason, ..Wait::default() }
     }
 
-    pub fn for_file(file: OwnedFd, events: i16, deadline: Option<Deadline>) -> Wait {
+    pub(crate) fn for_file(file: OwnedFd, events: i16, deadline: Option<Deadline>) -> Wait {
         Wait { files: vec![(file, events)], ..Wait::until(deadline) }
     }
 }

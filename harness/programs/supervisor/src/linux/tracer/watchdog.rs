@@ -22,7 +22,7 @@ use crate::linux::sys::tracee::{self, Tid};
 use crate::linux::table;
 use crate::{Error, Limit, MOST_PROCESSES, MOST_THREADS};
 
-pub const TICK_MICROS: u64 = 10_000;
+pub(crate) const TICK_MICROS: u64 = 10_000;
 /// The checks that read several files of `/proc` are made only at one in this many ticks.
 const TICKS_PER_CHECK: u32 = 10;
 
@@ -47,7 +47,7 @@ const LONGEST_SLEEP_TICKS: u32 = 100;
 
 /// A period in which a host always had a ready thread.
 #[derive(Default)]
-pub struct BusyPeriod {
+pub(crate) struct BusyPeriod {
     /// See [`WEIGHT_OF_POLL`].
     weighted_calls: u64,
     /// An index of the journal's entries.
@@ -57,21 +57,21 @@ pub struct BusyPeriod {
 }
 
 impl BusyPeriod {
-    pub fn add_call(&mut self, number: i64, result: i64) {
+    pub(crate) fn add_call(&mut self, number: i64, result: i64) {
         self.fruitless_stops = 0;
         self.weighted_calls += if result < 0 || POLLS.contains(&number) { WEIGHT_OF_POLL } else { 1 };
     }
 }
 
 /// A stop after which a thread is where it was before.
-pub enum Fruitless {
+pub(crate) enum Fruitless {
     Signal(i32),
     Attempt { call: i64 },
 }
 
 /// The state of the watchdog while it waits for one stop.
 #[derive(Default)]
-pub struct Watch {
+pub(crate) struct Watch {
     pub has_interrupted: bool,
     /// The CPU time after which the thread is next interrupted, to see whether it spins.
     interrupt_centis: Option<u64>,
@@ -86,7 +86,7 @@ pub struct Watch {
 }
 
 impl Watch {
-    pub fn interrupting(has_threads: bool) -> Watch {
+    pub(crate) fn interrupting(has_threads: bool) -> Watch {
         Watch {
             interrupt_centis: Some(FIRST_INTERRUPT_CENTIS),
             awaits_early_interrupt: has_threads,

@@ -17,7 +17,7 @@ pub(crate) struct Digest {
 const BATCH: usize = 8 << 10;
 
 impl Digest {
-    pub fn add(&mut self, event: &TraceEvent) {
+    pub(crate) fn add(&mut self, event: &TraceEvent) {
         let bytes = &mut self.pending;
         bytes.extend_from_slice(&event.time.to_le_bytes());
         bytes.extend_from_slice(&(event.host as u64).to_le_bytes());
@@ -40,7 +40,7 @@ impl Digest {
     }
 
     /// Adds the history, and the digest of the times at which messages were delivered.
-    pub fn finish(mut self, history: &History, deliveries: u64) -> u64 {
+    pub(crate) fn finish(mut self, history: &History, deliveries: u64) -> u64 {
         self.hasher.update(&self.pending);
         write_json_lines(history, &mut self.hasher).expect("hashing cannot fail");
         self.hasher.update(&deliveries.to_le_bytes());

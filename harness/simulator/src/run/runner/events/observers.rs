@@ -45,7 +45,7 @@ impl Observer {
 }
 
 impl Observers {
-    pub fn new(invariants: Vec<Box<dyn Invariant>>, plan: &Plan) -> Observers {
+    pub(crate) fn new(invariants: Vec<Box<dyn Invariant>>, plan: &Plan) -> Observers {
         Observers {
             observers: invariants.into_iter().map(|invariant| Observer { invariant, is_broken: false }).collect(),
             nodes: plan.nodes.clone(),
@@ -59,12 +59,12 @@ impl Observers {
         self.observers.iter().map(|observer| observer.invariant.as_ref())
     }
 
-    pub fn has_invariant(&self, name: &str) -> bool {
+    pub(crate) fn has_invariant(&self, name: &str) -> bool {
         self.invariants().any(|invariant| invariant.name() == name)
     }
 
     /// Adds a finding for each invariant that the event breaks.
-    pub fn observe(&mut self, event: &TraceEvent, findings: &mut Vec<Finding>) {
+    pub(crate) fn observe(&mut self, event: &TraceEvent, findings: &mut Vec<Finding>) {
         let observed = Observed { event, position: self.position, nodes: &self.nodes, slowdown: self.slowdown };
         for observer in self.observers.iter_mut().filter(|observer| !observer.is_broken) {
             if let Err(violation) = observer.invariant.observe(&observed) {
@@ -77,17 +77,17 @@ impl Observers {
     }
 
     /// True if an invariant that still holds waits for something to happen.
-    pub fn are_waiting(&self) -> bool {
+    pub(crate) fn are_waiting(&self) -> bool {
         self.observers.iter().any(|observer| !observer.is_broken && observer.invariant.is_waiting())
     }
 
     /// Adds a finding for each invariant that is still unmet at the end, after all nodes were healed and have answered.
-    pub fn finish(&mut self, at: u64, findings: &mut Vec<Finding>) {
+    pub(crate) fn finish(&mut self, at: u64, findings: &mut Vec<Finding>) {
         self.check(at, findings, |invariant| invariant.finish());
     }
 
     /// Adds a finding for each invariant that the history breaks.
-    pub fn check_history(&mut self, history: &History, at: u64, findings: &mut Vec<Finding>) {
+    pub(crate) fn check_history(&mut self, history: &History, at: u64, findings: &mut Vec<Finding>) {
         let slowdown = self.slowdown.rounded_up();
         self.check(at, findings, |invariant| invariant.check_history(history, slowdown));
     }
@@ -107,19 +107,19 @@ impl Observers {
     }
 
     /// The claims whose invariants had no occasion to fail.
-    pub fn unexercised(&self) -> Vec<Claim> {
+    pub(crate) fn unexercised(&self) -> Vec<Claim> {
         let unexercised = self.invariants().filter(|invariant| !invariant.is_exercised());
         unexercised.filter_map(|invariant| invariant.claim()).collect()
     }
 
     /// The claims whose invariants have checked at least one case.
-    pub fn judged(&self) -> Vec<Claim> {
+    pub(crate) fn judged(&self) -> Vec<Claim> {
         let judged = self.invariants().filter(|invariant| invariant.judged() > 0);
         judged.filter_map(|invariant| invariant.claim()).collect()
     }
 
     /// The statistics of all invariants.
-    pub fn figures(&self) -> Vec<(&'static str, u64)> {
+    pub(crate) fn figures(&self) -> Vec<(&'static str, u64)> {
         let mut figures: Vec<_> = self.invariants().flat_map(|invariant| invariant.figures()).collect();
 
         // The invariants have measured their durations on the system's slowed clock.

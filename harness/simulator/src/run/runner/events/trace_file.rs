@@ -38,7 +38,7 @@ impl TraceStorage for File {
 
 /// The beginning of a trace.
 #[derive(Debug)]
-pub struct TraceFile {
+pub(crate) struct TraceFile {
     /// The file is read through this handle, so deleting its path does no harm.
     file: Mutex<Box<dyn TraceStorage>>,
     /// The number of events in the file. After a write error, a partial batch may follow them.
@@ -72,7 +72,7 @@ impl TraceFile {
     ///
     /// # Errors
     /// If the disk fails, or somebody has changed the file.
-    pub fn lines(&self) -> io::Result<Vec<TraceLine>> {
+    pub(crate) fn lines(&self) -> io::Result<Vec<TraceLine>> {
         self.read_lines().map_err(|error| {
             io::Error::other(format!("its trace cannot be read back from the temporary file: {error}"))
         })

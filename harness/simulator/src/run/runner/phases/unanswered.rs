@@ -19,7 +19,7 @@ struct Link<'a> {
 }
 
 /// Describes the hosts that sent messages from step `since` on and got no reply. Returns `None` if all got replies.
-pub fn describe(passages: &[Passage], since: u64, nodes: &[String]) -> Option<String> {
+pub(crate) fn describe(passages: &[Passage], since: u64, nodes: &[String]) -> Option<String> {
     let sent = count_messages(passages, since, nodes);
     if sent.is_empty() {
         return Some("no message was sent".to_owned());

@@ -62,7 +62,7 @@ pub(super) struct OverdueTrigger {
 }
 
 impl Watch {
-    pub fn of(trigger: &Trigger, plan: &Plan) -> Watch {
+    pub(crate) fn of(trigger: &Trigger, plan: &Plan) -> Watch {
         let faults: Vec<_> = plan.faults.iter().filter(|fault| trigger.starts(&fault.begins)).collect();
 
         // The first fault decides whose calls count.
@@ -84,13 +84,13 @@ impl Watch {
         self.node.is_none_or(|node| node == host) && !matches!(self.state, State::Fired)
     }
 
-    pub fn wants_files_of(&self, host: Host) -> bool {
+    pub(crate) fn wants_files_of(&self, host: Host) -> bool {
         self.trigger.boundary == Boundary::Disk && self.covers(host)
     }
 
     /// Offers one call of a node to the trigger. If the trigger fires, returns the [`Strike`]: the faults that begin,
     /// and a trigger with which a later run can hit the same call.
-    pub fn take_at(&mut self, crossing: &Crossing, nemesis: &Nemesis, now_ms: u64) -> Option<Strike> {
+    pub(crate) fn take_at(&mut self, crossing: &Crossing, nemesis: &Nemesis, now_ms: u64) -> Option<Strike> {
         if !self.covers(crossing.host) {
             return None;
         }
@@ -131,7 +131,7 @@ impl Watch {
 
     /// Fires the trigger if its call has not come in time. `now_ms` is the time since the load began, and `planned_ms`
     /// is the time in the plan, which leaves out the nemesis's waits.
-    pub fn take_overdue(&mut self, planned_ms: u64, now_ms: u64) -> Option<OverdueTrigger> {
+    pub(crate) fn take_overdue(&mut self, planned_ms: u64, now_ms: u64) -> Option<OverdueTrigger> {
         let name = match &mut self.state {
             State::Counting { call, .. } => {
                 let deadline_ms = self.trigger.after_ms.saturating_add(call.within_ms?);

@@ -35,7 +35,7 @@ pub(super) struct Processes {
 }
 
 impl Processes {
-    pub fn new(
+    pub(crate) fn new(
         plan: &Plan,
         cluster: &Rc<dyn Cluster>,
         mailboxes: &Arc<Mailboxes>,
@@ -52,7 +52,7 @@ impl Processes {
     }
 
     /// Creates one process for each node.
-    pub fn of_nodes(&self, plan: &Plan, machines: &[Machine]) -> Vec<Process> {
+    pub(crate) fn of_nodes(&self, plan: &Plan, machines: &[Machine]) -> Vec<Process> {
         let mut processes: Vec<Process> = Vec::new();
         for (host, machine) in machines.iter().enumerate() {
             let node = Rc::new(NodeHost {
@@ -68,7 +68,7 @@ impl Processes {
     }
 
     /// Creates one process for each host of clients. These hosts are numbered after the nodes.
-    pub fn of_clients(
+    pub(crate) fn of_clients(
         &self,
         plan: &Plan,
         operations: Vec<Vec<Step>>,
@@ -165,7 +165,7 @@ impl Processes {
 
     /// Pairs each process with the name of its host, and gives each of its starts a fresh environment. The system's own
     /// nodes come first, and get the supervisor's variables.
-    pub fn named_with_environment(
+    pub(crate) fn named_with_environment(
         &self,
         supervisor: &Supervisor,
         own_nodes: usize,

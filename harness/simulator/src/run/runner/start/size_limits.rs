@@ -21,7 +21,7 @@ pub(crate) struct SizeLimits {
 impl SizeLimits {
     /// Answers the calls of `shakedown::limit` on this thread until the result is dropped. Each limit has the value
     /// that the plan lists for it, or else one that is drawn from the plan's seed.
-    pub fn install(search: &SearchSetting) -> SizeLimits {
+    pub(crate) fn install(search: &SearchSetting) -> SizeLimits {
         let listed = search.limits.clone();
         let seed = search.limits_seed.map(Seed);
         let changed = Rc::new(RefCell::new(BTreeMap::new()));

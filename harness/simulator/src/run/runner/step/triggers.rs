@@ -60,7 +60,7 @@ impl Waiting {
 
 impl Triggers {
     /// Creates the triggers of a plan, and starts to record the boundaries that they wait for.
-    pub fn watch(plan: &Plan, own_nodes: usize) -> Triggers {
+    pub(crate) fn watch(plan: &Plan, own_nodes: usize) -> Triggers {
         let mut watched = Vec::new();
         for trigger in &plan.search.triggers {
             if !watched.contains(&trigger.boundary) {
@@ -72,7 +72,7 @@ impl Triggers {
         Triggers { watches_names: plan.search.watches_names, ..Triggers::new(&plan.search.triggers) }
     }
 
-    pub fn new(triggers: &[Trigger]) -> Triggers {
+    pub(crate) fn new(triggers: &[Trigger]) -> Triggers {
         let mut triggers = triggers.to_vec();
         triggers.sort_by_key(|trigger| trigger.after_ms);
 
@@ -117,14 +117,14 @@ impl Triggers {
     }
 
     /// Records the kind of a node's call. If a trigger is due at that call, removes the trigger and returns its name.
-    pub fn take_at(&mut self, crossing: &Crossing, nemesis: &Nemesis, now_ms: u64) -> Option<String> {
+    pub(crate) fn take_at(&mut self, crossing: &Crossing, nemesis: &Nemesis, now_ms: u64) -> Option<String> {
         let kind = kind_of(&crossing.detail, nemesis);
         self.learn(crossing.boundary, kind);
         self.take_due(crossing.boundary, kind, now_ms)
     }
 
     /// Removes the first trigger whose time has come, whatever its kind, and returns its name.
-    pub fn take_armed(&mut self, now_ms: u64) -> Option<String> {
+    pub(crate) fn take_armed(&mut self, now_ms: u64) -> Option<String> {
         let first = self.waiting.first()?;
         if first.trigger.after_ms > now_ms {
             return None;

@@ -10,7 +10,7 @@ use crate::search::swarm::spread;
 
 impl Script<'_> {
     /// Adds an exposure, and returns its duration.
-    pub fn expose(&mut self, subject: &str, damaged_ms: u64) -> u64 {
+    pub(crate) fn expose(&mut self, subject: &str, damaged_ms: u64) -> u64 {
         let roles = self.bounds.mode.properties.roles;
         // A new leader has to be elected first.
         let shortest_ms = if roles.is_empty() { 60 } else { 250 };

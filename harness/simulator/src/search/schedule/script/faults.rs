@@ -11,7 +11,7 @@ use crate::search::swarm::{pick, spread};
 
 impl Script<'_> {
     /// Adds a fault that mostly affects this node or role.
-    pub fn add_kind(&mut self, kind: Kind, target: &str, plus_ms: u64, lasts_ms: u64) {
+    pub(crate) fn add_kind(&mut self, kind: Kind, target: &str, plus_ms: u64, lasts_ms: u64) {
         let Bounds { nodes, mode, .. } = *self.bounds;
         let alone = [target.to_owned()];
 
@@ -43,7 +43,7 @@ impl Script<'_> {
     }
 
     /// Adds a fault for most of the run, which is mild enough for the system to make progress.
-    pub fn add_background(&mut self, kind: Kind) {
+    pub(crate) fn add_background(&mut self, kind: Kind) {
         let Bounds { nodes, first, stop, .. } = *self.bounds;
         let node = pick(nodes, &mut self.chance);
         let (from, to) = self.links_of(&node);
@@ -134,7 +134,7 @@ impl Script<'_> {
     }
 
     /// The senders and receivers of some links from or to a node.
-    pub fn links_of(&mut self, target: &str) -> (Vec<String>, Vec<String>) {
+    pub(crate) fn links_of(&mut self, target: &str) -> (Vec<String>, Vec<String>) {
         let mut others = self.bounds.nodes.to_vec();
         others.retain(|node| node != target);
         others.shuffle(&mut self.chance);
@@ -144,7 +144,7 @@ impl Script<'_> {
         if self.chance.random_bool(0.6) { (own, others) } else { (others, own) }
     }
 
-    pub fn duration(&mut self, kind: Kind) -> u64 {
+    pub(crate) fn duration(&mut self, kind: Kind) -> u64 {
         let Bounds { mode, stop, .. } = *self.bounds;
         let lasts_ms = match mode.properties.timeouts.choose(&mut self.chance) {
             // Messages for the old process reach the new one only after a quick restart.
@@ -160,7 +160,7 @@ impl Script<'_> {
     }
 
     /// Like [`Script::duration`], but a node that stands still mostly does so until the others have given it up.
-    pub fn decisive_duration(&mut self, kind: Kind) -> u64 {
+    pub(crate) fn decisive_duration(&mut self, kind: Kind) -> u64 {
         match (kind, self.bounds.mode.properties.timeouts.first()) {
             (Kind::Pause | Kind::SlowSync, Some(timeout)) if self.chance.random_bool(0.7) => {
                 let timeout_ms = (timeout.as_millis() as u64).min(self.bounds.stop / 3).max(1);

@@ -193,12 +193,12 @@ impl Content {
     }
 
     /// The number of bytes that can rot.
-    pub fn durable_length(&self) -> usize {
+    pub(crate) fn durable_length(&self) -> usize {
         self.durable.len()
     }
 
     /// Flips a bit, on the disk and in what the process reads.
-    pub fn flip(&mut self, at: usize, bit: u8) {
+    pub(crate) fn flip(&mut self, at: usize, bit: u8) {
         for bytes in [&mut self.durable, &mut self.bytes] {
             if let Some(byte) = bytes.get(at) {
                 bytes.write(at, &[byte ^ 1 << bit]);

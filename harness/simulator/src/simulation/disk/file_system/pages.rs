@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-pub const PAGE: usize = 4_096;
+pub(crate) const PAGE: usize = 4_096;
 
 static ZEROS: [u8; PAGE] = [0; PAGE];
 
@@ -99,7 +99,7 @@ impl PartialEq for Pages {
 }
 
 /// Splits a range at the multiples of a size.
-pub fn aligned(mut range: Range<usize>, size: usize) -> impl Iterator<Item = Range<usize>> {
+pub(crate) fn aligned(mut range: Range<usize>, size: usize) -> impl Iterator<Item = Range<usize>> {
     std::iter::from_fn(move || {
         let start = range.start;
         range.start = range.end.min(start.saturating_add(size - start % size));

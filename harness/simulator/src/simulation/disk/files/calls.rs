@@ -29,9 +29,9 @@ use crate::simulation::scheduling::preemption;
 
 /// The disks of the simulated hosts.
 #[derive(Debug)]
-pub struct Disks;
+pub(crate) struct Disks;
 
-pub static DISKS: Disks = Disks;
+pub(crate) static DISKS: Disks = Disks;
 
 /// The disk of the current host, on top of the real one. Its functions take absolute paths.
 struct Overlay(Arc<SimulatedDisk>);

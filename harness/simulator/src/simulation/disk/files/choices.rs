@@ -13,7 +13,7 @@ use crate::simulation::trace::event::FieldValue;
 const ORDERS: usize = 1_000;
 
 /// Sorts a listing by a hash of the names, as ext4 does. A node keeps its order for the whole run.
-pub fn shuffle<T>(entries: &mut [(OsString, T)]) {
+pub(crate) fn shuffle<T>(entries: &mut [(OsString, T)]) {
     let Some((chooser, host)) = chooser_of_host() else { return };
     if entries.len() < 2 || !chooser.may_choose(ChoiceKind::Listing, host) {
         return;
@@ -28,7 +28,7 @@ pub fn shuffle<T>(entries: &mut [(OsString, T)]) {
 }
 
 /// The number of bytes of a write that still fit on a full disk, if any do.
-pub fn room_for(bytes: usize, path: &Path) -> Option<usize> {
+pub(crate) fn room_for(bytes: usize, path: &Path) -> Option<usize> {
     let (chooser, host) = chooser_of_host()?;
     let cut = chooser.decide_next(ChoiceKind::PartialWrite, host, bytes)?;
 

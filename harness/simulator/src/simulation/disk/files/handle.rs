@@ -11,7 +11,7 @@ use crate::simulation::disk::file_system::{Access, Entry, Inode, absolute};
 use crate::simulation::host::time;
 
 #[derive(Clone)]
-pub struct Handle {
+pub(crate) struct Handle {
     disk: Arc<SimulatedDisk>,
     path: PathBuf,
     entry: Entry,
@@ -21,11 +21,11 @@ pub struct Handle {
 }
 
 impl Handle {
-    pub fn open(path: &Path, access: Access) -> io::Result<Handle> {
+    pub(crate) fn open(path: &Path, access: Access) -> io::Result<Handle> {
         Handle::open_on(mount::disk()?, path, access)
     }
 
-    pub fn open_on(disk: Arc<SimulatedDisk>, path: &Path, access: Access) -> io::Result<Handle> {
+    pub(crate) fn open_on(disk: Arc<SimulatedDisk>, path: &Path, access: Access) -> io::Result<Handle> {
         disk.check_process()?;
         let entry = disk.with_files(|files| files.open(path, access, now()))?;
         if access.create || access.create_new || access.truncate {
@@ -34,11 +34,11 @@ impl Handle {
         Ok(Handle { disk, path: absolute(path), entry, access, position: Arc::default() })
     }
 
-    pub fn opened_at(&self) -> &Path {
+    pub(crate) fn opened_at(&self) -> &Path {
         &self.path
     }
 
-    pub fn entry(&self) -> &Entry {
+    pub(crate) fn entry(&self) -> &Entry {
         &self.entry
     }
 
@@ -53,7 +53,7 @@ impl Handle {
         act(&mut self.position.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    pub fn read_at(&self, into: &mut [u8], at: u64) -> io::Result<usize> {
+    pub(crate) fn read_at(&self, into: &mut [u8], at: u64) -> io::Result<usize> {
         let inode = self.inode()?;
         if !self.access.read {
             return Err(io::Error::new(ErrorKind::PermissionDenied, "the file is not open for reading"));
@@ -63,7 +63,7 @@ impl Handle {
         Ok(length)
     }
 
-    pub fn read(&self, into: &mut [u8]) -> io::Result<usize> {
+    pub(crate) fn read(&self, into: &mut [u8]) -> io::Result<usize> {
         self.with_position(|position| {
             let length = self.read_at(into, *position)?;
             *position += length as u64;
@@ -71,7 +71,7 @@ impl Handle {
         })
     }
 
-    pub fn write_at(&self, bytes: &[u8], at: u64) -> io::Result<usize> {
+    pub(crate) fn write_at(&self, bytes: &[u8], at: u64) -> io::Result<usize> {
         let inode = self.writable()?;
         let mut content = inode.content();
         let at = if self.access.append { content.bytes.len() } else { offset(at)? };
@@ -87,7 +87,7 @@ impl Handle {
         Ok(bytes.len())
     }
 
-    pub fn write(&self, bytes: &[u8]) -> io::Result<usize> {
+    pub(crate) fn write(&self, bytes: &[u8]) -> io::Result<usize> {
         self.with_position(|position| {
             let written = self.write_at(bytes, *position)? as u64;
             let is_appended = self.access.append && written > 0;
@@ -96,7 +96,7 @@ impl Handle {
         })
     }
 
-    pub fn seek(&self, to: SeekFrom) -> io::Result<u64> {
+    pub(crate) fn seek(&self, to: SeekFrom) -> io::Result<u64> {
         let length = match &self.entry {
             Entry::File(inode) => inode.content().bytes.len() as u64,
             Entry::Directory => 0,
@@ -112,7 +112,7 @@ impl Handle {
         })
     }
 
-    pub fn set_length(&self, length: u64) -> io::Result<()> {
+    pub(crate) fn set_length(&self, length: u64) -> io::Result<()> {
         let inode = self.writable()?;
         let mut content = inode.content();
         let length = offset(length)?;
@@ -123,7 +123,7 @@ impl Handle {
         Ok(())
     }
 
-    pub async fn sync(&self) -> io::Result<()> {
+    pub(crate) async fn sync(&self) -> io::Result<()> {
         self.disk.check_process()?;
         match &self.entry {
             Entry::File(inode) => self.disk.sync_file(inode, &self.path).await,
@@ -131,7 +131,7 @@ impl Handle {
         }
     }
 
-    pub fn sync_blocking(&self) -> io::Result<()> {
+    pub(crate) fn sync_blocking(&self) -> io::Result<()> {
         self.disk.check_process()?;
         match &self.entry {
             Entry::File(inode) => self.disk.sync_file_blocking(inode, &self.path),
@@ -139,7 +139,7 @@ impl Handle {
         }
     }
 
-    pub fn metadata(&self) -> Metadata {
+    pub(crate) fn metadata(&self) -> Metadata {
         Metadata::of(&self.entry)
     }
 

@@ -16,7 +16,7 @@ thread_local! {
 }
 
 /// The disks of a run. Dropping it ends the access to them.
-pub struct Mounted(());
+pub(crate) struct Mounted(());
 
 impl Drop for Mounted {
     fn drop(&mut self) {
@@ -25,13 +25,13 @@ impl Drop for Mounted {
 }
 
 /// Gives the nodes of this thread's run access to their disks.
-pub fn mount(disks: Vec<Arc<SimulatedDisk>>) -> Mounted {
+pub(crate) fn mount(disks: Vec<Arc<SimulatedDisk>>) -> Mounted {
     DISKS.set(disks);
     Mounted(())
 }
 
 /// The disk of the host whose code runs, or that started this thread.
-pub fn disk_of_host() -> Option<Arc<SimulatedDisk>> {
+pub(crate) fn disk_of_host() -> Option<Arc<SimulatedDisk>> {
     match DISKS.with_borrow(|disks| (!disks.is_empty()).then(|| disks.get(host_context::current()).cloned())) {
         Some(on_thread_of_run) => on_thread_of_run,
         None => shared().and_then(|(shared, host)| shared.disks.get(host).cloned()),
@@ -39,7 +39,7 @@ pub fn disk_of_host() -> Option<Arc<SimulatedDisk>> {
 }
 
 /// The host whose code runs, or that started this thread, and the source of its choices.
-pub fn chooser_of_host() -> Option<(Arc<Chooser>, Host)> {
+pub(crate) fn chooser_of_host() -> Option<(Arc<Chooser>, Host)> {
     let (shared, owner) = shared()?;
     let is_thread_of_run = DISKS.with_borrow(|disks| !disks.is_empty());
     Some((shared.chooser.clone()?, if is_thread_of_run { host_context::current() } else { owner }))
@@ -49,7 +49,7 @@ pub fn chooser_of_host() -> Option<(Arc<Chooser>, Host)> {
 ///
 /// # Errors
 /// If no node's code is running on this thread.
-pub fn disk() -> io::Result<Arc<SimulatedDisk>> {
+pub(crate) fn disk() -> io::Result<Arc<SimulatedDisk>> {
     match disk_of_host() {
         Some(disk) if !disk.is_of_clients => Ok(disk),
         Some(_) => {

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use shakedown_machine::unsimulated;
 
 /// Describes the real file at an absolute path, unless the run must not see it.
-pub fn metadata(path: &Path) -> Option<Metadata> {
+pub(crate) fn metadata(path: &Path) -> Option<Metadata> {
     unsimulated(|| {
         // The standard library reads the program's own file to describe a panic.
         let is_program = || std::env::current_exe().is_ok_and(|program| program == path);
@@ -17,23 +17,23 @@ pub fn metadata(path: &Path) -> Option<Metadata> {
     })
 }
 
-pub fn read(path: &Path) -> io::Result<Vec<u8>> {
+pub(crate) fn read(path: &Path) -> io::Result<Vec<u8>> {
     unsimulated(|| std::fs::read(path))
 }
 
 /// The paths in a real directory.
-pub fn list(path: &Path) -> Vec<PathBuf> {
+pub(crate) fn list(path: &Path) -> Vec<PathBuf> {
     let entries = || unsimulated(|| Some(std::fs::read_dir(path).ok()?.flatten().map(|entry| entry.path()).collect()));
     metadata(path).and_then(|_| entries()).unwrap_or_default()
 }
 
 /// True for the files through which the kernel describes itself. They are read as they are, and have no copies.
-pub fn is_of_kernel(path: &Path) -> bool {
+pub(crate) fn is_of_kernel(path: &Path) -> bool {
     path.starts_with("/proc") || path.starts_with("/sys")
 }
 
 /// True for the devices to which a run may write.
-pub fn is_output(path: &Path) -> bool {
+pub(crate) fn is_output(path: &Path) -> bool {
     ["/dev/null", "/dev/stderr", "/dev/stdout"].iter().any(|device| path == Path::new(device))
 }
 

@@ -12,7 +12,7 @@ use crate::simulation::engines::Process;
 use crate::simulation::host::{host_context, machine};
 
 /// The file that spawns the main task of a process.
-pub const FILE: &str = file!();
+pub(crate) const FILE: &str = file!();
 
 /// The work that fits into a millisecond. The rest continues in the next one.
 const ROUNDS_PER_STEP: u32 = 2_000;
@@ -22,7 +22,7 @@ const MOST_BUSY_ROUNDS: u32 = 1_000_000;
 const FREE_ROUNDS: u32 = 30;
 
 /// A process. Its host must be the current one while a method runs.
-pub struct Running {
+pub(crate) struct Running {
     runtime: LocalRuntime,
     metrics: RuntimeMetrics,
     /// The step in which the next timer or thread is due.
@@ -34,7 +34,7 @@ pub struct Running {
 
 impl Running {
     #[cfg_attr(not(tokio_unstable), expect(unused_variables))]
-    pub fn start(process: &Process, seed: u64, yields: Option<&Arc<Yields>>) -> Running {
+    pub(crate) fn start(process: &Process, seed: u64, yields: Option<&Arc<Yields>>) -> Running {
         let mut builder = Builder::new_current_thread();
         #[cfg(tokio_unstable)]
         {
@@ -48,7 +48,7 @@ impl Running {
     }
 
     /// The first step in which the process has work. It may lie in the past.
-    pub fn next_step(&self) -> u64 {
+    pub(crate) fn next_step(&self) -> u64 {
         // The queue has the tasks that were woken from outside the runtime.
         let due = if self.metrics.global_queue_depth() > 0 { 0 } else { self.due };
         due.max(self.blocked_until)
@@ -58,7 +58,7 @@ impl Running {
     ///
     /// # Panics
     /// If a task panics, or never lets the process rest.
-    pub fn run(&mut self, step: u64) -> u64 {
+    pub(crate) fn run(&mut self, step: u64) -> u64 {
         let mut rounds_left = ROUNDS_PER_STEP;
         let (halt, next_thread) = loop {
             let halt = reactor::run(&self.runtime, &mut rounds_left);
@@ -93,7 +93,7 @@ impl Running {
         }
     }
 
-    pub fn update_block(&mut self, step: u64) {
+    pub(crate) fn update_block(&mut self, step: u64) {
         self.blocked_until =
             if machine::is_blocked() { step.saturating_add(machine::steps_until(Duration::ZERO)) } else { 0 };
     }

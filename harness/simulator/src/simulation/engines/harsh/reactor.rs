@@ -14,7 +14,7 @@ use crate::simulation::host::machine;
 
 /// The reason for which a runtime has stopped running.
 #[derive(Clone, Copy, PartialEq)]
-pub enum Halt {
+pub(crate) enum Halt {
     /// No task is ready. Holds the time until the next timer.
     Idle(Option<Duration>),
     /// The ready tasks wait after a yield, or behind a blocking call.
@@ -42,7 +42,7 @@ fn with_step<R>(act: impl FnOnce(&mut Step) -> R) -> Option<R> {
 }
 
 /// Runs the tasks, and subtracts the rounds that they have used.
-pub fn run(runtime: &LocalRuntime, rounds_left: &mut u32) -> Halt {
+pub(crate) fn run(runtime: &LocalRuntime, rounds_left: &mut u32) -> Halt {
     STEP.set(Some(Step {
         rounds_left: *rounds_left,
         has_waiting_tasks: false,
@@ -64,11 +64,11 @@ pub fn run(runtime: &LocalRuntime, rounds_left: &mut u32) -> Halt {
     }))
 }
 
-pub fn is_stepping() -> bool {
+pub(crate) fn is_stepping() -> bool {
     STEP.try_with(|step| step.try_borrow().is_ok_and(|step| step.is_some())).unwrap_or(false)
 }
 
-pub fn count_poll(of_waiting_task: bool) {
+pub(crate) fn count_poll(of_waiting_task: bool) {
     with_step(|step| {
         if of_waiting_task {
             step.has_waiting_tasks = true;
@@ -79,12 +79,12 @@ pub fn count_poll(of_waiting_task: bool) {
 }
 
 /// A call that transfers nothing counts as a round, so that a loop around it is soon found to be endless.
-pub fn count_futile_call() {
+pub(crate) fn count_futile_call() {
     with_step(|step| step.rounds_left = step.rounds_left.saturating_sub(1));
 }
 
 /// Explains why a task that blocks its thread now may never be woken.
-pub fn reason_for_deadlock() -> Option<&'static str> {
+pub(crate) fn reason_for_deadlock() -> Option<&'static str> {
     const NO_BUDGET: &str = "A task has blocked its thread with no cooperative budget left, as `futures::executor::block_on` \
         does on a lock or channel of tokio. In production, that deadlocks too once a poll has passed 128 awaits. Wrap the \
         future in `tokio::task::unconstrained`, or add .mild() to the test";
@@ -93,7 +93,7 @@ pub fn reason_for_deadlock() -> Option<&'static str> {
 }
 
 /// Ends a round. `idle_for` is the time for which the reactor would wait now.
-pub fn polled(idle_for: Option<Duration>) {
+pub(crate) fn polled(idle_for: Option<Duration>) {
     with_step(|step| {
         step.rounds_left = step.rounds_left.saturating_sub(1);
         step.empty_rounds += 1;

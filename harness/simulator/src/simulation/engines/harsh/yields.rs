@@ -25,7 +25,7 @@ use crate::simulation::trace::tasks;
 const FULL_BUDGET: usize = 128;
 
 /// The tasks of all processes of one node.
-pub struct Yields {
+pub(crate) struct Yields {
     host: Host,
     chooser: Arc<Chooser>,
     tasks: Mutex<FxHashMap<task::Id, Task>>,
@@ -51,12 +51,12 @@ enum State {
 
 impl Yields {
     /// `None` if no task of this host yields.
-    pub fn of(host: Host, chooser: &Arc<Chooser>) -> Option<Arc<Yields>> {
+    pub(crate) fn of(host: Host, chooser: &Arc<Chooser>) -> Option<Arc<Yields>> {
         let yields = Yields { host, chooser: Arc::clone(chooser), tasks: Mutex::default() };
         chooser.may_choose(ChoiceKind::Yield, host).then(|| Arc::new(yields))
     }
 
-    pub fn before_poll(&self, id: task::Id) {
+    pub(crate) fn before_poll(&self, id: task::Id) {
         let mut tasks = self.tasks();
         let number = tasks.len() as u32 + 1;
         let task = tasks.entry(id).or_insert(Task { number, polls: 0, state: State::Unhindered });
@@ -83,7 +83,7 @@ impl Yields {
         }
     }
 
-    pub fn after_poll(&self, id: task::Id, spawned_at: &Location<'_>) {
+    pub(crate) fn after_poll(&self, id: task::Id, spawned_at: &Location<'_>) {
         if coop::has_budget_remaining() {
             return;
         }

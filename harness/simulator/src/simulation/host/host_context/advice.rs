@@ -30,7 +30,7 @@ const OWN_RUNTIME: &str = "a node already runs in a runtime: move the body of th
 /// The way out of every limit of a test inside one process.
 pub const AS_PROGRAM: &str = "Or simulate the unchanged binary: `shakedown new`, docs/processes/simulate.md";
 
-pub fn instead_of(message: &str) -> String {
+pub(crate) fn instead_of(message: &str) -> String {
     match ADVICE.iter().find(|(part, _)| message.contains(part)) {
         Some(&(_, advice @ (NO_NETWORK | SHARED_RUNTIME))) => advice.to_owned(),
         Some((_, advice)) => format!("{advice}. {AS_PROGRAM}"),
@@ -39,6 +39,6 @@ pub fn instead_of(message: &str) -> String {
 }
 
 /// True for the panic of a function of turmoil that is called outside its hosts.
-pub fn is_outside_turmoil(message: &str) -> bool {
+pub(crate) fn is_outside_turmoil(message: &str) -> bool {
     message.contains("cannot access a scoped thread local variable")
 }

@@ -22,11 +22,11 @@ use crate::simulation::trace::spans;
 const NO_DESCRIPTOR_LEFT: i32 = 24;
 
 /// A process's handle of a socket. Dropping it closes the socket.
-pub struct Descriptor(SocketId);
+pub(crate) struct Descriptor(SocketId);
 
 impl Descriptor {
     /// Returns `None` if the run has no kernel.
-    pub fn open(host: Host, is_stream: bool) -> Option<Descriptor> {
+    pub(crate) fn open(host: Host, is_stream: bool) -> Option<Descriptor> {
         super::with(|kernel| {
             let id = SocketId(kernel.sockets.len());
             // The second place is for the other end of its connection.
@@ -36,7 +36,7 @@ impl Descriptor {
         })
     }
 
-    pub fn set_program(&self, program: u32) {
+    pub(crate) fn set_program(&self, program: u32) {
         _ = self.call(|_, socket| socket.program = Some(program));
     }
 

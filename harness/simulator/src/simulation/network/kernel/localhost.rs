@@ -16,7 +16,7 @@ pub struct Exchanges {
 }
 
 /// Answers the datagrams for one address of the loopback interface.
-pub struct NameServer {
+pub(crate) struct NameServer {
     pub address: SocketAddr,
     pub answer: Box<Answer>,
 }

@@ -9,7 +9,7 @@ use crate::simulation::host::{Host, LinkRules, NOBODY};
 use crate::simulation::network::fabric::{Due, Fabric};
 use crate::simulation::trace::tap::Content;
 
-pub struct Network {
+pub(crate) struct Network {
     wire: Wire,
     in_flight: InFlight,
 }
@@ -52,29 +52,29 @@ impl InFlight {
 }
 
 impl Network {
-    pub fn new(seed: u64, hosts: usize) -> Network {
+    pub(crate) fn new(seed: u64, hosts: usize) -> Network {
         let in_flight = InFlight { packets: VecDeque::new(), last_segments: Vec::new(), departures: vec![0; hosts] };
         Network { wire: Wire::new(seed, hosts), in_flight }
     }
 
-    pub fn addresses(&self) -> &[IpAddr] {
+    pub(crate) fn addresses(&self) -> &[IpAddr] {
         &self.wire.addresses
     }
 
     /// A blocking call returns at once and advances the clock of its host. What the host writes afterwards has to wait
     /// until that time has really come.
-    pub fn delay_until(&mut self, host: Host, step: u64) {
+    pub(crate) fn delay_until(&mut self, host: Host, step: u64) {
         self.in_flight.departures[host] = step;
     }
 
     /// The first step in which [`Network::carry`] has work. It may lie in the past.
-    pub fn next_step(&self) -> u64 {
+    pub(crate) fn next_step(&self) -> u64 {
         let next_delivery = self.in_flight.packets.front().map_or(u64::MAX, |(due, _)| due.saturating_sub(1));
         super::with(|kernel| kernel.next_step()).unwrap_or(u64::MAX).min(next_delivery)
     }
 
     /// The step by which late packets have arrived, and lost ones have been sent again.
-    pub fn last_arrival(&self) -> Option<u64> {
+    pub(crate) fn last_arrival(&self) -> Option<u64> {
         let retransmission = super::with(|kernel| kernel.last_retransmission()).flatten();
         self.in_flight.packets.back().map(|(due, _)| *due).max(retransmission)
     }
@@ -88,7 +88,7 @@ impl Network {
     }
 
     /// Takes what the kernels send in this step, and delivers what arrives in the next one.
-    pub fn carry(&mut self, fabric: &mut Fabric, rules: &mut dyn LinkRules, step: u64) {
+    pub(crate) fn carry(&mut self, fabric: &mut Fabric, rules: &mut dyn LinkRules, step: u64) {
         if self.next_step() > step {
             return;
         }

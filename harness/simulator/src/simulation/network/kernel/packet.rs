@@ -9,44 +9,44 @@ use crate::simulation::host::Host;
 /// The number of a socket in a run. The two ends of a connection differ in the lowest bit, so no packet can reach a later
 /// connection between the same ports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct SocketId(pub usize);
+pub(crate) struct SocketId(pub usize);
 
 impl SocketId {
-    pub fn peer(self) -> SocketId {
+    pub(crate) fn peer(self) -> SocketId {
         SocketId(self.0 ^ 1)
     }
 
     /// True for the end that a listener has created.
-    pub fn is_accepted(self) -> bool {
+    pub(crate) fn is_accepted(self) -> bool {
         self.0 & 1 == 1
     }
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct Endpoint {
+pub(crate) struct Endpoint {
     pub host: Host,
     pub address: SocketAddr,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct Route {
+pub(crate) struct Route {
     pub sender: SocketId,
     pub from: Endpoint,
     pub to: Endpoint,
 }
 
 impl Route {
-    pub fn reversed(self) -> Route {
+    pub(crate) fn reversed(self) -> Route {
         Route { sender: self.sender.peer(), from: self.to, to: self.from }
     }
 
-    pub fn is_loopback(&self) -> bool {
+    pub(crate) fn is_loopback(&self) -> bool {
         self.from.host == self.to.host
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub(crate) enum Kind {
     Syn,
     Data,
     Fin,
@@ -59,14 +59,14 @@ pub enum Kind {
 
 /// What the sender of a packet has received, and has room for.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Ack {
+pub(crate) struct Ack {
     pub segments: u64,
     /// The offset in the stream up to which the peer may send.
     pub window_end: usize,
 }
 
 #[derive(Clone, Debug)]
-pub struct Packet {
+pub(crate) struct Packet {
     pub route: Route,
     pub kind: Kind,
     /// The position among the `Syn`, `Data` and `Fin` segments of its direction.
@@ -81,7 +81,7 @@ pub struct Packet {
 }
 
 impl Packet {
-    pub fn new(route: Route, kind: Kind) -> Packet {
+    pub(crate) fn new(route: Route, kind: Kind) -> Packet {
         Packet {
             route,
             kind,
@@ -95,13 +95,13 @@ impl Packet {
     }
 
     /// Moves the bytes from this offset on to a new packet.
-    pub fn split_off(&mut self, at: usize) -> Packet {
+    pub(crate) fn split_off(&mut self, at: usize) -> Packet {
         Packet { bytes: self.bytes.split_off(at), cause: self.cause, ..Packet::new(self.route, self.kind) }
     }
 }
 
 /// The network, as a socket sees it.
-pub trait Link {
+pub(crate) trait Link {
     /// Sends a copy of the packet, and sets its `passage` if reports show it.
     fn send(&mut self, packet: &mut Packet);
 

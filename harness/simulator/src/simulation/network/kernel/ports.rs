@@ -12,7 +12,7 @@ use super::socket::Socket;
 const EPHEMERAL: RangeInclusive<u16> = 32_768..=60_999;
 
 #[derive(Default)]
-pub struct Ports {
+pub(crate) struct Ports {
     bound: BTreeMap<u16, Vec<Binding>>,
     last_assigned: u16,
 }
@@ -39,7 +39,7 @@ impl Binding {
 
 impl Ports {
     /// Port 0 stands for any free one. An address of IPv6 stands for that of IPv4, but does not occupy it.
-    pub fn bind(&mut self, id: SocketId, socket: &mut Socket, mut address: SocketAddr) -> io::Result<()> {
+    pub(crate) fn bind(&mut self, id: SocketId, socket: &mut Socket, mut address: SocketAddr) -> io::Result<()> {
         if address.port() == 0 {
             address.set_port(self.assign()?);
         }
@@ -74,14 +74,14 @@ impl Ports {
         Ok(self.last_assigned)
     }
 
-    pub fn release(&mut self, id: SocketId, port: u16) {
+    pub(crate) fn release(&mut self, id: SocketId, port: u16) {
         if let Some(bindings) = self.bound.get_mut(&port) {
             bindings.retain(|binding| binding.socket != id);
         }
     }
 
     /// All traffic is IPv4, so a socket of IPv6 gets it only if no other does.
-    pub fn bound_to(&self, address: SocketAddr) -> impl Iterator<Item = SocketId> {
+    pub(crate) fn bound_to(&self, address: SocketAddr) -> impl Iterator<Item = SocketId> {
         let bindings = self.bound.get(&address.port()).into_iter().flatten();
         let covering = bindings.filter(move |binding| binding.covers(address.ip()));
         let rivals = covering.clone().filter(|binding| !binding.is_only_v6);

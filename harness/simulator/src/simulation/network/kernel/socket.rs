@@ -15,7 +15,7 @@ use crate::simulation::host::Host;
 /// The default of `net.core.rmem_default`.
 const DATAGRAM_BUFFER: usize = 212_992;
 
-pub struct Socket {
+pub(crate) struct Socket {
     pub host: Host,
     /// The position among the sockets of its host.
     pub number: u32,
@@ -32,7 +32,7 @@ pub struct Socket {
 }
 
 #[derive(Clone, Copy, PartialEq)]
-pub enum Owner {
+pub(crate) enum Owner {
     Process,
     /// The connection has not been accepted yet.
     Listener(SocketId),
@@ -40,7 +40,7 @@ pub enum Owner {
     Kernel,
 }
 
-pub enum Role {
+pub(crate) enum Role {
     Unconnected,
     Listener(Listener),
     Stream(Box<Stream>),
@@ -48,13 +48,12 @@ pub enum Role {
 }
 
 #[derive(Default)]
-pub struct Listener {
+pub(crate) struct Listener {
     pub established: VecDeque<SocketId>,
     pub backlog: usize,
 }
 
-#[doc(hidden)]
-pub struct Stream {
+pub(crate) struct Stream {
     pub connection: Connection,
     pub writes: u32,
     pub had_short_write: bool,
@@ -66,13 +65,13 @@ pub struct Stream {
 }
 
 impl Role {
-    pub fn stream(connection: Connection, question: Option<SpanContext>) -> Role {
+    pub(crate) fn stream(connection: Connection, question: Option<SpanContext>) -> Role {
         Role::Stream(Box::new(Stream { connection, writes: 0, had_short_write: false, vanishes: false, question }))
     }
 }
 
 #[derive(Default)]
-pub struct Datagrams {
+pub(crate) struct Datagrams {
     pub peer: Option<SocketAddr>,
     /// For a program: the sender and the cause of the datagram that it has read last.
     pub question: Option<(SocketAddr, SpanContext)>,
@@ -82,14 +81,14 @@ pub struct Datagrams {
 
 impl Datagrams {
     /// Drops the datagram if the buffer is full.
-    pub fn receive(&mut self, datagram: Packet, options: &Options) {
+    pub(crate) fn receive(&mut self, datagram: Packet, options: &Options) {
         if self.unread_bytes < options.receive_buffer.unwrap_or(DATAGRAM_BUFFER) {
             self.unread_bytes += datagram.bytes.len();
             self.unread.push_back(datagram);
         }
     }
 
-    pub fn next(&mut self, peek: bool) -> Option<Packet> {
+    pub(crate) fn next(&mut self, peek: bool) -> Option<Packet> {
         if peek {
             return self.unread.front().cloned();
         }
@@ -98,7 +97,7 @@ impl Datagrams {
 }
 
 impl Socket {
-    pub fn new(host: Host, number: u32, options: Options, role: Role) -> Socket {
+    pub(crate) fn new(host: Host, number: u32, options: Options, role: Role) -> Socket {
         let address = (Ipv4Addr::UNSPECIFIED, 0).into();
         Socket {
             host,
@@ -113,11 +112,11 @@ impl Socket {
         }
     }
 
-    pub fn is_stream(&self) -> bool {
+    pub(crate) fn is_stream(&self) -> bool {
         !matches!(self.role, Role::Datagrams(_))
     }
 
-    pub fn connection(&mut self) -> Option<&mut Connection> {
+    pub(crate) fn connection(&mut self) -> Option<&mut Connection> {
         match &mut self.role {
             Role::Stream(stream) => Some(&mut stream.connection),
             _ => None,
@@ -125,14 +124,14 @@ impl Socket {
     }
 
     /// The connection, from the end of its handshake until it is over.
-    pub fn established(&mut self) -> io::Result<&mut Connection> {
+    pub(crate) fn established(&mut self) -> io::Result<&mut Connection> {
         match self.connection() {
             Some(connection) if !connection.is_connecting() && !connection.is_over() => Ok(connection),
             _ => Err(ErrorKind::NotConnected.into()),
         }
     }
 
-    pub fn status(&mut self) -> Status {
+    pub(crate) fn status(&mut self) -> Status {
         let idle = Status { is_stream: self.is_stream(), ..Status::default() };
         match &mut self.role {
             Role::Unconnected => idle,

@@ -16,7 +16,7 @@ use super::packet::{Kind, Link, Packet, Route};
 use incoming::Incoming;
 use outgoing::Outgoing;
 
-pub use outgoing::LONGEST_TIMEOUT_MS;
+pub(crate) use outgoing::LONGEST_TIMEOUT_MS;
 
 /// `tcp_synack_retries`, `tcp_retries2`, `tcp_orphan_retries` and `tcp_fin_timeout`.
 const SYN_ACK_RETRIES: u32 = 5;
@@ -24,7 +24,7 @@ const RETRIES: u32 = 15;
 const ORPHAN_RETRIES: u32 = 8;
 const FIN_TIMEOUT_MS: u64 = 60_000;
 
-pub struct Connection {
+pub(crate) struct Connection {
     pub route: Route,
     pub options: Options,
     pub incoming: Incoming,
@@ -57,7 +57,7 @@ enum State {
 
 impl Connection {
     /// Begins the handshake, at either end.
-    pub fn open(route: Route, options: Options) -> Connection {
+    pub(crate) fn open(route: Route, options: Options) -> Connection {
         let mut outgoing = Outgoing::default();
         outgoing.queue(Packet::new(route, Kind::Syn));
 
@@ -79,20 +79,20 @@ impl Connection {
         }
     }
 
-    pub fn is_connecting(&self) -> bool {
+    pub(crate) fn is_connecting(&self) -> bool {
         self.state == State::Connecting
     }
 
-    pub fn is_broken(&self) -> bool {
+    pub(crate) fn is_broken(&self) -> bool {
         self.state == State::Broken
     }
 
     /// True if it is broken, or both directions have ended.
-    pub fn is_over(&self) -> bool {
+    pub(crate) fn is_over(&self) -> bool {
         self.is_broken() || self.incoming.has_fin && self.is_write_shut && self.outgoing.is_empty()
     }
 
-    pub fn status(&mut self) -> Status {
+    pub(crate) fn status(&mut self) -> Status {
         let is_read_closed = self.is_broken() || self.is_read_shut || self.incoming.has_fin;
         let is_write_closed = self.is_broken() || self.is_write_shut;
 
@@ -112,7 +112,7 @@ impl Connection {
         }
     }
 
-    pub fn read(&mut self, into: &mut [u8], peek: bool) -> Poll<io::Result<usize>> {
+    pub(crate) fn read(&mut self, into: &mut [u8], peek: bool) -> Poll<io::Result<usize>> {
         if self.incoming.unread.is_empty() && !self.incoming.has_fin {
             return match self.error.take() {
                 Some(error) => Poll::Ready(Err(error.into())),
@@ -130,7 +130,7 @@ impl Connection {
     }
 
     /// Returns the number of bytes of a write that the caller may queue.
-    pub fn admit(&mut self, length: usize) -> Poll<io::Result<usize>> {
+    pub(crate) fn admit(&mut self, length: usize) -> Poll<io::Result<usize>> {
         if self.is_broken() || self.is_write_shut {
             return Poll::Ready(Err(self.error.take().unwrap_or(ErrorKind::BrokenPipe).into()));
         }
@@ -144,12 +144,12 @@ impl Connection {
         }
     }
 
-    pub fn shut_down_reading(&mut self) {
+    pub(crate) fn shut_down_reading(&mut self) {
         self.is_read_shut = true;
         self.has_changed = true;
     }
 
-    pub fn shut_down_writing(&mut self) {
+    pub(crate) fn shut_down_writing(&mut self) {
         if !std::mem::replace(&mut self.is_write_shut, true) {
             self.outgoing.queue(Packet::new(self.route, Kind::Fin));
             self.has_changed = true;
@@ -157,7 +157,7 @@ impl Connection {
     }
 
     /// The connection lives on until the peer has all data.
-    pub fn close(&mut self, now: u64) {
+    pub(crate) fn close(&mut self, now: u64) {
         self.is_orphan = true;
         self.heard_at = now;
 
@@ -168,12 +168,12 @@ impl Connection {
         }
     }
 
-    pub fn abort(&mut self) {
+    pub(crate) fn abort(&mut self) {
         self.state = if self.is_over() || !self.incoming.has_syn() { State::Broken } else { State::Aborting };
     }
 
     /// Handles a reset.
-    pub fn reset(&mut self) {
+    pub(crate) fn reset(&mut self) {
         match self.state {
             _ if self.is_over() => {}
             State::Connecting => self.fail(ErrorKind::ConnectionRefused),
@@ -188,7 +188,7 @@ impl Connection {
         self.has_changed = true;
     }
 
-    pub fn receive(&mut self, packet: Packet, now: u64, link: &mut dyn Link) {
+    pub(crate) fn receive(&mut self, packet: Packet, now: u64, link: &mut dyn Link) {
         if packet.kind == Kind::Reset {
             link.arrived(&packet);
             self.reset();
@@ -218,7 +218,7 @@ impl Connection {
     }
 
     /// Handles expired timers, and sends what is due.
-    pub fn transmit(&mut self, now: u64, link: &mut dyn Link) {
+    pub(crate) fn transmit(&mut self, now: u64, link: &mut dyn Link) {
         if self.next_timeout() <= now {
             self.time_out(now, link);
         }
@@ -246,7 +246,7 @@ impl Connection {
     }
 
     /// `u64::MAX` if no timer runs.
-    pub fn next_timeout(&self) -> u64 {
+    pub(crate) fn next_timeout(&self) -> u64 {
         match (&self.outgoing.timer, self.options.keepalive) {
             _ if self.is_over() => u64::MAX,
             (Some(timer), _) => timer.expires.min(self.user_deadline(timer.since)),

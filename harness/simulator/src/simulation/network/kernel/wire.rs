@@ -19,11 +19,11 @@ const PORT: u16 = 1;
 /// turmoil's own first address, so that hosts have the same addresses in both simulations.
 const FIRST_ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 168, 0, 1);
 
-pub fn first_address_of(host: Host) -> Ipv4Addr {
+pub(crate) fn first_address_of(host: Host) -> Ipv4Addr {
     Ipv4Addr::from_bits(FIRST_ADDRESS.to_bits() + host as u32)
 }
 
-pub struct Wire {
+pub(crate) struct Wire {
     sim: Sim<'static>,
     pub addresses: Vec<IpAddr>,
     cards: Vec<UnboundedSender<Frame>>,
@@ -44,7 +44,7 @@ struct Received {
 }
 
 impl Wire {
-    pub fn new(seed: u64, hosts: usize) -> Wire {
+    pub(crate) fn new(seed: u64, hosts: usize) -> Wire {
         let mut settings = simulation(seed);
         settings.min_message_latency(Duration::ZERO).max_message_latency(Duration::ZERO).udp_capacity(1 << 30);
         let mut wire =
@@ -64,7 +64,7 @@ impl Wire {
     }
 
     /// Replaces each payload by the one that the receiver's card has got.
-    pub fn transfer(&mut self, packets: &mut [Packet]) {
+    pub(crate) fn transfer(&mut self, packets: &mut [Packet]) {
         let mut sent = 0;
         for (position, packet) in packets.iter_mut().enumerate() {
             if packet.bytes.is_empty() || packet.route.is_loopback() {

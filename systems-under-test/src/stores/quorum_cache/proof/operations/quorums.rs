@@ -26,7 +26,7 @@ impl Judge<'_, '_> {
     }
 
     /// The same for any coordinator.
-    pub fn is_write_quorum_for(&self, coordinator: NodeId, nodes: NodeSet, group: NodeSet) -> bool {
+    pub(crate) fn is_write_quorum_for(&self, coordinator: NodeId, nodes: NodeSet, group: NodeSet) -> bool {
         let system = &self.cluster.system;
         if self.is_sloppy() {
             is_sloppy_quorum(nodes, group, system.settings.writes.into())
@@ -36,7 +36,7 @@ impl Judge<'_, '_> {
     }
 
     /// True if the nodes suffice for a read or a write of some coordinator, as replicas among these members.
-    pub fn is_quorum_anywhere(&self, nodes: NodeSet, members: NodeSet) -> bool {
+    pub(crate) fn is_quorum_anywhere(&self, nodes: NodeSet, members: NodeSet) -> bool {
         let Levels { read, write } = self.cluster.system.quorums();
         let suffices = |quorum| (0..self.step.host.nodes()).any(|node| self.is_quorum(nodes, members, quorum, node));
         suffices(read) || suffices(write)

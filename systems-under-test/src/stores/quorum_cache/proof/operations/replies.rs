@@ -25,7 +25,7 @@ struct Confirmed {
 
 impl Judge<'_, '_> {
     /// Judges a reply to a client: as the result of an operation, or else as a hit in the cache.
-    pub fn judge_reply(&mut self, client: &Address, reply: &Reply, promise: &mut Promise, input: &Input) {
+    pub(crate) fn judge_reply(&mut self, client: &Address, reply: &Reply, promise: &mut Promise, input: &Input) {
         if let Some(id) = self.answered_operation(client, reply.number) {
             self.judge_result(id, &reply.answer, promise);
             return;

@@ -13,7 +13,7 @@ use crate::transactions::two_phase_commit::{Isolation, Protocol};
 impl Judge<'_, '_> {
     /// A coordinator may move towards a commit only if every shard has voted yes or read-only (condition AC3). With
     /// snapshots, the commit timestamp `at` must not precede that of any yes.
-    pub fn judge_all_shards_consent(&mut self, id: TransactionId, at: Timestamp) {
+    pub(crate) fn judge_all_shards_consent(&mut self, id: TransactionId, at: Timestamp) {
         let Some(coordinated) = self.process.coordinated.get(&id) else {
             self.step.breaks(&DECISIONS, format_args!("moved to commit {id} without having asked for votes"));
             return;
@@ -36,7 +36,7 @@ impl Judge<'_, '_> {
     }
 
     /// Judges a request to pre-commit.
-    pub fn judge_pre_commit_request(&mut self, id: TransactionId, at: Timestamp) {
+    pub(crate) fn judge_pre_commit_request(&mut self, id: TransactionId, at: Timestamp) {
         // The sender may be a shard that replaces the coordinator. If it has pre-committed, it knows that all have
         // voted yes, without having seen the votes.
         let own = self.process.written.prepared.get(&id);
@@ -53,7 +53,7 @@ impl Judge<'_, '_> {
     }
 
     /// Judges the record of a coordinator's decision.
-    pub fn judge_outcome(&mut self, record: &Outcome) {
+    pub(crate) fn judge_outcome(&mut self, record: &Outcome) {
         if let Some(at) = record.commit {
             self.judge_recorded_commit(record.id, at);
         }
@@ -93,7 +93,7 @@ impl Judge<'_, '_> {
 
     /// Judges a `Decided` message that the node sends. The message does not show whether it comes from the node's
     /// coordinator or from its shard.
-    pub fn judge_announcement(&mut self, id: TransactionId, is_commit: bool, promise: &mut Promise) {
+    pub(crate) fn judge_announcement(&mut self, id: TransactionId, is_commit: bool, promise: &mut Promise) {
         // Only two-phase commit records its decisions. In the other protocols, this message reveals a commit.
         if is_commit && !self.is_two_phase() {
             self.cluster.commits.insert(id);

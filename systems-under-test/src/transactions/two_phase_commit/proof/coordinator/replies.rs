@@ -9,7 +9,7 @@ use crate::transactions::two_phase_commit::proof::{Judge, UnsyncedOutcome, outco
 
 impl Judge<'_, '_> {
     /// Judges a reply that the coordinator sends to a client.
-    pub fn judge_reply(&mut self, reply: &Reply, promise: &mut Promise) {
+    pub(crate) fn judge_reply(&mut self, reply: &Reply, promise: &mut Promise) {
         // `Over` answers a request about a transaction that is closed, with its outcome if that is still known.
         if let TransactionAnswer::Over(Some(is_commit)) = reply.answer {
             self.judge_late_reply(reply, is_commit);

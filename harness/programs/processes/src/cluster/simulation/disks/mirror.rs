@@ -12,7 +12,7 @@ use shakedown_supervisor::files::{Data, Extent, FileChange, FileId, Listed, Name
 
 use crate::cluster::simulation::directory;
 
-pub struct Mirror {
+pub(crate) struct Mirror {
     disks: Vec<Arc<SimulatedDisk>>,
     directories: Vec<PathBuf>,
     inodes: BTreeMap<FileId, Inode>,
@@ -27,7 +27,7 @@ pub struct Mirror {
 
 /// The reason why the simulation can't decide which files survive a power loss.
 #[derive(Debug, thiserror::Error)]
-pub enum OutOfModel {
+pub(crate) enum OutOfModel {
     #[error("it syncs {}, which is outside {{dir}}: keep the data there, or in one of `volumes` that no other node has", .0.display())]
     SyncOutside(PathBuf),
     #[error("{} has changed in a way that the simulation does not follow", .0.display())]
@@ -35,13 +35,13 @@ pub enum OutOfModel {
 }
 
 /// A path within the directory of a node.
-pub struct Place {
+pub(crate) struct Place {
     pub node: usize,
     pub path: PathBuf,
 }
 
 /// The changes that a sync makes durable.
-pub struct Covered {
+pub(crate) struct Covered {
     pub node: usize,
     path: PathBuf,
     scope: Scope,
@@ -51,7 +51,7 @@ pub struct Covered {
 }
 
 impl Mirror {
-    pub fn new(nodes: &[String], disks: &[Arc<SimulatedDisk>]) -> Mirror {
+    pub(crate) fn new(nodes: &[String], disks: &[Arc<SimulatedDisk>]) -> Mirror {
         Mirror {
             disks: disks.to_vec(),
             directories: nodes.iter().map(|name| directory().join(name)).collect(),
@@ -63,15 +63,15 @@ impl Mirror {
         }
     }
 
-    pub fn disk(&self, node: usize) -> &SimulatedDisk {
+    pub(crate) fn disk(&self, node: usize) -> &SimulatedDisk {
         &self.disks[node]
     }
 
-    pub fn directory(&self, node: usize) -> &Path {
+    pub(crate) fn directory(&self, node: usize) -> &Path {
         &self.directories[node]
     }
 
-    pub fn place_of(&self, path: &Path) -> Option<Place> {
+    pub(crate) fn place_of(&self, path: &Path) -> Option<Place> {
         let mut directories = self.directories.iter().enumerate();
         directories.find_map(|(node, own)| Some(Place { node, path: path.strip_prefix(own).ok()?.to_owned() }))
     }
@@ -81,7 +81,7 @@ impl Mirror {
         self.inodes.entry(file).or_insert_with(|| Inode::with_sectors(file, Pages::default())).clone()
     }
 
-    pub fn apply(&mut self, change: FileChange) {
+    pub(crate) fn apply(&mut self, change: FileChange) {
         match change {
             FileChange::Names { before, after } => self.rename(&before, &after),
             FileChange::Write { file, extent, .. } => self.write(file, extent.at, &extent.bytes),
@@ -165,7 +165,7 @@ impl Mirror {
         }
     }
 
-    pub fn cover(&mut self, Place { node, path }: Place, call: &SyncCall) -> Covered {
+    pub(crate) fn cover(&mut self, Place { node, path }: Place, call: &SyncCall) -> Covered {
         let inodes = match call.scope {
             Scope::Data(_) => vec![self.inode(call.file)],
             Scope::Names => Vec::new(),
@@ -176,7 +176,7 @@ impl Mirror {
         Covered { node, path, scope: call.scope.clone(), files, renames }
     }
 
-    pub fn end_sync(&self, Covered { node, path, scope, files, renames }: &Covered, succeeded: bool) {
+    pub(crate) fn end_sync(&self, Covered { node, path, scope, files, renames }: &Covered, succeeded: bool) {
         let range = if let Scope::Data(range) = scope { range } else { &Scope::WHOLE };
         for (inode, until) in files {
             inode.content().end_sync_of(range.clone(), *until, succeeded);
@@ -193,7 +193,7 @@ impl Mirror {
     }
 
     /// Leaves only this tree on a disk, as durable.
-    pub fn replace(&mut self, node: usize, tree: Vec<Listed>) {
+    pub(crate) fn replace(&mut self, node: usize, tree: Vec<Listed>) {
         self.disks[node].with_files(FileSystem::clear);
         tree.iter().for_each(|listed| _ = self.inodes.remove(&listed.name.file));
 
@@ -211,7 +211,7 @@ impl Mirror {
     }
 
     /// Returns what is left of the real tree.
-    pub fn lose_power(&mut self, node: usize, tree: Vec<Listed>) -> Result<Vec<Listed>, OutOfModel> {
+    pub(crate) fn lose_power(&mut self, node: usize, tree: Vec<Listed>) -> Result<Vec<Listed>, OutOfModel> {
         let real = self.catch_up(tree)?;
         self.disks[node].lose_power();
 

@@ -11,13 +11,13 @@ use crate::linux::sandbox::views::Storage;
 use crate::linux::tracer::Tracer;
 
 #[derive(Default)]
-pub struct SharedFiles {
+pub(crate) struct SharedFiles {
     changed: BTreeSet<PathBuf>,
     mapped: BTreeSet<PathBuf>,
 }
 
 #[derive(Clone, Copy)]
-pub enum Use {
+pub(crate) enum Use {
     Change,
     /// The file may change at any later time.
     Mapping,
@@ -25,7 +25,7 @@ pub enum Use {
 
 impl SharedFiles {
     /// See [`Supervisor::take_shared_changes`](crate::Supervisor::take_shared_changes).
-    pub fn take_changed(&mut self) -> Vec<PathBuf> {
+    pub(crate) fn take_changed(&mut self) -> Vec<PathBuf> {
         std::mem::take(&mut self.changed)
             .union(&self.mapped)
             .filter(|path| path.symlink_metadata().is_ok())
@@ -35,7 +35,7 @@ impl SharedFiles {
 }
 
 /// The path may be that of a descriptor.
-pub fn note_use(tracer: &mut Tracer, call: &Call, path: &Path, file: &Stat, kind: Use) {
+pub(crate) fn note_use(tracer: &mut Tracer, call: &Call, path: &Path, file: &Stat, kind: Use) {
     let is_regular = FileType::from_raw_mode(file.st_mode) == FileType::RegularFile;
     if !is_followed(tracer, call) || tracer.disks.holds(file) || !is_regular {
         return;
@@ -53,7 +53,7 @@ pub fn note_use(tracer: &mut Tracer, call: &Call, path: &Path, file: &Stat, kind
 }
 
 /// Notes a new name, which may be all the data that there is.
-pub fn note_name(tracer: &mut Tracer, call: &Call, path: &Path) {
+pub(crate) fn note_name(tracer: &mut Tracer, call: &Call, path: &Path) {
     if is_followed(tracer, call)
         && let (Some(parent), Some(name)) = (path.parent(), path.file_name())
         && let Ok(parent) = fs::canonicalize(parent)

@@ -20,11 +20,11 @@ use crate::linux::tracer::Tracer;
 use crate::linux::tracer::procfs::Mapping;
 use crate::linux::tracer::thread::{Reason, Wait};
 
-pub fn of_file(tracer: &mut Tracer, call: &mut Call, file: Descriptor) -> Handled {
+pub(crate) fn of_file(tracer: &mut Tracer, call: &mut Call, file: Descriptor) -> Handled {
     Ok(outcome(begin_for_file(tracer, call, &file)?, 0))
 }
 
-pub fn begin_for_file(tracer: &mut Tracer, call: &Call, file: &Descriptor) -> Result<SyncReply, Failure> {
+pub(crate) fn begin_for_file(tracer: &mut Tracer, call: &Call, file: &Descriptor) -> Result<SyncReply, Failure> {
     if rustix::fs::fcntl_getfl(&file.file)?.contains(rustix::fs::OFlags::PATH) {
         return Err(Errno::BADF.into());
     }
@@ -37,14 +37,14 @@ pub fn begin_for_file(tracer: &mut Tracer, call: &Call, file: &Descriptor) -> Re
     begin(tracer, opener(call, Some(file)), &file.path(), scope)
 }
 
-pub fn of_all_disks(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn of_all_disks(tracer: &mut Tracer, call: &mut Call) -> Handled {
     save_private_files(tracer, call.host)?;
 
     let reply = begin_for_disk(tracer, call, None)?;
     Ok(outcome(SyncReply { fails: false, ..reply }, 0))
 }
 
-pub fn of_disk(tracer: &mut Tracer, call: &mut Call, file: Descriptor) -> Handled {
+pub(crate) fn of_disk(tracer: &mut Tracer, call: &mut Call, file: Descriptor) -> Handled {
     if !tracer.disks.holds(&file.status) {
         save_private_files(tracer, call.host)?;
         return Ok(Outcome::Return(0));
@@ -59,7 +59,7 @@ fn begin_for_disk(tracer: &mut Tracer, call: &Call, file: Option<&Descriptor>) -
     begin(tracer, opener(call, file), &directory, Scope::Disk)
 }
 
-pub fn of_mappings(tracer: &mut Tracer, call: &mut Call, address: Address, length: u64) -> Handled {
+pub(crate) fn of_mappings(tracer: &mut Tracer, call: &mut Call, address: Address, length: u64) -> Handled {
     tracer.perform(call)?;
     let maps = call.thread.proc_text("maps");
 
@@ -120,7 +120,7 @@ pub(super) fn begin(tracer: &mut Tracer, opener: Opener, path: &Path, scope: Sco
 }
 
 /// The result of a call that includes a sync.
-pub fn result(sync: SyncReply, success: i64) -> i64 {
+pub(crate) fn result(sync: SyncReply, success: i64) -> i64 {
     if sync.fails { -i64::from(EIO) } else { success }
 }
 

@@ -11,7 +11,7 @@ use crate::linux::calls::{Call, Descriptor, Failure, Handled, Outcome};
 use crate::linux::tracer::Tracer;
 
 /// A write for which the disk has room.
-pub struct Write<'a> {
+pub(crate) struct Write<'a> {
     file: &'a Descriptor,
     /// `None` for the position of the descriptor.
     offset: Option<u64>,
@@ -23,7 +23,7 @@ pub struct Write<'a> {
 
 /// The origin of the bytes of a write.
 #[derive(Clone, Copy)]
-pub enum Source<'a> {
+pub(crate) enum Source<'a> {
     Memory {
         message: &'a Message,
         offset: Option<u64>,
@@ -35,7 +35,7 @@ pub enum Source<'a> {
 }
 
 /// Handles a call that writes to a regular file.
-pub fn write(tracer: &mut Tracer, call: &mut Call, file: &Descriptor, source: Source<'_>) -> Handled {
+pub(crate) fn write(tracer: &mut Tracer, call: &mut Call, file: &Descriptor, source: Source<'_>) -> Handled {
     const COUNT_OF_SENDFILE: usize = 3;
 
     let (message, offset, wanted) = match source {
@@ -57,7 +57,7 @@ pub fn write(tracer: &mut Tracer, call: &mut Call, file: &Descriptor, source: So
 }
 
 impl<'a> Write<'a> {
-    pub fn begin(
+    pub(crate) fn begin(
         tracer: &mut Tracer,
         call: &Call,
         file: &'a Descriptor,
@@ -83,7 +83,7 @@ impl<'a> Write<'a> {
     }
 
     /// Writes in the place of the program, and returns the number of bytes.
-    pub fn perform_here(&self, call: &mut Call, message: &Message) -> Result<usize, Errno> {
+    pub(crate) fn perform_here(&self, call: &mut Call, message: &Message) -> Result<usize, Errno> {
         let bytes = message.gather(0, self.most)?;
         call.note_written(&bytes);
 
@@ -94,7 +94,7 @@ impl<'a> Write<'a> {
     }
 
     /// Reports the bytes that were written, and begins their sync if they need one.
-    pub fn finish(
+    pub(crate) fn finish(
         self,
         tracer: &mut Tracer,
         call: &Call,

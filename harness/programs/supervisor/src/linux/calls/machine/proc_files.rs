@@ -14,7 +14,7 @@ const PAGES: u64 = 4_096;
 const PAGE_SIZE: u64 = 4_096;
 
 /// Returns `None` if the real contents may be read.
-pub fn contents(tracer: &mut Tracer, call: &Call, file: &Descriptor) -> Option<String> {
+pub(crate) fn contents(tracer: &mut Tracer, call: &Call, file: &Descriptor) -> Option<String> {
     let path = fs::read_link(file.path()).ok()?;
     let cpus = tracer.views.cpus(call.host);
     let parts: Vec<&str> = path.to_str()?.strip_prefix("/proc/")?.split('/').collect();

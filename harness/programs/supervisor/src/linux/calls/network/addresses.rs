@@ -7,7 +7,7 @@ use rustix::io::{Errno, Result};
 
 use crate::linux::sys::tracee::Tid;
 
-pub fn read(thread: Tid, address: u64, length: i32) -> Result<Vec<u8>> {
+pub(crate) fn read(thread: Tid, address: u64, length: i32) -> Result<Vec<u8>> {
     if length as usize > size_of::<sockaddr_storage>() {
         return Err(Errno::INVAL);
     }
@@ -15,7 +15,7 @@ pub fn read(thread: Tid, address: u64, length: i32) -> Result<Vec<u8>> {
 }
 
 /// Writes as much as the caller has room for, and the full length.
-pub fn write(thread: Tid, address: u64, length_address: u64, bytes: &[u8]) -> Result<()> {
+pub(crate) fn write(thread: Tid, address: u64, length_address: u64, bytes: &[u8]) -> Result<()> {
     if address == 0 {
         return Ok(());
     }
@@ -29,12 +29,12 @@ fn field<const N: usize>(bytes: &[u8], offset: usize) -> Result<[u8; N]> {
     bytes.get(offset..).and_then(<[u8]>::first_chunk).copied().ok_or(Errno::INVAL)
 }
 
-pub fn family(bytes: &[u8]) -> Result<i32> {
+pub(crate) fn family(bytes: &[u8]) -> Result<i32> {
     Ok(u16::from_ne_bytes(field(bytes, 0)?).into())
 }
 
 /// The layouts are those of `ip(7)` and `ipv6(7)`. A mapped address becomes one of version 4.
-pub fn decode(bytes: &[u8]) -> Result<SocketAddr> {
+pub(crate) fn decode(bytes: &[u8]) -> Result<SocketAddr> {
     let ip = match family(bytes)? {
         AF_INET => IpAddr::from(field::<4>(bytes, 4)?),
         AF_INET6 => IpAddr::from(field::<16>(bytes, 8)?).to_canonical(),
@@ -44,7 +44,7 @@ pub fn decode(bytes: &[u8]) -> Result<SocketAddr> {
 }
 
 /// Replaces `::` and `::1` with their counterparts.
-pub fn to_v4(address: SocketAddr) -> SocketAddr {
+pub(crate) fn to_v4(address: SocketAddr) -> SocketAddr {
     match address.ip() {
         IpAddr::V6(Ipv6Addr::UNSPECIFIED) => (Ipv4Addr::UNSPECIFIED, address.port()).into(),
         IpAddr::V6(Ipv6Addr::LOCALHOST) => (Ipv4Addr::LOCALHOST, address.port()).into(),
@@ -52,7 +52,7 @@ pub fn to_v4(address: SocketAddr) -> SocketAddr {
     }
 }
 
-pub fn encode(address: SocketAddr, is_v6: bool) -> Vec<u8> {
+pub(crate) fn encode(address: SocketAddr, is_v6: bool) -> Vec<u8> {
     let port = address.port().to_be_bytes();
 
     let ip = match address.ip() {
@@ -67,7 +67,7 @@ pub fn encode(address: SocketAddr, is_v6: bool) -> Vec<u8> {
 }
 
 /// Decodes the receiver of a connection or a datagram. There is no name server, and resolvers must learn that at once.
-pub fn decode_receiver(bytes: &[u8]) -> Result<SocketAddr> {
+pub(crate) fn decode_receiver(bytes: &[u8]) -> Result<SocketAddr> {
     const NAME_SERVER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 53);
 
     match to_v4(decode(bytes)?) {

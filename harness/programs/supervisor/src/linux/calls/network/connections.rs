@@ -16,7 +16,7 @@ const DESCRIPTOR_FLAGS: i32 = SOCK_NONBLOCK | SOCK_CLOEXEC;
 /// The default of `net.core.somaxconn`.
 const LONGEST_BACKLOG: usize = 4_096;
 
-pub fn socket(tracer: &mut Tracer, call: &mut Call, family: i32, kind: i32, protocol: i32) -> Handled {
+pub(crate) fn socket(tracer: &mut Tracer, call: &mut Call, family: i32, kind: i32, protocol: i32) -> Handled {
     let role = match (family, kind & !DESCRIPTOR_FLAGS, protocol) {
         (AF_UNIX, ..) | (AF_NETLINK, _, NETLINK_ROUTE) => return Ok(Outcome::Pass),
         (AF_INET | AF_INET6, SOCK_STREAM, 0 | IPPROTO_TCP) => Role::Unconnected,
@@ -81,7 +81,7 @@ impl NewSocket {
     }
 }
 
-pub fn bind(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn bind(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let descriptor = tracer.descriptor(call, call.int(0))?;
     let bytes = addresses::read(call.thread, call.arguments[1], call.int(2))?;
     if tracer.network.socket_of(&descriptor).is_none() {
@@ -96,7 +96,7 @@ pub fn bind(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(0))
 }
 
-pub fn listen(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn listen(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let descriptor = tracer.descriptor(call, call.int(0))?;
     let Some(id) = tracer.network.socket_of(&descriptor) else { return Ok(Outcome::Pass) };
 
@@ -105,7 +105,7 @@ pub fn listen(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(0))
 }
 
-pub fn connect(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn connect(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let descriptor = tracer.descriptor(call, call.int(0))?;
     let address = addresses::read(call.thread, call.arguments[1], call.int(2))?;
     let Some(id) = tracer.network.socket_of(&descriptor) else {
@@ -160,7 +160,7 @@ fn finish_connecting(tracer: &mut Tracer, call: &mut Call, id: SocketId, descrip
     Err(Errno::from_raw_os_error(if error == 0 { ECONNABORTED } else { error }).into())
 }
 
-pub fn accept(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn accept(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let descriptor = tracer.descriptor(call, call.int(0))?;
     let Some(listener) = tracer.network.socket_of(&descriptor) else {
         return blocking::attempt_on(tracer, call, descriptor, POLLIN);
@@ -195,7 +195,7 @@ pub fn accept(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(number.into()))
 }
 
-pub fn shut_down(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn shut_down(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let descriptor = tracer.descriptor(call, call.int(0))?;
     let Some(id) = tracer.network.socket_of(&descriptor) else { return Ok(Outcome::Pass) };
     let socket = tracer.network.socket(id);
@@ -214,7 +214,7 @@ pub fn shut_down(tracer: &mut Tracer, call: &mut Call) -> Handled {
     Ok(Outcome::Return(0))
 }
 
-pub fn name(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn name(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let descriptor = tracer.descriptor(call, call.int(0))?;
     let Some(id) = tracer.network.socket_of(&descriptor) else { return Ok(Outcome::Pass) };
 

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use libc::{IP_PKTINFO, IPPROTO_IP, IPV6_PKTINFO, cmsghdr};
 
 /// A host has one address, so the sender tells to which one a datagram went.
-pub fn control_message(level: i32, sender: IpAddr, own: Ipv4Addr) -> Vec<u8> {
+pub(crate) fn control_message(level: i32, sender: IpAddr, own: Ipv4Addr) -> Vec<u8> {
     let (interface, address) = if sender.is_loopback() { (1_i32, Ipv4Addr::LOCALHOST) } else { (2, own) };
     let interface = interface.to_ne_bytes();
     let (kind, data) = match level {

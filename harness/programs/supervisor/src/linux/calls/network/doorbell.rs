@@ -18,13 +18,13 @@ use crate::linux::protocol::Readiness;
 use crate::linux::sandbox::views::{PARTS, open_path, path_of};
 
 /// The name of the socket to which programs connect their ends.
-pub const LISTENER: &str = "doorbells";
+pub(crate) const LISTENER: &str = "doorbells";
 
 /// More than a quarter of the smallest send buffer, from which on a Unix socket is not writable.
 const STUFFING: usize = 2_048;
 
 /// Connects the new Unix sockets of programs to the supervisor.
-pub struct Connector {
+pub(crate) struct Connector {
     listener: UnixListener,
     /// No view has the file of the listener, so the address leads through this descriptor.
     _file: OwnedFd,
@@ -32,7 +32,7 @@ pub struct Connector {
 }
 
 impl Connector {
-    pub fn new() -> io::Result<Connector> {
+    pub(crate) fn new() -> io::Result<Connector> {
         let path = Path::new(PARTS).join(LISTENER);
         let listener = UnixListener::bind(&path)?;
 
@@ -40,7 +40,7 @@ impl Connector {
         Ok(Connector { listener, address: SocketAddrUnix::new(path_of(&file))?, _file: file })
     }
 
-    pub fn connect(&self, theirs: &OwnedFd) -> rustix::io::Result<Doorbell> {
+    pub(crate) fn connect(&self, theirs: &OwnedFd) -> rustix::io::Result<Doorbell> {
         net::sockopt::set_socket_send_buffer_size(theirs, 1)?;
         net::connect(theirs, &self.address)?;
 
@@ -56,7 +56,7 @@ impl Connector {
     }
 }
 
-pub struct Doorbell {
+pub(crate) struct Doorbell {
     pub ours: OwnedFd,
     pub readiness: Readiness,
     /// Set while a blocking `connect` waits. A shutdown can't be undone, and the program may want to try again.
@@ -69,7 +69,7 @@ pub struct Doorbell {
 
 impl Doorbell {
     /// Shows the events that have begun. Only a call of the program ends one.
-    pub fn raise(&mut self, readiness: Readiness, has_arrival: bool) {
+    pub(crate) fn raise(&mut self, readiness: Readiness, has_arrival: bool) {
         self.readiness = readiness;
 
         if readiness.is_readable && (self.rings == 0 || has_arrival) {
@@ -91,7 +91,7 @@ impl Doorbell {
     }
 
     /// Shows the state after a call of the program.
-    pub fn set(&mut self, readiness: Readiness, theirs: &OwnedFd) {
+    pub(crate) fn set(&mut self, readiness: Readiness, theirs: &OwnedFd) {
         let kept = usize::from(readiness.is_readable || self.shutdown.is_some());
         if self.rings > kept {
             self.rings -= discard(theirs, self.rings - kept);
@@ -104,7 +104,7 @@ impl Doorbell {
     }
 
     /// Our own full shutdown is a hang-up too. After it, closing shows as the error for the byte that was never read.
-    pub fn is_closed(&self, events: u32) -> bool {
+    pub(crate) fn is_closed(&self, events: u32) -> bool {
         let sign = if self.shutdown == Some(Shutdown::Both) { libc::EPOLLERR } else { libc::EPOLLHUP };
         events & sign as u32 != 0
     }

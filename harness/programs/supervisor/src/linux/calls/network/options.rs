@@ -13,7 +13,7 @@ use crate::linux::tracer::Tracer;
 
 const LONGEST_VALUE: usize = 256;
 
-pub fn set(
+pub(crate) fn set(
     tracer: &mut Tracer,
     call: &mut Call,
     socket: Descriptor,
@@ -50,7 +50,7 @@ pub fn set(
     Ok(Outcome::Return(0))
 }
 
-pub fn get(
+pub(crate) fn get(
     tracer: &mut Tracer,
     call: &mut Call,
     descriptor: Descriptor,
@@ -105,7 +105,13 @@ fn write_value(call: &Call, result: Address, length: Address, value: &[u8]) -> H
     Ok(Outcome::Return(0))
 }
 
-pub fn control(tracer: &mut Tracer, call: &mut Call, socket: Descriptor, request: u32, address: Address) -> Handled {
+pub(crate) fn control(
+    tracer: &mut Tracer,
+    call: &mut Call,
+    socket: Descriptor,
+    request: u32,
+    address: Address,
+) -> Handled {
     let Some(id) = tracer.network.socket_of(&socket) else { return Ok(Outcome::Pass) };
 
     match request.into() {

@@ -24,7 +24,7 @@ const CLOSE_WAIT: u8 = 8;
 const LISTEN: u8 = 10;
 
 /// Returns `None` if the real file may be read.
-pub fn contents(tracer: &mut Tracer, host: usize, name: &str, path: &Path) -> Option<String> {
+pub(crate) fn contents(tracer: &mut Tracer, host: usize, name: &str, path: &Path) -> Option<String> {
     match name {
         "tcp" | "tcp6" | "udp" | "udp6" => {
             let rows = simulated(tracer, host, name.starts_with("udp"), name.ends_with('6'));

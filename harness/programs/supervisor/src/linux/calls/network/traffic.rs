@@ -15,9 +15,9 @@ use crate::linux::tracer::Tracer;
 const LARGEST_DATAGRAM: usize = 65_507;
 
 /// The most bytes that are offered to the simulation at once.
-pub const PIECE: usize = 128 << 10;
+pub(crate) const PIECE: usize = 128 << 10;
 
-pub fn receive(
+pub(crate) fn receive(
     tracer: &mut Tracer,
     call: &mut Call,
     id: SocketId,
@@ -85,7 +85,13 @@ fn receive_stream(
     Ok(call.progress.transferred)
 }
 
-pub fn send(tracer: &mut Tracer, call: &mut Call, id: SocketId, descriptor: Descriptor, message: &Message) -> Handled {
+pub(crate) fn send(
+    tracer: &mut Tracer,
+    call: &mut Call,
+    id: SocketId,
+    descriptor: Descriptor,
+    message: &Message,
+) -> Handled {
     if message.flags & MSG_OOB != 0 {
         return Err(tracer.unsupported(call.thread, "urgent data of TCP"));
     }
@@ -135,7 +141,7 @@ fn send_stream(
     }
 }
 
-pub fn offer(
+pub(crate) fn offer(
     tracer: &mut Tracer,
     call: &mut Call,
     descriptor: &Descriptor,
@@ -146,7 +152,7 @@ pub fn offer(
     Ok(ask(tracer, call, descriptor, SocketCall::Send { bytes, to })?.number)
 }
 
-pub fn raise_sigpipe(tracer: &mut Tracer, call: &mut Call) -> Handled {
+pub(crate) fn raise_sigpipe(tracer: &mut Tracer, call: &mut Call) -> Handled {
     if call.progress.transferred == 0 {
         call.replace(SYS_tkill, &[call.thread.0 as u64, SIGPIPE as u64]);
         tracer.perform(call)?;

@@ -12,7 +12,7 @@ use crate::linux::calls::status::Inode;
 use crate::linux::calls::{Call, Descriptor, Failure, Handled, Outcome};
 use crate::linux::tracer::Tracer;
 
-pub fn bind(tracer: &mut Tracer, call: &mut Call, address: &[u8]) -> Handled {
+pub(crate) fn bind(tracer: &mut Tracer, call: &mut Call, address: &[u8]) -> Handled {
     tracer.perform(call)?;
 
     if let Some(file) = file_of(call, address) {
@@ -22,7 +22,7 @@ pub fn bind(tracer: &mut Tracer, call: &mut Call, address: &[u8]) -> Handled {
     Ok(Outcome::Return(0))
 }
 
-pub fn check_peer(tracer: &mut Tracer, call: &Call, address: &[u8]) -> Result<(), Failure> {
+pub(crate) fn check_peer(tracer: &mut Tracer, call: &Call, address: &[u8]) -> Result<(), Failure> {
     let Some(file) = file_of(call, address) else { return Ok(()) };
     if !tracer.network.unix_files.contains(&file) {
         // One on a disk is left from before a power loss.
@@ -36,7 +36,7 @@ pub fn check_peer(tracer: &mut Tracer, call: &Call, address: &[u8]) -> Result<()
     Ok(())
 }
 
-pub fn is_stream(descriptor: &Descriptor) -> bool {
+pub(crate) fn is_stream(descriptor: &Descriptor) -> bool {
     sockopt::socket_type(&descriptor.file) == Ok(SocketType::STREAM)
 }
 

@@ -10,13 +10,13 @@ use crate::linux::calls::{Call, Descriptor, Handled, Outcome};
 use crate::linux::sys::tracee::Tid;
 
 #[derive(Clone, Copy, Default)]
-pub struct Buffer {
+pub(crate) struct Buffer {
     pub address: u64,
     pub length: usize,
 }
 
 /// For `sendmmsg` and `recvmmsg`, this is the first message. Their callers expect partial results.
-pub struct Message {
+pub(crate) struct Message {
     pub flags: i32,
     thread: Tid,
     buffers: Vec<Buffer>,
@@ -27,7 +27,7 @@ pub struct Message {
 }
 
 impl Message {
-    pub fn of(call: &Call) -> Result<Message> {
+    pub(crate) fn of(call: &Call) -> Result<Message> {
         let thread = call.thread;
         let [_, address, length, flags, name, name_length] = call.arguments;
         let plain = Message::of_buffer(thread, address, length);
@@ -43,11 +43,11 @@ impl Message {
         })
     }
 
-    pub fn of_buffer(thread: Tid, address: u64, length: u64) -> Message {
+    pub(crate) fn of_buffer(thread: Tid, address: u64, length: u64) -> Message {
         Message { flags: 0, thread, buffers: vec![Buffer::new(address, length)], name: Buffer::default(), header: None }
     }
 
-    pub fn of_vector(thread: Tid, array: u64, count: u64) -> Result<Message> {
+    pub(crate) fn of_vector(thread: Tid, array: u64, count: u64) -> Result<Message> {
         Ok(Message { buffers: vector(thread, array, count)?, ..Message::of_buffer(thread, 0, 0) })
     }
 
@@ -58,19 +58,19 @@ impl Message {
         Ok(Message { flags, thread, buffers, name: Buffer::name(name, name_length), header: Some(header) })
     }
 
-    pub fn length(&self) -> usize {
+    pub(crate) fn length(&self) -> usize {
         self.buffers.iter().map(|buffer| buffer.length).sum()
     }
 
-    pub fn may_wait(&self, descriptor: &Descriptor) -> bool {
+    pub(crate) fn may_wait(&self, descriptor: &Descriptor) -> bool {
         self.flags & MSG_DONTWAIT == 0 && descriptor.is_blocking()
     }
 
-    pub fn waits_for_all(&self) -> bool {
+    pub(crate) fn waits_for_all(&self) -> bool {
         self.flags & (MSG_WAITALL | MSG_PEEK) == MSG_WAITALL
     }
 
-    pub fn buffers_after(&self, mut offset: usize) -> impl Iterator<Item = Buffer> {
+    pub(crate) fn buffers_after(&self, mut offset: usize) -> impl Iterator<Item = Buffer> {
         self.buffers.iter().filter_map(move |buffer| {
             let skipped = offset.min(buffer.length);
             offset -= skipped;
@@ -80,7 +80,7 @@ impl Message {
         })
     }
 
-    pub fn gather(&self, offset: usize, most: usize) -> Result<Vec<u8>> {
+    pub(crate) fn gather(&self, offset: usize, most: usize) -> Result<Vec<u8>> {
         let mut bytes = Vec::new();
         for buffer in self.buffers_after(offset) {
             let start = bytes.len();
@@ -91,7 +91,7 @@ impl Message {
     }
 
     /// Returns the number of bytes that fit.
-    pub fn scatter(&self, offset: usize, bytes: &[u8]) -> Result<usize> {
+    pub(crate) fn scatter(&self, offset: usize, bytes: &[u8]) -> Result<usize> {
         let mut written = 0;
         for buffer in self.buffers_after(offset) {
             let end = bytes.len().min(written + buffer.length);
@@ -101,7 +101,7 @@ impl Message {
         Ok(written)
     }
 
-    pub fn receiver(&self) -> Result<Option<Vec<u8>>> {
+    pub(crate) fn receiver(&self) -> Result<Option<Vec<u8>>> {
         if self.name.address == 0 || self.name.length == 0 {
             return Ok(None);
         }
@@ -109,7 +109,7 @@ impl Message {
     }
 
     /// Fills in the sender, the control messages and the flags of a received message.
-    pub fn describe(&self, call: &Call, sender: &[u8], mut control: &[u8], mut flags: i32) -> Result<()> {
+    pub(crate) fn describe(&self, call: &Call, sender: &[u8], mut control: &[u8], mut flags: i32) -> Result<()> {
         let Some(header) = self.header else {
             return addresses::write(self.thread, self.name.address, call.arguments[5], sender);
         };
@@ -130,7 +130,7 @@ impl Message {
     }
 
     /// The result of a call that transferred this many bytes.
-    pub fn finish(&self, call: &Call, length: usize) -> Handled {
+    pub(crate) fn finish(&self, call: &Call, length: usize) -> Handled {
         if let (SYS_sendmmsg | SYS_recvmmsg, Some(header)) = (call.number, self.header) {
             self.thread.write_int(header + offset_of!(mmsghdr, msg_len) as u64, length as i32)?;
             return Ok(Outcome::Return(1));

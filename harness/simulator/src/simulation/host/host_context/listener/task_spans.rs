@@ -9,11 +9,11 @@ use crate::simulation::trace::{stack, tasks};
 /// The offset between the numbers of tasks and the ids of their spans. Task 0 is not followed.
 const FIRST_TASK: u64 = 1 << 48;
 
-pub fn is_wanted(metadata: &Metadata<'_>) -> bool {
+pub(crate) fn is_wanted(metadata: &Metadata<'_>) -> bool {
     *metadata.level() == Level::TRACE && matches!(metadata.target(), "tokio::task" | "tokio::task::waker")
 }
 
-pub fn task(span: &Id) -> Option<u64> {
+pub(crate) fn task(span: &Id) -> Option<u64> {
     span.into_u64().checked_sub(FIRST_TASK)
 }
 
@@ -23,7 +23,7 @@ fn fields(record: impl FnOnce(&mut Fields)) -> TraceEvent {
     TraceEvent { time: 0, host: 0, event: "", fields: fields.fields }
 }
 
-pub fn spawn(attributes: &Attributes<'_>) -> Id {
+pub(crate) fn spawn(attributes: &Attributes<'_>) -> Id {
     let span = fields(|fields| attributes.record(fields));
     let file = span.text("loc.file").filter(|file| stack::is_own(file));
     let place = file.zip(span.number("loc.line")).map(|(file, line)| format!("{}:{line}", file_name(file)));
@@ -33,7 +33,7 @@ pub fn spawn(attributes: &Attributes<'_>) -> Id {
     Id::from_u64(FIRST_TASK + number.unwrap_or(0))
 }
 
-pub fn observe(event: &Event<'_>) {
+pub(crate) fn observe(event: &Event<'_>) {
     let event = fields(|fields| event.record(fields));
     if event.text("op") == Some("waker.clone")
         && let Some(task) = event.number("task.id").and_then(|id| id.checked_sub(FIRST_TASK))

@@ -11,7 +11,7 @@ use crate::simulation::network::kernel::packet::{Ack, Kind, Link, Packet};
 const LARGEST_BUFFER: usize = 6 << 20;
 
 #[derive(Default)]
-pub struct Incoming {
+pub(crate) struct Incoming {
     pub unread: VecDeque<u8>,
     pub has_fin: bool,
     /// The span of the last message with data.
@@ -31,21 +31,21 @@ impl Incoming {
         options.receive_buffer.unwrap_or(Options::FIRST_RECEIVE_BUFFER + self.growth)
     }
 
-    pub fn ack(&self, options: &Options) -> Ack {
+    pub(crate) fn ack(&self, options: &Options) -> Ack {
         Ack { segments: self.segments, window_end: self.read_bytes + self.capacity(options) }
     }
 
-    pub fn has_syn(&self) -> bool {
+    pub(crate) fn has_syn(&self) -> bool {
         self.segments > 0
     }
 
     /// True if reading has opened the window far enough to tell the peer.
-    pub fn has_window_update(&self, options: &Options) -> bool {
+    pub(crate) fn has_window_update(&self, options: &Options) -> bool {
         self.ack(options).window_end >= self.advertised + self.capacity(options) / 2
     }
 
     /// Returns true if the stream has advanced.
-    pub fn receive(&mut self, segment: Packet, link: &mut dyn Link) -> bool {
+    pub(crate) fn receive(&mut self, segment: Packet, link: &mut dyn Link) -> bool {
         if segment.sequence != self.segments {
             if segment.sequence > self.segments {
                 self.early.insert(segment.sequence, segment);
@@ -68,13 +68,13 @@ impl Incoming {
         true
     }
 
-    pub fn peek(&mut self, into: &mut [u8]) -> usize {
+    pub(crate) fn peek(&mut self, into: &mut [u8]) -> usize {
         let length = into.len().min(self.unread.len());
         into[..length].copy_from_slice(&self.unread.make_contiguous()[..length]);
         length
     }
 
-    pub fn consume(&mut self, length: usize, options: &Options) {
+    pub(crate) fn consume(&mut self, length: usize, options: &Options) {
         // Linux enlarges the buffer for a reader that keeps up with a bulk transfer.
         if self.unread.len() >= self.capacity(options) / 2 {
             self.growth = (self.growth + length).min(LARGEST_BUFFER - Options::FIRST_RECEIVE_BUFFER);

@@ -11,10 +11,10 @@ const LARGEST_BUFFER: usize = 4 << 20;
 /// `TCP_TIMEOUT_INIT`, `TCP_RTO_MIN` and `TCP_RTO_MAX` of Linux.
 const FIRST_TIMEOUT_MS: u64 = 1_000;
 const LEAST_TIMEOUT_MS: u64 = 200;
-pub const LONGEST_TIMEOUT_MS: u64 = 120_000;
+pub(crate) const LONGEST_TIMEOUT_MS: u64 = 120_000;
 
 #[derive(Default)]
-pub struct Outgoing {
+pub(crate) struct Outgoing {
     unsent: VecDeque<Packet>,
     unacknowledged: VecDeque<Packet>,
     /// The number of segments that were queued since the last call of [`Outgoing::send`].
@@ -33,7 +33,7 @@ pub struct Outgoing {
 }
 
 /// Runs while the peer has yet to acknowledge segments, or to open its window.
-pub struct Timer {
+pub(crate) struct Timer {
     /// The time of the last progress.
     pub since: u64,
     pub expires: u64,
@@ -47,25 +47,25 @@ impl Outgoing {
     }
 
     /// Like Linux, this waits until a third of the buffer is free.
-    pub fn is_writable(&self, options: &Options) -> bool {
+    pub(crate) fn is_writable(&self, options: &Options) -> bool {
         self.room(options) >= self.buffered / 2
     }
 
     /// Returns the number of bytes that fit into the buffer.
-    pub fn admit(&mut self, bytes: usize, options: &Options) -> usize {
+    pub(crate) fn admit(&mut self, bytes: usize, options: &Options) -> usize {
         let admitted = bytes.min(self.room(options));
         self.was_full |= admitted < bytes;
         admitted
     }
 
-    pub fn queue(&mut self, segment: Packet) {
+    pub(crate) fn queue(&mut self, segment: Packet) {
         self.buffered += segment.bytes.len();
         self.fresh += 1;
         self.unsent.push_back(segment);
     }
 
     /// Forgets the data that was written in this step.
-    pub fn drop_fresh_data(&mut self) {
+    pub(crate) fn drop_fresh_data(&mut self) {
         let fresh = self.unsent.split_off(self.unsent.len() - self.fresh);
         self.fresh = 0;
         for segment in fresh {
@@ -76,21 +76,21 @@ impl Outgoing {
         }
     }
 
-    pub fn is_syn_acknowledged(&self) -> bool {
+    pub(crate) fn is_syn_acknowledged(&self) -> bool {
         self.peer.segments > 0
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.unsent.is_empty() && self.unacknowledged.is_empty()
     }
 
     /// True if the peer may never have got some segments.
-    pub fn awaits_ack(&self) -> bool {
+    pub(crate) fn awaits_ack(&self) -> bool {
         !self.unacknowledged.is_empty()
     }
 
     /// Sends the segments that the window allows. Returns true if there were any.
-    pub fn send(&mut self, ack: Ack, now: u64, link: &mut dyn Link) -> bool {
+    pub(crate) fn send(&mut self, ack: Ack, now: u64, link: &mut dyn Link) -> bool {
         let before = self.sent_segments;
         self.fresh = 0;
 
@@ -130,7 +130,7 @@ impl Outgoing {
     }
 
     /// Sends all unacknowledged segments again, and doubles the timeout.
-    pub fn retransmit(&mut self, ack: Ack, now: u64, link: &mut dyn Link) {
+    pub(crate) fn retransmit(&mut self, ack: Ack, now: u64, link: &mut dyn Link) {
         for segment in &mut self.unacknowledged {
             segment.ack = ack;
             link.send(segment);
@@ -143,7 +143,7 @@ impl Outgoing {
     }
 
     /// Returns true if a waiting writer can continue.
-    pub fn acknowledge(&mut self, ack: Ack, now: u64, options: &Options) -> bool {
+    pub(crate) fn acknowledge(&mut self, ack: Ack, now: u64, options: &Options) -> bool {
         self.peer.segments = self.peer.segments.max(ack.segments);
         self.peer.window_end = self.peer.window_end.max(ack.window_end);
 
@@ -171,7 +171,7 @@ impl Outgoing {
     }
 
     /// Makes the next acknowledgement that frees enough room wake the writer.
-    pub fn await_room(&mut self) {
+    pub(crate) fn await_room(&mut self) {
         self.was_full = true;
     }
 }
