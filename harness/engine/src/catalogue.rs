@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Once};
 
 use shakedown_checkers::Claim;
+use shakedown_results::explain::explanation::Explanation;
 use shakedown_results::store::directory::{self, Run, WriteError};
 use shakedown_results::terminal::Depth;
 use shakedown_results::{RunRecord, VerdictWord, terminal};
@@ -135,9 +136,15 @@ pub struct JudgedRun {
     pub record: RunRecord,
     /// The history and the trace.
     pub execution: Execution,
+    /// Copies of a run share it.
+    pub(crate) explanation: Option<Arc<Explanation>>,
 }
 
 impl JudgedRun {
+    pub fn new(plan: Plan, record: RunRecord, execution: Execution) -> JudgedRun {
+        JudgedRun { plan, record, execution, explanation: None }
+    }
+
     /// The text that the terminal shows for a failing run. `program` is the command that calls Shakedown.
     pub fn block(&self, program: &str) -> String {
         self.block_at(Depth::Moments, program)
@@ -196,7 +203,7 @@ impl JudgedRun {
     /// # Errors
     /// If a file cannot be written.
     pub fn write(&self, out: &Path) -> Result<PathBuf, WriteError> {
-        let JudgedRun { plan, record, execution } = self;
+        let JudgedRun { plan, record, execution, .. } = self;
         let plan = plan_text(plan);
         let trace = &self.read_trace().map_err(|source| WriteError { path: out.join(&record.run), source })?;
         let messages = &self.messages();
@@ -437,7 +444,7 @@ where
         execution.observe(&plan, self.source.build(&plan.system.mode, plan.system.defect.as_deref()).invariants());
 
         let record = self.record(&plan, &plan.content_hash(), &subject, &mut execution);
-        Ok(JudgedRun { plan, record, execution })
+        Ok(JudgedRun::new(plan, record, execution))
     }
 }
 
@@ -463,7 +470,7 @@ impl<O: Source, W: Workload + Sync> Pair<O, W> {
         })?;
 
         let record = self.record(&plan, options.plan_hash, &subject, &mut execution);
-        Ok(JudgedRun { plan, record, execution })
+        Ok(JudgedRun::new(plan, record, execution))
     }
 
     fn record(&self, plan: &Plan, plan_hash: &str, subject: &Subject<W>, execution: &mut Execution) -> RunRecord {

@@ -46,7 +46,7 @@ impl Incident {
         let name = record.name();
 
         record.runs += undecided.len();
-        record.undecided += undecided.iter().count() as u64;
+        record.undecided += undecided.len() as u64;
         let notes = &mut study.scenario.notes;
         notes.extend(
             undecided.first().map(|reason| format!("With {options}, a guarantee of {name} is undecided: {reason}")),

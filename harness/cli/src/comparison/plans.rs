@@ -190,7 +190,7 @@ fn numbered(faults: impl IntoIterator<Item = Timed>, seed: u64) -> Vec<Fault> {
         seed: Seed(seed).below("compare").0.wrapping_add(id.into()),
         begins,
         lasts_ms,
-        fault: fault.into(),
+        fault,
     };
     faults.into_iter().zip(0..).map(fault).collect()
 }

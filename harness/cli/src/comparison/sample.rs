@@ -103,7 +103,7 @@ fn lost(writes: &Writes, execution: &Execution) -> Option<usize> {
 
 impl Sample {
     pub(crate) fn of(judged: &JudgedRun, test: &LoadTest<'_>) -> Sample {
-        let JudgedRun { plan, record, execution } = judged;
+        let JudgedRun { plan, record, execution, .. } = judged;
         let deployment = &judged.plan.deployment;
         let minority = minority(plan, deployment);
         // The reads of orders return no values.

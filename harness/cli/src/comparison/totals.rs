@@ -136,7 +136,7 @@ impl Measured {
 
     /// Adds the traffic in this part of a run, and that of the idle cluster.
     pub(super) fn add_traffic(&mut self, judged: &JudgedRun, steps: &Range<u64>) {
-        let JudgedRun { plan, record, execution } = judged;
+        let JudgedRun { plan, record, execution, .. } = judged;
         self.busy.add(judged, steps);
         // By the second half of the idle phase, all work for clients has ended.
         if let Some(quiet) = record.phases.recovered.map(|time| time / MILLISECOND) {

@@ -96,7 +96,7 @@ pub(crate) fn all_pairings() -> Vec<Box<dyn Pairing>> {
 pub(crate) fn system_name(name: &str) -> Result<String, CliError> {
     let Some(origin) = origin(name, &[]) else { return Ok(name.to_owned()) };
     let mode = &name[split_name(name).0.len()..];
-    Ok(Definition::load(origin)?.name + mode)
+    Ok(Definition::read(origin)?.name + mode)
 }
 
 /// The bytes that describe a system: its file, its Compose files, and the command that tests those.

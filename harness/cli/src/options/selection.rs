@@ -176,7 +176,7 @@ impl ScenarioArguments {
     /// The same arguments, with the mode of a name such as `raft-kv/log` moved to `mode`, and a system file
     /// replaced by the name of its system.
     fn with_mode_apart(&self) -> Result<ScenarioArguments, CliError> {
-        let real_name = self.origin().map(Definition::load).transpose()?.map(|definition| definition.name);
+        let real_name = self.origin().map(Definition::read).transpose()?.map(|definition| definition.name);
         match &real_name {
             None if !self.claim.is_empty() => return Err("--claim is for real processes".into()),
             Some(name) if self.network.is_some() => return Err(format!("--network: {name} is not simulated").into()),

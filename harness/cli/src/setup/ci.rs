@@ -276,6 +276,6 @@ fn compose_projects(run: &RunArguments) -> Vec<Vec<PathBuf>> {
 
 /// Files that are not on this machine count as asking for real time.
 fn simulates(run: &RunArguments) -> bool {
-    let mut definitions = origins(run).into_iter().filter_map(|origin| Definition::load(origin).ok());
+    let mut definitions = origins(run).into_iter().filter_map(|origin| Definition::read(origin).ok());
     run.simulate.unwrap_or_else(|| definitions.any(|definition| definition.is_simulated()))
 }

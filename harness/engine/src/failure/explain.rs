@@ -13,6 +13,7 @@ mod source_lines;
 mod waits;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use shakedown_results::explain::cause::Cause;
 use shakedown_results::explain::diagram::{Diagram, Listing};
@@ -20,7 +21,7 @@ use shakedown_results::explain::explanation::{Change, Experiment, Explanation, O
 use shakedown_results::record::traffic::{DEFECT_MARK, Message, Traffic};
 use shakedown_results::{AnomalyRecord, TraceLine, VerdictWord, describe_events};
 use shakedown_simulator::plan::Plan;
-use shakedown_simulator::run::runner::{Attachment, is_warning};
+use shakedown_simulator::run::runner::is_warning;
 use shakedown_system::{FailedRun, Observation};
 
 use crate::catalogue::{JudgedRun, Pairing};
@@ -147,7 +148,7 @@ impl JudgedRun {
 
     /// Undoes [`JudgedRun::add_figures`].
     pub fn remove_explanation(&mut self) {
-        self.execution.explanation = Attachment::default();
+        self.explanation = None;
     }
 
     /// Adds sentences that other runs have proven to the explanation.
@@ -168,7 +169,7 @@ impl JudgedRun {
 
     /// The explanation of the failure.
     pub fn explanation(&self) -> Option<&Explanation> {
-        self.execution.explanation.get()
+        self.explanation.as_deref()
     }
 
     /// Adds the failure of the run from which this one was reduced to the explanation.
@@ -193,7 +194,7 @@ impl JudgedRun {
     }
 
     fn attach(&mut self, explanation: Explanation) {
-        self.execution.explanation = Attachment::of(explanation);
+        self.explanation = Some(Arc::new(explanation));
     }
 
     fn cause(&self) -> Option<Cause> {

@@ -91,7 +91,7 @@ impl Programs {
             },
         };
         definition.take_time_of(plan);
-        Ok(definition.pair_with_workloads()?)
+        Ok(definition.pairings()?)
     }
 
     /// The user must name the command of a plan too.
@@ -124,7 +124,7 @@ impl Programs {
 }
 
 impl Definition {
-    /// Like [`Definition::load`], for a system that the user has named. Its plans may start it from now on.
+    /// Like [`Definition::read`], for a system that the user has named. Its plans may start it from now on.
     pub fn named(origin: Origin) -> Result<Definition, ProgramError> {
         let definition = Definition::read(origin)?;
         let system = &definition.origin.file;
@@ -220,7 +220,7 @@ fn confirm(system: &str) -> Result<(), ProgramError> {
 }
 
 fn has_images(system: &str) -> bool {
-    !Definition::compose_files_of(Origin::named(system)).is_empty()
+    !Definition::compose_files_of(Origin::of_file(system)).is_empty()
 }
 
 fn refusal(system: String) -> ProgramError {
@@ -229,7 +229,7 @@ fn refusal(system: String) -> ProgramError {
         return ProgramError::UnnamedImages { options: option };
     }
 
-    let definition = Definition::read(Origin::named(&system));
+    let definition = Definition::read(Origin::of_file(&system));
     let start = definition.ok().and_then(|definition| definition.roles[0].keys(0).start);
     let example = start.map(|words| format!(", such as `{}`", words.join(" "))).unwrap_or_default();
     ProgramError::UnnamedFile { example, option }

@@ -19,7 +19,6 @@ use std::sync::Arc;
 use serde::Deserialize;
 use shakedown_checkers::{Claim, Level};
 use shakedown_simulator::plan::offered;
-#[doc(inline)]
 use shakedown_workloads::set::WRITES_KEPT;
 use toml::Spanned;
 
@@ -71,8 +70,7 @@ pub struct Definition {
     overlap: Option<bool>,
     pub(crate) keep_data: bool,
     simulate: bool,
-    /// Whether the sync of a simulated file also makes its name durable. New plans assume so; those of earlier releases
-    /// do not.
+    /// Whether the sync of a simulated file also makes its name durable. By default, it does.
     pub(crate) sync_keeps_name: Option<bool>,
     /// Whether a simulated power loss may leave zeros. By default, it may in a few seeds.
     pub(crate) zeros_after_power_loss: Option<bool>,
@@ -254,12 +252,7 @@ impl Definition {
     ///
     /// # Errors
     /// A message with the file, and the line or the key.
-    pub fn load(origin: Origin) -> Result<Definition, String> {
-        Definition::read(origin).map_err(|error| error.to_string())
-    }
-
-    /// [`Definition::load`] with a typed error.
-    pub(crate) fn read(origin: Origin) -> Result<Definition, DefinitionError> {
+    pub fn read(origin: Origin) -> Result<Definition, DefinitionError> {
         Definition::parse(origin)?.resolve()
     }
 

@@ -1,5 +1,5 @@
 //! The errors of this package, by who has to act: the author of a definition, the owner of the machine, or the author of a
-//! program. Each displays as its whole message for the user. Released functions return that text.
+//! program. Each displays as its whole message for the user.
 
 use std::fmt::Display;
 use std::io;

@@ -92,11 +92,7 @@ impl Tested {
 impl Maelstrom {
     /// # Errors
     /// If an option is invalid.
-    pub fn new(options: Options) -> Result<Maelstrom, String> {
-        Maelstrom::validated(options).map_err(|error| error.to_string())
-    }
-
-    fn validated(mut options: Options) -> Result<Maelstrom, DefinitionError> {
+    pub fn new(mut options: Options) -> Result<Maelstrom, DefinitionError> {
         options.validate()?;
         options.nemesis_interval = Some(options.nemesis_interval());
         options.bin = std::path::absolute(&options.bin).map_err(|error| DefinitionError::unreadable("--bin", error))?;
@@ -120,14 +116,9 @@ impl Maelstrom {
     }
 
     /// The test that a plan belongs to. Returns `None` for a plan of anything else.
-    pub fn of(plan: &Plan) -> Option<Result<Maelstrom, String>> {
-        Some(Maelstrom::stored_in(plan)?.map_err(|error| error.to_string()))
-    }
-
-    /// [`Maelstrom::of`] with a typed error.
     pub(crate) fn stored_in(plan: &Plan) -> Option<Result<Maelstrom, DefinitionError>> {
         let test = match Options::deserialize(plan.workload.parameters.get(KEY)?) {
-            Ok(options) => Maelstrom::validated(options),
+            Ok(options) => Maelstrom::new(options),
             Err(error) => Err(DefinitionError::Invalid(error.to_string()).within(format!("workload.parameters.{KEY}"))),
         };
 

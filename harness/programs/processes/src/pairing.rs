@@ -51,12 +51,7 @@ impl Definition {
     ///
     /// # Errors
     /// If a workload is unknown, or none can judge a claim.
-    pub fn pairings(self) -> Result<Vec<Box<dyn Pairing>>, String> {
-        self.pair_with_workloads().map_err(|error| error.to_string())
-    }
-
-    /// [`Definition::pairings`] with a typed error.
-    pub(crate) fn pair_with_workloads(self) -> Result<Vec<Box<dyn Pairing>>, DefinitionError> {
+    pub fn pairings(self) -> Result<Vec<Box<dyn Pairing>>, DefinitionError> {
         let system = &Arc::new(self);
         let located = |problem: DefinitionError| problem.within(system.file());
         let mut all = vec![

@@ -117,7 +117,7 @@ pub(crate) fn conclude(plan: Plan, mut record: RunRecord, mut ran: Ran) -> Judge
             .retain(|message| message.operation.is_none_or(|operation| time.shows_requests_of(operation, proof)));
     }
 
-    let mut judged = JudgedRun { plan, record, execution };
+    let mut judged = JudgedRun::new(plan, record, execution);
     judged.explain_with(&traffic);
     judged.add_listings(listings);
     judged.add_facts(strikes(&judged));

@@ -285,7 +285,7 @@ struct Judgement {
 
 impl Judgement {
     /// Spends little on the levels that a passing run does not claim, because their search can cost as much as forty
-    /// runs. Real runs, comparisons and the plans of earlier releases, get the whole budget.
+    /// runs. Real runs, comparisons and plans that probe first get the whole budget.
     fn of_claims(plan: &Plan, mode: &ModeInfo, checks: &[Check], execution: &Execution) -> Judgement {
         if !plan.ending.probes_first
             && plan.system.file.is_none()

@@ -83,7 +83,6 @@ use step::triggers::Triggers;
 
 pub use crate::simulation::network::kernel::Exchanges;
 pub use events::trace_file::{TraceStorage, TraceStore};
-pub use execution::attachment::Attachment;
 pub use execution::{Execution, Finding, SystemCalls};
 pub use program_hosts::{ProgramHosts, Wiretap};
 pub use start::hosts::names as host_names;

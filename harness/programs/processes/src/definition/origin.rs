@@ -17,8 +17,12 @@ impl Origin {
     pub fn named(name: &str) -> Origin {
         match ComposeName::parse(name) {
             Some(ComposeName { file, command }) => Origin { file, command, claims: Vec::new() },
-            None => Origin { file: name.to_owned(), ..Origin::default() },
+            None => Origin::of_file(name),
         }
+    }
+
+    pub(crate) fn of_file(file: &str) -> Origin {
+        Origin { file: file.to_owned(), ..Origin::default() }
     }
 
     /// Returns `None` if the system of the plan has no file.

@@ -100,7 +100,7 @@ impl Pairing for Flaky {
             let loss = json!({"name": "loss", "breaks": "writes-kept", "claimed": true, "operations": [], "sentence": "", "why": []});
             record.anomalies.push(serde_json::from_value(loss).unwrap());
         }
-        Ok(JudgedRun { plan, record, execution })
+        Ok(JudgedRun::new(plan, record, execution))
     }
 }
 

@@ -1,7 +1,5 @@
 //! The recording of a run: what its checks, its report and its replay need.
 
-pub(super) mod attachment;
-
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -30,7 +28,6 @@ use crate::simulation::scheduling::choices::Choice;
 use crate::simulation::trace::spans::Span;
 use crate::simulation::trace::tap::Tap;
 use crate::simulation::trace::usage::Usage;
-use attachment::Attachment;
 
 /// The facts that the reduction of simulated programs needs.
 #[derive(Clone, Debug, Default)]
@@ -115,8 +112,6 @@ pub struct Execution {
     pub limits: BTreeMap<&'static str, usize>,
     /// The idle time that was not simulated step by step.
     pub skipped_ms: u64,
-    /// The explanation of the failure. It belongs to the `JudgedRun`, which is released and cannot gain a field.
-    pub explanation: Attachment,
 }
 
 /// The events that are still in memory, in order. They include all `role`, `stopped` and `installed` events of the run.
@@ -165,7 +160,6 @@ impl Execution {
             held_reads: Vec::new(),
             limits: BTreeMap::new(),
             skipped_ms: 0,
-            explanation: Attachment::default(),
         }
     }
 

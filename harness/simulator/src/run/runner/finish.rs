@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::phases::Outcome;
-use super::{Attachment, Execution, Run, warnings};
+use super::{Execution, Run, warnings};
 use crate::run::untyped::Cluster;
 use crate::simulation::host::host_context;
 use crate::simulation::trace::spans;
@@ -86,7 +86,6 @@ impl Run {
 
             // Callers fill these in later.
             glossary: Default::default(),
-            explanation: Attachment::default(),
         }
     }
 
