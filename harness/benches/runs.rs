@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use shakedown_cli::built_in::pairings;
-use shakedown_engine::catalogue::Network;
 use shakedown_simulator::plan::{Plan, Runner};
 use shakedown_simulator::run::runner;
 use shakedown_simulator::search::Scenario;
@@ -44,8 +43,8 @@ fn runs(criterion: &mut Criterion) {
         steps += execution.phases.ended / 1_000_000 / SEEDS;
         messages += execution.messages.sent / SEEDS;
     }
-    for (name, network) in [("direct", Network::Direct), ("turmoil", Network::Turmoil)] {
-        let plans: Vec<_> = plans.iter().map(|plan| on(network, plan)).collect();
+    for (name, is_turmoil) in [("direct", false), ("turmoil", true)] {
+        let plans: Vec<_> = plans.iter().map(|plan| on(is_turmoil, plan)).collect();
         group.bench_function(format!("run alone, network {name}"), |bencher| {
             bencher.iter(|| {
                 seed = (seed + 1) % SEEDS;
@@ -69,9 +68,9 @@ fn run((plan, workload): &(Plan, Kv)) -> runner::Execution {
 }
 
 /// The same plan on another network.
-fn on(network: Network, (plan, workload): &(Plan, Kv)) -> (Plan, Kv) {
+fn on(is_turmoil: bool, (plan, workload): &(Plan, Kv)) -> (Plan, Kv) {
     let mut plan = plan.clone();
-    if network == Network::Turmoil {
+    if is_turmoil {
         plan.runner = Runner::Turmoil { details: plan.details() };
     }
     (plan, workload.clone())

@@ -36,7 +36,7 @@ pub enum KeptStatus {
     Failed,
     /// A run failed, as its file expects.
     Accepted,
-    /// No run failed, although its file expects that, or after a migration that may have changed its course.
+    /// No run failed, although its file expects that.
     NoLongerFails,
     /// The file can't be read, or its runs say nothing about the present code.
     Unfit,

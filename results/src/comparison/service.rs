@@ -155,7 +155,7 @@ pub(super) fn situations<'a>(modes: &[&'a MeasuredMode]) -> Vec<&'a Situation> {
 }
 
 impl Study {
-    /// The heading of a group of clients. An even split has no majority, whatever its released names say.
+    /// The heading of a group of clients. An even split has no majority, whatever its names in JSON say.
     pub(super) fn group_label(&self, situation: &Situation, group: &Group) -> String {
         let is_half = |(name, nodes): &&(String, usize)| {
             situation.name == format!("partition:{name}") && 2 * nodes == self.nodes as usize

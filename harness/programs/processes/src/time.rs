@@ -171,7 +171,7 @@ pub(crate) trait Time: Sync {
 
     // Verdicts
 
-    /// Runs the plan of a system file, and any other plans that its verdict needs. `plan` is the decoded plan.
+    /// Runs the plan of a system file, and any other plans that its verdict needs.
     fn run(&self, plan: Plan, run_once: RunOnce<'_>) -> Result<JudgedRun, PlanError>;
 
     /// The number of steps beyond its last invoked one that each client needs in the plan of a prolonged run.

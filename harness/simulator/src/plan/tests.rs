@@ -154,6 +154,6 @@ fn a_plan_of_schema_1_is_unedited_and_probes_first() {
 fn only_a_plan_that_loses_a_behaviour_has_a_note() {
     let note = |harsh| Plan::from_json(old_plan(json!({"shakedown:harsh": harsh}))).unwrap().course_note();
 
-    assert!(note(json!({})).unwrap().ends_with("the disks now have a page cache"));
+    assert!(note(json!({})).unwrap().contains("the disks now write back"));
     assert_eq!(note(json!({"disk": {"sync_keeps_name": true}})), None);
 }

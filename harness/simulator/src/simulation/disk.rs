@@ -38,7 +38,7 @@ pub struct SimulatedDisk {
     healed: Notify,
     /// The clients have a disk only to keep their `std::fs` from the real one.
     pub is_of_clients: bool,
-    /// `None` in the mild simulation, and for the plans of earlier releases.
+    /// `None` in the mild simulation.
     pub spec: Option<DiskSpec>,
 }
 

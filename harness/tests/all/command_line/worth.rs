@@ -70,9 +70,7 @@ fn only_planned_operations_count_and_earlier_records_have_no_worth() {
 
 #[test]
 fn a_leader_that_outlasts_its_faults_is_named() {
-    let mut worth = Worth::default();
-    worth.runs = 1;
-    worth.faults_planned = 2;
+    let mut worth = Worth { runs: 1, faults_planned: 2, ..Worth::default() };
     worth.faults_effective = [("pause".to_owned(), 1), ("loss".to_owned(), 0)].into();
     assert_eq!(worth.lines()[1], "Faults  1 of 2 took effect: pause; never: loss");
     assert_eq!(worth.lines()[2], "Effects writes read back can't be counted here");

@@ -148,7 +148,8 @@ fn a_power_loss_is_blamed_only_if_a_kill_passes() {
 fn a_later_fault_begins_although_the_change_lets_the_clients_finish_sooner() {
     use shakedown_simulator::faults::{FaultKind, Pause};
 
-    let (pairing, plan) = (serving("raft-kv", "kv"), shakedown_simulator::search::Scenario::new("raft-kv", "log"));
+    let pairing = serving("raft-kv", "kv");
+    let plan = shakedown_simulator::search::Scenario::new("raft-kv", "log");
     let mut plan = pairing.draw(&plan, 0).expect("the plan is valid");
     let pause = |nodes: &[String]| FaultKind::Pause(Pause { nodes: nodes.to_vec() });
     plan.faults = vec![at(0, 590, 300, pause(&plan.nodes)), at(1, 800, 10, pause(&names(&["n1"])))];

@@ -36,7 +36,9 @@ pub enum CourseChange {
 impl fmt::Display for CourseChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            CourseChange::SimpleDisk => "the disks now have a page cache",
+            CourseChange::SimpleDisk => {
+                "the disks now write back by themselves, and take a part of a write when they are full"
+            }
             CourseChange::CountedCallsTogether => {
                 "preemptions now count each kind of call apart, and output takes no time"
             }
@@ -191,9 +193,10 @@ impl OldPlan {
 
     /// Programs ignored all of the key `simulation`.
     fn runner_of_programs(&mut self) -> Result<Object, MigrationError> {
+        let waits = self.take("waits")?;
         let Some(harsh) = self.take("harsh")? else {
             let mut runner = of_kind("real-time");
-            set(&mut runner, "waits", self.take("waits")?);
+            set(&mut runner, "waits", waits);
             return Ok(runner);
         };
 
@@ -201,7 +204,7 @@ impl OldPlan {
             self.runner_with_machines("programs", harsh, &["home", "closes_at_power_loss", "not_before_ms"]);
         match self.take("timeline")? {
             Some(mut timeline) => {
-                // All plans with tests had it.
+                // It now follows from the workload.
                 timeline.shift_remove("plain_tracebacks");
                 set(&mut runner, "timeline", Some(timeline));
             }
@@ -213,6 +216,7 @@ impl OldPlan {
     /// One key served two runners. Each `ignored` the settings of the other.
     fn runner_with_machines(&mut self, kind: &str, mut harsh: Object, ignored: &[&str]) -> Object {
         if !harsh.contains_key("disk") {
+            harsh.insert("disk".to_owned(), json!({"sync_keeps_name": false, "leaves_zeros": false}));
             self.course_changes.push(CourseChange::SimpleDisk);
         }
         let machines = moved(&mut harsh, &["chances", "choices", "disk", "nodes_without_zeros"]);

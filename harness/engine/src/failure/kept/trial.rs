@@ -155,18 +155,23 @@ impl KeptFile {
     pub fn run(&self, pairing: &dyn Pairing, effort: Effort, report: &dyn Fn(&mut JudgedRun) -> String) -> KeptResult {
         let Trial { runs, finding, is_too_wide } = self.failure.try_again(pairing, effort.threads);
         let all = plural(runs, "run");
+        let migrated = self.failure.plan.course_note().map(|note| format!(". {note}")).unwrap_or_default();
 
         match (finding, &self.failure.accepted) {
             (Finding::Unfit(reason), _) => KeptError::new(&self.path, reason).into(),
-            // The pass proves no fix, so an acceptance stays in force.
-            (Finding::Passes, _) if let Some(note) = self.failure.plan.course_note() => {
-                result(&self.path, KeptStatus::NoLongerFails, format!("passed {all}, which proves no fix. {note}"))
-            }
-            (Finding::Passes, None) => result(&self.path, KeptStatus::Passed, format!("passed {all}")),
+            (Finding::Passes, None) => result(&self.path, KeptStatus::Passed, format!("passed {all}{migrated}")),
             (Finding::Passes, Some(_)) => {
-                let lapse = if repeats(pairing, &self.failure.plan) { ", so it accepts nothing" } else { "" };
+                let lapse = if repeats(pairing, &self.failure.plan) && migrated.is_empty() {
+                    ", so it accepts nothing"
+                } else {
+                    ""
+                };
                 let advice = "If it is fixed, delete the line `accepted`";
-                result(&self.path, KeptStatus::NoLongerFails, format!("no longer fails in {all}{lapse}. {advice}"))
+                result(
+                    &self.path,
+                    KeptStatus::NoLongerFails,
+                    format!("no longer fails in {all}{lapse}{migrated}. {advice}"),
+                )
             }
             (Finding::Accepted, accepted) => {
                 let reason = accepted.as_ref().map_or("another file lists its anomalies", |accepted| &accepted.reason);

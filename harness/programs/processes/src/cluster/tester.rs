@@ -58,6 +58,9 @@ pub(crate) struct Tester {
     testbed: Rc<dyn Testbed>,
     /// True if the system file has no client, so that only the tests send requests.
     is_whole_load: bool,
+    /// True if pytest prints plain tracebacks for the failures that faults excuse. Its own reports cost as much as a
+    /// simulated start.
+    wants_plain_tracebacks: bool,
     has_faults: bool,
     /// For a test that reaches no node.
     advice_on_addresses: &'static str,
@@ -141,6 +144,7 @@ impl Tester {
             hosts: hosts.to_vec(),
             testbed,
             is_whole_load: definition.has_only_tests(),
+            wants_plain_tracebacks: definition.has_only_tests() && plan.timeline().is_some(),
             advice_on_addresses: if definition.has_services() { USE_SERVICES } else { USE_PLACEHOLDERS },
             has_faults: !plan.faults.is_empty(),
             ready: Duration::from_millis(definition.ready_ms),

@@ -60,7 +60,6 @@ struct Switch {
 }
 
 impl Switch {
-    /// The traces of earlier releases have no details.
     fn fields(&self) -> Vec<(&'static str, FieldValue)> {
         let text = |name, text: &str| (name, FieldValue::Text(visible(text)));
         let mut fields = vec![text("when", "before"), text("call", &self.call), text("program", &self.program)];

@@ -154,7 +154,7 @@ impl Tester {
         let number = self.starts.get();
         let mut program = test.programs[test.node_of(seed)].clone();
         program.env.insert("SHAKEDOWN_SEED".to_owned(), seed.to_string());
-        if self.is_excused(test) {
+        if self.wants_plain_tracebacks && self.is_excused(test) {
             ask_for_plain_tracebacks(&mut program);
         }
 

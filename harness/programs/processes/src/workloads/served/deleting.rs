@@ -11,7 +11,7 @@ use shakedown_workloads::{
 
 use crate::protocol::bodies::Body;
 
-/// The released operations of [`Kv`] can't gain a variant.
+/// Users match the operations of [`Kv`] without a wildcard, so those can't gain a variant.
 #[derive(Clone)]
 pub(crate) struct Deleting(pub Kv);
 

@@ -485,7 +485,11 @@ unsafe fn cpu_time() {
         (time.tv_sec, time.tv_nsec)
     };
 
-    let advances = (0..100).filter(|_| read() < read()).count();
+    let mut advances = 0;
+    for _ in 0..100 {
+        let earlier = read();
+        advances += usize::from(read() > earlier);
+    }
     println!("most pairs of readings differ: {}", advances > 50);
 }
 
