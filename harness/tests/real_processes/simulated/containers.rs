@@ -199,6 +199,18 @@ fn a_worker_may_exit_cleanly_after_its_rounds_but_not_over_a_stale_lock() {
     worker("mkdir /set-up && exit; mkdir /lock && exec sleep infinity; sleep 5").expect(&run, 1, "does not stay up");
     worker("sleep 1; mkdir /lock || exit 0; exec sleep infinity").expect(&run, 1, "worker does not stay up");
     worker("mkdir /lock || { sleep 120; exit 1; }; exec sleep infinity").expect(&run, 1, "worker does not stay up");
+
+    let waits_for_lease = "mkdir /lease || { echo >>/tries; [ $$(wc -l </tries) -gt 5 ] || exec sleep 9; }";
+    worker(&format!("{waits_for_lease}; exec sleep infinity")).expect(&run, 0, "PASSED");
+}
+
+#[test]
+#[ignore = "needs Python, Compose and namespaces"]
+fn a_port_does_not_show_that_a_service_of_your_own_stays_up() {
+    let script = "mkdir /lock || { timeout 15 python3 -m http.server 9100; exit 1; }; exec python3 -m http.server 9100";
+    let keys = format!("  worker: {{<<: *base, build: ., restart: always, command: [sh, -c, '{script}']}}");
+
+    web("true", &keys).expect(&format!("{RUN} --faults kill:worker --keep none {GET}"), 1, "worker does not stay up");
 }
 
 #[test]

@@ -18,8 +18,8 @@ use crate::error::Error;
 
 /// Docker counts a start as successful after this time.
 const STEADY: Duration = Duration::from_secs(10);
-/// A worker may wait this long for a lock or a peer before it gives up. Only the simulation has workers, and waits cheaply.
-const WORKER_TIMEOUTS: Duration = Duration::from_secs(180);
+/// A service may wait this long for a lock or a peer before it gives up. Only the simulation has services, and waits cheaply.
+const USUAL_TIMEOUTS: Duration = Duration::from_secs(180);
 /// The time after a fault in which the other nodes may not serve yet.
 const AFTERMATH: Duration = Duration::from_secs(60);
 /// Docker's is a minute, which would outlast the usual time to recover.
@@ -128,7 +128,7 @@ impl Node {
     pub(crate) async fn stay_up(&self, patience: Duration) -> Result<(), Error> {
         let is_watched = self.recipe.service.is_some() || self.recipe.restart != Restart::Never;
         let needed = STEADY.max(2 * self.restarts.longest_life.get()).min(patience.max(STEADY));
-        let needed = if self.is_restarted_worker() { needed.max(WORKER_TIMEOUTS) } else { needed };
+        let needed = if self.may_give_up_unseen() { needed.max(USUAL_TIMEOUTS) } else { needed };
         let began = Instant::now();
         // It may notice a broken connection only at the end of that time, and then exit once.
         let deadline = began + patience + 2 * needed;
@@ -139,8 +139,8 @@ impl Node {
             let round = self.round_since(earlier_exits);
             longest_round = longest_round.max(round.unwrap_or_default());
 
-            // Until then, a backlog of the load may explain the exits.
-            if round.is_some() && began.elapsed() > needed {
+            // A backlog of the load or an old lease may explain the exits until then, so only a later one counts.
+            if round.is_some() && began.elapsed() > needed + self.life() {
                 self.recorder.unproven_rounds.borrow_mut().push(Rounds {
                     node: self.position,
                     max_length: 2 * longest_round,
@@ -167,6 +167,12 @@ impl Node {
         let time_under_load = Duration::from_nanos(self.recorder.now());
         let has_lasted = self.life() >= needed || self.life() >= time_under_load && !self.is_restarted_worker();
         has_lasted || self.has_completed.get() || self.has_refused()
+    }
+
+    /// A port shows only that a start has got that far. Other people's servers are trusted then, since their idle time is dear.
+    fn may_give_up_unseen(&self) -> bool {
+        let is_built = self.recipe.service.as_ref().is_some_and(|service| service.is_built);
+        self.is_restarted_worker() || is_built && self.recipe.restart != Restart::Never
     }
 
     /// Nothing but its exits shows whether such a service works.
