@@ -123,6 +123,7 @@ fn report_exact(
     let recorded = own.and_then(|folder| directory::read_record(folder).ok());
     let has_moved = recorded.as_ref().is_some_and(|recorded| recorded.environment() != judged.record.environment());
     let recurrence = recorded.as_ref().and_then(|recorded| Recurrence::of(recorded, &judged.record));
+    let release = recorded.as_ref().map(|recorded| recorded.version.clone()).filter(|it| *it != judged.record.version);
     let allowed = recorded.as_ref().and_then(RunRecord::example);
     let example = allowed.and_then(|anomaly| examples::replay(judged.plan.clone(), &anomaly.breaks));
     if recurrence != Some(Recurrence::Gone) {
@@ -187,6 +188,9 @@ fn report_exact(
             judged.record.events_hash
         )),
         (None, None) => print("replayed a plan without a recorded run: nothing to compare with"),
+    }
+    if let (Status::Differs, Some(release)) = (status, release) {
+        print_line(format_args!("another release has recorded it ({release}), and runs repeat only within one"));
     }
     if has_moved
         && status == Status::Differs

@@ -25,7 +25,7 @@ pub const LASTING_MS: u64 = 3_600_000;
 
 /// The start of a fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(untagged, deny_unknown_fields)]
+#[serde(untagged, deny_unknown_fields, expecting = "expected `begins` with `at_ms`, or with `on`, `nth` and `plus_ms`")]
 pub enum Moment {
     /// At a fixed time.
     At {

@@ -229,6 +229,12 @@ impl Plan {
         if self.system.file.is_some() && !self.has_programs() {
             return Err(invalid("kind", "a system with a `file` needs `programs` or `real-time`"));
         }
+        if self.system.file.is_none() && !(self.system.command.is_empty() && self.system.claims.is_empty()) {
+            return Err(invalid_at("system", "only a system with a `file` has a `command` or `claims`".to_owned()));
+        }
+        if !self.has_programs() && !(is_default(&self.workload.values) && self.workload.commands.is_none()) {
+            return Err(invalid_at("workload", "only programs have `values` or `commands`".to_owned()));
+        }
         if self.waits().is_some() && self.system.file.is_none() {
             return Err(invalid("waits", "only the runs of a system file can wait"));
         }

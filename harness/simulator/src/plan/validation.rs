@@ -224,7 +224,8 @@ mod tests {
 
     #[test]
     fn errors_name_the_position_and_the_nearest_name() {
-        let cases: [(String, &str); 8] = [
+        let cases: [(String, &str); 9] = [
+            (refused(|plan| plan.system.claims = vec!["serializable".to_owned()]), "only a system with a `file`"),
             (refused(|plan| plan.system.mode = "logs".to_owned()), "raft-kv has no mode \"logs\"; did you mean log?"),
             (refused(|plan| plan.system.defect = Some("ack-before".to_owned())), "did you mean ack-before-sync?"),
             (refused(|plan| plan.nodes[1] = "n1".to_owned()), "nodes[1]: found \"n1\""),

@@ -152,6 +152,6 @@ fn a_failure_under_an_excluded_fault_says_so() {
     let mut record = pairing.run(pairing.draw(&scenario, 93_448).unwrap()).unwrap().record;
     assert!(what_failed(&record).ends_with("(under loss, which the mode excludes)"), "{}", what_failed(&record));
 
-    record.figures.clear();
+    record.marks.excluded.clear();
     assert!(what_failed(&record).ends_with("breaks atomic-commitment"));
 }

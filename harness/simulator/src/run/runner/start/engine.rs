@@ -52,7 +52,7 @@ impl EngineChoice<'_> {
             }
             Runner::Harsh(_) => Err(refusal(
                 "the harsh simulation needs 64-bit Linux with glibc, and a test of a system that does not set \
-                 `Properties::shares_runtime`",
+                 `Properties::shares_runtime`, as the built-in ones do",
             )),
 
             Runner::Programs(_) | Runner::RealTime { .. } => Err(refusal("this runner is for unchanged programs")),
