@@ -27,7 +27,7 @@ pub struct CheckOptions {
     pub initial: Option<Value>,
     /// Assumptions about the version order of transactions.
     pub transactions: transactions::Options,
-    /// Judge transactions [by their commits](crate::check::check_by_commits).
+    /// Judge transactions by their commits.
     pub by_commits: bool,
     /// Parameters of invariants.
     pub invariants: invariants::Options,
