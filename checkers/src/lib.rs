@@ -29,7 +29,7 @@
 
 #![warn(unreachable_pub)]
 #![warn(missing_docs)]
-#![cfg_attr(not(feature = "read"), allow(dead_code, reason = "only the checks of files use some functions"))]
+#![cfg_attr(not(feature = "read"), allow(dead_code, unused_imports, reason = "only the checks of files use some items"))]
 
 // `tests/` and unit tests share the brute-force definition of each level, which refers to this crate by name.
 #[cfg(test)]

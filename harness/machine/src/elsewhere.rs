@@ -5,48 +5,48 @@ use std::time::Duration;
 
 use crate::{Answers, Process, Shared};
 
-pub const IS_SUPPORTED: bool = false;
+pub(crate) const IS_SUPPORTED: bool = false;
 
-pub fn begin(_: &'static Answers) {}
+pub(crate) fn begin(_: &'static Answers) {}
 
-pub fn finish() {}
+pub(crate) fn finish() {}
 
 pub(crate) fn run_others() {}
 
-pub fn take_turns() {}
+pub(crate) fn take_turns() {}
 
-pub fn on_thread_ready(_: fn(&'static str)) {}
+pub(crate) fn on_thread_ready(_: fn(&'static str)) {}
 
-pub fn suspend_threads(_: usize, _: bool) {}
+pub(crate) fn suspend_threads(_: usize, _: bool) {}
 
-pub fn reset_thread_clocks(_: usize) {}
+pub(crate) fn reset_thread_clocks(_: usize) {}
 
-pub fn threads_due_in() -> Option<Duration> {
+pub(crate) fn threads_due_in() -> Option<Duration> {
     None
 }
 
-pub fn start_process(_: usize, _: Process) {}
+pub(crate) fn start_process(_: usize, _: Process) {}
 
-pub fn send_sigterm() -> bool {
+pub(crate) fn send_sigterm() -> bool {
     false
 }
 
-pub fn end_threads(_: usize) {}
+pub(crate) fn end_threads(_: usize) {}
 
-pub fn unsimulated<R>(act: impl FnOnce() -> R) -> R {
+pub(crate) fn unsimulated<R>(act: impl FnOnce() -> R) -> R {
     act()
 }
 
-pub fn close_in_order<R>(stop: impl FnOnce() -> R) -> R {
+pub(crate) fn close_in_order<R>(stop: impl FnOnce() -> R) -> R {
     stop()
 }
 
-pub fn share(_: Arc<Shared>) {}
+pub(crate) fn share(_: Arc<Shared>) {}
 
-pub fn shared() -> Option<(Arc<Shared>, usize)> {
+pub(crate) fn shared() -> Option<(Arc<Shared>, usize)> {
     None
 }
 
-pub fn refused_features() -> Vec<String> {
+pub(crate) fn refused_features() -> Vec<String> {
     Vec::new()
 }
