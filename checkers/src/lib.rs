@@ -29,7 +29,10 @@
 
 #![warn(unreachable_pub)]
 #![warn(missing_docs)]
-#![cfg_attr(not(feature = "read"), allow(dead_code, unused_imports, reason = "only the checks of files use some items"))]
+#![cfg_attr(
+    not(feature = "read"),
+    allow(dead_code, unused_imports, reason = "only the checks of files use some items")
+)]
 
 // `tests/` and unit tests share the brute-force definition of each level, which refers to this crate by name.
 #[cfg(test)]
