@@ -5,7 +5,7 @@ use crate::explain::cause::capitalised;
 use crate::explain::diagram::{Listing, Outline, Picture};
 use crate::text::visible;
 
-/// A longer symptom stands only in its moment.
+/// A longer symptom, or one of several lines, stands only in its moment.
 const SHORT_SYMPTOM: usize = 160;
 
 pub(crate) struct FirstScreen {
@@ -29,7 +29,8 @@ impl FirstScreen {
         let outline = explanation.outline(record, Some((analysis.page.history, analysis.page.trace)))?;
 
         let symptom = &explanation.cause.symptom;
-        let is_repeated = outline.states_failure() && symptom.chars().count() > SHORT_SYMPTOM;
+        let is_long = symptom.chars().count() > SHORT_SYMPTOM || symptom.contains('\n');
+        let is_repeated = outline.states_failure() && is_long;
 
         let mut extent = Vec::from_iter(outline.left_out().map(|left_out| format!("Not shown: {left_out}")));
         match (record.needs(), &record.shrunk) {
