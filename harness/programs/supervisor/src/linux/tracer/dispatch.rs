@@ -80,6 +80,10 @@ impl Tracer {
 
     /// Completes a write to a standard stream at once. Returns false for any other call.
     fn take_log_write(&mut self, call: &mut Call) -> Result<bool, Failure> {
+        // A write that has waited for the pipe may have put a part there already.
+        if !call.is_first_attempt() {
+            return Ok(false);
+        }
         let Some(length) = self.pass_on_output(call) else { return Ok(false) };
 
         call.set_result(length)?;
