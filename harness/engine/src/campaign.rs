@@ -19,7 +19,7 @@ use shakedown_simulator::plan::Plan;
 use shakedown_simulator::search::Scenario;
 use shakedown_simulator::simulation::host::machine;
 
-use crate::catalogue::{JudgedRun, Pairing};
+use crate::catalogue::{JudgedRun, Pairing, Purpose};
 
 #[derive(Clone, Copy)]
 pub struct Job<'a> {
@@ -170,8 +170,8 @@ impl Campaign<'_> {
 
         // The caller has checked every scenario against its system.
         let plan = job.pairing.draw(job.scenario, job.seed).expect("a plan that is drawn makes sense");
-        let is_kept = job.keep || traces.is_none();
-        let run = |plan: Plan| job.pairing.run_drawn(plan, traces, is_kept).expect("a drawn plan is valid");
+        let purpose = Purpose::Campaign { traces, is_kept: job.keep || traces.is_none() };
+        let run = |plan: Plan| job.pairing.run_for(plan, purpose).expect("a drawn plan is valid");
         let again = self.verify_determinism.then(|| run(plan.clone()));
         let mut judged = run(plan);
         match &again {

@@ -106,13 +106,10 @@ pub trait Pairing: Send + Sync {
     ///
     /// # Errors
     /// If the plan is invalid for this system and workload.
-    fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError>;
-    /// Like [`Pairing::run`], for a plan that [`Pairing::draw`] has just returned. With `traces`, the beginning of a long
-    /// trace moves to a file in that directory, and only [`JudgedRun::trace`] has all of it. Unless the run `is_kept`, it may
-    /// lack its spans if it passes.
-    fn run_drawn(&self, plan: Plan, traces: Option<&Path>, is_kept: bool) -> Result<JudgedRun, PlanError> {
-        _ = (traces, is_kept);
-        self.run(plan)
+    fn run_for(&self, plan: Plan, purpose: Purpose<'_>) -> Result<JudgedRun, PlanError>;
+    /// Short for [`Pairing::run_for`] with [`Purpose::Inspection`].
+    fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
+        self.run_for(plan, Purpose::Inspection)
     }
     /// If the user's own tests have judged this run, records whether they would notice lost data. That takes another run.
     fn test_the_tests(&self, _passed: &mut JudgedRun) {}
@@ -125,6 +122,20 @@ pub trait Pairing: Send + Sync {
         _ = execution;
         Err(invalid_at("system", format!("{} can be judged only in its own runs", plan.system.name)))
     }
+}
+
+/// Decides how much of a run is recorded.
+#[derive(Clone, Copy)]
+pub enum Purpose<'a> {
+    /// The whole run stays in memory.
+    Inspection,
+    /// For a plan that [`Pairing::draw`] has just returned.
+    Campaign {
+        /// The beginning of a long trace moves to a file in this directory. Only [`JudgedRun::trace`] then has all of it.
+        traces: Option<&'a Path>,
+        /// A run that is not kept may lack its spans if it passes.
+        is_kept: bool,
+    },
 }
 
 /// A run with its verdict.
@@ -419,13 +430,11 @@ where
         Ok(scenario.draw(&self.workload, seed, &self.info, &profile))
     }
 
-    fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
-        let plan_hash = &plan.content_hash();
-        self.run_with(plan, Options { plan_hash, traces: None, depth: tap::requested(), has_spans: true })
-    }
-
-    fn run_drawn(&self, plan: Plan, traces: Option<&Path>, is_kept: bool) -> Result<JudgedRun, PlanError> {
-        let plan_hash = &plan.hash.clone();
+    fn run_for(&self, plan: Plan, purpose: Purpose<'_>) -> Result<JudgedRun, PlanError> {
+        let (plan_hash, traces, is_kept) = match purpose {
+            Purpose::Inspection => (&plan.content_hash(), None, true),
+            Purpose::Campaign { traces, is_kept } => (&plan.hash.clone(), traces, is_kept),
+        };
         let traces = traces.map(|directory| TraceFolder::of_run(directory, &plan.name));
         let whole = Options { plan_hash, traces: traces.as_ref(), depth: tap::requested(), has_spans: true };
         if is_kept || !self.conditions.ignores_spans {

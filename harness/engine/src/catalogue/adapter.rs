@@ -1,14 +1,12 @@
 //! Derives a pairing from another one, with other plans or with a review of its runs.
 
-use std::path::Path;
-
 use shakedown_simulator::faults::Kind;
 use shakedown_simulator::plan::{Plan, PlanError};
 use shakedown_simulator::run::runner::Execution;
 use shakedown_simulator::search::{Profile, Scenario};
 use shakedown_system::{Design, SystemInfo};
 
-use super::{JudgedRun, Pairing};
+use super::{JudgedRun, Pairing, Purpose};
 use crate::reproduce::Reproducer;
 
 /// The differences of a pairing from its base. The rest of [`Pairing`] is forwarded.
@@ -84,13 +82,9 @@ impl<A: Adapter> Pairing for A {
         self.plan(scenario, seed, profile)
     }
 
-    fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
-        Ok(self.review(self.base().run(plan)?))
-    }
-
-    fn run_drawn(&self, plan: Plan, traces: Option<&Path>, is_kept: bool) -> Result<JudgedRun, PlanError> {
-        let traces = if A::NEEDS_WHOLE_TRACE { None } else { traces };
-        Ok(self.review(self.base().run_drawn(plan, traces, is_kept || A::NEEDS_WHOLE_TRACE)?))
+    fn run_for(&self, plan: Plan, purpose: Purpose<'_>) -> Result<JudgedRun, PlanError> {
+        let purpose = if A::NEEDS_WHOLE_TRACE { Purpose::Inspection } else { purpose };
+        Ok(self.review(self.base().run_for(plan, purpose)?))
     }
 
     fn test_the_tests(&self, passed: &mut JudgedRun) {

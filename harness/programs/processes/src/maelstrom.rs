@@ -30,7 +30,7 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
-use shakedown_engine::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::catalogue::{JudgedRun, Pairing, Purpose};
 use shakedown_engine::reproduce::{Repetitions, Reproducer};
 use shakedown_history::internal::quoted;
 use shakedown_results::explain::cause::wrong_operation;
@@ -269,7 +269,7 @@ impl Pairing for Maelstrom {
         Ok(self.plan(format!("{}-{seed}", self.workload()), seed))
     }
 
-    fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
+    fn run_for(&self, plan: Plan, _: Purpose<'_>) -> Result<JudgedRun, PlanError> {
         self.test(plan).map(|tested| tested.run)
     }
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use clap::ValueEnum;
 use serde_json::{Value as Json, json};
 use shakedown_checkers::{Claim, Level, Rule, read_rounds};
-use shakedown_engine::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::catalogue::{JudgedRun, Pairing, Purpose};
 use shakedown_engine::reproduce::Reproducer;
 use shakedown_history::internal::quoted;
 use shakedown_results::RunRecord;
@@ -254,7 +254,7 @@ impl<W: Served> Pairing for RealPair<W> {
         Ok(profile.placed(self.draw_plan(scenario, seed, profile.has_chosen_clients(scenario))?))
     }
 
-    fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
+    fn run_for(&self, plan: Plan, _: Purpose<'_>) -> Result<JudgedRun, PlanError> {
         // A kept plan has its own time, which need not be that of the file.
         plan.validate()?;
         time::of_plan(&plan).run(plan, &|plan, has_faketime| self.run_once(plan, has_faketime))

@@ -1,7 +1,7 @@
 //! Treats one guarantee as the only promise of a mode, so that shrinking and experiments work on an allowed anomaly as
 //! on a failure.
 
-use shakedown_engine::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::catalogue::{JudgedRun, Pairing, Purpose};
 use shakedown_results::AnomalyRecord;
 use shakedown_simulator::plan::{Plan, PlanError};
 use shakedown_simulator::search::{Profile, Scenario};
@@ -59,7 +59,7 @@ impl Pairing for Aimed<'_> {
         self.base.draft(scenario, seed, profile)
     }
 
-    fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
+    fn run_for(&self, plan: Plan, _: Purpose<'_>) -> Result<JudgedRun, PlanError> {
         // A kept plan stores only the number of its nodes.
         let is_numbered = plan.nodes.iter().zip(1..).all(|(node, number)| *node == format!("n{number}"));
         let suits = self.counts == Counts::Any || is_numbered && plan.nodes.len() >= self.trial.least_nodes() as usize;

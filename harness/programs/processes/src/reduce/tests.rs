@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use rand::RngExt;
 use serde_json::json;
 use shakedown_checkers::history::HistoryBuilder;
+use shakedown_engine::catalogue::Purpose;
 use shakedown_results::{FaultRecord, Phases};
 use shakedown_simulator::faults::Kind;
 use shakedown_simulator::plan::{ClientPlan, Moment, Plan, PlanError, Step};
@@ -89,7 +90,7 @@ impl Pairing for Flaky {
         Ok(Plan { faults, ..plan }.sealed())
     }
 
-    fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
+    fn run_for(&self, plan: Plan, _: Purpose<'_>) -> Result<JudgedRun, PlanError> {
         let mut execution = Execution::of(HistoryBuilder::new().finish(), Vec::new(), Phases::default());
         execution.faults = punctual_faults(&plan);
         execution.programs.stop_ms = plan.stop_ms;
