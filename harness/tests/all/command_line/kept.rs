@@ -85,7 +85,7 @@ fn a_file_that_no_longer_fits_rules_out_a_pass() {
     let intact = fs::read(project.file()).unwrap();
 
     for (place, value, reason) in [
-        ("/plan/mode", json!("renamed"), "renamed"),
+        ("/plan/system/mode", json!("renamed"), "renamed"),
         ("/plan/clients/0/operations/0/do", json!({"f": "fly"}), "fly"),
         ("/needs/claims", json!(["dropped"]), "no run has judged the guarantee `dropped`"),
         ("/needs/faults", json!(["twin"]), "began in no run"),
