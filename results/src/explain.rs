@@ -10,6 +10,7 @@ pub mod explanation;
 pub(crate) mod long_values;
 pub(crate) mod nearest;
 mod phrases;
+pub(crate) mod probing;
 pub(crate) mod roles;
 pub(crate) mod transactions;
 pub(crate) mod verdict;

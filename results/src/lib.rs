@@ -35,7 +35,8 @@ pub mod terminal;
 use shakedown_record::text;
 
 pub use explain::events::{describe_events, event_words};
-pub use explain::verdict::TESTS_PASS;
+pub use explain::probing::lines as probe_lines;
+pub use explain::verdict::{ATOMIC_WRITES, DURABLE_WRITES, SERIAL_WRITES, TESTS_PASS};
 pub use kept_junit::kept_junit;
 pub use page::totals::EXPECTED_TOTAL;
 pub use record::percentile::percentile;

@@ -123,27 +123,30 @@ impl Campaign<'_> {
             self.threads,
             waiting,
             |job| {
-                let judged = self.one(job, job.seed == jobs[0].seed, traces);
-                found.fetch_add(usize::from(self.is_telling(&judged.record)), Ordering::Relaxed);
-                is_misconfigured.fetch_or(is_aborted_before_faults(&judged), Ordering::Relaxed);
-                (job, judged)
+                let runs = self.runs_of(job, job.seed == jobs[0].seed, traces);
+                found.fetch_add(runs.iter().filter(|run| self.is_telling(&run.record)).count(), Ordering::Relaxed);
+                is_misconfigured.fetch_or(is_aborted_before_faults(&runs[0]), Ordering::Relaxed);
+                (job, runs)
             },
-            |(job, mut judged)| {
-                let is_aborted = judged.record.abort_reason().is_some();
-                let keep = examples.admit(&judged.record) || job.keep || is_aborted;
-                let unwritten = match self.out {
-                    Some(out) if keep => judged.save(out, self.replay).err(),
-                    _ => None,
-                };
+            |(job, runs)| {
+                let mut is_hopeless = false;
+                for mut judged in runs {
+                    let is_aborted = judged.record.abort_reason().is_some();
+                    let keep = examples.admit(&judged.record) || job.keep || is_aborted;
+                    let unwritten = match self.out {
+                        Some(out) if keep => judged.save(out, self.replay).err(),
+                        _ => None,
+                    };
 
-                failures += usize::from(judged.record.effect() == VerdictWord::Invalid);
-                if self.is_telling(&judged.record) {
-                    further_runs = 0;
+                    failures += usize::from(judged.record.effect() == VerdictWord::Invalid);
+                    if self.is_telling(&judged.record) {
+                        further_runs = 0;
+                    }
+                    aborted += usize::from(is_aborted);
+                    is_hopeless |= is_aborted && aborted >= MOST_ABORTED || is_aborted_before_faults(&judged);
+                    finished(judged, unwritten);
                 }
-                aborted += usize::from(is_aborted);
-                let is_hopeless = is_aborted && aborted >= MOST_ABORTED || is_aborted_before_faults(&judged);
 
-                finished(judged, unwritten);
                 match self.stop_after {
                     _ if is_hopeless => ControlFlow::Break(()),
                     Some(0) => ControlFlow::Break(()),
@@ -163,6 +166,39 @@ impl Campaign<'_> {
         record.effect() == VerdictWord::Invalid && !(self.reduces_failures && harm::is_harmless_step(record))
     }
 
+    /// The run of a job, followed by those in which its probes have failed.
+    fn runs_of(&self, job: &Job<'_>, is_first_seed: bool, traces: Option<&Path>) -> Vec<JudgedRun> {
+        let mut first = self.one(job, is_first_seed, traces);
+        if !is_first_seed || first.record.is_void() {
+            return vec![first];
+        }
+
+        let mut failures = usize::from(first.record.effect() == VerdictWord::Invalid);
+        let has_enough = |failures: usize| self.stop_after.is_some_and(|enough| failures >= enough.max(1));
+        if has_enough(failures) {
+            return vec![first];
+        }
+
+        let mut confirmed = Vec::new();
+        let command = first.record.replay.clone();
+        job.pairing.examine_data(&mut first, job.scenario, &mut |plan| {
+            if has_enough(failures) {
+                return None;
+            }
+
+            let mut run = job.pairing.run(plan).expect("a pairing accepts its own probe");
+            run.record.place = job.scenario.place.clone();
+            run.record.replay = command.clone();
+            let record = run.record.clone();
+            failures += usize::from(record.effect() == VerdictWord::Invalid);
+            if record.verdict == VerdictWord::Invalid {
+                confirmed.push(run);
+            }
+            Some(record)
+        });
+        [first].into_iter().chain(confirmed).collect()
+    }
+
     fn one(&self, job: &Job<'_>, is_first_seed: bool, traces: Option<&Path>) -> JudgedRun {
         let begun = ThreadTime::now();
         let apart = machine::time_apart();
@@ -178,9 +214,6 @@ impl Campaign<'_> {
             Some(again) => judged.record_repetition(again),
             None if self.reduces_failures && judged.record.effect() == VerdictWord::Invalid => {}
             None => judged.verify_repetition(job.pairing, is_first_seed),
-        }
-        if is_first_seed && judged.record.effect() == VerdictWord::Valid {
-            job.pairing.test_the_tests(&mut judged);
         }
 
         judged.record.place = job.scenario.place.clone();

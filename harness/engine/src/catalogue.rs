@@ -111,8 +111,9 @@ pub trait Pairing: Send + Sync {
     fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
         self.run_for(plan, Purpose::Inspection)
     }
-    /// If the user's own tests have judged this run, records whether they would notice lost data. That takes another run.
-    fn test_the_tests(&self, _passed: &mut JudgedRun) {}
+    /// If the user's own tests have judged the first run of a campaign, examines the data that they leave unjudged, and
+    /// records that in the run. It passes each plan that may fail to `confirm`.
+    fn examine_data(&self, _first: &mut JudgedRun, _scenario: &Scenario, _confirm: Confirm<'_>) {}
     /// Judges a recorded execution as if this plan had produced it. This allows changing the mode or what the clients
     /// observed.
     ///
@@ -123,6 +124,9 @@ pub trait Pairing: Send + Sync {
         Err(invalid_at("system", format!("{} can be judged only in its own runs", plan.system.name)))
     }
 }
+
+/// Runs the plan of a probe, and adds its run to the campaign if it fails. Returns `None` once the campaign has enough failures.
+pub type Confirm<'a> = &'a mut dyn FnMut(Plan) -> Option<RunRecord>;
 
 /// Decides how much of a run is recorded.
 #[derive(Clone, Copy)]

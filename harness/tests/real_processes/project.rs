@@ -89,6 +89,11 @@ impl Project {
 
     pub fn command(&self, arguments: &str) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_shakedown"));
+        // Probes take longer than the seeds of most tests, so only their own tests have them.
+        let arguments = match arguments.strip_prefix("run ") {
+            Some(options) if !options.contains("--probes") => format!("run --probes 0 {options}"),
+            _ => arguments.to_owned(),
+        };
         command.args(arguments.split(' ')).current_dir(self.path("")).env("TMPDIR", self.path("tmp"));
         command.env("XDG_CACHE_HOME", env!("CARGO_TARGET_TMPDIR")).env("SHAKEDOWN_NAMESPACES", self.namespaces);
         command.env("SHAKEDOWN_ASSUME_MACHINE", self.machine);

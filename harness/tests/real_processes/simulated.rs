@@ -7,6 +7,7 @@ mod containers;
 mod debugging;
 mod disks;
 mod machines;
+mod probes;
 mod search;
 mod suites;
 

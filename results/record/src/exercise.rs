@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::probing::Probing;
+
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Exercise {
     /// If faults were dropped: the kinds of the last fault, and of those that overlapped it.
@@ -12,6 +14,8 @@ pub struct Exercise {
     /// Each command of `[tests]`, also if this run did not use it.
     pub tests: BTreeMap<String, TestUse>,
     pub erasure: Option<Erasure>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub probes: Option<Probing>,
 }
 
 /// The counts of one command, in a run or in several.

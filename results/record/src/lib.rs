@@ -19,6 +19,7 @@ pub mod migrate;
 pub mod names;
 pub mod nemesis;
 pub mod percentile;
+pub mod probing;
 pub mod programs;
 pub mod replay;
 pub mod rigour;

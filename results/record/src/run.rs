@@ -168,6 +168,9 @@ pub struct Marks {
     /// True if a kept failure has led to the run.
     #[serde(skip_serializing_if = "is_default")]
     pub is_kept: bool,
+    /// True if the run confirms what a probe has found. It follows the run of its seed.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_probe: bool,
     /// True if the run was kept to show its first anomaly, which its mode allows.
     #[serde(skip_serializing_if = "is_default")]
     pub is_example: bool,

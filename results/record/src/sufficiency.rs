@@ -23,6 +23,9 @@ pub(super) struct Sufficiency {
     by_fault: BTreeMap<String, Runs>,
     tests: BTreeMap<String, TestUse>,
     erasure: Option<Erasure>,
+    /// True if the probes have judged lost data, so that the tests need not.
+    has_probed_data: bool,
+    has_suspects: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -59,7 +62,7 @@ impl Runs {
 
 impl Sufficiency {
     pub(crate) fn add(&mut self, run: &RunRecord) {
-        let Exercise { last_faults, tests, erasure } = run.programs.clone().unwrap_or_default().exercise;
+        let Exercise { last_faults, tests, erasure, probes } = run.programs.clone().unwrap_or_default().exercise;
         let worth = run.worth.clone().unwrap_or_default();
         self.all.add(run, worth.faults_dropped > 0 || run.marks.is_accepted && run.undecided.is_some());
 
@@ -74,6 +77,10 @@ impl Sufficiency {
             self.tests.entry(name).or_default().add(used);
         }
         self.erasure = self.erasure.or(erasure);
+        if let Some(probes) = probes {
+            self.has_probed_data |= probes.has_judged_durability();
+            self.has_suspects |= !probes.suspects.is_empty();
+        }
     }
 
     /// The first reason why the runs have tested too little, with its remedy.
@@ -93,7 +100,7 @@ impl Sufficiency {
     }
 
     pub(crate) fn is_blind(&self) -> bool {
-        self.erasure == Some(Erasure::Unnoticed)
+        self.erasure == Some(Erasure::Unnoticed) && !self.has_probed_data
     }
 
     /// The reasons to distrust the tests, each with its remedy.
@@ -101,6 +108,7 @@ impl Sufficiency {
         // A final command that no run has started may have failed in that trial for any reason.
         let has_untried_final = self.tests.values().any(|used| used.as_final > 0 && used.starts == 0);
         let erasure = match self.erasure {
+            _ if self.has_probed_data => None,
             Some(Erasure::Noticed) if has_untried_final => Some(Erasure::Untried),
             other => other,
         };
@@ -127,7 +135,9 @@ impl Sufficiency {
         let of_skips = self
             .tests_where(|used| used.more_skips > 0)
             .map(|names| format!("The test {names} skipped more after the faults than before. Make it fail instead."));
-        of_erasure.map(str::to_owned).into_iter().chain(of_kills).chain(of_skips)
+        let of_probes =
+            self.has_suspects.then_some("Some probes looked wrong, but were not confirmed. Raise --probes.");
+        of_erasure.into_iter().chain(of_probes).map(str::to_owned).chain(of_kills).chain(of_skips)
     }
 
     /// Names some tests, if there are any.

@@ -25,6 +25,8 @@ pub const POSITION: &str = "position";
 /// The events of a command of the user's tests. Their fields are `test`, and `seed` or `result`.
 pub const TEST_STARTED: &str = "test-started";
 pub const TEST_ENDED: &str = "test-ended";
+/// The event of a step of a probe. Its field is `message`. These events are the moments of their run.
+pub const PROBE_STEP: &str = "probe-step";
 /// The event of a fault that begins right before the `call` of a program.
 pub const STRUCK: &str = "met-fault-before";
 /// The [`FileChange::action`] that changes nothing.

@@ -10,6 +10,15 @@ use crate::text::{anomaly_words, clipped, visible};
 pub const TESTS_PASS: Rule =
     Rule { name: "tests-pass", summary: "each test succeeds, unless it may fail under faults" };
 
+/// The claims of the probes.
+pub const DURABLE_WRITES: Rule = Rule { name: "answered-writes-last", summary: "a stop takes back no answered write" };
+pub const ATOMIC_WRITES: Rule =
+    Rule { name: "writes-are-atomic", summary: "a stop leaves the state before a request, or that after it" };
+pub const SERIAL_WRITES: Rule = Rule {
+    name: "writes-are-linearizable",
+    summary: "two overlapping requests have the answers and the effect of one serial order",
+};
+
 /// Returns the anomaly that made the run fail, which is the first that violates a claim. For an example, it is the
 /// anomaly that the mode allows.
 pub(crate) fn failing(record: &RunRecord) -> Option<&AnomalyRecord> {
@@ -50,7 +59,7 @@ pub(crate) fn is_precaution(record: &RunRecord, anomaly: &AnomalyRecord) -> bool
         other.claimed && other.breaks == anomaly.breaks && (!other.operations.is_empty() || other.name == other.breaks)
     };
     let is_invariant = ![RECOVERS.name, TESTS_PASS.name, "determinism"].contains(&&*anomaly.breaks);
-    is_invariant && anomaly.operations.is_empty() && !record.anomalies.iter().any(is_harm)
+    is_invariant && !record.marks.is_probe && anomaly.operations.is_empty() && !record.anomalies.iter().any(is_harm)
 }
 
 /// Example: `raft-kv in mode log`. The mode is omitted in systems with a single one.

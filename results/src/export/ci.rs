@@ -121,6 +121,9 @@ impl<'a> Reports<'a> {
 
         let mut text = format!("### Shakedown: {runs}, {failed} failed, {undecided} undecided{trouble}{doubt}\n\n");
         text.extend(shortfalls.iter().chain(&tally.weaknesses()).map(|sentence| in_markdown(sentence) + "\n\n"));
+        text.extend(
+            crate::probe_lines(tally).iter().map(|(label, words)| format!("{label}: {}\n\n", in_markdown(words))),
+        );
         text.extend(kept::lines(tally.kept()).iter().map(|line| in_markdown(line) + "\n\n"));
         text.extend(tally.unexercised_note().map(|note| in_markdown(&note) + "\n\n"));
         let mut groups: LiteMap<String, Group<'_>> = LiteMap::new();

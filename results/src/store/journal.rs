@@ -289,6 +289,13 @@ impl Journal {
                 }
             }
         }
+        // Each run of a probe follows the runs of its seed.
+        let mut probes = Vec::from_iter(known.into_values().map(|(record, _)| record).filter(|run| run.marks.is_probe));
+        probes.sort_by_key(|run| &run.run);
+        for probe in probes {
+            runs.insert(runs.partition_point(|run| run.seed <= probe.seed), probe.clone());
+        }
+
         if missing.is_empty() || campaign.open_ended {
             return Ok((campaign, runs));
         }

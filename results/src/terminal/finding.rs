@@ -147,7 +147,9 @@ fn failure_words(record: &RunRecord, anomaly: &AnomalyRecord, subject: &str, pla
         "failure" => format!("exit: a node of {subject} exited unexpectedly{planted}"),
         "no-recovery" => format!("no recovery: {subject} {}{planted}", no_recovery(record)),
         STUCK_ADMINISTRATION => format!("{words}: {subject} {FAILED_COMMAND}{planted}"),
-        _ if anomaly.breaks == TESTS_PASS.name => format!("{}, against {subject}", visible(&anomaly.name)),
+        _ if anomaly.breaks == TESTS_PASS.name || record.marks.is_probe => {
+            format!("{}, against {subject}", visible(&anomaly.name))
+        }
         _ if is_claim => format!("{subject} {}{planted}", broken(&anomaly.name)),
         _ if anomaly.breaks == anomaly.name || is_precaution(record, anomaly) => {
             format!("{subject} violates its invariant “{words}”{planted}")

@@ -73,7 +73,11 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
     let rows = arguments.suite.as_deref().map_or_else(|| vec![arguments.what.clone()], suite::rows);
     let modes: Vec<&str> = rows.iter().flat_map(ScenarioArguments::modes).collect();
     let origins: Vec<_> = rows.iter().filter_map(ScenarioArguments::origin).collect();
-    let overrides = real::Overrides { keeps_data: arguments.keep_data, is_simulated: arguments.simulate };
+    let overrides = real::Overrides {
+        keeps_data: arguments.keep_data,
+        is_simulated: arguments.simulate,
+        probe_budget: arguments.probes,
+    };
     let pairings = real::pairings_under(&modes, &origins, overrides)?;
     let mut request = Request::read(arguments, &pairings)?;
     let mut of = request.record()?;
@@ -279,7 +283,7 @@ fn run_missing(
     let progress = Progress::new(jobs.len(), json);
     let mut reporter = Reporter::new(progress, destination.journal.as_mut(), json, arguments.verbose);
     let end = request.limit.map(|limit| begun + limit);
-    let wanted = known.len() + jobs.len();
+    let wanted = known.iter().filter(|run| !run.marks.is_probe).count() + jobs.len();
     // Usually the new runs follow the known ones. If they fill gaps, all are sorted before they are counted.
     let (mut runs, mut unsorted) = match is_followed_by(&known, jobs.first(), of) {
         true => (known.into_iter().collect(), None),
@@ -309,7 +313,7 @@ fn run_missing(
         }
         runs = records.into_iter().collect();
     }
-    let done = runs.totals().runs;
+    let done = runs.count(|run| !run.marks.is_probe);
     let is_interrupted = INTERRUPTED.load(Ordering::Relaxed) && done < wanted;
     let planned = if is_over { done } else { wanted };
     Ok(Finished { runs, planned, took, unwritten, findings, at_hand, is_interrupted })
@@ -498,8 +502,9 @@ fn record_of(wanted: &[Selected<'_>], seeds: Range<u64>) -> Result<CampaignRecor
 }
 
 /// The position that a run would have in an uninterrupted, unsharded campaign.
-fn position(seed: u64, run: &str, of: &CampaignRecord) -> (u64, Option<usize>) {
-    (seed, of.subjects.iter().position(|subject| subject.run(seed) == run))
+fn position(seed: u64, run: &str, of: &CampaignRecord) -> (u64, usize) {
+    // The runs of probes have no subject, and come last.
+    (seed, of.subjects.iter().position(|subject| subject.run(seed) == run).unwrap_or(usize::MAX))
 }
 
 /// True if the known runs are in order, and the next job comes after all of them.

@@ -1,5 +1,7 @@
 //! Durations on the command line: `6s`, `1500ms`, `8h`.
 
+use std::time::Duration;
+
 use crate::output::CliError;
 
 /// Parses a duration in simulated time, in milliseconds.
@@ -15,6 +17,13 @@ pub(crate) fn wall_time(text: &str) -> Result<u64, CliError> {
     const WEEK: f64 = 7.0 * 24.0 * 3_600_000.0;
     milliseconds(text, WEEK)
         .ok_or_else(|| CliError(format!("--for {text:?}: expected a time up to a week with its unit: 90s, 10m, 8h")))
+}
+
+pub(crate) fn probe_budget(text: &str) -> Result<Duration, &'static str> {
+    const DAY: f64 = 24.0 * 3_600_000.0;
+    let time = if text == "0" { Some(0.0) } else { exact_milliseconds(text).filter(|time| *time <= DAY) };
+    let time = time.ok_or("expected 0, or a time up to a day with its unit: 30s, 10m")?;
+    Ok(Duration::from_millis(time as u64))
 }
 
 /// Parses a duration with its unit, up to `most` milliseconds.

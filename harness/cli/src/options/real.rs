@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::time::Duration;
 
 use crate::built_in::pairings_with;
 use serde_json::json;
@@ -10,10 +11,10 @@ use shakedown_engine::campaign;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_processes::{Definition, INCLUDED, Origin, Programs, keep_open_logs, missing_namespaces};
 use shakedown_results::record::programs::{Excuses, ProgramFacts};
-use shakedown_results::record::worth::Worth;
+use shakedown_results::record::worth::{Worth, labelled};
 use shakedown_results::store::directory;
 use shakedown_results::terminal::wrapped;
-use shakedown_results::{Outcomes, RunRecord, Tally, VerdictWord, plural, prefix, visible};
+use shakedown_results::{Outcomes, RunRecord, Tally, VerdictWord, plural, prefix, probe_lines, visible};
 use shakedown_simulator::plan::Plan;
 use shakedown_simulator::search::Scenario;
 
@@ -29,14 +30,15 @@ pub(crate) fn origin(name: &str, claims: &[String]) -> Option<Origin> {
 
 /// The pairings of the built-in systems, with these modes, and those of some real systems in real time.
 pub(crate) fn pairings(modes: &[&str], real: &[Origin]) -> Result<Vec<Box<dyn Pairing>>, CliError> {
-    pairings_under(modes, real, Overrides { keeps_data: false, is_simulated: Some(false) })
+    pairings_under(modes, real, Overrides { is_simulated: Some(false), ..Overrides::default() })
 }
 
 /// The options that take precedence over a system file.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub(crate) struct Overrides {
     pub keeps_data: bool,
     pub is_simulated: Option<bool>,
+    pub probe_budget: Option<Duration>,
 }
 
 pub(crate) fn pairings_under(
@@ -47,6 +49,9 @@ pub(crate) fn pairings_under(
     if overrides.is_simulated == Some(true) && real.is_empty() {
         return Err("--simulate is for real programs; the built-in systems are always simulated".into());
     }
+    if overrides.probe_budget.is_some_and(|budget| !budget.is_zero()) && real.is_empty() {
+        return Err("--probes is for programs with tests".into());
+    }
     if overrides.keeps_data && real.is_empty() {
         return Err("--keep-data is for real processes".into());
     }
@@ -56,6 +61,9 @@ pub(crate) fn pairings_under(
         let mut definition = Definition::named(origin.clone())?;
         if let Some(is_simulated) = overrides.is_simulated {
             definition.set_simulated(is_simulated);
+        }
+        if let Some(budget) = overrides.probe_budget {
+            definition.set_probe_budget(budget)?;
         }
         if overrides.keeps_data {
             definition.keep_data();
@@ -210,6 +218,7 @@ pub(crate) fn notes(runs: &Tally) -> Vec<String> {
         lines.extend(pages.iter().map(|folder| format!("Report  {folder}/report.html")));
     }
     if modes.values().flatten().any(|(run, _)| !run.is_real()) {
+        lines.extend(probe_lines(runs).iter().flat_map(|(label, words)| labelled(label, words)));
         lines.extend(unreached(runs));
     }
     let sum = |of: fn(&Outcomes) -> usize| modes.values().flatten().map(|(run, _)| of(&run.operations)).sum::<usize>();

@@ -39,10 +39,13 @@ use shakedown_simulator::simulation::trace::tap::{self, Depth};
 use self::marks::Places;
 use crate::catalogue::{JudgedRun, Pairing};
 
-pub use connection::unanswered_requests;
+pub use connection::{Protocol, Request, requests, unanswered_requests};
 pub use disks::excerpt as excerpt_of_file;
+pub use http::{HttpRequest, HttpResponse};
 pub use json::label_of_json;
+pub use label::is_credential;
 pub(crate) use label::may_have_credential;
+pub use plain::label as label_of_bytes;
 
 /// Like [`Pairing::run`], but also returns the messages, syncs and log lines. Recording does not change the run.
 ///

@@ -24,6 +24,7 @@ mod choices;
 mod cuts;
 mod failure;
 mod fixing;
+mod probe;
 mod programs;
 mod simpler;
 mod slack;
@@ -61,6 +62,10 @@ pub fn shrink_and_report(
     effort: Effort,
     report: &dyn Fn(usize),
 ) -> Option<JudgedRun> {
+    if failing.plan.probe().is_some() {
+        return probe::shrink(pairing, &failing, effort);
+    }
+
     let name = failing.record.run.clone();
     let whole = failing.plan_as_run();
     let faults = failing.record.applied_faults.clone();

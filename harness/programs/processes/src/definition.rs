@@ -15,6 +15,7 @@ pub(crate) mod test_commands;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::Deserialize;
 use shakedown_checkers::{Claim, Level};
@@ -45,6 +46,7 @@ pub(crate) type Table = BTreeMap<String, String>;
 /// The time for which the disk hangs before the power fails.
 pub(crate) const HANG_MS: u64 = 500;
 
+const USUAL_PROBE_BUDGET: Duration = Duration::from_secs(60);
 const USUAL_NODES: usize = 3;
 const MOST_NODES: usize = 50;
 const DETECT: &str = "detect_ms";
@@ -79,6 +81,9 @@ pub struct Definition {
     /// The value of `--simulate`, which overrides the file.
     #[serde(skip)]
     simulate_option: Option<bool>,
+    /// The value of `--probes`.
+    #[serde(skip)]
+    pub(crate) probe_budget: Duration,
     compose: Option<Paths>,
     /// Archives in which the images of the services are looked for first.
     images: Option<Paths>,
@@ -147,6 +152,7 @@ impl Default for Definition {
             zeros_after_power_loss: None,
             keep_folders: Vec::new(),
             simulate_option: None,
+            probe_budget: USUAL_PROBE_BUDGET,
             compose: None,
             images: None,
             services: Arc::default(),
@@ -346,6 +352,18 @@ impl Definition {
     /// Chooses simulated or real time, whatever the file says.
     pub fn set_simulated(&mut self, is_simulated: bool) {
         self.simulate_option = Some(is_simulated);
+    }
+
+    /// Sets the CPU time for the probes. Zero turns them off.
+    ///
+    /// # Errors
+    /// If this system can't be probed.
+    pub fn set_probe_budget(&mut self, budget: Duration) -> Result<(), DefinitionError> {
+        if !budget.is_zero() && !(self.has_only_tests() && self.is_simulated()) {
+            return Err(Invalid("--probes needs simulated time, and tests without a [client]".to_owned()));
+        }
+        self.probe_budget = budget;
+        Ok(())
     }
 
     pub fn is_simulated(&self) -> bool {

@@ -36,6 +36,7 @@
 //! | `driver` | takes nodes through the phases of a run, and records it |
 //! | `reduce` | replays and reduces plans in few runs |
 //! | `cluster` | servers and client programs in namespaces or in the simulation, and their faults |
+//! | `probes` | experiments on the data of a service that only has tests. `cluster` runs their scripts |
 //! | `stacks` | takes the stacks of simulated programs for the story of a failure |
 //! | `pairing` | draws, runs and judges the plans of a system file |
 //! | `maelstrom` | the same for Maelstrom's nodes, with their network and services |
@@ -59,6 +60,8 @@ pub mod maelstrom;
 #[cfg(unix)]
 mod output;
 mod pairing;
+#[cfg(unix)]
+mod probes;
 #[cfg(unix)]
 mod process_tree;
 mod protocol;

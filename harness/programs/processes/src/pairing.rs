@@ -12,10 +12,11 @@ use std::time::Duration;
 use clap::ValueEnum;
 use serde_json::{Value as Json, json};
 use shakedown_checkers::{Claim, Level, Rule, read_rounds};
-use shakedown_engine::catalogue::{JudgedRun, Pairing, Purpose};
+use shakedown_engine::catalogue::{Confirm, JudgedRun, Pairing, Purpose};
 use shakedown_engine::reproduce::Reproducer;
 use shakedown_history::internal::quoted;
-use shakedown_results::RunRecord;
+use shakedown_results::record::probing::Probing;
+use shakedown_results::{RunRecord, VerdictWord};
 use shakedown_simulator::faults::Kind;
 use shakedown_simulator::plan::{Plan, PlanError, Waits, WorkloadPlan};
 use shakedown_simulator::run::ending::FinalState;
@@ -32,6 +33,8 @@ use crate::definition::terms::{RECOVERS, Recovery, Terms};
 use crate::definition::test_commands::TESTS_PASS;
 use crate::definition::{Definition, meets_programs, position};
 use crate::error::{DefinitionError, Error};
+#[cfg(unix)]
+use crate::probes::{self, Lab, Search};
 use crate::protocol::session::{Clients, Served};
 use crate::protocol::starts::TESTS;
 use crate::protocol::values::has_deletes;
@@ -257,15 +260,33 @@ impl<W: Served> Pairing for RealPair<W> {
     fn run_for(&self, plan: Plan, _: Purpose<'_>) -> Result<JudgedRun, PlanError> {
         // A kept plan has its own time, which need not be that of the file.
         plan.validate()?;
+        #[cfg(unix)]
+        if plan.probe().is_some() {
+            return self.run_probe(plan);
+        }
         time::of_plan(&plan).run(plan, &|plan, has_faketime| self.run_once(plan, has_faketime))
     }
 
-    fn test_the_tests(&self, passed: &mut JudgedRun) {
-        if self.definition.has_only_tests()
-            && let Ok(definition) = self.definition.with_drawn(&passed.plan.workload.values.variables)
-            && let Some(facts) = &mut passed.record.programs
+    fn examine_data(&self, first: &mut JudgedRun, scenario: &Scenario, confirm: Confirm<'_>) {
+        let Ok(definition) = &self.definition.with_drawn(&first.plan.workload.values.variables) else { return };
+        let has_passed = first.record.effect() == VerdictWord::Valid;
+        let Some(facts) = first.record.programs.as_mut().filter(|_| definition.has_only_tests()) else { return };
+        let exercise = &mut facts.exercise;
+
+        #[cfg(unix)]
+        if first.plan.programs().is_some()
+            && !definition.probe_budget.is_zero()
+            && let Some(stoppable) = probes::stoppable_nodes(definition, scenario, first.plan.nodes.len())
         {
-            facts.exercise.erasure = Some(cluster::erase_under_tests(&definition, &passed.plan, &facts.exercise));
+            let lab = Lab::for_seed(definition, &first.plan);
+            exercise.probes = Some(Search::new(&lab, stoppable, definition.probe_budget).run(confirm));
+        }
+
+        // The erasure also finds a strict test that ignores its errors.
+        let has_judged_loss = exercise.probes.as_ref().is_some_and(Probing::has_judged_durability);
+        let has_strict_test = definition.tests.iter().any(|test| test.when.is_repeated() && !test.may_fail);
+        if has_passed && (!has_judged_loss || has_strict_test) {
+            exercise.erasure = Some(cluster::erase_under_tests(definition, &first.plan, exercise));
         }
     }
 }
@@ -302,6 +323,19 @@ impl<W: Served> RealPair<W> {
         cluster::check(definition, &plan, &kinds).map_err(|problem| definition.invalid(problem))?;
         plan.validate()?;
         Ok(plan)
+    }
+
+    #[cfg(unix)]
+    fn run_probe(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
+        let invalid = |problem| self.definition.invalid(problem);
+        let definition = &self.definition.with_drawn(&plan.workload.values.variables).map_err(invalid)?;
+        definition.check_template(&plan).map_err(invalid)?;
+        if !definition.has_only_tests() || plan.nodes != definition.node_names(plan.nodes.len()) {
+            return Err(definition.invalid("a probe needs the nodes of its system, and tests without a [client]"));
+        }
+
+        let mode = plan.mode_in(&self.info, self.workload())?;
+        Ok(probes::run(&Lab::for_probe(definition, &plan), plan, mode))
     }
 
     fn run_once(&self, mut plan: Plan, has_faketime: bool) -> Result<JudgedRun, PlanError> {

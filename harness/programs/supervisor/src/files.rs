@@ -78,6 +78,15 @@ pub struct Intent {
     pub file: Option<(i32, String)>,
 }
 
+/// Makes a call wait.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub enum Delay {
+    /// The turn of its host ends.
+    Turn,
+    /// Only its thread waits, for this time.
+    Thread(std::time::Duration),
+}
+
 /// The effect of a call.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum FileChange {

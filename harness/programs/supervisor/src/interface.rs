@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use shakedown_machine::Socket;
 
 use crate::containers::Container;
-use crate::files::{FileChange, Intent, Layer, SyncCall, SyncReply};
+use crate::files::{Delay, FileChange, Intent, Layer, SyncCall, SyncReply};
 
 /// A directory in memory that all hosts share. It begins with one directory for each host, under the host's name.
 pub const DIRECTORY: &str = "/run/shakedown";
@@ -226,19 +226,15 @@ pub trait World {
         false
     }
 
-    /// True if [`World::ends_turn_before`] is wanted in this turn. Each question costs two context switches.
+    /// True if [`World::before_change`] is wanted in this turn. Each question costs two context switches.
     fn watches_files(&self) -> bool {
         false
     }
 
-    /// Asked before each call that may change or sync a file. If true, the call waits for a later turn.
-    fn ends_turn_before(&self, _intent: Intent) -> bool {
-        false
-    }
-
-    /// The same, with the path of the file if that is below the directory of a host.
-    fn ends_turn_before_change(&self, intent: Intent, _path: Option<&str>) -> bool {
-        self.ends_turn_before(intent)
+    /// Asked before each call that may change or sync a file. `path` is that of the file, if it is below the directory of
+    /// a host.
+    fn before_change(&self, _intent: Intent, _path: Option<&str>) -> Option<Delay> {
+        None
     }
 
     /// See [`Setup::mirrors_files`]. A change is passed on before the next sync, and within its turn.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{LASTING_MS, Plan, PlanError, Timeline, invalid_at, is_default};
+use super::{LASTING_MS, Plan, PlanError, Probe, Timeline, invalid_at, is_default};
 use crate::faults::CLIENTS;
 use crate::simulation::scheduling::choices::{Chance, Choice};
 
@@ -88,6 +88,9 @@ pub struct SimulatedPrograms {
     /// Without it, the times of the plan are those of the run.
     #[serde(skip_serializing_if = "is_default")]
     pub timeline: Option<Timeline>,
+    /// Takes the place of the faults and the operations.
+    #[serde(skip_serializing_if = "is_default")]
+    pub probe: Option<Probe>,
 }
 
 /// The freedom that simulated kernels and disks take.
@@ -262,6 +265,8 @@ impl SimulatedPrograms {
         if self.cpus.is_some_and(|cpus| !(1..=MAX_CPUS).contains(&cpus)) {
             return Err(invalid("cpus", &format!("expected 1 to {MAX_CPUS}")));
         }
+
+        self.probe.iter().try_for_each(|probe| probe.validate(plan))?;
 
         let Some(timeline) = &self.timeline else { return Ok(()) };
         if plan.system.file.is_none() || plan.deployment.open_load {

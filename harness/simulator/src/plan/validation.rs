@@ -164,7 +164,7 @@ impl Plan {
         fault.fault.check(&self.nodes).map_err(|error| invalid_at(place, error.to_string()))
     }
 
-    fn names(&self, place: &str, names: &[String]) -> Result<(), PlanError> {
+    pub(super) fn names(&self, place: &str, names: &[String]) -> Result<(), PlanError> {
         for (at, name) in names.iter().enumerate() {
             if !self.nodes.contains(name) {
                 let there = self.nodes.join(", ");

@@ -53,6 +53,7 @@ impl Figures {
 
     fn marks(&mut self) -> Marks {
         Marks {
+            is_probe: false,
             is_accepted: self.has("accepted-failure"),
             is_kept: self.has("kept-failure"),
             is_example: self.has("allowed-example"),
@@ -151,6 +152,6 @@ impl Figures {
             Some(2) => Some(Erasure::Noticed),
             _ => None,
         };
-        Exercise { last_faults: self.names("worth-last-fault:"), tests, erasure }
+        Exercise { last_faults: self.names("worth-last-fault:"), tests, erasure, probes: None }
     }
 }

@@ -86,6 +86,7 @@ impl Headline {
         );
         notes.extend(tally.shortfalls());
         notes.extend(tally.weaknesses());
+        notes.extend(crate::probe_lines(tally).into_iter().map(|(label, words)| format!("{label}: {words}.")));
         notes.extend(tally.unexercised_note().map(|note| visible(&note)));
         notes.extend(kept::lines(tally.kept()));
         if verdict == VerdictWord::Valid && accepted == 0 {

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use indexmap::IndexSet;
@@ -12,6 +13,7 @@ use shakedown_processes::ComposeName;
 use shakedown_results::store::journal::MOST_SEEDS;
 use shakedown_simulator::search::programs::THEME_COUNT;
 
+use crate::options::durations::probe_budget;
 use crate::options::list::unknown;
 use crate::options::selection::{ScenarioArguments, Selected, is_default_suite, split_name};
 use crate::options::{real, seeds};
@@ -33,7 +35,7 @@ use crate::output::help::HelpLayout;
     section("System", &["mode", "claim", "nodes", "regions", "rtt", "network"]),
     section("Load and faults", &["clients", "operations", "time", "rollout", "heal_all"]),
     section("Campaign", &["seed", "seed_offset", "suite", "stop_after", "jobs", "shard", "resume"]),
-    section("Further checks", &["regressions", "against", "require_reach", "verify_determinism"]),
+    section("Further checks", &["probes", "regressions", "against", "require_reach", "verify_determinism"]),
     section("Output", &["keep", "keep_data", "verbose"]),
     index_of_aliases()
 )]
@@ -85,6 +87,10 @@ pub(crate) struct RunArguments {
     /// For real processes: run them in simulated time, so that a seed repeats [default: `simulate` of the system file]
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true", value_name = "BOOL")]
     pub(crate) simulate: Option<bool>,
+    /// For simulated tests: the CPU time for the probes of their data, as the simulation estimates it. 0 turns them off
+    /// [default: 60s]
+    #[arg(long, value_name = "D", value_parser = probe_budget)]
+    pub(crate) probes: Option<Duration>,
     /// For real processes: pack the data directories of the nodes into each saved run
     #[arg(long)]
     pub(crate) keep_data: bool,

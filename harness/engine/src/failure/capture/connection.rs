@@ -1,5 +1,6 @@
 //! Finds the protocol of a connection, and joins its segments so that each request or response is one message.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use shakedown_results::record::traffic::{Label, SessionStep};
@@ -81,9 +82,32 @@ impl Frame {
 
 /// Returns the frames of the client and of the server, or `None` if the client speaks another protocol. A protocol may
 /// stop at data that it does not understand.
-type Protocol = fn(&Stream, &Stream) -> Option<[Vec<Frame>; 2]>;
+type Decoder = fn(&Stream, &Stream) -> Option<[Vec<Frame>; 2]>;
 
-const PROTOCOLS: [Protocol; 4] = [http2::frames, http::frames, postgres::frames, redis::frames];
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Protocol {
+    Http2,
+    Http,
+    Postgres,
+    Redis,
+}
+
+const DECODERS: [(Protocol, Decoder); 4] = [
+    (Protocol::Http2, http2::frames),
+    (Protocol::Http, http::frames),
+    (Protocol::Postgres, postgres::frames),
+    (Protocol::Redis, redis::frames),
+];
+
+fn decode(client: &Stream, server: &Stream) -> Option<(Protocol, [Vec<Frame>; 2])> {
+    DECODERS.iter().find_map(|(protocol, frames)| Some((*protocol, frames(client, server)?)))
+}
+
+/// The same for all bytes of both sides, whose times are unknown.
+fn decode_bytes(client: &[u8], server: &[u8]) -> Option<(Protocol, [Vec<Frame>; 2])> {
+    let [client, server] = [client, server].map(|bytes| Stream { bytes: bytes.to_vec(), writes: Vec::new() });
+    decode(&client, &server)
+}
 
 /// The messages of a connection: first those of the client, then those of the server.
 pub(crate) fn messages(segments: &[Segment<'_>]) -> Vec<Joined> {
@@ -93,7 +117,7 @@ pub(crate) fn messages(segments: &[Segment<'_>]) -> Vec<Joined> {
         stream.bytes.extend_from_slice(bytes);
         stream.writes.push(Write { end: stream.bytes.len(), number: *number, step: *step });
     }
-    let frames = PROTOCOLS.iter().find_map(|frames| frames(&streams[0], &streams[1])).unwrap_or_default();
+    let frames = decode(&streams[0], &streams[1]).map(|(_, frames)| frames).unwrap_or_default();
     let mut messages = Vec::new();
     for (stream, mut frames) in streams.iter().zip(frames) {
         let understood = frames.iter().map(|frame| frame.range.end).max().unwrap_or(0);
@@ -106,10 +130,32 @@ pub(crate) fn messages(segments: &[Segment<'_>]) -> Vec<Joined> {
     messages
 }
 
+/// A request, a statement or a command.
+pub struct Request {
+    /// The offset after its last byte.
+    pub end: usize,
+    pub label: Label,
+    /// The answer of a database or a cache.
+    pub answer: Option<Label>,
+}
+
+/// The requests of a connection without its bookkeeping, given all bytes of both sides. `None` for an unknown protocol.
+pub fn requests(client: &[u8], server: &[u8]) -> Option<(Protocol, Vec<Request>)> {
+    let (protocol, [requests, responses]) = decode_bytes(client, server)?;
+    let answers = responses.into_iter().filter_map(|response| Some((response.session?.answers()?, response.label)));
+    let mut answers: BTreeMap<usize, Label> = answers.collect();
+
+    let requests = requests.into_iter().filter(|request| !request.is_overhead).map(|request| Request {
+        end: request.range.end,
+        answer: request.session.and_then(|step| answers.remove(&step.statement)),
+        label: request.label,
+    });
+    Some((protocol, requests.collect()))
+}
+
 /// The requests of a connection that have no complete response, given all bytes of both sides.
 pub fn unanswered_requests(client: &[u8], server: &[u8]) -> Vec<String> {
-    let [client, server] = [client, server].map(|bytes| Stream { bytes: bytes.to_vec(), writes: Vec::new() });
-    let [requests, responses] = PROTOCOLS.iter().find_map(|frames| frames(&client, &server)).unwrap_or_default();
+    let Some((_, [requests, responses])) = decode_bytes(client, server) else { return Vec::new() };
     let answered = responses.iter().filter_map(|response| response.session?.answers()).max();
     let is_open = |request: &&Frame| request.session.is_some_and(|step| Some(step.statement) > answered);
     let open = requests.iter().filter(|request| is_open(request) && !request.is_overhead);

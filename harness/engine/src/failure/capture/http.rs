@@ -1,8 +1,11 @@
 //! Labels HTTP/1: a request with its method and target, a response with its status, both with the start of the body.
 
+mod whole;
+
 use super::connection::{Frame, Stream};
 use super::cursor::Cursor;
 use super::{label, plain};
+pub use whole::{HttpRequest, HttpResponse};
 
 /// The headers that decide whether a write takes effect. Others are not shown, as they may hold credentials.
 const SHOWN_HEADERS: [&str; 5] = ["if-match", "if-none-match", "etag", "idempotency-key", "location"];
@@ -31,7 +34,7 @@ pub(crate) fn frames(client: &Stream, server: &Stream) -> Option<[Vec<Frame>; 2]
 fn request(cursor: &mut Cursor<'_>) -> Option<Frame> {
     let start = cursor.offset;
     let head = Head::read(cursor)?;
-    let (method, target) = head.line.strip_suffix(['0', '1'])?.strip_suffix(" HTTP/1.")?.split_once(' ')?;
+    let (method, target) = method_and_target(head.line)?;
     let target = label::without_credentials(target);
     let body = head.body(cursor).unwrap_or_default();
 
@@ -43,9 +46,9 @@ fn request(cursor: &mut Cursor<'_>) -> Option<Frame> {
 fn response(cursor: &mut Cursor<'_>, answers_head: bool) -> Option<Frame> {
     let start = cursor.offset;
     let head = Head::read(cursor)?;
-    let (_, status) = head.line.strip_prefix("HTTP/1.")?.split_once(' ')?;
+    let status = status_of(head.line)?;
     let is_interim = status.starts_with('1');
-    let body = match answers_head || is_interim || status.starts_with("204") || status.starts_with("304") {
+    let body = match answers_head || has_no_body(status) {
         true => Vec::new(),
         // A body without a length ends with the connection.
         false => head.body(cursor).unwrap_or_else(|| cursor.take_at_most(usize::MAX).to_vec()),
@@ -58,6 +61,19 @@ fn response(cursor: &mut Cursor<'_>, answers_head: bool) -> Option<Frame> {
         is_overhead: is_interim,
         session: None,
     })
+}
+
+fn method_and_target(line: &str) -> Option<(&str, &str)> {
+    line.strip_suffix(['0', '1'])?.strip_suffix(" HTTP/1.")?.split_once(' ')
+}
+
+/// The code with its words: `404 Not Found`.
+fn status_of(line: &str) -> Option<&str> {
+    Some(line.strip_prefix("HTTP/1.")?.split_once(' ')?.1)
+}
+
+fn has_no_body(status: &str) -> bool {
+    ["1", "204", "304"].iter().any(|code| status.starts_with(code))
 }
 
 /// The head of a feed, and a message for each of its chunks.

@@ -28,7 +28,7 @@ const CREDENTIALS: [&str; 10] = [
 pub(crate) const HIDDEN: &str = "***";
 
 /// True if a field, a parameter or a header with this name probably holds a credential.
-pub(crate) fn is_credential(name: &str) -> bool {
+pub fn is_credential(name: &str) -> bool {
     let letters: String = name.chars().filter(char::is_ascii_alphabetic).map(|c| c.to_ascii_lowercase()).collect();
     letters == "auth" || CREDENTIALS.iter().any(|credential| letters.contains(credential))
 }

@@ -18,7 +18,7 @@ const SHOWN_WORDS: usize = 12;
 const SHOWN_BYTES: usize = 32;
 
 /// The label of a whole message.
-pub(crate) fn label(bytes: &[u8]) -> Label {
+pub fn label(bytes: &[u8]) -> Label {
     if let Some(label) = json::label(bytes) {
         return label;
     }

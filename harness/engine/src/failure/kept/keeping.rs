@@ -89,6 +89,10 @@ impl Keeper<'_> {
         if !repeats(self.pairing, &failing.plan) {
             return KeptFailure::of(failing);
         }
+        // A probe aims at its requests, whatever their timing.
+        if failing.plan.probe().is_some() {
+            return KeptFailure { runs: 1, ..KeptFailure::of(failing) };
+        }
         if self.pairing.is_real() {
             let original = original.map(|plan| Original { runs: FEW_RUNS, plan: renamed(&plan) });
             return KeptFailure { original, ..KeptFailure::of(failing) };

@@ -11,6 +11,7 @@ use shakedown_results::record::exercise::{Erasure, Exercise};
 use shakedown_simulator::faults::FaultKind;
 use shakedown_simulator::plan::Plan;
 use shakedown_simulator::run::nemesis::Action;
+use shakedown_simulator::run::nemesis::excuses::RESTART_MS;
 use shakedown_system::Local;
 use tokio::task::{JoinSet, spawn_local};
 use tokio::time::{Instant, sleep, timeout};
@@ -146,6 +147,37 @@ impl<'a> Servers<'a> {
             }
         }
         Ok(())
+    }
+
+    pub(crate) fn tester(&self) -> Option<&Tester> {
+        self.pool.tester.as_ref()
+    }
+
+    /// Kills nodes for a probe. As after a stop by a test, `restart` then excuses the exits of the others.
+    pub(crate) fn kill(&self, nodes: &[usize]) {
+        self.recorder.stopped_by_test_at.set(Some(Instant::now()));
+        for node in nodes {
+            self.nodes[*node].kill(false);
+            self.recorder.emit(*node, "stopped", Vec::new());
+        }
+    }
+
+    /// Starts killed nodes in the order of their first start, and waits until all nodes are ready.
+    pub(crate) async fn recover(&self, nodes: &[usize]) -> Result<(), Error> {
+        let patience = Duration::from_millis(self.definition.ready_ms);
+        let stage_of = |node: &usize| self.definition.role_at(*node).stage;
+        let mut nodes = nodes.to_vec();
+        nodes.sort_by_key(stage_of);
+
+        sleep(Duration::from_millis(RESTART_MS)).await;
+        for stage in nodes.chunk_by(|one, other| stage_of(one) == stage_of(other)) {
+            for node in stage {
+                self.nodes[*node].start();
+                self.recorder.emit(*node, "started", Vec::new());
+            }
+            try_join_all(stage.iter().map(|node| self.nodes[*node].started(Instant::now() + patience))).await?;
+        }
+        self.await_ready(Instant::now() + patience).await
     }
 
     /// Runs the tests without faults, and erases all nodes under them.

@@ -14,13 +14,14 @@ mod gaps;
 mod host;
 mod names;
 mod pipes;
+mod probing;
 mod shims;
 mod stops;
 mod surroundings;
 mod testbed;
 mod world;
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -40,6 +41,7 @@ use super::host::{Failed, Host};
 use super::testbed::Testbed;
 use crate::driver::{Recorder, assertions};
 use crate::error::{Error, MachineError};
+use crate::probes::wire::Wire;
 use containers::Containers;
 use disks::Disks;
 use docker_shim::DockerShim;
@@ -52,7 +54,7 @@ use world::OfHost;
 pub(crate) use stops::Stop;
 pub use stops::{StopAt, Stopped, stop_and_visit};
 pub(crate) use surroundings::Surroundings;
-pub(crate) use testbed::{start_hosts, start_plain_hosts};
+pub(crate) use testbed::{start_for_servers, start_hosts, start_plain_hosts};
 
 /// This many idle milliseconds cost as much as a step of the supervisor.
 const MS_PER_STEP: u64 = 8;
@@ -104,6 +106,8 @@ pub(crate) struct Simulation {
     lists_sites: bool,
     /// The milliseconds so far.
     elapsed: Cell<u64>,
+    /// Only the run of a probe has one.
+    wire: OnceCell<Wire>,
 }
 
 /// The state of a host between its turns.
@@ -201,6 +205,7 @@ impl Simulation {
             switches: RefCell::default(),
             lists_sites,
             elapsed: Cell::new(0),
+            wire: OnceCell::new(),
         }))
     }
 
@@ -243,6 +248,9 @@ impl Simulation {
 
         let before = self.steps();
         self.elapsed.update(|elapsed| elapsed + 1);
+        if let Some(wire) = self.wire.get() {
+            wire.tape().now_ms = self.elapsed.get();
+        }
         for host in 0..self.slots.len() {
             if self.has_work(host)
                 && let Err(error) = self.take_turn(host)
@@ -292,7 +300,9 @@ impl Simulation {
     fn has_work(&self, host: usize) -> bool {
         let Slot { is_paused, due, signal, .. } = &self.slots[host];
         let is_due = |due| due < self.hosts.borrow().uptime(host) + Duration::from_millis(1);
-        !is_paused.get() && (signal.0.swap(false, Ordering::Relaxed) || due.get().is_some_and(is_due))
+        !is_paused.get()
+            && !self.is_frozen(host)
+            && (signal.0.swap(false, Ordering::Relaxed) || due.get().is_some_and(is_due))
     }
 
     fn take_turn(&self, host: usize) -> Result<(), shakedown_supervisor::Error> {

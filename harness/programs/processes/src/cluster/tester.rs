@@ -13,6 +13,7 @@ mod ending;
 mod erasure;
 mod first_success;
 mod message;
+mod probing;
 mod skips;
 
 use std::cell::{Cell, RefCell};
@@ -78,6 +79,8 @@ pub(crate) struct Tester {
     has_met_fault: Cell<Option<bool>>,
     /// True once a start was killed at its time limit.
     has_killed: Cell<bool>,
+    /// The time for which a probe has held the tests.
+    held: Cell<Duration>,
     has_failed: Cell<bool>,
     doubt: RefCell<Option<String>>,
 }
@@ -127,7 +130,9 @@ impl Tester {
             usual_skips: Cell::new(None),
         });
 
-        for TestCommand { name, when, may_fail, .. } in &definition.tests {
+        for TestCommand { name, when, may_fail, .. } in
+            definition.tests.iter().filter(|test| test.when != When::Observe)
+        {
             let used = TestUse {
                 as_final: (*when == When::Finally).into(),
                 excused: (*may_fail).into(),
@@ -155,6 +160,7 @@ impl Tester {
             unreached: RefCell::new(Some(String::new())),
             has_met_fault: Cell::new(None),
             has_killed: Cell::new(false),
+            held: Cell::default(),
             has_failed: Cell::new(false),
             doubt: RefCell::default(),
         }

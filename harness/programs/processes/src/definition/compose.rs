@@ -288,7 +288,10 @@ impl Definition {
     /// True for a service that is only there to run tests.
     pub(crate) fn is_tester(&self, role: &Role) -> bool {
         // A migration may borrow the container of a worker.
-        let mut tests = self.tests.iter().filter(|test| test.when != When::First || test.template.is_some());
+        let mut tests = self
+            .tests
+            .iter()
+            .filter(|test| !matches!(test.when, When::First | When::Observe) || test.template.is_some());
         let has_tests = tests.any(|test| test.role.as_ref() == Some(&role.name));
         has_tests && role.service.as_ref().is_some_and(|service| service.may_be_client)
     }

@@ -33,6 +33,8 @@ pub(crate) struct Node {
     /// Further statuses that mean a clean shutdown.
     pub exits_after_sigterm: Option<Vec<u8>>,
     pub children_may_crash: Option<bool>,
+    /// False for a cache, which the probes then never stop.
+    durable: Option<bool>,
     pub repair: Option<Vec<Words>>,
     pub prepare: Option<Vec<Words>>,
     /// The command that runs the file `migration.sql`.
@@ -83,6 +85,7 @@ impl Node {
             restart: self.restart.or(usual.restart),
             exits_after_sigterm: self.exits_after_sigterm.or(usual.exits_after_sigterm),
             children_may_crash: self.children_may_crash.or(usual.children_may_crash),
+            durable: self.durable.or(usual.durable),
             repair: self.repair.or(usual.repair),
             prepare: self.prepare.or(usual.prepare),
             migrate: self.migrate.or(usual.migrate),
@@ -127,6 +130,10 @@ impl Role {
     /// True if its first node must be ready before the others start.
     pub(crate) fn has_followers(&self) -> bool {
         self.follower.is_some()
+    }
+
+    pub(crate) fn is_durable(&self) -> bool {
+        self.node.durable.unwrap_or(true)
     }
 
     pub(super) fn has_volumes(&self) -> bool {

@@ -42,6 +42,8 @@ pub(crate) enum When {
     Once,
     /// After the healing, and after all others.
     Finally,
+    /// Whenever a probe reads the state. Its output counts, and not its status.
+    Observe,
 }
 
 impl When {
@@ -171,7 +173,7 @@ impl Definition {
         if !self.workloads.is_empty() || self.rules.is_some() {
             return Err(Invalid("`workloads` and [rules] need a [client] with `start`".to_owned()));
         }
-        if self.tests.iter().all(|test| matches!(test.when, When::First | When::Finally)) {
+        if self.tests.iter().all(|test| matches!(test.when, When::First | When::Finally | When::Observe)) {
             return Err(Invalid(
                 "without a [client], some test must run under the faults: leave out its `when`".to_owned(),
             ));

@@ -46,8 +46,10 @@ impl<'a> Starts<'a> {
 
     /// The longest time of a repeated or single start, if these are the whole load.
     pub(crate) fn timeout_ms(&self) -> Option<u64> {
-        let of_load =
-            self.tests.iter().filter(|test| self.is_whole_load && !matches!(test.when, When::First | When::Finally));
+        let of_load = self
+            .tests
+            .iter()
+            .filter(|test| self.is_whole_load && !matches!(test.when, When::First | When::Finally | When::Observe));
         of_load.map(|test| test.timeout_ms).max()
     }
 

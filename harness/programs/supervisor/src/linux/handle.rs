@@ -229,7 +229,7 @@ impl Supervisor {
                 }
                 Report::BeforeChange { call, file, path } => {
                     let intent = Intent { call: table::name(call), file };
-                    self.connection.exchange(&world.ends_turn_before_change(intent, path.as_deref()))?
+                    self.connection.exchange(&world.before_change(intent, path.as_deref()))?
                 }
                 Report::Sync { changes, call } => {
                     changes.into_iter().for_each(|change| world.mirror(change));

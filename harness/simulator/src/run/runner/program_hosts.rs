@@ -261,7 +261,7 @@ impl ProgramHosts {
     }
 
     /// Resets all connections from and to these hosts. Returns their number.
-    fn reset_connections(&mut self, hosts: &[Host]) -> u64 {
+    pub fn reset_connections(&mut self, hosts: &[Host]) -> u64 {
         for host in hosts {
             self.record_cut(*host, Cut::Reset);
         }

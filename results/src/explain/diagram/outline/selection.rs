@@ -10,7 +10,7 @@ use crate::explain::diagram::items::{Item, Source, is_takeover};
 use crate::explain::diagram::scene::Scene;
 use crate::record::step::{Change, Input, Step};
 use crate::record::trace::TraceLine;
-use crate::record::traffic::{CHOICES, LEMMA_BROKEN, STRUCK, Subject};
+use crate::record::traffic::{CHOICES, LEMMA_BROKEN, PROBE_STEP, STRUCK, Subject};
 
 /// Records that only give background are added until an outline has this many moments.
 const USUAL_MOMENTS: usize = 5;
@@ -57,41 +57,53 @@ struct Selection<'s, 'a> {
 pub(crate) fn choose<'a>(scene: &Scene<'a>, items: &[Item<'a>], story: &[usize]) -> Vec<Choice<'a>> {
     let mut selection = Selection { scene, items, chosen: Vec::new() };
 
-    // What went wrong.
     selection.add(selection.failure(), 1);
-    selection.add(selection.broken_lemmas(), 2);
-    selection.add(selection.harm(), 1);
-    selection.add(selection.proof(), 2);
-
-    // What made it go wrong.
-    selection.add(selection.faults(), 4);
-    selection.add(selection.evidence(), 2);
-    selection.add(selection.latest(|item| CHOICES.contains(&item.name())), 2);
-    selection.add(notable::lost_writes(items), 2);
-    selection.add(selection.lost_in_restarts(), 1);
-    selection.add(selection.late_message(), 1);
-    let suspect = selection.suspect();
-    selection.add(notable::lost_message(scene, items, suspect), 1);
-    selection.add(notable::race(items), 5);
-    selection.add(notable::interrupted(items, &selection.positions()), 2);
-    selection.add(notable::rare_logs(scene, items), 3);
-    selection.add(selection.takeover(), 1);
-
-    if scene.proofs.len() <= USUAL_MOMENTS {
-        selection.add(selection.proof(), 2);
+    if scene.record.marks.is_probe {
+        // An experiment knows its own steps.
+        selection.add(selection.faults(), 1);
+        selection.add(selection.latest(|item| item.name() == PROBE_STEP), MOST_MOMENTS);
+    } else {
+        selection.add_causes(story);
     }
-    selection.fill(selection.proof());
-    selection.fill(selection.headline_changes(suspect));
-    if scene.traffic.steps.is_empty() {
-        selection.fill(notable::interrupted_request(items, &selection.positions()));
-    }
-    selection.fill(notable::background(items, story));
 
     selection.chosen.sort_by_key(|choice| (is_final_verdict(scene, &items[choice.item]), choice.item));
     selection.chosen
 }
 
 impl<'a> Selection<'_, 'a> {
+    fn add_causes(&mut self, story: &[usize]) {
+        let Selection { scene, items, .. } = *self;
+
+        // What went wrong.
+        self.add(self.broken_lemmas(), 2);
+        self.add(self.harm(), 1);
+        self.add(self.proof(), 2);
+
+        // What made it go wrong.
+        self.add(self.faults(), 4);
+        self.add(self.evidence(), 2);
+        self.add(self.latest(|item| CHOICES.contains(&item.name())), 2);
+        self.add(notable::lost_writes(items), 2);
+        self.add(self.lost_in_restarts(), 1);
+        self.add(self.late_message(), 1);
+        let suspect = self.suspect();
+        self.add(notable::lost_message(scene, items, suspect), 1);
+        self.add(notable::race(items), 5);
+        self.add(notable::interrupted(items, &self.positions()), 2);
+        self.add(notable::rare_logs(scene, items), 3);
+        self.add(self.takeover(), 1);
+
+        if scene.proofs.len() <= USUAL_MOMENTS {
+            self.add(self.proof(), 2);
+        }
+        self.fill(self.proof());
+        self.fill(self.headline_changes(suspect));
+        if scene.traffic.steps.is_empty() {
+            self.fill(notable::interrupted_request(items, &self.positions()));
+        }
+        self.fill(notable::background(items, story));
+    }
+
     fn add(&mut self, candidates: impl IntoIterator<Item = impl Into<Choice<'a>>>, quota: usize) {
         self.add_up_to(candidates, (self.chosen.len() + quota).min(MOST_MOMENTS));
     }
@@ -176,7 +188,7 @@ impl<'a> Selection<'_, 'a> {
         let begin = scene.proofs.iter().map(|proof| proof.from).min().unwrap_or(scene.end).saturating_sub(RECENT);
         let mut faults = self.latest(|item| {
             let Source::Fault(fault) = item.source else { return false };
-            scene.record.is_reduced() || fault.ended.is_none_or(|ended| ended >= begin)
+            scene.record.is_reduced() || scene.record.marks.is_probe || fault.ended.is_none_or(|ended| ended >= begin)
         });
 
         let is_needed = |item: &usize| match self.items[*item].source {

@@ -114,6 +114,10 @@ impl SimulatedHost {
         self.attribute(program);
         if let Some(node) = home {
             self.simulation.hosts.borrow().set_home(program.number(), node);
+            // The tests before the load only prepare the data.
+            if let (Some(wire), Some(_)) = (self.simulation.wire.get(), self.simulation.time_under_load()) {
+                wire.tape().tests.push(program.number());
+            }
         }
         let Receivers { output, errors, exit, crashes } =
             self.simulation.pipes.borrow_mut().open(self.position, program);

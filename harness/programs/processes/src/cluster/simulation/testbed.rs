@@ -26,7 +26,12 @@ use crate::verdict::{Observations, Ran};
 /// The number of files that a record names as out of reach.
 const MOST_NAMED: usize = 8;
 
-pub(crate) fn start_hosts(ServerRun { definition, plan, recorder, stop, .. }: ServerRun<'_>) -> Result<Hosts, Error> {
+pub(crate) fn start_hosts(run: ServerRun<'_>) -> Result<Hosts, Error> {
+    Ok(Hosts::simulated(run.plan, &start_for_servers(run)?)?)
+}
+
+pub(crate) fn start_for_servers(run: ServerRun<'_>) -> Result<Rc<Simulation>, Error> {
+    let ServerRun { definition, plan, recorder, stop, .. } = run;
     let nodes = &simulated_addresses(plan)[..plan.nodes.len()];
     let recipes = Recipe::of_all(definition, &plan.system.mode, nodes, &simulated_circumstances(plan))?;
     let earliest_date = certificates::valid_from(&definition.here, &recipes);
@@ -50,8 +55,7 @@ pub(crate) fn start_hosts(ServerRun { definition, plan, recorder, stop, .. }: Se
     if definition.sync_keeps_name == Some(true) {
         simulation.let_syncs_keep_names();
     }
-
-    Ok(Hosts::simulated(plan, &simulation)?)
+    Ok(simulation)
 }
 
 pub(crate) fn start_plain_hosts(NodeRun { project, plan, recorder, stop }: NodeRun<'_>) -> Result<PlainHosts, Error> {

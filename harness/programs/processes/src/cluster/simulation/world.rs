@@ -9,7 +9,7 @@ use shakedown_results::record::traffic::{POSITION, THREAD_PREEMPTED};
 use shakedown_results::visible;
 use shakedown_simulator::run::runner::{MILLISECOND, ProgramHosts};
 use shakedown_simulator::simulation::host::host_context::FieldValue;
-use shakedown_supervisor::files::{FileChange, Intent, SyncCall, SyncReply};
+use shakedown_supervisor::files::{Delay, FileChange, Intent, SyncCall, SyncReply};
 use shakedown_supervisor::{Crash, FileNote, Gap, GapKind, ProgramId, SwitchNote, World, split_point};
 
 use super::{Simulation, file_uses, gaps};
@@ -71,7 +71,11 @@ impl Switch {
 
 impl World for OfHost<'_> {
     fn socket(&self, program: ProgramId, is_stream: bool) -> Box<dyn Socket> {
-        self.hosts.socket(self.host, program.number(), is_stream)
+        let socket = self.hosts.socket(self.host, program.number(), is_stream);
+        match self.simulation.wire.get() {
+            Some(wire) if is_stream => wire.tap(socket, self.host, program.number()),
+            _ => socket,
+        }
     }
 
     fn preemption(&self, nth: u32) -> Option<Duration> {
@@ -83,13 +87,23 @@ impl World for OfHost<'_> {
 
     fn ends_turn(&self) -> bool {
         self.hosts.fire_triggers(&mut self.simulation.recorder.nemesis.borrow_mut())
+            || self.simulation.is_frozen(self.host)
     }
 
     fn watches_files(&self) -> bool {
-        self.hosts.watches_files(self.host, &self.simulation.recorder.nemesis.borrow())
+        match self.simulation.wire.get() {
+            Some(wire) => self.simulation.time_under_load().is_some() && wire.tape().watches(self.host),
+            None => self.hosts.watches_files(self.host, &self.simulation.recorder.nemesis.borrow()),
+        }
     }
 
-    fn ends_turn_before_change(&self, Intent { call, file }: Intent, path: Option<&str>) -> bool {
+    fn before_change(&self, Intent { call, file }: Intent, path: Option<&str>) -> Option<Delay> {
+        if let Some(wire) = self.simulation.wire.get() {
+            let name = path.or(file.as_ref().map(|(_, name)| name.as_str()));
+            let name = name.map(|name| self.simulation.recorder.secrets.mask(name));
+            return wire.tape().before_change(self.host, call, name.as_deref());
+        }
+
         let descriptor = file.as_ref().map_or(-1, |(descriptor, _)| *descriptor);
         let earlier = *self.calls.borrow_mut().entry((call, descriptor)).and_modify(|count| *count += 1).or_default();
         self.hosts.announce_change(self.host, call, descriptor, earlier, path);
@@ -99,7 +113,7 @@ impl World for OfHost<'_> {
             let object = file.map(|(_, name)| format!(" for {}", visible(&name))).unwrap_or_default();
             self.simulation.recorder.emit_text(self.host, STRUCK, "call", format!("`{call}`{object}"));
         }
-        strikes
+        strikes.then_some(Delay::Turn)
     }
 
     fn mirror(&self, change: FileChange) {

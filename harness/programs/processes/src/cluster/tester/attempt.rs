@@ -10,7 +10,7 @@ use shakedown_results::record::traffic::{TEST_ENDED, TEST_STARTED};
 use shakedown_simulator::faults::CLIENTS;
 use shakedown_simulator::run::clients::Phase;
 use shakedown_simulator::simulation::host::host_context::{FieldValue, current_operation};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::message::Message;
 use super::{Test, Tester, skips};
@@ -231,7 +231,7 @@ impl Tester {
         (End::TimedOut(limit), has_answers && !polls)
     }
 
-    async fn run_to_end(&self, test: &Test, program: &Program, host: usize, take: impl Fn(&str)) -> End {
+    pub(super) async fn run_to_end(&self, test: &Test, program: &Program, host: usize, take: impl Fn(&str)) -> End {
         let container = || test.container.as_ref().map(|node| node.container());
         until(|| container() != Some(Container::Down)).await;
         let at_start = container();
@@ -266,6 +266,9 @@ impl Tester {
     async fn outwait(&self, limit: Duration) {
         let began = Instant::now();
         sleep(limit).await;
+        if !self.held.get().is_zero() {
+            sleep_until(began + limit + self.held.get()).await;
+        }
         while self.recorder.time_since_fault().is_some() && self.recorder.may_explain_silence(began.elapsed()) {
             sleep(limit / 10).await;
         }

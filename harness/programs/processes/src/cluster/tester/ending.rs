@@ -136,7 +136,7 @@ impl Tester {
     /// A campaign names the commands that none of its seeds has used.
     fn note_reach(&self) {
         let reach = &mut self.recorder.assertions.borrow_mut().reach;
-        for test in &self.tests {
+        for test in self.tests.iter().filter(|test| test.command.when != When::Observe) {
             reach.insert(format!("{} succeeds", test.name()), test.has_succeeded().into());
         }
     }

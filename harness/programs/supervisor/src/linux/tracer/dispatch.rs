@@ -1,5 +1,7 @@
 //! Resumes a thread until its next stop, and passes each system call to its handler.
 
+use std::time::Duration;
+
 use libc::*;
 
 use super::Tracer;
@@ -9,6 +11,7 @@ use super::spins::Halt;
 use super::stops::Stop;
 use super::thread::{Reason, Wait};
 use super::watchdog::Fruitless;
+use crate::files::Delay;
 use crate::journal::Entry;
 use crate::linux::Context;
 use crate::linux::calls::{Call, Failure, Outcome, Restart, file_uses, files};
@@ -140,14 +143,16 @@ impl Tracer {
                 path: file_uses::file_of(self, &call),
             };
             self.channel.send(&intent).context("announcing a change of a file")?;
-            self.ends_turn = self.channel.receive().context("receiving the end of a turn")?;
+            let delay = self.channel.receive().context("receiving the delay of a call")?;
+            self.ends_turn = matches!(delay, Some(Delay::Turn));
+            if let Some(Delay::Thread(delay)) = delay {
+                return Ok(self.preempt(call, delay));
+            }
         }
 
         let is_point = self.preempts && matches!(table::class(call.number), Class::Preemptible(_));
         if is_point && let Some(delay) = self.next_preemption(&call)? {
-            let pause = Wait::pause(call.clock, delay.as_nanos() as Nanos);
-            self.hold(call);
-            return Ok(Step::Waits(Wait { reason: Reason::Preempted, ..pause }));
+            return Ok(self.preempt(call, delay));
         }
 
         if is_slice_over || self.ends_turn || self.is_at_stop() {
@@ -155,6 +160,12 @@ impl Tracer {
             return Ok(Step::Yields);
         }
         self.handle(call)
+    }
+
+    fn preempt(&mut self, call: Call, delay: Duration) -> Step {
+        let pause = Wait::pause(call.clock, delay.as_nanos() as Nanos);
+        self.hold(call);
+        Step::Waits(Wait { reason: Reason::Preempted, ..pause })
     }
 
     /// Leaves a thread at the entry of its call.

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Wake;
 use std::time::Duration;
 
-use shakedown_supervisor::files::Intent;
+use shakedown_supervisor::files::{Delay, Intent};
 use shakedown_supervisor::{
     Clocks, Command, DIRECTORY, Event, Gap, Machines, ProgramId, Setup, Supervisor, SwitchNote, World,
 };
@@ -55,8 +55,8 @@ impl World for Preemptions {
         self.before.is_some()
     }
 
-    fn ends_turn_before(&self, intent: Intent) -> bool {
-        self.before == Some(intent.call)
+    fn before_change(&self, intent: Intent, _: Option<&str>) -> Option<Delay> {
+        (self.before == Some(intent.call)).then_some(Delay::Turn)
     }
 
     fn note_gap(&self, gap: Gap) {

@@ -1,0 +1,55 @@
+//! Verdicts on data for suites that can't see lost, torn or racing writes.
+
+use std::fs;
+
+use crate::project::Project;
+
+const RUN: &str = "run --system shop.toml --seed 0 --time 100ms --faults kill --probes 20s";
+
+fn shop(bugs: &str) -> Project {
+    let project = Project::empty();
+    fs::write(project.path("shop.py"), include_str!("ticket_shop.py")).unwrap();
+
+    let system = format!(
+        "simulate = true\nnodes = 1\nconverge_ms = 30000\n\
+        [node]\nstart = ['python3', '{{here}}/shop.py', 'serve', '{{host}}', '{{port}}', '{bugs}']\n\
+        [tests.suite]\nrun = ['python3', 'shop.py', 'test', 'http://{{host}}:{{port}}']\nmay_fail = true"
+    );
+    fs::write(project.path("shop.toml"), system).unwrap();
+    project
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn each_probe_finds_its_bug_and_passes_after_the_fix() {
+    let project = shop("tears races forgets");
+    project.expect(RUN, 1, "FAILED");
+
+    let records = project.read("results/runs/runs.jsonl");
+    for failure in ["racing writes: POST /top-up/*/*", "torn write: POST /buy/*", "lost write: POST /name/*/ann"] {
+        let record = records.lines().find(|record| record.contains(failure)).expect(failure);
+        let record: serde_json::Value = serde_json::from_str(record).unwrap();
+        project.expect(&format!("keep {}", record["directory"].as_str().unwrap()), 0, "shakedown-regressions");
+    }
+
+    // The saga, the random code and the age must raise no alarm.
+    let fixed = project.edit("shop.toml", "tears races forgets", "none");
+    let output = fixed.expect(RUN, 0, "3 kept failures passed");
+    assert!(output.contains("Probed POST /buy/*, POST /name/*/ann, POST /top-up/*/*, POST /users"), "{output}");
+}
+
+#[test]
+#[ignore = "needs Python, Redis and namespaces"]
+fn the_tests_judge_a_restart_in_any_protocol() {
+    let project = Project::empty();
+    let system = "simulate = true\nnodes = 1\nconverge_ms = 1000\n[node]\n\
+        start = ['redis-server|valkey-server', '--bind', '{host}', '--port', '{port}', '--protected-mode', 'no']\n\
+        [tests.suite]\nmay_fail = true\nenv = { CLI = 'redis-cli -h {host} -p {port}' }\n\
+        run = ['sh', '-c', '$CLI set key $SHAKEDOWN_SEED && test \"$($CLI get key)\" = $SHAKEDOWN_SEED']";
+    fs::write(project.path("shop.toml"), system).unwrap();
+
+    let output = project.expect(RUN, 1, "lost state: suite");
+    assert!(output.contains("another protocol than HTTP/1"), "{output}");
+
+    project.edit("shop.toml", "[node]\n", "[node]\ndurable = false\n").expect(RUN, 0, "PASSED");
+}
