@@ -19,7 +19,7 @@ use shakedown_simulator::plan::Plan;
 use shakedown_simulator::search::Scenario;
 use shakedown_simulator::simulation::host::machine;
 
-use crate::catalogue::{JudgedRun, Pairing, Purpose};
+use crate::catalogue::{Confirmations, JudgedRun, Pairing, Purpose};
 
 #[derive(Clone, Copy)]
 pub struct Job<'a> {
@@ -28,6 +28,8 @@ pub struct Job<'a> {
     pub seed: u64,
     /// Keep the files of the run even if it passes.
     pub keep: bool,
+    /// True if probes follow the run. Only one seed of a campaign has them, whatever its shards.
+    pub is_probed: bool,
 }
 
 impl Job<'_> {
@@ -169,34 +171,23 @@ impl Campaign<'_> {
     /// The run of a job, followed by those in which its probes have failed.
     fn runs_of(&self, job: &Job<'_>, is_first_seed: bool, traces: Option<&Path>) -> Vec<JudgedRun> {
         let mut first = self.one(job, is_first_seed, traces);
-        if !is_first_seed || first.record.is_void() {
-            return vec![first];
+        let confirmed = if job.is_probed && !first.record.is_void() { self.probe(job, &mut first) } else { Vec::new() };
+
+        if is_first_seed && first.record.effect() == VerdictWord::Valid {
+            job.pairing.test_the_tests(&mut first);
         }
-
-        let mut failures = usize::from(first.record.effect() == VerdictWord::Invalid);
-        let has_enough = |failures: usize| self.stop_after.is_some_and(|enough| failures >= enough.max(1));
-        if has_enough(failures) {
-            return vec![first];
-        }
-
-        let mut confirmed = Vec::new();
-        let command = first.record.replay.clone();
-        job.pairing.examine_data(&mut first, job.scenario, &mut |plan| {
-            if has_enough(failures) {
-                return None;
-            }
-
-            let mut run = job.pairing.run(plan).expect("a pairing accepts its own probe");
-            run.record.place = job.scenario.place.clone();
-            run.record.replay = command.clone();
-            let record = run.record.clone();
-            failures += usize::from(record.effect() == VerdictWord::Invalid);
-            if record.verdict == VerdictWord::Invalid {
-                confirmed.push(run);
-            }
-            Some(record)
-        });
         [first].into_iter().chain(confirmed).collect()
+    }
+
+    fn probe(&self, job: &Job<'_>, first: &mut JudgedRun) -> Vec<JudgedRun> {
+        let failures = usize::from(first.record.effect() == VerdictWord::Invalid);
+        let mut probes =
+            Probes { campaign: self, job, command: first.record.replay.clone(), failures, failed: Vec::new() };
+
+        if probes.wants_more() {
+            job.pairing.probe(first, job.scenario, &mut probes);
+        }
+        probes.failed
     }
 
     fn one(&self, job: &Job<'_>, is_first_seed: bool, traces: Option<&Path>) -> JudgedRun {
@@ -230,6 +221,36 @@ impl Campaign<'_> {
         }
         judged.explain();
         judged
+    }
+}
+
+/// The confirmations that follow one job.
+struct Probes<'a> {
+    campaign: &'a Campaign<'a>,
+    job: &'a Job<'a>,
+    /// The command that repeats the job.
+    command: String,
+    failures: usize,
+    failed: Vec<JudgedRun>,
+}
+
+impl Confirmations for Probes<'_> {
+    fn wants_more(&self) -> bool {
+        let has_enough = self.campaign.stop_after.is_some_and(|enough| self.failures >= enough.max(1));
+        !has_enough && !self.campaign.interrupted.load(Ordering::Relaxed)
+    }
+
+    fn confirm(&mut self, plan: Plan) -> RunRecord {
+        let mut run = self.job.pairing.run(plan).expect("a pairing accepts its own probe");
+        run.record.place = self.job.scenario.place.clone();
+        run.record.replay = self.command.clone();
+
+        let record = run.record.clone();
+        self.failures += usize::from(record.effect() == VerdictWord::Invalid);
+        if record.verdict == VerdictWord::Invalid {
+            self.failed.push(run);
+        }
+        record
     }
 }
 

@@ -111,9 +111,10 @@ pub trait Pairing: Send + Sync {
     fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
         self.run_for(plan, Purpose::Inspection)
     }
-    /// If the user's own tests have judged the first run of a campaign, examines the data that they leave unjudged, and
-    /// records that in the run. It passes each plan that may fail to `confirm`.
-    fn examine_data(&self, _first: &mut JudgedRun, _scenario: &Scenario, _confirm: Confirm<'_>) {}
+    /// If the user's own tests are the only load of this run, makes experiments on their data, and records them in the run.
+    fn probe(&self, _first: &mut JudgedRun, _scenario: &Scenario, _confirmations: &mut dyn Confirmations) {}
+    /// If the user's own tests have judged this run, records whether they would notice lost data. That takes another run.
+    fn test_the_tests(&self, _passed: &mut JudgedRun) {}
     /// Judges a recorded execution as if this plan had produced it. This allows changing the mode or what the clients
     /// observed.
     ///
@@ -125,8 +126,14 @@ pub trait Pairing: Send + Sync {
     }
 }
 
-/// Runs the plan of a probe, and adds its run to the campaign if it fails. Returns `None` once the campaign has enough failures.
-pub type Confirm<'a> = &'a mut dyn FnMut(Plan) -> Option<RunRecord>;
+/// The campaign, as its probes see it.
+pub trait Confirmations {
+    /// False once it has enough failures, or is interrupted.
+    fn wants_more(&self) -> bool;
+
+    /// Runs the plan of a probe. A run that fails becomes one of the campaign.
+    fn confirm(&mut self, plan: Plan) -> RunRecord;
+}
 
 /// Decides how much of a run is recorded.
 #[derive(Clone, Copy)]

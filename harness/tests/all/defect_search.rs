@@ -29,7 +29,7 @@ pub fn served(run: &JudgedRun, function: &str, span_ms: Range<u64>) -> usize {
 
 /// Runs several seeds on two threads, optionally until the first failure.
 pub fn run(pairing: &dyn Pairing, scenario: &Scenario, seeds: Range<u64>, until_first: bool) -> Vec<RunRecord> {
-    let jobs: Vec<Job<'_>> = seeds.map(|seed| Job { pairing, scenario, seed, keep: false }).collect();
+    let jobs: Vec<Job<'_>> = seeds.map(|seed| Job { pairing, scenario, seed, keep: false, is_probed: false }).collect();
     let campaign = Campaign {
         reduces_failures: false,
         out: None,

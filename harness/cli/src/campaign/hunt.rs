@@ -208,7 +208,7 @@ fn look_for(
 ) -> Hunted {
     let jobs: Vec<Job<'_>> = (first..first + MAX_RUNS)
         .zip(serving.iter().cycle())
-        .map(|(seed, pairing)| Job { pairing: *pairing, scenario, seed, keep: false })
+        .map(|(seed, pairing)| Job { pairing: *pairing, scenario, seed, keep: false, is_probed: false })
         .collect();
     let is_spent = AtomicBool::new(false);
     let threads = parallel::cores();

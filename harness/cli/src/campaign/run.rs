@@ -363,7 +363,7 @@ fn missing_jobs<'a>(
         .flat_map(|seed| {
             wanted.iter().zip(&firsts).map(move |((pairing, scenario), is_first_of_system)| {
                 let keep = arguments.keeps(seed == first, *is_first_of_system);
-                Job { pairing, scenario, seed, keep }
+                Job { pairing, scenario, seed, keep, is_probed: seed == first }
             })
         })
         .filter(|job| known.is_empty() || !is_known.contains(&*job.run_name()))

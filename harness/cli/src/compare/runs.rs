@@ -57,7 +57,7 @@ pub(super) fn measure(
         for (seed, (situation, pairing)) in
             seeds.clone().flat_map(|seed| std::iter::repeat(seed).zip(situations.iter().enumerate()))
         {
-            jobs.push(Job { pairing: &**pairing, scenario: &contestant.scenario, seed, keep: false });
+            jobs.push(Job { pairing: &**pairing, scenario: &contestant.scenario, seed, keep: false, is_probed: false });
             owners.push((mode, situation));
         }
     }

@@ -45,7 +45,13 @@ pub(crate) fn keep(arguments: &KeepArguments, json: bool) -> Result<Status, CliE
         &Scenario { defect: plan.system.defect.clone(), ..Scenario::new(&plan.system.name, &plan.system.mode) };
     let mut ordinary = Vec::new();
     for pairing in &workloads {
-        ordinary.extend((0..SEEDS).map(|seed| Job { pairing: &**pairing, scenario, seed, keep: false }));
+        ordinary.extend((0..SEEDS).map(|seed| Job {
+            pairing: &**pairing,
+            scenario,
+            seed,
+            keep: false,
+            is_probed: false,
+        }));
     }
 
     if arguments.accept.is_some() && !pairing.is_real() {

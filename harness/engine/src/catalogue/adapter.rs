@@ -6,7 +6,7 @@ use shakedown_simulator::run::runner::Execution;
 use shakedown_simulator::search::{Profile, Scenario};
 use shakedown_system::{Design, SystemInfo};
 
-use super::{Confirm, JudgedRun, Pairing, Purpose};
+use super::{Confirmations, JudgedRun, Pairing, Purpose};
 use crate::reproduce::Reproducer;
 
 /// The differences of a pairing from its base. The rest of [`Pairing`] is forwarded.
@@ -87,8 +87,12 @@ impl<A: Adapter> Pairing for A {
         Ok(self.review(self.base().run_for(plan, purpose)?))
     }
 
-    fn examine_data(&self, first: &mut JudgedRun, scenario: &Scenario, confirm: Confirm<'_>) {
-        self.base().examine_data(first, scenario, confirm);
+    fn probe(&self, first: &mut JudgedRun, scenario: &Scenario, confirmations: &mut dyn Confirmations) {
+        self.base().probe(first, scenario, confirmations);
+    }
+
+    fn test_the_tests(&self, passed: &mut JudgedRun) {
+        self.base().test_the_tests(passed);
     }
 
     fn judge(&self, plan: Plan, execution: Execution) -> Result<JudgedRun, PlanError> {

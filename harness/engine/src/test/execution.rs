@@ -170,7 +170,7 @@ impl ErasedTest<'_> {
     }
 
     pub(crate) fn job(&self, seed: u64) -> Job<'_> {
-        Job { pairing: self.pairing, scenario: &self.scenario, seed, keep: false }
+        Job { pairing: self.pairing, scenario: &self.scenario, seed, keep: false, is_probed: false }
     }
 
     fn add_run(&self, findings: &mut Findings, judged: &JudgedRun, unwritten: Option<WriteError>) {

@@ -12,11 +12,13 @@ use std::time::Duration;
 use clap::ValueEnum;
 use serde_json::{Value as Json, json};
 use shakedown_checkers::{Claim, Level, Rule, read_rounds};
-use shakedown_engine::catalogue::{Confirm, JudgedRun, Pairing, Purpose};
+#[cfg(unix)]
+use shakedown_engine::catalogue::Confirmations;
+use shakedown_engine::catalogue::{JudgedRun, Pairing, Purpose};
 use shakedown_engine::reproduce::Reproducer;
 use shakedown_history::internal::quoted;
+use shakedown_results::RunRecord;
 use shakedown_results::record::probing::Probing;
-use shakedown_results::{RunRecord, VerdictWord};
 use shakedown_simulator::faults::Kind;
 use shakedown_simulator::plan::{Plan, PlanError, Waits, WorkloadPlan};
 use shakedown_simulator::run::ending::FinalState;
@@ -34,7 +36,7 @@ use crate::definition::test_commands::TESTS_PASS;
 use crate::definition::{Definition, meets_programs, position};
 use crate::error::{DefinitionError, Error};
 #[cfg(unix)]
-use crate::probes::{self, Lab, Search};
+use crate::probes::{self, Lab};
 use crate::protocol::session::{Clients, Served};
 use crate::protocol::starts::TESTS;
 use crate::protocol::values::has_deletes;
@@ -267,26 +269,28 @@ impl<W: Served> Pairing for RealPair<W> {
         time::of_plan(&plan).run(plan, &|plan, has_faketime| self.run_once(plan, has_faketime))
     }
 
-    fn examine_data(&self, first: &mut JudgedRun, scenario: &Scenario, confirm: Confirm<'_>) {
-        let Ok(definition) = &self.definition.with_drawn(&first.plan.workload.values.variables) else { return };
-        let has_passed = first.record.effect() == VerdictWord::Valid;
-        let Some(facts) = first.record.programs.as_mut().filter(|_| definition.has_only_tests()) else { return };
-        let exercise = &mut facts.exercise;
-
-        #[cfg(unix)]
-        if first.plan.programs().is_some()
-            && !definition.probe_budget.is_zero()
-            && let Some(stoppable) = probes::stoppable_nodes(definition, scenario, first.plan.nodes.len())
+    #[cfg(unix)]
+    fn probe(&self, first: &mut JudgedRun, scenario: &Scenario, confirmations: &mut dyn Confirmations) {
+        if self.definition.has_only_tests()
+            && first.plan.programs().is_some()
+            && let Ok(definition) = self.definition.with_drawn(&first.plan.workload.values.variables)
+            && let Some(facts) = &mut first.record.programs
         {
-            let lab = Lab::for_seed(definition, &first.plan);
-            exercise.probes = Some(Search::new(&lab, stoppable, definition.probe_budget).run(confirm));
+            facts.exercise.probes = probes::search(&Lab::for_seed(&definition, &first.plan), scenario, confirmations);
         }
+    }
 
+    fn test_the_tests(&self, passed: &mut JudgedRun) {
+        let Some(facts) = &mut passed.record.programs else { return };
+        let has_judged_loss = facts.exercise.probes.as_ref().is_some_and(Probing::has_judged_durability);
         // The erasure also finds a strict test that ignores its errors.
-        let has_judged_loss = exercise.probes.as_ref().is_some_and(Probing::has_judged_durability);
-        let has_strict_test = definition.tests.iter().any(|test| test.when.is_repeated() && !test.may_fail);
-        if has_passed && (!has_judged_loss || has_strict_test) {
-            exercise.erasure = Some(cluster::erase_under_tests(definition, &first.plan, exercise));
+        let has_strict_test = self.definition.tests.iter().any(|test| test.when.is_repeated() && !test.may_fail);
+
+        if self.definition.has_only_tests()
+            && (!has_judged_loss || has_strict_test)
+            && let Ok(definition) = self.definition.with_drawn(&passed.plan.workload.values.variables)
+        {
+            facts.exercise.erasure = Some(cluster::erase_under_tests(&definition, &passed.plan, &facts.exercise));
         }
     }
 }

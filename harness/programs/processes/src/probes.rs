@@ -25,4 +25,4 @@ pub(crate) mod wire;
 
 pub(crate) use confirmation::run;
 pub(crate) use lab::Lab;
-pub(crate) use search::{Search, stoppable_nodes};
+pub(crate) use search::search;

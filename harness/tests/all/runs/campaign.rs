@@ -59,7 +59,7 @@ fn scenario() -> Scenario {
 }
 
 fn jobs<'a>(pairing: &'a dyn Pairing, scenario: &'a Scenario, seeds: u64) -> Vec<Job<'a>> {
-    (0..seeds).map(|seed| Job { pairing, scenario, seed, keep: false }).collect()
+    (0..seeds).map(|seed| Job { pairing, scenario, seed, keep: false, is_probed: false }).collect()
 }
 
 static NEVER: AtomicBool = AtomicBool::new(false);

@@ -16,6 +16,7 @@ use shakedown_results::record::traffic::PROBE_STEP;
 use shakedown_simulator::faults::Kind;
 use shakedown_simulator::plan::Plan;
 use shakedown_simulator::run::clients::{Phase, Shared};
+use shakedown_simulator::run::ending::NO_RECOVERY;
 use tokio::time::sleep;
 
 use super::evidence::Evidence;
@@ -27,9 +28,9 @@ use super::tester::Tester;
 use crate::definition::{Definition, Role};
 use crate::driver::{Nodes, Recorder, on_own_thread, until};
 use crate::error::Error;
-use crate::probes::script::{Outcome, Script};
-use crate::probes::suite::Suite;
-use crate::probes::wire::{MAX_RECORDED_BYTES, Trap, Wire};
+use crate::probes::script::{Mishaps, Outcome, Script};
+use crate::probes::suite::{Suite, is_turned_away};
+use crate::probes::wire::{Connection, MAX_RECORDED_BYTES, Trap, Wire};
 use crate::verdict::Ran;
 
 const SETTLING: Duration = Duration::from_secs(1);
@@ -78,8 +79,8 @@ fn drive(run: ServerRun<'_>, suite: &Suite, script: &Script, notes: &Notes) -> R
     recipe::check(definition, plan, &[])?;
     let evidence = Evidence::new(definition, &plan.name)?;
 
-    let wire =
-        Wire::new((0..plan.nodes.len()).map(|node| has_own_code(definition, definition.role_at(node))).collect());
+    let watched = (0..plan.nodes.len()).map(|node| has_own_code(definition, definition.role_at(node)));
+    let wire = Wire::new(watched.collect(), &recorder.secrets);
     let simulation = simulation::start_for_servers(run)?;
     simulation.listen(wire.clone());
     let hosts = Hosts::simulated(plan, &simulation)?;
@@ -147,7 +148,7 @@ impl Prober<'_> {
 
         let mut outcome = self.notes.outcome.borrow_mut();
         if outcome.failed_test.is_none() {
-            let mut suite = Suite::read(&self.wire.tape(), &self.recorder.secrets);
+            let mut suite = Suite::read(&self.wire.tape());
             suite.gaps.extend(gap.map(|gap| format!("the requests after the first {} {gap}", suite.answers.len())));
             outcome.suite = Some(Arc::new(suite));
         }
@@ -215,17 +216,20 @@ impl Prober<'_> {
         self.tell(answer.host, "let the test continue".to_owned());
 
         tests.await;
-        self.notes.outcome.borrow_mut().errors = self.count_errors();
+        self.notes.outcome.borrow_mut().mishaps = self.mishaps();
         Ok(())
     }
 
-    /// The broken connections of the tests, and their answers that tell of trouble or of a session that has ended.
-    fn count_errors(&self) -> usize {
+    fn mishaps(&self) -> Mishaps {
         let tape = self.wire.tape();
-        let broken = tape.connections.iter().filter(|connection| connection.is_of_test && connection.has_failed);
+        let connections = tape.connections.iter().filter(|connection| connection.is_of_test);
+        let statuses = Suite::read(&tape).exchanges.into_iter().map(|exchange| exchange.response.status);
 
-        let exchanges = Suite::read(&tape, &self.recorder.secrets).exchanges;
-        broken.count() + exchanges.iter().filter(|one| matches!(one.response.status, 401 | 403 | 429 | 500..)).count()
+        Mishaps {
+            connections: connections.map(Connection::is_broken).collect(),
+            requests: statuses.map(|status| is_turned_away(status) || status >= 500).collect(),
+            is_partial: tape.is_full(),
+        }
     }
 
     /// Kills these nodes at once, and waits until they are ready again.
@@ -253,11 +257,24 @@ impl Prober<'_> {
             operations: 0,
         });
 
-        self.servers.recover(nodes).await?;
+        if let Err(problem) = self.servers.recover(nodes).await {
+            return self.fail_to_recover(problem).await;
+        }
         if let Some(stop) = self.notes.stops.borrow_mut().last_mut() {
             stop.ended = Some(self.recorder.now());
         }
         Ok(())
+    }
+
+    /// Ends the run with a failure, unless the simulation may be to blame.
+    async fn fail_to_recover(&self, problem: Error) -> Result<(), Error> {
+        if self.servers.suspect_gap().is_some() {
+            return Err(problem);
+        }
+
+        let reason = format!("{} is not ready", self.servers.unready_role().unwrap_or("a node"));
+        self.recorder.fail(NO_RECOVERY, None, problem.to_string(), reason);
+        std::future::pending().await
     }
 
     /// Adds a moment to the story of the run.

@@ -17,6 +17,8 @@ const MAX_READS: usize = 8;
 const MAX_READS_OF_ROUTE: usize = 3;
 /// The number of holds, and of cuts, within one write.
 const MAX_POINTS: usize = 6;
+/// Finding a later statement of a request would take too long, since each send is decoded until it comes.
+const MAX_STATEMENTS: usize = 300;
 /// A suite that waits longer for background work still gets only this time in a search.
 pub(crate) const MAX_PAUSE: Duration = Duration::from_secs(30);
 const MIN_HOLD: Duration = Duration::from_millis(200);
@@ -96,7 +98,7 @@ impl<'a> Choice<'a> {
         Step {
             request,
             other,
-            act: Act::Serial { order: vec![Side::A], pause: Duration::ZERO, restart: None },
+            act: Act::serial(&[Side::A]),
             reads: self.reads_of(request),
             wait: Duration::from_millis(waited_ms).min(MAX_PAUSE).max(min_wait),
             rereads: false,
@@ -164,6 +166,7 @@ impl<'a> Choice<'a> {
     fn points(&self, write: usize) -> Vec<Point<'a>> {
         let exchange = self.exchange(write);
         let statements = exchange.own_statements();
+        let statements = &statements[..statements.len().min(MAX_STATEMENTS)];
         let mut writers: BTreeMap<usize, Writer<'_>> = BTreeMap::new();
         let mut counts: BTreeMap<(usize, &str), u32> = BTreeMap::new();
         let mut points: Vec<Point<'a>> = Vec::new();
@@ -298,7 +301,7 @@ pub(super) mod tests {
             name: (*name).to_owned(),
             effect: *effect,
             request: None,
-            is_idle: false,
+            may_be_idle: false,
         });
         Exchange {
             name: RequestName { route: format!("{method} {}", path_pattern(target, |_| false)), nth: 1 },

@@ -58,7 +58,9 @@ pub(crate) fn run(lab: &Lab<'_>, plan: Plan, mode: &ModeInfo) -> JudgedRun {
         Verdict::Fails { anomaly, sentence } => {
             let sentence = visible(&ran.secrets.mask(&sentence));
             let name = interned(&format!("{anomaly}: {subject}"));
-            ran.execution.programs.reasons.extend((!reason.is_empty()).then(|| (sentence.clone(), reason)));
+            if !reason.is_empty() {
+                ran.execution.programs.reasons.insert(sentence.clone(), reason);
+            }
             ran.execution.findings.push(Finding { name, claim: Some(claim), sentence, at: ran.execution.phases.ended });
         }
     }
@@ -79,9 +81,14 @@ fn rule(probe: &Probe) -> Rule {
 }
 
 fn experiment(lab: &Lab<'_>, probe: &Probe, stop: &mut Option<Stop>) -> Judged<Conclusion> {
+    let stopped = hosts(lab, probe.stopped_nodes());
+    if let Some(node) = stopped.iter().find(|node| !lab.definition.role_at(**node).is_durable()) {
+        return Err(format!("the plan stops {}, which now has `durable = false`", lab.plan.nodes[*node]));
+    }
+
     let suite = recorded(lab)?;
-    if let Probe::Restart { after_answer, nodes } = probe {
-        return restart(lab, &suite, *after_answer, hosts(lab, nodes), stop);
+    if let Probe::Restart { after_answer, .. } = probe {
+        return restart(lab, &suite, *after_answer, stopped, stop);
     }
 
     let step = resolve(lab, &suite, probe)?;
@@ -129,7 +136,8 @@ fn resolve(lab: &Lab<'_>, suite: &Suite, probe: &Probe) -> Judged<Step> {
         Probe::Durability { request, nodes } => step(find(request)?, find(request)?, Act::Stop(hosts(lab, nodes))),
         Probe::Atomicity { request, before } => {
             let request = find(request)?;
-            let cuts = choice.cuts(request);
+            let mut cuts = choice.cuts(request);
+            cuts.retain(|cut| cut.node == before.node);
             let cut = cuts.iter().find(|cut| *cut == before).or(cuts.first());
             step(request, request, Act::Cut(cut.cloned().unwrap_or_else(|| after_answer(before))))
         }
@@ -191,20 +199,29 @@ pub(crate) fn first_controls(step: &Step) -> Vec<Step> {
 }
 
 fn further_controls(lab: &Lab<'_>, step: &Step, experiment: &Observed) -> Vec<Step> {
+    let with = |order: &[Side], restart| Step {
+        act: Act::Serial { order: order.to_vec(), pause: None, restart },
+        ..step.clone()
+    };
+
     match &step.act {
         // A node may forget things whenever it stops. That is for the probe of durability to find.
         Act::Cut(before) => {
-            let restart = hosts(lab, std::slice::from_ref(&before.node)).pop();
-            let act = |order| Act::Serial { order, pause: Duration::ZERO, restart };
-            [Vec::new(), vec![Side::A]].map(|order| Step { act: act(order), ..step.clone() }).into()
+            let nodes = hosts(lab, std::slice::from_ref(&before.node));
+            vec![with(&[], nodes.clone()), with(&[Side::A], nodes)]
         }
-        // The state between two requests had no time for its background work.
+        Act::Stop(nodes) => vec![with(&[], nodes.clone())],
+        // In the first controls, a round of reads gives background work some time, but not enough to finish.
         Act::Overlap { .. } => {
             let accepted = experiment.answers.iter().filter(|(_, status)| status.is_some_and(is_accepted));
             let sides = Vec::from_iter(accepted.map(|(side, _)| *side));
-            Vec::from_iter((sides.len() < 2).then(|| step.serial(&sides)))
+            let mut controls = vec![with(&sides, Vec::new())];
+            if sides.len() == 2 && step.request != step.other {
+                controls.push(with(&[Side::B, Side::A], Vec::new()));
+            }
+            controls
         }
-        _ => Vec::new(),
+        Act::Serial { .. } => unreachable!("a control is no experiment"),
     }
 }
 
@@ -237,7 +254,7 @@ pub(crate) fn second_control(lab: &Lab<'_>, probe: &Probe) -> Judged<(Masks, Obs
 fn delayed(step: &Step) -> Step {
     let mut control = Step { wait: step.wait + DELAY, rereads: true, ..first_controls(step).remove(0) };
     if let (Act::Serial { pause, .. }, Act::Overlap { hold, .. }) = (&mut control.act, &step.act) {
-        *pause = *hold;
+        *pause = Some(*hold);
     }
     control
 }
@@ -287,11 +304,11 @@ fn restart(
 
     let verdict = if !test.has_exited || !has_passed(&control(wait)) || !has_passed(&control(wait + DELAY)) {
         Verdict::Unjudged(format!("{failure}, but it does not stand a pause or a new connection either"))
-    } else if outcome.errors > control(wait).errors {
+    } else if outcome.mishaps.exceed(&control(wait).mishaps) {
         Verdict::Unjudged(format!("{failure} after a restart, but one of its requests met an error"))
     } else {
         ran.listings.push(test.output.clone());
-        let sentence = format!("{failure}, although none of its requests met an error. Without the stop, it passes");
+        let sentence = format!("{failure}, although none of its connections broke. Without the stop, it passes");
         Verdict::Fails { anomaly: "lost state", sentence }
     };
     Ok(Conclusion { ran, verdict, subject: test.name.clone(), reason: test.reason.clone() })

@@ -28,6 +28,7 @@ pub(crate) enum Verdict {
 }
 
 /// One experiment with all that decides it.
+#[derive(Clone, Copy)]
 pub(crate) struct Case<'a> {
     pub suite: &'a Suite,
     pub step: &'a Step,
@@ -45,6 +46,16 @@ struct Allowed<'a> {
 
 impl Case<'_> {
     pub(crate) fn judge(&self) -> Verdict {
+        let runs = [self.experiment, self.controls[0]];
+        let restless = runs.iter().flat_map(|run| run.restless.clone());
+
+        // A restart may end a session, and a token may expire while a run waits. Such reads say nothing about the data.
+        let refusals = runs.iter().flat_map(|run| run.after.refusals());
+        let masks = self.masks.with_places(restless).with_readers(refusals.map(|place| place.reader));
+        Case { masks: &masks, ..*self }.judge_unmasked_places()
+    }
+
+    fn judge_unmasked_places(&self) -> Verdict {
         let control = self.controls[0];
         let changed = control.before.differences(&control.after, self.masks);
 
@@ -52,13 +63,24 @@ impl Case<'_> {
             _ if self.experiment.has_missed => {
                 Verdict::Unjudged(format!("the statement of {} did not come", self.route()))
             }
-            _ if changed.is_empty() && !self.has_effect_between() => {
-                Verdict::Unjudged(format!("no read shows {}", self.route()))
-            }
+            _ if changed.is_empty() && !self.has_effect_between() => Verdict::Unjudged(self.why_unseen()),
             Act::Stop(_) => self.durability(&changed),
             Act::Cut(_) => self.atomicity(),
             Act::Overlap { .. } => self.linearizability(),
             Act::Serial { .. } => unreachable!("a control is no experiment"),
+        }
+    }
+
+    fn why_unseen(&self) -> String {
+        let [found, expected] = [&self.experiment.after, &self.controls[0].after];
+        let is_new = |place: &&Place| self.controls[0].before.refusals().all(|earlier| earlier != *place);
+
+        if let Some(place) = expected.refusals().find(is_new) {
+            format!("after the wait, {} refuses the tests. If their token expires, lower `converge_ms`", place.route)
+        } else if let Some(place) = found.refusals().find(|place| expected.status(place) != found.status(place)) {
+            format!("after the experiment on {}, {} refuses the tests", self.route(), place.route)
+        } else {
+            format!("no read shows {}", self.route())
         }
     }
 
@@ -79,32 +101,43 @@ impl Case<'_> {
         };
 
         let [found, expected] = [&self.experiment.after, &self.controls[0].after];
-        let mut lost = found.differences(expected, self.masks);
-        lost.retain(|place| changed.contains(place));
+        let mut different = found.differences(expected, self.masks);
+        different.retain(|place| changed.contains(place));
+        let Some(first) = different.first() else { return Verdict::Holds };
 
-        self.unless_reads_are_refused(lost, "lost write", |place| {
-            format!(
-                "{} was answered {status}, but after a stop {} shows {}. Without the stop: {}",
-                self.route(),
-                place.route,
-                found.describe(place, expected),
-                expected.describe(place, found)
-            )
-        })
+        let Some(place) = different.iter().find(|place| self.may_be_lost(place)) else {
+            return Verdict::Remark(format!("after a stop, {} shows {} in another way", first.route, self.route()));
+        };
+        let sentence = format!(
+            "{} was answered {status}, but after a stop {} shows {}. Without the stop: {}",
+            self.route(),
+            place.route,
+            found.describe(place, expected),
+            expected.describe(place, found)
+        );
+        Verdict::Fails { anomaly: self.anomaly_at(place, "lost write"), sentence }
+    }
+
+    /// A recovery may repeat a job, or skip numbers of a sequence. So a place is lost only if it has fewer values, or those
+    /// that it has without the write. Until the control with a stop and no write has run, any place may be.
+    fn may_be_lost(&self, place: &Place) -> bool {
+        let Some(unwritten) = self.controls.iter().find(|control| control.answers.is_empty()) else { return true };
+        let [found, expected] = [&self.experiment.after, &self.controls[0].after];
+
+        found.status(place) != expected.status(place)
+            || found.values(place).len() < expected.values(place).len()
+            || [&unwritten.before, &unwritten.after].iter().any(|state| state.values(place) == found.values(place))
+    }
+
+    fn anomaly_at(&self, place: &Place, of_data: &'static str) -> &'static str {
+        if matches!(self.experiment.after.status(place), 0 | 500..) { "failing read" } else { of_data }
     }
 
     fn atomicity(&self) -> Verdict {
         let Observed { before, after: found, .. } = self.experiment;
         let after = &self.controls[0].after;
 
-        // Without its answer, the prober can't know the names that the write has made up.
-        let write = &self.suite.exchanges[self.step.request];
-        let mut blind = found.differences(after, self.masks);
-        blind.retain(|place| {
-            let read = self.step.reads.get(place.reader).map(|read| &self.suite.exchanges[*read]);
-            found.status(place) == 404 && read.is_some_and(|read| needs_answer(read, write))
-        });
-        let masks = self.masks.with_places(blind);
+        let masks = self.masks.with_readers(self.blind_readers());
 
         let mut allowed = self.controls.iter().map(|control| &control.after).chain([before]);
         if allowed.any(|state| found.differences(state, &masks).is_empty()) {
@@ -122,49 +155,37 @@ impl Case<'_> {
             return Verdict::Remark(format!("a stop within {} leaves a record that it was given up", self.route()));
         }
 
-        self.unless_reads_are_refused(undone, "torn write", |place| {
-            let others = done.iter().find(|other| *other != place).filter(|_| !done.contains(place));
-            let shown = Vec::from_iter(others.into_iter().chain([place]));
-            let describe = |state: &State, other: &State| {
-                Vec::from_iter(shown.iter().map(|place| state.describe(place, other))).join(" and ")
-            };
+        // One place may be neither old nor new. Otherwise the sentence needs one of each.
+        let place = &undone[0];
+        let shown = if done.contains(place) { vec![place] } else { vec![&done[0], place] };
+        let describe = |state: &State, other: &State| {
+            Vec::from_iter(shown.iter().map(|place| state.describe(place, other))).join(" and ")
+        };
 
-            let mut routes = Vec::from_iter(shown.iter().map(|place| place.route.as_str()));
-            routes.dedup();
-            let verb = if routes.len() == 1 { "shows" } else { "show" };
-            format!(
-                "{} {verb} {}. Before the request: {}. After it: {}",
-                routes.join(" and "),
-                describe(found, after),
-                describe(before, after),
-                describe(after, found)
-            )
-        })
+        let mut routes = Vec::from_iter(shown.iter().map(|place| place.route.as_str()));
+        routes.dedup();
+        let sentence = format!(
+            "{} {} {}. Before the request: {}. After it: {}",
+            routes.join(" and "),
+            if routes.len() == 1 { "shows" } else { "show" },
+            describe(found, after),
+            describe(before, after),
+            describe(after, found)
+        );
+        Verdict::Fails { anomaly: self.anomaly_at(place, "torn write"), sentence }
     }
 
-    /// A restart may end a session. The reads then say nothing about the data.
-    fn unless_reads_are_refused(
-        &self,
-        mut wrong: Vec<Place>,
-        anomaly: &'static str,
-        words: impl Fn(&Place) -> String,
-    ) -> Verdict {
-        let found = &self.experiment.after;
-        let refused = wrong.iter().find(|place| matches!(found.status(place), 401 | 403 | 429)).cloned();
-        wrong.retain(|place| !matches!(found.status(place), 401 | 403 | 429));
+    /// Without its answer, the prober can't know the names that a write has made up. A read by such a name then finds what
+    /// it found before.
+    fn blind_readers(&self) -> Vec<usize> {
+        let Observed { before, after, .. } = self.experiment;
+        let changed = after.differences(before, self.masks);
+        let write = &self.suite.exchanges[self.step.request];
 
-        match (wrong.first(), refused) {
-            (Some(place), refused) if refused.is_none() || anomaly == "lost write" => {
-                let anomaly = if matches!(found.status(place), 0 | 500..) { "failing read" } else { anomaly };
-                Verdict::Fails { anomaly, sentence: words(place) }
-            }
-            (_, Some(place)) => Verdict::Unjudged(format!(
-                "after a stop, {} refuses the tests with {}",
-                place.route,
-                found.status(&place)
-            )),
-            (_, None) => Verdict::Holds,
-        }
+        let mut readers = Vec::from_iter(0..self.step.reads.len());
+        readers.retain(|reader| needs_answer(&self.suite.exchanges[self.step.reads[*reader]], write));
+        readers.retain(|reader| changed.iter().all(|place| place.reader != *reader));
+        readers
     }
 
     fn linearizability(&self) -> Verdict {
@@ -233,7 +254,8 @@ impl Case<'_> {
         // Two requests that ask for the same end, such as two DELETEs, may both be told that it is reached.
         let must_refuse_one = whole.iter().all(|control| self.accepted(&control.answers).len() < 2);
         let has_post = accepted.iter().any(|request| self.suite.exchanges[*request].request.method == "POST");
-        if accepted.len() == 2 && must_refuse_one && has_post && !self.experiment.has_idle_write {
+        let has_written_more = whole.iter().all(|control| control.effects < self.experiment.effects);
+        if accepted.len() == 2 && must_refuse_one && has_post && has_written_more {
             return Verdict::Fails {
                 anomaly: "racing writes",
                 sentence: format!("both requests were accepted, with {answers}"),

@@ -59,7 +59,7 @@ impl<'a> Lab<'a> {
         Lab { definition, plan }
     }
 
-    /// The same system with other random numbers.
+    /// The same system with other random numbers. The seed keeps its parity, by which a run chooses its installation.
     pub(crate) fn reseeded(&self) -> Lab<'a> {
         Lab { plan: Plan { seed: self.plan.seed ^ 2, ..self.plan.clone() }, ..*self }
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use shakedown_results::explain::diagram::Listing;
 use shakedown_simulator::plan::StatementName;
 
-use super::state::State;
+use super::state::{Masks, Place, State};
 use super::suite::Suite;
 
 /// `max_steps` count from the first request. Whatever has begun by then is finished.
@@ -43,14 +43,21 @@ pub(crate) enum Side {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Act {
-    /// Sends one request after the other, with a pause between them. After the wait, it restarts a node and waits again.
-    Serial { order: Vec<Side>, pause: Duration, restart: Option<usize> },
+    /// Sends one request after the other. With a pause, a round of reads and that time come between them. After the wait,
+    /// it restarts these nodes and waits again.
+    Serial { order: Vec<Side>, pause: Option<Duration>, restart: Vec<usize> },
     /// Stops these nodes as soon as A is answered.
     Stop(Vec<usize>),
     /// Stops a node before one of its statements for A.
     Cut(StatementName),
     /// Sends B while A is held for this time before a statement. Without one, both are sent at once.
     Overlap { before: Option<StatementName>, hold: Duration },
+}
+
+impl Act {
+    pub(crate) fn serial(order: &[Side]) -> Act {
+        Act::Serial { order: order.to_vec(), pause: Some(Duration::ZERO), restart: Vec::new() }
+    }
 }
 
 impl Step {
@@ -63,7 +70,7 @@ impl Step {
 
     /// The control that sends these requests in place of this step's act.
     pub(crate) fn serial(&self, order: &[Side]) -> Step {
-        Step { act: Act::Serial { order: order.to_vec(), pause: Duration::ZERO, restart: None }, ..self.clone() }
+        Step { act: Act::serial(order), ..self.clone() }
     }
 }
 
@@ -71,6 +78,8 @@ impl Step {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Observed {
     pub before: State,
+    /// The places that changed between two rounds of reads before the step.
+    pub restless: Vec<Place>,
     /// In a serial control of two requests, the state between them.
     pub between: Option<State>,
     pub after: State,
@@ -78,11 +87,16 @@ pub(crate) struct Observed {
     pub answers: Vec<(Side, Option<u16>)>,
     /// True if the statement of the step did not come.
     pub has_missed: bool,
-    /// True if a write changed no row.
-    pub has_idle_write: bool,
+    /// The number of statements with which two requests have surely changed something.
+    pub effects: usize,
 }
 
 impl Observed {
+    pub(crate) fn has_changed(&self) -> bool {
+        let masks = Masks::default().with_places(self.restless.clone());
+        !self.before.differences(&self.after, &masks).is_empty()
+    }
+
     pub(crate) fn status(&self, side: Side) -> Option<u16> {
         self.answers.iter().find(|(own, _)| *own == side)?.1
     }
@@ -97,12 +111,32 @@ pub(crate) struct Outcome {
     /// One for each step that has ended.
     pub observed: Vec<Observed>,
     pub failed_test: Option<FailedTest>,
-    /// The number of requests of the tests that met an error after a restart.
-    pub errors: usize,
+    /// Only a restart has them.
+    pub mishaps: Mishaps,
     /// True if a server has exited, or an assertion was broken.
     pub has_finding: bool,
     /// The reason why the script did not get to its end.
     pub trouble: Option<String>,
+}
+
+/// The errors that the tests have met, in their order, so that a run that ends early can be compared with a whole one.
+#[derive(Default)]
+pub(crate) struct Mishaps {
+    /// For each connection, true if it broke or got no answer.
+    pub connections: Vec<bool>,
+    /// For each HTTP request, true if its status tells of trouble or of a session that has ended.
+    pub requests: Vec<bool>,
+    /// True if some traffic was not recorded.
+    pub is_partial: bool,
+}
+
+impl Mishaps {
+    pub(crate) fn exceed(&self, control: &Mishaps) -> bool {
+        let has_more = |own: &[bool], usual: &[bool]| (0..own.len()).any(|at| own[at] && usual.get(at) != Some(&true));
+        self.is_partial
+            || has_more(&self.connections, &control.connections)
+            || has_more(&self.requests, &control.requests)
+    }
 }
 
 #[derive(Clone)]

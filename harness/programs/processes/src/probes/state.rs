@@ -9,10 +9,12 @@ use shakedown_engine::failure::capture::is_credential;
 use shakedown_results::{plural, prefix};
 
 use super::statements::pattern;
-use super::suite::is_accepted;
+use super::suite::{is_accepted, is_turned_away};
 
 /// The path of the status of an answer. No field has it, since their paths begin with a dot.
 const STATUS: &str = "status";
+/// The status of an observer that has failed. No answer of HTTP has it.
+pub(crate) const FAILED_OBSERVER: u16 = 1000;
 const MASKED: &str = "*";
 const MAX_SHOWN_VALUES: usize = 3;
 const MAX_SHOWN_LENGTH: usize = 60;
@@ -45,6 +47,7 @@ pub(crate) struct Masks {
     /// For a route and a path: true if even the number of values differs.
     fields: BTreeMap<(String, String), bool>,
     places: BTreeSet<Place>,
+    readers: BTreeSet<usize>,
 }
 
 impl State {
@@ -74,9 +77,15 @@ impl State {
         status.and_then(|status| status.parse().ok()).unwrap_or(0)
     }
 
+    /// A place of each read that says nothing about the data.
+    pub(crate) fn refusals(&self) -> impl Iterator<Item = &Place> {
+        let is_refusal = |status| is_turned_away(status) || status == FAILED_OBSERVER;
+        self.0.keys().filter(move |place| place.path == STATUS && is_refusal(self.status(place)))
+    }
+
     pub(crate) fn differences(&self, other: &State, masks: &Masks) -> Vec<Place> {
         let places = BTreeSet::from_iter(self.0.keys().chain(other.0.keys()));
-        let differs = |place: &&Place| masks.lets_differ(place, self.values(place), other.values(place));
+        let differs = |place: &&Place| masks.counts_as_different(place, self.values(place), other.values(place));
         places.into_iter().filter(differs).cloned().collect()
     }
 
@@ -120,15 +129,20 @@ impl Masks {
         self.fields.extend(other.fields);
     }
 
+    pub(crate) fn with_readers(&self, readers: impl IntoIterator<Item = usize>) -> Masks {
+        let mut masks = self.clone();
+        masks.readers.extend(readers);
+        masks
+    }
+
     pub(crate) fn with_places(&self, places: impl IntoIterator<Item = Place>) -> Masks {
         let mut masks = self.clone();
         masks.places.extend(places);
         masks
     }
 
-    /// True if these values count as different.
-    fn lets_differ(&self, place: &Place, one: &[String], other: &[String]) -> bool {
-        if one == other || self.places.contains(place) {
+    fn counts_as_different(&self, place: &Place, one: &[String], other: &[String]) -> bool {
+        if one == other || self.places.contains(place) || self.readers.contains(&place.reader) {
             return false;
         }
         match self.fields.get(&(place.route.clone(), place.path.clone())) {

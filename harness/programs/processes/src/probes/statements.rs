@@ -9,7 +9,8 @@ use shakedown_engine::failure::capture::{self, Protocol};
 use shakedown_results::record::traffic::Label;
 
 use super::suite::{is_variable, path_pattern};
-use super::wire::{Connection, Stream, Tape};
+use super::wire::{Connection, Stream, Tape, Transfer};
+use crate::secrets::Secrets;
 
 /// A protocol that we can't read has its SQL within this many bytes, as that of MySQL does.
 const SQL_PREFIX: usize = 256;
@@ -49,20 +50,20 @@ pub(crate) enum Effect {
 #[derive(Clone, Debug)]
 pub(crate) struct Statement {
     pub node: usize,
-    /// See [`Transfer::order`](super::wire::Transfer::order). Statements that are sent together share it.
+    /// See [`Transfer::order`]. Statements that are sent together share it.
     pub order: u64,
     /// Such as `UPDATE accounts`. It has no values.
     pub name: String,
     pub effect: Effect,
     /// The method and the target of an HTTP request.
     pub request: Option<(String, String)>,
-    /// True for a write that the database has answered with zero rows.
-    pub is_idle: bool,
+    /// True if the database has answered with zero rows, or in a way that we can't read.
+    pub may_be_idle: bool,
 }
 
 impl Statement {
     fn new(name: String, effect: Effect) -> Statement {
-        Statement { node: 0, order: 0, name, effect, request: None, is_idle: false }
+        Statement { node: 0, order: 0, name, effect, request: None, may_be_idle: false }
     }
 
     /// `None` for a call that changes no data.
@@ -100,26 +101,26 @@ pub(crate) fn since(tape: &Tape, order: u64) -> Vec<Statement> {
     let is_recent = |connection: &&Connection| connection.sent.transfers.last().is_some_and(|last| last.order > order);
     let connections = tape.connections.iter().filter(|connection| !connection.is_of_test).filter(is_recent);
 
-    let mut all = Vec::from_iter(connections.flat_map(on));
+    let mut all = Vec::from_iter(connections.flat_map(|connection| on(connection, &tape.secrets)));
     all.extend(tape.file_changes.iter().filter(|change| change.order > order).cloned());
     all.retain(|statement| statement.order > order);
     all.sort_by_key(|statement| statement.order);
     all
 }
 
-pub(crate) fn on(connection: &Connection) -> Vec<Statement> {
-    decode(connection.caller.host, &connection.sent, &connection.received)
+pub(crate) fn on(connection: &Connection, secrets: &Secrets) -> Vec<Statement> {
+    decode(connection.caller.host, &connection.sent, &connection.received, secrets)
 }
 
 /// The statements that a connection will have once it has sent these bytes.
-pub(crate) fn with_next_send(connection: &Connection, bytes: &[u8]) -> Vec<Statement> {
+pub(crate) fn with_next_send(connection: &Connection, bytes: &[u8], secrets: &Secrets) -> Vec<Statement> {
     let mut sent =
         Stream { bytes: [&connection.sent.bytes, bytes].concat(), transfers: connection.sent.transfers.clone() };
-    sent.transfers.push(super::wire::Transfer { end: sent.bytes.len(), order: u64::MAX, at_ms: 0 });
-    decode(connection.caller.host, &sent, &connection.received)
+    sent.transfers.push(Transfer { end: sent.bytes.len(), order: u64::MAX, at_ms: 0 });
+    decode(connection.caller.host, &sent, &connection.received, secrets)
 }
 
-fn decode(node: usize, sent: &Stream, received: &Stream) -> Vec<Statement> {
+fn decode(node: usize, sent: &Stream, received: &Stream, secrets: &Secrets) -> Vec<Statement> {
     let Some((protocol, requests)) = capture::requests(&sent.bytes, &received.bytes) else {
         return turns(node, sent, received);
     };
@@ -128,8 +129,9 @@ fn decode(node: usize, sent: &Stream, received: &Stream) -> Vec<Statement> {
     for request in requests {
         let order = sent.transfer_of(request.end.saturating_sub(1)).map_or(0, |transfer| transfer.order);
         let statement = classify(protocol, &request.label);
-        let is_idle = statement.writes() && request.answer.is_some_and(|answer| answer.kind.ends_with(" 0"));
-        statements.push(Statement { node, order, is_idle, ..statement });
+        let may_be_idle = request.answer.is_some_and(|answer| answer.kind.ends_with(" 0"));
+        let name = secrets.mask(&statement.name).into_owned();
+        statements.push(Statement { node, order, name, may_be_idle, ..statement });
     }
     statements
 }
@@ -191,7 +193,7 @@ fn turns(node: usize, sent: &Stream, received: &Stream) -> Vec<Statement> {
         if earlier_answers.replace(answers) != Some(answers) {
             let text = String::from_utf8_lossy(&sent.bytes[start..transfer.end.min(start + SQL_PREFIX)]);
             let statement = in_sql(&text).unwrap_or_else(|| Statement::new("message".to_owned(), Effect::Write));
-            statements.push(Statement { node, order: transfer.order, ..statement });
+            statements.push(Statement { node, order: transfer.order, may_be_idle: true, ..statement });
         }
         start = transfer.end;
     }

@@ -72,8 +72,13 @@ pub(crate) fn is_accepted(status: u16) -> bool {
     status < 400
 }
 
+/// True for the status of a redirect to a login, of a session that has ended, or of a rate limit.
+pub(crate) fn is_turned_away(status: u16) -> bool {
+    matches!(status, 300..=399 | 401 | 403 | 429)
+}
+
 impl Suite {
-    pub(crate) fn read(tape: &Tape, secrets: &Secrets) -> Suite {
+    pub(crate) fn read(tape: &Tape) -> Suite {
         let mut suite = Suite::default();
         let mut unread: BTreeMap<&str, usize> = BTreeMap::new();
 
@@ -88,7 +93,7 @@ impl Suite {
 
         suite.exchanges.sort_by_key(|exchange| exchange.sent.order);
         suite.answers.sort_by_key(|answer| answer.order);
-        suite.name_exchanges(secrets);
+        suite.name_exchanges(&tape.secrets);
 
         for statement in statements::since(tape, 0) {
             let later = suite.exchanges.partition_point(|exchange| exchange.sent.order < statement.order);

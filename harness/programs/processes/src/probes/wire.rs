@@ -11,6 +11,7 @@ use shakedown_machine::Socket;
 use shakedown_supervisor::files::Delay;
 
 use super::statements::{self, Statement};
+use crate::secrets::Secrets;
 use socket::TappedSocket;
 
 /// Later traffic is not recorded.
@@ -55,6 +56,15 @@ pub(crate) struct Transfer {
     pub at_ms: u64,
 }
 
+impl Connection {
+    /// True if it has failed, was refused, or has ended while a request was open.
+    pub(crate) fn is_broken(&self) -> bool {
+        let [sent, received] =
+            [&self.sent, &self.received].map(|stream| stream.transfers.last().map(|last| last.order));
+        self.has_failed || received.is_none() || self.has_ended && sent > received
+    }
+}
+
 impl Stream {
     /// The call that has carried the byte at this offset.
     pub(crate) fn transfer_of(&self, offset: usize) -> Option<Transfer> {
@@ -84,6 +94,9 @@ pub(crate) struct Tape {
     pub file_changes: Vec<Statement>,
     /// For each node, true if its statements are recorded.
     watched: Vec<bool>,
+    pub secrets: Arc<Secrets>,
+    /// The bytes that were decoded to find the statement of a trap.
+    pub decoded_bytes: usize,
     /// The numbers of the programs that are tests.
     pub tests: Vec<u32>,
     pub order: u64,
@@ -97,8 +110,8 @@ pub(crate) struct Tape {
 }
 
 impl Wire {
-    pub(crate) fn new(watched: Vec<bool>) -> Wire {
-        Wire(Arc::new(Mutex::new(Tape { watched, ..Tape::default() })))
+    pub(crate) fn new(watched: Vec<bool>, secrets: &Arc<Secrets>) -> Wire {
+        Wire(Arc::new(Mutex::new(Tape { watched, secrets: Arc::clone(secrets), ..Tape::default() })))
     }
 
     pub(crate) fn tape(&self) -> MutexGuard<'_, Tape> {
@@ -134,7 +147,8 @@ impl Tape {
     /// Records a call that is about to change a file.
     pub(crate) fn before_change(&mut self, node: usize, call: &str, file: Option<&str>) -> Option<Delay> {
         self.order += 1;
-        let change = Statement::for_file(node, self.order, call, file)?;
+        let file = file.map(|file| self.secrets.mask(file));
+        let change = Statement::for_file(node, self.order, call, file.as_deref())?;
 
         let is_caught = self.catches(node, &change.name);
         self.file_changes.push(change);
@@ -195,8 +209,9 @@ impl Tape {
         match self.trap {
             Some(Trap::Transfer(order)) => connection.is_of_test && order == self.order + 1,
             Some(Trap::Statement { node: wanted, .. }) if wanted == node && !connection.is_of_test => {
-                let inspected = connection.inspected.unwrap_or_else(|| statements::on(connection).len());
-                let all = statements::with_next_send(connection, bytes);
+                let inspected = connection.inspected.unwrap_or_else(|| statements::on(connection, &self.secrets).len());
+                let all = statements::with_next_send(connection, bytes, &self.secrets);
+                self.decoded_bytes += connection.sent.bytes.len() + connection.received.bytes.len();
                 connection.inspected = Some(all.len());
                 all.iter().skip(inspected).any(|statement| self.catches(node, &statement.name))
             }

@@ -14,8 +14,8 @@ use crate::error::Error;
 use crate::probes::choice::MAX_PAUSE;
 use crate::probes::renaming::{Renaming, changed_names};
 use crate::probes::script::{Act, Observed, Side, Step};
-use crate::probes::state::State;
-use crate::probes::statements;
+use crate::probes::state::{FAILED_OBSERVER, Masks, State};
+use crate::probes::statements::{self, Statement};
 use crate::probes::suite::{Exchange, is_accepted};
 use crate::probes::wire::Trap;
 
@@ -25,6 +25,10 @@ const DRAIN: Duration = Duration::from_millis(100);
 /// After a stop, each connection of a pool may fail one read.
 const MAX_RETRIES: u32 = 16;
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
+/// A field that counts seconds changes within this time.
+const BETWEEN_ROUNDS: Duration = Duration::from_millis(1_100);
+/// Decoding this much costs about as much as a step of the supervisor.
+const DECODED_BYTES_PER_STEP: usize = 1_000;
 const MAX_TOLD_STATEMENTS: usize = 6;
 
 type Response = Option<HttpResponse>;
@@ -114,7 +118,12 @@ impl Replay<'_> {
     }
 
     async fn take_step(&self, step: &Step) -> Result<Observed, Error> {
-        let mut observed = Observed { before: self.read(step, 0).await, ..Observed::default() };
+        let earlier = self.read(step, 0).await;
+        sleep(BETWEEN_ROUNDS).await;
+        let before = self.read(step, 0).await;
+
+        let restless = earlier.differences(&before, &Masks::default());
+        let mut observed = Observed { before, restless, ..Observed::default() };
         let began = self.prober.wire.tape().order;
 
         let responses = match &step.act {
@@ -126,14 +135,17 @@ impl Replay<'_> {
         self.learn_from(step, &responses);
         observed.answers =
             responses.iter().map(|(side, response)| (*side, response.as_ref().map(|one| one.status))).collect();
-        if matches!(step.act, Act::Overlap { .. }) {
-            observed.has_idle_write =
-                statements::since(&self.prober.wire.tape(), began).iter().any(|statement| statement.is_idle);
+        if responses.len() == 2 {
+            observed.effects = self.count_effects(step, began);
         }
+        let decoded_bytes = std::mem::take(&mut self.prober.wire.tape().decoded_bytes);
+        self.prober.recorder.charge((decoded_bytes / DECODED_BYTES_PER_STEP) as u64);
 
         sleep(step.wait).await;
-        if let Act::Serial { restart: Some(node), .. } = step.act {
-            self.prober.restart(&[node]).await?;
+        if let Act::Serial { restart, .. } = &step.act
+            && !restart.is_empty()
+        {
+            self.prober.restart(restart).await?;
             sleep(step.wait).await;
         }
 
@@ -143,6 +155,17 @@ impl Replay<'_> {
             self.read(step, retries).await;
         }
         Ok(Observed { after: self.read(step, retries).await, ..observed })
+    }
+
+    /// Only statements that the tests' own requests have made count, since a worker may poll meanwhile.
+    fn count_effects(&self, step: &Step, since: u64) -> usize {
+        let recorded = [step.request, step.other].map(|request| self.exchange(request).own_statements());
+        let is_own = |one: &Statement| {
+            recorded.iter().copied().flatten().any(|own| own.node == one.node && own.name == one.name)
+        };
+
+        let statements = statements::since(&self.prober.wire.tape(), since);
+        statements.iter().filter(|one| one.writes() && !one.may_be_idle && is_own(one)).count()
     }
 
     fn learn_from(&self, step: &Step, responses: &[(Side, Response)]) {
@@ -162,25 +185,32 @@ impl Replay<'_> {
                 sleep(RETRY_PAUSE).await;
                 response = self.send(*read).await;
             }
-            state.add(reader, self.exchange(*read).route(), response.as_ref().map(|one| (one.status, &one.body[..])));
+            let answer = response.map(|one| (one.status, String::from_utf8_lossy(&one.body).into_owned()));
+            self.add_to(&mut state, reader, self.exchange(*read).route(), answer);
         }
 
         for (reader, (name, output)) in (step.reads.len()..).zip(self.prober.tester.observe_state().await) {
-            state.add(reader, &name, Some(output.as_ref().map_or((500, &[][..]), |output| (200, output.as_bytes()))));
+            let answer = output.map_or((FAILED_OBSERVER, String::new()), |output| (200, output));
+            self.add_to(&mut state, reader, &name, Some(answer));
         }
         state
+    }
+
+    fn add_to(&self, state: &mut State, reader: usize, route: &str, answer: Option<(u16, String)>) {
+        let masked = answer.as_ref().map(|(status, body)| (*status, self.prober.recorder.secrets.mask(body)));
+        state.add(reader, route, masked.as_ref().map(|(status, body)| (*status, body.as_bytes())));
     }
 
     async fn send_in_order(
         &self,
         step: &Step,
         order: &[Side],
-        pause: Duration,
+        pause: Option<Duration>,
         observed: &mut Observed,
     ) -> Vec<(Side, Response)> {
         let mut responses = Vec::new();
         for side in order {
-            if !responses.is_empty() {
+            if let (Some(pause), false) = (pause, responses.is_empty()) {
                 self.learn_from(step, &responses);
                 observed.between = Some(self.read(step, 0).await);
                 sleep(pause).await;
@@ -336,7 +366,7 @@ impl Replay<'_> {
 /// The requests that a cut has undone, or that have lost a conflict. A further cut of the same request needs it undone.
 fn undone_requests(step: &Step, observed: &Observed, later: &Step) -> Vec<usize> {
     match step.act {
-        Act::Cut(_) if observed.before == observed.after && later.request != step.request => vec![step.request],
+        Act::Cut(_) if !observed.has_changed() && later.request != step.request => vec![step.request],
         Act::Overlap { .. } => {
             let lost = observed.answers.iter().filter(|(_, status)| matches!(status, None | Some(409 | 500..)));
             lost.map(|(side, _)| step.request_of(*side)).collect()

@@ -100,8 +100,7 @@ impl World for OfHost<'_> {
     fn before_change(&self, Intent { call, file }: Intent, path: Option<&str>) -> Option<Delay> {
         if let Some(wire) = self.simulation.wire.get() {
             let name = path.or(file.as_ref().map(|(_, name)| name.as_str()));
-            let name = name.map(|name| self.simulation.recorder.secrets.mask(name));
-            return wire.tape().before_change(self.host, call, name.as_deref());
+            return wire.tape().before_change(self.host, call, name);
         }
 
         let descriptor = file.as_ref().map_or(-1, |(descriptor, _)| *descriptor);

@@ -38,6 +38,7 @@ fn a_stop_must_keep_what_the_write_has_changed() {
         ("404", "lost write"),
         ("500", "failing read"),
         ("401", "unjudged"),
+        ("403", "unjudged"),
     ] {
         assert_eq!(
             judge("POST", Act::Stop(vec![0]), &control, &observed(before, &[found], &[200])),
@@ -45,6 +46,9 @@ fn a_stop_must_keep_what_the_write_has_changed() {
             "{found}"
         );
     }
+
+    let expired = observed(before, &["401"], &[200]);
+    assert_eq!(judge("POST", Act::Stop(vec![0]), &expired, &expired), "unjudged");
 
     let unseen = observed(before, before, &[200]);
     assert_eq!(judge("POST", Act::Stop(vec![0]), &unseen, &unseen), "unjudged");
@@ -82,7 +86,7 @@ fn an_overlap_must_look_like_a_serial_order() {
         ("POST", &refuses, "1", [200, 200], "racing writes"),
         ("DELETE", &refuses, "1", [200, 200], "remark"),
     ] {
-        let experiment = observed(&["0"], &[found], &statuses);
+        let experiment = Observed { effects: 2, ..observed(&["0"], &[found], &statuses) };
         assert_eq!(judge(method, overlap.clone(), control, &experiment), verdict, "{method} {found} {statuses:?}");
     }
 }
