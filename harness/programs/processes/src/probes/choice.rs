@@ -182,7 +182,8 @@ impl<'a> Choice<'a> {
 
             let writer = writers.entry(statement.node).or_default();
             let follows_write = writer.last_write.is_some();
-            let Some(begins_transaction) = writer.advance(statement, do_syncs_commit) else { continue };
+            let is_repeated = statements.get(position + 1).is_some_and(|next| next.name == statement.name);
+            let Some(begins_transaction) = writer.advance(statement, do_syncs_commit, is_repeated) else { continue };
             if points.last().is_none_or(|last| last.statement.order != statement.order) {
                 let name = StatementName {
                     node: self.nodes[statement.node].clone(),
@@ -214,7 +215,7 @@ struct Writer<'a> {
 
 impl<'a> Writer<'a> {
     /// Returns `None` unless the statement is a point, and otherwise true for the first write of a transaction.
-    fn advance(&mut self, statement: &'a Statement, do_syncs_commit: bool) -> Option<bool> {
+    fn advance(&mut self, statement: &'a Statement, do_syncs_commit: bool, is_repeated: bool) -> Option<bool> {
         let had_open_write = self.has_open_write;
         let is_repetition = self.last_write == Some(&statement.name);
         if statement.writes() {
@@ -241,7 +242,9 @@ impl<'a> Writer<'a> {
             }
             Effect::WriteFile | Effect::MoveFile => {
                 self.has_open_write = statement.effect == Effect::WriteFile;
-                (!had_open_write || !is_repetition).then_some(!had_open_write)
+                // A log that is never synced may have several transactions in a row of writes, so its last one counts too.
+                let is_within_row = had_open_write && is_repetition && is_repeated;
+                (!is_within_row).then_some(!had_open_write)
             }
         }
     }
@@ -338,9 +341,9 @@ pub(super) mod tests {
     fn a_rename_ends_a_transaction_of_files() {
         let [write, rename] = [("write", Effect::WriteFile), ("rename", Effect::MoveFile)];
 
-        let [holds, cuts] = places(&[write, write, rename, write, rename]);
-        assert_eq!(holds, "write 1, write 3");
-        assert_eq!(cuts, "write 3, write 1, rename 1, rename 2");
+        let [holds, cuts] = places(&[write, write, write, rename, write, rename]);
+        assert_eq!(holds, "write 1, write 4");
+        assert_eq!(cuts, "write 4, write 1, write 3, rename 1, rename 2");
     }
 
     #[test]

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use shakedown_checkers::{Claim, Rule};
 use shakedown_engine::catalogue::JudgedRun;
+use shakedown_results::record::probing::Probing;
 use shakedown_results::{ATOMIC_WRITES, DURABLE_WRITES, SERIAL_WRITES, visible};
 use shakedown_simulator::plan::{Plan, Probe, RequestName, StatementName};
 use shakedown_simulator::run::judge::judge_by;
@@ -53,7 +54,11 @@ pub(crate) fn run(lab: &Lab<'_>, plan: Plan, mode: &ModeInfo) -> JudgedRun {
 
     let Conclusion { mut ran, verdict, subject, reason } = conclusion;
     match verdict {
-        Verdict::Holds | Verdict::Remark(_) => ran.execution.judged_inside.push(claim),
+        Verdict::Holds => ran.execution.judged_inside.push(claim),
+        Verdict::Remark(remark) => {
+            ran.execution.judged_inside.push(claim);
+            ran.facts.exercise.probes = Some(Probing { remarks: [remark].into(), ..Probing::default() });
+        }
         Verdict::Unjudged(reason) => _ = ran.doubt.get_or_insert(reason),
         Verdict::Fails { anomaly, sentence } => {
             let sentence = visible(&ran.secrets.mask(&sentence));
@@ -303,7 +308,7 @@ fn restart(
     let failure = format!("the test {} {}", test.name, test.end);
 
     let verdict = if !test.has_exited || !has_passed(&control(wait)) || !has_passed(&control(wait + DELAY)) {
-        Verdict::Unjudged(format!("{failure}, but it does not stand a pause or a new connection either"))
+        Verdict::Unjudged(format!("{failure}, but it also fails if it is only held while its connections break"))
     } else if outcome.mishaps.exceed(&control(wait).mishaps) {
         Verdict::Unjudged(format!("{failure} after a restart, but one of its requests met an error"))
     } else {

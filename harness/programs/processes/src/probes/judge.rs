@@ -105,7 +105,9 @@ impl Case<'_> {
         different.retain(|place| changed.contains(place));
         let Some(first) = different.first() else { return Verdict::Holds };
 
-        let Some(place) = different.iter().find(|place| self.may_be_lost(place)) else {
+        let lost = different.iter().find(|place| self.may_be_lost(place)).map(|place| (place, "lost write"));
+        let altered = different.iter().find(|place| found.has_other_amount(place, &self.experiment.before));
+        let Some((place, anomaly)) = lost.or(altered.map(|place| (place, "altered write"))) else {
             return Verdict::Remark(format!("after a stop, {} shows {} in another way", first.route, self.route()));
         };
         let sentence = format!(
@@ -115,18 +117,23 @@ impl Case<'_> {
             found.describe(place, expected),
             expected.describe(place, found)
         );
-        Verdict::Fails { anomaly: self.anomaly_at(place, "lost write"), sentence }
+        Verdict::Fails { anomaly: self.anomaly_at(place, anomaly), sentence }
     }
 
     /// A recovery may repeat a job, or skip numbers of a sequence. So a place is lost only if it has fewer values, or those
     /// that it has without the write. Until the control with a stop and no write has run, any place may be.
     fn may_be_lost(&self, place: &Place) -> bool {
-        let Some(unwritten) = self.controls.iter().find(|control| control.answers.is_empty()) else { return true };
+        let Some(unwritten) = self.unwritten() else { return true };
         let [found, expected] = [&self.experiment.after, &self.controls[0].after];
 
         found.status(place) != expected.status(place)
             || found.values(place).len() < expected.values(place).len()
             || [&unwritten.before, &unwritten.after].iter().any(|state| state.values(place) == found.values(place))
+    }
+
+    /// The control with a stop and no write.
+    fn unwritten(&self) -> Option<&Observed> {
+        self.controls.iter().copied().find(|control| control.answers.is_empty())
     }
 
     fn anomaly_at(&self, place: &Place, of_data: &'static str) -> &'static str {
@@ -144,14 +151,15 @@ impl Case<'_> {
             return Verdict::Holds;
         }
 
+        // Time alone may change some places, as when a lease expires.
+        let before = self.unwritten().map_or(before, |unwritten| &unwritten.after);
         let undone = found.differences(after, &masks);
         let done = found.differences(before, &masks);
         let is_new =
             |place: &Place, value: &String| ![before, after].iter().any(|state| state.values(place).contains(value));
-        if done
-            .iter()
-            .any(|place| found.values(place).iter().any(|value| GIVEN_UP.is_match(value) && is_new(place, value)))
-        {
+        let is_given_up =
+            |place: &Place| found.values(place).iter().any(|value| GIVEN_UP.is_match(value) && is_new(place, value));
+        if done.iter().any(is_given_up) && !done.iter().any(|place| found.has_other_amount(place, before)) {
             return Verdict::Remark(format!("a stop within {} leaves a record that it was given up", self.route()));
         }
 
@@ -253,9 +261,9 @@ impl Case<'_> {
 
         // Two requests that ask for the same end, such as two DELETEs, may both be told that it is reached.
         let must_refuse_one = whole.iter().all(|control| self.accepted(&control.answers).len() < 2);
-        let has_post = accepted.iter().any(|request| self.suite.exchanges[*request].request.method == "POST");
+        let are_deletes = accepted.iter().all(|request| self.suite.exchanges[*request].request.method == "DELETE");
         let has_written_more = whole.iter().all(|control| control.effects < self.experiment.effects);
-        if accepted.len() == 2 && must_refuse_one && has_post && has_written_more {
+        if accepted.len() == 2 && must_refuse_one && !are_deletes && has_written_more {
             return Verdict::Fails {
                 anomaly: "racing writes",
                 sentence: format!("both requests were accepted, with {answers}"),

@@ -93,7 +93,8 @@ pub(crate) struct Observed {
 
 impl Observed {
     pub(crate) fn has_changed(&self) -> bool {
-        let masks = Masks::default().with_places(self.restless.clone());
+        let refused = self.after.refusals().map(|place| place.reader);
+        let masks = Masks::default().with_places(self.restless.clone()).with_readers(refused);
         !self.before.differences(&self.after, &masks).is_empty()
     }
 

@@ -25,7 +25,10 @@ static VOLATILE: LazyLock<Regex> = LazyLock::new(|| {
 });
 static ID: LazyLock<Regex> = LazyLock::new(|| pattern(r"(^|_)(?i:id|pk|uuid)s?$|[a-z](Id|ID)s?$"));
 /// A correct recovery changes these fields.
-static BOOKKEEPING: LazyLock<Regex> = LazyLock::new(|| pattern("(?i)token|etag|attempt|retr(y|ies)|^tries$"));
+static BOOKKEEPING: LazyLock<Regex> =
+    LazyLock::new(|| pattern("(?i)token|etag|attempt|retr(y|ies)|^(tries|version|revision)$"));
+/// These numbers follow the length of a list.
+static SIZE: LazyLock<Regex> = LazyLock::new(|| pattern("(?i)(count|total|size|length|pages)$"));
 
 /// A field in the answer to one read.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -86,7 +89,19 @@ impl State {
     pub(crate) fn differences(&self, other: &State, masks: &Masks) -> Vec<Place> {
         let places = BTreeSet::from_iter(self.0.keys().chain(other.0.keys()));
         let differs = |place: &&Place| masks.counts_as_different(place, self.values(place), other.values(place));
-        places.into_iter().filter(differs).cloned().collect()
+        let mut different = Vec::from_iter(places.into_iter().filter(differs).cloned());
+
+        // A sentence names the first one, and a masked value tells least.
+        let is_masked = |value: &String| value.contains(MASKED);
+        different.sort_by_key(|place| self.values(place).iter().chain(other.values(place)).any(is_masked));
+        different
+    }
+
+    /// True if both states have the same amounts at a place, such as balances, but with other values.
+    pub(crate) fn has_other_amount(&self, place: &Place, other: &State) -> bool {
+        let [own, others] = [self, other].map(|state| state.values(place));
+        let are_numbers = own.iter().chain(others).all(|value| value.trim_matches('"').parse::<f64>().is_ok());
+        are_numbers && own.len() == others.len() && own != others && place.path != STATUS && !SIZE.is_match(&place.path)
     }
 
     /// The words for a place, such as `credit = 15`. Of a long list, they have only values that `other` lacks.
@@ -100,7 +115,7 @@ impl State {
         let values = self.values(place);
         let shown = |value: &String| prefix(value, MAX_SHOWN_LENGTH).to_owned();
         match values.len() {
-            0 => format!("no {field}"),
+            0 => format!("no `{field}`"),
             1..=MAX_SHOWN_VALUES => format!("{field} = {}", Vec::from_iter(values.iter().map(shown)).join(", ")),
             count => {
                 let own = values.iter().find(|value| !other.values(place).contains(value));

@@ -35,6 +35,14 @@ pub(crate) struct Suite {
 pub(crate) struct Answer {
     pub order: u64,
     pub host: usize,
+    /// True if the test reads nothing more on this connection.
+    pub is_last: bool,
+}
+
+impl Answer {
+    fn new(connection: &Connection, last: Transfer) -> Answer {
+        Answer { order: last.order, host: connection.caller.host, is_last: last.end == connection.received.bytes.len() }
+    }
 }
 
 pub(crate) struct Exchange {
@@ -128,7 +136,7 @@ impl Suite {
             let transfers = sent.transfer_of(asked).zip(received.transfer_of(answered - 1));
             let (first, last) = transfers.expect("each byte has its transfer");
             asked += length;
-            self.answers.push(Answer { order: last.order, host: caller.host });
+            self.answers.push(Answer::new(connection, last));
 
             if request.body.len().max(response.body.len()) > MAX_BODY_BYTES {
                 result = Err("a body of more than 1 MiB");
@@ -148,12 +156,13 @@ impl Suite {
     }
 
     /// In any protocol, an answer is whole if the test sends something before it reads again.
-    fn read_turns(&mut self, Connection { caller, sent, received, .. }: &Connection, offset: usize) {
+    fn read_turns(&mut self, connection: &Connection, offset: usize) {
+        let Connection { sent, received, .. } = connection;
         let sends_before = |receipt: &Transfer| sent.transfers.partition_point(|send| send.order < receipt.order);
 
         for turn in received.transfers.chunk_by(|one, next| sends_before(one) == sends_before(next)) {
             let last = turn.last().filter(|last| last.end > offset);
-            self.answers.extend(last.map(|last| Answer { order: last.order, host: caller.host }));
+            self.answers.extend(last.map(|last| Answer::new(connection, *last)));
         }
     }
 

@@ -15,11 +15,15 @@ fn observed(before: Bodies<'_>, after: Bodies<'_>, statuses: &[u16]) -> Observed
 }
 
 fn judge(method: &str, act: Act, control: &Observed, experiment: &Observed) -> String {
+    judge_by(method, act, &[control], experiment)
+}
+
+fn judge_by(method: &str, act: Act, controls: &[&Observed], experiment: &Observed) -> String {
     let lines = [&format!("{method} /orders"), "GET /orders", "GET /orders/7"];
     let suite = Suite { exchanges: lines.map(|line| exchange(line, r#"{"id": 7}"#, &[])).into(), ..Suite::default() };
     let step = Step { request: 0, other: 0, act, reads: vec![1, 2], wait: Duration::ZERO, rereads: false };
 
-    match (Case { suite: &suite, step: &step, experiment, controls: &[control], masks: &Masks::default() }).judge() {
+    match (Case { suite: &suite, step: &step, experiment, controls, masks: &Masks::default() }).judge() {
         Verdict::Holds => "holds".to_owned(),
         Verdict::Unjudged(_) => "unjudged".to_owned(),
         Verdict::Remark(_) => "remark".to_owned(),
@@ -55,6 +59,22 @@ fn a_stop_must_keep_what_the_write_has_changed() {
 }
 
 #[test]
+fn a_recovery_may_repeat_a_job_but_not_its_effect() {
+    let before = &[r#"{"stock": 5, "events": []}"#];
+    let control = observed(before, &[r#"{"stock": 4, "events": ["sold"], "invoice": 2}"#], &[202]);
+    let unwritten = observed(before, before, &[]);
+
+    for (found, verdict) in [
+        (r#"{"stock": 4, "events": ["sold", "sold"], "invoice": 34}"#, "remark"),
+        (r#"{"stock": 3, "events": ["sold"], "invoice": 2}"#, "altered write"),
+        (r#"{"stock": 4, "events": [], "invoice": 2}"#, "lost write"),
+    ] {
+        let experiment = observed(before, &[found], &[202]);
+        assert_eq!(judge_by("POST", Act::Stop(vec![0]), &[&control, &unwritten], &experiment), verdict, "{found}");
+    }
+}
+
+#[test]
 fn a_cut_must_leave_the_state_before_or_after() {
     let cut = Act::Cut(StatementName { node: "app".to_owned(), statement: "SET".to_owned(), nth: 2 });
     let before = &[r#"{"stock": 5, "orders": []}"#, "404"];
@@ -65,6 +85,7 @@ fn a_cut_must_leave_the_state_before_or_after() {
         (r#"{"stock": 4, "orders": ["paid"]}"#, "holds"),
         (r#"{"stock": 5, "orders": ["cancelled"]}"#, "remark"),
         (r#"{"stock": 4, "orders": []}"#, "torn write"),
+        (r#"{"stock": 4, "orders": ["cancelled"]}"#, "torn write"),
         (r#"{"stock": 4, "orders": ["pending"]}"#, "torn write"),
     ] {
         assert_eq!(judge("POST", cut.clone(), &control, &observed(before, &[found, "404"], &[])), verdict, "{found}");
@@ -84,6 +105,7 @@ fn an_overlap_must_look_like_a_serial_order() {
         ("POST", &adds, "0", [500, 200], "racing writes"),
         ("POST", &refuses, "1", [400, 200], "holds"),
         ("POST", &refuses, "1", [200, 200], "racing writes"),
+        ("PUT", &refuses, "1", [200, 200], "racing writes"),
         ("DELETE", &refuses, "1", [200, 200], "remark"),
     ] {
         let experiment = Observed { effects: 2, ..observed(&["0"], &[found], &statuses) };

@@ -58,17 +58,21 @@ impl Search<'_> {
         reason.is_none()
     }
 
-    /// The positions of the answers after which a stop may lose most: those of writes, or else all. The middle one comes
-    /// first, then the quarters, and so on.
+    /// The positions of the answers after which a stop may lose most: those of writes, or else those that end a
+    /// connection, since others may be part of a handshake. The middle one comes first, then the quarters, and so on.
     fn promising_answers(&self) -> Vec<usize> {
         let answers = &self.choice.suite.answers;
         let position =
             |write| answers.partition_point(|answer| answer.order < self.choice.exchange(write).answered.order);
 
         let mut candidates = Vec::from_iter(self.choice.kinds().into_iter().map(position));
+        // No test reads anything after the last answer.
+        let all = 0..answers.len().saturating_sub(1);
         if candidates.is_empty() {
-            // No test reads anything after the last answer.
-            candidates.extend(0..answers.len().saturating_sub(1));
+            candidates.extend(all.clone().filter(|answer| answers[*answer].is_last));
+        }
+        if candidates.is_empty() {
+            candidates.extend(all);
         }
 
         let mut spread = Vec::new();
