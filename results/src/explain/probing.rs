@@ -34,6 +34,8 @@ fn describe(probing: &Probing) -> Vec<(&'static str, String)> {
     );
     let unprobed = routes(|route| route.is_seen != Some(false) && experiments(route) == 0);
     lines.extend(unprobed.map(|routes| ("Skipped", format!("no experiment has judged {routes}"))));
+    let unraced = routes(|route| experiments(route) > 0 && route.linearizability == 0);
+    lines.extend(unraced.map(|routes| ("Skipped", format!("no overlap was judged on {routes}"))));
     if probing.untried > 0 {
         lines.push((
             "Skipped",

@@ -53,6 +53,8 @@ pub struct Machines {
     pub switches: Option<Switches>,
     /// True if the simulation wants a [`FileNote`] for each use of a file below [`DIRECTORY`].
     pub notes_files: bool,
+    /// True if [`World::before_change`] is also asked before a call that locks a file for writing.
+    pub watches_locks: bool,
     /// The [position](crate::Supervisor::position) at which the turn ends, before the call of that thread.
     pub stop_at: Option<u64>,
 }

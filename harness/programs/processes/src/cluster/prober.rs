@@ -45,6 +45,7 @@ pub(crate) fn follow_script(
     on_own_thread(|| {
         let shared = Shared::new(plan.clients.len() as u32, plan.stop_ms);
         let recorder = &Rc::new(Recorder::new(plan, shared).with_secrets(&definition.secrets));
+        recorder.notes.borrow_mut().is_of_probe = true;
         let notes = Notes::default();
 
         let run = ServerRun { definition, plan, recorder, has_faketime: false, stop };
@@ -81,8 +82,7 @@ fn drive(run: ServerRun<'_>, suite: &Suite, script: &Script, notes: &Notes) -> R
 
     let watched = (0..plan.nodes.len()).map(|node| has_own_code(definition, definition.role_at(node)));
     let wire = Wire::new(watched.collect(), &recorder.secrets);
-    let simulation = simulation::start_for_servers(run)?;
-    simulation.listen(wire.clone());
+    let simulation = simulation::start_for_servers(run, Some(wire.clone()))?;
     let hosts = Hosts::simulated(plan, &simulation)?;
 
     let main = async {

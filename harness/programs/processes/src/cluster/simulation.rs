@@ -21,7 +21,7 @@ mod surroundings;
 mod testbed;
 mod world;
 
-use std::cell::{Cell, OnceCell, RefCell};
+use std::cell::{Cell, RefCell};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -106,8 +106,7 @@ pub(crate) struct Simulation {
     lists_sites: bool,
     /// The milliseconds so far.
     elapsed: Cell<u64>,
-    /// Only the run of a probe has one.
-    wire: OnceCell<Wire>,
+    wire: Option<Wire>,
 }
 
 /// The state of a host between its turns.
@@ -138,7 +137,7 @@ impl Simulation {
         surroundings: Surroundings,
     ) -> Result<Rc<Simulation>, Error> {
         check()?;
-        let Surroundings { project, containers, shared, real, kept, layer, files_of_setups, earliest_date, stop } =
+        let Surroundings { project, containers, shared, real, kept, layer, files_of_setups, earliest_date, stop, wire } =
             surroundings;
         let programs = plan.programs().expect("the plan asks for the simulation");
 
@@ -166,6 +165,7 @@ impl Simulation {
             kept,
             switches,
             notes_files: !plan.has_windows(),
+            watches_locks: wire.is_some(),
             stop_at: if let Some(Stop { at: StopAt::Position(position), .. }) = stop { Some(position) } else { None },
         };
         let mut supervisor = Supervisor::start_with(&setup, &machines)?;
@@ -205,7 +205,7 @@ impl Simulation {
             switches: RefCell::default(),
             lists_sites,
             elapsed: Cell::new(0),
-            wire: OnceCell::new(),
+            wire,
         }))
     }
 
@@ -248,7 +248,7 @@ impl Simulation {
 
         let before = self.steps();
         self.elapsed.update(|elapsed| elapsed + 1);
-        if let Some(wire) = self.wire.get() {
+        if let Some(wire) = &self.wire {
             wire.tape().now_ms = self.elapsed.get();
         }
         for host in 0..self.slots.len() {

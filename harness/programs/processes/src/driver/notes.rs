@@ -20,6 +20,8 @@ const LAST_STARTS: usize = 2;
 pub(crate) struct Notes {
     /// Continues "it waits for", during the start of the run.
     pub awaited: String,
+    /// The run of a probe has no load, and so no share that is over.
+    pub is_of_probe: bool,
     run: String,
     expected_starts: u32,
     launched: Instant,
@@ -40,6 +42,7 @@ impl Notes {
         let planned: usize = plan.clients.iter().map(|client| client.operations.len()).sum();
         Notes {
             awaited: "its nodes".to_owned(),
+            is_of_probe: false,
             run: visible(&plan.name),
             expected_starts: USUAL_STARTS.min(planned + LAST_STARTS) as u32,
             launched: Instant::now(),
@@ -61,6 +64,7 @@ impl Notes {
         self.due = waited + waited.min(LONGEST_SILENCE);
 
         let state = match stage() {
+            _ if self.is_of_probe => "is in one of the runs of its probes".to_owned(),
             Stage::Start => format!("still waits for {}", self.awaited),
             Stage::Load(share) if share >= LEAST_SHARE => {
                 let left = (waited - self.began.unwrap_or_default()).as_secs_f64() * (1.0 - share) / share;

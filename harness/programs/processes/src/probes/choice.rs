@@ -140,11 +140,12 @@ impl<'a> Choice<'a> {
     /// before each commit. `None` sends both requests at once, which also overlaps them if they share a connection.
     pub(crate) fn holds(&self, write: usize) -> Vec<Option<StatementName>> {
         let points = self.points(write);
+        // Behind its lock, a write would only keep the other request waiting.
         let first_writes = points.iter().filter(|point| point.begins_transaction);
-        let commits = points.iter().filter(|point| point.statement.effect == Effect::Commit);
+        let first_writes = first_writes.map(|point| point.lock.as_ref().unwrap_or(&point.name));
+        let commits = points.iter().filter(|point| point.statement.effect == Effect::Commit).map(|point| &point.name);
 
-        let mut holds =
-            Vec::from_iter(first_writes.chain(commits).take(MAX_POINTS).map(|point| Some(point.name.clone())));
+        let mut holds = Vec::from_iter(first_writes.chain(commits).take(MAX_POINTS).cloned().map(Some));
         holds.insert(holds.len().min(1), None);
         holds
     }
@@ -180,17 +181,28 @@ impl<'a> Choice<'a> {
                 continue;
             }
 
+            let name = StatementName {
+                node: self.nodes[statement.node].clone(),
+                statement: statement.name.clone(),
+                nth: *nth,
+            };
             let writer = writers.entry(statement.node).or_default();
+            if statement.effect == Effect::LockFile {
+                writer.last_lock = Some(name);
+                continue;
+            }
+
             let follows_write = writer.last_write.is_some();
             let is_repeated = statements.get(position + 1).is_some_and(|next| next.name == statement.name);
             let Some(begins_transaction) = writer.advance(statement, do_syncs_commit, is_repeated) else { continue };
             if points.last().is_none_or(|last| last.statement.order != statement.order) {
-                let name = StatementName {
-                    node: self.nodes[statement.node].clone(),
-                    statement: statement.name.clone(),
-                    nth: *nth,
-                };
-                points.push(Point { statement, name, begins_transaction, follows_write });
+                points.push(Point {
+                    statement,
+                    name,
+                    lock: writer.last_lock.take(),
+                    begins_transaction,
+                    follows_write,
+                });
             }
         }
         points
@@ -200,6 +212,8 @@ impl<'a> Choice<'a> {
 struct Point<'a> {
     statement: &'a Statement,
     name: StatementName,
+    /// The last lock of a file that its node has taken since its previous point.
+    lock: Option<StatementName>,
     begins_transaction: bool,
     /// True if its node has written for this request before.
     follows_write: bool,
@@ -211,6 +225,7 @@ struct Writer<'a> {
     is_in_transaction: bool,
     has_open_write: bool,
     last_write: Option<&'a str>,
+    last_lock: Option<StatementName>,
 }
 
 impl<'a> Writer<'a> {
@@ -223,7 +238,7 @@ impl<'a> Writer<'a> {
         }
 
         match statement.effect {
-            Effect::Read => None,
+            Effect::Read | Effect::LockFile => None,
             Effect::Begin => {
                 self.is_in_transaction = true;
                 None
@@ -344,6 +359,13 @@ pub(super) mod tests {
         let [holds, cuts] = places(&[write, write, write, rename, write, rename]);
         assert_eq!(holds, "write 1, write 4");
         assert_eq!(cuts, "write 4, write 1, write 3, rename 1, rename 2");
+    }
+
+    #[test]
+    fn a_write_is_held_before_its_lock() {
+        let [lock, write] = [("lock", Effect::LockFile), ("write", Effect::WriteFile)];
+
+        assert_eq!(places(&[lock, lock, write, write])[0], "lock 2");
     }
 
     #[test]

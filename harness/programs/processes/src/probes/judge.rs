@@ -120,14 +120,14 @@ impl Case<'_> {
         Verdict::Fails { anomaly: self.anomaly_at(place, anomaly), sentence }
     }
 
-    /// A recovery may repeat a job, or skip numbers of a sequence. So a place is lost only if it has fewer values, or those
-    /// that it has without the write. Until the control with a stop and no write has run, any place may be.
+    /// A recovery may repeat a job, or skip numbers of a sequence. Any other difference is a loss, and so is the value
+    /// without the write. Until the control with a stop and no write has run, any place may be.
     fn may_be_lost(&self, place: &Place) -> bool {
         let Some(unwritten) = self.unwritten() else { return true };
         let [found, expected] = [&self.experiment.after, &self.controls[0].after];
 
         found.status(place) != expected.status(place)
-            || found.values(place).len() < expected.values(place).len()
+            || !found.is_repetition_of(place, expected)
             || [&unwritten.before, &unwritten.after].iter().any(|state| state.values(place) == found.values(place))
     }
 
@@ -167,7 +167,9 @@ impl Case<'_> {
         let place = &undone[0];
         let shown = if done.contains(place) { vec![place] } else { vec![&done[0], place] };
         let describe = |state: &State, other: &State| {
-            Vec::from_iter(shown.iter().map(|place| state.describe(place, other))).join(" and ")
+            let mut words = Vec::from_iter(shown.iter().map(|place| state.describe(place, other)));
+            words.dedup();
+            words.join(" and ")
         };
 
         let mut routes = Vec::from_iter(shown.iter().map(|place| place.route.as_str()));

@@ -104,6 +104,18 @@ impl State {
         are_numbers && own.len() == others.len() && own != others && place.path != STATUS && !SIZE.is_match(&place.path)
     }
 
+    /// True if the values at a place have only grown in number, or differ only in digits that may come from a sequence.
+    pub(crate) fn is_repetition_of(&self, place: &Place, other: &State) -> bool {
+        let [own, others] = [self, other].map(|state| state.values(place));
+        let without_digits = |values: &[String]| {
+            BTreeSet::from_iter(values.iter().map(|value| value.replace(|letter: char| letter.is_ascii_digit(), "")))
+        };
+
+        let has_new_zero = own.iter().any(|value| value == "0" && !others.contains(value));
+        own.len() > others.len()
+            || own.len() == others.len() && without_digits(own) == without_digits(others) && !has_new_zero
+    }
+
     /// The words for a place, such as `credit = 15`. Of a long list, they have only values that `other` lacks.
     pub(crate) fn describe(&self, place: &Place, other: &State) -> String {
         let status = self.status(place);

@@ -45,6 +45,8 @@ pub(crate) enum Effect {
     /// Renames or removes a file.
     MoveFile,
     SyncFile,
+    /// Locks a file for writing.
+    LockFile,
 }
 
 #[derive(Clone, Debug)]
@@ -75,14 +77,19 @@ impl Statement {
             // Outside the data directory, these are mostly temporary files.
             "unlink" | "unlinkat" if file.is_some() => ("remove", Effect::MoveFile),
             "fsync" | "fdatasync" => ("sync", Effect::SyncFile),
+            "flock" | "fcntl" => ("lock", Effect::LockFile),
             _ => return None,
         };
 
         let file = file.and_then(|path| path.rsplit('/').next()).unwrap_or("*");
-        if SCRATCH_FILES.iter().any(|ending| file.contains(ending) && !file.starts_with(char::is_numeric)) {
+        let is_scratch =
+            SCRATCH_FILES.iter().any(|ending| file.contains(ending)) && !file.starts_with(char::is_numeric);
+        // The last connection to SQLite removes the log, even if it has only read.
+        if is_scratch && effect != Effect::LockFile || verb == "remove" && file.ends_with("-wal") {
             return None;
         }
-        let file = if is_variable(file.split('.').next().unwrap_or(file)) { "*" } else { file };
+
+        let file = Vec::from_iter(file.split('.').map(|part| if is_made_up(part) { "*" } else { part })).join(".");
         Some(Statement { node, order, ..Statement::new(format!("{verb} {file}"), effect) })
     }
 
@@ -94,6 +101,11 @@ impl Statement {
     pub(crate) fn object(&self) -> Option<&str> {
         Some(self.name.split_once(' ')?.1)
     }
+}
+
+/// True for a part of a file's name that a counter or chance has made, but not for `sqlite3`.
+fn is_made_up(part: &str) -> bool {
+    is_variable(part) && part.matches(|letter: char| letter.is_ascii_digit()).count() != 1 || part.starts_with("tmp")
 }
 
 /// The statements of all nodes after this order, in their order.
@@ -223,7 +235,8 @@ mod tests {
         let name = |call, file| Statement::for_file(0, 0, call, Some(file)).map(|change| change.name);
 
         assert_eq!(name("renameat", "data/next.json").as_deref(), Some("rename next.json"));
-        assert_eq!(name("write", "data/000012.log").as_deref(), Some("write *"));
+        assert_eq!(name("write", "data/000012.log").as_deref(), Some("write *.log"));
+        assert_eq!(name("write", "a.sqlite3.tmp5448").as_deref(), Some("write a.sqlite3.*"));
         assert_eq!(name("write", "access.log"), None);
         assert_eq!(name("openat", "next.json"), None);
     }

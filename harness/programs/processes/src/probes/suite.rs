@@ -173,7 +173,9 @@ impl Suite {
 
         for Exchange { name, request, response, .. } in &mut self.exchanges {
             let path = path_pattern(&secrets.mask(&request.target), |part| values.contains(part));
-            let route = visible(prefix(&format!("{} {path}", request.method), MAX_ROUTE_LENGTH));
+            let procedure =
+                procedure_in(&request.body).map(|name| format!(" {}", secrets.mask(&name))).unwrap_or_default();
+            let route = visible(prefix(&format!("{} {path}{procedure}", request.method), MAX_ROUTE_LENGTH));
             let nth = counts.entry(route.clone()).or_default();
             *nth += 1;
             *name = RequestName { route, nth: *nth };
@@ -183,6 +185,13 @@ impl Suite {
             }
         }
     }
+}
+
+/// JSON-RPC and GraphQL have one path, and name their procedure in the body.
+fn procedure_in(body: &[u8]) -> Option<String> {
+    let json: Json = serde_json::from_slice(body).ok()?;
+    let field = if json.get("jsonrpc").is_some() { "method" } else { "operationName" };
+    Some(json.get(field)?.as_str()?.to_owned())
 }
 
 fn strings_in(body: &[u8]) -> impl Iterator<Item = String> {

@@ -69,6 +69,7 @@ pub(crate) struct Tracer {
     /// The ticks of the watchdog so far.
     ticks: u32,
     notes_files: bool,
+    watches_locks: bool,
     stop_at: Option<u64>,
     /// The notes of the current turn.
     switch_notes: Vec<SwitchNote>,
@@ -115,7 +116,7 @@ fn serve() -> io::Result<()> {
 impl Tracer {
     fn new(start: Start) -> Result<Tracer, Error> {
         let setup = &start.setup.clone();
-        let Machines { notes_files, stop_at, .. } = start.machines;
+        let Machines { notes_files, watches_locks, stop_at, .. } = start.machines;
         let switcher = start.machines.switches.clone().map(Switcher::new);
         let filter = table::filter(start.machines.switches.as_ref(), &[]);
         let filter_in_images = table::filter(start.machines.switches.as_ref(), &table::OF_USERS);
@@ -159,6 +160,7 @@ impl Tracer {
             log_writes: 0,
             ticks: 0,
             notes_files,
+            watches_locks,
             stop_at,
             switch_notes: Vec::new(),
             file_notes: Vec::new(),

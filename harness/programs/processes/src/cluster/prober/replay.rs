@@ -15,7 +15,7 @@ use crate::probes::choice::MAX_PAUSE;
 use crate::probes::renaming::{Renaming, changed_names};
 use crate::probes::script::{Act, Observed, Side, Step};
 use crate::probes::state::{FAILED_OBSERVER, Masks, State};
-use crate::probes::statements::{self, Statement};
+use crate::probes::statements::{self, Effect, Statement};
 use crate::probes::suite::{Exchange, is_accepted};
 use crate::probes::wire::Trap;
 
@@ -352,6 +352,9 @@ impl Replay<'_> {
         if let Some((_, before)) = caught {
             all.truncate(all.iter().rposition(|statement| statement.name == before.statement).unwrap_or(all.len()));
         }
+
+        all.retain(|statement| statement.effect != Effect::LockFile);
+        all.dedup_by(|next, last| next.effect == Effect::WriteFile && next.name == last.name);
 
         let mut names = Vec::from_iter(all.iter().map(|statement| statement.name.as_str()));
         if names.len() > MAX_TOLD_STATEMENTS {

@@ -115,7 +115,7 @@ impl SimulatedHost {
         if let Some(node) = home {
             self.simulation.hosts.borrow().set_home(program.number(), node);
             // The tests before the load only prepare the data.
-            if let (Some(wire), Some(_)) = (self.simulation.wire.get(), self.simulation.time_under_load()) {
+            if let (Some(wire), Some(_)) = (&self.simulation.wire, self.simulation.time_under_load()) {
                 wire.tape().tests.push(program.number());
             }
         }

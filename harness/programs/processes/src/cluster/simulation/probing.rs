@@ -10,7 +10,7 @@ use tokio::time::sleep;
 
 use super::Simulation;
 use crate::cluster::testbed::Testbed;
-use crate::probes::wire::{Caller, Wire};
+use crate::probes::wire::Caller;
 
 /// A clock can't stand still, but at this rate an hour is less than four milliseconds.
 const HELD_RATE: f64 = 1e-6;
@@ -19,25 +19,20 @@ const BUFFER_BYTES: usize = 64 << 10;
 const MAX_ANSWER_BYTES: usize = 16 << 20;
 
 impl Simulation {
-    /// Must be called before any program starts.
-    pub(crate) fn listen(&self, wire: Wire) {
-        _ = self.wire.set(wire);
-    }
-
     pub(super) fn is_frozen(&self, host: usize) -> bool {
-        self.wire.get().is_some_and(|wire| wire.tape().frozen == Some(host))
+        self.wire.as_ref().is_some_and(|wire| wire.tape().frozen == Some(host))
     }
 
     /// See [`Tape::release`](crate::probes::wire::Tape::release).
     pub(crate) fn release_hold(&self) -> bool {
-        let Some(wire) = self.wire.get() else { return true };
+        let Some(wire) = &self.wire else { return true };
         let host = wire.tape().holding_host();
         host.is_none_or(|host| self.hosts.borrow().on(host, || wire.tape().release()))
     }
 
     /// See [`Tape::abandon`](crate::probes::wire::Tape::abandon).
     pub(crate) fn abandon_hold(&self) {
-        let Some(wire) = self.wire.get() else { return };
+        let Some(wire) = &self.wire else { return };
         let host = wire.tape().frozen;
         if let Some(host) = host {
             self.hosts.borrow().on(host, || wire.tape().abandon());

@@ -8,6 +8,7 @@ use std::{env, fs};
 use shakedown_supervisor::files::Layer;
 
 use super::{Containers, Stop};
+use crate::probes::wire::Wire;
 
 #[derive(Default)]
 pub(crate) struct Surroundings {
@@ -26,6 +27,8 @@ pub(crate) struct Surroundings {
     /// The run begins no earlier than this time since the Unix epoch.
     pub earliest_date: Duration,
     pub stop: Option<Stop>,
+    /// Only the run of a probe has one.
+    pub wire: Option<Wire>,
 }
 
 impl Surroundings {

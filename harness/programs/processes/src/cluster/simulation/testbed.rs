@@ -21,16 +21,17 @@ use crate::cluster::recipe::Recipe;
 use crate::cluster::testbed::{Hosts, NodeRun, PlainHost, PlainHosts, ServerRun, Testbed};
 use crate::cluster::{certificates, docker, setups};
 use crate::error::Error;
+use crate::probes::wire::Wire;
 use crate::verdict::{Observations, Ran};
 
 /// The number of files that a record names as out of reach.
 const MOST_NAMED: usize = 8;
 
 pub(crate) fn start_hosts(run: ServerRun<'_>) -> Result<Hosts, Error> {
-    Ok(Hosts::simulated(run.plan, &start_for_servers(run)?)?)
+    Ok(Hosts::simulated(run.plan, &start_for_servers(run, None)?)?)
 }
 
-pub(crate) fn start_for_servers(run: ServerRun<'_>) -> Result<Rc<Simulation>, Error> {
+pub(crate) fn start_for_servers(run: ServerRun<'_>, wire: Option<Wire>) -> Result<Rc<Simulation>, Error> {
     let ServerRun { definition, plan, recorder, stop, .. } = run;
     let nodes = &simulated_addresses(plan)[..plan.nodes.len()];
     let recipes = Recipe::of_all(definition, &plan.system.mode, nodes, &simulated_circumstances(plan))?;
@@ -49,6 +50,7 @@ pub(crate) fn start_for_servers(run: ServerRun<'_>) -> Result<Rc<Simulation>, Er
         layer: setups.layer.clone(),
         files_of_setups: setups.archives.clone(),
         earliest_date,
+        wire,
         ..Surroundings::of_run(&definition.here, stop)
     };
     let simulation = Simulation::start(plan, recorder, surroundings)?;

@@ -72,7 +72,7 @@ impl Switch {
 impl World for OfHost<'_> {
     fn socket(&self, program: ProgramId, is_stream: bool) -> Box<dyn Socket> {
         let socket = self.hosts.socket(self.host, program.number(), is_stream);
-        match self.simulation.wire.get() {
+        match &self.simulation.wire {
             Some(wire) if is_stream => wire.tap(socket, self.host, program.number()),
             _ => socket,
         }
@@ -91,14 +91,14 @@ impl World for OfHost<'_> {
     }
 
     fn watches_files(&self) -> bool {
-        match self.simulation.wire.get() {
+        match &self.simulation.wire {
             Some(wire) => self.simulation.time_under_load().is_some() && wire.tape().watches(self.host),
             None => self.hosts.watches_files(self.host, &self.simulation.recorder.nemesis.borrow()),
         }
     }
 
     fn before_change(&self, Intent { call, file }: Intent, path: Option<&str>) -> Option<Delay> {
-        if let Some(wire) = self.simulation.wire.get() {
+        if let Some(wire) = &self.simulation.wire {
             let name = path.or(file.as_ref().map(|(_, name)| name.as_str()));
             return wire.tape().before_change(self.host, call, name);
         }

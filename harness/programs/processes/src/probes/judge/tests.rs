@@ -68,6 +68,7 @@ fn a_recovery_may_repeat_a_job_but_not_its_effect() {
         (r#"{"stock": 4, "events": ["sold", "sold"], "invoice": 34}"#, "remark"),
         (r#"{"stock": 3, "events": ["sold"], "invoice": 2}"#, "altered write"),
         (r#"{"stock": 4, "events": [], "invoice": 2}"#, "lost write"),
+        (r#"{"stock": 4, "events": ["sold"], "invoice": null}"#, "lost write"),
     ] {
         let experiment = observed(before, &[found], &[202]);
         assert_eq!(judge_by("POST", Act::Stop(vec![0]), &[&control, &unwritten], &experiment), verdict, "{found}");

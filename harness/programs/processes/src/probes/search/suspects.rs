@@ -116,6 +116,9 @@ impl<'a> Search<'a> {
         } else {
             self.count(step);
         }
+        if record.verdict == VerdictWord::Invalid {
+            self.report.suspects.remove(&culprit.words());
+        }
 
         if record.verdict != VerdictWord::Invalid {
             so_far.refuted += 1;

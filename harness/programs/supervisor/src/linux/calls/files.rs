@@ -28,6 +28,18 @@ pub(crate) fn may_change(tracer: &Tracer, call: &Call) -> bool {
     }
 }
 
+pub(crate) fn takes_write_lock(call: &Call) -> bool {
+    match call.number {
+        SYS_flock => call.int(1) & LOCK_EX != 0,
+        SYS_fcntl if matches!(call.int(1), F_SETLK | F_SETLKW | F_OFD_SETLK | F_OFD_SETLKW) => {
+            // The type is the first field of `struct flock`.
+            let wanted = (F_WRLCK as c_short).to_ne_bytes();
+            call.thread.read(call.arguments[2], wanted.len()).is_ok_and(|kind| kind == wanted)
+        }
+        _ => false,
+    }
+}
+
 /// The descriptor that is the first argument, with the name of its file.
 pub(crate) fn target(call: &Call) -> Option<(i32, String)> {
     let descriptor = i32::try_from(call.arguments[0]).ok()?;

@@ -136,7 +136,9 @@ impl Tracer {
             return self.handle(call);
         }
 
-        if self.watches_files && files::may_change(self, &call) {
+        if self.watches_files
+            && (files::may_change(self, &call) || self.watches_locks && files::takes_write_lock(&call))
+        {
             let intent = Report::BeforeChange {
                 call: call.number,
                 file: files::target(&call),
