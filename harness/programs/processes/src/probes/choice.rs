@@ -154,13 +154,18 @@ impl<'a> Choice<'a> {
     /// the changes of its files, which nobody rolls back.
     pub(crate) fn cuts(&self, write: usize) -> Vec<StatementName> {
         let points = self.points(write);
-        let is_between = |point: &&Point<'_>| point.begins_transaction && point.follows_write;
+        let is_between = |point: &&Point<'_>| point.is_between_transactions();
         let in_files = |point: &&Point<'_>| {
             !is_between(point) && point.statement.effect != Effect::Write && point.statement.writes()
         };
 
         let cuts = points.iter().filter(is_between).chain(points.iter().filter(in_files));
         cuts.take(MAX_POINTS).map(|point| point.name.clone()).collect()
+    }
+
+    /// True if a node makes several transactions for this write.
+    pub(crate) fn has_several_transactions(&self, write: usize) -> bool {
+        self.points(write).iter().any(Point::is_between_transactions)
     }
 
     /// The writes and commits of a request before which a node can be caught.
@@ -217,6 +222,12 @@ struct Point<'a> {
     begins_transaction: bool,
     /// True if its node has written for this request before.
     follows_write: bool,
+}
+
+impl Point<'_> {
+    fn is_between_transactions(&self) -> bool {
+        self.begins_transaction && self.follows_write
+    }
 }
 
 /// Follows the transactions of one node.

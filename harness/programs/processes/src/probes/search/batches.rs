@@ -8,15 +8,17 @@ use crate::probes::judge::Verdict;
 use crate::probes::script::{Act, Observed, Script, Step};
 use crate::probes::state::Masks;
 
-const MIN_BATCH: usize = 12;
+/// Unlike a stop, an overlap costs little beside the start of a run, so a batch is filled up with further ones.
+const MIN_OVERLAPS: usize = 12;
 
 impl Family {
-    /// The experiments of the lowest rank, and further ones if those are few. They are in the order of their requests.
+    /// The experiments of the lowest rank, in the order of their requests.
     fn next_batch(&self) -> Vec<Step> {
         let mut ranked = self.open.clone();
         ranked.sort_by_key(|(rank, step)| (*rank, step.request));
         let of_lowest_rank = ranked.partition_point(|(rank, _)| *rank == ranked[0].0);
-        ranked.truncate(of_lowest_rank.max(MIN_BATCH));
+        let are_overlaps = matches!(ranked[0].1.act, Act::Overlap { .. });
+        ranked.truncate(if are_overlaps { of_lowest_rank.max(MIN_OVERLAPS) } else { of_lowest_rank });
         ranked.sort_by_key(|(rank, step)| (step.request, *rank));
 
         // A request can't be the second of one pair and the first of the next.

@@ -11,6 +11,9 @@ pub(super) const RECOVERY: Duration = Duration::from_secs(5);
 /// The number of places at which two different writes overlap.
 const HOLDS_OF_PAIR: usize = 2;
 
+/// A cut within the only transaction of a write rarely tears it, so some cuts of the other writes come first.
+const RANK_OF_ONE_TRANSACTION: usize = 2;
+
 /// Experiments that can share a batch.
 pub(super) struct Family {
     /// Those that have not been made, each with its rank among those of its write.
@@ -65,7 +68,8 @@ impl Search<'_> {
 
         for write in self.controls.keys().copied() {
             let cuts = self.choice.cuts(write).into_iter().filter(|cut| stoppable.contains(&cut.node));
-            all.extend(cuts.map(|cut| self.stopping(write, Act::Cut(cut))).enumerate());
+            let first_rank = if self.choice.has_several_transactions(write) { 0 } else { RANK_OF_ONE_TRANSACTION };
+            all.extend((first_rank..).zip(cuts.map(|cut| self.stopping(write, Act::Cut(cut)))));
         }
         all
     }

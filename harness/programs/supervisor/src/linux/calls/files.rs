@@ -1,5 +1,7 @@
 //! The calls that open and change files. The kernel performs them, and the supervisor notes their simulated time.
 
+use std::mem::offset_of;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use libc::*;
@@ -13,6 +15,10 @@ use super::{Call, Descriptor, Handled, Outcome, Restart, disks, own_proc};
 use crate::linux::tracer::Tracer;
 use crate::linux::tracer::clock::{MICROSECOND, NANOSECOND, Nanos, SECOND};
 use crate::linux::tracer::thread::{Reason, Wait};
+
+/// SQLite locks these bytes of its index for readers and checkpoints, also within the lock of a writer.
+/// See <https://sqlite.org/walformat.html>, section 2.3.
+const INNER_LOCKS_OF_SQLITE: RangeInclusive<i64> = 121..=128;
 
 /// True if the call may change the content or the name of a file, or make them durable.
 pub(crate) fn may_change(tracer: &Tracer, call: &Call) -> bool {
@@ -32,9 +38,9 @@ pub(crate) fn takes_write_lock(call: &Call) -> bool {
     match call.number {
         SYS_flock => call.int(1) & LOCK_EX != 0,
         SYS_fcntl if matches!(call.int(1), F_SETLK | F_SETLKW | F_OFD_SETLK | F_OFD_SETLKW) => {
-            // The type is the first field of `struct flock`.
-            let wanted = (F_WRLCK as c_short).to_ne_bytes();
-            call.thread.read(call.arguments[2], wanted.len()).is_ok_and(|kind| kind == wanted)
+            let Ok(lock) = call.thread.read(call.arguments[2], size_of::<flock>()) else { return false };
+            let start = lock[offset_of!(flock, l_start)..].first_chunk().copied().map_or(0, i64::from_ne_bytes);
+            lock.starts_with(&(F_WRLCK as c_short).to_ne_bytes()) && !INNER_LOCKS_OF_SQLITE.contains(&start)
         }
         _ => false,
     }
