@@ -140,9 +140,9 @@ impl<'a> Choice<'a> {
     /// before each commit. `None` sends both requests at once, which also overlaps them if they share a connection.
     pub(crate) fn holds(&self, write: usize) -> Vec<Option<StatementName>> {
         let points = self.points(write);
-        // Behind its lock, a write would only keep the other request waiting.
+        // The write lock may keep the other request waiting. But so may a mutex that a thread holds while it takes that lock.
         let first_writes = points.iter().filter(|point| point.begins_transaction);
-        let first_writes = first_writes.map(|point| point.lock.as_ref().unwrap_or(&point.name));
+        let first_writes = first_writes.flat_map(|point| [&point.name].into_iter().chain(&point.lock));
         let commits = points.iter().filter(|point| point.statement.effect == Effect::Commit).map(|point| &point.name);
 
         let mut holds = Vec::from_iter(first_writes.chain(commits).take(MAX_POINTS).cloned().map(Some));
@@ -373,10 +373,10 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_write_is_held_before_its_lock() {
+    fn a_write_is_also_held_before_its_lock() {
         let [lock, write] = [("lock", Effect::LockFile), ("write", Effect::WriteFile)];
 
-        assert_eq!(places(&[lock, lock, write, write])[0], "lock 2");
+        assert_eq!(places(&[lock, lock, write, write])[0], "write 1, lock 2");
     }
 
     #[test]
