@@ -29,13 +29,27 @@ fn each_probe_finds_its_bug_and_passes_after_the_fix() {
     for failure in ["racing writes: POST /top-up/*/*", "torn write: POST /buy/*", "lost write: POST /name/*/ann"] {
         let record = records.lines().find(|record| record.contains(failure)).expect(failure);
         let record: serde_json::Value = serde_json::from_str(record).unwrap();
-        project.expect(&format!("keep {}", record["directory"].as_str().unwrap()), 0, "shakedown-regressions");
+        project.expect(&format!("keep {}", record["run"].as_str().unwrap()), 0, "shakedown-regressions");
     }
 
     // The saga, the random code and the age must raise no alarm.
     let fixed = project.edit("shop.toml", "tears races forgets", "none");
     let output = fixed.expect(RUN, 0, "3 kept failures passed");
     assert!(output.contains("Probed POST /buy/*, POST /name/*/ann, POST /top-up/*/*, POST /users"), "{output}");
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn an_observer_shows_a_write_that_no_test_reads() {
+    let project = shop("forgets").edit(
+        "shop.toml",
+        "'python3', 'shop.py', 'test', 'http://{host}:{port}'",
+        "'curl', '-fsS', '-m5', '-XPOST', '{host}:{port}/name/u1/ann'",
+    );
+    project.expect(RUN, 0, "Unseen no read of the tests shows POST /name/*/ann");
+
+    let observer = "[tests.names]\nwhen = 'observe'\nrun = ['curl', '-fsS', '{host}:{port}/names/all']\n[tests.suite]";
+    project.edit("shop.toml", "[tests.suite]", observer).expect(RUN, 1, "lost write: POST /name/*/ann");
 }
 
 #[test]

@@ -68,7 +68,7 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(json.dumps(body).encode())
 
     def do_GET(self):
-        self.answer(show(self.path.split("/")[2]))
+        self.answer(names if self.path == "/names/all" else show(self.path.split("/")[2]))
 
     def do_POST(self):
         self.answer(act(*(self.path + "/").split("/")[1:4]))

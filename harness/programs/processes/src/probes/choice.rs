@@ -38,15 +38,16 @@ pub(crate) struct Choice<'a> {
 }
 
 impl<'a> Choice<'a> {
-    /// Methods tell writes from reads if the suite has both kinds. Otherwise its statements do.
+    /// Methods tell writes from reads if the suite has both kinds. Otherwise its statements do, if any of them writes.
     pub(crate) fn new(suite: &'a Suite, nodes: &'a [String]) -> Choice<'a> {
         let exchanges = &suite.exchanges;
         let useful = (0..exchanges.len()).filter(|at| !OPERATIONAL.is_match(exchanges[*at].route()));
 
         let (mut reads, mut writes): (Vec<usize>, Vec<usize>) =
             useful.clone().partition(|at| is_reading(&exchanges[*at].request.method));
-        if reads.is_empty() || writes.is_empty() {
-            (writes, reads) = useful.partition(|at| exchanges[*at].statements.iter().any(Statement::writes));
+        let has_writing_statement = |at: &usize| exchanges[*at].statements.iter().any(Statement::writes);
+        if (reads.is_empty() || writes.is_empty()) && useful.clone().any(|at| has_writing_statement(&at)) {
+            (writes, reads) = useful.partition(has_writing_statement);
         }
         Choice { suite, nodes, writes, reads }
     }
