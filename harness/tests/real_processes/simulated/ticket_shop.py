@@ -1,6 +1,7 @@
-"""A shop with three bugs that its tests can't see: a torn purchase, a racing top-up, and a forgotten name.
+"""A shop whose tests can't see its torn purchase, racing top-up and forgotten name.
 
-Usage: ticket_shop.py serve HOST PORT BUGS, or ticket_shop.py test URL. Without a bug, a purchase is a saga.
+Usage: ticket_shop.py serve HOST PORT BUGS, or ticket_shop.py test URL.
+Without a bug, a purchase is a saga.
 """
 
 import json
@@ -13,7 +14,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.request import Request, urlopen
 
 SCHEMA = """
-create table if not exists users (id text primary key, code text, name text, credit int, joined real);
+create table if not exists users (id, code, name, credit, joined);
 create table if not exists tickets (user text, is_paid int);
 """
 names = {}
@@ -26,7 +27,8 @@ def connect():
 def pay_open_tickets():
     connect().executescript("""
         begin immediate;
-        update users set credit = credit - 10 * (select count(*) from tickets where user = id and not is_paid);
+        update users set credit = credit - 10 *
+            (select count(*) from tickets where user = id and not is_paid);
         update tickets set is_paid = 1 where not is_paid;
         commit;
     """)
@@ -35,8 +37,11 @@ def pay_open_tickets():
 def act(action, user, value=None):
     db, bugs = connect(), sys.argv[4]
     if action == "users":
-        user, code = "u1" + secrets.token_hex(4), secrets.choice("abcdefgh") + secrets.choice("ijklmnop")
-        db.execute("insert into users values (?, ?, '', 0, ?)", (user, code, time.time()))
+        user = "u1" + secrets.token_hex(4)
+        code = secrets.choice("abcdefgh") + secrets.choice("ijklmnop")
+        db.execute(
+            "insert into users values (?, ?, '', 0, ?)", (user, code, time.time())
+        )
         return {"user": user}
     if action == "name" and "forgets" in bugs:
         names[user] = value
@@ -44,9 +49,13 @@ def act(action, user, value=None):
         db.execute("update users set name = ? where id = ?", (value, user))
     elif action == "top-up" and "races" in bugs:
         [(credit,)] = db.execute("select credit from users where id = ?", (user,))
-        db.execute("update users set credit = ? where id = ?", (credit + int(value), user))
+        db.execute(
+            "update users set credit = ? where id = ?", (credit + int(value), user)
+        )
     elif action == "top-up":
-        db.execute("update users set credit = credit + ? where id = ?", (int(value), user))
+        db.execute(
+            "update users set credit = credit + ? where id = ?", (int(value), user)
+        )
     elif action == "buy":
         db.execute("insert into tickets values (?, 0)", (user,))
         pay_open_tickets()
@@ -55,10 +64,18 @@ def act(action, user, value=None):
 
 def show(user):
     db = connect()
-    rows = db.execute("select code, name, credit, joined from users where id = ?", (user,))
+    rows = db.execute(
+        "select code, name, credit, joined from users where id = ?", (user,)
+    )
     [(tickets,)] = db.execute("select count(*) from tickets where user = ?", (user,))
     for code, name, credit, joined in rows:
-        return {"code": code, "name": names.get(user, name), "credit": credit, "age": int(time.time() - joined), "tickets": tickets}
+        return {
+            "code": code,
+            "name": names.get(user, name),
+            "credit": credit,
+            "age": int(time.time() - joined),
+            "tickets": tickets,
+        }
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -68,7 +85,9 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(json.dumps(body).encode())
 
     def do_GET(self):
-        self.answer(names if self.path == "/names/all" else show(self.path.split("/")[2]))
+        self.answer(
+            names if self.path == "/names/all" else show(self.path.split("/")[2])
+        )
 
     def do_POST(self):
         self.answer(act(*(self.path + "/").split("/")[1:4]))

@@ -102,6 +102,7 @@ impl<'a> Choice<'a> {
             act: Act::serial(&[Side::A]),
             reads: self.reads_of(request),
             wait: Duration::from_millis(waited_ms).min(MAX_PAUSE).max(min_wait),
+            skipped_readers: Vec::new(),
             rereads: false,
         }
     }
@@ -137,16 +138,17 @@ impl<'a> Choice<'a> {
         (MIN_HOLD + 3 * self.exchange(other).duration()).min(MAX_HOLD)
     }
 
-    /// The places at which a write is held, the most promising first: before the first write of each transaction, and
-    /// before each commit. `None` sends both requests at once, which also overlaps them if they share a connection.
+    /// The places at which a write is held, the most promising first: where a node acts on what it has read, before the
+    /// first write of each transaction, and before each commit. `None` sends both requests at once, which also overlaps them if they share a connection.
     pub(crate) fn holds(&self, write: usize) -> Vec<Option<StatementName>> {
         let points = self.points(write);
-        // The write lock may keep the other request waiting. But so may a mutex that a thread holds while it takes that lock.
-        let first_writes = points.iter().filter(|point| point.begins_transaction);
-        let first_writes = first_writes.flat_map(|point| [&point.name].into_iter().chain(&point.lock));
-        let commits = points.iter().filter(|point| point.statement.effect == Effect::Commit).map(|point| &point.name);
+        let mut ranked = Vec::from_iter(points.iter().filter(|point| point.follows_read || point.begins_transaction));
+        ranked.sort_by_key(|point| !point.follows_read);
+        ranked.extend(points.iter().filter(|point| point.statement.effect == Effect::Commit && !point.follows_read));
 
-        let mut holds = Vec::from_iter(first_writes.chain(commits).take(MAX_POINTS).cloned().map(Some));
+        // The write lock may keep the other request waiting. But so may a mutex that a thread holds while it takes that lock.
+        let names = ranked.into_iter().flat_map(|point| [&point.name].into_iter().chain(&point.lock));
+        let mut holds = Vec::from_iter(names.take(MAX_POINTS).cloned().map(Some));
         holds.insert(holds.len().min(1), None);
         holds
     }
@@ -178,8 +180,9 @@ impl<'a> Choice<'a> {
         let mut counts: BTreeMap<(usize, &str), u32> = BTreeMap::new();
         let mut points: Vec<Point<'a>> = Vec::new();
 
-        // SQLite syncs several times within a transaction that ends with the removal of its journal.
-        let do_syncs_commit = statements.iter().all(|statement| statement.effect != Effect::MoveFile);
+        // A sync may come within a transaction, so it only counts if no lock and no rename shows their bounds.
+        let do_syncs_commit =
+            !statements.iter().any(|statement| matches!(statement.effect, Effect::MoveFile | Effect::LockFile));
         for (position, statement) in statements.iter().enumerate() {
             let nth = counts.entry((statement.node, &statement.name)).or_default();
             *nth += 1;
@@ -194,11 +197,11 @@ impl<'a> Choice<'a> {
             };
             let writer = writers.entry(statement.node).or_default();
             if statement.effect == Effect::LockFile {
-                writer.last_lock = Some(name);
-                continue;
+                writer.last_lock = Some(name.clone());
             }
 
             let follows_write = writer.last_write.is_some();
+            let follows_read = writer.has_read && statement.writes();
             let is_repeated = statements.get(position + 1).is_some_and(|next| next.name == statement.name);
             let Some(begins_transaction) = writer.advance(statement, do_syncs_commit, is_repeated) else { continue };
             if points.last().is_none_or(|last| last.statement.order != statement.order) {
@@ -208,6 +211,7 @@ impl<'a> Choice<'a> {
                     lock: writer.last_lock.take(),
                     begins_transaction,
                     follows_write,
+                    follows_read,
                 });
             }
         }
@@ -223,6 +227,8 @@ struct Point<'a> {
     begins_transaction: bool,
     /// True if its node has written for this request before.
     follows_write: bool,
+    /// True if its node has read something since its last write.
+    follows_read: bool,
 }
 
 impl Point<'_> {
@@ -236,6 +242,7 @@ impl Point<'_> {
 struct Writer<'a> {
     is_in_transaction: bool,
     has_open_write: bool,
+    has_read: bool,
     last_write: Option<&'a str>,
     last_lock: Option<StatementName>,
 }
@@ -247,10 +254,18 @@ impl<'a> Writer<'a> {
         let is_repetition = self.last_write == Some(&statement.name);
         if statement.writes() {
             self.last_write = Some(&statement.name);
+            self.has_read = false;
         }
 
         match statement.effect {
-            Effect::Read | Effect::LockFile => None,
+            Effect::Read => {
+                self.has_read = true;
+                None
+            }
+            Effect::LockFile => {
+                self.has_open_write = false;
+                None
+            }
             Effect::Begin => {
                 self.is_in_transaction = true;
                 None
@@ -362,6 +377,13 @@ pub(super) mod tests {
 
         assert_eq!(places(&[begin, ("SELECT", Effect::Read), update, update, commit]), ["UPDATE 1, COMMIT 1", ""]);
         assert_eq!(places(&[update, begin, update, commit]), ["UPDATE 1, UPDATE 2, COMMIT 1", "UPDATE 2"]);
+    }
+
+    #[test]
+    fn a_write_that_follows_a_read_is_held_first() {
+        let [begin, insert, select] = [("BEGIN", Effect::Begin), ("INSERT", Effect::Write), ("SELECT", Effect::Read)];
+
+        assert_eq!(places(&[begin, insert, select, insert])[0], "INSERT 2, INSERT 1");
     }
 
     #[test]

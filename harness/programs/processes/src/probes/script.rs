@@ -29,6 +29,8 @@ pub(crate) struct Step {
     pub other: usize,
     pub act: Act,
     pub reads: Vec<usize>,
+    /// The positions among those of the reads that are known not to show this write. They are not sent.
+    pub skipped_readers: Vec<usize>,
     /// The time for background work before the last round.
     pub wait: Duration,
     /// True if one more round comes before the last. That shows the fields that reading changes.
@@ -93,9 +95,13 @@ pub(crate) struct Observed {
 
 impl Observed {
     pub(crate) fn has_changed(&self) -> bool {
+        !self.changes().is_empty()
+    }
+
+    pub(crate) fn changes(&self) -> Vec<Place> {
         let refused = self.after.refusals().map(|place| place.reader);
         let masks = Masks::default().with_places(self.restless.clone()).with_readers(refused);
-        !self.before.differences(&self.after, &masks).is_empty()
+        self.before.differences(&self.after, &masks)
     }
 
     pub(crate) fn status(&self, side: Side) -> Option<u16> {

@@ -174,7 +174,7 @@ fn classify(protocol: Protocol, label: &Label) -> Statement {
 }
 
 pub(crate) fn is_reading(method: &str) -> bool {
-    matches!(method, "GET" | "HEAD" | "OPTIONS")
+    matches!(method, "GET" | "HEAD" | "OPTIONS" | "PROPFIND" | "REPORT" | "SEARCH" | "QUERY")
 }
 
 fn in_sql(text: &str) -> Option<Statement> {

@@ -104,6 +104,8 @@ pub(crate) struct Tape {
     bytes: usize,
     trap: Option<Trap>,
     pub has_caught: bool,
+    /// The time that each change of a file takes.
+    pub delay_of_writes: Option<Duration>,
     /// A host that gets no turn.
     pub frozen: Option<usize>,
     held: Option<Held>,
@@ -151,8 +153,9 @@ impl Tape {
         let change = Statement::for_file(node, self.order, call, file.as_deref())?;
 
         let is_caught = self.catches(node, &change.name);
+        let delay = self.delay_of_writes.filter(|_| change.writes());
         self.file_changes.push(change);
-        if is_caught { Some(self.spring(node).map_or(Delay::Turn, Delay::Thread)) } else { None }
+        if is_caught { Some(self.spring(node).map_or(Delay::Turn, Delay::Thread)) } else { delay.map(Delay::Thread) }
     }
 
     pub(crate) fn holding_host(&self) -> Option<usize> {

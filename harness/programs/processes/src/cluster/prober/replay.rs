@@ -29,6 +29,8 @@ const RETRY_PAUSE: Duration = Duration::from_secs(2);
 const BETWEEN_ROUNDS: Duration = Duration::from_millis(1_100);
 /// Decoding this much costs about as much as a step of the supervisor.
 const DECODED_BYTES_PER_STEP: usize = 1_000;
+/// Writes take no time in the simulation. With this delay, one that nobody awaits ends after the answer has arrived.
+const SLOW_WRITE: Duration = Duration::from_millis(5);
 const MAX_TOLD_STATEMENTS: usize = 6;
 
 type Response = Option<HttpResponse>;
@@ -178,7 +180,8 @@ impl Replay<'_> {
     async fn read(&self, step: &Step, mut retries: u32) -> State {
         let mut state = State::default();
 
-        for (reader, read) in step.reads.iter().enumerate() {
+        for (reader, read) in step.reads.iter().enumerate().filter(|(reader, _)| !step.skipped_readers.contains(reader))
+        {
             let mut response = self.send(*read).await;
             while retries > 0 && response.as_ref().is_none_or(|response| response.status >= 500) {
                 retries -= 1;
@@ -222,7 +225,9 @@ impl Replay<'_> {
 
     async fn stop_after(&self, step: &Step, nodes: &[usize]) -> Result<Vec<(Side, Response)>, Error> {
         let began = self.announce(step, "");
+        self.prober.wire.tape().delay_of_writes = Some(SLOW_WRITE);
         let response = self.invoke(step, Side::A).await;
+        self.prober.wire.tape().delay_of_writes = None;
 
         self.tell_statements(began, None, "it");
         self.tell_answer(step, "", &response);

@@ -21,7 +21,15 @@ fn judge(method: &str, act: Act, control: &Observed, experiment: &Observed) -> S
 fn judge_by(method: &str, act: Act, controls: &[&Observed], experiment: &Observed) -> String {
     let lines = [&format!("{method} /orders"), "GET /orders", "GET /orders/7"];
     let suite = Suite { exchanges: lines.map(|line| exchange(line, r#"{"id": 7}"#, &[])).into(), ..Suite::default() };
-    let step = Step { request: 0, other: 0, act, reads: vec![1, 2], wait: Duration::ZERO, rereads: false };
+    let step = Step {
+        request: 0,
+        other: 0,
+        act,
+        reads: vec![1, 2],
+        skipped_readers: Vec::new(),
+        wait: Duration::ZERO,
+        rereads: false,
+    };
 
     match (Case { suite: &suite, step: &step, experiment, controls, masks: &Masks::default() }).judge() {
         Verdict::Holds => "holds".to_owned(),

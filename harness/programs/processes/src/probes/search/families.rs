@@ -35,8 +35,17 @@ impl Search<'_> {
         ]
     }
 
+    /// Reads are most of the cost of an experiment, so it has only those that have shown its write.
+    fn focused_step(&self, write: usize) -> Step {
+        let step = self.plain_step(write, write);
+        let changes = self.controls[&write].changes();
+
+        let skipped = (0..step.reads.len()).filter(|reader| changes.iter().all(|place| place.reader != *reader));
+        Step { skipped_readers: skipped.collect(), ..step }
+    }
+
     fn overlaps(&self, request: usize, other: usize) -> Vec<(usize, Step)> {
-        let step = self.plain_step(request, other);
+        let step = if request == other { self.focused_step(request) } else { self.plain_step(request, other) };
         let hold = self.choice.hold_for(other);
 
         let holds = self.choice.holds(request).into_iter();
@@ -58,7 +67,7 @@ impl Search<'_> {
     }
 
     fn stopping(&self, write: usize, act: Act) -> Step {
-        let step = self.plain_step(write, write);
+        let step = self.focused_step(write);
         Step { act, wait: step.wait + RECOVERY, ..step }
     }
 

@@ -30,7 +30,7 @@ impl Suspect {
         let experiment = self.experiment.as_ref()?;
         let unequal = self.controls.iter().flat_map(|control| experiment.before.differences(&control.before, masks));
 
-        let masks = &masks.with_places(unequal);
+        let masks = &masks.with_places(unequal).with_readers(self.step.skipped_readers.clone());
         Some(Case { suite, step: &self.step, experiment, controls: &Vec::from_iter(&self.controls), masks }.judge())
     }
 }
