@@ -135,8 +135,9 @@ impl Sufficiency {
         let of_skips = self
             .tests_where(|used| used.more_skips > 0)
             .map(|names| format!("The test {names} skipped more after the faults than before. Make it fail instead."));
-        let of_probes =
-            self.has_suspects.then_some("Some probes looked wrong, but were not confirmed. Raise --probes.");
+        let of_probes = self
+            .has_suspects
+            .then_some("Some probes looked wrong, but were not confirmed. A remark or a higher --probes may say more.");
         of_erasure.into_iter().chain(of_probes).map(str::to_owned).chain(of_kills).chain(of_skips)
     }
 

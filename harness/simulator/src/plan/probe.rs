@@ -87,6 +87,6 @@ impl Probe {
 
 impl Plan {
     pub fn probe(&self) -> Option<&Probe> {
-        self.programs()?.probe.as_ref()
+        self.programs()?.probe.as_deref()
     }
 }

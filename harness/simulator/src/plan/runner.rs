@@ -90,7 +90,7 @@ pub struct SimulatedPrograms {
     pub timeline: Option<Timeline>,
     /// Takes the place of the faults and the operations.
     #[serde(skip_serializing_if = "is_default")]
-    pub probe: Option<Probe>,
+    pub probe: Option<Box<Probe>>,
 }
 
 /// The freedom that simulated kernels and disks take.

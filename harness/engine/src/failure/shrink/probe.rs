@@ -45,7 +45,8 @@ pub(super) fn shrink(pairing: &dyn Pairing, failing: &JudgedRun, effort: Effort)
 fn stopping_only(plan: &Plan, node: &str) -> Plan {
     plan.edited(|plan| {
         plan.edit_programs(|programs| {
-            if let Some(Probe::Restart { nodes, .. } | Probe::Durability { nodes, .. }) = &mut programs.probe {
+            if let Some(Probe::Restart { nodes, .. } | Probe::Durability { nodes, .. }) = programs.probe.as_deref_mut()
+            {
                 *nodes = vec![node.to_owned()];
             }
         });

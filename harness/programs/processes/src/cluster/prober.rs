@@ -169,7 +169,7 @@ impl Prober<'_> {
 
     async fn run_tests(&self) {
         self.note_operation(0, EventType::Invoke, "tests", "");
-        let failed = self.tester.run_each_once(|| self.wire.tape().has_caught).await.err();
+        let failed = self.tester.run_each_once(|| self.wire.tape().has_caught).await;
 
         let end = if failed.is_some() { EventType::Info } else { EventType::Ok };
         self.note_operation(0, end, "tests", "");

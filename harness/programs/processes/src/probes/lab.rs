@@ -67,7 +67,7 @@ impl<'a> Lab<'a> {
     pub(crate) fn plan_with(&self, probe: Probe) -> Plan {
         let kind = probe.kind();
         let mut plan = self.plan.clone();
-        plan.edit_programs(|programs| programs.probe = Some(probe));
+        plan.edit_programs(|programs| programs.probe = Some(Box::new(probe)));
 
         plan.name = format!("{}-{kind}-{:.4}", plan.name, plan.content_hash());
         plan.sealed()

@@ -14,8 +14,8 @@ use crate::probes::script::FailedTest;
 const FIRST_SEED: u32 = 100_000;
 
 impl Tester {
-    /// Runs each test of the load and of the ending once. Until `is_disturbed`, a test may wait for an election.
-    pub(crate) async fn run_each_once(&self, is_disturbed: impl Fn() -> bool) -> Result<(), FailedTest> {
+    /// Runs each test of the load and of the ending once, up to the first that fails. Until `is_disturbed`, a test may wait for an election.
+    pub(crate) async fn run_each_once(&self, is_disturbed: impl Fn() -> bool) -> Option<FailedTest> {
         let of_load = self.chosen(|when| when == When::Once || when.is_repeated());
 
         for (nth, test) in (0..).zip(of_load.chain(self.chosen(|when| when == When::Finally))) {
@@ -26,7 +26,7 @@ impl Tester {
             }
 
             if attempt.end != End::Passed {
-                return Err(FailedTest {
+                return Some(FailedTest {
                     name: test.name(),
                     end: attempt.end.to_string(),
                     has_exited: matches!(attempt.end, End::Failed(_)),
@@ -35,7 +35,7 @@ impl Tester {
                 });
             }
         }
-        Ok(())
+        None
     }
 
     /// Adds the time for which the tests were held to their limits.
