@@ -10,9 +10,11 @@ use super::state::{Masks, Place, State};
 use super::statements::pattern;
 use super::suite::{Suite, is_accepted};
 
-/// The words with which a service records that it has given a request up, as a saga does after its compensation.
-static GIVEN_UP: LazyLock<Regex> =
-    LazyLock::new(|| pattern("(?i)fail|cancel|abort|reject|declin|refund|roll(ed)?.?back|compensat|revert|expire"));
+static WORD: LazyLock<Regex> = LazyLock::new(|| pattern(r#"^"[A-Za-z_ -]{2,30}"$"#));
+/// The states of work that has begun and not ended.
+static UNFINISHED: LazyLock<Regex> = LazyLock::new(|| {
+    pattern(r#"(?i)ing"|"(new|open|init\w*|created|started|draft|queued|reserved|unpaid|in.progress)""#)
+});
 
 #[derive(Debug, PartialEq)]
 pub(crate) enum Verdict {
@@ -106,7 +108,7 @@ impl Case<'_> {
         let Some(first) = different.first() else { return Verdict::Holds };
 
         let lost = different.iter().find(|place| self.may_be_lost(place)).map(|place| (place, "lost write"));
-        let altered = different.iter().find(|place| found.has_other_amount(place, &self.experiment.before));
+        let altered = different.iter().find(|place| self.is_amount(place));
         let Some((place, anomaly)) = lost.or(altered.map(|place| (place, "altered write"))) else {
             return Verdict::Remark(format!("after a stop, {} shows {} in another way", first.route, self.route()));
         };
@@ -129,6 +131,27 @@ impl Case<'_> {
         found.status(place) != expected.status(place)
             || !found.is_repetition_of(place, expected)
             || [&unwritten.before, &unwritten.after].iter().any(|state| state.values(place) == found.values(place))
+    }
+
+    /// True for a number that the write changes, such as a balance. One that it raises by 1 may count attempts instead.
+    fn is_amount(&self, place: &Place) -> bool {
+        let Observed { before, after, .. } = self.controls[0];
+        before.number(place).zip(after.number(place)).is_some_and(|(old, new)| new != old && new != old + 1.0)
+    }
+
+    /// True if the service has recorded an outcome that no control has, as a saga does after its compensation, and has
+    /// left all amounts as they are in `expected`.
+    fn has_given_up(&self, expected: &State, masks: &Masks) -> bool {
+        let found = &self.experiment.after;
+        let different = found.differences(expected, masks);
+
+        let is_new_outcome = |place: &Place, value: &String| {
+            let count = |state: &State| state.values(place).iter().filter(|other| *other == value).count();
+            let is_new = [expected, &self.controls[0].after].iter().all(|usual| count(usual) < count(found));
+            is_new && WORD.is_match(value) && !UNFINISHED.is_match(value)
+        };
+        different.iter().any(|place| found.values(place).iter().any(|value| is_new_outcome(place, value)))
+            && !different.iter().any(|place| self.is_amount(place))
     }
 
     /// The control with a stop and no write.
@@ -155,11 +178,7 @@ impl Case<'_> {
         let before = self.unwritten().map_or(before, |unwritten| &unwritten.after);
         let undone = found.differences(after, &masks);
         let done = found.differences(before, &masks);
-        let is_new =
-            |place: &Place, value: &String| ![before, after].iter().any(|state| state.values(place).contains(value));
-        let is_given_up =
-            |place: &Place| found.values(place).iter().any(|value| GIVEN_UP.is_match(value) && is_new(place, value));
-        if done.iter().any(is_given_up) && !done.iter().any(|place| found.has_other_amount(place, before)) {
+        if self.has_given_up(before, &masks) {
             return Verdict::Remark(format!("a stop within {} leaves a record that it was given up", self.route()));
         }
 
@@ -206,6 +225,13 @@ impl Case<'_> {
         let mut allowed = self.serial_states();
         allowed.retain(|allowed| self.includes(allowed.answers, &accepted));
         let Some(wrong) = self.unexplained(&allowed) else { return self.judge_answers(&accepted) };
+
+        if accepted.len() < 2 && allowed.iter().any(|allowed| self.has_given_up(allowed.state, self.masks)) {
+            return Verdict::Remark(format!(
+                "{} beside another write leaves a record that it was given up",
+                self.route()
+            ));
+        }
 
         let [found, expected] = [&experiment.after, &self.controls[0].after];
         let sentence = format!(
@@ -261,11 +287,13 @@ impl Case<'_> {
         };
         let answers = format!("{}. One after the other: {}", words(self.experiment), words(self.controls[0]));
 
-        // Two requests that ask for the same end, such as two DELETEs, may both be told that it is reached.
+        // Two requests that ask for the same end, such as two DELETEs, may both be told that it is reached (RFC 9110, 13.1.1).
         let must_refuse_one = whole.iter().all(|control| self.accepted(&control.answers).len() < 2);
-        let are_deletes = accepted.iter().all(|request| self.suite.exchanges[*request].request.method == "DELETE");
+        let have_method =
+            |method| accepted.iter().all(|request| self.suite.exchanges[*request].request.method == method);
+        let are_idempotent = have_method("DELETE") || have_method("PUT") && self.step.request == self.step.other;
         let has_written_more = whole.iter().all(|control| control.effects < self.experiment.effects);
-        if accepted.len() == 2 && must_refuse_one && !are_deletes && has_written_more {
+        if accepted.len() == 2 && must_refuse_one && !are_idempotent && has_written_more {
             return Verdict::Fails {
                 anomaly: "racing writes",
                 sentence: format!("both requests were accepted, with {answers}"),

@@ -27,8 +27,6 @@ static ID: LazyLock<Regex> = LazyLock::new(|| pattern(r"(^|_)(?i:id|pk|uuid)s?$|
 /// A correct recovery changes these fields.
 static BOOKKEEPING: LazyLock<Regex> =
     LazyLock::new(|| pattern("(?i)token|etag|attempt|retr(y|ies)|^(tries|version|revision)$"));
-/// These numbers follow the length of a list.
-static SIZE: LazyLock<Regex> = LazyLock::new(|| pattern("(?i)(count|total|size|length|pages)$"));
 
 /// A field in the answer to one read.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -97,11 +95,10 @@ impl State {
         different
     }
 
-    /// True if both states have the same amounts at a place, such as balances, but with other values.
-    pub(crate) fn has_other_amount(&self, place: &Place, other: &State) -> bool {
-        let [own, others] = [self, other].map(|state| state.values(place));
-        let are_numbers = own.iter().chain(others).all(|value| value.trim_matches('"').parse::<f64>().is_ok());
-        are_numbers && own.len() == others.len() && own != others && place.path != STATUS && !SIZE.is_match(&place.path)
+    /// The value at a place, if that is one number.
+    pub(crate) fn number(&self, place: &Place) -> Option<f64> {
+        let [value] = self.values(place) else { return None };
+        if place.path == STATUS { None } else { value.trim_matches('"').parse().ok() }
     }
 
     /// True if the values at a place have only grown in number, or differ only in digits that may come from a sequence.

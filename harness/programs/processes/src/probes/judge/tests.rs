@@ -93,9 +93,10 @@ fn a_cut_must_leave_the_state_before_or_after() {
         (before[0], "holds"),
         (r#"{"stock": 4, "orders": ["paid"]}"#, "holds"),
         (r#"{"stock": 5, "orders": ["cancelled"]}"#, "remark"),
+        (r#"{"stock": 5, "orders": ["voided"]}"#, "remark"),
         (r#"{"stock": 4, "orders": []}"#, "torn write"),
         (r#"{"stock": 4, "orders": ["cancelled"]}"#, "torn write"),
-        (r#"{"stock": 4, "orders": ["pending"]}"#, "torn write"),
+        (r#"{"stock": 5, "orders": ["pending"]}"#, "torn write"),
     ] {
         assert_eq!(judge("POST", cut.clone(), &control, &observed(before, &[found, "404"], &[])), verdict, "{found}");
     }
@@ -114,7 +115,7 @@ fn an_overlap_must_look_like_a_serial_order() {
         ("POST", &adds, "0", [500, 200], "racing writes"),
         ("POST", &refuses, "1", [400, 200], "holds"),
         ("POST", &refuses, "1", [200, 200], "racing writes"),
-        ("PUT", &refuses, "1", [200, 200], "racing writes"),
+        ("PUT", &refuses, "1", [200, 200], "remark"),
         ("DELETE", &refuses, "1", [200, 200], "remark"),
     ] {
         let experiment = Observed { effects: 2, ..observed(&["0"], &[found], &statuses) };
