@@ -180,9 +180,9 @@ impl<'a> Choice<'a> {
         let mut counts: BTreeMap<(usize, &str), u32> = BTreeMap::new();
         let mut points: Vec<Point<'a>> = Vec::new();
 
-        // A sync may come within a transaction, so it only counts if no lock and no rename shows their bounds.
-        let do_syncs_commit =
-            !statements.iter().any(|statement| matches!(statement.effect, Effect::MoveFile | Effect::LockFile));
+        // A transaction may have several syncs and locks, so each of those only counts if no surer sign is there.
+        let is_there = |effect: &Effect| statements.iter().any(|statement| statement.effect == *effect);
+        let separator = [Effect::MoveFile, Effect::LockFile].into_iter().find(is_there).unwrap_or(Effect::SyncFile);
         for (position, statement) in statements.iter().enumerate() {
             let nth = counts.entry((statement.node, &statement.name)).or_default();
             *nth += 1;
@@ -203,7 +203,7 @@ impl<'a> Choice<'a> {
             let follows_write = writer.last_write.is_some();
             let follows_read = writer.has_read && statement.writes();
             let is_repeated = statements.get(position + 1).is_some_and(|next| next.name == statement.name);
-            let Some(begins_transaction) = writer.advance(statement, do_syncs_commit, is_repeated) else { continue };
+            let Some(begins_transaction) = writer.advance(statement, separator, is_repeated) else { continue };
             if points.last().is_none_or(|last| last.statement.order != statement.order) {
                 points.push(Point {
                     statement,
@@ -248,8 +248,9 @@ struct Writer<'a> {
 }
 
 impl<'a> Writer<'a> {
-    /// Returns `None` unless the statement is a point, and otherwise true for the first write of a transaction.
-    fn advance(&mut self, statement: &'a Statement, do_syncs_commit: bool, is_repeated: bool) -> Option<bool> {
+    /// Returns `None` unless the statement is a point, and otherwise true for the first write of a transaction. `separator`
+    /// is the call that comes between two transactions of files.
+    fn advance(&mut self, statement: &'a Statement, separator: Effect, is_repeated: bool) -> Option<bool> {
         let had_open_write = self.has_open_write;
         let is_repetition = self.last_write == Some(&statement.name);
         if statement.writes() {
@@ -262,16 +263,12 @@ impl<'a> Writer<'a> {
                 self.has_read = true;
                 None
             }
-            Effect::LockFile => {
-                self.has_open_write = false;
-                None
-            }
             Effect::Begin => {
                 self.is_in_transaction = true;
                 None
             }
-            Effect::SyncFile => {
-                self.has_open_write &= !do_syncs_commit;
+            Effect::SyncFile | Effect::LockFile => {
+                self.has_open_write &= statement.effect != separator;
                 None
             }
             Effect::Commit => {
@@ -400,6 +397,15 @@ pub(super) mod tests {
         let [lock, write] = [("lock", Effect::LockFile), ("write", Effect::WriteFile)];
 
         assert_eq!(places(&[lock, lock, write, write])[0], "write 1, lock 2");
+    }
+
+    #[test]
+    fn a_lock_separates_transactions_unless_a_journal_is_removed() {
+        let [lock, write, remove] =
+            [("lock", Effect::LockFile), ("write", Effect::WriteFile), ("remove", Effect::MoveFile)];
+
+        assert!(places(&[lock, write, write, lock, write])[1].starts_with("write 3,"));
+        assert!(places(&[lock, write, lock, write, remove, lock, write])[1].starts_with("write 3,"));
     }
 
     #[test]
