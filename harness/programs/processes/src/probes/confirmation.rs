@@ -213,7 +213,8 @@ fn further_controls(lab: &Lab<'_>, step: &Step, experiment: &Observed) -> Vec<St
         // A node may forget things whenever it stops. That is for the probe of durability to find.
         Act::Cut(before) => {
             let nodes = hosts(lab, std::slice::from_ref(&before.node));
-            vec![with(&[], nodes.clone()), with(&[Side::A], nodes)]
+            let peek = Step { act: Act::Peek(before.clone()), wait: Duration::ZERO, ..step.clone() };
+            vec![with(&[], nodes.clone()), with(&[Side::A], nodes), peek]
         }
         Act::Stop(nodes) => vec![with(&[], nodes.clone())],
         // In the first controls, a round of reads gives background work some time, but not enough to finish.
@@ -226,7 +227,7 @@ fn further_controls(lab: &Lab<'_>, step: &Step, experiment: &Observed) -> Vec<St
             }
             controls
         }
-        Act::Serial { .. } => unreachable!("a control is no experiment"),
+        Act::Serial { .. } | Act::Peek(_) => unreachable!("a control is no experiment"),
     }
 }
 

@@ -1,20 +1,9 @@
 //! Compares an experiment with its controls.
 
-use std::sync::LazyLock;
-
-use regex::Regex;
-
 use super::renaming::needs_answer;
 use super::script::{Act, Observed, Side, Step};
 use super::state::{Masks, Place, State};
-use super::statements::pattern;
 use super::suite::{Suite, is_accepted};
-
-static WORD: LazyLock<Regex> = LazyLock::new(|| pattern(r#"^"[A-Za-z_ -]{2,30}"$"#));
-/// The states of work that has begun and not ended.
-static UNFINISHED: LazyLock<Regex> = LazyLock::new(|| {
-    pattern(r#"(?i)ing"|"(new|open|init\w*|created|started|draft|queued|reserved|unpaid|in.progress)""#)
-});
 
 #[derive(Debug, PartialEq)]
 pub(crate) enum Verdict {
@@ -69,7 +58,7 @@ impl Case<'_> {
             Act::Stop(_) => self.durability(&changed),
             Act::Cut(_) => self.atomicity(),
             Act::Overlap { .. } => self.linearizability(),
-            Act::Serial { .. } => unreachable!("a control is no experiment"),
+            Act::Serial { .. } | Act::Peek(_) => unreachable!("a control is no experiment"),
         }
     }
 
@@ -139,19 +128,29 @@ impl Case<'_> {
         before.number(place).zip(after.number(place)).is_some_and(|(old, new)| new != old && new != old + 1.0)
     }
 
-    /// True if the service has recorded an outcome that no control has, as a saga does after its compensation, and has
-    /// left all amounts as they are in `expected`.
-    fn has_given_up(&self, expected: &State, masks: &Masks) -> bool {
+    /// A place whose value none of these states has. The service has then done something of its own, as a saga does when it
+    /// compensates, and no control can say whether that was right.
+    fn novel_place(&self, known: &[&State], masks: &Masks) -> Option<Place> {
         let found = &self.experiment.after;
-        let different = found.differences(expected, masks);
+        let differences = Vec::from_iter(known.iter().map(|state| found.differences(state, masks)));
 
-        let is_new_outcome = |place: &Place, value: &String| {
-            let count = |state: &State| state.values(place).iter().filter(|other| *other == value).count();
-            let is_new = [expected, &self.controls[0].after].iter().all(|usual| count(usual) < count(found));
-            is_new && WORD.is_match(value) && !UNFINISHED.is_match(value)
-        };
-        different.iter().any(|place| found.values(place).iter().any(|value| is_new_outcome(place, value)))
-            && !different.iter().any(|place| self.is_amount(place))
+        let is_novel = |place: &&Place| differences.iter().all(|different| different.contains(place));
+        differences[0].iter().filter(|place| !self.fails_at(place)).find(is_novel).cloned()
+    }
+
+    /// A place that shows that the service has reacted to a cut. Without one, it has left the write as it was cut.
+    fn reaction_to_cut(&self, before: &State, masks: &Masks) -> Option<Place> {
+        let after = &self.controls[0].after;
+        let midway = self.controls.iter().find_map(|control| control.between.as_ref())?;
+        let left = self.experiment.after.differences(before, masks);
+        if left.iter().any(|place| self.fails_at(place)) {
+            return None;
+        }
+
+        // Reads that had to wait for the held write say nothing about its middle.
+        let was_seen = !midway.differences(after, masks).is_empty();
+        let taken_back = midway.differences(before, masks).into_iter().find(|place| was_seen && !left.contains(place));
+        self.novel_place(&[before, midway, after], masks).or(taken_back)
     }
 
     /// The control with a stop and no write.
@@ -159,8 +158,12 @@ impl Case<'_> {
         self.controls.iter().copied().find(|control| control.answers.is_empty())
     }
 
+    fn fails_at(&self, place: &Place) -> bool {
+        matches!(self.experiment.after.status(place), 0 | 500..)
+    }
+
     fn anomaly_at(&self, place: &Place, of_data: &'static str) -> &'static str {
-        if matches!(self.experiment.after.status(place), 0 | 500..) { "failing read" } else { of_data }
+        if self.fails_at(place) { "failing read" } else { of_data }
     }
 
     fn atomicity(&self) -> Verdict {
@@ -169,7 +172,9 @@ impl Case<'_> {
 
         let masks = self.masks.with_readers(self.blind_readers());
 
-        let mut allowed = self.controls.iter().map(|control| &control.after).chain([before]);
+        // A peek does not wait for background work.
+        let settled = self.controls.iter().filter(|control| control.between.is_none());
+        let mut allowed = settled.map(|control| &control.after).chain([before]);
         if allowed.any(|state| found.differences(state, &masks).is_empty()) {
             return Verdict::Holds;
         }
@@ -178,8 +183,13 @@ impl Case<'_> {
         let before = self.unwritten().map_or(before, |unwritten| &unwritten.after);
         let undone = found.differences(after, &masks);
         let done = found.differences(before, &masks);
-        if self.has_given_up(before, &masks) {
-            return Verdict::Remark(format!("a stop within {} leaves a record that it was given up", self.route()));
+        if let Some(place) = self.reaction_to_cut(before, &masks) {
+            let words = found.describe(&place, after);
+            return Verdict::Remark(format!(
+                "a stop within {} has an outcome of its own: {} shows {words}",
+                self.route(),
+                place.route
+            ));
         }
 
         // One place may be neither old nor new. Otherwise the sentence needs one of each.
@@ -226,11 +236,9 @@ impl Case<'_> {
         allowed.retain(|allowed| self.includes(allowed.answers, &accepted));
         let Some(wrong) = self.unexplained(&allowed) else { return self.judge_answers(&accepted) };
 
-        if accepted.len() < 2 && allowed.iter().any(|allowed| self.has_given_up(allowed.state, self.masks)) {
-            return Verdict::Remark(format!(
-                "{} beside another write leaves a record that it was given up",
-                self.route()
-            ));
+        let known = Vec::from_iter(self.serial_states().into_iter().map(|allowed| allowed.state));
+        if accepted.len() < 2 && self.novel_place(&known, self.masks).is_some() {
+            return Verdict::Remark(format!("{} is refused beside another write, and leaves a trace", self.route()));
         }
 
         let [found, expected] = [&experiment.after, &self.controls[0].after];

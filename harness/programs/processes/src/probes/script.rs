@@ -48,6 +48,8 @@ pub(crate) enum Act {
     /// Sends one request after the other. With a pause, a round of reads and that time come between them. After the wait,
     /// it restarts these nodes and waits again.
     Serial { order: Vec<Side>, pause: Option<Duration>, restart: Vec<usize> },
+    /// Reads while A is held before a statement. It is the control that shows the middle of a write.
+    Peek(StatementName),
     /// Stops these nodes as soon as A is answered.
     Stop(Vec<usize>),
     /// Stops a node before one of its statements for A.
@@ -82,7 +84,7 @@ pub(crate) struct Observed {
     pub before: State,
     /// The places that changed between two rounds of reads before the step.
     pub restless: Vec<Place>,
-    /// In a serial control of two requests, the state between them.
+    /// The state between the two requests of a serial control, or that which a peek has seen.
     pub between: Option<State>,
     pub after: State,
     /// The requests in the order in which they were sent, each with its status if it was answered.

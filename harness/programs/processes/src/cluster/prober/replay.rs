@@ -31,6 +31,8 @@ const BETWEEN_ROUNDS: Duration = Duration::from_millis(1_100);
 const DECODED_BYTES_PER_STEP: usize = 1_000;
 /// Writes take no time in the simulation. With this delay, one that nobody awaits ends after the answer has arrived.
 const SLOW_WRITE: Duration = Duration::from_millis(5);
+/// The time in which a peek reads.
+const PEEK: Duration = Duration::from_secs(2);
 const MAX_TOLD_STATEMENTS: usize = 6;
 
 type Response = Option<HttpResponse>;
@@ -130,6 +132,7 @@ impl Replay<'_> {
 
         let responses = match &step.act {
             Act::Serial { order, pause, .. } => self.send_in_order(step, order, *pause, &mut observed).await,
+            Act::Peek(before) => self.peek(step, before, &mut observed).await,
             Act::Stop(nodes) => self.stop_after(step, nodes).await?,
             Act::Cut(before) => self.cut(step, before, &mut observed).await?,
             Act::Overlap { before, hold } => self.overlap(step, before.as_ref(), *hold, &mut observed).await,
@@ -221,6 +224,22 @@ impl Replay<'_> {
             responses.push((*side, self.invoke(step, *side).await));
         }
         responses
+    }
+
+    async fn peek(&self, step: &Step, before: &StatementName, observed: &mut Observed) -> Vec<(Side, Response)> {
+        self.set_trap(before, Some(PEEK));
+        let mut request = pin!(self.invoke(step, Side::A));
+
+        let (response, midway) = tokio::select! {
+            biased;
+            () = self.prober.until_caught() => {
+                let (response, midway, ()) = tokio::join!(biased; request, self.read(step, 0), self.release_after(PEEK));
+                (response, midway)
+            }
+            response = &mut request => (response, self.read(step, 0).await),
+        };
+        observed.between = Some(midway);
+        vec![(Side::A, response)]
     }
 
     async fn stop_after(&self, step: &Step, nodes: &[usize]) -> Result<Vec<(Side, Response)>, Error> {

@@ -89,17 +89,25 @@ fn a_cut_must_leave_the_state_before_or_after() {
     let before = &[r#"{"stock": 5, "orders": []}"#, "404"];
     let control = observed(before, &[r#"{"stock": 4, "orders": ["paid"]}"#, "paid"], &[200]);
 
+    let midway = r#"{"stock": 4, "orders": ["reserved"]}"#;
+    let peek = Observed { between: Some(state(&[midway, "404"])), ..control.clone() };
+
     for (found, verdict) in [
         (before[0], "holds"),
         (r#"{"stock": 4, "orders": ["paid"]}"#, "holds"),
-        (r#"{"stock": 5, "orders": ["cancelled"]}"#, "remark"),
+        (midway, "torn write"),
         (r#"{"stock": 5, "orders": ["voided"]}"#, "remark"),
-        (r#"{"stock": 4, "orders": []}"#, "torn write"),
-        (r#"{"stock": 4, "orders": ["cancelled"]}"#, "torn write"),
-        (r#"{"stock": 5, "orders": ["pending"]}"#, "torn write"),
+        (r#"{"stock": 5, "orders": ["paid"]}"#, "remark"),
+        ("500", "failing read"),
     ] {
-        assert_eq!(judge("POST", cut.clone(), &control, &observed(before, &[found, "404"], &[])), verdict, "{found}");
+        let experiment = observed(before, &[found, "404"], &[]);
+        assert_eq!(judge_by("POST", cut.clone(), &[&control, &peek], &experiment), verdict, "{found}");
     }
+
+    // A server with one thread answers a peek only after the write.
+    let blocked = Observed { between: Some(control.after.clone()), ..control.clone() };
+    let mixed = observed(before, &[r#"{"stock": 4, "orders": []}"#, "404"], &[]);
+    assert_eq!(judge_by("POST", cut, &[&control, &blocked], &mixed), "torn write");
 }
 
 #[test]

@@ -137,7 +137,7 @@ impl<'a> Search<'a> {
             Act::Stop(nodes) => Probe::Durability { request, nodes: self.names(&nodes) },
             Act::Cut(before) => Probe::Atomicity { request, before },
             Act::Overlap { before, .. } => Probe::Linearizability { request, before, other },
-            Act::Serial { .. } => unreachable!("a control is no experiment"),
+            Act::Serial { .. } | Act::Peek(_) => unreachable!("a control is no experiment"),
         }
     }
 }
