@@ -149,7 +149,8 @@ impl Case<'_> {
 
         // Reads that had to wait for the held write say nothing about its middle.
         let was_seen = !midway.differences(after, masks).is_empty();
-        let taken_back = midway.differences(before, masks).into_iter().find(|place| was_seen && !left.contains(place));
+        let begun = midway.differences(&self.experiment.before, masks);
+        let taken_back = begun.into_iter().find(|place| was_seen && !left.contains(place));
         self.novel_place(&[before, midway, after], masks).or(taken_back)
     }
 
