@@ -14,12 +14,13 @@ import shlex
 import sys
 from collections import defaultdict, deque
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from random import Random
 from typing import Any
 
 SEED = 1
+MAX_CLIENTS = 100
 
 Record = dict[str, Any]
 # A model executes random operations one after another, and yields the input and the output of each.
@@ -33,6 +34,7 @@ class Operation:
     returned: int
     input: Record
     output: Record
+    is_answered: bool = True
 
 
 def simulate(model: Model, count: int = 10_000, clients: int = 10) -> Iterator[Operation]:
@@ -79,6 +81,17 @@ def with_stale_read(history: Iterable[Operation]) -> Iterator[Operation]:
     yield from operations
 
 
+def with_timeouts(history: Iterable[Operation], share: float = 0.1) -> Iterator[Operation]:
+    """Takes the answer from a share of the operations. Their clients go on under a new number."""
+    random = Random(SEED + 2)
+    timeouts: dict[int, int] = defaultdict(int)
+    for operation in history:
+        client = operation.client
+        is_answered = random.random() >= share
+        yield replace(operation, client=client + MAX_CLIENTS * timeouts[client], is_answered=is_answered)
+        timeouts[client] += not is_answered
+
+
 def cas_register() -> Model:
     """Reads, writes and compare-and-sets of five values."""
     random = Random(SEED + 1)
@@ -99,7 +112,7 @@ def cas_register() -> Model:
             yield {"op": op, "value": [old, new]}, {"applied": applied}
 
 
-def queue() -> Model:
+def container(put: str, take: str, is_stack: bool = False) -> Model:
     random = Random(SEED + 1)
     elements: deque[int] = deque()
     enqueued = 0
@@ -107,9 +120,11 @@ def queue() -> Model:
         if random.random() < 0.5:
             enqueued += 1
             elements.append(enqueued)
-            yield {"op": "enqueue", "value": enqueued}, {}
+            yield {"op": put, "value": enqueued}, {}
+        elif elements:
+            yield {"op": take}, {"value": elements.pop() if is_stack else elements.popleft()}
         else:
-            yield {"op": "dequeue"}, {"value": elements.popleft() if elements else None}
+            yield {"op": take}, {"value": None}
 
 
 def store(keys: int, ranges: bool = False) -> Model:
@@ -212,9 +227,12 @@ def as_jepsen(history: Iterable[Operation]) -> Iterator[Record]:
         fields = {"process": op.client, "value": None, **op.input}
         fields["f"] = fields.pop("op")
         events.append({"time": op.call, "type": "invoke", **fields})
-        events.append({"time": op.returned, "type": "ok", **fields, **op.output})
+        if op.is_answered:
+            events.append({"time": op.returned, "type": "ok", **fields, **op.output})
+        else:
+            events.append({"time": op.returned, "type": "info", **fields})
 
-    events.sort(key=lambda event: (event["time"], event["type"] == "ok"))
+    events.sort(key=lambda event: (event["time"], event["type"] != "invoke"))
     for index, event in enumerate(events):
         yield {"index": index, **event}
 
@@ -235,14 +253,18 @@ def main() -> None:
     for name, history, model, level in [
         ("register-100k-30-clients", simulate(registers(), 100_000, clients=30), "kv", "linearizable"),
         ("registers-1m-events", simulate(registers(keys=1_000), 1_000_000, clients=30), "kv", "linearizable"),
-        ("queue-10k", simulate(queue()), "fifo-queue", "linearizable"),
+        ("queue-10k", simulate(container("enqueue", "dequeue")), "fifo-queue", "linearizable"),
+        ("stack-10k", simulate(container("push", "pop", is_stack=True)), "stack", "linearizable"),
         ("txn-lists-100k", simulate(transactions(lists=True), 100_000), "list-append", "strict-serializable"),
         ("txn-registers-100k", simulate(transactions(lists=False), 100_000), "rw-register", "strict-serializable"),
         ("txn-registers-10k", simulate(transactions(lists=False)), "rw-register", "snapshot-isolation"),
         ("causal-100k-100-sessions", simulate(registers(keys=1_000), 100_000, clients=100), "kv", "causal-convergence"),
         ("causal-10k-10-sessions", simulate(registers(keys=1_000)), "kv", "causal-memory"),
     ]:
-        write(directory / f"{name}.jsonl", as_jepsen(history), f"--model {model} --consistency {level}")
+        operations = list(history)
+        options = f"--model {model} --consistency {level}"
+        write(directory / f"{name}.jsonl", as_jepsen(operations), options)
+        write(directory / f"{name}-timeouts.jsonl", as_jepsen(with_timeouts(operations)), options)
 
     # "Compared with other checkers" uses Porcupine's own format.
     for name, history, options in [

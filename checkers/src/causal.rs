@@ -133,6 +133,8 @@ pub struct Case<'h> {
     budget: Budget,
     /// True if a short search found an order of all operations, which proves every level.
     is_ordered: OnceLock<bool>,
+    /// True if a greedy schedule found such an order. Its cost does not depend on the number of processes.
+    is_scheduled: OnceLock<bool>,
 }
 
 impl<'h> Case<'h> {
@@ -143,13 +145,15 @@ impl<'h> Case<'h> {
     pub fn of(history: &'h History, initial: Option<&Value>, budget: Budget) -> Result<Case<'h>, ModelMismatch> {
         let compiled = compile::compile(history, initial.unwrap_or(&Value::Nil), &Limits::of(&budget))?;
         let compiled = compiled.map_err(|over| Undecided { reason: over.reason() });
-        Ok(Case { history, compiled, initial: initial.cloned(), budget, is_ordered: OnceLock::new() })
+        let initial = initial.cloned();
+        Ok(Case { history, compiled, initial, budget, is_ordered: OnceLock::new(), is_scheduled: OnceLock::new() })
     }
 
     /// Decides one level as [`check`] does.
     pub fn check(&self, level: Level) -> Verdict {
         match &self.compiled {
             Ok(compiled) if DECIDED.contains(&level) && self.is_ordered(compiled) => Verdict::Valid,
+            Ok(compiled) if is_costly(level, compiled) && self.is_scheduled(compiled) => Verdict::Valid,
             Ok(compiled) if level == Level::Sequential => self.sequential(compiled),
             Ok(compiled) => judge(self.history, compiled, level, &self.budget),
             Err(undecided) => Verdict::Unknown(undecided.clone()),
@@ -158,6 +162,13 @@ impl<'h> Case<'h> {
 
     fn is_ordered(&self, compiled: &Compiled) -> bool {
         *self.is_ordered.get_or_init(|| self.has_witness(compiled, &self.budget_for_each(SOME)))
+    }
+
+    fn is_scheduled(&self, compiled: &Compiled) -> bool {
+        *self.is_scheduled.get_or_init(|| {
+            compiled.direct.is_empty()
+                && transactions::has_sequential_schedule(self.history, self.initial.as_ref(), &self.budget)
+        })
     }
 
     /// If values repeat: searches for an order of all operations.
@@ -255,6 +266,17 @@ impl<'h> Case<'h> {
             anomalies.retain(|anomaly| anomaly.name != transactions::NO_DEPENDENCY);
         }
         Some(verdict)
+    }
+}
+
+/// True if the check of a level may cost far more than a schedule, which proves every level. Vector clocks grow with the
+/// number of processes, and each timeout adds a process.
+fn is_costly(level: Level, compiled: &Compiled) -> bool {
+    const MANY_SESSIONS: usize = 256;
+
+    match level {
+        Level::Pram | Level::CausalMemory | Level::Sequential => true,
+        _ => DECIDED.contains(&level) && compiled.reads_from.execution.sessions.count() > MANY_SESSIONS,
     }
 }
 

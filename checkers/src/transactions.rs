@@ -67,7 +67,9 @@ pub(crate) use micro::unrecorded_reads;
 use allowance::Allowance;
 use found::Found;
 use level_results::LevelResults;
-use polygraph::versions::KnownOrder;
+use polygraph::schedule;
+use polygraph::shape::Time;
+use polygraph::versions::{KnownOrder, Versions};
 
 /// The results for a history of transactions.
 #[derive(Clone, Debug, Default)]
@@ -207,6 +209,26 @@ pub(crate) fn analyse_for(
     budget: &Budget,
 ) -> Result<Analysis, TransactionMismatch> {
     analyse_from(history, workload, Some(level), None, options, budget)
+}
+
+/// True if one greedy pass finds a serial order of register operations that respects the sessions. False proves nothing.
+pub(crate) fn has_sequential_schedule(history: &History, initial: Option<&Value>, budget: &Budget) -> bool {
+    let workload = Workload::RwRegister;
+    let mut allowance = Allowance::of(budget);
+    let Ok(micro) = micro::MicroOperations::read(history, workload, initial) else { return false };
+    if micro.repeats() || !allowance.may_begin("a schedule", micro.bytes() + 2 * bytes_of_reads(&micro), ALL) {
+        return false;
+    }
+
+    let explainer = explain::Explainer { history, micro: &micro, workload };
+    let inferred = infer(&explainer, Unknown::CommittedIfRead, &Options::default(), &allowance);
+    if !inferred.is_whole || !inferred.anomalies.is_empty() {
+        return false;
+    }
+
+    let versions = Versions::of(history, &micro, workload, &inferred.took_effect, &[]);
+    let shape = (schedule::Kind::Serial, Time::Sessions);
+    schedule::is_found(history, &versions, &inferred.took_effect, shape, &allowance).is_ok_and(|is_found| is_found)
 }
 
 fn analysed(

@@ -13,6 +13,7 @@
 mod counting;
 mod elements;
 mod empties;
+mod extremes;
 mod fifo_queue;
 mod fifo_search;
 mod grow_only_set;
@@ -23,6 +24,7 @@ mod range_tree;
 mod repeated_values;
 mod set_elements;
 mod stack;
+mod stack_takers;
 mod unordered_queue;
 mod unordered_search;
 

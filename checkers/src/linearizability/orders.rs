@@ -48,7 +48,7 @@ pub(super) fn longest(
     let may_be_last = |call: &&Call| proof.iter().all(|other| other.invoked < call.closed);
 
     let mut orders = Vec::new();
-    let mut configurations = TRIAL + 2 * calls.len() as u64;
+    let mut configurations = spare_configurations(&proof, calls) + 2 * calls.len() as u64;
     for refused in proof.iter().filter(may_be_last).take(ORDERS) {
         let others = automaton.without_unobserved(before(refused, calls, &anomaly.proof));
         if others.len() > WHOLE {
@@ -71,6 +71,17 @@ pub(super) fn longest(
         configurations = configurations.min(2 * searched.visited + TRIAL / 50);
     }
     orders
+}
+
+/// The configurations that a search may spend on wrong choices. Where many calls overlap, each is compared with most
+/// earlier ones, and a search that has gone wrong does not recover.
+fn spare_configurations(proof: &[Call], calls: &[Call]) -> u64 {
+    /// With this number of overlapping calls, the search gets half of a trial.
+    const WIDE: u64 = 16;
+
+    let end = proof.first().map_or(0, |last| last.closed);
+    let overlapping = calls.iter().filter(|call| call.must && call.invoked < end && end < call.closed).count() as u64;
+    TRIAL / (1 + overlapping.pow(2) / WIDE.pow(2))
 }
 
 /// The other calls as of the completion of `refused`. Of those that are still running, only the proof's must take effect.

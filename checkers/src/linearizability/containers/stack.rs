@@ -21,8 +21,9 @@
 //! later a component begins, the more pushes began before it. So each element becomes *ready* once, by its push, and
 //! the ready element with the latest pop decides.
 //!
-//! A `pop` of unknown outcome may have taken any element. If the history has an order without these pops, or has none
-//! even if each could take every element, that is the result. Otherwise the method does not apply.
+//! A `pop` of unknown outcome may have taken any element. If the history has an order without these pops or with a
+//! guess for them (`stack_takers.rs`), or has none even if each could take every element, that is the result.
+//! Otherwise the method does not apply.
 //!
 //! *Source:* Lee & Mathur, "Efficient decrease-and-conquer linearizability monitoring", 2025; Abdulla, Grahn, Jonsson,
 //! Krishna & Trinh, "Efficient linearizability monitoring", 2025 (bottoms are their extreme values). Both cover
@@ -35,8 +36,10 @@ use crate::history::{EventPosition, NEVER, OperationId};
 
 use super::elements::{Element, Elements, STACK, collect};
 use super::empties::{self, Takers, cover};
+use super::extremes::Extremes;
 use super::phrases::{list, place};
 use super::range_tree::RangeTree;
+use super::stack_takers::{Below, with_takers};
 use super::{Decision, Violation, reduce};
 
 /// Decides a stack. Returns `None` if an element may have been put in twice, or if the result depends on pops of
@@ -47,6 +50,10 @@ pub(super) fn decide(history: &History, operations: &[OperationId]) -> Option<De
         Err(violation) => return Some(reduce(violation, &[], |_| None)),
     };
     let Some(strict) = violation(history, &elements) else { return Some(Decision::Legal) };
+    if !elements.unknown.is_empty() && has_order_with_takers(history, &elements) {
+        return Some(Decision::Legal);
+    }
+
     let mut context = std::mem::take(&mut elements.unknown);
     let Some(&earliest) = context.first() else {
         return Some(reduce(strict, &[], |fewer| find(history, fewer, false)));
@@ -59,6 +66,11 @@ pub(super) fn decide(history: &History, operations: &[OperationId]) -> Option<De
     elements.unknown = vec![earliest];
     let lenient_violation = lenient_violation(history, &mut elements)?;
     Some(reduce(lenient_violation, &[earliest], |fewer| find(history, fewer, true)))
+}
+
+fn has_order_with_takers(history: &History, elements: &Elements) -> bool {
+    let mut guesses = [Below::Certainly, Below::Possibly].into_iter();
+    guesses.any(|below| violation(history, &with_takers(history, elements, below)).is_none())
 }
 
 /// Returns a violation by these operations alone.
@@ -168,59 +180,6 @@ fn depths(spans: &[(usize, usize)], places: usize) -> Vec<i32> {
         *change = depth;
     }
     depths
-}
-
-/// Numbers with range maximum; 0 stands for none.
-struct Extremes {
-    leaves: usize,
-    greatest: Vec<u32>,
-}
-
-impl Extremes {
-    fn new(numbers: Vec<u32>) -> Extremes {
-        let leaves = numbers.len().next_power_of_two().max(1);
-        let mut greatest = vec![0; 2 * leaves];
-        greatest[leaves..leaves + numbers.len()].copy_from_slice(&numbers);
-        for node in (1..leaves).rev() {
-            greatest[node] = greatest[2 * node].max(greatest[2 * node + 1]);
-        }
-        Extremes { leaves, greatest }
-    }
-
-    fn get(&self, at: usize) -> u32 {
-        self.greatest[self.leaves + at]
-    }
-
-    fn set(&mut self, at: usize, number: u32) {
-        let mut node = self.leaves + at;
-        self.greatest[node] = number;
-        while node > 1 {
-            node /= 2;
-            self.greatest[node] = self.greatest[2 * node].max(self.greatest[2 * node + 1]);
-        }
-    }
-
-    /// Returns the index and the value of the greatest number in `from..to`.
-    fn greatest(&self, from: usize, to: usize) -> Option<(usize, u32)> {
-        let (mut low, mut high) = (self.leaves + from, self.leaves + to);
-        let mut best = 0;
-        while low < high {
-            for node in [low].into_iter().filter(|_| low % 2 == 1).chain((high % 2 == 1).then(|| high - 1)) {
-                if best == 0 || self.greatest[node] > self.greatest[best] {
-                    best = node;
-                }
-            }
-            low = low.div_ceil(2);
-            high /= 2;
-        }
-        if best == 0 || self.greatest[best] == 0 {
-            return None;
-        }
-        while best < self.leaves {
-            best = if self.greatest[2 * best] == self.greatest[best] { 2 * best } else { 2 * best + 1 };
-        }
-        Some((best - self.leaves, self.greatest[best]))
-    }
 }
 
 /// Describes a component without a bottom: the stack always contained one of its elements, but none of them can have

@@ -175,7 +175,7 @@ impl<'a> Schedule<'a> {
             gone_by_end: Vec::new(),
             forced: forced(versions),
             before: Vec::new(),
-            due: in_order_of_ends(history, took_effect),
+            due: in_order_of_ends(history, took_effect, time),
             stack: Vec::new(),
             steps: Vec::with_capacity(versions.rows as usize),
             replaced: Vec::new(),

@@ -4,6 +4,7 @@ use super::Schedule;
 use crate::History;
 use crate::history::{NEVER, OperationId, Outcome};
 use crate::transactions::NONE;
+use crate::transactions::polygraph::shape::Time;
 use crate::transactions::polygraph::versions::INITIAL;
 
 /// Rounds in which time bounds are propagated between transactions.
@@ -77,12 +78,21 @@ fn ended(history: &History, row: u32) -> u32 {
     if operation.outcome() == Outcome::Ok { operation.completed() } else { NEVER }
 }
 
-/// Returns the transactions that took effect in the order of their ends. One that ended as `info` may take effect last.
-pub(super) fn in_order_of_ends(history: &History, took_effect: &[bool]) -> Vec<u32> {
+/// Returns the transactions that took effect in the order of their ends.
+///
+/// A transaction of unknown outcome may take effect last, but most do before their client gives up. Without real time, nothing else
+/// says where its writes belong among the others, so that is the guess.
+pub(super) fn in_order_of_ends(history: &History, took_effect: &[bool], time: Time) -> Vec<u32> {
     let mut ending = vec![NONE; history.event_count() as usize];
     let mut unfinished = Vec::new();
     for row in (0..history.len() as u32).filter(|&row| took_effect[row as usize]) {
-        match ending.get_mut(ended(history, row) as usize) {
+        let operation = history.operation(OperationId(row));
+        let end = match operation.completed() {
+            _ if time == Time::Real => ended(history, row),
+            NEVER => operation.invoked(),
+            completed => completed,
+        };
+        match ending.get_mut(end as usize) {
             Some(place) => *place = row,
             None => unfinished.push(row),
         }
