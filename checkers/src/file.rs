@@ -7,7 +7,8 @@
 //!                    accounted    chooses the model that uses every part (stores), and tries both orders
 //!                    judge        maps the names of other tools, guesses the rest, and runs the checker
 //!                    doubts       refuses a verdict that depends on a line that was not understood,
-//!                    questions    or on the assumed meaning of a field                    ──► Checked
+//!                    questions    or on the assumed meaning of a field,
+//!                    missing      or on an answer that may stand for nothing              ──► Checked
 //! ```
 
 mod accounted;
@@ -19,6 +20,7 @@ mod growing;
 mod initial;
 mod judge;
 mod micro_operations;
+mod missing;
 mod names;
 mod operation_counts;
 mod options;
@@ -65,14 +67,15 @@ pub mod internal {
 /// "#;
 /// std::fs::write(&path, text)?;
 ///
-/// // Registers begin as nil, and nobody wrote 0.
-/// let checked = check_file(&path, &CheckOptions::default())?;
-/// assert_eq!(checked.model, Some("register"));
-/// assert_eq!(checked.verdict().word(), "invalid");
+/// // Nobody wrote 0, so the verdict depends on its meaning.
+/// let question = check_file(&path, &CheckOptions::default()).unwrap_err();
+/// assert!(question.to_string().contains("valid with --initial 0"));
 ///
 /// let mut options = CheckOptions::default();
 /// options.initial = Some(Value::Int(0));
-/// assert_eq!(*check_file(&path, &options)?.verdict(), Verdict::Valid);
+/// let checked = check_file(&path, &options)?;
+/// assert_eq!(checked.model, Some("register"));
+/// assert_eq!(*checked.verdict(), Verdict::Valid);
 /// # std::fs::remove_file(&path)?;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```

@@ -68,6 +68,15 @@ impl History {
         self.overlap = overlap;
     }
 
+    /// True if an answer nil is a value, and never one that was not recorded.
+    pub fn has_all_answers(&self) -> bool {
+        self.has_all_answers
+    }
+
+    pub fn set_has_all_answers(&mut self, has_all_answers: bool) {
+        self.has_all_answers = has_all_answers;
+    }
+
     /// The value that a missing key reads as, if the user has declared it.
     pub fn missing(&self) -> Option<&crate::Value> {
         self.missing.as_ref()

@@ -4,10 +4,17 @@
 use std::fmt;
 use std::io;
 
-use serde::de::{DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
+use serde::de::{Deserialize, DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
+use serde_json::value::RawValue;
 
+use crate::decimal::parse_decimal;
 use crate::value::{KEY_NESTING, NESTING};
 use crate::{Item, Value};
+
+/// Parses a whole text as one value. Unlike [`AValue`], it keeps all digits of a number.
+pub fn parse_json(text: &str) -> serde_json::Result<Value> {
+    AValue::outermost().parse(text)
+}
 
 /// Converts the key of a JSON object to a value. A key that is itself JSON, exactly as this crate writes it, represents
 /// that value: `"0"` is the number 0, `"[1,2]"` a list. Any other key is text. `keys` is the remaining nesting of keys.
@@ -15,9 +22,7 @@ pub(crate) fn key_of(text: &str, keys: usize) -> Value {
     fn inner(text: &str, keys: usize) -> Option<Value> {
         match text.as_bytes() {
             [b'-' | b'0'..=b'9' | b'"' | b'[' | b'{', ..] | b"null" | b"true" | b"false" if keys > 0 => {
-                let mut json = serde_json::Deserializer::from_str(text);
-                let value = AValue { depth: NESTING, keys: keys - 1 }.deserialize(&mut json).ok()?;
-                json.end().ok()?;
+                let value = AValue { keys: keys - 1, ..AValue::outermost() }.parse(text).ok()?;
                 let mut written = Vec::with_capacity(text.len());
                 write_nested(&value, keys - 1, &mut written).ok()?;
                 (written == text.as_bytes()).then_some(value)
@@ -33,13 +38,24 @@ pub(crate) fn key_of(text: &str, keys: usize) -> Value {
 pub struct AValue {
     depth: usize,
     keys: usize,
+    /// True to take each value as text first, which is slower, because serde would round a decimal to a float.
+    reads_digits: bool,
 }
 
 impl AValue {
     /// A value with the limits of a whole file.
     #[inline]
     pub fn outermost() -> AValue {
-        AValue { depth: NESTING, keys: KEY_NESTING }
+        AValue { depth: NESTING, keys: KEY_NESTING, reads_digits: false }
+    }
+
+    fn parse(self, text: &str) -> serde_json::Result<Value> {
+        let mut pairs = text.as_bytes().array_windows();
+        let reads_digits = pairs.any(|pair| matches!(pair, [b'0'..=b'9', b'.' | b'e' | b'E']));
+
+        let mut json = serde_json::Deserializer::from_str(text);
+        let value = AValue { reads_digits, ..self }.deserialize(&mut json)?;
+        json.end().map(|()| value)
     }
 
     fn inner<E: serde::de::Error>(self) -> Result<AValue, E> {
@@ -56,7 +72,18 @@ impl<'de> DeserializeSeed<'de> for AValue {
     type Value = Value;
 
     fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<Value, D::Error> {
-        json.deserialize_any(self)
+        if !self.reads_digits {
+            return json.deserialize_any(self);
+        }
+
+        let text = <&RawValue>::deserialize(json)?.get();
+        match parse_decimal(text) {
+            Some(number) => Ok(number),
+            None if text.contains(['.', 'e', 'E']) && text.starts_with(|first| matches!(first, '-' | '0'..='9')) => {
+                Err(too_large(text))
+            }
+            None => serde_json::Deserializer::from_str(text).deserialize_any(self).map_err(D::Error::custom),
+        }
     }
 }
 
@@ -84,8 +111,7 @@ impl<'de> Visitor<'de> for AValue {
     }
 
     fn visit_f64<E: serde::de::Error>(self, number: f64) -> Result<Value, E> {
-        Value::decimal(number)
-            .ok_or_else(|| E::custom(format_args!("found {number}: expected a number that fits into 64 bits")))
+        Value::decimal(number).ok_or_else(|| too_large(number))
     }
 
     fn visit_str<E>(self, text: &str) -> Result<Value, E> {
@@ -113,6 +139,10 @@ impl<'de> Visitor<'de> for AValue {
         }
         Value::map(map).map_err(|key| A::Error::custom(format_args!("found the key {key} twice: expected it once")))
     }
+}
+
+fn too_large<E: serde::de::Error>(number: impl fmt::Display) -> E {
+    E::custom(format_args!("found {number}: expected a number that fits into 64 bits"))
 }
 
 struct AKey(usize);
@@ -221,8 +251,7 @@ fn reads_back(number: &str) -> bool {
     if number.parse::<u64>().is_ok() {
         return true;
     }
-    let read = serde_json::from_str(number).ok().and_then(Value::decimal);
-    read.is_some_and(|read| matches!(read, Value::Decimal(read) if *read == *number))
+    parse_decimal(number).is_some_and(|read| matches!(read, Value::Decimal(read) if *read == *number))
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@
 
 mod build;
 mod columns;
+mod decimal;
 mod error;
 mod event;
 mod interner;
@@ -53,8 +54,9 @@ pub use write_edn::write_edn;
 pub mod internal {
     pub use crate::build::{ClientEvent, number_in};
     pub use crate::columns::{ColumnsMut, NO_KEY, Unjudged};
+    pub use crate::decimal::parse_decimal;
     pub use crate::interner::hash_of_packed;
-    pub use crate::json::{AValue, write_value};
+    pub use crate::json::{AValue, parse_json, write_value};
     pub use crate::nodes::NodeNumber;
     pub use crate::packed::{OpenList, OpenMap, pack, pack_int, pack_item, pack_text};
     pub use crate::reorder::TieOrder;
@@ -63,6 +65,7 @@ pub mod internal {
         STORE_ANSWERS, STORE_CONDITIONS, STORE_FUNCTIONS, StoreFunction, is_acknowledgement, is_zero, store_words,
     };
     pub use crate::text::printable;
+    pub use crate::text::{escaped_byte, in_quotes, with_typed_bytes, with_unicode_escapes};
     pub use crate::times::{CALENDAR, TimeNotation};
     pub use crate::typed_value::{parse_value, typed};
     pub use crate::value::{KEY_NESTING, NESTING};
@@ -148,6 +151,8 @@ pub struct History {
     /// True if transactions committed in the order of their completions.
     has_commit_order: bool,
     has_ties: bool,
+    /// True if an answer nil is a value. In Jepsen's files, it may be an answer that was not recorded.
+    has_all_answers: bool,
     overlap: Option<String>,
     notes: Vec<String>,
     /// Names of clients, by process number.
@@ -327,6 +332,7 @@ impl History {
             completions_alone: self.completions_alone,
             has_commit_order: self.has_commit_order,
             has_ties: self.has_ties,
+            has_all_answers: self.has_all_answers,
             overlap: self.overlap.clone(),
             notes: self.notes.clone(),
             names: self.names.clone(),

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::text::{in_quotes, unescaped_byte};
+
 /// An argument, a result or a key of an operation.
 ///
 /// EDN keywords (`:x`) become text (`x`), so that a history is the same in EDN and in JSON.
@@ -14,7 +16,7 @@ pub enum Value {
     Bool(bool),
     /// An integer.
     Int(i64),
-    /// A number that is not an integer, or exceeds 64 bits, as it was written. Checkers only compare such numbers.
+    /// A number that is not an integer, or exceeds 64 bits, with all its digits. Checkers only compare such numbers.
     Decimal(Box<str>),
     /// A string, symbol or keyword.
     Text(Box<str>),
@@ -128,8 +130,10 @@ fn is_not_plain(text: &str) -> bool {
         |c: char| matches!(c, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}');
     text.is_empty()
         || text.contains(|c: char| c != ' ' && c.is_whitespace() || c.is_control() || turns(c))
+        || text.contains(|c| unescaped_byte(c).is_some())
         || text.contains(' ') && !is_rust_value(text)
         || text.parse::<i64>().is_ok()
+        || matches!(text, "nil" | "true" | "false")
 }
 
 /// True for text as Rust prints a value, such as `Seat { row: 1 }` or `[1, 2]`. Its brackets show where it ends.
@@ -161,7 +165,7 @@ impl fmt::Display for Value {
             Value::Bool(truth) => write!(f, "{truth}"),
             Value::Int(number) => write!(f, "{number}"),
             Value::Decimal(number) => f.write_str(number),
-            Value::Text(text) if is_not_plain(text) => write!(f, "{text:?}"),
+            Value::Text(text) if is_not_plain(text) => f.write_str(&in_quotes(text)),
             Value::Text(text) => f.write_str(text),
             Value::List(items) => {
                 f.write_str("[")?;

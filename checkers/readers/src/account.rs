@@ -10,6 +10,7 @@ use crate::origin::Origin;
 use crate::problem::quoted;
 use crate::proposal::{Proposer, Survey};
 use crate::question::{OpenQuestion, Stake, Unjudged};
+use crate::records::date_order::Dates;
 use crate::records::{Ignored, Tally};
 
 /// How a source was understood. Each line was used, or is noise, or was not understood.
@@ -43,6 +44,7 @@ pub struct Account {
     first_unreadable: Option<(String, Place, String)>,
     pub(crate) ignored: Vec<Ignored>,
     pub(crate) known_suspects: Vec<Suspect>,
+    pub(crate) dates: Dates,
     pub(crate) survey: Survey,
     pub(crate) beyond_plain: BeyondPlain,
     /// The history before its conversion for a model.
@@ -135,7 +137,7 @@ impl Account {
     /// The fields that may change the verdict, the likely ones first.
     pub fn suspects(&self) -> Vec<Suspect> {
         let mut suspects: Vec<Suspect> = self.ignored.iter().filter_map(|field| self.suspect(field)).collect();
-        suspects.extend(self.known_suspects.iter().cloned());
+        suspects.extend(self.known_suspects.iter().cloned().chain(self.dates.suspect()));
         let of_fields = self.questions().iter().filter(|question| question.assumed == "ignored");
         suspects.extend(of_fields.filter(|one| one.for_valid.max(one.for_invalid) > Stake::Noted).map(|question| {
             Suspect {

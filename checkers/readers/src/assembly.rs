@@ -109,6 +109,8 @@ pub(crate) struct Assembly {
     beginning: Option<u64>,
     /// One of the first times as the source writes it, if it has a format of its own.
     written_time: Option<Box<str>>,
+    /// See [`History::has_all_answers`](shakedown_history::History::has_all_answers).
+    pub has_all_answers: bool,
 }
 
 const NO_PROCESS: &str = "found no process: expected an event with process, type and f (the process may be omitted only if \
@@ -164,6 +166,7 @@ impl Assembly {
             first_index: 1,
             beginning: None,
             written_time: None,
+            has_all_answers: false,
         }
     }
 
@@ -319,6 +322,7 @@ impl Assembly {
         }
         self.has_gaps |= gap.is_some();
         self.account.survey.merge(batch.decoder.proposer.take_survey(), &|at| place(at).line);
+        self.account.dates.merge(batch.dates);
         self.account.draft.has_packed_values |= batch.has_packed_values;
         if self.renaming.is_proposing {
             self.account.proposer = Some(Box::new(batch.decoder.proposer.clone()));

@@ -24,6 +24,7 @@ use shakedown_history::internal::StoreFunction;
 
 use crate::formats::detail::Detail;
 use crate::records::Cell;
+use crate::records::date_order::DateOrder;
 use crate::settings::EventOrder;
 
 pub(crate) use decoded::{Decoded, Found, MARK, is_packed};
@@ -59,6 +60,7 @@ pub struct Mapping {
     pub(crate) unit: Option<u64>,
     pub(crate) units: Vec<(String, u64)>,
     pub(crate) order: Option<EventOrder>,
+    pub(crate) dates: Option<DateOrder>,
     /// True if a value may be Jepsen's `[key value]`.
     pub(crate) keys_in_pairs: bool,
     /// True if `"7"` may stand for 7.

@@ -68,6 +68,8 @@ pub(crate) const ZERO: &str = "zero";
 pub(crate) const NO_END: &str = "no-end";
 /// The new name of a field that tells objects with the same key apart.
 pub(crate) const KEY_PART: &str = "key-part";
+/// The new name of a flag that is false if the outcome is unknown.
+pub(crate) const ANSWERED: &str = "answered";
 pub(crate) const IGNORED: &str = "ignored";
 /// The meaning of a result that is nil if the write was not applied.
 pub(crate) const OK_OR_NIL: &str = "ok-or-nil";

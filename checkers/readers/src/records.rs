@@ -11,6 +11,8 @@
 //! without any field of a record count as noise.
 
 mod cell;
+pub(crate) mod date_order;
+pub(crate) mod dates;
 mod fields;
 mod first_object;
 mod json_error;

@@ -10,6 +10,8 @@
 
 use std::sync::Arc;
 
+use shakedown_history::internal::with_typed_bytes;
+
 use crate::mapping::Mapping;
 use crate::question::STATUS;
 use crate::words::{Answer, truth_of};
@@ -61,7 +63,7 @@ impl Renaming {
             OF_EVENTS.iter().any(|name| name.eq_ignore_ascii_case(path))
         };
         Renaming {
-            names: names.to_vec(),
+            names: names.iter().map(|(old, new)| (with_typed_bytes(old), new.clone())).collect(),
             concerns_events: names.iter().any(|(old, _)| is_usual(old)),
             ..Renaming::NONE
         }

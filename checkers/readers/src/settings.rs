@@ -75,6 +75,11 @@ impl Reader {
         self
     }
 
+    /// True if the user has said what a word means.
+    pub fn renames(&self, word: &str) -> bool {
+        self.renaming.new_name(word).is_some()
+    }
+
     /// True if the user has said that a field means nothing.
     pub fn dismisses(&self, field: &str) -> bool {
         let path = field.split_once(':').map_or(field, |(_, path)| path);

@@ -7,7 +7,7 @@ use shakedown_history::{Limit, Place, ReadError};
 use crate::account::Account;
 use crate::origin::{Origin, ReadOptions};
 use crate::records::{Model, Scanner, Tally, Vocabulary};
-use crate::source::pieces::{Following, PIECE, Pieces};
+use crate::source::pieces::{Following, PIECE, Pieces, text_of_piece};
 use crate::source::progress::{EXPANSION, LONGEST, place_after};
 use crate::source::text::{Text, decode};
 
@@ -20,17 +20,16 @@ pub(crate) fn read_all(
     model: &mut dyn Model,
     account: &mut Account,
 ) -> Result<(), ReadError> {
-    let (mut text, mut undecoded) = (String::new(), head);
-    decode(&mut undecoded, true, &mut text);
+    let mut undecoded = head;
+    let mut text = decode(&mut undecoded, true);
     let scanner = Scanner::of(&mut text, vocabulary, origin.reader, options.whole_lines);
-    let head = [std::mem::take(&mut text).into_bytes(), std::mem::take(&mut undecoded)].concat();
+    let head = [std::mem::take(&mut text).into_bytes(), undecoded].concat();
     let mut pieces = Pieces::new(head, rest, PIECE).of_whole_lines(options.whole_lines);
     let (mut state, mut start, mut bytes, mut tried, mut read) = (scanner.beginning(), (0, 0), Vec::new(), 0, 0);
     while let Some(piece) = pieces.next(&mut bytes) {
         let more = !matches!(piece.following, Following::Nothing);
         read += bytes.len() as u64;
-        undecoded.append(&mut bytes);
-        decode(&mut undecoded, more, &mut text);
+        text.push_str(text_of_piece(&bytes));
         account.incomplete_lines += usize::from(piece.ignored_line);
         // If the text held no complete record, wait until it has doubled, which keeps the total cost linear.
         if text.len() >= LONGEST.min(2 * tried) || !matches!(piece.following, Following::More) {

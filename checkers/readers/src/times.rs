@@ -12,6 +12,9 @@ use chrono::{DateTime, NaiveDateTime};
 use shakedown_history::History;
 use shakedown_history::internal::{CALENDAR, TimeNotation};
 
+use crate::records::date_order::DateOrder;
+use crate::records::dates::parse_date;
+
 /// The way in which a source writes its times.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum WrittenTime {
@@ -27,19 +30,17 @@ type Unit = (u64, usize, &'static str);
 const UNITS: [Unit; 4] = [(1, 0, "ns"), (1_000, 3, "\u{b5}s"), (1_000_000, 6, "ms"), (1_000_000_000, 9, "s")];
 
 /// The forms of dates that can be written like the source.
-const DATES: [&str; 11] = [
+const DATES: [&str; 7] = [
     "%Y-%m-%dT%H:%M:%S",
     "%Y-%m-%d %H:%M:%S",
     "%Y/%m/%d %H:%M:%S",
     "%d.%m.%Y %H:%M:%S",
-    "%d/%m/%Y %H:%M:%S",
-    "%m/%d/%Y %H:%M:%S",
-    "%-d/%-m/%Y %-H:%M:%S",
-    "%-m/%-d/%Y %-H:%M:%S",
     "%d-%b-%Y %H:%M:%S",
     "%H:%M:%S",
     "%-H:%M:%S",
 ];
+const DAY_FIRST: [&str; 3] = ["%d/%m/%Y %H:%M:%S", "%-d/%-m/%Y %-H:%M:%S", "%d-%m-%Y %H:%M:%S"];
+const MONTH_FIRST: [&str; 3] = ["%m/%d/%Y %H:%M:%S", "%-m/%-d/%Y %-H:%M:%S", "%m-%d-%Y %H:%M:%S"];
 
 const SECOND: i64 = 1_000_000_000;
 
@@ -48,12 +49,15 @@ const NOISE: u64 = 256;
 
 impl WrittenTime {
     /// Finds the notation that writes `time`, in nanoseconds, as `text`.
-    fn of(text: &str, time: u64) -> Option<WrittenTime> {
+    fn of(text: &str, time: u64, order: Option<DateOrder>) -> Option<WrittenTime> {
         let found = if text.parse::<f64>().is_ok() {
             let decimals = text.split_once('.').map_or(0, |(_, part)| if part.ends_with('0') { part.len() } else { 0 });
             UNITS.into_iter().map(|unit| WrittenTime::Number { unit, decimals }).find(|one| one.writes(time, text))
         } else {
-            DATES.into_iter().find_map(|format| WrittenTime::of_date(text, time, format))
+            // Any other time would fit too, under some offset.
+            let time = parse_date(text, order)?;
+            let by_order = if order == Some(DateOrder::DayFirst) { DAY_FIRST } else { MONTH_FIRST };
+            DATES.into_iter().chain(by_order).find_map(|format| WrittenTime::of_date(text, time, format))
         };
         // A time of 0 looks the same in every unit, so it shows no notation.
         found.filter(|_| time > 0)
@@ -119,8 +123,8 @@ fn with_decimals(separator: char, digits: &str, least: usize) -> String {
 }
 
 /// Learns the notation of times from one of the first times as the source writes it.
-pub(crate) fn with_times_like(history: History, text: &str) -> History {
-    history.with_notation(&|time| Some(Arc::new(WrittenTime::of(text, time)?)))
+pub(crate) fn with_times_like(history: History, text: &str, order: Option<DateOrder>) -> History {
+    history.with_notation(&|time| Some(Arc::new(WrittenTime::of(text, time, order)?)))
 }
 
 #[cfg(test)]
@@ -145,10 +149,10 @@ mod tests {
             ("8:05:01", 0, "8:05:02.5"),
         ] {
             let time = if time == 0 { moment::of_text(text).unwrap() } else { time };
-            let notation = WrittenTime::of(text, time).unwrap_or_else(|| panic!("{text}"));
+            let notation = WrittenTime::of(text, time, None).unwrap_or_else(|| panic!("{text}"));
             assert_eq!(notation.write(time + 1_500_000_000), later, "{text}");
         }
-        assert_eq!(WrittenTime::of("0", 0), None);
-        assert_eq!(WrittenTime::of("noon", 5), None);
+        assert_eq!(WrittenTime::of("0", 0, None), None);
+        assert_eq!(WrittenTime::of("noon", 5, None), None);
     }
 }

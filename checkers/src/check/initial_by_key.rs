@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 use crate::History;
 use crate::history::{Item, Operation, Value};
 use crate::model::{ModelKind, VersionedRegister};
-use crate::transactions::Workload;
+use crate::transactions::{self, Workload};
 
 use super::{Question, Subject};
 
@@ -27,11 +27,7 @@ impl<'a> InitialByKey<'a> {
     /// or that some operation reads or writes as a whole, is the one initial value of all keys.
     pub fn of(history: &History, question: &'a Question) -> Option<InitialByKey<'a>> {
         let Some(whole @ Value::Map(entries)) = &question.initial else { return None };
-        let has_registers = match question.subject {
-            Subject::Objects(model) if model.kind() == ModelKind::MultiRegister => true,
-            Subject::Objects(model) => model.is_register() && VersionedRegister::of(history, None).is_none(),
-            subject => subject == Subject::Transactions(Workload::RwRegister),
-        };
+        let has_registers = has_registers(history, question);
         let initial = InitialByKey { values: entries.iter().map(|(key, value)| (name(key), value)).collect() };
         if question.subject.model_kind() == Some(ModelKind::Store) {
             return Some(initial);
@@ -57,23 +53,47 @@ impl<'a> InitialByKey<'a> {
     fn marked(&self, history: &History) -> History {
         let mut mark = |key: &Value, value: &Value| match value {
             _ if value == self.of_key(key).unwrap_or(&Value::Nil) => marker(),
-            // With an initial value, checkers would skip a read of nil as one that was not recorded.
-            Value::Nil => Value::Decimal("nil".into()),
-            _ => value.clone(),
+            _ => with_nil_as_value(value),
         };
         history.rewritten(|operation| (operation.key().cloned(), map_values(operation, &mut mark)))
     }
 }
 
-/// Translates a question with an initial value for each key into one with a single initial value.
+/// Translates a question with an initial value for each key into one with a single initial value. Also makes the checkers
+/// judge the reads of nil under an initial value, if the history has all answers.
 pub(super) fn translated(history: &History, question: &Question) -> Option<(History, Question)> {
     // A store computes with its values, and takes the map itself.
     if question.subject.model_kind() == Some(ModelKind::Store) {
         return None;
     }
 
-    let history = InitialByKey::of(history, question)?.marked(history);
-    Some((history, question.starting_at(marker())))
+    if let Some(initial) = InitialByKey::of(history, question) {
+        return Some((initial.marked(history), question.starting_at(marker())));
+    }
+
+    if !history.has_all_answers()
+        || !has_registers(history, question)
+        || transactions::unrecorded_reads(history, question.initial.as_ref()) == 0
+    {
+        return None;
+    }
+    let mut change = |_: &Value, value: &Value| with_nil_as_value(value);
+    let history = history.rewritten(|operation| (operation.key().cloned(), map_values(operation, &mut change)));
+    Some((history, question.clone()))
+}
+
+fn has_registers(history: &History, question: &Question) -> bool {
+    match question.subject {
+        Subject::Objects(model) if model.kind() == ModelKind::MultiRegister => true,
+        Subject::Objects(model) => model.is_register() && VersionedRegister::of(history, None).is_none(),
+        subject => subject == Subject::Transactions(Workload::RwRegister),
+    }
+}
+
+/// With an initial value, checkers would skip a read of nil as one that was not recorded. No file contains
+/// the number that takes its place, and sentences show it as `nil`.
+fn with_nil_as_value(value: &Value) -> Value {
+    if *value == Value::Nil { Value::Decimal("nil".into()) } else { value.clone() }
 }
 
 /// No file contains this number, and sentences show it without quotes.
@@ -93,10 +113,11 @@ fn map_values(operation: Operation<'_>, change: &mut dyn FnMut(&Value, &Value) -
     let [argument, result] = [operation.argument_id(), operation.result_id()].map(|id| operation.history().item(id));
     // The answer to a change usually repeats its argument.
     let with_answer = |changed: Value| [changed.clone(), if result == argument { changed } else { result.to_value() }];
-    match (operation.key(), operation.function(), argument.as_pair()) {
-        (Some(key), "read", _) => [argument.to_value(), change(key, &result.to_value())],
-        (Some(key), "write", _) => with_answer(change(key, &argument.to_value())),
-        (Some(key), "cas", Some((expected, new))) => {
+    let key = operation.key().unwrap_or(&Value::Nil);
+    match (operation.function(), argument.as_pair()) {
+        ("read", _) => [argument.to_value(), change(key, &result.to_value())],
+        ("write", _) => with_answer(change(key, &argument.to_value())),
+        ("cas", Some((expected, new))) => {
             with_answer(Value::pair(change(key, &expected.to_value()), change(key, &new.to_value())))
         }
         _ => [argument, result].map(|steps| match steps {

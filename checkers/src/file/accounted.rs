@@ -44,6 +44,11 @@ impl<'a> Check<'a> {
         questions.iter_mut().for_each(|question| checked.narrow(question));
         let again = if self.request.has_mapping() { None } else { again };
         self.settle_fields(&mut checked, &questions, again)?;
+
+        // The write of a value may be among the operations that were dropped.
+        if self.before.operations() == 0 {
+            self.request.settle_missing(&mut checked).map_err(|error| error.in_file(self.file))?;
+        }
         Ok(checked)
     }
 

@@ -79,7 +79,7 @@ pub(super) fn with_later_proof(
 }
 
 /// The end of the operation that the first violation blames. The others of its proof have only written values.
-fn first_wrong_answer(checked: &Checked) -> Option<EventPosition> {
+pub(super) fn first_wrong_answer(checked: &Checked) -> Option<EventPosition> {
     let anomaly = checked.verdict().anomalies().first()?;
     let blamed = anomaly.proof.iter().filter(|id| !anomaly.sources.contains(id));
     anomaly.impossible_by.or_else(|| blamed.map(|id| checked.history.operation(*id).completed()).max())

@@ -105,7 +105,10 @@ impl<'a> Growing<'a> {
         }
 
         let mut result = match self.violation {
-            Some(violation) if !is_in_doubt => {
+            Some(mut violation) if !is_in_doubt => {
+                if self.before.operations() == 0 {
+                    self.request.settle_missing(&mut violation).map_err(|error| error.in_file(self.file))?;
+                }
                 Ok(Checked { reading: rest.map(|(_, account)| Reading::of(account)).unwrap_or_default(), ..violation })
             }
             _ => Check { before: &self.before, ..Check::new(&self.request, self.file, Instant::now()) }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use super::doubts::Reading;
 use super::operation_counts::{OperationCounts, without_written_values};
 use super::options::StartedModel;
-use super::{CheckError, Checked, ErrorKind, Request, initial, micro_operations, names, stricter};
+use super::{CheckError, Checked, ErrorKind, Request, initial, micro_operations, missing, names, stricter};
 use crate::check::{
     DoesNotFit, Question, Subject, Unclear, Unconfirmed, check, check_by_commits, with_last_reads_only,
 };
@@ -20,7 +20,7 @@ const SEARCH_FOR_THE_FIRST: Duration = Duration::from_secs(10);
 pub(super) struct Prepared {
     pub history: History,
     pub question: Question,
-    earlier_reads: usize,
+    pub earlier_reads: usize,
 }
 
 impl Request {
@@ -31,7 +31,15 @@ impl Request {
         before: &OperationCounts,
         budget: Budget,
     ) -> Result<Checked, CheckError> {
-        let Prepared { history, question, earlier_reads } = self.prepare(history)?;
+        self.judge_prepared(self.prepare(history)?, before, budget)
+    }
+
+    pub(super) fn judge_prepared(
+        &self,
+        Prepared { history, question, earlier_reads }: Prepared,
+        before: &OperationCounts,
+        budget: Budget,
+    ) -> Result<Checked, CheckError> {
         let counts = OperationCounts::of(&history, question.subject, |_| true).and(before);
 
         let answer = self.decide(&history, &question, &counts, &budget)?;
@@ -107,6 +115,10 @@ impl Request {
         if let Some(mapping) = self.reader().mapping() {
             let missing = initial::spelled(mapping.missing().unwrap_or(&Value::Nil), &history);
             history.set_missing(Some(missing));
+        }
+
+        if let Some(answer) = self.options.missing.as_ref().filter(|answer| **answer != Value::Nil) {
+            history = missing::as_nil(&history, &initial::spelled(answer, &history));
         }
 
         let mut question = self.question(subject, history.has_real_time());

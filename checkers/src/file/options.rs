@@ -25,6 +25,9 @@ pub struct CheckOptions {
     pub consistency: Option<Consistency>,
     /// See [`Question::initial`](crate::Question::initial). A number is also the default for that of `invariants`.
     pub initial: Option<Value>,
+    /// The answer that stands for nothing, such as -1 for an empty queue. By default, that is nil, and a violation that
+    /// rests on one value which nobody wrote is an error that asks for this option.
+    pub missing: Option<Value>,
     /// Assumptions about the version order of transactions.
     pub transactions: transactions::Options,
     /// Judge transactions by their commits.

@@ -6,7 +6,7 @@ use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 
 use super::questions::Names;
-use super::{CheckError, CheckOptions, ErrorKind, initial, names, stores};
+use super::{CheckError, CheckOptions, ErrorKind, initial, missing, names, stores};
 use crate::check::{Question, Subject, Unclear};
 use crate::history::{Account, OpenQuestion, ReadOptions, Reader, Stake, Target};
 use crate::invariants::Invariant;
@@ -218,9 +218,11 @@ impl Request {
             return Err(CheckError::new(ErrorKind::Options, problem));
         }
 
+        let has_missing = self.options.missing.as_ref().is_some_and(|answer| *answer != Value::Nil);
         let with_initial = initial::models();
         let options = [
             ("--initial", initial.is_some(), accepted != Initial::Fixed, with_initial.as_str()),
+            ("--missing", has_missing, missing::can_be_empty(subject), "kv, store, fifo-queue, stack or rw-register"),
             ("--total", given.total.is_some(), of(&[Invariant::Bank]), "bank"),
             ("--negative-balances", given.negative_balances, of(&[Invariant::Bank]), "bank"),
             (

@@ -16,6 +16,7 @@ mod definitions;
 #[path = "../effort/mod.rs"]
 mod effort;
 mod etcd;
+mod exact_values;
 mod external;
 mod following;
 mod forms;

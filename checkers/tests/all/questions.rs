@@ -332,16 +332,16 @@ fn the_initial_state_may_be_unknown() {
         "invalid",
         "a stale read"
     );
-    // Nobody writes nil, so the value was not recorded.
-    assert_eq!(asked(&rows.replace("[\"r\",\"a\",1]", "[\"r\",\"a\",null]"), &from(Value::Int(0))), "valid");
+    // The value has vanished.
+    assert_eq!(asked(&rows.replace("[\"r\",\"a\",1]", "[\"r\",\"a\",null]"), &from(Value::Int(0))), "invalid");
     let counter = "0 invoke add 30\n0 ok add 30\n1 invoke read null\n1 ok read 130";
     let counting = of(Subject::Objects(ModelName::Counter), Level::Linearizable);
     assert_eq!(asked(counter, &counting), "invalid");
     assert_eq!(asked(counter, &Question { initial: Some(Value::Int(100)), ..counting }), "valid");
     let registers = of(Subject::Objects(ModelName::MultiRegister), Level::Linearizable);
-    let unrecorded = "0 invoke txn [[\"w\",\"a\",1]]\n0 ok txn [[\"w\",\"a\",1]]\n1 invoke txn [[\"r\",\"a\",null]]\n1 ok txn [[\"r\",\"a\",null]]";
-    assert_eq!(asked(unrecorded, &registers), "invalid");
-    assert_eq!(asked(unrecorded, &Question { initial: Some(Value::Int(0)), ..registers }), "valid");
+    let vanished = "0 invoke txn [[\"w\",\"a\",1]]\n0 ok txn [[\"w\",\"a\",1]]\n1 invoke txn [[\"r\",\"a\",null]]\n1 ok txn [[\"r\",\"a\",null]]";
+    assert_eq!(asked(vanished, &registers), "invalid");
+    assert_eq!(asked(vanished, &Question { initial: Some(Value::Int(0)), ..registers }), "invalid");
 }
 
 /// A serial store with deletes must never produce an anomaly, whatever it promises for its keys.

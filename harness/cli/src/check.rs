@@ -43,7 +43,7 @@ use file_result::FileResult;
     brief("mapping", "A TOML file that says what your fields mean"),
     brief("propose", "Print such a mapping, and judge nothing"),
     brief("report", "Write HTML reports into this directory"),
-    section("Model", &["model_command", "initial", "at_least"]),
+    section("Model", &["model_command", "initial", "missing", "at_least"]),
     section("Input", &["rename", "pattern", "skip_unreadable", "strict", "order_by", "join"]),
     section("Growing files", &["partial", "follow", "idle"]),
     section("Transactions", &["linearizable_keys", "sequential_keys", "wfr_keys"]),
@@ -65,7 +65,7 @@ pub(crate) struct CheckArguments {
     pub(crate) model: Option<String>,
     /// Check linearizability under your own model: a program that computes the next states. `shakedown new --model`
     /// writes one
-    #[arg(long, value_name = "PROGRAM", conflicts_with_all = ["model", "initial"])]
+    #[arg(long, value_name = "PROGRAM", conflicts_with_all = ["model", "initial", "missing"])]
     pub(crate) model_command: Option<String>,
     /// The guarantee to check: a level of `shakedown list consistency`; `fingerprint` for the strongest levels that
     /// hold; `invariant` for a workload's own check [default: linearizable; for transactions strict-serializable]
@@ -75,6 +75,9 @@ pub(crate) struct CheckArguments {
     /// {"x":10,"y":20} gives each key its own [default: nil; 0]
     #[arg(long, value_name = "V", allow_hyphen_values = true)]
     pub(crate) initial: Option<String>,
+    /// The answer that stands for nothing, such as -1 for an empty queue or (nil) for a missing key [default: null]
+    #[arg(long, value_name = "V", allow_hyphen_values = true)]
+    pub(crate) missing: Option<String>,
     /// For transactions: assume that each key on its own is linearizable, which orders its versions
     #[arg(long)]
     pub(crate) linearizable_keys: bool,

@@ -29,6 +29,9 @@ impl Assembly {
         let built = self.build().map_err(|(place, problem)| origin.malformed(place, problem));
         let built = built.map_err(|error| self.account.first_error(error, origin))?;
         let mut account = self.account.clone();
+        if let Some(question) = account.dates.question() {
+            account.survey.ask(0, question);
+        }
         let mut history = self.completed(built, &mut account);
 
         let order = origin.reader.order;
@@ -70,6 +73,9 @@ impl Assembly {
         }
         if let (0, Some(ReadError::Malformed { place, problem, .. })) = (self.events(), self.account.error()) {
             return Err((place, problem));
+        }
+        if let Some(problem) = self.account.dates.contradiction(&self.renaming) {
+            return Err((START, problem));
         }
         if self.clock.mixes_units() && self.has_indices != Some(true) {
             return Err((self.clock.late.unwrap_or(START), moment::MIXED_UNITS.to_owned()));
@@ -128,6 +134,7 @@ impl Assembly {
                 .push(format!("{overlap}: its calls that overlap or touch are judged as those of different clients"));
         }
         history.set_overlap(self.overlap.clone());
+        history.set_has_all_answers(self.has_all_answers);
 
         if self.may_spell_numbers && !is_verbatim && declared.is_none_or(|mapping| mapping.numbers_as_text) {
             let notes = history.notes().len();
@@ -153,7 +160,8 @@ impl Assembly {
             None => is_number.then_some(if self.in_seconds { 1_000_000_000 } else { unit }),
         };
         account.unit = account.unit.or(unit.and_then(unit_name));
-        self.written_time.iter().fold(history, |history, written| with_times_like(history, written))
+        let order = account.dates.assumed.or(account.inferred.dates);
+        self.written_time.iter().fold(history, |history, written| with_times_like(history, written, order))
     }
 
     /// Notes for the user on how the text was read.

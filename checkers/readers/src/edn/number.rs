@@ -1,6 +1,7 @@
 //! Parses numbers in Clojure's syntax: `7`, `-0x1F`, `017`, `16rFF`, `12N`, `1.5e3`, `1.50M`, `1/2`.
 
 use shakedown_history::Value;
+use shakedown_history::internal::parse_decimal;
 
 /// Parses a token that starts like a number.
 pub(crate) fn number(token: &str) -> Result<Value, String> {
@@ -83,21 +84,14 @@ fn whole(token: &str, sign: &str, digits: &str, radix: u32) -> Result<Value, Str
 }
 
 fn decimal(token: &str) -> Result<Value, String> {
-    let exact = token.strip_suffix('M');
-    let written = exact.unwrap_or(token);
-    let (digits, exponent) = written.split_once(['e', 'E']).unwrap_or((written, "0"));
-    let digits = digits.trim_start_matches(['+', '-']);
-    let exponent = exponent.strip_prefix(['+', '-']).unwrap_or(exponent);
-    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
-    if !is_digits(whole) || !fraction.bytes().all(|byte| byte.is_ascii_digit()) || !is_digits(exponent) {
-        return Err(no_number(token));
+    let written = token.strip_suffix('M').unwrap_or(token);
+    match parse_decimal(written) {
+        Some(number) => Ok(number),
+        None if written.parse::<f64>().is_ok() => {
+            Err(format!("found the number {token}: expected one that fits into 64 bits"))
+        }
+        None => Err(no_number(token)),
     }
-    let number: f64 = written.parse().map_err(|_| no_number(token))?;
-    let value = Value::decimal(number)
-        .ok_or_else(|| format!("found the number {token}: expected one that fits into 64 bits"))?;
-    // Exact numbers with more digits than a float can represent keep their written form.
-    let significant = whole.trim_start_matches('0').len() + fraction.len();
-    Ok(if exact.is_some() && significant > 15 { Value::Decimal(written.into()) } else { value })
 }
 
 fn no_number(token: &str) -> String {

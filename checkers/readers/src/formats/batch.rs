@@ -15,6 +15,7 @@ use super::predictions::Predictions;
 use super::stencil::Stencils;
 use super::usual::Dialect;
 use crate::records::Tally;
+use crate::records::date_order::{DateOrder, Dates};
 use crate::renaming::Renaming;
 use crate::spelling::may_spell_number;
 
@@ -32,8 +33,9 @@ pub(crate) struct Batch {
     pub extras: Extras,
     /// True if some value is packed with its details.
     pub has_packed_values: bool,
-    /// True if dates such as `31/12/2026` begin with the day.
-    pub begins_with_day: bool,
+    /// The order of the whole text, if it is known.
+    pub date_order: Option<DateOrder>,
+    pub dates: Dates,
     /// True if some time has no date.
     pub has_times_of_day: bool,
     /// True if some value was text without a type, as in a table.
@@ -227,6 +229,7 @@ impl Batch {
         self.stencils = None;
         self.dialect = Dialect::at_first(&self.renaming);
         self.time = None;
+        self.dates = Dates::default();
     }
 }
 

@@ -84,8 +84,7 @@ pub(crate) fn events(
     }
     calls.doubt_persisted(whole, account);
 
-    let is_declared = records.decoder.declared.is_some();
-    let timeline = calls.timeline(is_declared, account).map_err(|problem| origin.refused(&problem))?;
+    let timeline = calls.timeline(&origin.reader.renaming, account).map_err(|problem| origin.refused(&problem))?;
     Ok(Converted {
         timeline: Timeline { has_times: !records.halves.are_used(), ..timeline },
         time: calls.written_time,

@@ -63,7 +63,7 @@ pub(crate) enum Column {
 impl Column {
     /// Recognises a column by its name, ignoring case and separators: `client_id`, `Client ID`.
     pub(crate) fn named(name: &str) -> Option<Column> {
-        let mut plain = [0; 16];
+        let mut plain = [0; 20];
         let mut length = 0;
         for byte in name.bytes().filter(u8::is_ascii_alphanumeric) {
             *plain.get_mut(length)? = byte.to_ascii_lowercase();
@@ -84,13 +84,22 @@ impl Column {
             }
             b"error" | b"err" | b"exception" => Column::Error,
             b"ok" | b"success" | b"succeeded" => Column::Success,
-            b"start" | b"begin" | b"call" | b"invoke" | b"invoked" | b"starttime" | b"calltime" | b"invocation"
-            | b"startedat" | b"invoketime" | b"invokedat" | b"begintime" | b"startts" | b"calledat" => Column::Start,
-            b"end" | b"finish" | b"return" | b"complete" | b"completed" | b"endtime" | b"returntime"
-            | b"completion" | b"endedat" | b"finishedat" | b"completedat" | b"finishtime" | b"completetime"
-            | b"endts" | b"returnedat" => Column::End,
-            _ => return None,
+            name => return Column::of_boundary(name),
         })
+    }
+
+    /// Recognises the start or the end of a call: its verb, and perhaps a word for a time, as in `invoke_ts`.
+    fn of_boundary(name: &[u8]) -> Option<Column> {
+        let verb = ["timestamp", "time", "ts", "at"].iter().find_map(|word| name.strip_suffix(word.as_bytes()));
+
+        match (verb.unwrap_or(name), verb.is_some()) {
+            (b"start" | b"begin" | b"call" | b"invoke" | b"invoked" | b"invocation", _) => Some(Column::Start),
+            (b"end" | b"finish" | b"return" | b"complete" | b"completed" | b"completion", _) => Some(Column::End),
+            // Alone, these may be flags.
+            (b"started" | b"called", true) => Some(Column::Start),
+            (b"ended" | b"finished" | b"returned", true) => Some(Column::End),
+            _ => None,
+        }
     }
 
     /// Like [`Column::with_unit`], without the unit.

@@ -16,6 +16,8 @@ use super::usual::json;
 use super::{edn, log};
 use crate::mapping::{Decoded, Found, Phase, Tool, Tree, is_packed};
 use crate::problem::Problem;
+use crate::records::date_order::DayAndMonth;
+use crate::records::dates::parse_date;
 use crate::records::{self, Cell, Model, Named, Record, Rejection, Scan, Scanner, State, Tally, moment};
 use crate::source::progress::Progress;
 
@@ -101,7 +103,7 @@ impl Batch {
         work: impl FnOnce(Scan<'_>) -> T,
     ) -> T {
         let mut tally = std::mem::take(&mut self.tally);
-        self.begins_with_day = scanner.begins_with_day;
+        self.date_order = scanner.date_order;
         if scanner.table.is_some() {
             self.stencils.get_or_insert_with(Stencils::default);
         }
@@ -246,9 +248,13 @@ impl Batch {
     /// The time in nanoseconds. The flag is true for fractional seconds.
     pub(super) fn time_in(&mut self, found: &Found<'_>) -> Result<(u64, bool), Problem> {
         let text = found.cell.text();
-        let day_first = (self.begins_with_day && text.contains('/')).then(|| text.replace('/', "."));
-        let time =
-            day_first.and_then(|date| moment::moment_of(&date, None)).or_else(|| moment::moment_of(&text, found.unit));
+        let time = match DayAndMonth::parse(&text) {
+            Some(date) => {
+                self.dates.observe(date);
+                parse_date(&text, self.dates.decide(self.date_order)).map(|time| (time, false))
+            }
+            None => moment::moment_of(&text, found.unit),
+        };
         let time = time.ok_or_else(|| found.wrong("a time: nanoseconds from 0, seconds with a fraction, or a date"))?;
 
         if found.cell.is_bare() && self.time.is_none() && time.0 > 0 {

@@ -84,6 +84,7 @@ impl Layout {
         }
         let first_line = start.lines().next().unwrap_or_default();
         if start.is_empty()
+            || valid_start(head).is_empty() && head.contains(&0)
             || first_line.contains('\0') && !start.starts_with(['{', '[', 'I'])
             || other_file(head).is_some()
         {

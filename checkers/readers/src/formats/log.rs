@@ -22,7 +22,7 @@ use memchr::memmem;
 use shakedown_history::{EventType, Value};
 
 use super::batch::{Batch, BatchedEvent, BatchedValue, ParsedProcess};
-use super::notation::{Notation, SUBSTITUTE, each_line};
+use super::notation::{Notation, each_line};
 use crate::edn::Forms;
 use crate::problem::Problem;
 use crate::records::{CUT_OFF, Scanner, without_colours};
@@ -50,9 +50,6 @@ impl Notation for LogLines<'_> {
     type State = State;
 
     const UNIT: &'static str = "a line";
-
-    // The JVM writes messages of the operating system in the local encoding.
-    const MIXES_ENCODINGS: bool = true;
 
     fn beginning(&self) -> State {
         State::default()
@@ -169,12 +166,6 @@ fn event(columns: &Columns<'_>, line: &str, line_at: usize, batch: &mut Batch) -
         }
         value => value.map_err(|problem| problem.shifted(line.len() - text.len()))?,
     };
-    if text.bytes().take(forms.at()).any(|byte| byte == SUBSTITUTE) && matches!(process, ParsedProcess::Client(_)) {
-        return Err(Problem::new(
-            line.len() - text.len(),
-            "found a value that is no UTF-8: convert the file with iconv",
-        ));
-    }
     let may_have_error = matches!(event_type, EventType::Fail | EventType::Info);
     let rest = text[forms.at()..].trim_start();
     if !rest.is_empty() {

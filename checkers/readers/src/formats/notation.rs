@@ -11,9 +11,6 @@ use super::batch::Batch;
 use crate::problem::Problem;
 use crate::source::progress::{Progress, Stop};
 
-/// The ASCII character that stands for a byte of another encoding.
-pub(crate) const SUBSTITUTE: u8 = 0x1a;
-
 /// A text format for events.
 pub(crate) trait Notation: Sync {
     /// The parser state between two events, such as the enclosing brackets and a preceding comma.
@@ -21,9 +18,6 @@ pub(crate) trait Notation: Sync {
 
     /// The unit that contains one event, for messages: `a line`.
     const UNIT: &'static str;
-
-    /// True if bytes that are no UTF-8 become [`SUBSTITUTE`], and are no error.
-    const MIXES_ENCODINGS: bool = false;
 
     /// The state at the start of a text.
     fn beginning(&self) -> Self::State;

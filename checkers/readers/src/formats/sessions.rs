@@ -5,8 +5,8 @@
 //! - Earlier versions of dbcop: the same in bincode, `history.bincode`, with little-endian numbers of 8 bytes and a
 //!   length before each list. Registers start as 0.
 //! - Cobra: a directory with a `.log` file for each client. `S` starts a transaction and `C` commits it; without `C`,
-//!   its outcome is unknown. `W` and `R` are accesses with big-endian numbers of 8 bytes. A value is identified by the
-//!   number of its write.
+//!   its outcome is unknown. `W` and `R` are accesses with big-endian numbers of 8 bytes. A value is the number
+//!   of its write with its hash, such as `"1:50"`, since the inserts of some benchmarks share one number.
 //!
 //! *Format definitions:* the writers of `dbcop` (Biswas & Enea 2019) and `CobraVerifier` (Tan et al. 2020).
 
@@ -33,6 +33,13 @@ enum Access {
         variable: Key,
         #[serde(alias = "version", deserialize_with = "Option::deserialize")]
         value: Option<i64>,
+    },
+    #[serde(skip)]
+    Hashed {
+        kind: Kind,
+        key: Key,
+        write: i64,
+        hash: i64,
     },
 }
 
@@ -99,6 +106,7 @@ impl Access {
             Access::Flat { write, variable, value } => {
                 (if *write { Kind::Write } else { Kind::Read }, variable, *value)
             }
+            Access::Hashed { kind, key, write, .. } => (*kind, key, Some(*write)),
         }
     }
 }
@@ -211,9 +219,10 @@ impl fmt::Display for Access {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (kind, key, value) = self.parts();
         let kind = if kind == Kind::Read { "r" } else { "w" };
-        match value {
-            Some(value) => write!(f, r#"["{kind}",{key},{value}]"#),
-            None => write!(f, r#"["{kind}",{key},null]"#),
+        match (self, value) {
+            (Access::Hashed { write, hash, .. }, _) => write!(f, r#"["{kind}",{key},"{write}:{hash}"]"#),
+            (_, Some(value)) => write!(f, r#"["{kind}",{key},{value}]"#),
+            (_, None) => write!(f, r#"["{kind}",{key},null]"#),
         }
     }
 }
@@ -312,14 +321,15 @@ impl Bytes<'_> {
                     session.last_mut()?.committed = Some(true);
                 }
                 b'W' => {
-                    let (write, key, _) = (self.big()?, self.big()?, self.big()?);
-                    session.last_mut()?.events.push(Access::Short(Kind::Write, Key::Number(key), Some(write)));
+                    let (write, key, hash) = (self.big()?, Key::Number(self.big()?), self.big()?);
+                    session.last_mut()?.events.push(Access::Hashed { kind: Kind::Write, key, write, hash });
                 }
                 _ => {
-                    let (_, write, key, _) = (self.big()?, self.big()?, self.big()?, self.big()?);
-                    if !ITS_OWN.contains(&write) {
-                        let write = Some(write).filter(|write| !BEFORE_ALL.contains(write));
-                        session.last_mut()?.events.push(Access::Short(Kind::Read, Key::Number(key), write));
+                    let (_, write, key, hash) = (self.big()?, self.big()?, Key::Number(self.big()?), self.big()?);
+                    if BEFORE_ALL.contains(&write) {
+                        session.last_mut()?.events.push(Access::Short(Kind::Read, key, None));
+                    } else if !ITS_OWN.contains(&write) {
+                        session.last_mut()?.events.push(Access::Hashed { kind: Kind::Read, key, write, hash });
                     }
                 }
             }
@@ -387,7 +397,9 @@ mod tests {
         std::fs::write(folder.path().join("T0.log"), one.concat()).unwrap();
         std::fs::write(folder.path().join("T1.log"), other.concat()).unwrap();
         std::fs::write(folder.path().join("T2.log"), "").unwrap();
-        assert_eq!(written(&read_file(folder.path()).unwrap()), EXPECTED.map(|line| line.replace("fail", "info")));
-        assert_eq!(written(&read("h", &*one.concat()).unwrap()), EXPECTED[..1]);
+
+        let expected = EXPECTED.map(|line| line.replace("fail", "info").replace("7,1]", r#"7,"1:50"]"#));
+        assert_eq!(written(&read_file(folder.path()).unwrap()), expected);
+        assert_eq!(written(&read("h", &*one.concat()).unwrap()), expected[..1]);
     }
 }

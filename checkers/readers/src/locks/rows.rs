@@ -244,6 +244,7 @@ impl Rows {
     /// Decides the unit of times, and applies the rules that need all records.
     pub(crate) fn finish(&mut self, account: &mut Account) -> Result<(), Problem> {
         self.times.check()?;
+        self.times.order_dates(&self.renaming, account)?;
         let is_reversed = |row: &&Row| {
             row.kind == Kind::Acquired
                 && [row.released, row.expires].into_iter().flatten().any(|end| end.is_before(row.at))

@@ -10,6 +10,7 @@ use toml::de::{DeTable, DeValue};
 use super::{Mapping, Omitted, Phase, Rule, Slot, Take, Test, Tool, WHOLE};
 use crate::formats::detail::{APPLIED, EXISTED, PREVIOUS, RESULT};
 use crate::records::Cell;
+use crate::records::date_order::DATE_ORDERS;
 use crate::settings::EventOrder;
 
 pub(super) const SCHEMA: &str = "shakedown/mapping/1";
@@ -26,7 +27,7 @@ pub(super) const ORDERS: [(&str, EventOrder); 2] = [("line", EventOrder::Lines),
 
 const MEANINGS: [&str; 10] =
     ["previous", "value", "existed", "applied", "ok-or-nil", "etag", "version", "mod_revision", "revision", "ignored"];
-const SETTINGS: &str = "schema, format, model, initial, records, missing, unit, units, order, keys_in_pairs, \
+const SETTINGS: &str = "schema, format, model, initial, records, missing, unit, units, order, dates, keys_in_pairs, \
                         numbers_as_text, functions, outcomes, results, defaults, take, set, ignore, padding or rule";
 const WRITES: &str = "a write of a store, such as put, cas, delete or increment";
 const TESTS: [&str; 6] = ["prefix", "contains", "present", "exists", "null", "zero"];
@@ -116,6 +117,7 @@ impl Mapping {
             "missing" => self.missing = Some(entry.constant()?),
             "unit" => self.unit = Some(entry.one_of(&UNITS)?),
             "order" => self.order = Some(entry.one_of(&ORDERS)?),
+            "dates" => self.dates = Some(entry.one_of(&DATE_ORDERS)?),
             "keys_in_pairs" => self.keys_in_pairs = entry.truth()?,
             "numbers_as_text" => self.numbers_as_text = entry.truth()?,
             "units" => self.units = entry.by_key(|unit| unit.one_of(&UNITS))?,

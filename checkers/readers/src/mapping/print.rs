@@ -3,10 +3,12 @@
 use std::fmt;
 
 use shakedown_history::Value;
+use shakedown_history::internal::printable;
 
 use super::parse::{ORDERS, SCHEMA, TOOLS, UNITS};
 use super::{Mapping, Phase, Rule, Take, Test};
 use crate::records::Cell;
+use crate::records::date_order::DATE_ORDERS;
 
 /// The length up to which a table stays on one line.
 const WIDTH: usize = 110;
@@ -24,6 +26,7 @@ impl fmt::Display for Mapping {
             ("missing", self.missing.as_ref().map(constant)),
             ("unit", self.unit.map(|unit| name_in(&UNITS, unit))),
             ("order", self.order.map(|order| name_in(&ORDERS, order))),
+            ("dates", self.dates.map(|order| name_in(&DATE_ORDERS, order))),
             ("keys_in_pairs", self.keys_in_pairs.then(|| true.to_string())),
             ("numbers_as_text", self.numbers_as_text.then(|| true.to_string())),
         ];
@@ -143,6 +146,7 @@ pub(crate) fn quoted(text: &str) -> String {
     let escaped = |char: char| match char {
         '"' | '\\' => format!("\\{char}"),
         _ if char.is_control() => format!("\\u{:04x}", char as u32),
+        _ if printable(&char.to_string()).starts_with('\\') => format!("\\U{:08x}", char as u32),
         _ => char.to_string(),
     };
     format!("\"{}\"", text.chars().map(escaped).collect::<String>())

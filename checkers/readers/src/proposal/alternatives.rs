@@ -11,10 +11,10 @@ use shakedown_history::History;
 
 use super::doubts::Totals;
 use super::survey::{Standing, Survey, UnusedField};
-use crate::question::{IGNORED, KEY_PART, OpenQuestion};
+use crate::question::{ANSWERED, IGNORED, KEY_PART, OpenQuestion};
 
-/// A flag may be true for a success, or for a missing answer.
-const AS_OUTCOME: [&str; 2] = ["success", "unknown"];
+/// A flag may be true for a success, for a missing answer, or for any answer.
+const AS_OUTCOME: [&str; 3] = ["success", "unknown", ANSWERED];
 const AS_ANSWER: &str = "result";
 /// For each ignored object, the number of inner fields to try.
 const MOST_INNER: usize = 8;
@@ -35,7 +35,8 @@ impl UnusedField {
         };
         if !self.inner.is_empty() {
             let of_inner = |(path, is_truth): &(String, bool)| {
-                question(&format!("{}.{path}", self.path), &if *is_truth { AS_OUTCOME } else { [as_key, AS_ANSWER] })
+                let meanings: &[_] = if *is_truth { &AS_OUTCOME } else { &[as_key, AS_ANSWER] };
+                question(&format!("{}.{path}", self.path), meanings)
             };
             return self.inner.iter().map(of_inner).collect();
         }

@@ -88,7 +88,10 @@ impl UnusedField {
                 ("the lists of records differ in it".into(), &["key"], Stake::Open)
             }
             _ if is_label => return None,
-            _ if let Some(some) = self.uneven(totals) => (format!("it occurs only with {some}"), &[], self.stake()),
+            _ if let Some(some) = self.uneven(totals) => {
+                let is_of_cas = self.has_truths() && self.is_set_in(StoreFunction::Cas);
+                (format!("it occurs only with {some}"), if is_of_cas { &["applied"] } else { &[] }, self.stake())
+            }
             Standing::InRequest if self.varies() => ("it is a part of the request".into(), &[], self.stake()),
             Standing::InReply if self.varies() => ("it is a part of the answer".into(), &[], self.stake()),
             _ if !totals.have_answers && self.contents.iter().all(|(_, is_invocation)| !is_invocation) => {

@@ -162,10 +162,11 @@ impl Proposer {
     }
 }
 
-/// The field of an unknown name that holds a known function, unless several do.
+/// The `type` or the field of an unknown name that holds a known function, unless several do.
 fn only_function_among<'l>(tree: &Tree<'_>, leaves: &'l [Leaf]) -> Option<&'l Leaf> {
     let is_known = |word: &str| is_function(word) || StoreFunction::named(word).is_some() || !has_result(word);
-    let naming = leaves.iter().filter(|leaf| leaf.role == Role::None && is_known(&tree[leaf.node].cell.text()));
+    let is_free = |leaf: &Leaf| matches!(leaf.role, Role::None | Role::Of(Column::Type));
+    let naming = leaves.iter().filter(|leaf| is_free(leaf) && is_known(&tree[leaf.node].cell.text()));
     match Vec::from_iter(naming)[..] {
         [only] => Some(only),
         _ => None,

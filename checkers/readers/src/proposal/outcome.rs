@@ -18,7 +18,7 @@ use crate::formats::detail::APPLIED;
 use crate::formats::event_type;
 use crate::mapping::{Phase, Test, Tree};
 use crate::problem::Problem;
-use crate::question::{IGNORED, OMITTED, OpenQuestion, STATUS, Stake, ZERO};
+use crate::question::{ANSWERED, IGNORED, OMITTED, OpenQuestion, STATUS, Stake, ZERO};
 use crate::records::Cell;
 use crate::records::outcome::is_error;
 use crate::renaming::Renaming;
@@ -227,7 +227,8 @@ impl<'a, 'r> Evidence<'a, 'r> {
         if let Some(flag) = self.filled(leaves, Role::Unknown) {
             let is_set = !self.cell(&flag).is_zero() && truth_of(&self.cell(&flag).text()) != Some(false);
             self.consult(flag, is_set.then_some(Test::Zero(false)));
-            answer = if is_set { Answer::Unknown } else { answer };
+            let is_unknown = is_set != self.field(&flag).name.eq_ignore_ascii_case(ANSWERED);
+            answer = if is_unknown { Answer::Unknown } else { answer };
         }
 
         if self.stated.is_none() && self.lacks_end(leaves) {

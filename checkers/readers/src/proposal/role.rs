@@ -7,7 +7,7 @@ use crate::formats::column::Column;
 use crate::formats::detail::{Detail, IF_VALUE, PREVIOUS};
 use crate::formats::vocabulary::{holds_operations, holds_request, holds_times};
 use crate::mapping::Slot;
-use crate::question::{IGNORED, KEY_PART};
+use crate::question::{ANSWERED, IGNORED, KEY_PART};
 use crate::renaming::RAW_CALL;
 use crate::words::plain;
 
@@ -33,7 +33,7 @@ pub(super) enum Role {
     Steps,
     /// An object with the start and the end.
     Times,
-    /// True if nobody knows the outcome.
+    /// True if nobody knows the outcome, or the opposite under the name [`ANSWERED`].
     Unknown,
     /// These two mean something only for some functions.
     Old,
@@ -73,7 +73,7 @@ impl Role {
             (Place::Request, "start", _) => Role::Detail(Detail::Range("from")),
             (Place::Request, "end", _) => Role::Detail(Detail::Range("to")),
             (Place::Reply, "old" | "oldvalue", _) => Role::Detail(PREVIOUS),
-            (Place::Reply | Place::Top, "unknown", _) => Role::Unknown,
+            (Place::Reply | Place::Top, "unknown" | ANSWERED, _) => Role::Unknown,
             (Place::Reply, _, Some(Column::Value)) | (Place::Reply, "values", _) => Role::Of(Column::Result),
             (Place::Reply, _, None) => match Detail::named(name) {
                 Some(detail @ Detail::Answer(_)) => Role::Detail(detail),

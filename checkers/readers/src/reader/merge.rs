@@ -8,15 +8,13 @@ use std::time::Instant;
 
 use memchr::memrchr;
 use shakedown_history::{Limit, Place, ReadError};
-use simdutf8::compat::from_utf8;
 
 use super::look::{Look, Next, SoFar};
 use crate::assembly::Assembly;
 use crate::formats::batch::Batch;
-use crate::formats::notation::{Notation, SUBSTITUTE};
+use crate::formats::notation::Notation;
 use crate::origin::{Origin, ReadOptions};
-use crate::problem::Problem;
-use crate::source::pieces::{Following, Piece};
+use crate::source::pieces::{Following, Piece, text_of_piece};
 use crate::source::progress::{EXPANSION, LONGEST, Progress, Stop, place_after};
 
 /// The history so far, and the position in the text.
@@ -186,37 +184,12 @@ impl<S: Copy> Reading<S> {
         batch: &mut Batch,
     ) -> Reading<S> {
         batch.clear();
-        let substituted = (N::MIXES_ENCODINGS && from_utf8(bytes).is_err()).then(|| {
-            let chunk = |chunk: std::str::Utf8Chunk<'_>| {
-                [chunk.valid().as_bytes(), &vec![SUBSTITUTE; chunk.invalid().len()]].concat()
-            };
-            bytes.utf8_chunks().flat_map(chunk).collect::<Vec<u8>>()
-        });
-        let (text, damage) = valid_text(substituted.as_deref().unwrap_or(bytes), more);
-        let mut progress = notation.read(text, state, more || damage.is_some(), batch);
-        match (&progress.stopped, damage) {
-            (Some(stop), damage) if stop.is_final(text.len()) || (!more && damage.is_none()) => {}
-            (_, Some(problem)) => progress.stopped = Some(Stop { problem, seen: 0 }),
-            (Some(_), None) => progress.stopped = None,
-            (None, None) => {}
-        }
+        let mut progress = notation.read(text_of_piece(bytes), state, more, batch);
+        // The next piece may complete what looks wrong at the end of this one.
+        progress.stopped = progress.stopped.filter(|stop| !more || stop.is_final(bytes.len()));
+
         let read = &bytes[..progress.consumed];
         let lines = bytecount::count(read, b'\n');
         Reading { progress, lines, column: memrchr(b'\n', read).map_or(read.len(), |newline| read.len() - newline - 1) }
     }
-}
-
-/// The valid UTF-8 text at the start of `bytes`, and the error at the byte after it. If `more` text follows, the last
-/// character may be incomplete.
-fn valid_text(bytes: &[u8], more: bool) -> (&str, Option<Problem>) {
-    let error = match from_utf8(bytes) {
-        Ok(text) => return (text, None),
-        Err(error) => error,
-    };
-    let (valid, rest) = bytes.split_at(error.valid_up_to());
-    let text = from_utf8(valid).unwrap_or_default();
-    if error.error_len().is_none() && more {
-        return (text, None);
-    }
-    (text, Some(Problem::new(valid.len(), format_args!("found the byte 0x{:02x}: expected UTF-8 text", rest[0]))))
 }

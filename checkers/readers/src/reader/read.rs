@@ -27,7 +27,7 @@ use crate::renaming::Renaming;
 use crate::settings::{EventOrder, Reader};
 use crate::source::pieces::{PIECE, Pieces};
 use crate::source::progress::{EXPANSION, LONGEST, place_after};
-use crate::source::text::{HEAD, Text, open, valid_start};
+use crate::source::text::{HEAD, Text, decode, open, valid_start};
 
 /// Reads the history in a file. `-` is standard input; for the directory of a run, reads the history in it. See
 /// [`read`].
@@ -162,7 +162,7 @@ pub(crate) fn history_in(folder: &Path) -> Result<PathBuf, ReadError> {
 /// # Errors
 /// - [`ReadError::Io`] if the source cannot be read at all.
 /// - [`ReadError::BrokenOff`] if reading or decompressing fails later.
-/// - [`ReadError::Malformed`], with its place, for an unknown format, a line that is not understood, invalid UTF-8, a line or event of
+/// - [`ReadError::Malformed`], with its place, for an unknown format, a line that is not understood, a line or event of
 ///   more than 32 MiB, values nested more than 100 levels deep, and events that violate a rule: see
 ///   [`BrokenRule`](shakedown_history::BrokenRule). The first error in the text is reported.
 ///
@@ -221,11 +221,12 @@ pub(crate) fn assemble(
 
     let sample = text.sample();
     let origin = origin.trying(&sample, trial);
-    let mut start = valid_start(&text.head).to_owned();
+    let mut undecoded = text.head.clone();
+    let mut start = decode(&mut undecoded, true);
     let vocabulary = if reader.mapping().is_some() { &DECLARED } else { &VOCABULARY };
     let scanner = Scanner::of(&mut start, vocabulary, reader, options.whole_lines);
     let layout = Layout::of(&text.head, &start, &scanner, reader).map_err(|problem| {
-        origin.malformed(place_after((0, 0), &text.head, problem.at), origin.with_advice(&problem))
+        origin.malformed(place_after((0, 0), start.as_bytes(), problem.at), origin.with_advice(&problem))
     })?;
     let mut decoder = Decoder::new(&reader.renaming, layout == Layout::Operations);
     if scanner.has_logger_version {
@@ -239,6 +240,7 @@ pub(crate) fn assemble(
         Layout::Operations => {
             let mut assembly = known.unwrap_or_else(|| Assembly::new(FormatRules::KeysInPairs, &reader.renaming));
             assembly.account.inferred.records.clone_from(&scanner.wrapper);
+            assembly.has_all_answers = true;
             return assembly.add_operations(text.blocking(), decoder, &Whole { origin, options }).map(|()| assembly);
         }
         _ => return assemble_converted(layout, text.blocking(), &Whole { origin, options }, size, known),
@@ -256,6 +258,8 @@ pub(crate) fn assemble(
     let mut assembly = known.unwrap_or_else(|| Assembly::new(rules, &reader.renaming).in_order_of_lines(keeps_lines));
     assembly.account.inferred.records.clone_from(&scanner.wrapper);
     if layout == Layout::Events {
+        assembly.has_all_answers = true;
+        assembly.account.inferred.dates = scanner.date_order;
         let survey = decoder.settle_by_first_events(&scanner, &start, text.head.len() < HEAD);
         assembly.account.survey.merge(survey, &|line| line);
     }
@@ -263,7 +267,7 @@ pub(crate) fn assemble(
 
     // Overwrites the text before the events with blanks, so that errors still report the right places.
     let in_map = events_in_map(&start);
-    text.head[..start.len()].copy_from_slice(start.as_bytes());
+    text.head = [start.into_bytes(), undecoded].concat();
     text.head[..in_map.unwrap_or(0)].iter_mut().filter(|byte| **byte != b'\n').for_each(|byte| *byte = b' ');
     let notation = notation_of_first_line(&text.head);
     let pieces = Pieces::new(text.head, text.rest, size).of_whole_lines(options.whole_lines);
@@ -308,7 +312,10 @@ fn assemble_converted(
     } else {
         Origin::new(whole.origin.file)
     };
-    assemble(origin, origin.text(&mut &*lines)?, &left, size, None, known)
+    let mut assembly = assemble(origin, origin.text(&mut &*lines)?, &left, size, None, known)?;
+    // In sessions, nil is the value before the first write.
+    assembly.has_all_answers = layout == Layout::LogExport;
+    Ok(assembly)
 }
 
 /// Returns the advice for the debug output of a programming language, if the first line looks like that.

@@ -2,10 +2,9 @@
 
 use std::borrow::Cow;
 
-use serde::de::DeserializeSeed;
 use serde_json::value::RawValue;
 use shakedown_history::Value;
-use shakedown_history::internal::{AValue, number_in};
+use shakedown_history::internal::{number_in, parse_json};
 
 use super::json_error;
 use super::record::{Named, object_at};
@@ -24,7 +23,7 @@ pub(crate) enum Cell<'a> {
 }
 
 /// How databases, data frames and people write a cell without a value.
-const MISSING: [&str; 9] = ["", "NULL", "null", "None", "NaN", "nan", "nil", "<nil>", "\\N"];
+const MISSING: [&str; 10] = ["", "NULL", "null", "None", "NaN", "nan", "nil", "<nil>", "(nil)", "\\N"];
 
 impl<'a> Cell<'a> {
     pub(crate) fn bare(text: impl Into<Cow<'a, str>>) -> Cell<'a> {
@@ -151,7 +150,7 @@ impl<'a> Cell<'a> {
             }
             Cell::Json(json) if self.is_quoted() && !json.contains('\\') => Ok(Value::text(&self.text())),
             Cell::Json(json) => {
-                value_in(json).map_err(|error| json_error::sentence(&error, "", "the end of the value"))
+                parse_json(json).map_err(|error| json_error::sentence(&error, "", "the end of the value"))
             }
             Cell::Bare(_) => Ok(value_of(&self.text())),
             Cell::Edn(edn) => Forms::new(edn).value_or_keyword().map(|(value, _)| value).map_err(|one| one.sentence),
@@ -188,12 +187,6 @@ fn edn_contents(edn: &str) -> Option<(Vec<Named<'_>>, usize)> {
     Some((contents, forms.at()))
 }
 
-fn value_in(json: &str) -> serde_json::Result<Value> {
-    let mut json = serde_json::Deserializer::from_str(json);
-    let value = AValue::outermost().deserialize(&mut json)?;
-    json.end().map(|()| value)
-}
-
 /// Parses a single value as JSON or EDN, and otherwise returns it as text. Numbers that would lose a digit, such as
 /// the version `1.10`, stay text: see [`spelling`](crate::spelling).
 fn value_of(text: &str) -> Value {
@@ -205,7 +198,7 @@ fn value_of(text: &str) -> Value {
         return Value::text(text);
     }
 
-    match value_in(text) {
+    match parse_json(text) {
         // Data frames write whole numbers as `7.0` in columns that also have empty cells.
         Ok(Value::Int(_)) if number_in(text.strip_suffix(".0").unwrap_or(text)).is_none() => Value::text(text),
         Ok(Value::Decimal(number)) if *number != *text => Value::text(text),

@@ -1,10 +1,9 @@
 //! Parses timestamps and durations: numbers, dates with a time, and the objects that serializers write for them.
 
-use std::sync::LazyLock;
-
-use chrono::format::{Fixed, Item, Parsed, StrftimeItems, parse, parse_and_remainder};
-use chrono::{DateTime, NaiveDate, NaiveDateTime};
 use serde_json::Value;
+use shakedown_history::internal::escaped_byte;
+
+use super::dates::parse_date;
 
 /// Parses a timestamp in units of `unit` nanoseconds, or a date. The flag is true for fractional seconds.
 pub(crate) fn moment_of(text: &str, unit: Option<u64>) -> Option<(u64, bool)> {
@@ -19,7 +18,8 @@ pub(crate) fn moment_of(text: &str, unit: Option<u64>) -> Option<(u64, bool)> {
             let seconds = unit.map_or(number, |unit| number * unit as f64 / 1e9);
             Some((of_seconds(seconds)?, unit.is_none()))
         }
-        Err(_) => Some((of_text(text)?, false)),
+        // Go prints the time since the start of a test as a duration.
+        Err(_) => Some((of_text(text).or_else(|| duration_of(text, None))?, false)),
     }
 }
 
@@ -50,10 +50,11 @@ fn with_unit(text: &str) -> Option<f64> {
     {
         return seconds(minutes, rest);
     }
-    let number = text.trim_end_matches(|char: char| char.is_alphabetic());
+    let number = text.trim_end_matches(|char: char| !char.is_ascii_digit() && char != '.');
     let unit = match text[number.len()..].trim() {
         "ns" => 1.0,
         "us" | "\u{b5}s" | "\u{3bc}s" => 1e3,
+        in_windows_1252 if in_windows_1252.strip_prefix(escaped_byte(0xb5)) == Some("s") => 1e3,
         "ms" => 1e6,
         "s" => 1e9,
         "m" | "min" => 60e9,
@@ -132,132 +133,18 @@ fn of_object(object: &Value) -> Option<u64> {
     seconds.checked_mul(1_000_000_000)?.checked_add(nanoseconds)
 }
 
-/// Parses `2026-01-31T12:00:00.5Z` to nanoseconds since 1970. A date without a time zone is treated as UTC, because
-/// only differences matter.
+/// Parses a date, as text or as an object, to nanoseconds since 1970.
 pub(crate) fn of_text(text: &str) -> Option<u64> {
     if text.starts_with('{') {
         return of_object(&serde_json::from_str(text).ok()?);
     }
-    // Go appends its monotonic clock: `2026-01-31 12:00:00.5 +0000 UTC m=+0.5`.
-    let text = text.split_once(" m=").map_or(text, |(date, _)| date);
-    let nanoseconds = match DateTime::parse_from_rfc3339(text) {
-        Ok(moment) => moment.timestamp_nanos_opt()?,
-        Err(_) => of_access_log(text).or_else(|| of_other_text(text)).or_else(|| of_local_text(text))?,
-    };
-    u64::try_from(nanoseconds).ok()
-}
-
-/// Parses a date such as `20/Dec/2026:13:55:36 +0000`.
-fn of_access_log(date: &str) -> Option<i64> {
-    static FORMAT: LazyLock<Vec<Item<'static>>> =
-        LazyLock::new(|| StrftimeItems::new("%d/%b/%Y:%H:%M:%S%.f").collect());
-    let mut parts = Parsed::new();
-    match parse_and_remainder(&mut parts, date, FORMAT.iter()).ok()? {
-        "" => parts.set_offset(0).ok()?,
-        zone => parse(&mut parts, zone.trim_start(), [Item::Fixed(Fixed::TimezoneOffset)].iter()).ok()?,
-    }
-    parts.to_datetime().ok()?.timestamp_nanos_opt()
-}
-
-/// Parses dates as written by Python, Go, log4j and spreadsheets: `2026/01/31 12:00:00,5 UTC`.
-fn of_other_text(text: &str) -> Option<i64> {
-    let mut text = text.trim().replace(',', ".").replace('/', "-");
-    if text.get(10..11) == Some("T") {
-        text.replace_range(10..11, " ");
-    }
-    let local = text.trim_end_matches(|zone: char| zone.is_ascii_alphabetic()).trim_end();
-    if let Ok(moment) = DateTime::parse_from_str(local, "%Y-%m-%d %H:%M:%S%.f%#z") {
-        return moment.timestamp_nanos_opt();
-    }
-    // Other named zones are rejected, because their offset is unknown.
-    let has_no_zone = matches!(text[local.len()..].trim_start(), "" | "Z" | "UTC" | "GMT");
-    let formats = ["%Y-%m-%d %H:%M:%S%.f", "%d.%m.%Y %H:%M:%S%.f"];
-    let moment = formats.iter().find_map(|format| NaiveDateTime::parse_from_str(local, format).ok());
-    let moment = moment.filter(|_| has_no_zone)?;
-    moment.and_utc().timestamp_nanos_opt()
-}
-
-const SECOND: i64 = 1_000_000_000;
-
-/// Parses times as spreadsheets and consoles show them: `12/31/2026 2:03:22.5 PM`, `31.12.2026 14:03`, and `14:03:22.5`
-/// without a date, which counts from midnight.
-fn of_local_text(text: &str) -> Option<i64> {
-    let text = text.trim().to_ascii_uppercase();
-    let (text, half) = match (text.strip_suffix("PM"), text.strip_suffix("AM")) {
-        (Some(text), _) => (text.trim_end(), Some(12)),
-        (_, Some(text)) => (text.trim_end(), Some(0)),
-        _ => (&*text, None),
-    };
-    let (date, time) = text.rsplit_once(' ').unwrap_or(("", text));
-    let days = match date.trim_end_matches([' ', ',', '@']) {
-        "" => 0,
-        date => days_until(date)?,
-    };
-    let mut parts = time.split(':');
-    let mut part = |most: i64| number(parts.next()?).filter(|part| *part <= most);
-    let (hour, minute) = (part(23)?, part(59)?);
-    let (second, fraction) = match parts.next() {
-        Some(seconds) => seconds.split_once(['.', ',']).unwrap_or((seconds, "0")),
-        None => ("0", "0"),
-    };
-    let second = number(second).filter(|second| *second <= 60 && parts.next().is_none())?;
-    let nanoseconds = number(&format!("{:0<9}", fraction.get(..9).unwrap_or(fraction)))?;
-    // Some tools append AM or PM to a 24-hour time: `14:03 PM`.
-    let hour = half.filter(|_| hour <= 12).map_or(hour, |half| hour % 12 + half);
-    (((days * 24 + hour) * 60 + minute) * 60 + second).checked_mul(SECOND)?.checked_add(nanoseconds)
+    parse_date(text, None)
 }
 
 /// True for a time without its date, `14:03:22`, which does not order events before and after midnight.
 pub(crate) fn lacks_date(text: &str) -> bool {
     const DAY: u64 = 24 * 3_600_000_000_000;
     text.contains(':') && !text.contains("1970") && of_text(text).is_some_and(|time| time < DAY)
-}
-
-fn number(digits: &str) -> Option<i64> {
-    digits.bytes().all(|byte| byte.is_ascii_digit()).then(|| digits.parse().ok())?
-}
-
-/// The days from 1970 to a date like `12/31/2026`, `31.12.26` or `DEC 31, 2026`. With slashes, the month comes first
-/// unless it would exceed 12.
-fn days_until(date: &str) -> Option<i64> {
-    let separator = date.chars().find(|char| !char.is_ascii_alphanumeric())?;
-    let mut parts = date.split(separator).map(|part| part.trim_end_matches(','));
-    let (mut first, mut second, mut last) = (parts.next()?, parts.next()?, parts.next()?);
-    let begins_with_year = first.len() == 4;
-    if begins_with_year {
-        (first, second, last) = (second, last, first);
-    }
-    let year = number(last)?;
-    let year = if year < 100 { 2000 + year } else { year };
-    let (month, day) = match (month_named(first), month_named(second), number(first), number(second)) {
-        (Some(month), _, _, Some(day)) | (_, Some(month), Some(day), _) => (month, day),
-        (_, _, Some(month), Some(day)) if separator == '/' && month <= 12 || begins_with_year || day > 12 => {
-            (month, day)
-        }
-        (_, _, Some(day), Some(month)) => (month, day),
-        _ => return None,
-    };
-    let date = NaiveDate::from_ymd_opt(year.try_into().ok()?, month.try_into().ok()?, day.try_into().ok()?)?;
-    parts.next().is_none().then(|| date.signed_duration_since(NaiveDate::default()).num_days())
-}
-
-fn month_named(name: &str) -> Option<i64> {
-    const MONTHS: [&str; 12] = ["JAN", "FEB", "MAR", "APR", "MAY", "JUN", "JUL", "AUG", "SEP", "OCT", "NOV", "DEC"];
-    let place = MONTHS.iter().position(|month| name.get(..3) == Some(month))?;
-    Some(place as i64 + 1)
-}
-
-/// True if some date of a text shows that the day comes before the month: `31/12/2026`.
-pub(crate) fn begins_with_day(text: &str) -> bool {
-    memchr::memchr_iter(b'/', text.as_bytes()).any(|slash| {
-        let before = text.as_bytes()[..slash].iter().rev().take_while(|byte| byte.is_ascii_digit()).count();
-        let is_first = !text[..slash - before].ends_with('/');
-        let mut behind = text[slash + 1..].split('/');
-        let month = behind.next().and_then(number).filter(|month| (1..=12).contains(month));
-        let has_year = behind.next().is_some_and(|rest| rest.bytes().take_while(u8::is_ascii_digit).count() >= 2);
-        let day = number(&text[slash - before..slash]).filter(|day| (13..=31).contains(day));
-        before == 2 && is_first && month.is_some() && has_year && day.is_some()
-    })
 }
 
 /// True for numbers with fractions that fit one day from 2020 to 2039, counted in days as spreadsheets do.
@@ -299,54 +186,5 @@ mod tests {
             assert_eq!(of_object(&serde_json::from_str(object).unwrap()), expected, "{object}");
         }
         assert_eq!((of_object(&serde_json::json!({"nanos": 5})), of_object(&serde_json::json!([1, 2]))), (None, None));
-    }
-
-    #[test]
-    fn dates_without_a_time_zone_are_in_utc() {
-        let expected = of_text("2026-01-31T12:00:00.25Z");
-        assert!(expected.is_some());
-        for text in [
-            "2026-01-31T12:00:00.250000",
-            "2026-01-31 12:00:00,25",
-            "2026/01/31 12:00:00.25",
-            "2026-01-31 12:00:00.25 UTC",
-            "2026-01-31 13:00:00.25 +0100",
-            "2026-01-31 12:00:00.25 +0000 UTC m=+3.501250001",
-            "2026-01-31T13:00:00.25+01",
-            "31.01.2026 12:00:00,25",
-        ] {
-            assert_eq!(of_text(text), expected, "{text}");
-        }
-        assert_eq!(of_text("2026-01-31 12:00:00 CEST"), None);
-    }
-
-    #[test]
-    fn dates_and_times_are_read_as_people_write_them() {
-        let expected = of_text("2026-12-20T14:03:22.5Z");
-        assert!(expected.is_some());
-        for text in [
-            "12/20/2026 2:03:22.5 PM",
-            "12/20/2026 14:03:22.500 PM",
-            "12/20/2026, 2:03:22.5\u{202f}pm",
-            "12/20/26 14:03:22.5",
-            "20/12/2026 14:03:22,5",
-            "20.12.2026 14:03:22.5",
-            "Dec 20, 2026 @ 14:03:22.500",
-            "20-Dec-2026 14:03:22.5",
-        ] {
-            assert_eq!(of_text(text), expected, "{text}");
-        }
-        assert_eq!(of_text("12/31/1970 12:00 AM"), of_text("1970-12-31T00:00:00Z"));
-        assert_eq!(of_text("0:00:01.25"), Some(1_250_000_000));
-        assert_eq!(of_text("2026-12-20 2:03 PM"), of_text("2026-12-20T14:03:00Z"));
-        for wrong in ["25:00:00", "13/13/2026 12:00:00", "1:2:3:4", "7", "a:b", "12/20 12:00:00"] {
-            assert_eq!(of_text(wrong), None, "{wrong}");
-        }
-        assert!(begins_with_day("7;13/01/2026 12:00:00;x") && begins_with_day("1/2/2026 20/2/2026"));
-        assert!(
-            !["1/2/2026", "2026/13/01", "12/13/2026", "a/b/c", "/", "2026/12/20"]
-                .iter()
-                .any(|text| begins_with_day(text))
-        );
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::date_order::DateOrder;
 use super::first_object::{FirstObject, array_named, name_before};
 use super::lines::OUTER;
 use super::pattern::Pattern;
@@ -88,8 +89,8 @@ pub(crate) struct Scanner<'a> {
     pub(super) vocabulary: &'static Vocabulary,
     pub(super) reader: &'a Reader,
     pub table: Option<Table>,
-    /// True if some date shows that the day comes before the month.
-    pub begins_with_day: bool,
+    /// The order that the user has given, or that the first lines show.
+    pub date_order: Option<DateOrder>,
     /// True if `v` is no value, but the version of a logger's format.
     pub has_logger_version: bool,
     /// The field that holds the array of records, if one object encloses them.
@@ -152,7 +153,7 @@ impl<'a> Scanner<'a> {
                 .unwrap_or(0),
             signs: texts().map(|(_, (_, sign))| Pattern::of_preset(sign)).collect(),
             beginning: State { is_wrapped: wrapped.is_some(), ..State::default() },
-            begins_with_day: super::moment::begins_with_day(head),
+            date_order: DateOrder::declared(&reader.renaming).or_else(|| DateOrder::shown_in(head)),
             wrapper,
             vocabulary,
             reader,

@@ -2,9 +2,13 @@
 
 use chrono::{DateTime, Datelike};
 
+use super::date_order::{DateOrder, Dates, DayAndMonth};
+use super::dates::parse_date;
 use super::fields::Found;
+use crate::account::Account;
 use crate::problem::{Problem, quoted};
 use crate::records::moment;
+use crate::renaming::Renaming;
 use crate::words::is_same;
 
 /// A second in nanoseconds.
@@ -28,12 +32,11 @@ impl Moment {
             return unit.map_or(Some(Moment::Whole(whole)), |unit| whole.checked_mul(unit).map(Moment::Exact));
         }
         let (time, is_fraction) = moment::moment_of(text, unit)?;
-        let first = text.split_once('/').filter(|(_, rest)| rest.starts_with(|char: char| char.is_ascii_digit()));
         Some(match (text.parse(), unit) {
             (Ok(number), None) if is_fraction => Moment::Fraction(number),
             (Ok(_), None) => Moment::Whole(time),
-            _ if first.is_some_and(|(first, _)| first.parse().is_ok_and(|month: u32| month <= 12)) => {
-                Moment::MonthFirst(time)
+            _ if DayAndMonth::parse(text).is_some_and(|date| date.evident_order().is_none()) => {
+                Moment::MonthFirst(parse_date(text, Some(DateOrder::MonthFirst))?)
             }
             _ => Moment::Exact(time),
         })
@@ -67,7 +70,8 @@ pub(crate) struct Times {
     of_day: Option<(u64, u64)>,
     pub has_fractions: bool,
     pub has_units: bool,
-    begins_with_day: bool,
+    dates: Dates,
+    date_order: Option<DateOrder>,
     /// The fields with such numbers: the name in the source, and after renaming.
     without_unit: Vec<(String, String)>,
 }
@@ -86,7 +90,7 @@ impl Times {
             Moment::Exact(time) if time < 24 * 3_600 * SECOND && text.contains(':') && moment::lacks_date(text) => {
                 self.of_day = Some(self.of_day.map_or((time, time), |(min, max)| (min.min(time), max.max(time))));
             }
-            _ => self.begins_with_day |= moment::begins_with_day(text),
+            _ => DayAndMonth::parse(text).into_iter().for_each(|date| self.dates.observe(date)),
         }
         self.has_units = true;
         Some(moment)
@@ -106,6 +110,19 @@ impl Times {
             self.without_unit.sort_unstable();
         }
         moment
+    }
+
+    /// Decides whether the day or the month comes first, after the last record.
+    pub(crate) fn order_dates(&mut self, renaming: &Renaming, account: &mut Account) -> Result<(), Problem> {
+        if let Some(problem) = self.dates.contradiction(renaming) {
+            return Err(Problem::new(0, problem));
+        }
+
+        let known = DateOrder::declared(renaming).or(self.dates.evident);
+        self.date_order = self.dates.decide(known);
+        account.inferred.dates = known;
+        account.dates.merge(self.dates);
+        Ok(())
     }
 
     /// Refuses times that cannot be ordered.
@@ -160,7 +177,9 @@ impl Times {
 
     pub(crate) fn nanoseconds(&self, moment: Moment) -> u64 {
         match moment {
-            Moment::MonthFirst(time) if self.begins_with_day => with_day_first(time).unwrap_or(time),
+            Moment::MonthFirst(time) if self.date_order == Some(DateOrder::DayFirst) => {
+                with_day_first(time).unwrap_or(time)
+            }
             Moment::Exact(time) | Moment::MonthFirst(time) => time,
             Moment::Whole(time) => time.saturating_mul(self.unit),
             Moment::Fraction(time) => (time * self.unit as f64).round() as u64,
@@ -176,5 +195,5 @@ pub(crate) fn unit_name(unit: u64) -> Option<&'static str> {
 /// Exchanges the day and the month.
 fn with_day_first(time: u64) -> Option<u64> {
     let date = DateTime::from_timestamp_nanos(time.try_into().ok()?);
-    date.with_day(date.month())?.with_month(date.day())?.timestamp_nanos_opt()?.try_into().ok()
+    date.with_day(1)?.with_month(date.day())?.with_day(date.month())?.timestamp_nanos_opt()?.try_into().ok()
 }

@@ -110,6 +110,8 @@ impl Requests {
         let omitting = self.preset.filter(|preset| preset.omits_unanswered);
         notes.extend(omitting.map(|preset| format!("{} leaves out requests without an answer", preset.tool)));
         self.times.check().and_then(|()| self.later_times.check())?;
+        self.times.order_dates(&self.renaming, account)?;
+        self.later_times.order_dates(&self.renaming, account)?;
         self.times.unit = self.unit_of_times(&mut notes)?;
         self.later_times.unit = self.later_times.calendar_unit().unwrap_or(self.times.unit);
         (account.tool, account.unit) = (self.preset.map(|preset| preset.tool), self.times.assumed_unit());

@@ -1,7 +1,7 @@
-//! Converts text to what the history readers expect: UTF-8, line feeds, no terminal colours, JSON instead of literals.
+//! Converts text to what the history readers expect: line feeds, no terminal colours, JSON instead of literals.
 //!
-//! Terminals add colours, PowerShell writes UTF-16, and some tools end lines with carriage returns only. The first
-//! bytes of a source show whether it needs a conversion. Most sources do not, and are passed through unchanged.
+//! Terminals add colours, and some tools end lines with carriage returns only. The first bytes of a source show whether it
+//! needs a conversion. Most sources do not, and are passed through unchanged.
 
 use std::io::{self, Cursor, Read};
 
@@ -12,8 +12,6 @@ use super::literals::{Literals, begins_with_literal};
 /// A conversion of a text, with the state that it needs between two pieces.
 #[derive(Debug)]
 enum Step {
-    /// UTF-16 to UTF-8.
-    Utf16 { is_big_endian: bool, odd_byte: Option<u8>, high_surrogate: Option<u16> },
     /// Removes escape sequences of terminals.
     Colours(Escape),
     /// Converts carriage returns at line ends to line feeds.
@@ -53,15 +51,8 @@ const ESCAPE: u8 = 0x1b;
 impl Step {
     /// The first conversion that a text starting with these bytes needs, if any.
     fn needed(head: &[u8]) -> Option<Step> {
-        let utf_16 = |is_big_endian| Step::Utf16 { is_big_endian, odd_byte: None, high_surrogate: None };
-        match head {
-            [0xff, 0xfe, ..] => return Some(utf_16(false)),
-            [0xfe, 0xff, ..] => return Some(utf_16(true)),
-            // In UTF-16, ASCII characters have a high byte of zero.
-            [first, 0, second, 0, ..] if *first > 0 && *second > 0 => return Some(utf_16(false)),
-            [0, first, 0, second, ..] if *first > 0 && *second > 0 => return Some(utf_16(true)),
-            _ if memchr(0, head).is_some() => return None,
-            _ => {}
+        if memchr(0, head).is_some() {
+            return None;
         }
         // Inside quotes, an escape character is part of a value.
         let outside = &head[..memchr(b'"', head).unwrap_or(head.len())];
@@ -97,24 +88,6 @@ impl Step {
                         (Escape::Parameters, b' '..=b'?') => Escape::Parameters,
                         (Escape::Begun | Escape::Parameters, _) => Escape::Outside,
                     };
-                }
-            }
-            Step::Utf16 { is_big_endian, odd_byte, high_surrogate } => {
-                for &byte in bytes {
-                    let Some(first) = odd_byte.take() else {
-                        *odd_byte = Some(byte);
-                        continue;
-                    };
-                    let unit = if *is_big_endian { [first, byte] } else { [byte, first] };
-                    let unit = u16::from_be_bytes(unit);
-                    if high_surrogate.is_none() && (0xd800..0xdc00).contains(&unit) {
-                        *high_surrogate = Some(unit);
-                        continue;
-                    }
-                    for char in char::decode_utf16(high_surrogate.take().into_iter().chain([unit])) {
-                        let char = char.unwrap_or(char::REPLACEMENT_CHARACTER);
-                        out.extend_from_slice(char.encode_utf8(&mut [0; 4]).as_bytes());
-                    }
                 }
             }
         }
@@ -181,11 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn utf_16_colours_and_carriage_returns_are_converted() {
-        for order in [u16::to_le_bytes, u16::to_be_bytes] {
-            let bytes: Vec<u8> = "{\"é\":\"😀\"}\n".encode_utf16().flat_map(order).collect();
-            assert_eq!(text_of(&bytes), "{\"é\":\"😀\"}\n");
-        }
+    fn colours_and_carriage_returns_are_converted() {
         assert_eq!(text_of(b"\x1b[1;32m{\x1b[0m}\n"), "{}\n");
         assert_eq!(text_of(b"one\rtwo\r"), "one\ntwo\n");
         assert_eq!(text_of(b"one\r\ntwo\r\n"), "one\r\ntwo\r\n");

@@ -4,6 +4,8 @@ use std::io::{self, Read};
 
 use memchr::memrchr;
 
+use super::text::decode;
+
 /// The usual size of a piece in bytes.
 pub(crate) const PIECE: usize = 256 << 10;
 
@@ -55,7 +57,7 @@ impl<R: Read> Pieces<R> {
         Pieces { whole_lines, ..self }
     }
 
-    /// Reads the next piece into `bytes`. Returns `None` after the last one, which may be empty.
+    /// Reads the next piece into `bytes`, as valid UTF-8. Returns `None` after the last one, which may be empty.
     pub(crate) fn next(&mut self, bytes: &mut Vec<u8>) -> Option<Piece> {
         if self.done {
             return None;
@@ -101,10 +103,20 @@ impl<R: Read> Pieces<R> {
                 }
             }
         }
+        if simdutf8::basic::from_utf8(bytes).is_err() {
+            let text = decode(bytes, !self.done);
+            self.tail.splice(..0, std::mem::replace(bytes, text.into_bytes()));
+        }
+
         let number = self.number;
         self.number += 1;
         Some(Piece { number, following, ignored_line })
     }
+}
+
+/// The text of one or more pieces.
+pub(crate) fn text_of_piece(bytes: &[u8]) -> &str {
+    simdutf8::basic::from_utf8(bytes).expect("pieces are valid UTF-8")
 }
 
 /// Removes an incomplete last line. Returns true if the removed line was not blank.

@@ -1,11 +1,13 @@
 //! The text of a source: decompressed, decoded, and with its beginning at hand to recognise the format.
 
 use std::fs::File;
-use std::io::{self, Read};
+use std::io::{self, Cursor, Read};
 use std::path::Path;
 use std::time::Instant;
 
+use encoding_rs_io::DecodeReaderBytesBuilder;
 use shakedown_history::ReadError;
+use shakedown_history::internal::escaped_byte;
 
 use super::compression::decompressed;
 use super::deadline_reader::DeadlineReader;
@@ -25,33 +27,38 @@ pub(crate) struct Text<'s> {
     pub rest: Box<dyn Read + Send + 's>,
 }
 
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
-
 /// The usual length of the head in bytes, and so the maximum of blank space before the first record.
 pub(crate) const HEAD: usize = 64 << 10;
 
 impl<'s> Text<'s> {
     pub(crate) fn of(source: &'s mut (dyn Read + Send)) -> io::Result<Text<'s>> {
-        let mut text = Text { head: Vec::new(), rest: decompressed(source)? };
+        // A file that is still being written must have its byte order mark before the decoder looks for one.
+        let Text { head, rest } = Text::begun(decompressed(source)?)?;
+        let bytes = Cursor::new(head).chain(rest);
+        let decoded = DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(bytes);
+
+        let mut text = Text::begun(Box::new(decoded))?;
         loop {
-            if let Err(error) = text.read_beginning() {
-                if text.head.is_empty() || error.kind() == io::ErrorKind::TimedOut {
-                    return Err(error);
-                }
-                text.rest = Box::new(Broken(Some(error)));
-            }
             match Rewritten::if_needed(&text.head, text.rest) {
-                Ok(rewritten) => text = Text { head: Vec::new(), rest: Box::new(rewritten) },
+                Ok(rewritten) => text = Text::begun(Box::new(rewritten))?,
                 Err(untouched) => {
                     text.rest = untouched;
                     break;
                 }
             }
         }
-        if text.head.starts_with(BYTE_ORDER_MARK) {
-            text.head.drain(..BYTE_ORDER_MARK.len());
-        }
         text.extend(HEAD.saturating_sub(text.head.len()));
+        Ok(text)
+    }
+
+    /// Reads the first bytes. An error after some of them is kept for the reader of the rest.
+    fn begun(rest: Box<dyn Read + Send + 's>) -> io::Result<Text<'s>> {
+        let mut text = Text { head: Vec::new(), rest };
+        match text.read_beginning() {
+            Ok(()) => {}
+            Err(error) if text.head.is_empty() || error.kind() == io::ErrorKind::TimedOut => return Err(error),
+            Err(error) => text.rest = Box::new(Broken(Some(error))),
+        }
         Ok(text)
     }
 
@@ -78,7 +85,7 @@ impl<'s> Text<'s> {
         text
     }
 
-    /// Reads enough to recognise the encoding: three bytes that are not blank, after a possible byte order mark.
+    /// Reads enough to recognise the notation: six bytes that are not blank.
     fn read_beginning(&mut self) -> io::Result<()> {
         let mut significant = 0;
         while significant < 6 && self.head.len() < HEAD {
@@ -102,20 +109,23 @@ pub(crate) fn valid_start(bytes: &[u8]) -> &str {
     bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid())
 }
 
-/// Moves bytes to the end of a text. Those that are no UTF-8 count as Latin-1, as spreadsheets and servers write it. If
-/// `more` bytes follow, an incomplete last character stays.
-pub(crate) fn decode(bytes: &mut Vec<u8>, more: bool, text: &mut String) {
-    let mut rest = &bytes[..];
-    while let Err(error) = std::str::from_utf8(rest).map(|valid| (text.push_str(valid), rest = &[])) {
-        text.push_str(valid_start(rest));
-        rest = &rest[error.valid_up_to()..];
-        if error.error_len().is_none() && more {
-            break;
+/// Replaces each byte that is no UTF-8 by a character of its own, and returns the text. If `more` bytes follow, an
+/// incomplete last character stays in `bytes`.
+pub(crate) fn decode(bytes: &mut Vec<u8>, more: bool) -> String {
+    let mut text = String::with_capacity(bytes.len());
+    let mut incomplete = Vec::new();
+
+    let mut chunks = bytes.utf8_chunks().peekable();
+    while let Some(chunk) = chunks.next() {
+        text.push_str(chunk.valid());
+        if more && chunks.peek().is_none() {
+            incomplete.extend_from_slice(chunk.invalid());
+        } else {
+            text.extend(chunk.invalid().iter().copied().map(escaped_byte));
         }
-        text.push(char::from(rest[0]));
-        rest = &rest[1..];
     }
-    bytes.drain(..bytes.len() - rest.len());
+    *bytes = incomplete;
+    text
 }
 
 /// Retries the reads of a growing source, which itself pauses between them.
@@ -154,6 +164,9 @@ pub(crate) fn other_file(head: &[u8]) -> Option<&'static str> {
             "found a tar archive: unpack it and pass the file with the records"
         }
         _ if head.starts_with(b"PAR1") => "found a Parquet file: export it as CSV or as JSON Lines",
+        [b' '..=b'~', 0, b' '..=b'~', 0, ..] | [0, b' '..=b'~', 0, b' '..=b'~', ..] => {
+            "found UTF-16 without a byte order mark: save the file as UTF-8"
+        }
         // Go describes the type of a value before the value.
         _ if is_binary && begins.contains("Result") => {
             "found the binary results of vegeta: vegeta encode FILE > requests.jsonl converts them"

@@ -1,5 +1,7 @@
 //! Describes violations of strings in words.
 
+use shakedown_history::internal::in_quotes;
+
 use crate::history::{NEVER, Operation, OperationId, Outcome};
 use crate::linearizability::automaton::Effect;
 use crate::linearizability::dead_end::MAX_QUOTED;
@@ -40,10 +42,10 @@ pub(super) fn describe(
 pub(super) fn quoted(text: &str) -> String {
     let characters = text.chars().count();
     if characters <= MAX_QUOTED {
-        return format!("{text:?}");
+        return in_quotes(text);
     }
     let end: String = text.chars().skip(characters - MAX_QUOTED).collect();
-    format!("{:?} ({characters} characters)", format!("…{end}"))
+    format!("{} ({characters} characters)", in_quotes(&format!("…{end}")))
 }
 
 /// The number of characters that are shown of what nothing explains.

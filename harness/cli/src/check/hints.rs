@@ -50,35 +50,6 @@ fn initial_as_understood(history: &History, question: &Question) -> Option<Strin
     Some(format!("--initial is taken as a value for each key: {}; all others as nil", shown.join(", ")))
 }
 
-/// A read may answer 0 or less for a missing key, and a dequeue for an empty queue. Returns the hint for that, and the
-/// history with nil in the place of that number.
-fn without_sentinel(read: Operation<'_>) -> Option<(String, History)> {
-    let history = read.history();
-    let sentinel @ &Value::Int(number @ ..=0) = read.result() else { return None };
-    let returns = |one: &Operation<'_>, value: &Value| {
-        one.function() == read.function() && one.outcome() == Outcome::Ok && one.result() == value
-    };
-
-    let has_delete = || history.operations().any(|one| one.function() == "write" && *one.argument() == Value::Nil);
-    let hint = match read.function() {
-        "read" if has_delete() => format!(
-            "a missing key reads as {number}: record that as null, or check deletes with --model store --initial {number}"
-        ),
-        "dequeue" | "pop" => format!("{number} means empty: record that answer as null"),
-        _ => return None,
-    };
-    let writes_it = |one: Operation<'_>| one.function() != read.function() && one.argument() == sentinel;
-    if history.operations().any(|one| returns(&one, &Value::Nil) || writes_it(one)) {
-        return None;
-    }
-
-    let with_nil = history.rewritten(|one| {
-        let result = if returns(&one, sentinel) { &Value::Nil } else { one.result() };
-        (one.key().cloned(), [one.argument().clone(), result.clone()])
-    });
-    Some((format!("the history is valid if {hint}"), with_nil))
-}
-
 fn causes(history: &History, question: &Question, answer: &Answer, budget: &Budget) -> Vec<String> {
     let anomalies = answer.verdict().anomalies();
     let shown = || anomalies.iter().flat_map(|anomaly| anomaly.operations()).map(|id| history.operation(id));
@@ -107,10 +78,6 @@ fn causes(history: &History, question: &Question, answer: &Answer, budget: &Budg
         if let Some(initial) = beginnings(history, question).into_iter().find(works) {
             let typed = quoted(&typed(&initial));
             hints.push(format!("the history is valid if the initial value is {initial}: --initial {typed}"));
-        } else if let Some((hint, with_nil)) = shown().find_map(without_sentinel)
-            && is_valid(&with_nil, question)
-        {
-            hints.push(hint);
         }
     }
     let returned_nil = |operation: Operation<'_>| {

@@ -55,6 +55,7 @@ impl CheckArguments {
         options.model_program = self.model_command.clone().map(|command| Arc::new(ModelCommand(command)) as _);
         options.consistency = self.consistency.as_deref().map(consistency).transpose()?;
         options.initial = self.initial.as_deref().map(parse_value);
+        options.missing = self.missing.as_deref().map(parse_value);
         options.transactions = transactions::Options {
             linearizable_keys: self.linearizable_keys,
             sequential_keys: self.sequential_keys,

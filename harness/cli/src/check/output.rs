@@ -8,8 +8,8 @@ use shakedown_checkers::check::{Question, check};
 use shakedown_checkers::history::{write_edn, write_json_lines};
 use shakedown_checkers::{Checked, History};
 use shakedown_history::internal::TieOrder;
+use shakedown_history::internal::with_unicode_escapes;
 use shakedown_results::store::owned::write_named;
-use shakedown_results::visible;
 
 use super::reduction;
 use crate::output::{CliError, warn};
@@ -116,14 +116,5 @@ fn written(history: &History, question: &Question, format: Format) -> io::Result
         Format::Jsonl => write_json_lines(history, &mut bytes)?,
         Format::Edn => write_edn(history, &mut bytes)?,
     }
-    let mut text = String::with_capacity(bytes.len());
-    for character in String::from_utf8_lossy(&bytes).chars() {
-        match character {
-            '\u{7f}'.. if !visible(character.encode_utf8(&mut [0; 4])).starts_with(character) => {
-                text += &format!("\\u{:04x}", character as u32);
-            }
-            _ => text.push(character),
-        }
-    }
-    Ok(text)
+    Ok(with_unicode_escapes(&String::from_utf8_lossy(&bytes)))
 }

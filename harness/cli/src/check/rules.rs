@@ -115,6 +115,7 @@ pub(super) fn refuse_options(arguments: &CheckArguments, model: &str) -> Result<
         ("--join", arguments.join),
         ("--report", arguments.report.is_some() && model != locks::MODEL),
         ("--initial", arguments.initial.is_some()),
+        ("--missing", arguments.missing.is_some()),
         ("--max-lost", arguments.invariants.max_lost.is_some()),
         ("--all", arguments.output.all),
         ("--reduce", arguments.output.reduce.is_some()),

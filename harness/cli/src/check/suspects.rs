@@ -52,6 +52,9 @@ fn doubt(suspect: &Suspect, verdict: VerdictKind, reader: &Reader, again: Option
     let meaning = meaning.as_ref()?;
     let found = match *understood {
         "ignored" => format!("the field `{field}` was ignored"),
+        "day-first" | "month-first" => {
+            format!("day and month could be swapped, and the dates were read as {understood}")
+        }
         _ => format!(
             "the field `{field}` was read as the name of the {understood}, which splits the log into several {understood}s"
         ),

@@ -117,7 +117,9 @@ fn a_pass_that_tested_too_little_is_undecided_and_an_initial_value_is_suggested(
         few.1
     );
     let strange = check(&[read(r#""type":"ok","f":"read","value":0"#), write].concat(), &[]);
-    assert!(strange.1.contains("the history is valid if the initial value is 0: --initial 0"), "{}", strange.1);
+    assert_eq!(strange.0, Some(2), "{}", strange.1);
+    let early = check(&[read(r#""type":"ok","f":"read","value":3"#), write].concat(), &[]);
+    assert!(early.1.contains("the history is valid if the initial value is 3: --initial 3"), "{}", early.1);
 }
 
 #[test]
@@ -153,7 +155,7 @@ fn the_invariant_is_guessed_for_snapshot_reads() {
     ] {
         let line = |kind: &str| format!(r#"{{"process":0,"type":"{kind}","f":"read","value":{value}}}"#);
         fs::write(folder.path().join(file), [line("invoke"), line("ok")].join("\n")).unwrap();
-        let output = shakedown(folder.path(), &["check", file]);
+        let output = shakedown(folder.path(), &["check", "--missing", "null", file]);
         assert!(text(&output.stdout).contains(expected), "{}", text(&output.stdout));
     }
 }
@@ -328,10 +330,7 @@ fn real_time_order_needs_invocations() {
 #[test]
 fn reads_without_a_recorded_value_are_reported() {
     let folder = folder();
-    let lines = [
-        r#"{"process":1,"type":"invoke","f":"read","value":null}"#,
-        r#"{"process":1,"type":"ok","f":"read","value":null}"#,
-    ];
+    let lines = ["{:process 1, :type :invoke, :f :read, :value nil}", "{:process 1, :type :ok, :f :read, :value nil}"];
     fs::write(folder.path().join("nil"), lines.join("\n")).unwrap();
     let output = shakedown(folder.path(), &["check", "--model", "register", "--initial", "0", "nil"]);
     assert!(text(&output.stdout).contains("1 read returned nil"), "{}", text(&output.stdout));
@@ -473,15 +472,15 @@ fn a_history_may_lose_as_many_elements_as_the_user_allows() {
 fn a_write_of_nil_that_took_no_effect_changes_no_verdict() {
     let status = |write: &str, swapped_in: &str| {
         let history = format!(
-            r#"{{"process":0,"type":"invoke","f":"write","value":null}}
-{{"process":0,"type":"{write}","f":"write","value":null}}
-{{"process":0,"type":"invoke","f":"write","value":1}}
-{{"process":0,"type":"ok","f":"write","value":1}}
-{{"process":0,"type":"invoke","f":"cas","value":[5,{swapped_in}]}}
-{{"process":0,"type":"ok","f":"cas","value":false}}
-{{"process":0,"type":"invoke","f":"read","value":null}}
-{{"process":0,"type":"ok","f":"read","value":null}}
-"#
+            "{{:process 0, :type :invoke, :f :write, :value nil}}
+{{:process 0, :type :{write}, :f :write, :value nil}}
+{{:process 0, :type :invoke, :f :write, :value 1}}
+{{:process 0, :type :ok, :f :write, :value 1}}
+{{:process 0, :type :invoke, :f :cas, :value [5 {swapped_in}]}}
+{{:process 0, :type :ok, :f :cas, :value false}}
+{{:process 0, :type :invoke, :f :read, :value nil}}
+{{:process 0, :type :ok, :f :read, :value nil}}
+"
         );
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, history).unwrap();
@@ -499,5 +498,5 @@ fn a_write_of_nil_that_took_no_effect_changes_no_verdict() {
     // A read of nil is a result only if the register can hold nil. Otherwise, its result was not recorded.
     assert_eq!(status("ok", "6"), Some(1));
     assert_ne!(status("fail", "6"), Some(1));
-    assert_eq!(status("fail", "null"), status("fail", "6"));
+    assert_eq!(status("fail", "nil"), status("fail", "6"));
 }

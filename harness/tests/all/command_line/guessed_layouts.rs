@@ -25,7 +25,7 @@ fn no_option_makes_a_file_valid_by_dropping_all_answers() {
 }
 
 #[test]
-fn an_initial_value_that_leaves_reads_unjudged_is_not_suggested() {
+fn an_initial_value_that_would_have_vanished_is_not_suggested() {
     let file = records(&[
         r#""op":"txn","value":[["w","a",4]]"#,
         r#""op":"txn","value":[["r","a",null],["r","b",null]],"result":[["r","a",null],["r","b",0]]"#,
@@ -33,7 +33,7 @@ fn an_initial_value_that_leaves_reads_unjudged_is_not_suggested() {
 
     let (status, said) = check(&file, &[]);
     assert!(status == 1 && !said.contains("--initial"), "{said}");
-    assert_says(&file, &["--initial", "0"], 0, "1 read returned nil, which no register held");
+    assert_says(&file, &["--initial", "0"], 1, "read nil from key a");
 }
 
 /// Two objects, each of which is written and then read. `field` says which one is meant.

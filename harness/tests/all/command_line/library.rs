@@ -81,7 +81,11 @@ fn the_library_judges_conditions_and_results() {
 #[test]
 fn the_options_of_the_library_mean_what_the_flags_do() {
     let mut options = CheckOptions::default();
-    assert_eq!(agreed_on(READS_ZERO, &[], &options), Ok("invalid"));
+    assert_eq!(agreed_on(READS_ZERO, &[], &options), Err(ErrorKind::NotUnderstood));
+
+    options.missing = Some(Value::Nil);
+    assert_eq!(agreed_on(READS_ZERO, &["--missing=null"], &options), Ok("invalid"));
+    options.missing = None;
 
     options.initial = Some(Value::Int(0));
     assert_eq!(agreed_on(READS_ZERO, &["--initial=0"], &options), Ok("valid"));

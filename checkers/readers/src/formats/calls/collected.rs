@@ -16,6 +16,7 @@ use crate::origin::Whole;
 use crate::problem::Problem;
 use crate::question::{IGNORED, OpenQuestion, Stake};
 use crate::records::Times;
+use crate::renaming::Renaming;
 
 /// The room for further calls, as a multiple of those so far.
 const GROWTH: usize = 7;
@@ -149,8 +150,10 @@ impl Calls {
     }
 
     /// Gives the calls their times, and takes them out.
-    pub(crate) fn timeline(&mut self, is_declared: bool, account: &mut Account) -> Result<Timeline, Problem> {
+    pub(crate) fn timeline(&mut self, renaming: &Renaming, account: &mut Account) -> Result<Timeline, Problem> {
+        let is_declared = renaming.mapping().is_some();
         self.decide_unit(is_declared, account)?;
+        self.times.order_dates(renaming, account)?;
 
         let mut timeline = std::mem::take(&mut self.timeline);
         for (call, span) in timeline.calls.iter_mut().zip(std::mem::take(&mut self.spans)) {

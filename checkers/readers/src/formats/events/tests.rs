@@ -83,7 +83,7 @@ fn errors_name_the_problem_and_its_place() {
             event(r#""value":1000000000000000000000"#),
             "h:1:1: found 1000000000000000000000: expected a number that fits",
         ),
-        (event(r#""value":1e999"#), "h:1:1: found a number that is too large"),
+        (event(r#""value":1e999"#), "h:1:1: found 1e999: expected a number that fits into 64 bits"),
         (event(r#""value":{"a":1,"a":2}"#), "h:1:1: found the key a twice: expected it once"),
     ] {
         assert!(error_of(&json).starts_with(error), "{json} gave {}", error_of(&json));

@@ -178,10 +178,8 @@ fn errors_before_the_damage_are_reported_first() {
 fn utf_16_and_carriage_returns_are_read() {
     let text = EVENT.to_owned() + &EVENT.replace('0', "1");
     for order in [u16::to_le_bytes, u16::to_be_bytes] {
-        for text in [text.clone(), format!("\u{feff}{text}")] {
-            let bytes: Vec<u8> = text.encode_utf16().flat_map(order).collect();
-            assert_eq!(read("h", &bytes[..]).unwrap().len(), 2);
-        }
+        let bytes: Vec<u8> = format!("\u{feff}{text}").encode_utf16().flat_map(order).collect();
+        assert_eq!(read("h", &bytes[..]).unwrap().len(), 2);
     }
     for end in ["\r", "\r\n"] {
         assert_eq!(read("h", text.replace('\n', end).as_bytes()).unwrap().len(), 2);
@@ -214,20 +212,6 @@ fn other_file_types_are_rejected() {
     let folder = env!("CARGO_MANIFEST_DIR");
     let error = read_file(Path::new(folder)).unwrap_err();
     assert!(matches!(error, ReadError::Io { .. }) && error.to_string().starts_with(&format!("{folder}: ")));
-}
-
-#[test]
-fn invalid_utf_8_is_rejected_at_its_byte() {
-    assert_eq!(
-        error_of([EVENT.as_bytes(), b"{\"f\":\"\xff\"}"].concat()),
-        "h:2:7: found the byte 0xff: expected UTF-8 text"
-    );
-    assert_eq!(
-        error_of(b"INFO  jepsen.util - 0\t:invoke\t:read\t\"\xc3\""),
-        "h:1:37: found a value that is no UTF-8: convert the file with iconv"
-    );
-    assert_eq!(error_of(b"[{\"f\":\n\"\xed\xa0\x80\"}]"), "h:2:2: found the byte 0xed: expected UTF-8 text");
-    assert_eq!(error_of(b"{:process 0\n:f \"\xc3\x28\"}"), "h:2:5: found the byte 0xc3: expected UTF-8 text");
 }
 
 #[test]

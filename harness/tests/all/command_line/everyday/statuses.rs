@@ -291,7 +291,7 @@ fn go_reads_a_missing_key_as_empty_text_under_any_names() {
     let history = r#"read > result=""; set value=a >; read > result=a"#;
     assert_eq!(in_json(history, &[]), ["valid"; 2]);
     assert_eq!(in_json(&format!(r#"{history}; read > result="""#), &[]), ["invalid"; 2]);
-    assert_eq!(in_json(&format!("read > result=null; {history}"), &[]), ["invalid"; 2]);
+    assert_eq!(in_json(&format!("read > result=null; {history}"), &[]), ["refused"; 2]);
 }
 
 #[test]

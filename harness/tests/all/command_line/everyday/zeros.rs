@@ -73,7 +73,7 @@ fn a_new_key_may_have_the_version_0() {
 #[test]
 fn a_deleted_key_may_read_as_a_number() {
     let file = nested("put key=x value=7 >; delete key=x >; get key=x > result=-1");
-    assert!(said(&file, &[]).contains("--model store --initial -1"));
+    assert!(said(&file, &[]).contains("valid with --missing -1"));
     assert_eq!(verdicts(&["--initial", "-1"], &[&file]), ["valid"]);
 
     let lost = nested("put key=x value=0 >; delete key=x >; get key=x > result=0");
@@ -93,7 +93,7 @@ fn the_padded_value_of_a_read_is_not_its_answer() {
 #[test]
 fn an_empty_stack_may_answer_with_a_number() {
     let file = nested("pop > result=-1; push value=4 >; pop > result=4");
-    assert!(said(&file, &[]).contains("valid if -1 means empty"));
+    assert!(said(&file, &[]).contains("valid with --missing -1"));
 }
 
 #[test]

@@ -1,0 +1,160 @@
+//! Finds out whether a source writes the day or the month first, in dates such as `03/05/2026`.
+
+use crate::account::Suspect;
+use crate::question::{OpenQuestion, Stake};
+use crate::renaming::Renaming;
+
+/// The subject of the question about the order, and its answers.
+const DATES: &str = "dates";
+pub(crate) const DATE_ORDERS: [(&str, DateOrder); 2] =
+    [("month-first", DateOrder::MonthFirst), ("day-first", DateOrder::DayFirst)];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DateOrder {
+    MonthFirst,
+    DayFirst,
+}
+
+impl DateOrder {
+    /// The order that the user has given, in a mapping or as a renaming.
+    pub(crate) fn declared(renaming: &Renaming) -> Option<DateOrder> {
+        let renamed = DATE_ORDERS.into_iter().find(|(name, _)| renaming.new_name(DATES) == Some(name));
+        renaming.mapping().and_then(|mapping| mapping.dates).or(renamed.map(|(_, order)| order))
+    }
+
+    /// The order that some date with a time in this text shows.
+    pub(crate) fn shown_in(text: &str) -> Option<DateOrder> {
+        memchr::memchr2_iter(b'/', b'-', text.as_bytes()).find_map(|separator| {
+            let before = text[..separator].trim_end_matches(|char: char| char.is_ascii_digit());
+            let date = &text[before.len()..text.floor_char_boundary(separator + "/12/2026 at 12:".len())];
+            let is_date = !before.ends_with(['/', '-']) && date.contains(':');
+            if is_date { DayAndMonth::parse(date)?.evident_order() } else { None }
+        })
+    }
+
+    /// The order of most sources that have this separator in their dates.
+    pub(crate) fn usual(has_slashes: bool) -> DateOrder {
+        if has_slashes { DateOrder::MonthFirst } else { DateOrder::DayFirst }
+    }
+
+    /// The name of this order, and the name of the other one.
+    fn names(self) -> (&'static str, &'static str) {
+        let [(month_first, _), (day_first, _)] = DATE_ORDERS;
+        if self == DateOrder::MonthFirst { (month_first, day_first) } else { (day_first, month_first) }
+    }
+}
+
+/// The two numbers before the year, in the order of the source.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct DayAndMonth {
+    numbers: [u8; 2],
+    has_slashes: bool,
+}
+
+impl DayAndMonth {
+    /// Parses the start of a text such as `3/5/2026` or `03-05-26`.
+    pub(crate) fn parse(text: &str) -> Option<DayAndMonth> {
+        let mut parts = text.splitn(3, ['/', '-']);
+        let mut number = || parts.next().filter(|part| part.len() <= 2)?.parse().ok();
+        let numbers = [number()?, number()?];
+
+        let has_year = parts.next()?.bytes().take_while(u8::is_ascii_digit).count() >= 2;
+        has_year.then_some(DayAndMonth { numbers, has_slashes: text[..3].contains('/') })
+    }
+
+    pub(crate) fn evident_order(self) -> Option<DateOrder> {
+        match self.numbers {
+            [13..=31, 1..=12] => Some(DateOrder::DayFirst),
+            [1..=12, 13..=31] => Some(DateOrder::MonthFirst),
+            _ => None,
+        }
+    }
+}
+
+/// A summary of the dates in one or more sources.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Dates {
+    first: Option<DayAndMonth>,
+    has_several_days: bool,
+    /// The order that some date has shown.
+    pub evident: Option<DateOrder>,
+    /// The order under which dates were read although nothing had shown it.
+    pub assumed: Option<DateOrder>,
+}
+
+impl Dates {
+    pub(crate) fn observe(&mut self, date: DayAndMonth) {
+        self.has_several_days |= *self.first.get_or_insert(date) != date;
+        self.evident = self.evident.or(date.evident_order());
+    }
+
+    /// Returns the order under which to read these dates: the known one, or else the usual one. `None` without dates.
+    pub(crate) fn decide(&mut self, known: Option<DateOrder>) -> Option<DateOrder> {
+        if known.is_none() {
+            self.assumed = self.first.map(|date| DateOrder::usual(date.has_slashes));
+        }
+        known.or(self.assumed)
+    }
+
+    pub(crate) fn merge(&mut self, other: Dates) {
+        other.first.into_iter().for_each(|date| self.observe(date));
+        self.has_several_days |= other.has_several_days;
+        self.evident = self.evident.or(other.evident);
+        self.assumed = self.assumed.or(other.assumed);
+    }
+
+    /// The problem, if a date contradicts the order that the user has given.
+    pub(crate) fn contradiction(self, renaming: &Renaming) -> Option<String> {
+        let (evident, other) = self.evident?.names();
+        let is_contradicted = DateOrder::declared(renaming)? != self.evident?;
+        is_contradicted.then(|| format!("found a date that is {evident}: expected {other}, as `{DATES}` says"))
+    }
+
+    /// The assumed order, and the other one. Within one day, the order does not matter.
+    fn doubt(self) -> Option<(&'static str, &'static str)> {
+        self.assumed.filter(|_| self.has_several_days).map(DateOrder::names)
+    }
+
+    /// The question for a history.
+    pub(crate) fn question(self) -> Option<OpenQuestion> {
+        let (assumed, other) = self.doubt()?;
+        let finding = format!("day and month could be swapped, and the `{DATES}` were read as {assumed}");
+        Some(OpenQuestion::new(finding, DATES, assumed, &[other]).at_stake(Stake::Tried, Stake::Tried))
+    }
+
+    /// The question for a log of locks or requests.
+    pub(crate) fn suspect(self) -> Option<Suspect> {
+        let (understood, other) = self.doubt()?;
+        Some(Suspect { field: DATES.to_owned(), line: 1, meaning: Some(other.to_owned()), understood, is_likely: true })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_above_12_shows_the_order() {
+        for (text, shown) in [
+            ("7;1/2/2026 9:00:00;13/02/2026 @ 12:00:00", Some(DateOrder::DayFirst)),
+            ("12-13-26, 12:00", Some(DateOrder::MonthFirst)),
+            ("1/2/2026 12:00:00 2026/13/01 12:00:00 key=13/01/26 /", None),
+        ] {
+            assert_eq!(DateOrder::shown_in(text), shown, "{text}");
+        }
+    }
+
+    #[test]
+    fn files_of_one_day_each_raise_a_question_together() {
+        let [mut first, second] = ["12/03/2026", "13/03/2026"].map(|text| {
+            let mut dates = Dates::default();
+            dates.observe(DayAndMonth::parse(text).unwrap());
+            dates.decide(dates.evident);
+            dates
+        });
+        assert_eq!((first.question(), second.question()), (None, None));
+
+        first.merge(second);
+        assert_eq!(first.question().unwrap().others, ["day-first"]);
+    }
+}
