@@ -132,6 +132,15 @@ fn shown_answers(checked: &Checked) -> impl Iterator<Item = &Value> {
     shown.flat_map(|id| answers(checked.history.operation(id))).filter(|answer| **answer != Value::Nil)
 }
 
+/// Tests write counts from 1, as numbers or within texts. Such an answer that nobody wrote is a read out of thin air.
+fn looks_like_data(answer: &Value) -> bool {
+    match answer {
+        Value::Int(number) => (1..i32::MAX.into()).contains(number),
+        Value::Text(text) => !text.starts_with('-') && text.contains(|digit| matches!(digit, '1'..='9')),
+        _ => false,
+    }
+}
+
 /// An answer in a proof that nobody wrote. It is not the initial value either.
 fn unwritten_answer(checked: &Checked) -> Option<&Value> {
     /// Each candidate costs a pass over the history.
@@ -147,7 +156,8 @@ fn unwritten_answer(checked: &Checked) -> Option<&Value> {
         initial => initial.as_ref() == Some(answer),
     };
     let is_written = |answer: &Value| checked.history.operations().any(|operation| may_write(operation, answer));
-    shown_answers(checked).take(MAX_CANDIDATES).find(|answer| !is_initial(answer) && !is_written(answer))
+    let unusual = shown_answers(checked).filter(|answer| !looks_like_data(answer));
+    unusual.take(MAX_CANDIDATES).find(|answer| !is_initial(answer) && !is_written(answer))
 }
 
 /// A check under one option that explains an unwritten answer.

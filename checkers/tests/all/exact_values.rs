@@ -140,6 +140,7 @@ fn an_answer_that_nobody_wrote_does_not_hide_a_violation() {
 
     assert_eq!(verdict(table(&["write,x,1", "read,x,0"]), |_| {}), "invalid");
     assert_eq!(verdict(table(&["read,x,1", "write,x,1"]), |_| {}), "invalid");
+    assert_eq!(verdict(table(&["read,x,7", "write,x,1"]), |_| {}), "invalid");
 }
 
 #[test]
