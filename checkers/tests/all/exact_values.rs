@@ -8,8 +8,8 @@ use shakedown_checkers::history::{Pattern, Reader};
 use shakedown_checkers::{CheckError, CheckOptions, Checked, Value, check_file};
 
 fn checked(text: impl AsRef<[u8]>, change: impl FnOnce(&mut CheckOptions)) -> Result<Checked, CheckError> {
-    let file = tempfile::NamedTempFile::new().unwrap();
-    fs::write(&file, text).unwrap();
+    let file = tempfile::NamedTempFile::new().expect("a temporary file");
+    fs::write(&file, text).expect("the file is writable");
     let mut options = CheckOptions::default();
     change(&mut options);
     check_file(&file, &options)
@@ -20,7 +20,7 @@ fn verdict(text: impl AsRef<[u8]>, change: impl FnOnce(&mut CheckOptions)) -> &'
 }
 
 fn question(text: impl AsRef<[u8]>) -> String {
-    checked(text, |_| {}).unwrap_err().to_string()
+    checked(text, |_| {}).expect_err("the verdict is open").to_string()
 }
 
 /// A header, and the text of one operation in each format. `OP`, `VALUE`, `START` and `END` are replaced.
