@@ -38,7 +38,9 @@ fn preemptions_do_not_turn_a_long_start_into_an_outage() {
     fs::write(project.path("edited.json"), json!(plan).to_string()).unwrap();
 
     let line = project.expect("replay edited.json --system store/store.toml --format json", 0, "simulated_seconds");
-    let replay: Value = serde_json::from_str(line.lines().find(|line| line.starts_with('{')).unwrap()).unwrap();
+    // On a busy machine, a note on the progress follows the line.
+    let json = &line[line.find('{').unwrap()..];
+    let replay: Value = serde_json::Deserializer::from_str(json).into_iter().next().unwrap().unwrap();
     assert_eq!(replay["run"]["programs"]["waited"]["missed_service"], false, "{replay}");
 }
 
