@@ -7,8 +7,12 @@ use crate::project::Project;
 const RUN: &str = "run --system shop.toml --seed 0 --time 100ms --faults kill --probes 20s";
 
 fn shop(bugs: &str) -> Project {
+    service(include_str!("ticket_shop.py"), bugs)
+}
+
+fn service(program: &str, bugs: &str) -> Project {
     let project = Project::empty();
-    fs::write(project.path("shop.py"), include_str!("ticket_shop.py")).unwrap();
+    fs::write(project.path("shop.py"), program).unwrap();
 
     let system = format!(
         "simulate = true\nnodes = 1\nconverge_ms = 30000\n\
@@ -36,6 +40,15 @@ fn each_probe_finds_its_bug_and_passes_after_the_fix() {
     let fixed = project.edit("shop.toml", "tears races forgets", "none");
     let output = fixed.expect(RUN, 0, "3 kept failures passed");
     assert!(output.contains("Probed POST /buy/*, POST /name/*/ann, POST /top-up/*/*, POST /users"), "{output}");
+}
+
+#[test]
+#[ignore = "needs Python and namespaces"]
+fn attempts_may_be_logged_and_counted_but_not_applied_twice() {
+    let project = service(include_str!("invoices.py"), "none");
+    project.expect(RUN, 0, "GET /report counts attempts");
+
+    project.edit("shop.toml", "'none'", "'doubles'").expect(RUN, 1, "racing writes: POST /invoices/*");
 }
 
 #[test]

@@ -18,6 +18,12 @@ pub(crate) enum Verdict {
     },
 }
 
+impl Verdict {
+    pub(crate) fn is_failure(&self) -> bool {
+        matches!(self, Verdict::Fails { .. })
+    }
+}
+
 /// One experiment with all that decides it.
 #[derive(Clone, Copy)]
 pub(crate) struct Case<'a> {
@@ -58,7 +64,7 @@ impl Case<'_> {
             Act::Stop(_) => self.durability(&changed),
             Act::Cut(_) => self.atomicity(),
             Act::Overlap { .. } => self.linearizability(),
-            Act::Serial { .. } | Act::Peek(_) => unreachable!("a control is no experiment"),
+            Act::Serial { .. } | Act::Peek(_) | Act::Spoiled { .. } => unreachable!("a control is no experiment"),
         }
     }
 

@@ -49,6 +49,8 @@ pub(crate) struct Masks {
     fields: BTreeMap<(String, String), bool>,
     places: BTreeSet<Place>,
     readers: BTreeSet<usize>,
+    /// The routes and paths that count [attempts](super::attempts). They are compared, unless a step has only added to them.
+    tallies: BTreeSet<(String, String)>,
 }
 
 impl State {
@@ -95,6 +97,17 @@ impl State {
         different
     }
 
+    /// The values at a place that an earlier state did not have, or not as often.
+    pub(crate) fn added_to(&self, earlier: &State, place: &Place) -> Vec<&str> {
+        let count = |values: &[String], value: &String| {
+            values.partition_point(|other| other <= value) - values.partition_point(|other| other < value)
+        };
+
+        let own = self.values(place);
+        let others = earlier.values(place);
+        own.iter().filter(|value| count(own, value) > count(others, value)).map(String::as_str).collect()
+    }
+
     /// The value at a place, if that is one number.
     pub(crate) fn number(&self, place: &Place) -> Option<f64> {
         let [value] = self.values(place) else { return None };
@@ -104,13 +117,10 @@ impl State {
     /// True if the values at a place have only grown in number, or differ only in digits that may come from a sequence.
     pub(crate) fn is_repetition_of(&self, place: &Place, other: &State) -> bool {
         let [own, others] = [self, other].map(|state| state.values(place));
-        let without_digits = |values: &[String]| {
-            BTreeSet::from_iter(values.iter().map(|value| value.replace(|letter: char| letter.is_ascii_digit(), "")))
-        };
+        let shapes = |values: &[String]| BTreeSet::from_iter(values.iter().map(|value| without_digits(value)));
 
         let has_new_zero = own.iter().any(|value| value == "0" && !others.contains(value));
-        own.len() > others.len()
-            || own.len() == others.len() && without_digits(own) == without_digits(others) && !has_new_zero
+        own.len() > others.len() || own.len() == others.len() && shapes(own) == shapes(others) && !has_new_zero
     }
 
     /// The words for a place, such as `credit = 15`. Of a long list, they have only values that `other` lacks.
@@ -151,6 +161,15 @@ impl Masks {
 
     pub(crate) fn extend(&mut self, other: Masks) {
         self.fields.extend(other.fields);
+        self.tallies.extend(other.tallies);
+    }
+
+    pub(crate) fn learn_tallies(&mut self, places: Vec<Place>) {
+        self.tallies.extend(places.into_iter().map(|place| (place.route, place.path)));
+    }
+
+    pub(crate) fn is_tally(&self, place: &Place) -> bool {
+        self.tallies.contains(&(place.route.clone(), place.path.clone()))
     }
 
     pub(crate) fn with_readers(&self, readers: impl IntoIterator<Item = usize>) -> Masks {
@@ -206,6 +225,10 @@ fn comparable(path: &str, leaf: &Json) -> String {
     } else {
         without_volatile(&leaf.to_string())
     }
+}
+
+pub(crate) fn without_digits(value: &str) -> String {
+    value.replace(|letter: char| letter.is_ascii_digit() || letter == '.', "")
 }
 
 pub(crate) fn without_volatile(text: &str) -> String {

@@ -153,7 +153,7 @@ impl Tape {
         let change = Statement::for_file(node, self.order, call, file.as_deref())?;
 
         let is_caught = self.catches(node, &change.name);
-        let delay = self.delay_of_writes.filter(|_| change.writes());
+        let delay = if change.writes() { self.delay_of_writes } else { None };
         self.file_changes.push(change);
         if is_caught { Some(self.spring(node).map_or(Delay::Turn, Delay::Thread)) } else { delay.map(Delay::Thread) }
     }
