@@ -11,7 +11,6 @@
 //! Each run follows a [`script`]: the tests run up to a request, and the prober then sends their further requests itself.
 //! Only a confirmation can fail a campaign.
 
-mod attempts;
 pub(crate) mod choice;
 mod confirmation;
 mod judge;

@@ -46,7 +46,7 @@ fn each_probe_finds_its_bug_and_passes_after_the_fix() {
 #[ignore = "needs Python and namespaces"]
 fn attempts_may_be_logged_and_counted_but_not_applied_twice() {
     let project = service(include_str!("invoices.py"), "none");
-    project.expect(RUN, 0, "GET /report counts attempts");
+    project.expect(RUN, 0, "only a log is out of step");
 
     project.edit("shop.toml", "'none'", "'doubles'").expect(RUN, 1, "racing writes: POST /invoices/*");
 }

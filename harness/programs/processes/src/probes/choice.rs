@@ -166,11 +166,6 @@ impl<'a> Choice<'a> {
         cuts.take(MAX_POINTS).map(|point| point.name.clone()).collect()
     }
 
-    /// The place before the last transaction of a write, if it has several.
-    pub(crate) fn last_cut(&self, write: usize) -> Option<StatementName> {
-        self.points(write).into_iter().rfind(Point::is_between_transactions).map(|point| point.name)
-    }
-
     /// True if a node makes several transactions for this write.
     pub(crate) fn has_several_transactions(&self, write: usize) -> bool {
         self.points(write).iter().any(Point::is_between_transactions)

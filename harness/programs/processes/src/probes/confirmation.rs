@@ -14,12 +14,11 @@ use shakedown_simulator::run::runner::Finding;
 use shakedown_system::ModeInfo;
 use shakedown_workloads::interned;
 
-use super::attempts;
 use super::choice::Choice;
 use super::judge::{Case, Verdict};
 use super::lab::Lab;
 use super::script::{Act, Observed, Outcome, Script, Side, Step};
-use super::state::{Masks, Place, without_volatile};
+use super::state::{Masks, without_volatile};
 use super::suite::{Suite, is_accepted};
 use crate::cluster::simulation::Stop;
 use crate::verdict::{Ran, conclude};
@@ -98,10 +97,10 @@ fn experiment(lab: &Lab<'_>, probe: &Probe, stop: &mut Option<Stop>) -> Judged<C
     }
 
     let step = resolve(lab, &suite, probe)?;
-    let (outcome, mut ran) = lab.run(&suite, &Script::alone(step.clone()), stop.take());
+    let (outcome, mut ran) = lab.run(&suite, &alone(step.clone()), stop.take());
 
     let verdict = match compare(lab, &suite, probe, &step, &outcome) {
-        Ok(comparison) => comparison.verdict,
+        Ok(verdict) => verdict,
         Err(reason) => {
             ran.execution.findings.clear();
             Verdict::Unjudged(reason)
@@ -112,11 +111,20 @@ fn experiment(lab: &Lab<'_>, probe: &Probe, stop: &mut Option<Stop>) -> Judged<C
 
 pub(crate) fn recorded(lab: &Lab<'_>) -> Judged<Arc<Suite>> {
     let outcome = lab.record();
-    outcome.suite.clone().ok_or_else(|| format!("without faults, {}", outcome.trouble_words()))
+    outcome.suite.clone().ok_or_else(|| format!("without faults, {}", trouble_of(&outcome)))
+}
+
+fn trouble_of(outcome: &Outcome) -> String {
+    let of_test = outcome.failed_test.as_ref().map(|test| format!("the test {} {}", test.name, test.end));
+    outcome.trouble.clone().or(of_test).unwrap_or_else(|| "a server has failed".to_owned())
 }
 
 fn hosts(lab: &Lab<'_>, nodes: &[String]) -> Vec<usize> {
     nodes.iter().filter_map(|name| lab.plan.nodes.iter().position(|node| node == name)).collect()
+}
+
+fn alone(step: Step) -> Script {
+    Script::Replay { steps: vec![step], max_steps: u64::MAX }
 }
 
 /// Finds the requests of a probe. If a fix has replaced its statement, the most promising one stands for it.
@@ -153,77 +161,38 @@ fn after_answer(cut: &StatementName) -> StatementName {
     StatementName { nth: u32::MAX, ..cut.clone() }
 }
 
-struct Comparison {
-    verdict: Verdict,
-    /// The places that were shown to count attempts.
-    tallies: Vec<Place>,
-}
-
-impl From<Verdict> for Comparison {
-    fn from(verdict: Verdict) -> Comparison {
-        Comparison { verdict, tallies: Vec::new() }
-    }
-}
-
 /// Most experiments agree with their first controls, so the others run only if they are needed.
-fn compare(lab: &Lab<'_>, suite: &Suite, probe: &Probe, step: &Step, outcome: &Outcome) -> Judged<Comparison> {
+fn compare(lab: &Lab<'_>, suite: &Suite, probe: &Probe, step: &Step, outcome: &Outcome) -> Judged<Verdict> {
     let mut controls = Vec::new();
     for control in first_controls(step) {
-        controls.push(lab.observe(suite, control)?);
+        controls.push(observe(lab, suite, control)?);
     }
     let experiment = match outcome.observed.first() {
         Some(experiment) => experiment,
         // The run has that finding itself.
-        None if outcome.has_finding => return Ok(Verdict::Holds.into()),
-        None => return Err(outcome.trouble_words()),
+        None if outcome.has_finding => return Ok(Verdict::Holds),
+        None => return Err(trouble_of(outcome)),
     };
     if experiment.before != controls[0].before {
         return Err("the runs of the tests differ before the experiment".to_owned());
     }
 
-    let first = Case { suite, step, experiment, controls: &Vec::from_iter(&controls), masks: &Masks::default() };
-    let verdict = first.judge();
-    if !verdict.is_failure() {
-        return Ok(verdict.into());
+    let judge = |controls: &[Observed], masks: &Masks| {
+        Case { suite, step, experiment, controls: &Vec::from_iter(controls), masks }.judge()
+    };
+    let verdict = judge(&controls, &Masks::default());
+    if !matches!(verdict, Verdict::Fails { .. }) {
+        return Ok(verdict);
     }
 
     for control in further_controls(lab, step, experiment) {
-        controls.push(lab.observe(suite, control)?);
+        controls.push(observe(lab, suite, control)?);
     }
     let (masks, second) = second_control(lab, probe)?;
 
     // Its state may have other names, but its answers are as right as any.
     controls.push(Observed { answers: second.answers, ..controls[0].clone() });
-    Ok(judge_with_tallies(lab, Case { suite, step, experiment, controls: &Vec::from_iter(&controls), masks: &masks }))
-}
-
-/// The controls that find tallies run only if they can change the verdict.
-fn judge_with_tallies(lab: &Lab<'_>, case: Case<'_>) -> Comparison {
-    let judge_without = |places: &[Place]| Case { masks: &case.masks.with_places(places.to_vec()), ..case }.judge();
-    let verdict = case.judge();
-    if !verdict.is_failure() || judge_without(&attempts::surplus(case)).is_failure() {
-        return verdict.into();
-    }
-
-    let tallies = attempts::tallies(lab, case);
-    let verdict = match judge_without(&tallies) {
-        Verdict::Holds | Verdict::Unjudged(_) => {
-            Verdict::Remark(format!("{} counts attempts, and not only what was done", tallies[0].route))
-        }
-        other => other,
-    };
-    Comparison { verdict, tallies }
-}
-
-/// What the confirmation of a probe has learned about the reads, so that a search need not learn it for each route.
-pub(crate) fn learned_masks(lab: &Lab<'_>, probe: &Probe) -> Judged<Masks> {
-    let suite = recorded(lab)?;
-    let step = resolve(lab, &suite, probe)?;
-    let outcome = lab.outcome(&suite, Script::alone(step.clone()));
-
-    let (mut masks, _) = second_control(lab, probe)?;
-    masks.learn_tallies(compare(lab, &suite, probe, &step, &outcome)?.tallies);
-    Ok(masks)
+    Ok(judge(&controls, &masks))
 }
 
 pub(crate) fn first_controls(step: &Step) -> Vec<Step> {
@@ -258,15 +227,15 @@ fn further_controls(lab: &Lab<'_>, step: &Step, experiment: &Observed) -> Vec<St
             }
             controls
         }
-        Act::Serial { .. } | Act::Peek(_) | Act::Spoiled { .. } => unreachable!("a control is no experiment"),
+        Act::Serial { .. } | Act::Peek(_) => unreachable!("a control is no experiment"),
     }
 }
 
 /// Learns the volatile fields from a control that has other random numbers, other times, and one more round of reads.
-fn second_control(lab: &Lab<'_>, probe: &Probe) -> Judged<(Masks, Observed)> {
+pub(crate) fn second_control(lab: &Lab<'_>, probe: &Probe) -> Judged<(Masks, Observed)> {
     let suite = recorded(lab)?;
     let step = resolve(lab, &suite, probe)?;
-    let first = lab.observe(&suite, first_controls(&step).remove(0))?;
+    let first = observe(lab, &suite, first_controls(&step).remove(0))?;
     let mut masks = Masks::default();
 
     // Tests with random routes or numbers of requests have no such twin.
@@ -275,14 +244,14 @@ fn second_control(lab: &Lab<'_>, probe: &Probe) -> Judged<(Masks, Observed)> {
         && let Ok(other_step) = resolve(&reseeded, &other_suite, probe)
     {
         let have_same_numbers = numbers(&suite, &step) == numbers(&other_suite, &other_step);
-        let second = reseeded.observe(&other_suite, delayed(&other_step))?;
+        let second = observe(&reseeded, &other_suite, delayed(&other_step))?;
         masks.learn(&first.after, &second.after, have_same_numbers);
         if have_same_numbers {
             return Ok((masks, second));
         }
     }
 
-    let second = lab.observe(&suite, delayed(&step))?;
+    let second = observe(lab, &suite, delayed(&step))?;
     masks.learn(&first.after, &second.after, true);
     Ok((masks, second))
 }
@@ -311,6 +280,11 @@ fn numbers(suite: &Suite, step: &Step) -> Vec<String> {
     numbers
 }
 
+fn observe(lab: &Lab<'_>, suite: &Suite, control: Step) -> Judged<Observed> {
+    let outcome = lab.outcome(suite, alone(control));
+    outcome.observed.first().cloned().ok_or_else(|| format!("in a control, {}", trouble_of(&outcome)))
+}
+
 /// The tests judge a restart themselves. They must pass if they are only held, and lose their connections.
 fn restart(
     lab: &Lab<'_>,
@@ -325,7 +299,7 @@ fn restart(
 
     let (outcome, mut ran) = lab.run(suite, &Script::Restart { answer, nodes, wait }, stop.take());
     let Some(test) = &outcome.failed_test else {
-        let verdict = outcome.trouble.clone().map_or(Verdict::Holds, Verdict::Unjudged);
+        let verdict = outcome.trouble.map_or(Verdict::Holds, Verdict::Unjudged);
         return Ok(Conclusion { ran, verdict, subject: String::new(), reason: String::new() });
     };
 

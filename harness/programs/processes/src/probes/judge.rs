@@ -18,12 +18,6 @@ pub(crate) enum Verdict {
     },
 }
 
-impl Verdict {
-    pub(crate) fn is_failure(&self) -> bool {
-        matches!(self, Verdict::Fails { .. })
-    }
-}
-
 /// One experiment with all that decides it.
 #[derive(Clone, Copy)]
 pub(crate) struct Case<'a> {
@@ -49,7 +43,27 @@ impl Case<'_> {
         // A restart may end a session, and a token may expire while a run waits. Such reads say nothing about the data.
         let refusals = runs.iter().flat_map(|run| run.after.refusals());
         let masks = self.masks.with_places(restless).with_readers(refusals.map(|place| place.reader));
-        Case { masks: &masks, ..*self }.judge_unmasked_places()
+        let case = Case { masks: &masks, ..*self };
+
+        match case.judge_unmasked_places() {
+            Verdict::Fails { sentence, .. } if !matches!(self.step.act, Act::Stop(_)) => {
+                case.judge_without_logs(&sentence)
+            }
+            verdict => verdict,
+        }
+    }
+
+    /// A log may show attempts, and need not be in step with the data. `failure` is the sentence with the logs.
+    fn judge_without_logs(&self, failure: &str) -> Verdict {
+        let runs = self.controls.iter().copied().chain([self.experiment]);
+        let logs = runs.flat_map(|run| run.before.places_of_logs().chain(run.after.places_of_logs()));
+
+        match (Case { masks: &self.masks.with_places(logs), ..*self }).judge_unmasked_places() {
+            Verdict::Holds | Verdict::Unjudged(_) => {
+                Verdict::Remark(format!("only a log is out of step after {}: {failure}", self.route()))
+            }
+            verdict => verdict,
+        }
     }
 
     fn judge_unmasked_places(&self) -> Verdict {
@@ -64,7 +78,7 @@ impl Case<'_> {
             Act::Stop(_) => self.durability(&changed),
             Act::Cut(_) => self.atomicity(),
             Act::Overlap { .. } => self.linearizability(),
-            Act::Serial { .. } | Act::Peek(_) | Act::Spoiled { .. } => unreachable!("a control is no experiment"),
+            Act::Serial { .. } | Act::Peek(_) => unreachable!("a control is no experiment"),
         }
     }
 

@@ -6,10 +6,9 @@ use std::time::Duration;
 
 use shakedown_simulator::plan::{ClientPlan, Plan, Probe, Runner, SimulatedPrograms};
 
-use super::script::{Observed, Outcome, Script, Step};
+use super::script::{Outcome, Script};
 use super::suite::Suite;
 use crate::cluster;
-use crate::cluster::simulation::Stop;
 use crate::definition::Definition;
 use crate::verdict::Ran;
 
@@ -83,26 +82,24 @@ impl<'a> Lab<'a> {
         self.outcome(&Suite::default(), Script::Record { max_steps: MAX_RECORDING_STEPS })
     }
 
-    /// Takes one step in a run of its own. An error is the reason why the step did not end.
-    pub(crate) fn observe(&self, suite: &Suite, step: Step) -> Result<Observed, String> {
-        let outcome = self.outcome(suite, Script::alone(step));
-        outcome.observed.first().cloned().ok_or_else(|| format!("in a control, {}", outcome.trouble_words()))
-    }
-
     pub(crate) fn outcome(&self, suite: &Suite, script: Script) -> Arc<Outcome> {
-        let earlier = known().get(&self.key(&script)).cloned();
-        earlier.unwrap_or_else(|| self.run(suite, &script, None).0)
+        let key = (Plan { name: String::new(), ..self.plan.clone() }.content_hash(), script);
+        if let Some(outcome) = known().get(&key) {
+            return Arc::clone(outcome);
+        }
+
+        let outcome = Arc::new(self.run(suite, &key.1, None).0);
+        known().insert(key, Arc::clone(&outcome));
+        outcome
     }
 
     /// Runs a script in any case, and also returns its recording.
-    pub(crate) fn run(&self, suite: &Suite, script: &Script, stop: Option<Stop>) -> (Arc<Outcome>, Ran) {
-        let (outcome, ran) = cluster::follow_script(self.definition, &self.plan, suite, script, stop);
-        let outcome = Arc::new(outcome);
-        known().insert(self.key(script), Arc::clone(&outcome));
-        (outcome, ran)
-    }
-
-    fn key(&self, script: &Script) -> (String, Script) {
-        (Plan { name: String::new(), ..self.plan.clone() }.content_hash(), script.clone())
+    pub(crate) fn run(
+        &self,
+        suite: &Suite,
+        script: &Script,
+        stop: Option<cluster::simulation::Stop>,
+    ) -> (Outcome, Ran) {
+        cluster::follow_script(self.definition, &self.plan, suite, script, stop)
     }
 }

@@ -20,12 +20,6 @@ pub(crate) enum Script {
     Replay { steps: Vec<Step>, max_steps: u64 },
 }
 
-impl Script {
-    pub(crate) fn alone(step: Step) -> Script {
-        Script::Replay { steps: vec![step], max_steps: u64::MAX }
-    }
-}
-
 /// An experiment or a control, between two rounds of reads.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Step {
@@ -56,8 +50,6 @@ pub(crate) enum Act {
     Serial { order: Vec<Side>, pause: Option<Duration>, restart: Vec<usize> },
     /// Reads while A is held before a statement. It is the control that shows the middle of a write.
     Peek(StatementName),
-    /// Sends A with this target and body. It is the control that shows what a refused request leaves.
-    Spoiled { target: String, body: Vec<u8> },
     /// Stops these nodes as soon as A is answered.
     Stop(Vec<usize>),
     /// Stops a node before one of its statements for A.
@@ -134,13 +126,6 @@ pub(crate) struct Outcome {
     pub has_finding: bool,
     /// The reason why the script did not get to its end.
     pub trouble: Option<String>,
-}
-
-impl Outcome {
-    pub(crate) fn trouble_words(&self) -> String {
-        let of_test = self.failed_test.as_ref().map(|test| format!("the test {} {}", test.name, test.end));
-        self.trouble.clone().or(of_test).unwrap_or_else(|| "a server has failed".to_owned())
-    }
 }
 
 /// The errors that the tests have met, in their order, so that a run that ends early can be compared with a whole one.

@@ -28,6 +28,12 @@ static ID: LazyLock<Regex> = LazyLock::new(|| pattern(r"(^|_)(?i:id|pk|uuid)s?$|
 static BOOKKEEPING: LazyLock<Regex> =
     LazyLock::new(|| pattern("(?i)token|etag|attempt|retr(y|ies)|^(tries|version|revision)$"));
 
+/// The names of logs and counts of attempts. No experiment can tell them from data: a line that is logged before the work
+/// looks like the first row of a torn write, and a repeated delivery like a second charge.
+static LOG: LazyLock<Regex> = LazyLock::new(|| {
+    pattern(r"(?-u)(^|[^a-zA-Z])(?i:audit|(logs?|activity|usage|attempts|deliveries)($|[^a-z]))|[a-z]Logs?($|[^a-z])")
+});
+
 /// A field in the answer to one read.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Place {
@@ -36,6 +42,12 @@ pub(crate) struct Place {
     pub route: String,
     /// The items of a list share their paths.
     path: String,
+}
+
+impl Place {
+    fn is_of_log(&self) -> bool {
+        LOG.is_match(&self.route) || LOG.is_match(&self.path)
+    }
 }
 
 /// The sorted values at each place, so that the order of a list does not count.
@@ -49,8 +61,6 @@ pub(crate) struct Masks {
     fields: BTreeMap<(String, String), bool>,
     places: BTreeSet<Place>,
     readers: BTreeSet<usize>,
-    /// The routes and paths that count [attempts](super::attempts). They are compared, unless a step has only added to them.
-    tallies: BTreeSet<(String, String)>,
 }
 
 impl State {
@@ -80,6 +90,10 @@ impl State {
         status.and_then(|status| status.parse().ok()).unwrap_or(0)
     }
 
+    pub(crate) fn places_of_logs(&self) -> impl Iterator<Item = Place> {
+        self.0.keys().filter(|place| place.path != STATUS && place.is_of_log()).cloned()
+    }
+
     /// A place of each read that says nothing about the data.
     pub(crate) fn refusals(&self) -> impl Iterator<Item = &Place> {
         let is_refusal = |status| is_turned_away(status) || status == FAILED_OBSERVER;
@@ -97,17 +111,6 @@ impl State {
         different
     }
 
-    /// The values at a place that an earlier state did not have, or not as often.
-    pub(crate) fn added_to(&self, earlier: &State, place: &Place) -> Vec<&str> {
-        let count = |values: &[String], value: &String| {
-            values.partition_point(|other| other <= value) - values.partition_point(|other| other < value)
-        };
-
-        let own = self.values(place);
-        let others = earlier.values(place);
-        own.iter().filter(|value| count(own, value) > count(others, value)).map(String::as_str).collect()
-    }
-
     /// The value at a place, if that is one number.
     pub(crate) fn number(&self, place: &Place) -> Option<f64> {
         let [value] = self.values(place) else { return None };
@@ -117,10 +120,13 @@ impl State {
     /// True if the values at a place have only grown in number, or differ only in digits that may come from a sequence.
     pub(crate) fn is_repetition_of(&self, place: &Place, other: &State) -> bool {
         let [own, others] = [self, other].map(|state| state.values(place));
-        let shapes = |values: &[String]| BTreeSet::from_iter(values.iter().map(|value| without_digits(value)));
+        let without_digits = |values: &[String]| {
+            BTreeSet::from_iter(values.iter().map(|value| value.replace(|letter: char| letter.is_ascii_digit(), "")))
+        };
 
         let has_new_zero = own.iter().any(|value| value == "0" && !others.contains(value));
-        own.len() > others.len() || own.len() == others.len() && shapes(own) == shapes(others) && !has_new_zero
+        own.len() > others.len()
+            || own.len() == others.len() && without_digits(own) == without_digits(others) && !has_new_zero
     }
 
     /// The words for a place, such as `credit = 15`. Of a long list, they have only values that `other` lacks.
@@ -161,15 +167,6 @@ impl Masks {
 
     pub(crate) fn extend(&mut self, other: Masks) {
         self.fields.extend(other.fields);
-        self.tallies.extend(other.tallies);
-    }
-
-    pub(crate) fn learn_tallies(&mut self, places: Vec<Place>) {
-        self.tallies.extend(places.into_iter().map(|place| (place.route, place.path)));
-    }
-
-    pub(crate) fn is_tally(&self, place: &Place) -> bool {
-        self.tallies.contains(&(place.route.clone(), place.path.clone()))
     }
 
     pub(crate) fn with_readers(&self, readers: impl IntoIterator<Item = usize>) -> Masks {
@@ -227,10 +224,6 @@ fn comparable(path: &str, leaf: &Json) -> String {
     }
 }
 
-pub(crate) fn without_digits(value: &str) -> String {
-    value.replace(|letter: char| letter.is_ascii_digit() || letter == '.', "")
-}
-
 pub(crate) fn without_volatile(text: &str) -> String {
     let masked = VOLATILE.replace_all(text, |found: &Captures<'_>| {
         let is_plain_word = !found[0].contains(|letter: char| letter.is_ascii_digit()) && !found[0].starts_with("eyJ");
@@ -264,6 +257,16 @@ pub(super) mod tests {
         assert!(!differ(one, other, &Masks::default()));
         assert!(differ(one, &other.replace("\"n\": 6", "\"n\": 7"), &Masks::default()));
         assert!(differ(r#"[{"id": 1}]"#, r#"[{"id": 1}, {"id": 2}]"#, &Masks::default()));
+    }
+
+    #[test]
+    fn logs_are_known_by_whole_words() {
+        let is_log = |route: &str, path: &str| Place { reader: 0, route: route.into(), path: path.into() }.is_of_log();
+
+        assert!(
+            is_log("GET /audit-trail", ".user") && is_log("GET /request_log", "") && is_log("GET /", ".accessLog.at")
+        );
+        assert!(!is_log("GET /catalog", ".login") && !is_log("GET /blogs/*", ".logo"));
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use shakedown_checkers::history::EventType;
-use shakedown_engine::failure::capture::{HttpRequest, HttpResponse};
+use shakedown_engine::failure::capture::HttpResponse;
 use shakedown_simulator::plan::StatementName;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -17,7 +17,7 @@ use crate::probes::script::{Act, Observed, Side, Step};
 use crate::probes::state::{FAILED_OBSERVER, Masks, State};
 use crate::probes::statements::{self, Effect, Statement};
 use crate::probes::suite::{Exchange, is_accepted};
-use crate::probes::wire::{Caller, Trap};
+use crate::probes::wire::Trap;
 
 const REQUEST_LIMIT: Duration = Duration::from_secs(60);
 /// The time in which a server finishes the requests of the tests that were ended.
@@ -96,17 +96,8 @@ impl Replay<'_> {
 
     async fn send(&self, request: usize) -> Response {
         let Exchange { caller, request, .. } = self.exchange(request);
-        self.ask(*caller, request).await
-    }
-
-    async fn send_spoiled(&self, step: &Step, target: &str, body: &[u8]) -> Response {
-        let Exchange { caller, request, .. } = self.exchange(step.request);
-        self.ask(*caller, &HttpRequest { target: target.to_owned(), body: body.to_vec(), ..request.clone() }).await
-    }
-
-    async fn ask(&self, caller: Caller, request: &HttpRequest) -> Response {
         let bytes = self.renaming.borrow().encode(request);
-        timeout(REQUEST_LIMIT, self.prober.simulation.ask(caller, &request.method, &bytes)).await.ok()?
+        timeout(REQUEST_LIMIT, self.prober.simulation.ask(*caller, &request.method, &bytes)).await.ok()?
     }
 
     /// Of two copies of a request, later ones follow the one whose answer is more like the recorded one.
@@ -142,7 +133,6 @@ impl Replay<'_> {
         let responses = match &step.act {
             Act::Serial { order, pause, .. } => self.send_in_order(step, order, *pause, &mut observed).await,
             Act::Peek(before) => self.peek(step, before, &mut observed).await,
-            Act::Spoiled { target, body } => vec![(Side::A, self.send_spoiled(step, target, body).await)],
             Act::Stop(nodes) => self.stop_after(step, nodes).await?,
             Act::Cut(before) => self.cut(step, before, &mut observed).await?,
             Act::Overlap { before, hold } => self.overlap(step, before.as_ref(), *hold, &mut observed).await,

@@ -111,6 +111,21 @@ fn a_cut_must_leave_the_state_before_or_after() {
 }
 
 #[test]
+fn a_log_may_be_out_of_step_but_excuses_no_data() {
+    let cut = Act::Cut(StatementName { node: "app".to_owned(), statement: "SET".to_owned(), nth: 2 });
+    let before = &[r#"{"stock": 5, "orders": [], "audit": []}"#];
+    let control = observed(before, &[r#"{"stock": 4, "orders": [1], "audit": ["buy"]}"#], &[200]);
+
+    for (found, verdict) in [
+        (r#"{"stock": 5, "orders": [], "audit": ["buy"]}"#, "remark"),
+        (r#"{"stock": 4, "orders": [1], "audit": []}"#, "remark"),
+        (r#"{"stock": 5, "orders": [1], "audit": ["buy"]}"#, "torn write"),
+    ] {
+        assert_eq!(judge("POST", cut.clone(), &control, &observed(before, &[found], &[])), verdict, "{found}");
+    }
+}
+
+#[test]
 fn an_overlap_must_look_like_a_serial_order() {
     let overlap = Act::Overlap { before: None, hold: Duration::ZERO };
     let serial = |after, statuses| Observed { between: Some(state(&["1"])), ..observed(&["0"], &[after], statuses) };

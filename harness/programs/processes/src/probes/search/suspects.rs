@@ -6,8 +6,7 @@ use shakedown_results::VerdictWord;
 use shakedown_simulator::plan::Probe;
 
 use super::Search;
-use crate::probes::attempts::surplus;
-use crate::probes::confirmation::learned_masks;
+use crate::probes::confirmation::second_control;
 use crate::probes::judge::{Case, Verdict};
 use crate::probes::lab::STEPS_PER_SECOND;
 use crate::probes::script::{Act, Observed, Step};
@@ -32,10 +31,7 @@ impl Suspect {
         let unequal = self.controls.iter().flat_map(|control| experiment.before.differences(&control.before, masks));
 
         let masks = &masks.with_places(unequal).with_readers(self.step.skipped_readers.clone());
-        let case = Case { suite, step: &self.step, experiment, controls: &Vec::from_iter(&self.controls), masks };
-
-        let tallies = surplus(case).into_iter().filter(|place| masks.is_tally(place));
-        Some(Case { masks: &masks.with_places(tallies), ..case }.judge())
+        Some(Case { suite, step: &self.step, experiment, controls: &Vec::from_iter(&self.controls), masks }.judge())
     }
 }
 
@@ -77,7 +73,7 @@ struct Confirmed<'a> {
     /// A failure that the user has accepted must not hide that of another route.
     accepted: Vec<Culprit<'a>>,
     refuted: usize,
-    /// The volatile fields and the tallies that the refuted suspects have shown.
+    /// The volatile fields that the refuted suspects have shown.
     masks: Masks,
     has_lost_write: bool,
 }
@@ -126,7 +122,7 @@ impl<'a> Search<'a> {
 
         if record.verdict != VerdictWord::Invalid {
             so_far.refuted += 1;
-            so_far.masks.extend(learned_masks(self.lab, &probe).unwrap_or_default());
+            so_far.masks.extend(second_control(self.lab, &probe).map(|(masks, _)| masks).unwrap_or_default());
         } else if record.marks.is_accepted {
             so_far.accepted.push(culprit);
         } else {
@@ -141,7 +137,7 @@ impl<'a> Search<'a> {
             Act::Stop(nodes) => Probe::Durability { request, nodes: self.names(&nodes) },
             Act::Cut(before) => Probe::Atomicity { request, before },
             Act::Overlap { before, .. } => Probe::Linearizability { request, before, other },
-            Act::Serial { .. } | Act::Peek(_) | Act::Spoiled { .. } => unreachable!("a control is no experiment"),
+            Act::Serial { .. } | Act::Peek(_) => unreachable!("a control is no experiment"),
         }
     }
 }
