@@ -32,23 +32,31 @@ impl Extremes {
 
     /// Returns the index and the value of the greatest number in `from..to`.
     pub(super) fn greatest(&self, from: usize, to: usize) -> Option<(usize, u32)> {
-        let (mut low, mut high) = (self.leaves + from, self.leaves + to);
+        let mut low = self.leaves + from;
+        let mut high = self.leaves + to;
+        // The node 0 is no part of the tree, and stays 0.
         let mut best = 0;
         while low < high {
-            for node in [low].into_iter().filter(|_| low % 2 == 1).chain((high % 2 == 1).then(|| high - 1)) {
-                if best == 0 || self.greatest[node] > self.greatest[best] {
-                    best = node;
-                }
+            if low % 2 == 1 {
+                best = self.greater(best, low);
+            }
+            if high % 2 == 1 {
+                best = self.greater(best, high - 1);
             }
             low = low.div_ceil(2);
             high /= 2;
         }
-        if best == 0 || self.greatest[best] == 0 {
+
+        if self.greatest[best] == 0 {
             return None;
         }
         while best < self.leaves {
             best = if self.greatest[2 * best] == self.greatest[best] { 2 * best } else { 2 * best + 1 };
         }
         Some((best - self.leaves, self.greatest[best]))
+    }
+
+    fn greater(&self, one: usize, other: usize) -> usize {
+        if self.greatest[other] > self.greatest[one] { other } else { one }
     }
 }

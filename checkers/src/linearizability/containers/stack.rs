@@ -39,7 +39,7 @@ use super::empties::{self, Takers, cover};
 use super::extremes::Extremes;
 use super::phrases::{list, place};
 use super::range_tree::RangeTree;
-use super::stack_takers::{Below, with_takers};
+use super::stack_takers::has_order_with_takers;
 use super::{Decision, Violation, reduce};
 
 /// Decides a stack. Returns `None` if an element may have been put in twice, or if the result depends on pops of
@@ -50,7 +50,7 @@ pub(super) fn decide(history: &History, operations: &[OperationId]) -> Option<De
         Err(violation) => return Some(reduce(violation, &[], |_| None)),
     };
     let Some(strict) = violation(history, &elements) else { return Some(Decision::Legal) };
-    if !elements.unknown.is_empty() && has_order_with_takers(history, &elements) {
+    if !elements.unknown.is_empty() && has_order_with_takers(history, &elements, |guess| violation(history, guess)) {
         return Some(Decision::Legal);
     }
 
@@ -66,11 +66,6 @@ pub(super) fn decide(history: &History, operations: &[OperationId]) -> Option<De
     elements.unknown = vec![earliest];
     let lenient_violation = lenient_violation(history, &mut elements)?;
     Some(reduce(lenient_violation, &[earliest], |fewer| find(history, fewer, true)))
-}
-
-fn has_order_with_takers(history: &History, elements: &Elements) -> bool {
-    let mut guesses = [Below::Certainly, Below::Possibly].into_iter();
-    guesses.any(|below| violation(history, &with_takers(history, elements, below)).is_none())
 }
 
 /// Returns a violation by these operations alone.
@@ -91,11 +86,7 @@ fn lenient_violation(history: &History, elements: &mut Elements) -> Option<Viola
             element.take_invoked = invoked;
         }
     }
-    let takers = Takers::none();
-    if let Some(empty) = empties::false_empty(history, elements, &takers) {
-        return Some(empties::violation(history, elements, &takers, empty, &STACK));
-    }
-    component_without_bottom(&elements.elements).map(|component| lifo_violation(history, &component))
+    violation(history, elements)
 }
 
 /// Returns a violation that exists if no pop of unknown outcome happened.
