@@ -1,10 +1,10 @@
 //! Counts the used, skipped and unreadable lines of a source, and lists its ignored fields.
 
 use std::fmt;
+use std::sync::Arc;
 
-use shakedown_history::{EventPosition, Place, ReadError, Value};
+use shakedown_history::{EventPosition, History, Place, ReadError, Value};
 
-use crate::assembly::Draft;
 use crate::mapping::{Mapping, Tool};
 use crate::origin::Origin;
 use crate::problem::quoted;
@@ -97,6 +97,17 @@ fn with_unit_of(field: &str, name: &str) -> String {
 
 /// The number of lines that are not understood after which the rest is not worth reading.
 const HOPELESS: u64 = 1_000;
+
+/// A decoded history whose conditions and results are still packed.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Draft {
+    pub has_packed_values: bool,
+    /// True if a completion has no value of its own, so that it repeats the argument of a write.
+    pub has_whole_operations: bool,
+    pub tool: Option<Tool>,
+    /// `None` if the plain history has lost nothing.
+    pub history: Option<Arc<History>>,
+}
 
 impl Account {
     /// The error for the first line that was not understood.

@@ -41,12 +41,13 @@ use shakedown_history::{
 };
 
 use super::account::Account;
-use super::formats::batch::{Batch, BatchedEvent, BatchedValue, Lists, ParsedProcess};
+use super::formats::batch::Batch;
+use super::formats::batched::{BatchedEvent, BatchedValue, Lists, ParsedProcess};
 use super::formats::calls;
 use super::formats::decoder::Decoder;
-use super::formats::events::DAY;
 use super::formats::names::{Name, Names};
 use super::origin::{Origin, Whole};
+use super::records::moment::DAY;
 use super::renaming::{Renaming, Target};
 use crate::records::moment;
 use crate::source::text::Text;
@@ -56,8 +57,6 @@ use collected::{CollectedEvent, ParsedEvent};
 use independent::IndependentKeys;
 use joined::{Joined, WrongInFile};
 use reorder::Order;
-
-pub(crate) use notation::Draft;
 
 /// A history under construction.
 pub(crate) struct Assembly {

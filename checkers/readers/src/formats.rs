@@ -2,16 +2,18 @@
 
 pub(crate) mod accesses;
 pub(crate) mod batch;
+pub(crate) mod batched;
 pub(crate) mod calls;
 pub(crate) mod column;
 pub(crate) mod debug_output;
 pub(crate) mod decoder;
+mod decoding;
 pub(crate) mod detail;
 pub(crate) mod edn;
 pub(crate) mod event_type;
 pub(crate) mod events;
 pub(crate) mod export;
-mod extras;
+mod grammar;
 pub(crate) mod layout;
 pub(crate) mod log;
 pub(crate) mod missing_columns;
@@ -22,5 +24,5 @@ pub(crate) mod rebalances;
 pub(crate) mod sessions;
 pub(crate) mod stencil;
 pub(crate) mod tools;
-pub(crate) mod usual;
+mod usual;
 pub(crate) mod vocabulary;

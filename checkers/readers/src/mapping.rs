@@ -31,7 +31,7 @@ pub(crate) use decoded::{Decoded, Found, MARK, is_packed};
 pub use parse::MappingError;
 pub(crate) use print::quoted;
 pub(crate) use slot::{Phase, Slot};
-pub(crate) use tree::{Node, NodeId, ROOT, Tree};
+pub(crate) use tree::{NodeId, ROOT, Tree};
 pub(crate) use usage::Usage;
 
 /// The meaning of the records in a file, as its author declares it. With a mapping, a reader guesses nothing: a field that
@@ -183,10 +183,6 @@ impl Rule {
     }
 }
 
-fn outermost(path: &str) -> &str {
-    path.split('.').next().unwrap_or(path)
-}
-
 /// A path and those of the objects around it.
 fn with_outer_paths(path: &str) -> impl Iterator<Item = &str> {
     path.match_indices('.').map(|(at, _)| &path[..at]).chain([path])
@@ -293,23 +289,5 @@ impl Mapping {
         let mut names: Vec<_> = self.paths.iter().map(|path| (path.clone(), use_of(path).to_owned())).collect();
         names.sort_unstable();
         names
-    }
-
-    /// The tests that rules apply to a field. Padding is a test for zero.
-    pub(crate) fn tests_on(&self, path: &str) -> impl Iterator<Item = &Test> {
-        let tests = self.all_rules().flat_map(|rule| rule.when.iter().map(|(tested, test)| (tested, test)));
-        let padding = self.all_rules().flat_map(|rule| &rule.padding).map(|padded| (padded, &Test::Zero(true)));
-        tests.chain(padding).filter(move |(tested, _)| *tested == path).map(|(_, test)| test)
-    }
-
-    /// True if some path leads into a field.
-    pub(crate) fn reaches_into(&self, outer: &str) -> bool {
-        self.paths.iter().any(|path| path.strip_prefix(outer).is_some_and(|rest| rest.starts_with('.')))
-    }
-
-    /// True if an outermost field means nothing in any record.
-    pub(crate) fn always_ignores(&self, name: &str) -> bool {
-        let is_used = self.all_rules().flat_map(Rule::used_paths).any(|path| path == name || outermost(path) == name);
-        !is_used && self.common.ignore.iter().any(|path| path == name || path == "*")
     }
 }

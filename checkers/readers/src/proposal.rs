@@ -31,9 +31,9 @@ mod unknown_names;
 use std::sync::Arc;
 
 use crate::formats::column::Column;
-use crate::formats::events::NOT_RECORDED;
 use crate::mapping::{Mapping, Phase, Tool, Tree};
 use crate::problem::Problem;
+use crate::records::moment::NOT_RECORDED;
 use crate::records::{Moment, Rejection};
 use crate::renaming::Renaming;
 use catalogue::{Catalogue, Leaf};
@@ -44,7 +44,7 @@ use shapes::{Observed, Shape};
 
 pub(crate) use doubts::Totals;
 pub(crate) use role::may_be_id;
-pub(crate) use shapes::{Watch, Watched, may_be_outcome};
+pub(crate) use shapes::{Watch, Watched};
 pub(crate) use survey::{Counter, Objects, Survey};
 pub(crate) use text::text_of;
 pub(crate) use unknown_names::skeleton;
@@ -76,7 +76,6 @@ pub(crate) struct Proposer {
     /// The position of the function of the last record.
     last_function: usize,
     pub survey: Survey,
-    unused: Vec<(usize, Counter)>,
     /// They refer to the counters of the survey.
     shapes: Vec<Shape>,
 }
@@ -100,11 +99,6 @@ impl Proposer {
     /// True while a mapping is proposed to the user.
     pub(crate) fn needs_all_records(&self) -> bool {
         self.renaming.is_proposing
-    }
-
-    /// The name of each outermost field that the last record left unused, and the place at which it is counted.
-    pub(crate) fn unused(&self) -> impl Iterator<Item = (&str, Counter)> {
-        self.unused.iter().map(|(field, counter)| (&*self.catalogue.fields[*field].path, *counter))
     }
 
     /// A mapping for the last record, which usually is that for all records so far.
@@ -131,7 +125,6 @@ impl Proposer {
 
     /// Extends the mapping to a record. `at` is its place in questions.
     pub(crate) fn observe(&mut self, tree: &mut Tree<'_>, at: usize) -> Result<(), Rejection> {
-        self.unused.clear();
         if self.recognise_shape(tree) {
             return Ok(());
         }

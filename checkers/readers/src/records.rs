@@ -29,10 +29,10 @@ mod tally;
 mod times;
 
 pub(crate) use crate::words::plain;
-pub(crate) use cell::Cell;
+pub(crate) use cell::{Cell, Syntax};
 pub(crate) use fields::{Field, Fields, Found, Lexicon, Meaning, Suspicion, named_in};
 pub(crate) use first_object::{FirstObject, name_before};
-pub(crate) use lines::{OF_LATER_LISTS, OUTER, without_colours};
+pub(crate) use lines::{OF_LATER_LISTS, OUTER};
 pub use pattern::Pattern;
 pub(crate) use presets::{OF_LOCKS, OF_REQUESTS, Preset};
 pub(crate) use record::{Named, Record};

@@ -1,5 +1,6 @@
 //! The text of a history, before its format is known: decompressed, decoded and cut into pieces.
 
+pub(crate) mod colours;
 pub(crate) mod compression;
 pub(crate) mod deadline_reader;
 pub(crate) mod encoding;

@@ -49,7 +49,7 @@ const NOISE: u64 = 256;
 
 impl WrittenTime {
     /// Finds the notation that writes `time`, in nanoseconds, as `text`.
-    fn of(text: &str, time: u64, order: Option<DateOrder>) -> Option<WrittenTime> {
+    fn recognise(text: &str, time: u64, order: Option<DateOrder>) -> Option<WrittenTime> {
         let found = if text.parse::<f64>().is_ok() {
             let decimals = text.split_once('.').map_or(0, |(_, part)| if part.ends_with('0') { part.len() } else { 0 });
             UNITS.into_iter().map(|unit| WrittenTime::Number { unit, decimals }).find(|one| one.writes(time, text))
@@ -57,13 +57,13 @@ impl WrittenTime {
             // Any other time would fit too, under some offset.
             let time = parse_date(text, order)?;
             let by_order = if order == Some(DateOrder::DayFirst) { DAY_FIRST } else { MONTH_FIRST };
-            DATES.into_iter().chain(by_order).find_map(|format| WrittenTime::of_date(text, time, format))
+            DATES.into_iter().chain(by_order).find_map(|format| WrittenTime::as_date(text, time, format))
         };
         // A time of 0 looks the same in every unit, so it shows no notation.
         found.filter(|_| time > 0)
     }
 
-    fn of_date(text: &str, time: u64, format: &'static str) -> Option<WrittenTime> {
+    fn as_date(text: &str, time: u64, format: &'static str) -> Option<WrittenTime> {
         let first = text.find(':')?;
         let (date, rest) = text.split_at_checked(first + 1 + text[first + 1..].find(':')? + 3)?;
         let digits = rest.strip_prefix(['.', ',']).unwrap_or_default();
@@ -124,7 +124,7 @@ fn with_decimals(separator: char, digits: &str, least: usize) -> String {
 
 /// Learns the notation of times from one of the first times as the source writes it.
 pub(crate) fn with_times_like(history: History, text: &str, order: Option<DateOrder>) -> History {
-    history.with_notation(&|time| Some(Arc::new(WrittenTime::of(text, time, order)?)))
+    history.with_notation(&|time| Some(Arc::new(WrittenTime::recognise(text, time, order)?)))
 }
 
 #[cfg(test)]
@@ -149,10 +149,10 @@ mod tests {
             ("8:05:01", 0, "8:05:02.5"),
         ] {
             let time = if time == 0 { moment::of_text(text).unwrap() } else { time };
-            let notation = WrittenTime::of(text, time, None).unwrap_or_else(|| panic!("{text}"));
+            let notation = WrittenTime::recognise(text, time, None).unwrap_or_else(|| panic!("{text}"));
             assert_eq!(notation.write(time + 1_500_000_000), later, "{text}");
         }
-        assert_eq!(WrittenTime::of("0", 0, None), None);
-        assert_eq!(WrittenTime::of("noon", 5, None), None);
+        assert_eq!(WrittenTime::recognise("0", 0, None), None);
+        assert_eq!(WrittenTime::recognise("noon", 5, None), None);
     }
 }

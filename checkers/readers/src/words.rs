@@ -87,12 +87,17 @@ pub(crate) fn says_ok(result: &Value) -> bool {
 /// Compares two short texts. Two overlapping words, or a loop, are faster than a call of `memcmp`.
 #[inline(always)]
 pub(crate) fn is_same(one: &str, other: &str) -> bool {
-    let [one, other] = [one.as_bytes(), other.as_bytes()];
+    are_same_bytes(one.as_bytes(), other.as_bytes())
+}
+
+#[inline(always)]
+pub(crate) fn are_same_bytes(one: &[u8], other: &[u8]) -> bool {
     match one.len() {
         length if length != other.len() => false,
         0..4 => one.iter().zip(other).all(|(one, other)| one == other),
         4..=8 => one.last_chunk::<4>() == other.last_chunk() && one.first_chunk::<4>() == other.first_chunk(),
         9..=16 => one.last_chunk::<8>() == other.last_chunk() && one.first_chunk::<8>() == other.first_chunk(),
+        17..=32 => one.last_chunk::<16>() == other.last_chunk() && one.first_chunk::<16>() == other.first_chunk(),
         _ => one == other,
     }
 }

@@ -94,6 +94,8 @@ fn a_byte_order_mark_names_the_encoding() {
     assert_eq!(verdict(&marked, |_| {}), "invalid");
     for order in [u16::to_le_bytes, u16::to_be_bytes] {
         assert_eq!(verdict(Vec::from_iter(marked.encode_utf16().flat_map(order)), |_| {}), "invalid");
+        let unpaired = marked.encode_utf16().chain([0xd800, 0x0a]);
+        assert!(question(Vec::from_iter(unpaired.flat_map(order))).contains("unpaired surrogate"));
         assert!(question(Vec::from_iter(text.encode_utf16().flat_map(order))).contains("without a byte order mark"));
     }
 }
@@ -141,6 +143,21 @@ fn an_answer_that_nobody_wrote_does_not_hide_a_violation() {
     assert_eq!(verdict(table(&["write,x,1", "read,x,0"]), |_| {}), "invalid");
     assert_eq!(verdict(table(&["read,x,1", "write,x,1"]), |_| {}), "invalid");
     assert_eq!(verdict(table(&["read,x,7", "write,x,1"]), |_| {}), "invalid");
+}
+
+#[test]
+fn a_year_of_two_digits_is_not_taken_for_a_day() {
+    let on = |[first, second]: [&str; 2]| {
+        let rows = [("write", first), ("read", second)].map(|(op, day)| format!("0,{op},1,{day} 9:00,{day} 9:01\n"));
+        format!("client,op,value,start,end\n{}", rows.concat())
+    };
+
+    for days in [["26-03-31", "26-04-01"], ["26/12/31", "27/01/01"], ["26.03.05", "26.03.06"]] {
+        assert!(question(on(days)).contains("with four digits"), "{days:?}");
+    }
+    for days in [["31-03-26", "01-04-26"], ["12/31/26", "01/01/27"], ["31.12.26", "01.01.27"]] {
+        assert_eq!(verdict(on(days), |_| {}), "valid", "{days:?}");
+    }
 }
 
 #[test]

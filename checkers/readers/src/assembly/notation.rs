@@ -17,21 +17,9 @@ use super::plain::Lowering;
 use super::results::Results;
 use super::{arguments, defaults, store_answers, unjudged};
 use crate::account::Account;
-use crate::mapping::Tool;
 use crate::question::{IGNORED, OpenQuestion, Stake};
 use crate::renaming::{Renaming, Target};
 use crate::settings::Reader;
-
-/// A decoded history whose conditions and results are still packed.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Draft {
-    pub has_packed_values: bool,
-    /// True if a completion has no value of its own, so that it repeats the argument of a write.
-    pub has_whole_operations: bool,
-    pub tool: Option<Tool>,
-    /// `None` if the plain history has lost nothing.
-    history: Option<Arc<History>>,
-}
 
 /// Writes a draft for the target of the reader, and completes the account.
 pub(super) fn conclude(draft: History, account: &mut Account, renaming: &Renaming) -> History {

@@ -31,7 +31,8 @@ mod ruled;
 use shakedown_history::internal::{OpenList, pack, pack_int, pack_text};
 use shakedown_history::{EventType, Value};
 
-use super::batch::{Batch, BatchedEvent, ParsedProcess};
+use super::batch::Batch;
+use super::batched::{BatchedEvent, ParsedProcess};
 use crate::problem::Problem;
 
 pub(crate) use bracketed::Bracketed;

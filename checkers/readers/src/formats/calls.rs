@@ -9,6 +9,7 @@
 //!
 //! The order of events and the unit of times depend on all operations, so they become events only at the end.
 
+mod call;
 mod collected;
 mod halves;
 mod pairs;

@@ -159,3 +159,18 @@ impl Column {
         timed.filter(|(column, _)| column.is_time()).or_else(|| Some((Column::named(&name)?, None)))
     }
 }
+
+/// True for an object with the start and the end of an operation.
+pub(crate) fn holds_times(name: &str) -> bool {
+    ["times", "timing", "timings", "timestamps"].iter().any(|known| name.eq_ignore_ascii_case(known))
+}
+
+/// True for an object that describes a request.
+pub(crate) fn holds_request(name: &str) -> bool {
+    ["request", "req"].iter().any(|known| name.eq_ignore_ascii_case(known))
+}
+
+/// The operations of a transaction, in a record that names no function: `{"session":0,"ops":[…],"start":10,"end":20}`.
+pub(crate) fn holds_operations(name: &str) -> bool {
+    name.eq_ignore_ascii_case("ops") || name.eq_ignore_ascii_case("operations")
+}

@@ -21,11 +21,13 @@ use std::sync::LazyLock;
 use memchr::memmem;
 use shakedown_history::{EventType, Value};
 
-use super::batch::{Batch, BatchedEvent, BatchedValue, ParsedProcess};
+use super::batch::Batch;
+use super::batched::{BatchedEvent, BatchedValue, ParsedProcess};
 use super::notation::{Notation, each_line};
 use crate::edn::Forms;
 use crate::problem::Problem;
-use crate::records::{CUT_OFF, Scanner, without_colours};
+use crate::records::{CUT_OFF, Scanner};
+use crate::source::colours::without_colours;
 use crate::source::progress::Progress;
 
 pub(crate) const NO_EVENT: &str =

@@ -23,8 +23,8 @@ pub(crate) enum Field {
     Node,
 }
 
-/// The most gaps in an event of the usual shape.
-pub(crate) const GAPS: usize = 16;
+/// The most gaps in an event of the usual shape: one before each field, and one at its end.
+pub(crate) const GAPS: usize = Field::Node as usize + 2;
 
 impl Field {
     pub(crate) fn named(name: &str) -> Option<Field> {
@@ -46,10 +46,6 @@ impl Field {
 #[derive(Clone, Copy)]
 pub(crate) enum Next {
     Field(Field),
-    /// A field under another name, by the position of that in the [`Dialect`](super::usual::Dialect).
-    Learned(Field, u8),
-    /// A field without a meaning, by its position in [`Extras`](super::extras::Extras).
-    Extra(u8),
     End,
 }
 
@@ -58,7 +54,14 @@ const WINDOW: usize = 32;
 /// The maximum number of predicted functions.
 const FUNCTIONS: usize = 8;
 
-/// The texts that are expected in an event. Each notation needs its own.
+/// One text may have events in both notations.
+#[derive(Default)]
+pub(crate) struct ByNotation {
+    pub json: Predictions,
+    pub edn: Predictions,
+}
+
+/// The texts that are expected in an event.
 pub(crate) struct Predictions {
     /// The gaps of the previous event, by position.
     gaps: [Pattern<Next>; GAPS],

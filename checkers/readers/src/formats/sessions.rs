@@ -98,16 +98,32 @@ enum Sessions {
 }
 
 impl Access {
-    fn parts(&self) -> (Kind, &Key, Option<i64>) {
+    fn kind(&self) -> Kind {
         match self {
-            Access::Named(Named::Read { variable, version }) => (Kind::Read, variable, *version),
-            Access::Named(Named::Write { variable, version }) => (Kind::Write, variable, *version),
-            Access::Short(kind, key, value) => (*kind, key, *value),
-            Access::Flat { write, variable, value } => {
-                (if *write { Kind::Write } else { Kind::Read }, variable, *value)
-            }
-            Access::Hashed { kind, key, write, .. } => (*kind, key, Some(*write)),
+            Access::Named(Named::Read { .. }) | Access::Flat { write: false, .. } => Kind::Read,
+            Access::Named(Named::Write { .. }) | Access::Flat { write: true, .. } => Kind::Write,
+            Access::Short(kind, ..) | Access::Hashed { kind, .. } => *kind,
         }
+    }
+
+    fn key(&self) -> &Key {
+        match self {
+            Access::Named(Named::Read { variable, .. } | Named::Write { variable, .. })
+            | Access::Flat { variable, .. } => variable,
+            Access::Short(_, key, _) | Access::Hashed { key, .. } => key,
+        }
+    }
+
+    fn value(&self) -> Option<i64> {
+        match self {
+            Access::Named(Named::Read { version, .. } | Named::Write { version, .. }) => *version,
+            Access::Short(_, _, value) | Access::Flat { value, .. } => *value,
+            Access::Hashed { write, .. } => Some(*write),
+        }
+    }
+
+    fn has_zero(&self, kind: Kind) -> bool {
+        self.kind() == kind && self.value() == Some(0)
     }
 }
 
@@ -146,17 +162,13 @@ pub(crate) fn bincode_events(bytes: &[u8], whole: &Whole<'_>) -> Result<Vec<u8>,
 
 /// Treats a read of 0 as a read of the initial value, if no transaction wrote 0 to the key.
 fn read_beginnings(sessions: &mut [Vec<Transaction>]) {
-    let accesses =
-        || sessions.iter().flatten().flat_map(|transaction| &transaction.events).map(|access| access.parts());
-    let zeros: HashSet<Key> = accesses()
-        .filter(|(kind, _, value)| *kind == Kind::Write && *value == Some(0))
-        .map(|(_, key, _)| key.clone())
-        .collect();
+    let accesses = sessions.iter().flatten().flat_map(|transaction| &transaction.events);
+    let zeros: HashSet<Key> =
+        accesses.filter(|access| access.has_zero(Kind::Write)).map(|access| access.key().clone()).collect();
+
     for access in sessions.iter_mut().flatten().flat_map(|transaction| &mut transaction.events) {
-        if let (Kind::Read, key, Some(0)) = access.parts()
-            && !zeros.contains(key)
-        {
-            *access = Access::Short(Kind::Read, key.clone(), None);
+        if access.has_zero(Kind::Read) && !zeros.contains(access.key()) {
+            *access = Access::Short(Kind::Read, access.key().clone(), None);
         }
     }
 }
@@ -217,9 +229,9 @@ fn lines_of(sessions: &[Vec<Transaction>]) -> Vec<u8> {
 
 impl fmt::Display for Access {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (kind, key, value) = self.parts();
-        let kind = if kind == Kind::Read { "r" } else { "w" };
-        match (self, value) {
+        let key = self.key();
+        let kind = if self.kind() == Kind::Read { "r" } else { "w" };
+        match (self, self.value()) {
             (Access::Hashed { write, hash, .. }, _) => write!(f, r#"["{kind}",{key},"{write}:{hash}"]"#),
             (_, Some(value)) => write!(f, r#"["{kind}",{key},{value}]"#),
             (_, None) => write!(f, r#"["{kind}",{key},null]"#),

@@ -1,4 +1,4 @@
-//! The fast path for whole operations and for the rows of tables. A stencil is the text of a decoded record, with holes
+//! The fast path for records of any form, in JSON, EDN and tables. A stencil is the text of a decoded record, with holes
 //! for the contents that the decoder has only copied. A later record with the same text around the holes means the same.
 //!
 //! ```text
@@ -18,14 +18,14 @@ use std::ops::Range;
 
 use shakedown_history::{EventType, Value};
 
-use super::batch::Lists;
+use super::batched::{BatchedValue, Lists};
 use super::decoder::Decoder;
 use crate::mapping::Found;
 use crate::proposal::{Counter, Objects};
-use crate::records::Cell;
+use crate::records::{Cell, Syntax};
 use holes::{Contents, Hole};
 use template::Template;
-use trie::Trie;
+use trie::{Fit, Trie};
 
 /// The stencils of one text. They refer to the counters of one survey, and must be dropped with it.
 #[derive(Default)]
@@ -38,7 +38,8 @@ pub(crate) struct Stencils {
 }
 
 pub(crate) struct Stencil {
-    holes: Vec<Hole>,
+    /// The holes that do not admit all contents of their class, each with its position.
+    choosy_holes: Vec<(usize, Hole)>,
     /// The value that a missing key reads as. It fits no hole.
     missing: Option<Value>,
     /// The unused fields, and the key under which the survey counts them.
@@ -51,8 +52,8 @@ pub(crate) struct Stencil {
 
 /// The result of the decoder, with places in the text instead of their contents.
 pub(crate) struct Meaning {
-    /// As the source writes it, and under the name that the mapping gives it.
-    pub word: Box<str>,
+    /// As the source writes it, and under the name that the mapping gives it. A transaction may have no word.
+    pub word: Option<Box<str>>,
     pub function: Box<str>,
     pub event_type: EventType,
     pub key: Option<Template>,
@@ -72,13 +73,17 @@ pub(crate) struct Field {
     path: Box<str>,
     unit: Option<u64>,
     span: Span,
+    /// Set if the stencil itself has a zero here.
+    is_zero: bool,
 }
 
 /// The place of a cell in any record that fits a stencil.
 struct Span {
     start: Anchor,
     end: Anchor,
-    is_bare: bool,
+    syntax: Syntax,
+    /// Set if the cell is just one hole, for an integer or a quoted text.
+    hole: Option<usize>,
 }
 
 /// The position that lies `offset` bytes behind the first `holes` holes.
@@ -118,7 +123,7 @@ impl Stencils {
         let mut lines_before = 0;
         let mut contents = Contents::of(text);
 
-        while let Some((position, end)) = self.trie.find(run.end, &mut contents) {
+        while let Some(Fit { stencil: position, end }) = self.trie.find(run.end, &mut contents) {
             let stencil = &self.stencils[position];
             let record = Match { meaning: &stencil.meaning, at: run.end, lines_before, contents: &contents };
             if !stencil.admits(&contents, model.as_mut()) || add(model, &record).is_none() {
@@ -144,8 +149,8 @@ impl Stencils {
 impl Stencil {
     #[inline]
     fn admits(&self, contents: &Contents<'_>, decoder: &Decoder) -> bool {
-        let mut holes = self.holes.iter().enumerate();
-        holes.all(|(nth, hole)| hole.admits(|| contents.text_of(nth), self.missing.as_ref(), decoder))
+        let missing = self.missing.as_ref();
+        self.choosy_holes.iter().all(|(position, hole)| hole.admits(contents.text_of(*position), missing, decoder))
     }
 
     #[inline]
@@ -154,9 +159,9 @@ impl Stencil {
             return;
         }
 
-        let object = self.counted_key.as_ref().map(|key| Objects::of_text(&key.cell(contents).text()));
+        let object = self.counted_key.as_ref().map(|key| key.object(contents));
         for (counter, span) in &self.counted {
-            decoder.proposer.survey.count(*counter, &span.cell(contents).text(), object);
+            span.with_text(contents, |text| decoder.proposer.survey.count(*counter, text, object));
         }
     }
 }
@@ -164,28 +169,22 @@ impl Stencil {
 impl Match<'_, '_> {
     #[inline]
     pub(crate) fn found<'f>(&'f self, field: &'f Option<Field>) -> Option<Found<'f>> {
-        let Field { path, unit, span } = field.as_ref()?;
+        let Field { path, unit, span, .. } = field.as_ref()?;
         Some(Found { path, cell: span.cell(self.contents), unit: *unit })
     }
 
-    /// The number in a field that is one hole for integers, if the name of the field has no unit.
+    /// The number in a field, if it is a whole one. A time is in nanoseconds.
     #[inline]
     pub(crate) fn integer(&self, field: &Field) -> Option<u64> {
-        let Span { start, end, .. } = field.span;
-        let is_one_hole = end.holes == start.holes + 1
-            && end.offset == 0
-            && self.contents.end_of_holes(start.holes) + start.offset == self.contents.start_of(start.holes);
-        if is_one_hole && field.unit.is_none() {
-            self.contents.integer(start.holes).map(i64::cast_unsigned)
-        } else {
-            None
+        if field.is_zero {
+            return Some(0);
         }
+        self.contents.integer(field.span.hole?)?.cast_unsigned().checked_mul(field.unit.unwrap_or(1))
     }
 
-    /// The number in a template that is one hole for integers.
     #[inline]
-    pub(crate) fn integer_in(&self, template: &Template) -> Option<i64> {
-        self.contents.integer(template.as_hole()?)
+    pub(crate) fn store(&self, template: &Template, lists: &mut Lists) -> BatchedValue {
+        template.store(self.contents, lists)
     }
 
     /// Appends a packed value, and returns the range of its bytes.
@@ -197,17 +196,35 @@ impl Match<'_, '_> {
     }
 }
 
-impl Span {
-    #[inline]
-    fn cell<'t>(&self, contents: &Contents<'t>) -> Cell<'t> {
-        let [start, end] = [self.start, self.end].map(|anchor| contents.end_of_holes(anchor.holes) + anchor.offset);
-        cell_of(&contents.text[start..end], self.is_bare)
+impl Field {
+    pub(crate) fn is_bare(&self) -> bool {
+        self.span.syntax == Syntax::Bare
     }
 }
 
-#[inline]
-fn cell_of(source: &str, is_bare: bool) -> Cell<'_> {
-    if is_bare { Cell::bare(source) } else { Cell::Json(source) }
+impl Span {
+    #[inline]
+    fn with_text<T>(&self, contents: &Contents<'_>, use_text: impl FnOnce(&str) -> T) -> T {
+        match self.hole {
+            Some(hole) => use_text(contents.unquoted(hole)),
+            None => use_text(&self.cell(contents).text()),
+        }
+    }
+
+    /// The hash of the cell as a key.
+    #[inline]
+    fn object(&self, contents: &Contents<'_>) -> u64 {
+        match self.hole.and_then(|hole| contents.integer(hole)) {
+            Some(number) => Objects::of_number(number),
+            None => self.with_text(contents, Objects::of_text),
+        }
+    }
+
+    #[inline]
+    fn cell<'t>(&self, contents: &Contents<'t>) -> Cell<'t> {
+        let [start, end] = [self.start, self.end].map(|anchor| contents.end_of_holes(anchor.holes) + anchor.offset);
+        self.syntax.cell(&contents.text[start..end])
+    }
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Tells the records of a history from other objects and lines, by the names of their fields.
 
-use super::column::{Column, has, has_operations, is_function};
+use super::column::{Column, has, has_operations, holds_operations, holds_request, holds_times, is_function};
 use super::event_type;
 use crate::records::{FirstObject, Vocabulary};
 
@@ -41,21 +41,6 @@ pub(crate) static ANY: Vocabulary = Vocabulary {
 
 fn has_declared_names(names: &[&str]) -> bool {
     names.iter().filter(|name| matches!(**name, "field" | "time")).count() >= 2
-}
-
-/// True for an object with the start and the end of an operation.
-pub(crate) fn holds_times(name: &str) -> bool {
-    ["times", "timing", "timings", "timestamps"].iter().any(|known| name.eq_ignore_ascii_case(known))
-}
-
-/// True for an object that describes a request.
-pub(crate) fn holds_request(name: &str) -> bool {
-    ["request", "req"].iter().any(|known| name.eq_ignore_ascii_case(known))
-}
-
-/// The operations of a transaction, in a record that names no function: `{"session":0,"ops":[…],"start":10,"end":20}`.
-pub(crate) fn holds_operations(name: &str) -> bool {
-    name.eq_ignore_ascii_case("ops") || name.eq_ignore_ascii_case("operations")
 }
 
 impl FirstObject<'_> {

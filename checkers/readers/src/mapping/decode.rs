@@ -195,15 +195,6 @@ impl<'a> Chosen<'a, '_, '_> {
         node_of(slot).is_some_and(|node| self.tree[node].is_tested || node_of(Slot::Outcome) == Some(node))
     }
 
-    /// True if each slot has an outermost field of its own. Only the outcome may be a constant.
-    pub(crate) fn is_one_to_one(&self) -> bool {
-        let is_whole_field = |entry: &Entry<'_>| {
-            let is_own = |node| self.tree.is_outermost(node) && self.tree[node].slot == Some(entry.slot);
-            entry.part.is_none() && entry.node.map_or(entry.slot == Slot::Outcome, is_own)
-        };
-        self.entries.iter().all(is_whole_field)
-    }
-
     pub(crate) fn has_bare_values(&self) -> bool {
         self.entries.iter().any(|entry| entry.slot.may_have_parts() && entry.found.cell.is_bare())
     }

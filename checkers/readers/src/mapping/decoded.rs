@@ -61,8 +61,6 @@ pub(crate) struct Decoded<'a> {
     pub is_final: bool,
     pub rebalances: Option<Value>,
     pub has_bare_values: bool,
-    /// True if each slot has an outermost field of its own, and is one of Jepsen's or the result of a read.
-    is_copied: bool,
     /// True for the user's own model.
     is_verbatim: bool,
     of_store: Option<StoreFunction>,
@@ -85,15 +83,8 @@ impl<'a> Decoded<'a> {
         let of_store = StoreFunction::named(&function);
         let is_read = of_store.map_or_else(|| !function.is_empty() && has_result(&function), StoreFunction::is_read);
         let phase = phase_of(chosen, mapping)?;
-        let is_usual = |slot| match slot {
-            Slot::Process | Slot::Function | Slot::Outcome | Slot::Key | Slot::Value => true,
-            Slot::Time | Slot::Index | Slot::Node => true,
-            Slot::Result => is_read && phase != Phase::Invoked && chosen.field(Slot::Value).is_none(),
-            _ => false,
-        };
 
         let mut decoded = Decoded {
-            is_copied: chosen.slots().all(is_usual) && chosen.is_one_to_one(),
             of_store,
             is_read,
             phase,
@@ -323,12 +314,6 @@ impl<'a> Decoded<'a> {
         if self.has_missed() == is_empty && (is_empty || !is_truth) {
             self.take(EXISTED);
         }
-    }
-
-    /// True if the record is an event of Jepsen's under other names.
-    pub(crate) fn is_plain(&self) -> bool {
-        let has_more_to_say = matches!(self.phase, Phase::Ended(Answer::NotFound | Answer::NotApplied));
-        self.is_copied && self.word.is_some() && !has_more_to_say
     }
 
     /// True for a get that keeps its value only because that differs from its result.

@@ -248,10 +248,6 @@ impl<'r> Tree<'r> {
         None
     }
 
-    pub(crate) fn is_outermost(&self, node: NodeId) -> bool {
-        node != ROOT && self.nodes[node].parent == ROOT
-    }
-
     fn is_opened(&self, node: NodeId) -> bool {
         self.nodes[node].children.is_some()
     }

@@ -6,7 +6,7 @@ use super::Proposer;
 use super::catalogue::Leaf;
 use super::function::{Function, Naming};
 use super::role::Role;
-use crate::formats::batch::are_steps;
+use crate::formats::batched::are_steps;
 use crate::formats::column::{Column, has_result, is_function};
 use crate::formats::tools;
 use crate::mapping::{Tool, Tree};

@@ -58,11 +58,6 @@ impl Proposer {
 
             let counter = self.survey.add(&field.path, standing, &content, &record);
             counters.push((leaf.node, counter));
-            let has_no_other_role =
-                [field.role, leaf.role].iter().all(|role| matches!(role, Role::None | Role::Ignored));
-            if has_no_other_role && !is_fault && !field.path.contains('.') {
-                self.unused.push((leaf.field, counter));
-            }
         }
 
         if self.catalogue.is_full {

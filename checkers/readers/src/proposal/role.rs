@@ -3,9 +3,8 @@
 use shakedown_history::internal::StoreFunction;
 
 use super::survey::Standing;
-use crate::formats::column::Column;
+use crate::formats::column::{Column, holds_operations, holds_request, holds_times};
 use crate::formats::detail::{Detail, IF_VALUE, PREVIOUS};
-use crate::formats::vocabulary::{holds_operations, holds_request, holds_times};
 use crate::mapping::Slot;
 use crate::question::{ANSWERED, IGNORED, KEY_PART};
 use crate::renaming::RAW_CALL;

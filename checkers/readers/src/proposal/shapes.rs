@@ -87,7 +87,7 @@ fn kind_of(cell: &Cell<'_>) -> Option<Kind> {
     }
 }
 
-pub(crate) fn may_be_outcome(word: &str, renaming: &Renaming) -> bool {
+fn may_be_outcome(word: &str, renaming: &Renaming) -> bool {
     let is_word = word.starts_with(char::is_alphabetic) || word.contains(' ');
     is_word && (Answer::named(word).is_some() || renaming.new_name(word).is_some())
 }

@@ -22,12 +22,39 @@ pub(crate) enum Cell<'a> {
     Edn(&'a str),
 }
 
+/// The kind of a [`Cell`], without its content.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Syntax {
+    Json,
+    Bare,
+    Edn,
+}
+
+impl Syntax {
+    #[inline]
+    pub(crate) fn cell(self, source: &str) -> Cell<'_> {
+        match self {
+            Syntax::Json => Cell::Json(source),
+            Syntax::Bare => Cell::bare(source),
+            Syntax::Edn => Cell::Edn(source),
+        }
+    }
+}
+
 /// How databases, data frames and people write a cell without a value.
 const MISSING: [&str; 10] = ["", "NULL", "null", "None", "NaN", "nan", "nil", "<nil>", "(nil)", "\\N"];
 
 impl<'a> Cell<'a> {
     pub(crate) fn bare(text: impl Into<Cow<'a, str>>) -> Cell<'a> {
         Cell::Bare(text.into())
+    }
+
+    pub(crate) fn syntax(&self) -> Syntax {
+        match self {
+            Cell::Json(_) => Syntax::Json,
+            Cell::Bare(_) => Syntax::Bare,
+            Cell::Edn(_) => Syntax::Edn,
+        }
     }
 
     pub(crate) fn is_bare(&self) -> bool {

@@ -48,22 +48,48 @@ impl DateOrder {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct DayAndMonth {
     numbers: [u8; 2],
-    has_slashes: bool,
+    separator: char,
+    /// The third number, if it has only two digits.
+    short_year: Option<u8>,
 }
 
 impl DayAndMonth {
-    /// Parses the start of a text such as `3/5/2026` or `03-05-26`.
+    /// Parses the start of a text such as `3/5/2026`, `03-05-26` or `3.5.26`.
     pub(crate) fn parse(text: &str) -> Option<DayAndMonth> {
-        let mut parts = text.splitn(3, ['/', '-']);
+        let separator = text.chars().take(3).find(|char| matches!(char, '/' | '-' | '.'))?;
+        let mut parts = text.splitn(3, separator);
         let mut number = || parts.next().filter(|part| part.len() <= 2)?.parse().ok();
         let numbers = [number()?, number()?];
 
-        let has_year = parts.next()?.bytes().take_while(u8::is_ascii_digit).count() >= 2;
-        has_year.then_some(DayAndMonth { numbers, has_slashes: text[..3].contains('/') })
+        let rest = parts.next()?;
+        let short_year = match rest.bytes().take_while(u8::is_ascii_digit).count() {
+            0 | 1 => return None,
+            2 => rest[..2].parse().ok(),
+            _ => None,
+        };
+        Some(DayAndMonth { numbers, separator, short_year })
     }
 
-    pub(crate) fn evident_order(self) -> Option<DateOrder> {
+    /// With dots, the day always comes first.
+    pub(crate) fn is_ambiguous(self) -> bool {
+        self.separator != '.' && self.evident_order().is_none()
+    }
+
+    /// True unless the two dates are in one year, or in a December and the January after it.
+    fn may_have_year_first(self, other: DayAndMonth) -> bool {
+        let is_december_before = |earlier: DayAndMonth, later: DayAndMonth| {
+            earlier.short_year.map(|year| year + 1) == later.short_year
+                && earlier.numbers.contains(&12)
+                && later.numbers.contains(&1)
+        };
+        self.short_year.zip(other.short_year).is_some_and(|(own, others)| own != others)
+            && !is_december_before(self, other)
+            && !is_december_before(other, self)
+    }
+
+    fn evident_order(self) -> Option<DateOrder> {
         match self.numbers {
+            _ if self.separator == '.' => None,
             [13..=31, 1..=12] => Some(DateOrder::DayFirst),
             [1..=12, 13..=31] => Some(DateOrder::MonthFirst),
             _ => None,
@@ -76,6 +102,7 @@ impl DayAndMonth {
 pub(crate) struct Dates {
     first: Option<DayAndMonth>,
     has_several_days: bool,
+    may_have_year_first: bool,
     /// The order that some date has shown.
     pub evident: Option<DateOrder>,
     /// The order under which dates were read although nothing had shown it.
@@ -84,14 +111,17 @@ pub(crate) struct Dates {
 
 impl Dates {
     pub(crate) fn observe(&mut self, date: DayAndMonth) {
-        self.has_several_days |= *self.first.get_or_insert(date) != date;
+        let first = *self.first.get_or_insert(date);
+        self.has_several_days |= first != date;
+        self.may_have_year_first |= first.may_have_year_first(date);
         self.evident = self.evident.or(date.evident_order());
     }
 
     /// Returns the order under which to read these dates: the known one, or else the usual one. `None` without dates.
     pub(crate) fn decide(&mut self, known: Option<DateOrder>) -> Option<DateOrder> {
         if known.is_none() {
-            self.assumed = self.first.map(|date| DateOrder::usual(date.has_slashes));
+            self.assumed =
+                self.first.filter(|date| date.separator != '.').map(|date| DateOrder::usual(date.separator == '/'));
         }
         known.or(self.assumed)
     }
@@ -99,12 +129,19 @@ impl Dates {
     pub(crate) fn merge(&mut self, other: Dates) {
         other.first.into_iter().for_each(|date| self.observe(date));
         self.has_several_days |= other.has_several_days;
+        self.may_have_year_first |= other.may_have_year_first;
         self.evident = self.evident.or(other.evident);
         self.assumed = self.assumed.or(other.assumed);
     }
 
-    /// The problem, if a date contradicts the order that the user has given.
+    /// The problem, if a date contradicts the order that the user has given, or if neither order may be right.
     pub(crate) fn contradiction(self, renaming: &Renaming) -> Option<String> {
+        if self.may_have_year_first && DateOrder::declared(renaming).is_none() {
+            return Some(
+                "found dates such as 26-03-31, whose year may come first: write it with four digits".to_owned(),
+            );
+        }
+
         let (evident, other) = self.evident?.names();
         let is_contradicted = DateOrder::declared(renaming)? != self.evident?;
         is_contradicted.then(|| format!("found a date that is {evident}: expected {other}, as `{DATES}` says"))
@@ -112,7 +149,7 @@ impl Dates {
 
     /// The assumed order, and the other one. Within one day, the order does not matter.
     fn doubt(self) -> Option<(&'static str, &'static str)> {
-        self.assumed.filter(|_| self.has_several_days).map(DateOrder::names)
+        if self.has_several_days { self.assumed.map(DateOrder::names) } else { None }
     }
 
     /// The question for a history.

@@ -50,7 +50,10 @@ fn calendar_day(date: &str, order: Option<DateOrder>) -> Option<NaiveDate> {
     let parts = Vec::from_iter(parts.filter(|part| !part.is_empty()).map(abbreviated));
     let Some(first) = parts.first() else { return Some(NaiveDate::default()) };
 
-    let order = order.filter(|_| !date.contains('.')).unwrap_or(DateOrder::usual(date.contains('/')));
+    let order = match order {
+        Some(order) if !date.contains('.') => order,
+        _ => DateOrder::usual(date.contains('/')),
+    };
     let formats: &[&[Format]] = match order {
         _ if parts.len() != 3 => return None,
         _ if first.len() == 4 => &[&YEAR_FIRST],

@@ -9,7 +9,6 @@
 //!
 //! Each function returns the first problem with what it did not understand. The tally shows whether it used a record.
 
-use std::borrow::Cow;
 use std::hash::BuildHasher;
 use std::ops::Range;
 
@@ -24,6 +23,7 @@ use super::json_error;
 use super::record::{Named, Record, object_at};
 use super::scan::{Rejection, Scan, Scanner, State};
 use crate::problem::Problem;
+use crate::source::colours::without_colours;
 use crate::source::literals::{Literals, begins_with_literal};
 
 /// The number of braces in a line that may turn out to begin no object.
@@ -358,20 +358,6 @@ fn in_single_quotes(text: &str) -> Option<usize> {
     };
     let length = text.strip_prefix('\'')?.find(is_end)? + 2;
     text[length..].chars().next().is_none_or(char::is_whitespace).then_some(length)
-}
-
-/// Removes the escape sequences for terminal colours.
-pub(crate) fn without_colours(line: &str) -> Cow<'_, str> {
-    if memchr(0x1b, line.as_bytes()).is_none() {
-        return Cow::Borrowed(line.trim_end());
-    }
-    let mut parts = line.split('\u{1b}');
-    let mut plain = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let behind = part.strip_prefix('[').map(|part| part.trim_start_matches(|char| (' '..='?').contains(&char)));
-        plain.extend(behind.unwrap_or(part).chars().skip(1));
-    }
-    Cow::Owned(plain)
 }
 
 #[cfg(test)]

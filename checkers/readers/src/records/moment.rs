@@ -5,6 +5,12 @@ use shakedown_history::internal::escaped_byte;
 
 use super::dates::parse_date;
 
+/// A day in nanoseconds.
+pub(crate) const DAY: u64 = 24 * 3_600 * 1_000_000_000;
+
+/// Jepsen writes this for a missing index or time.
+pub(crate) const NOT_RECORDED: &str = "-1";
+
 /// Parses a timestamp in units of `unit` nanoseconds, or a date. The flag is true for fractional seconds.
 pub(crate) fn moment_of(text: &str, unit: Option<u64>) -> Option<(u64, bool)> {
     if let Ok(number) = text.parse::<u64>() {

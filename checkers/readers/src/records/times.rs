@@ -35,7 +35,7 @@ impl Moment {
         Some(match (text.parse(), unit) {
             (Ok(number), None) if is_fraction => Moment::Fraction(number),
             (Ok(_), None) => Moment::Whole(time),
-            _ if DayAndMonth::parse(text).is_some_and(|date| date.evident_order().is_none()) => {
+            _ if DayAndMonth::parse(text).is_some_and(DayAndMonth::is_ambiguous) => {
                 Moment::MonthFirst(parse_date(text, Some(DateOrder::MonthFirst))?)
             }
             _ => Moment::Exact(time),

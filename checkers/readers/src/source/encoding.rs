@@ -1,19 +1,22 @@
-//! Converts text to what the history readers expect: line feeds, no terminal colours, JSON instead of literals.
+//! Converts text to what the history readers expect: UTF-8, line feeds, no terminal colours, JSON instead of literals.
 //!
 //! Terminals add colours, and some tools end lines with carriage returns only. The first bytes of a source show whether it
 //! needs a conversion. Most sources do not, and are passed through unchanged.
 
 use std::io::{self, Cursor, Read};
 
+use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 use memchr::{memchr, memmem};
 
+use super::colours::{Colours, ESCAPE};
 use super::literals::{Literals, begins_with_literal};
 
 /// A conversion of a text, with the state that it needs between two pieces.
-#[derive(Debug)]
 enum Step {
+    /// Converts UTF-16, which a byte order mark announces.
+    Decode(Decoder),
     /// Removes escape sequences of terminals.
-    Colours(Escape),
+    Colours(Colours),
     /// Converts carriage returns at line ends to line feeds.
     CarriageReturns(Quotes),
     /// Converts the values of Python and JavaScript to JSON.
@@ -36,28 +39,21 @@ impl Quotes {
     }
 }
 
-/// The position of the parser relative to an escape sequence.
-#[derive(Clone, Copy, Debug)]
-enum Escape {
-    Outside,
-    /// After the escape character.
-    Begun,
-    /// In the parameters of a sequence that starts with `ESC [`.
-    Parameters,
-}
-
-const ESCAPE: u8 = 0x1b;
-
 impl Step {
     /// The first conversion that a text starting with these bytes needs, if any.
     fn needed(head: &[u8]) -> Option<Step> {
+        if let Some((encoding, _)) = Encoding::for_bom(head)
+            && encoding != UTF_8
+        {
+            return Some(Step::Decode(encoding.new_decoder_with_bom_removal()));
+        }
         if memchr(0, head).is_some() {
             return None;
         }
         // Inside quotes, an escape character is part of a value.
         let outside = &head[..memchr(b'"', head).unwrap_or(head.len())];
         if memmem::find(outside, &[ESCAPE, b'[']).is_some() {
-            return Some(Step::Colours(Escape::Outside));
+            return Some(Step::Colours(Colours::default()));
         }
         if begins_with_literal(head) {
             return Some(Step::Literals(Literals::default()));
@@ -70,27 +66,28 @@ impl Step {
     }
 
     /// Converts bytes and appends the result.
-    fn rewrite(&mut self, bytes: &[u8], out: &mut Vec<u8>) {
+    fn rewrite(&mut self, bytes: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
         match self {
+            Step::Decode(decoder) => return decode(decoder, bytes, out),
             Step::Literals(literals) => literals.rewrite(bytes, out),
             Step::CarriageReturns(quotes) => {
                 out.extend(bytes.iter().map(|&byte| if quotes.ends_line(byte) { b'\n' } else { byte }));
             }
-            Step::Colours(escape) => {
-                for &byte in bytes {
-                    *escape = match (*escape, byte) {
-                        (Escape::Outside, ESCAPE) => Escape::Begun,
-                        (Escape::Outside, _) => {
-                            out.push(byte);
-                            Escape::Outside
-                        }
-                        (Escape::Begun, b'[') => Escape::Parameters,
-                        (Escape::Parameters, b' '..=b'?') => Escape::Parameters,
-                        (Escape::Begun | Escape::Parameters, _) => Escape::Outside,
-                    };
-                }
-            }
+            Step::Colours(colours) => colours.strip(bytes, out),
         }
+        Ok(())
+    }
+}
+
+/// A replacement character for each unpaired surrogate would make different values equal.
+fn decode(decoder: &mut Decoder, bytes: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
+    out.resize(decoder.max_utf8_buffer_length_without_replacement(bytes.len()).expect("a piece is short"), 0);
+    let (result, _, written) = decoder.decode_to_utf8_without_replacement(bytes, out, false);
+    out.truncate(written);
+
+    match result {
+        DecoderResult::InputEmpty => Ok(()),
+        _ => Err(io::Error::other("found an unpaired surrogate, which is no UTF-16: escape it, or write UTF-8")),
     }
 }
 
@@ -125,7 +122,7 @@ impl Read for Rewritten<'_> {
             }
             let mut out = std::mem::take(&mut self.ready).into_inner();
             out.clear();
-            self.step.rewrite(&self.raw[..read], &mut out);
+            self.step.rewrite(&self.raw[..read], &mut out)?;
             self.ready = Cursor::new(out);
         }
     }

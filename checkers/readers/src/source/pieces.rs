@@ -6,8 +6,8 @@ use memchr::memrchr;
 
 use super::text::decode;
 
-/// The usual size of a piece in bytes.
-pub(crate) const PIECE: usize = 256 << 10;
+/// The usual size of a piece in bytes. Each piece learns its stencils again, so smaller ones are slower.
+pub(crate) const PIECE: usize = 512 << 10;
 
 /// An iterator over the pieces of a source.
 pub(crate) struct Pieces<R> {

@@ -1,11 +1,10 @@
 //! The text of a source: decompressed, decoded, and with its beginning at hand to recognise the format.
 
 use std::fs::File;
-use std::io::{self, Cursor, Read};
+use std::io::{self, Read};
 use std::path::Path;
 use std::time::Instant;
 
-use encoding_rs_io::DecodeReaderBytesBuilder;
 use shakedown_history::ReadError;
 use shakedown_history::internal::escaped_byte;
 
@@ -30,14 +29,15 @@ pub(crate) struct Text<'s> {
 /// The usual length of the head in bytes, and so the maximum of blank space before the first record.
 pub(crate) const HEAD: usize = 64 << 10;
 
+const UTF_8_MARK: &[u8] = "\u{feff}".as_bytes();
+
 impl<'s> Text<'s> {
     pub(crate) fn of(source: &'s mut (dyn Read + Send)) -> io::Result<Text<'s>> {
-        // A file that is still being written must have its byte order mark before the decoder looks for one.
-        let Text { head, rest } = Text::begun(decompressed(source)?)?;
-        let bytes = Cursor::new(head).chain(rest);
-        let decoded = DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(bytes);
+        let mut text = Text::begun(decompressed(source)?)?;
+        if text.head.starts_with(UTF_8_MARK) {
+            text.head.drain(..UTF_8_MARK.len());
+        }
 
-        let mut text = Text::begun(Box::new(decoded))?;
         loop {
             match Rewritten::if_needed(&text.head, text.rest) {
                 Ok(rewritten) => text = Text::begun(Box::new(rewritten))?,

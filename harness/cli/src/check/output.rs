@@ -1,12 +1,11 @@
 //! Additional output of `shakedown check`: the operations that prove a violation, and histories in another format.
 
-use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use shakedown_checkers::check::{Question, check};
 use shakedown_checkers::history::{write_edn, write_json_lines};
-use shakedown_checkers::{Checked, History};
+use shakedown_checkers::{Budget, Checked, History};
 use shakedown_history::internal::TieOrder;
 use shakedown_history::internal::with_unicode_escapes;
 use shakedown_results::store::owned::write_named;
@@ -103,8 +102,24 @@ impl OutputArguments {
     }
 }
 
+/// True if the checks would skip some reads of this history if it came from Jepsen.
+fn has_judged_reads_of_nil(history: &History, question: &Question) -> bool {
+    if !history.has_all_answers() || question.initial.is_none() {
+        return false;
+    }
+
+    let mut as_jepsens = history.clone();
+    as_jepsens.set_has_all_answers(false);
+    check(&as_jepsens, question, &Budget::of_configurations(1)).is_ok_and(|answer| answer.unrecorded_reads() > 0)
+}
+
 /// The history as text. Invisible characters occur only in strings, where both formats escape them alike.
-fn written(history: &History, question: &Question, format: Format) -> io::Result<String> {
+fn written(history: &History, question: &Question, format: Format) -> Result<String, CliError> {
+    if format == Format::Edn && has_judged_reads_of_nil(history, question) {
+        let problem = "EDN cannot express this history: under --initial, its nil means that a read was not recorded";
+        return Err(CliError(format!("{problem}. Use --as jsonl")));
+    }
+
     // The keys under the user's own model are its partitions, which it names again in each check.
     let history = match question.external {
         Some(_) => &history.clone().with_keys(vec![None; history.len()]),

@@ -4,8 +4,9 @@ use std::collections::HashMap;
 
 use shakedown_history::{EventType, Value};
 
+use super::call::{Call, Values};
 use super::pairs;
-use super::timeline::{Call, Timeline, Values};
+use super::timeline::Timeline;
 use super::times::{Span, span_of};
 use crate::account::Account;
 use crate::formats::names::Name;
@@ -71,6 +72,7 @@ impl Calls {
     #[inline]
     pub(crate) fn add_match(&mut self, record: &Match<'_, '_>, line: u32) -> Option<()> {
         let meaning = record.meaning;
+        meaning.word.as_ref()?;
         let stamps = [&meaning.start, &meaning.end, &meaning.duration].map(|field| record.found(field));
         let span = self.span(stamps.each_ref().map(Option::as_ref)).ok()?;
 

@@ -2,7 +2,7 @@
 
 use shakedown_history::EventType;
 
-use super::timeline::Call;
+use super::call::Call;
 use crate::formats::column::has_result;
 use crate::formats::names::Names;
 

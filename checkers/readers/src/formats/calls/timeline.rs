@@ -1,12 +1,12 @@
 //! Turns operations into events, in the order of their times.
 
-use std::ops::Range;
-
 use shakedown_history::{EventType, Item, ReadError};
 
+use super::call::Call;
 use super::sessions::Sessions;
-use crate::formats::batch::{Batch, BatchedEvent, BatchedValue, Lists, ParsedProcess};
-use crate::formats::names::{Name, Names};
+use crate::formats::batch::Batch;
+use crate::formats::batched::{BatchedEvent, BatchedValue, Lists, ParsedProcess};
+use crate::formats::names::Names;
 use crate::formats::tools;
 use crate::mapping::is_packed;
 
@@ -22,38 +22,6 @@ pub(crate) struct Timeline {
     pub(super) values: Lists,
     /// False for formats that have only an order.
     pub(super) has_times: bool,
-}
-
-#[derive(Clone, Copy)]
-pub(super) struct Call {
-    pub line: u32,
-    pub client: Name,
-    pub function: Name,
-    pub outcome: EventType,
-    pub start: u64,
-    pub end: Option<u64>,
-    pub values: Values,
-}
-
-/// The place of the key, the argument and the result of a call, which follow each other in [`Timeline::values`].
-#[derive(Clone, Copy)]
-pub(super) struct Values {
-    begin: usize,
-    lengths: [u32; 3],
-}
-
-impl Values {
-    pub(crate) fn of(ranges: [Range<usize>; 3]) -> Values {
-        Values { begin: ranges[0].start, lengths: ranges.map(|range| range.len() as u32) }
-    }
-
-    #[inline]
-    pub(crate) fn packed(self, lists: &Lists) -> [&[u8]; 3] {
-        let [key, argument, result] = self.lengths.map(|length| length as usize);
-        let (key, rest) = lists.bytes[self.begin..].split_at(key);
-        let (argument, rest) = rest.split_at(argument);
-        [key, argument, &rest[..result]]
-    }
 }
 
 impl Timeline {

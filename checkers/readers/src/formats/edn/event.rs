@@ -4,14 +4,15 @@ use std::borrow::Cow;
 
 use shakedown_history::{EventType, Item, Value};
 
-use super::super::batch::{Batch, BatchedEvent, BatchedValue, Lists, ParsedProcess, function_of, node_of};
+use super::super::batch::Batch;
+use super::super::batched::{BatchedEvent, BatchedValue, Lists, ParsedProcess, function_of, node_of};
 use super::super::names::Names;
 use super::super::rebalances::with_rebalances;
 use crate::edn::number::number;
 use crate::edn::token::{Bracket, Token};
 use crate::edn::value::{Depth, Forms, unescape};
 use crate::problem::Problem;
-use crate::records::{Cell, Rejection, moment};
+use crate::records::{Cell, Record, Rejection, moment};
 
 /// The fields of an event.
 #[derive(Clone, Copy, PartialEq)]
@@ -48,6 +49,24 @@ impl Field {
     }
 }
 
+/// Reads an event that ends a line of a log, after any prefix.
+pub(crate) fn event_in(line: &str, batch: &mut Batch) -> Option<BatchedEvent> {
+    let begin = line.find("{:")?;
+    let mut forms = Forms::new(&line[begin..]);
+    let (at, token) = forms.first_token(Depth::TOP).ok()?;
+    let known = batch.lists.bytes.len();
+    // The rest of the line may hold another event, which would be lost.
+    let closes = |rest: &str| rest.chars().all(|char| char.is_whitespace() || "}])\"',".contains(char));
+    if let Ok(Some(event)) = forms.event(at, token, batch)
+        && closes(&line[begin + forms.at()..])
+    {
+        return Some(event);
+    }
+
+    batch.lists.bytes.truncate(known);
+    None
+}
+
 impl<'a> Forms<'a> {
     /// Parses the form that starts with this token and stores its value in the batch.
     fn batched(
@@ -67,7 +86,7 @@ impl<'a> Forms<'a> {
     }
 
     /// Reads the event that starts with this token. Returns `None` for a record that the mapping skips.
-    pub(super) fn event(
+    pub(crate) fn event(
         &mut self,
         begin: usize,
         token: Token<'a>,
@@ -79,7 +98,8 @@ impl<'a> Forms<'a> {
 
         self.skip(begin, token, Depth::TOP)?;
         let text = self.tokens.text(begin, self.at());
-        let fields = Cell::Edn(&text[text.find('{').unwrap_or_default()..]).contents();
+        let source = &text[text.find('{').unwrap_or_default()..];
+        let fields = Cell::Edn(source).contents();
         let is_renamed = |name: &str, content: &str| {
             let renaming = &batch.renaming;
             let is_old = |(old, _): (&str, &str)| old.split([':', '.']).any(|part| part.eq_ignore_ascii_case(name));
@@ -93,7 +113,7 @@ impl<'a> Forms<'a> {
             let (_, token) = self.first_token(Depth::TOP)?;
             return self.jepsens_event(begin, token, batch).map(Some);
         }
-        match batch.decoded_event(&fields, begin) {
+        match batch.decoded_event(&Record { fields, source, preset: None, at: begin, line: 0 }) {
             Ok(event) => Ok(Some(event)),
             Err(Rejection::Noise | Rejection::Other) if batch.renaming.mapping().is_some() => {
                 batch.tally.add_noise(begin, text);

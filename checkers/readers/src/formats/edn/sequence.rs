@@ -1,9 +1,9 @@
 //! The events of a text in EDN: in a vector or list, or in sequence, with other lines between them.
 
-use super::plain;
 use crate::edn::token::{Bracket, Token};
 use crate::edn::value::{Depth, Forms};
 use crate::formats::batch::Batch;
+use crate::formats::grammar;
 use crate::formats::notation::Notation;
 use crate::problem::Problem;
 use crate::records::Scanner;
@@ -128,7 +128,8 @@ impl Forms<'_> {
                 Err(Problem::new(at, format_args!("found {found} after the end of the history: expected nothing")))
             }
             (State::Unknown | State::Bare | State::Within(_), token) => {
-                if let Some(end) = plain::events(self.tokens.whole_text(), at, batch) {
+                let end = batch.add_fast::<grammar::edn::Edn>(self.tokens.whole_text(), at);
+                if end > at {
                     self.tokens.go_back(end);
                 } else {
                     let event = self.event(at, token, batch)?;

@@ -5,14 +5,14 @@ use std::ops::Range;
 use shakedown_history::internal::pack_int;
 use shakedown_history::{Item, Value};
 
-use super::cell_of;
-use crate::formats::batch::Lists;
+use crate::formats::batched::{BatchedValue, Lists};
 use crate::formats::decoder::Decoder;
-use crate::formats::usual::json::Json;
-use crate::formats::usual::{Cursor, Grammar, LISTS, LONG_LIST};
+use crate::formats::grammar::edn::Edn;
+use crate::formats::grammar::json::Json;
+use crate::formats::grammar::{Cursor, Grammar, LISTS, LONG_LIST};
 use crate::integer::integer;
 use crate::proposal::Watch;
-use crate::records::Cell;
+use crate::records::{Cell, Syntax};
 
 /// The notation of a content.
 #[derive(Clone, Copy, PartialEq)]
@@ -21,10 +21,10 @@ pub(super) enum Class {
     Integer,
     /// A number in JSON with a decimal point.
     Fraction,
-    /// A text in JSON without escapes.
+    /// A text in JSON or EDN without escapes, and not empty.
     Quoted,
-    /// A list in JSON, with its length up to [`LONG_LIST`]: the items of a short one may be arguments.
-    List(usize),
+    /// A list, with its length up to [`LONG_LIST`]: the items of a short one may be arguments.
+    List(usize, Syntax),
     /// A cell of a table that needs no quotes, whatever the separator is.
     Word,
     /// Like a word, but a blank may stand between a date and its time.
@@ -47,6 +47,15 @@ pub(super) struct Contents<'t> {
     holes: Vec<Content>,
     /// The lists among the contents.
     lists: Lists,
+    /// The last of them. The holes for lists of all lengths share it.
+    last_list: Option<ParsedList>,
+}
+
+#[derive(Clone)]
+struct ParsedList {
+    source: Range<usize>,
+    packed: Range<usize>,
+    length: usize,
 }
 
 struct Content {
@@ -59,20 +68,17 @@ enum Parsed {
     Text,
     /// The range of its bytes in [`Contents::lists`].
     List(Range<usize>),
-    /// True for a cell of a table.
-    Other(bool),
+    Other(Syntax),
 }
 
 impl Class {
     /// `None` if no hole can take the place of this cell.
     pub(crate) fn of(cell: &Cell<'_>, is_time: bool) -> Option<Class> {
+        let lists = (1..=LONG_LIST).map(|length| Class::List(length, cell.syntax()));
         let classes = match cell {
-            Cell::Json(_) => [Class::Integer, Class::Fraction, Class::Quoted]
-                .into_iter()
-                .chain((1..=LONG_LIST).map(Class::List))
-                .collect(),
+            Cell::Json(_) => [Class::Integer, Class::Fraction, Class::Quoted].into_iter().chain(lists).collect(),
             Cell::Bare(_) => vec![Class::Integer, if is_time { Class::Time } else { Class::Word }],
-            Cell::Edn(_) => Vec::new(),
+            Cell::Edn(_) => [Class::Integer, Class::Quoted].into_iter().chain(lists).collect(),
         };
 
         let source = cell.source();
@@ -86,13 +92,17 @@ impl Class {
             Class::Integer => number,
             Class::Fraction => format!("{number}.5"),
             Class::Quoted => format!("\"m{number}\""),
-            Class::List(length) => format!("[{}]", vec![number; length].join(",")),
+            Class::List(length, _) => format!("[{}]", vec![number; length].join(",")),
             Class::Word | Class::Time => format!("m{number}"),
         }
     }
 
-    pub(crate) fn is_bare(self) -> bool {
-        matches!(self, Class::Word | Class::Time)
+    pub(crate) fn syntax(self) -> Syntax {
+        match self {
+            Class::Integer | Class::Fraction | Class::Quoted => Syntax::Json,
+            Class::List(_, syntax) => syntax,
+            Class::Word | Class::Time => Syntax::Bare,
+        }
     }
 }
 
@@ -100,13 +110,22 @@ impl Class {
 pub(super) const MARK: &str = "73400329151";
 
 impl Hole {
-    /// `source` returns the text of a content that has the class of the hole.
-    #[inline]
-    pub(crate) fn admits<'t>(&self, source: impl Fn() -> &'t str, missing: Option<&Value>, decoder: &Decoder) -> bool {
-        let is_usual = matches!(self.class, Class::Integer | Class::List(_)) && missing.is_none();
-        is_usual || self.admits_cell(&cell_of(source(), self.class.is_bare()), missing, decoder)
+    /// True if each content of its class fits.
+    pub(crate) fn admits_all(&self, missing: Option<&Value>) -> bool {
+        match self.class {
+            Class::Integer | Class::List(..) => missing.is_none(),
+            Class::Quoted => !self.is_value && matches!(self.watch, None | Some(Watch::Nothing)),
+            _ => false,
+        }
     }
 
+    /// `source` has the class of the hole.
+    #[inline]
+    pub(crate) fn admits(&self, source: &str, missing: Option<&Value>, decoder: &Decoder) -> bool {
+        self.admits_all(missing) || self.admits_cell(&self.class.syntax().cell(source), missing, decoder)
+    }
+
+    #[inline]
     fn admits_cell(&self, cell: &Cell<'_>, missing: Option<&Value>, decoder: &Decoder) -> bool {
         if cell.is_zero() || self.watch.as_ref().is_some_and(|watch| !decoder.proposer.accepts(watch, cell)) {
             return false;
@@ -123,14 +142,14 @@ impl Hole {
             }
             _ => true,
         };
-        let has_meaning = matches!(&*cell.text(), "true" | "True" | "TRUE" | "False" | "FALSE" | "*");
+        let has_meaning = matches!(cell.source().trim_matches('"'), "true" | "True" | "TRUE" | "False" | "FALSE" | "*");
         is_like_marker && !has_meaning && missing.is_none_or(|missing| cell.value().is_ok_and(|own| own != *missing))
     }
 }
 
 impl<'t> Contents<'t> {
     pub(crate) fn of(text: &'t str) -> Contents<'t> {
-        Contents { text, start: 0, holes: Vec::new(), lists: Lists::default() }
+        Contents { text, start: 0, holes: Vec::new(), lists: Lists::default(), last_list: None }
     }
 
     /// Begins a record at this offset.
@@ -139,6 +158,7 @@ impl<'t> Contents<'t> {
         self.start = at;
         self.holes.clear();
         self.lists.bytes.clear();
+        self.last_list = None;
     }
 
     /// Adds the content at an offset, if it has this class. Returns its end.
@@ -155,17 +175,18 @@ impl<'t> Contents<'t> {
                 Json::unsigned(&mut cursor)?;
                 matches!(cursor.rest, [b'.', b'0'..=b'9', ..]).then(|| cursor.advance(1))?;
                 cursor.skip_all(|byte| byte.is_ascii_digit());
-                Parsed::Other(false)
+                Parsed::Other(Syntax::Json)
             }
-            Class::Quoted => Json::name(&mut cursor).map(|_| Parsed::Text)?,
-            Class::List(length) => self.parse_list(&mut cursor, length)?,
+            Class::Quoted => Json::name(&mut cursor).filter(|text| !text.is_empty()).map(|_| Parsed::Text)?,
+            Class::List(length, Syntax::Edn) => self.parse_list::<Edn>(&mut cursor, length)?,
+            Class::List(length, _) => self.parse_list::<Json>(&mut cursor, length)?,
             Class::Word | Class::Time => {
                 skip_word(&mut cursor)?;
                 if class == Class::Time && matches!(cursor.rest, [b' ', b'0'..=b'9', ..]) {
                     cursor.advance(1);
                     skip_word(&mut cursor)?;
                 }
-                Parsed::Other(true)
+                Parsed::Other(Syntax::Bare)
             }
         };
 
@@ -173,19 +194,42 @@ impl<'t> Contents<'t> {
         Some(cursor.at())
     }
 
-    fn parse_list(&mut self, cursor: &mut Cursor<'t>, length: usize) -> Option<Parsed> {
-        let begin = self.lists.bytes.len();
-        cursor.rest.starts_with(b"[").then_some(())?;
-        *cursor = Json::list(*cursor, LISTS - 1, &mut self.lists)?;
+    fn parse_list<G: Grammar>(&mut self, cursor: &mut Cursor<'t>, length: usize) -> Option<Parsed> {
+        let list = match &self.last_list {
+            Some(list) if list.source.start == cursor.at() => list.clone(),
+            _ => self.pack_list::<G>(*cursor)?,
+        };
 
-        let Item::List(items) = Item::of_packed(&self.lists.bytes[begin..]) else { return None };
-        (items.len().min(LONG_LIST) == length).then_some(Parsed::List(begin..self.lists.bytes.len()))
+        cursor.advance(list.source.len());
+        self.last_list = Some(list.clone());
+        (list.length.min(LONG_LIST) == length).then_some(Parsed::List(list.packed))
     }
 
-    /// Takes back the last content.
+    fn pack_list<G: Grammar>(&mut self, cursor: Cursor<'t>) -> Option<ParsedList> {
+        let begin = self.lists.bytes.len();
+        cursor.rest.starts_with(b"[").then_some(())?;
+        let end = G::list(cursor, LISTS - 1, &mut self.lists)?;
+
+        let Item::List(items) = Item::of_packed(&self.lists.bytes[begin..]) else { return None };
+        Some(ParsedList { source: cursor.at()..end.at(), packed: begin..self.lists.bytes.len(), length: items.len() })
+    }
+
     #[inline]
-    pub(crate) fn pop(&mut self) {
-        self.holes.pop();
+    pub(crate) fn len(&self) -> usize {
+        self.holes.len()
+    }
+
+    /// Takes back all contents after the first ones.
+    #[inline]
+    pub(crate) fn truncate(&mut self, length: usize) {
+        self.holes.truncate(length);
+    }
+
+    /// The text of a content without its quotes.
+    #[inline]
+    pub(crate) fn unquoted(&self, hole: usize) -> &'t str {
+        let source = self.text_of(hole);
+        if matches!(self.holes[hole].parsed, Parsed::Text) { &source[1..source.len() - 1] } else { source }
     }
 
     #[inline]
@@ -198,33 +242,41 @@ impl<'t> Contents<'t> {
         if let Parsed::Integer(number) = self.holes[hole].parsed { Some(number) } else { None }
     }
 
-    #[inline]
-    pub(crate) fn start_of(&self, hole: usize) -> usize {
-        self.holes[hole].source.start
-    }
-
     /// The offset behind this many holes, or that of the record.
     #[inline]
     pub(crate) fn end_of_holes(&self, holes: usize) -> usize {
         holes.checked_sub(1).map_or(self.start, |last| self.holes[last].source.end)
     }
 
+    /// Stores a content among the values of a batch.
+    #[inline]
+    pub(crate) fn store(&self, hole: usize, lists: &mut Lists) -> BatchedValue {
+        match &self.holes[hole].parsed {
+            Parsed::Integer(number) => BatchedValue::Int(*number),
+            Parsed::Text => lists.take(Value::text(self.unquoted(hole))),
+            Parsed::List(_) => {
+                let begin = lists.bytes.len();
+                self.pack(hole, lists);
+                lists.packed_since(begin)
+            }
+            Parsed::Other(syntax) => lists.take(self.value(hole, *syntax)),
+        }
+    }
+
+    fn value(&self, hole: usize, syntax: Syntax) -> Value {
+        syntax.cell(self.text_of(hole)).value().expect("the hole has admitted its content")
+    }
+
     #[inline]
     pub(crate) fn pack(&self, hole: usize, lists: &mut Lists) {
         match &self.holes[hole].parsed {
             Parsed::Integer(number) => pack_int(*number, &mut lists.bytes),
-            Parsed::Text => {
-                let quoted = self.text_of(hole);
-                lists.append_text(&quoted[1..quoted.len() - 1]);
-            }
+            Parsed::Text => lists.append_text(self.unquoted(hole)),
             Parsed::List(packed) => {
                 lists.may_spell_numbers |= self.lists.may_spell_numbers;
                 lists.bytes.extend_from_slice(&self.lists.bytes[packed.clone()]);
             }
-            Parsed::Other(is_bare) => {
-                let value = cell_of(self.text_of(hole), *is_bare).value().expect("the hole has admitted its content");
-                lists.append(&value);
-            }
+            Parsed::Other(syntax) => _ = lists.append(&self.value(hole, *syntax)),
         }
     }
 }

@@ -9,7 +9,8 @@ use shakedown_history::Value;
 
 use super::holes::{Class, Hole, MARK};
 use super::template::{Marker, Template};
-use super::{Anchor, Field, Meaning, Span, Stencil, Stencils, cell_of};
+use super::{Anchor, Field, Meaning, Span, Stencil, Stencils};
+use crate::formats::batched::are_steps;
 use crate::formats::decoder::Decoder;
 use crate::mapping::{Decoded, Found, Mapping, NodeId, ROOT, Slot, Tool, Tree};
 use crate::proposal::{Watch, Watched};
@@ -45,11 +46,11 @@ impl Stencils {
         }
         self.attempts += 1;
 
-        let Some((stencil, ranges)) = stencil_of(record, compared, decoder) else { return };
+        let Some((stencil, places)) = stencil_of(record, compared, decoder) else { return };
         let mut end = 0;
         let mut holes = Vec::new();
-        for (range, hole) in ranges.iter().zip(&stencil.holes) {
-            holes.push((&record.source[end..range.start], hole.class));
+        for (range, class) in places {
+            holes.push((&record.source[end..range.start], class));
             end = range.end;
         }
 
@@ -59,12 +60,10 @@ impl Stencils {
     }
 }
 
-/// Also returns the ranges of the holes in the source.
-fn stencil_of(
-    record: &Record<'_>,
-    compared: Option<&str>,
-    decoder: &mut Decoder,
-) -> Option<(Stencil, Vec<Range<usize>>)> {
+/// The range of a hole in the source, and its class.
+type Place = (Range<usize>, Class);
+
+fn stencil_of(record: &Record<'_>, compared: Option<&str>, decoder: &mut Decoder) -> Option<(Stencil, Vec<Place>)> {
     let mapping = decoder.mapping();
     // These tools interpret their values, and a `missing` list may be made of several holes.
     let has_opaque_values = !matches!(mapping.tool, Some(Tool::Etcd | Tool::Chronos))
@@ -81,8 +80,11 @@ fn stencil_of(
     let mut sample = Sample { source: record.source, tree, watched, mapping: &mapping, decoder, holes: Vec::new() };
     sample.find_holes()?;
     let stencil = sample.stencil(&decoded)?;
-    let (ranges, holes) = sample.holes.into_iter().unzip();
-    Some((Stencil { holes, ..stencil }, ranges))
+    let places = sample.holes.iter().map(|(range, hole)| (range.clone(), hole.class)).collect();
+
+    let holes = sample.holes.into_iter().map(|(_, hole)| hole).enumerate();
+    let choosy_holes = holes.filter(|(_, hole)| !hole.admits_all(mapping.missing())).collect();
+    Some((Stencil { choosy_holes, ..stencil }, places))
 }
 
 impl Sample<'_, '_> {
@@ -113,7 +115,7 @@ impl Sample<'_, '_> {
         let Some(class) = Class::of(&cell, self.tree[node].slot.is_some_and(Slot::is_time)) else { return Some(()) };
         let is_value = !self.tree[node].slot.is_some_and(Slot::is_time);
         let hole = Hole { class, watch, is_value };
-        if hole.admits(|| cell.source(), self.mapping.missing(), self.decoder) {
+        if hole.admits(cell.source(), self.mapping.missing(), self.decoder) {
             self.holes.push((self.range_of(&cell)?, hole));
         }
         Some(())
@@ -123,7 +125,7 @@ impl Sample<'_, '_> {
     fn range_of(&self, cell: &Cell<'_>) -> Option<Range<usize>> {
         let start = cell.source().as_ptr().addr().checked_sub(self.source.as_ptr().addr())?;
         let end = start + cell.source().len();
-        (end <= self.source.len() && !cell.is_edn()).then_some(start..end)
+        (end <= self.source.len()).then_some(start..end)
     }
 
     fn span_of(&self, cell: &Cell<'_>) -> Option<Span> {
@@ -133,20 +135,33 @@ impl Sample<'_, '_> {
             Anchor { holes, offset: position - behind }
         };
         let range = self.range_of(cell)?;
-        Some(Span { start: anchor(range.start), end: anchor(range.end), is_bare: cell.is_bare() })
+        let is_whole =
+            |(own, hole): &(Range<usize>, Hole)| *own == range && matches!(hole.class, Class::Integer | Class::Quoted);
+        let hole = self.holes.iter().position(is_whole);
+        Some(Span { hole, start: anchor(range.start), end: anchor(range.end), syntax: cell.syntax() })
     }
 
     /// The inner `None` is a field that the record lacks.
     fn field(&self, found: Option<&Found<'_>>) -> Option<Option<Field>> {
         let Some(Found { path, cell, unit }) = found else { return Some(None) };
-        Some(Some(Field { path: (*path).into(), unit: *unit, span: self.span_of(cell)? }))
+        Some(Some(Field {
+            path: (*path).into(),
+            unit: *unit,
+            span: self.span_of(cell)?,
+            is_zero: cell.source() == "0",
+        }))
     }
 
     /// The stencil without its holes.
     fn stencil(&mut self, decoded: &Decoded<'_>) -> Option<Stencil> {
         let [key, argument, completion] = self.templates()?;
+        let is_transaction = decoded.result.is_none() && decoded.value.as_ref().is_some_and(are_steps);
+        if decoded.word.is_none() && !is_transaction {
+            return None;
+        }
+
         let meaning = Meaning {
-            word: decoded.word.as_deref()?.into(),
+            word: decoded.word.as_deref().map(Box::from),
             function: (*decoded.function).into(),
             event_type: decoded.phase.event_type(),
             key: decoded.key.is_some().then_some(key),
@@ -174,7 +189,7 @@ impl Sample<'_, '_> {
 
         let lines = bytecount::count(self.source.as_bytes(), b'\n') as u32;
         let missing = self.mapping.missing().cloned();
-        Some(Stencil { holes: Vec::new(), missing, counted, counted_key, lines, meaning })
+        Some(Stencil { choosy_holes: Vec::new(), missing, counted, counted_key, lines, meaning })
     }
 
     /// The key, the argument and the completion of the probe. Finds out which holes belong to them.
@@ -182,7 +197,7 @@ impl Sample<'_, '_> {
         let fields = self.tree.children(ROOT);
         let texts: Vec<String> = fields.clone().map(|field| self.with_markers(&self.tree[field].cell)).collect();
         let probe: Vec<Named<'_>> = (fields.zip(&texts))
-            .map(|(field, text)| Named::new(&*self.tree[field].name, cell_of(text, self.tree[field].cell.is_bare())))
+            .map(|(field, text)| Named::new(&*self.tree[field].name, self.tree[field].cell.syntax().cell(text)))
             .collect();
 
         let mut decoded = self.mapping.decode(&mut Tree::of(&probe)).ok()?;
@@ -192,7 +207,7 @@ impl Sample<'_, '_> {
         let values = [decoded.key.take().unwrap_or_default(), decoded.argument(), decoded.completion()];
 
         let marker = |(position, (_, hole)): (usize, &(_, Hole))| {
-            let value = cell_of(&hole.class.marker(position), hole.class.is_bare()).value().ok()?;
+            let value = hole.class.syntax().cell(&hole.class.marker(position)).value().ok()?;
             Some(Marker { value, has_appeared: false })
         };
         let mut markers: Vec<Marker> = self.holes.iter().enumerate().map(marker).collect::<Option<_>>()?;

@@ -4,7 +4,7 @@ use shakedown_history::Value;
 use shakedown_history::internal::{OpenList, OpenMap, pack};
 
 use super::holes::{Contents, MARK};
-use crate::formats::batch::Lists;
+use crate::formats::batched::{BatchedValue, Lists};
 
 pub(crate) struct Template(Part);
 
@@ -30,9 +30,18 @@ impl Template {
         Part::of(value, markers).map(Template)
     }
 
+    /// Stores the value among those of a batch.
     #[inline]
-    pub(super) fn as_hole(&self) -> Option<usize> {
-        if let Part::Hole(hole) = self.0 { Some(hole) } else { None }
+    pub(super) fn store(&self, contents: &Contents<'_>, lists: &mut Lists) -> BatchedValue {
+        match &self.0 {
+            Part::Hole(hole) => contents.store(*hole, lists),
+            Part::Constant(bytes) => lists.take_packed(bytes),
+            nested => {
+                let begin = lists.bytes.len();
+                nested.pack(contents, lists);
+                lists.packed_since(begin)
+            }
+        }
     }
 
     #[inline]

@@ -80,12 +80,20 @@ fn cell(json: &str) -> String {
     }
 }
 
-/// The calls as flat records, as Porcupine's records, as a table of operations, and as a table of events.
-fn texts(calls: &[Call], fraction: &str) -> [String; 4] {
+/// An object of JSON as a map with keywords.
+fn in_edn(object: &str) -> String {
+    let with_keywords = regex::Regex::new(r#""(\w+)":"#).unwrap().replace_all(object, ":$1 ");
+    with_keywords.replace("null", "nil")
+}
+
+/// The calls as flat records, as Porcupine's records, as a table of operations, and as events in a table, in JSON and in EDN.
+fn texts(calls: &[Call], fraction: &str) -> [String; 6] {
     let mut flat = String::new();
     let mut nested = String::new();
     let mut operations = "client,op,key,value,result,status,host,start,end\n".to_owned();
     let mut events = "time,client,op,key,value,result,status,host\r\n".to_owned();
+    let mut objects = String::new();
+    let mut maps = String::new();
 
     for (tens, Call { client, function, status, key, value, host }) in (1..).zip(calls) {
         let [start, end] = [1, 5].map(|ones| format!("{tens}{ones}{fraction}"));
@@ -100,12 +108,20 @@ fn texts(calls: &[Call], fraction: &str) -> [String; 4] {
         flat += "\n";
         nested += ",\n";
 
+        for (time, status, result) in [(&start, "invoke", "null"), (&end, status, result)] {
+            let object = format!(
+                r#"{{"time":{time},"client":{client},"op":"{function}","key":{key},"value":{value},"result":{result},"status":"{status}","host":{host}}}"#
+            );
+            objects += &format!("{object}\n");
+            maps += &format!("{}\n", in_edn(&object));
+        }
+
         let [client, key, value, result, host] = [client, key, value, result, host].map(cell);
         operations += &format!("{client},{function},{key},{value},{result},{status},{host},{start},{end}\n");
         events += &format!("{start},{client},{function},{key},{value},,invoke,{host}\r\n");
         events += &format!("{end},{client},{function},{key},{value},{result},{status},{host}\r\n");
     }
-    [flat, format!("[{nested}]"), operations, events]
+    [flat, format!("[{nested}]"), operations, events, objects, maps]
 }
 
 /// All that a reader makes of a text, and the number of its records that have fitted a stencil.
@@ -141,7 +157,7 @@ proptest! {
         setting in select(&SETTINGS[..]),
         rule in select(&RULES[..]),
     ) {
-        for (text, times) in texts(&calls, fraction).iter().zip([OF_OPERATIONS, OF_OPERATIONS, OF_OPERATIONS, OF_EVENTS]) {
+        for (text, times) in texts(&calls, fraction).iter().zip([[OF_OPERATIONS; 3], [OF_EVENTS; 3]].concat()) {
             let mapping = Mapping::parse(&format!("{COMMON}{setting}{rule}{times}")).unwrap();
             for mut reader in [Reader::default(), Reader::default().with_mapping(mapping)] {
                 reader.skips_unreadable = true;
@@ -163,9 +179,13 @@ fn only_the_first_record_of_a_form_needs_the_decoder() {
     let calls = Vec::from_iter(forms.into_iter().cycle().take(40));
 
     for fraction in ["", ".25"] {
-        let [flat, nested, operations, events] =
-            texts(&calls, fraction).map(|text| reading(&Reader::default(), &text).1);
-        assert_eq!([flat, nested, operations], [40 - 4; 3]);
-        assert_eq!(events, 80 - 7, "the invocations of both reads have one form");
+        let [flat, nested, operations, events, objects, maps] = texts(&calls, fraction);
+        let matches = |text: String| reading(&Reader::default(), &text).1;
+        assert_eq!([flat, nested, operations].map(matches), [40 - 4; 3]);
+        assert_eq!([events, objects].map(matches), [80 - 7; 2], "the invocations of both reads have one form");
+
+        let mapping = Mapping::parse(&format!("{COMMON}{OF_EVENTS}")).unwrap();
+        let of_maps = reading(&Reader::default().with_mapping(mapping), &maps).1;
+        assert!(of_maps == 80 - 7 || !fraction.is_empty(), "{of_maps}");
     }
 }

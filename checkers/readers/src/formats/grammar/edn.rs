@@ -1,35 +1,15 @@
-//! The EDN grammar of the [fast parser](usual): integers, keywords, short vectors. The tokenizer reads all other events.
-//!
-//! This second parser is kept because large histories take almost three times as long to read with the tokenizer alone.
+//! The [grammar](super) of EDN. Large histories take almost three times as long to read with the tokenizer alone.
 
 use shakedown_history::internal::{OpenList, pack_item};
 use shakedown_history::{EventType, Item};
 
-use super::super::batch::{Batch, Lists, ParsedProcess};
-use super::super::names::Names;
-use super::super::predictions::{Next, Predictions};
-use super::super::usual::{self, Cursor, Grammar, Unused};
+use super::{Cursor, Grammar};
 use crate::edn::token::digits;
+use crate::formats::batched::{Lists, ParsedProcess};
+use crate::formats::names::Names;
+use crate::formats::predictions::{ByNotation, Field, Next, Predictions};
 
-/// Adds consecutive events to a batch, from the one at this offset, as long as they have the usual shape. Returns the
-/// offset of the end of the last one, or `None` if the first has another shape.
-pub(super) fn events(text: &str, at: usize, batch: &mut Batch) -> Option<usize> {
-    if batch.has_learned() { events_with::<true>(text, at, batch) } else { events_with::<false>(text, at, batch) }
-}
-
-#[inline(never)]
-fn events_with<const LEARNED: bool>(text: &str, at: usize, batch: &mut Batch) -> Option<usize> {
-    let (mut cursor, mut last) = (Cursor::new(text, at), None);
-    let mut unused = Unused::default();
-    while let Some((event, end)) = usual::event::<Edn, LEARNED>(cursor, &mut unused, batch) {
-        batch.events.push(event);
-        (cursor, last) = (end, Some(end.at()));
-        cursor.skip_all(|byte| matches!(byte, b'\n' | b'\r' | b' ' | b','));
-    }
-    last
-}
-
-struct Edn;
+pub(crate) struct Edn;
 
 #[inline(always)]
 fn skip_blanks(cursor: &mut Cursor<'_>) {
@@ -43,17 +23,17 @@ fn ends_token(cursor: &Cursor<'_>) -> bool {
 
 impl Grammar for Edn {
     #[inline(always)]
-    fn predictions(batch: &mut Batch) -> &mut Predictions {
-        &mut batch.edn_predictions
+    fn predictions(all: &mut ByNotation) -> &mut Predictions {
+        &mut all.edn
     }
 
-    fn gap(cursor: &mut Cursor<'_>, is_first: bool, batch: &Batch) -> Option<Next> {
+    fn gap(cursor: &mut Cursor<'_>, is_first: bool) -> Option<Next> {
         (!is_first || cursor.skip("{")).then_some(())?;
         skip_blanks(cursor);
         if cursor.skip("}") {
             return Some(Next::End);
         }
-        let next = batch.field_named(Edn::name(cursor)?)?;
+        let next = Next::Field(Field::named(Edn::name(cursor)?)?);
         // A blank must end the gap, or it would also match the beginning of a longer name.
         cursor.skip(" ").then_some(())?;
         skip_blanks(cursor);
@@ -127,11 +107,12 @@ mod tests {
 
     use super::*;
     use crate::edn::value::{Depth, Forms};
-    use crate::formats::batch::BatchedEvent;
+    use crate::formats::batch::Batch;
+    use crate::formats::batched::BatchedEvent;
+    use crate::formats::usual;
 
     fn event(text: &str, at: usize, batch: &mut Batch) -> Option<(BatchedEvent, usize)> {
-        usual::event::<Edn, false>(Cursor::new(text, at), &mut Unused::default(), batch)
-            .map(|(event, end)| (event, end.at()))
+        usual::event::<Edn>(Cursor::new(text, at), batch).map(|(event, end)| (event, end.at()))
     }
 
     proptest! {

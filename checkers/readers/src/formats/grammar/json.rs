@@ -1,31 +1,13 @@
-//! The JSON grammar of the [fast parser](usual): integers, text without escapes, short lists. All other events are read
-//! as [records](crate::records).
+//! The [grammar](super) of JSON.
 
 use shakedown_history::internal::{OpenList, pack_int, pack_item, pack_text};
 use shakedown_history::{EventType, Item};
 
-use super::super::batch::{Batch, Lists, ParsedProcess};
-use super::super::names::Names;
-use super::super::predictions::{Next, Predictions};
-use super::super::usual::{self, Cursor, Grammar, Unused};
+use super::{Cursor, Grammar};
+use crate::formats::batched::{Lists, ParsedProcess};
+use crate::formats::names::Names;
+use crate::formats::predictions::{ByNotation, Field, Next, Predictions};
 use crate::integer::integer;
-
-/// Adds the events from this offset on to a batch, while they have the usual shape. Returns the offset after them.
-pub(crate) fn events(text: &str, at: usize, batch: &mut Batch) -> usize {
-    if batch.has_learned() { events_with::<true>(text, at, batch) } else { events_with::<false>(text, at, batch) }
-}
-
-#[inline(never)]
-fn events_with<const LEARNED: bool>(text: &str, at: usize, batch: &mut Batch) -> usize {
-    let mut next = Cursor::new(text, at);
-    let mut unused = Unused::default();
-    while let Some((event, end)) = usual::event::<Json, LEARNED>(next, &mut unused, batch) {
-        batch.events.push(event);
-        next = end;
-        next.skip_all(|byte| matches!(byte, b'\n' | b'\r' | b' '));
-    }
-    next.at()
-}
 
 pub(crate) struct Json;
 
@@ -71,17 +53,17 @@ fn plain_length(text: &[u8]) -> Option<usize> {
 
 impl Grammar for Json {
     #[inline(always)]
-    fn predictions(batch: &mut Batch) -> &mut Predictions {
-        &mut batch.json_predictions
+    fn predictions(all: &mut ByNotation) -> &mut Predictions {
+        &mut all.json
     }
 
-    fn gap(cursor: &mut Cursor<'_>, is_first: bool, batch: &Batch) -> Option<Next> {
+    fn gap(cursor: &mut Cursor<'_>, is_first: bool) -> Option<Next> {
         if !is_first && punctuation(cursor, "}") {
             return Some(Next::End);
         }
         cursor.skip(if is_first { "{" } else { "," }).then_some(())?;
         skip_spaces(cursor);
-        let next = batch.field_named(Json::name(cursor)?)?;
+        let next = Next::Field(Field::named(Json::name(cursor)?)?);
         punctuation(cursor, ":").then_some(())?;
         skip_spaces(cursor);
         Some(next)
@@ -197,14 +179,15 @@ mod tests {
     use proptest::sample::{Index, select};
 
     use super::*;
-    use crate::formats::batch::BatchedEvent;
+    use crate::formats::batch::Batch;
+    use crate::formats::batched::BatchedEvent;
+    use crate::formats::usual;
     use crate::formats::vocabulary::VOCABULARY;
     use crate::records::Scanner;
     use crate::settings::USUAL;
 
     fn event(text: &str, at: usize, batch: &mut Batch) -> Option<(BatchedEvent, usize)> {
-        usual::event::<Json, true>(Cursor::new(text, at), &mut Unused::default(), batch)
-            .map(|(event, end)| (event, end.at()))
+        usual::event::<Json>(Cursor::new(text, at), batch).map(|(event, end)| (event, end.at()))
     }
 
     proptest! {
@@ -325,23 +308,11 @@ mod tests {
     }
 
     #[test]
-    fn an_unused_field_takes_the_fast_path_only_in_the_function_that_left_it_unused() {
-        let text = r#"{"process":0,"type":"invoke","f":"get","step":2}"#;
-        let mut batch = Batch::default();
-        assert!(event(text, 0, &mut batch).is_none());
-
-        let scanner = Scanner::of(&mut text.to_owned(), &VOCABULARY, &USUAL, false);
-        batch.scan(&scanner, text, 0, |scan| scan.read(scanner.beginning(), false));
-        assert!(event(text, 0, &mut batch).is_some());
-        assert!(event(&text.replace("get", "increment"), 0, &mut batch).is_none());
-    }
-
-    #[test]
     fn consecutive_lines_are_parsed_up_to_an_unusual_or_unfinished_one() {
         let usual = "{\"type\":\"ok\",\"f\":\"put\"}\n  {\"type\": \"ok\", \"f\": \"set\"} \r\n{\"f\":\"del\",\"type\":\"ok\"}\n";
         for rest in ["", "{}\n", r#"{"type":"ok","f":"d""#] {
             let mut batch = Batch::default();
-            assert_eq!(events(&format!("{usual}{rest}"), 0, &mut batch), usual.len(), "{rest}");
+            assert_eq!(usual::events::<Json>(&format!("{usual}{rest}"), 0, &mut batch), usual.len(), "{rest}");
             let events: Vec<_> = batch.events.iter().map(|event| (event.at, batch.names.get(event.function))).collect();
             assert_eq!(events, [(0, "put"), (26, "set"), (55, "del")]);
         }
