@@ -3,7 +3,7 @@
 use shakedown_history::internal::NESTING;
 use shakedown_history::{History, OperationId, Value};
 
-use super::*;
+use crate::edn::Forms;
 use crate::read;
 
 fn history(text: &str) -> History {
