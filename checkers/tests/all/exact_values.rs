@@ -148,7 +148,8 @@ fn an_answer_that_nobody_wrote_does_not_hide_a_violation() {
 #[test]
 fn a_year_of_two_digits_is_not_taken_for_a_day() {
     let on = |[first, second]: [&str; 2]| {
-        let rows = [("write", first), ("read", second)].map(|(op, day)| format!("0,{op},1,{day} 9:00,{day} 9:01\n"));
+        let rows =
+            [("write", first), ("read", second)].map(|(op, day)| format!("0,{op},1,{day} 9:00:00,{day} 9:00:01\n"));
         format!("client,op,value,start,end\n{}", rows.concat())
     };
 

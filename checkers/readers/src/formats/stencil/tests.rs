@@ -7,7 +7,7 @@ use crate::{Mapping, ReadOptions, Reader};
 
 const COMMON: &str = r#"
     schema = "shakedown/mapping/1"
-    take = { process = "client", f = "op", key = "key", value = "value", result = "result", outcome = "status" }
+    take = { process = "client", f = "op", key = "key", value = "value", result = "result", outcome = ["status", "phase"] }
     ignore = ["host"]
 "#;
 const OF_OPERATIONS: &str = "\n[[rule]]\ntake = { start = \"start\", end = \"end\" }";
@@ -110,7 +110,7 @@ fn texts(calls: &[Call], fraction: &str) -> [String; 6] {
 
         for (time, status, result) in [(&start, "invoke", "null"), (&end, status, result)] {
             let object = format!(
-                r#"{{"time":{time},"client":{client},"op":"{function}","key":{key},"value":{value},"result":{result},"status":"{status}","host":{host}}}"#
+                r#"{{"time":{time},"client":{client},"op":"{function}","key":{key},"value":{value},"result":{result},"phase":"{status}","host":{host}}}"#
             );
             objects += &format!("{object}\n");
             maps += &format!("{}\n", in_edn(&object));

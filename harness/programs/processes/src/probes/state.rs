@@ -31,7 +31,7 @@ static BOOKKEEPING: LazyLock<Regex> =
 /// The names of logs and counts of attempts. No experiment can tell them from data: a line that is logged before the work
 /// looks like the first row of a torn write, and a repeated delivery like a second charge.
 static LOG: LazyLock<Regex> = LazyLock::new(|| {
-    pattern(r"(?-u)(^|[^a-zA-Z])(?i:audit|(logs?|activity|usage|attempts|deliveries)($|[^a-z]))|[a-z]Logs?($|[^a-z])")
+    pattern(r"(^|[^a-zA-Z])(?i:audit|(logs?|activity|usage|attempts|deliveries)($|[^a-z]))|[a-z]Logs?($|[^a-z])")
 });
 
 /// A field in the answer to one read.
