@@ -45,7 +45,7 @@ use crate::text::{counted, visible};
 pub use copies::Copies;
 pub(crate) use matrix::Matrices;
 pub use rollouts::RolloutRecord;
-pub use situation::{Course, Figure, Group, Interval, LEAST_REQUESTS, Service, Situation};
+pub use situation::{Course, Figure, Group, Interval, MIN_REQUESTS, Service, Situation};
 pub use study::{LoadRecord, MeasuredMode, ScenarioRecord, Study};
 pub(crate) use timeline::HeldRecord;
 pub use timeline::{LateRecord, TimelineRecord};

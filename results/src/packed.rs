@@ -18,9 +18,9 @@ pub(crate) fn packed(text: &str) -> String {
 
 /// Returns `None` for damaged text, and for more than any page has.
 pub(crate) fn unpacked(packed: &str) -> Option<String> {
-    const MOST_BYTES: u64 = 256 << 20;
+    const MAX_BYTES: u64 = 256 << 20;
 
     let mut text = String::new();
-    DeflateDecoder::new(&STANDARD.decode(packed).ok()?[..]).take(MOST_BYTES).read_to_string(&mut text).ok()?;
+    DeflateDecoder::new(&STANDARD.decode(packed).ok()?[..]).take(MAX_BYTES).read_to_string(&mut text).ok()?;
     Some(text)
 }

@@ -56,12 +56,12 @@ function valuesOf(run, key, selected) {
   }
   const place = values.rows.indexOf(selected),
     AROUND = 5,
-    MOST = 300;
+    MAX_ROWS = 300;
   // An operation without effect has no row: the values at its time are shown.
   const near =
     place < 0 && selected >= 0 ? values.rows.findIndex((row) => run.finish[row] >= run.start[selected]) : place;
   const from = near < 0 ? 0 : Math.max(0, near - AROUND),
-    to = near < 0 ? MOST : near + AROUND;
+    to = near < 0 ? MAX_ROWS : near + AROUND;
   const title = document.createElement("h3"),
     note = document.createElement("p"),
     table = document.createElement("table");
@@ -70,7 +70,7 @@ function valuesOf(run, key, selected) {
   note.textContent =
     "The operations are in an order that their times allow. The values are the model's, and no node need have held them." +
     (values.illegal.size ? " ✗ marks a result that no such order of the earlier operations allows." : "") +
-    (near >= 0 || values.rows.length > MOST
+    (near >= 0 || values.rows.length > MAX_ROWS
       ? ` Showing ${Math.min(to, values.rows.length) - from} of ${values.rows.length}.`
       : "");
   const head = table.createTHead().insertRow();

@@ -39,7 +39,7 @@ pub(crate) fn properties() -> Properties {
         endures: vec![FaultName::Corrupt],
         // There are no connections.
         never_meets: vec![FaultName::Stall, FaultName::Reset],
-        most_nodes: process::MOST_NODES,
+        most_nodes: process::MAX_NODES,
         shares_runtime: true,
         ..Properties::default()
     }

@@ -71,21 +71,21 @@ struct Refutation {
 }
 
 /// Maximum number of violations, choices and candidate writers that an explanation lists.
-const MOST_LISTED: usize = 8;
+const MAX_LISTED: usize = 8;
 
 /// Refutations with more operations than this are not reduced further.
-const MOST_REDUCED: usize = 200;
+const MAX_REDUCED: usize = 200;
 
 /// After this many conflicts, the search starts again and checks only the whole history. Looking near the last conflict
 /// can keep it in a hard region, although another region has a short refutation.
-const MOST_NEAR: usize = 2_000;
+const MAX_NEAR: usize = 2_000;
 
 impl ChoiceSearch<'_> {
     /// Returns an anomaly if no choice satisfies the level.
     pub(crate) fn refuted(&self) -> Result<Option<Anomaly>, Exhausted> {
         let mut refutations = Vec::new();
         let Some(mut rows) = self.solve(None, self.limits, &mut refutations)? else { return Ok(None) };
-        let mut unreduced = rows.len() > MOST_REDUCED;
+        let mut unreduced = rows.len() > MAX_REDUCED;
         if !unreduced {
             let mut at = 0;
             while at < rows.len() {
@@ -129,7 +129,7 @@ impl ChoiceSearch<'_> {
         let part = only.map_or(Part::Whole, Part::Only);
         let mut looks_near = only.is_none() && self.history.len() > 8 * NEIGHBOURS;
         loop {
-            if looks_near && known.len() == MOST_NEAR {
+            if looks_near && known.len() == MAX_NEAR {
                 (looks_near, chosen, ruled_out, known) = (false, likeliest(), FxHashMap::default(), Vec::new());
                 refutations.clear();
             }
@@ -240,7 +240,7 @@ impl ChoiceSearch<'_> {
         let rows = reduction.kept.iter().map(|&node| execution.sessions.operation[node as usize].0).collect();
         let only = if let Part::Only(only) = part { Some(only) } else { None };
         let conflict = self.conflict(rows, chosen, only, &execution);
-        if refutations.len() < MOST_LISTED {
+        if refutations.len() < MAX_LISTED {
             let mut anomaly = explainer.describe(reduction);
             anomaly.proof = conflict.rows.iter().map(|&row| OperationId(row)).collect();
             refutations.push(Refutation { decisions: conflict.decisions.clone(), anomaly });
@@ -290,9 +290,9 @@ impl ChoiceSearch<'_> {
         };
         let asked: Vec<String> = of
             .iter()
-            .take(MOST_LISTED)
+            .take(MAX_LISTED)
             .map(|&choice| {
-                let by = self.compiled.reads_from.candidates(choice).take(MOST_LISTED).map(|by| self.written_by(by));
+                let by = self.compiled.reads_from.candidates(choice).take(MAX_LISTED).map(|by| self.written_by(by));
                 let by: Vec<String> = by.collect();
                 format!("operation {} may have read {}", self.index(choices[choice].row), by.join(" or "))
             })

@@ -36,7 +36,7 @@ pub(super) struct Compiled {
 }
 
 /// Maximum number of reported direct anomalies.
-const MOST_REPORTED: usize = 16;
+const MAX_REPORTED: usize = 16;
 
 pub(super) fn compile(
     history: &History,
@@ -96,7 +96,7 @@ impl Matcher<'_> {
                 match access.kind {
                     Kind::Write | Kind::Momentary => continue,
                     Kind::Own { value } => {
-                        if value != access.value && direct.len() < MOST_REPORTED {
+                        if value != access.value && direct.len() < MAX_REPORTED {
                             let what = "which differs from its own last write";
                             direct.push(self.internal(operation, *access, what));
                         }
@@ -164,7 +164,7 @@ impl Matcher<'_> {
         let index = |row: u32| self.history.operation(OperationId(row)).index();
         let describe = || self.describe(operation, access);
         let mut report = |name, writers: &[u32], what: &str| {
-            if direct.len() < MOST_REPORTED {
+            if direct.len() < MAX_REPORTED {
                 let sources = writers.iter().copied().map(OperationId).collect();
                 let sentence = format!("{}, {what}", describe());
                 direct.push(Anomaly { name, proof: vec![operation.id()], sources, sentence, ..Anomaly::default() });
@@ -199,7 +199,7 @@ impl Matcher<'_> {
             return self.ruled_out(operation, access, direct);
         }
         if count == 0 {
-            if direct.len() < MOST_REPORTED {
+            if direct.len() < MAX_REPORTED {
                 direct.push(self.internal(operation, access, "which only it wrote, and only later"));
             }
             return Source::Nothing;
@@ -214,7 +214,7 @@ impl Matcher<'_> {
     /// Reports a value that only a `cas` of unknown outcome can have written, if none of them can have seen the value
     /// that it expected.
     fn ruled_out(&self, operation: Operation<'_>, access: Access, direct: &mut Vec<Anomaly>) -> Source {
-        if direct.len() >= MOST_REPORTED {
+        if direct.len() >= MAX_REPORTED {
             return Source::Nothing;
         }
         let index = |row: u32| self.history.operation(OperationId(row)).index();

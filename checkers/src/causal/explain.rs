@@ -10,7 +10,7 @@ use crate::history::{Operation, OperationId, Outcome, Value};
 use crate::verdict::{Anomaly, Edge};
 
 /// Maximum number of operations checked, over all attempts to reduce one proof.
-const MOST_TRIED: usize = 4_000_000;
+const MAX_TRIED: usize = 4_000_000;
 
 pub(super) struct Explainer<'a> {
     pub history: &'a History,
@@ -42,7 +42,7 @@ impl Explainer<'_> {
         let mut tried = 0;
         let mut attempt = |nodes: &[Node], reduced: &mut bool| {
             tried += nodes.len();
-            if tried > MOST_TRIED || self.limits.is_late() {
+            if tried > MAX_TRIED || self.limits.is_late() {
                 *reduced = false;
                 return None;
             }

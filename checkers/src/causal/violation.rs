@@ -117,7 +117,7 @@ impl<'a> Inferences<'a> {
             if !seen.insert((step.from, step.to)) {
                 continue;
             }
-            if seen.len() > MOST_EXPLAINED || limits.is_late() {
+            if seen.len() > MAX_EXPLAINED || limits.is_late() {
                 return None;
             }
             let at = self.first[&(step.from, step.to)];
@@ -130,7 +130,7 @@ impl<'a> Inferences<'a> {
 }
 
 /// Maximum number of inferences to explain, each of which needs a path search.
-const MOST_EXPLAINED: usize = 2_000;
+const MAX_EXPLAINED: usize = 2_000;
 
 /// Returns the steps of a path over process order and reads-from.
 pub(super) fn causal_path(sessions: &Sessions, from: Node, to: Node) -> Option<Vec<Step>> {

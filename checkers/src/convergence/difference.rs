@@ -230,7 +230,7 @@ fn have_one_order(lists: &[Vec<&str>]) -> bool {
 }
 
 /// The maximum number of distinct sums of uncertain amounts to enumerate.
-const MOST_SUMS: usize = 4_096;
+const MAX_SUMS: usize = 4_096;
 
 /// All sums of subsets of these amounts, or `None` if there are too many.
 fn sums(amounts: &[i128]) -> Option<BTreeSet<i128>> {
@@ -238,7 +238,7 @@ fn sums(amounts: &[i128]) -> Option<BTreeSet<i128>> {
     for amount in amounts {
         let more: Vec<i128> = sums.iter().map(|sum| sum + amount).collect();
         sums.extend(more);
-        if sums.len() > MOST_SUMS {
+        if sums.len() > MAX_SUMS {
             return None;
         }
     }

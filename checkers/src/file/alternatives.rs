@@ -10,7 +10,7 @@ use crate::history::{EventPosition, OpenQuestion, Stake, ValueId};
 use crate::{Anomaly, History, Operation, Outcome};
 
 /// Each trial reads and judges the whole file again.
-const MOST_TRIALS: usize = 12;
+const MAX_TRIALS: usize = 12;
 
 /// The ignored fields that could explain the violation, and that no question has dealt with.
 pub(super) fn concerning(checked: &Checked, questions: &[OpenQuestion]) -> Vec<OpenQuestion> {
@@ -34,7 +34,7 @@ pub(super) fn acquitting<'q>(
     trial: &dyn Fn(&Names) -> Option<Checked>,
 ) -> Option<(&'q OpenQuestion, [(String, String); 1])> {
     let meanings = fields.iter().flat_map(|field| field.others.iter().map(move |meaning| (field, *meaning)));
-    meanings.take(MOST_TRIALS).find_map(|(field, meaning)| {
+    meanings.take(MAX_TRIALS).find_map(|(field, meaning)| {
         let names = [(field.subject.clone(), meaning.to_owned())];
         let checked = trial(&names).filter(|checked| checked.kind() == VerdictKind::Valid)?;
 
@@ -67,7 +67,7 @@ pub(super) fn with_later_proof(
     let names = guesses.flat_map(|guess| guess.others.iter().map(|new| [(guess.subject.clone(), (*new).to_owned())]));
 
     let mut latest: Option<Checked> = None;
-    for names in names.take(MOST_TRIALS) {
+    for names in names.take(MAX_TRIALS) {
         let Some(mut other) = trial(&names) else { continue };
         if first_wrong_answer(&other) > first_wrong_answer(latest.as_ref().unwrap_or(failed)) {
             let note = format!("this is the proof with {}: as first read, the history fails earlier", option(&names));

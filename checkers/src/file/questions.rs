@@ -16,7 +16,7 @@ pub(super) type Names = [(String, String)];
 pub(super) type Trial<'a> = &'a dyn Fn(&Names) -> Option<VerdictKind>;
 
 /// The number of questions that are tried only for a note.
-const MOST_NOTED: usize = 4;
+const MAX_NOTED: usize = 4;
 
 #[derive(Default)]
 pub(super) struct Settlement<'q> {
@@ -53,7 +53,7 @@ impl<'q> Settlement<'q> {
 
         let change = |question: &OpenQuestion| change(question, verdict, trial);
         if verdict == Invalid {
-            for (question, sentence) in settlement.open.iter_mut().take(MOST_NOTED) {
+            for (question, sentence) in settlement.open.iter_mut().take(MAX_NOTED) {
                 *sentence = change(question).unwrap_or_else(|| with_choices(question));
             }
         }
@@ -73,7 +73,7 @@ impl<'q> Settlement<'q> {
         }
 
         for (nth, question) in with_stake(Stake::Noted).enumerate() {
-            let changed = if nth < MOST_NOTED { change(question) } else { None };
+            let changed = if nth < MAX_NOTED { change(question) } else { None };
             // A field that would rule out a pass is always named with a violation.
             let named = (question.for_valid == Stake::Open).then(|| question.finding.clone());
             settlement.notes.extend(changed.or(named));

@@ -15,7 +15,7 @@ use super::explain::calls_until;
 use super::search::{Found, search};
 
 /// The number of such operations to show.
-const MOST: usize = 3;
+const MAX_SHOWN: usize = 3;
 
 /// The calls that change the state in one legal order, each with the state after it.
 pub(super) type Changes = Vec<(Call, State)>;
@@ -67,7 +67,7 @@ pub(super) fn add_misfits(
     let state = changes.last().map_or(automaton.initial(), |(_, state)| *state);
     let has_place = |call: &Call| changes.iter().any(|(change, _)| change.operation == call.operation);
     running.retain(|call| !has_place(call) && automaton.step(state, call.class).is_none());
-    running.truncate(MOST);
+    running.truncate(MAX_SHOWN);
     let Some(last_end) = running.iter().map(|call| call.closed).max() else { return };
 
     let numbers = Vec::from_iter(running.iter().map(|call| format!("#{}", history.operation(call.operation).index())));

@@ -66,7 +66,7 @@ pub struct Traits {
 const REPEATED: usize = 256;
 const TIME_TO_REPEAT: Duration = Duration::from_secs(1);
 /// The number of steps in one question grows up to this, as long as the answer takes less than [`QUICK`].
-const MOST_AT_ONCE: usize = 1024;
+const MAX_AT_ONCE: usize = 1024;
 const QUICK: Duration = Duration::from_millis(100);
 /// The memory of a table's entry apart from its text, in bytes. It includes the room into which the table grows.
 const ENTRY: usize = 128;
@@ -229,7 +229,7 @@ impl Answers {
 
             let now = Instant::now();
             self.at_once =
-                if now - begun < QUICK { MOST_AT_ONCE.min(2 * self.at_once) } else { steps.len().div_ceil(2) };
+                if now - begun < QUICK { MAX_AT_ONCE.min(2 * self.at_once) } else { steps.len().div_ceil(2) };
             self.exhausted = self.reached_limit(now);
         }
     }

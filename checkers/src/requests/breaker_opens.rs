@@ -83,7 +83,7 @@ pub fn breaker_opens(attempts: &[Attempt], options: &BreakerOptions) -> Judgemen
                 }
                 break;
             }
-            if possible.len() > MOST_STATES {
+            if possible.len() > MAX_STATES {
                 let reason = format!(
                     "{caller} got too many answers of {callee} at the same time to tell when its breaker was open"
                 );
@@ -129,7 +129,7 @@ fn is_instant(attempt: &Attempt) -> bool {
 }
 
 /// The greatest number of states in which a breaker may be.
-const MOST_STATES: usize = 64;
+const MAX_STATES: usize = 64;
 
 /// Keeps the breakers that permit these events. Returns the first event that none of them permits.
 fn observe(possible: &mut Vec<Breaker<'_>>, attempts: &[Attempt], events: &[Event]) -> Option<(u64, Breach)> {

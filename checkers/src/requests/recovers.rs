@@ -41,9 +41,9 @@ impl RecoveryOptions {
 }
 
 /// The least number of requests before the trigger that show the normal goodput.
-const LEAST_BEFORE: usize = 20;
+const MIN_BEFORE: usize = 20;
 /// The least number of requests that show that goodput is back.
-const LEAST_IN_WINDOW: usize = 10;
+const MIN_IN_WINDOW: usize = 10;
 
 /// Decides [`RECOVERS`](super::RECOVERS).
 ///
@@ -86,8 +86,8 @@ pub fn recovers(attempts: &[Attempt], options: &RecoveryOptions) -> Judgement {
 }
 
 /// Load may vary by this much and still count as unchanged.
-const LEAST_LOAD: f64 = 0.8;
-const MOST_LOAD: f64 = 1.25;
+const MIN_LOAD: f64 = 0.8;
+const MAX_LOAD: f64 = 1.25;
 
 /// The state before the trigger. Rates are per nanosecond.
 struct Usual {
@@ -109,10 +109,10 @@ impl Usual {
         let is_undisturbed = |request: &&UserRequest<'_>| request.end.is_none_or(|end| end <= options.trigger.start);
         let undisturbed: Vec<&UserRequest<'_>> = before.iter().filter(is_undisturbed).collect();
         let (count, succeeded) = (undisturbed.len(), undisturbed.iter().filter(|request| request.succeeded).count());
-        if count < LEAST_BEFORE {
+        if count < MIN_BEFORE {
             return Err(format!(
                 "only {count} requests ended before the trigger, too few to know the usual goodput: expected \
-                 {LEAST_BEFORE}"
+                 {MIN_BEFORE}"
             ));
         }
         if succeeded == 0 {
@@ -138,7 +138,7 @@ impl Usual {
         let expected = self.load * time as f64;
         // Both this number and the usual load are random.
         let deviation = (expected + expected * expected / self.requests).sqrt();
-        let least = (LEAST_LOAD * expected).min(expected - 3.0 * deviation);
+        let least = (MIN_LOAD * expected).min(expected - 3.0 * deviation);
         let is_loaded = requests as f64 >= least && !self.omits_unanswered;
         let is_as_good = successes as f64 >= self.required * self.share * requests as f64;
         is_as_good && (is_loaded || at_any_load) || successes as f64 >= self.required * self.share * expected
@@ -220,7 +220,7 @@ impl After<'_> {
                 "the load fell from {before} to {after} requests/s after the trigger, {reason}"
             ));
         }
-        if self.rate() > usual.load * MOST_LOAD {
+        if self.rate() > usual.load * MAX_LOAD {
             return Judgement::unknown(format!(
                 "the load rose from {before} to {after} requests/s after the trigger; if these are retries, give all \
                  attempts of a request the same number"
@@ -238,7 +238,7 @@ impl After<'_> {
         let (all, mut to) = (self.requests.len(), 0);
         (0..all).find(|&from| {
             let start = self.requests[from].start;
-            while to < all && (self.requests[to].start < start.saturating_add(window) || to < from + LEAST_IN_WINDOW) {
+            while to < all && (self.requests[to].start < start.saturating_add(window) || to < from + MIN_IN_WINDOW) {
                 to += 1;
             }
             // The window must lie within the log.
@@ -252,7 +252,7 @@ impl After<'_> {
 }
 
 /// The least number of requests that show an outage.
-const LEAST_IN_OUTAGE: usize = 50;
+const MIN_IN_OUTAGE: usize = 50;
 
 /// Finds an outage in a log without a known trigger: the times of the first and the last failure while clearly fewer
 /// requests succeeded than in the best part of the log. Without a trigger, nothing tells whether the service recovered.
@@ -262,9 +262,9 @@ pub fn outage(attempts: &[Attempt]) -> Option<[u64; 2]> {
     let (mut parts, mut rest) = (Vec::new(), &requests[..]);
     while let Some(first) = rest.first() {
         let second = rest.partition_point(|request| request.start < first.start.saturating_add(SECOND));
-        let length = second.max(LEAST_IN_OUTAGE).min(rest.len());
+        let length = second.max(MIN_IN_OUTAGE).min(rest.len());
         // A short rest belongs to the last part.
-        let length = if rest.len() < length + LEAST_IN_OUTAGE { rest.len() } else { length };
+        let length = if rest.len() < length + MIN_IN_OUTAGE { rest.len() } else { length };
         let (part, behind) = rest.split_at(length);
         let succeeded = part.iter().filter(|request| request.succeeded).count();
         parts.push((part, succeeded as f64 / length as f64));

@@ -23,7 +23,7 @@ pub(super) struct Late;
 const EDGES: u64 = 4;
 
 /// Upper limit, a few seconds of work, for an unlimited budget.
-const MOST: u64 = 500_000_000;
+const MAX_VISITS: u64 = 500_000_000;
 
 /// Edges that are visited to find a shorter cycle than the known one.
 pub(super) const SHORTER: u64 = 2_000_000;
@@ -31,7 +31,7 @@ pub(super) const SHORTER: u64 = 2_000_000;
 impl Allowance {
     pub(crate) fn of(budget: &Budget) -> Allowance {
         Allowance {
-            visits: budget.configurations.saturating_mul(EDGES).min(MOST),
+            visits: budget.configurations.saturating_mul(EDGES).min(MAX_VISITS),
             bytes: budget.bytes.unwrap_or(u64::MAX),
             deadline: budget.deadline,
             threads: budget.threads.unwrap_or_else(parallel::cores),

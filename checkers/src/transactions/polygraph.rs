@@ -131,7 +131,7 @@ fn solve(saturation: &mut Saturation<'_>, allowance: &Allowance) -> Solution {
 }
 
 /// Proofs with more transactions are not reduced.
-const MOST: usize = 300;
+const MAX_ROWS: usize = 300;
 
 /// Reports a contradiction, reduced to as few transactions as possible.
 fn explain(case: &Case<'_, '_>, shape: Shape, mut rows: Vec<u32>, allowance: &Allowance) -> Anomaly {
@@ -139,13 +139,13 @@ fn explain(case: &Case<'_, '_>, shape: Shape, mut rows: Vec<u32>, allowance: &Al
     while !is_contradictory(&subset, shape, allowance) {
         // The sources of their reads, and the readers of their writes, are needed as well.
         let more = with_neighbours(case.versions, &rows);
-        if more.len() == rows.len() || more.len() > MOST || allowance.is_late() {
+        if more.len() == rows.len() || more.len() > MAX_ROWS || allowance.is_late() {
             return unreduced(rows);
         }
         rows = more;
         subset = Subset::of(case.history, case.versions, &rows, case.guaranteed, shape.time);
     }
-    if subset.rows.len() > MOST {
+    if subset.rows.len() > MAX_ROWS {
         return unreduced(rows);
     }
     let mut is_whole = true;

@@ -13,7 +13,7 @@ use registers::{Chance, Judgement, Mixture, judge, simulate, spoil};
 use shakedown_checkers::{Anomaly, Budget, ModelName, Verdict, linearizability};
 
 /// Maximum number of simultaneous configurations in the plain search.
-const MOST: usize = 100_000;
+const MAX_STEPS: usize = 100_000;
 
 fn histories() -> u64 {
     crate::effort::histories(1_500)
@@ -51,7 +51,7 @@ fn agrees_with_the_plain_search(mixtures: &[Mixture]) {
         }
         let verdict = check(&ops);
         let told = || format!("seed {seed} of {mixture:?}: {verdict:?}\n{}", drawn(&ops));
-        match judge(&ops, |_| true, MOST) {
+        match judge(&ops, |_| true, MAX_STEPS) {
             Judgement::TooMany => counts.skipped += 1,
             Judgement::Legal => {
                 counts.valid += 1;
@@ -79,12 +79,12 @@ fn agrees_with_the_plain_search(mixtures: &[Mixture]) {
 /// operations.
 fn proves(ops: &[Op], anomaly: &Anomaly, told: impl Fn() -> String) -> bool {
     let in_proof = |at: usize| anomaly.proof.iter().any(|id| id.row() == at);
-    match judge(ops, in_proof, MOST) {
+    match judge(ops, in_proof, MAX_STEPS) {
         Judgement::TooMany => return false,
         Judgement::Legal => panic!("it does not prove it: {}", told()),
         Judgement::ImpossibleBy(_) => {}
     }
-    anomaly.proof.iter().all(|spared| match judge(ops, |at| in_proof(at) && at != spared.row(), MOST) {
+    anomaly.proof.iter().all(|spared| match judge(ops, |at| in_proof(at) && at != spared.row(), MAX_STEPS) {
         Judgement::TooMany => false,
         Judgement::Legal => true,
         Judgement::ImpossibleBy(_) => panic!("{spared:?} is not needed: {}", told()),

@@ -16,7 +16,7 @@ use std::path::PathBuf;
 
 use crate::comparison::contestant::Contestant;
 use crate::comparison::guarantees::table;
-use crate::comparison::load::MOST_REQUESTS;
+use crate::comparison::load::MAX_REQUESTS;
 use clap::Args;
 use shakedown_checkers::{Level, parallel};
 use shakedown_engine::catalogue::Pairing;
@@ -130,7 +130,7 @@ fn threads(contestants: &[Contestant<'_>]) -> usize {
     let requests =
         |one: &Contestant<'_>| Some(one.load.as_ref()?.record.rate * one.setting.longest_ms(true) as f64 / 1e3);
     let most = contestants.iter().filter_map(requests).fold(1.0, f64::max);
-    ((MOST_REQUESTS / most).ceil() as usize).min(parallel::cores())
+    ((MAX_REQUESTS / most).ceil() as usize).min(parallel::cores())
 }
 
 /// The first measurement fills the tables. The others are the further points of a sweep.

@@ -59,7 +59,7 @@ pub struct Campaign<'a> {
 pub const KEPT_PER_CAUSE: usize = 3;
 
 /// A campaign ends at this many runs that an error has ended after a fault. Before any fault, one is enough.
-const MOST_ABORTED: usize = 3;
+const MAX_ABORTED: usize = 3;
 
 /// The number of notable runs so far, by their cause and by whether they passed.
 #[derive(Default)]
@@ -145,7 +145,7 @@ impl Campaign<'_> {
                         further_runs = 0;
                     }
                     aborted += usize::from(is_aborted);
-                    is_hopeless |= is_aborted && aborted >= MOST_ABORTED || is_aborted_before_faults(&judged);
+                    is_hopeless |= is_aborted && aborted >= MAX_ABORTED || is_aborted_before_faults(&judged);
                     finished(judged, unwritten);
                 }
 

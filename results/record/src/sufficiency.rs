@@ -8,7 +8,7 @@ use super::exercise::{Erasure, Exercise, TestUse};
 use crate::text::{counted, visible};
 
 /// A single kill may come after the last request of a test.
-const LEAST_KILLS: u64 = 2;
+const MIN_KILLS: u64 = 2;
 /// The number of commands that a sentence names.
 const NAMED: usize = 3;
 
@@ -127,7 +127,7 @@ impl Sufficiency {
         // A test that retries by itself need not fail, as long as it can.
         let can_fail =
             |used: &TestUse| used.failures > 0 || used.excused == 0 && self.erasure == Some(Erasure::Noticed);
-        let of_kills = self.tests_where(|used| used.kills >= LEAST_KILLS && !can_fail(used)).map(|names| {
+        let of_kills = self.tests_where(|used| used.kills >= MIN_KILLS && !can_fail(used)).map(|names| {
             format!(
                 "No start of {names} failed, although its server was killed. Unless it retries by itself, check that it exits with an error status."
             )

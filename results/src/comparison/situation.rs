@@ -7,7 +7,7 @@ use super::Risk;
 use super::Copies;
 
 /// The least number of requests, over all plans, on which a figure may rest.
-pub const LEAST_REQUESTS: usize = 100;
+pub const MIN_REQUESTS: usize = 100;
 
 /// A quantity that was measured in each plan, with its spread. The spread of a percentile also covers its sampling error.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -35,7 +35,7 @@ impl Figure {
     }
 }
 
-/// The service for reads, or for writes. A figure is absent if it would rest on fewer than [`LEAST_REQUESTS`].
+/// The service for reads, or for writes. A figure is absent if it would rest on fewer than [`MIN_REQUESTS`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Service {
     /// The number of requests in all plans.

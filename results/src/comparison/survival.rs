@@ -11,7 +11,7 @@ use crate::text::visible;
 const NONE: f64 = 0.01;
 
 /// A mode that serves less than this share of its reads or writes serves only a part of them.
-const MOST: f64 = 0.9;
+const MAX_SHARE: f64 = 0.9;
 
 /// The word for an outage that only the end of its failure ended, and its footnote.
 pub(super) const ENDLESS: [&str; 2] = ["endless", "endless: until the failure ends"];
@@ -113,7 +113,7 @@ impl Situation {
         }
 
         let shares = Kind::BOTH.into_iter().filter_map(|kind| Some((kind, kind.of(&self.all).availability?.mean)));
-        shares.filter(|(_, share)| *share < MOST).min_by(|one, other| one.1.total_cmp(&other.1))
+        shares.filter(|(_, share)| *share < MAX_SHARE).min_by(|one, other| one.1.total_cmp(&other.1))
     }
 
     /// Returns the outage in milliseconds. It is infinite in the plans in which only the end of the failure ended it.

@@ -9,7 +9,7 @@ use crate::record::AnomalyRecord;
 use crate::text::{clipped, shortened};
 
 /// The maximum number of edges shown for one anomaly.
-const MOST: usize = 40;
+const MAX_EDGES: usize = 40;
 
 pub(crate) struct EdgeRow {
     /// Starts at 1.
@@ -53,7 +53,7 @@ pub(crate) fn rows(anomaly: &AnomalyRecord, witness: &Witness, nth: usize) -> Ve
         let proof = witness.proofs.iter().find(|proof| proof.index == index);
         End { index, name: proof.map_or_else(|| format!("#{index}"), |proof| proof.letter.clone()) }
     };
-    let edges = anomaly.explanation.edges.iter().take(MOST).enumerate();
+    let edges = anomaly.explanation.edges.iter().take(MAX_EDGES).enumerate();
     edges
         .map(|(at, edge)| EdgeRow {
             number: at + 1,
@@ -71,7 +71,7 @@ pub(crate) fn rows(anomaly: &AnomalyRecord, witness: &Witness, nth: usize) -> Ve
 pub(crate) fn path(anomaly: &AnomalyRecord) -> Option<String> {
     let edges = &anomaly.explanation.edges;
     let is_closed = edges.iter().zip(edges.iter().cycle().skip(1)).all(|(edge, next)| edge.to == next.from);
-    let first = edges.first().filter(|_| is_closed && edges.len() <= MOST)?;
+    let first = edges.first().filter(|_| is_closed && edges.len() <= MAX_EDGES)?;
     let steps: String = edges.iter().map(|edge| format!(" → #{}", edge.to)).collect();
     Some(format!("#{}{steps}", first.from))
 }

@@ -231,7 +231,7 @@ enum Delivery {
 
 impl Diagram {
     /// The number of rows that a diagram keeps.
-    pub const MOST_ROWS: usize = LONG;
+    pub const MAX_ROWS: usize = LONG;
 
     /// Selects the rows. The story of a failure without operations is that of `cause.trigger`, or else of all
     /// nodes. Returns `None` if the run did not fail.

@@ -15,7 +15,7 @@ use crate::record::trace::{MessageLine, TraceLine};
 use crate::text::{fields, seconds, visible};
 
 /// The maximum number of events.
-const MOST: usize = 400;
+const MAX_EVENTS: usize = 400;
 
 /// The expression that parses an event: a line of text, then a line with the host and its clock.
 const EXPRESSION: &str = r"(?<event>.*)\n(?<host>\S*) (?<clock>{.*})";
@@ -54,8 +54,8 @@ pub fn log(record: &RunRecord, history: &History, trace: &[TraceLine], messages:
         let ended = history.operations().filter(is_meant);
         ended.filter_map(|operation| operation.completed_at()).max().or(anomaly.at)
     });
-    let last = wrong.map_or(MOST, |at| events.partition_point(|event| event.time <= at)).min(events.len());
-    let shown = &events[last.saturating_sub(MOST)..last];
+    let last = wrong.map_or(MAX_EVENTS, |at| events.partition_point(|event| event.time <= at)).min(events.len());
+    let shown = &events[last.saturating_sub(MAX_EVENTS)..last];
 
     let mut clocks: LiteMap<&str, BTreeMap<&str, u64>> = LiteMap::new();
     let mut under_way: HashMap<usize, BTreeMap<&str, u64>> = HashMap::new();

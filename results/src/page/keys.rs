@@ -10,7 +10,7 @@ use crate::explain::witness::Witness;
 use crate::text::{grouped, visible};
 
 /// The maximum number of keys listed.
-const MOST: usize = 40;
+const MAX_KEYS: usize = 40;
 
 pub(crate) struct KeyRow {
     pub key: String,
@@ -55,7 +55,7 @@ pub(crate) fn rows(history: &History, witness: Option<&Witness>) -> (Vec<KeyRow>
     keys.shared_sort_by_key(|(key, seen, letters)| {
         (letters.is_empty(), std::cmp::Reverse(seen.outcomes.iter().sum::<u64>()), *key)
     });
-    keys.truncate(MOST);
+    keys.truncate(MAX_KEYS);
 
     let names = LongValues::new(keys.iter().map(|(key, ..)| history.value(*key).to_string()).collect());
     let rows = keys.into_iter().map(|(key, seen, letters)| KeyRow {

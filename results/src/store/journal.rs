@@ -29,7 +29,7 @@ pub const CAMPAIGN_SCHEMA: &str = "shakedown/campaign/1";
 /// The file name of the journal.
 pub const JOURNAL: &str = "runs.jsonl";
 /// The largest number of seeds in a campaign.
-pub const MOST_SEEDS: u64 = 1_000_000;
+pub const MAX_SEEDS: u64 = 1_000_000;
 
 /// The definition of a campaign.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,8 +80,8 @@ impl CampaignRecord {
     fn parse(line: &[u8]) -> Result<CampaignRecord, serde_json::Error> {
         let campaign: CampaignRecord = serde_json::from_slice(line)?;
         let problem = match (campaign.seeds, campaign.part) {
-            ([from, to], _) if from > to || to - from > MOST_SEEDS => {
-                format!("found the seeds {from}..{to}, expected at most {MOST_SEEDS} seeds")
+            ([from, to], _) if from > to || to - from > MAX_SEEDS => {
+                format!("found the seeds {from}..{to}, expected at most {MAX_SEEDS} seeds")
             }
             (_, Some([part, parts])) if !(1..=parts).contains(&part) => format!("there is no shard {part} of {parts}"),
             _ => return Ok(campaign),

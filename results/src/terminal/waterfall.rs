@@ -12,7 +12,7 @@ const NODE: usize = 8;
 const NAME: usize = 32;
 const BAR: usize = 24;
 /// The number of spans that are shown.
-const MOST: usize = 30;
+const MAX_ROWS: usize = 30;
 
 /// The spans of an operation until its answer.
 struct Waterfall<'a> {
@@ -38,8 +38,8 @@ pub fn waterfall(operation: Operation<'_>, spans: &[SpanLine], plan_hash: &str) 
     waterfall.row((began, ended), "clients", operation.function());
     waterfall.add(&root.span.to_string(), 1);
     let Waterfall { mut rows, .. } = waterfall;
-    let (cut, later) = (rows.len().saturating_sub(MOST), (spans.len() + 1).saturating_sub(rows.len()));
-    rows.truncate(MOST);
+    let (cut, later) = (rows.len().saturating_sub(MAX_ROWS), (spans.len() + 1).saturating_sub(rows.len()));
+    rows.truncate(MAX_ROWS);
     for (count, place) in [(cut, "before"), (later, "after")] {
         if count > 0 {
             rows.push(format!("{} more {place} the answer", counted(count as u64, "span")));

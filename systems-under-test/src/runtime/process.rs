@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 pub type NodeId = u8;
 
 /// The largest cluster of the built-in systems. Some keep a bit for each node in an integer.
-pub(crate) const MOST_NODES: usize = 63;
+pub(crate) const MAX_NODES: usize = 63;
 
 /// One process of a node. A message about it does not apply to a later process on the same machine, which may have lost
 /// some of the state.

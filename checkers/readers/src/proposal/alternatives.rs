@@ -17,7 +17,7 @@ use crate::question::{ANSWERED, IGNORED, KEY_PART, OpenQuestion};
 const AS_OUTCOME: [&str; 3] = ["success", "unknown", ANSWERED];
 const AS_ANSWER: &str = "result";
 /// For each ignored object, the number of inner fields to try.
-const MOST_INNER: usize = 8;
+const MAX_INNER: usize = 8;
 
 impl Survey {
     pub(super) fn list_alternatives(&mut self, history: &History, totals: &Totals) {
@@ -60,7 +60,7 @@ pub(super) fn inner_fields(content: &str) -> Vec<(String, bool)> {
     fn collect(path: &str, value: &serde_json::Value, found: &mut Vec<(String, bool)>) {
         match value.as_object() {
             Some(fields) => fields.iter().for_each(|(name, inner)| collect(&format!("{path}.{name}"), inner, found)),
-            None if found.len() < MOST_INNER => found.push((path[1..].to_owned(), value.is_boolean())),
+            None if found.len() < MAX_INNER => found.push((path[1..].to_owned(), value.is_boolean())),
             None => {}
         }
     }

@@ -19,7 +19,7 @@ use crate::renaming::Renaming;
 /// The number of objects around a leaf. Deeper ones count as one field.
 const DEPTH: usize = 4;
 /// Beyond this number, unknown fields are not told apart. Some logs have data in the place of names.
-const MOST_FIELDS: usize = 512;
+const MAX_FIELDS: usize = 512;
 
 /// A field of the source.
 #[derive(Clone)]
@@ -267,7 +267,7 @@ impl Catalogue {
             Some(field) => field,
             None => {
                 let field = self.describe(outer, place, written, &tree[node].cell, renaming);
-                if field.role == Role::None && self.fields.len() >= MOST_FIELDS {
+                if field.role == Role::None && self.fields.len() >= MAX_FIELDS {
                     self.is_full = true;
                     return None;
                 }

@@ -166,7 +166,7 @@ impl Ending<'_> {
 
 /// A test for the errors that mean the same as this one, whatever keys and numbers they name.
 pub(super) fn test_of_error(error: &str, function: &str, renaming: &Renaming) -> Test {
-    const MOST_WORDS: usize = 6;
+    const MAX_WORDS: usize = 6;
     let meaning = |text: &str| {
         let is_renamed = renaming.error(text).is_some();
         (is_error(text), cause(text, function, renaming), is_renamed, is_no_answer(text), may_miss_more(text))
@@ -176,7 +176,7 @@ pub(super) fn test_of_error(error: &str, function: &str, renaming: &Renaming) ->
     let whole = meaning(error);
     let is_understood = whole.0 && (whole.1.is_some() || whole.3);
     let words: Vec<&str> = error.split_inclusive([' ', ':', '"']).take(200).collect();
-    let mut phrases = (1..=MOST_WORDS).flat_map(|count| words.windows(count).map(<[&str]>::concat));
+    let mut phrases = (1..=MAX_WORDS).flat_map(|count| words.windows(count).map(<[&str]>::concat));
     let says_the_same = |phrase: &String| {
         let phrase = phrase.trim_matches([' ', ':', '"']);
         phrase.len() > 2 && phrase != error && !has_digit(phrase) && meaning(phrase) == whole
@@ -219,12 +219,12 @@ fn unexplained(error: &str) -> OpenQuestion {
 
 /// The beginning of an error, without the keys and numbers in which its occurrences differ.
 pub(super) fn telling_part(error: &str) -> &str {
-    const LEAST: usize = 12;
-    const MOST: usize = 60;
+    const MIN_LENGTH: usize = 12;
+    const MAX_LENGTH: usize = 60;
     let ends = |(at, char): &(usize, char)| {
         *at > 0 && (*char == ',' || char.is_control())
-            || *at >= MOST
-            || *at >= LEAST && (char.is_ascii_digit() || "\"'".contains(*char))
+            || *at >= MAX_LENGTH
+            || *at >= MIN_LENGTH && (char.is_ascii_digit() || "\"'".contains(*char))
     };
     error[..error.char_indices().find(ends).map_or(error.len(), |(at, _)| at)].trim_end()
 }

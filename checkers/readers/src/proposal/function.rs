@@ -75,7 +75,7 @@ pub(super) enum Treatment {
 }
 
 /// The number of words that a flag may have for its two values.
-const MOST_WORDS: usize = 8;
+const MAX_WORDS: usize = 8;
 
 impl Naming<&str> {
     pub(crate) fn to_owned(self) -> Naming<String> {
@@ -184,7 +184,7 @@ impl Use {
 
             let is_flag = matches!(self.role, Role::Detail(detail) if Detail::is_flag(detail));
             let is_new_word = || truth_of(&content).is_none() && self.words.iter().all(|word| *word != content);
-            if is_flag && self.words.len() < MOST_WORDS && is_new_word() {
+            if is_flag && self.words.len() < MAX_WORDS && is_new_word() {
                 self.words.push(content.into_owned());
             }
         }

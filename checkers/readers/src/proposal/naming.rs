@@ -14,7 +14,7 @@ use crate::problem::{Problem, quoted};
 use crate::question::{OpenQuestion, Stake};
 use crate::renaming::{RAW_CALL, Target};
 
-const MOST_FUNCTIONS: usize = 1_024;
+const MAX_FUNCTIONS: usize = 1_024;
 
 impl Proposer {
     /// Lends out the function with this naming, or makes a new one. [`Proposer::keep`] takes it back.
@@ -22,8 +22,8 @@ impl Proposer {
         if let Some(known) = self.functions.iter_mut().find(|known| known.naming.is(&naming)) {
             return Ok(std::mem::take(known));
         }
-        if self.functions.len() == MOST_FUNCTIONS {
-            return Err(Problem::new(0, format_args!("found more than {MOST_FUNCTIONS} functions: expected a few")));
+        if self.functions.len() == MAX_FUNCTIONS {
+            return Err(Problem::new(0, format_args!("found more than {MAX_FUNCTIONS} functions: expected a few")));
         }
 
         let mut function = Function::new(self.functions.len(), naming.to_owned(), name);

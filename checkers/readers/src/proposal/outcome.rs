@@ -26,7 +26,7 @@ use crate::words::{Answer, truth_of};
 
 /// Porcupine needs a time of return, so its users give a pending operation the greatest.
 pub(super) const NO_RETURN: &str = "9223372036854775807";
-const MOST_STATEMENTS: usize = 256;
+const MAX_STATEMENTS: usize = 256;
 
 const TYPE: Role = Role::Of(Column::Type);
 const SUCCESS: Role = Role::Of(Column::Success);
@@ -140,9 +140,9 @@ impl<'a, 'r> Evidence<'a, 'r> {
         if function.statements.iter().any(is_same) {
             return Ok((phase, false));
         }
-        if function.statements.len() == MOST_STATEMENTS {
+        if function.statements.len() == MAX_STATEMENTS {
             let problem =
-                format!("found more than {MOST_STATEMENTS} ways to state an outcome: expected a mapping for them");
+                format!("found more than {MAX_STATEMENTS} ways to state an outcome: expected a mapping for them");
             return Err(problem.into());
         }
 

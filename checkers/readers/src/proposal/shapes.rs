@@ -17,7 +17,7 @@ use crate::records::Cell;
 use crate::renaming::Renaming;
 use crate::words::{Answer, is_same};
 
-const MOST_SHAPES: usize = 48;
+const MAX_SHAPES: usize = 48;
 
 #[derive(Clone)]
 pub(super) struct Shape {
@@ -170,7 +170,7 @@ impl Proposer {
     }
 
     pub(super) fn remember_shape(&mut self, record: &Observed<'_, '_>) {
-        if self.shapes.len() < MOST_SHAPES {
+        if self.shapes.len() < MAX_SHAPES {
             self.shapes.push(Shape { function: record.function.position, parts: self.parts_of(record, ROOT) });
         }
     }

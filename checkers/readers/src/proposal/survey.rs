@@ -11,12 +11,12 @@ use crate::mapping::Usage;
 use crate::question::OpenQuestion;
 use crate::words::is_same;
 
-const MOST_QUESTIONS: usize = 64;
+const MAX_QUESTIONS: usize = 64;
 /// For each field, the number of distinct contents to keep, and the bytes of each.
-pub(super) const MOST_CONTENTS: usize = 16;
+pub(super) const MAX_CONTENTS: usize = 16;
 const COMPARED: usize = 80;
 /// Fields beyond this number are not listed.
-const MOST_FIELDS: usize = 1_024;
+const MAX_FIELDS: usize = 1_024;
 
 /// The place of an unused field, as far as it matters for its meaning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -154,7 +154,7 @@ fn add_question(questions: &mut Vec<OpenQuestion>, question: OpenQuestion) {
         known().all(|one| one.for_valid < question.for_valid)
             || known().all(|one| one.for_invalid < question.for_invalid)
     };
-    if known().all(|one| one.subject != question.subject) && (known().len() < MOST_QUESTIONS || is_graver()) {
+    if known().all(|one| one.subject != question.subject) && (known().len() < MAX_QUESTIONS || is_graver()) {
         questions.push(question);
     }
 }
@@ -199,7 +199,7 @@ impl Survey {
             field.objects.insert(object);
 
             let is_invocation = kind.event_type == EventType::Invoke;
-            if field.contents.len() < MOST_CONTENTS {
+            if field.contents.len() < MAX_CONTENTS {
                 field.has_repeats |= !field.insert(content, is_invocation);
             }
         }
@@ -214,7 +214,7 @@ impl Survey {
     }
 
     pub(super) fn ask_if_written(&mut self, word: &str, is_written: bool, at: usize, question: OpenQuestion) {
-        if self.of_words.len() < MOST_QUESTIONS && self.of_words.iter().all(|(known, ..)| known != word) {
+        if self.of_words.len() < MAX_QUESTIONS && self.of_words.iter().all(|(known, ..)| known != word) {
             self.of_words.push((word.to_owned(), is_written, question.in_line(at)));
         }
     }
@@ -247,7 +247,7 @@ impl Survey {
     /// Finds or adds a field, and returns its position.
     fn field(&mut self, path: &str, standing: Standing, at: usize) -> Option<usize> {
         let position = self.names().position(|known| is_same(known, path)).unwrap_or(self.fields.len());
-        if position == self.fields.len() && position < MOST_FIELDS {
+        if position == self.fields.len() && position < MAX_FIELDS {
             self.fields.push(UnusedField {
                 path: path.to_owned(),
                 at,
@@ -282,7 +282,7 @@ impl UnusedField {
     fn insert(&mut self, content: &str, is_invocation: bool) -> bool {
         let content = &content[..content.floor_char_boundary(COMPARED)];
         let is_new = !self.contents.iter().any(|(known, side)| *side == is_invocation && is_same(known, content));
-        if is_new && self.contents.len() < MOST_CONTENTS {
+        if is_new && self.contents.len() < MAX_CONTENTS {
             self.contents.push((content.to_owned(), is_invocation));
         }
         is_new

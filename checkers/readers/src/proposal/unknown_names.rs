@@ -7,7 +7,7 @@ use crate::mapping::{Mapping, NodeId, ROOT, Tree, quoted};
 use crate::records::{Cell, FirstObject, Model, Record, Rejection, Scanner, Tally};
 use crate::settings::Reader;
 
-const MOST_PATHS: usize = 100;
+const MAX_PATHS: usize = 100;
 const EXAMPLES: usize = 4;
 const DEPTH: usize = 4;
 
@@ -72,7 +72,7 @@ impl Examples {
     }
 
     fn add_example(&mut self, path: &str, cell: &Cell<'_>) {
-        if self.paths.len() < MOST_PATHS && self.paths.iter().all(|(known, _)| known != path) {
+        if self.paths.len() < MAX_PATHS && self.paths.iter().all(|(known, _)| known != path) {
             self.paths.push((path.to_owned(), Vec::new()));
         }
 

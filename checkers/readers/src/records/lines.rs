@@ -36,7 +36,7 @@ const STAMP: &str = "logged_at";
 pub(crate) const OUTER: &str = "outer.";
 /// The same if the first list was taken for the only one, so that its records lack such fields.
 pub(crate) const OF_LATER_LISTS: &str = "later.";
-const MOST_OUTER: usize = 16;
+const MAX_OUTER: usize = 16;
 
 impl Scan<'_> {
     pub(super) fn lines(&mut self, mut state: State, more: bool) -> (usize, State) {
@@ -268,7 +268,7 @@ impl Scan<'_> {
         let plain = wrapper.fields.iter().filter(|field| !field.cell.is_nested());
         let renamed = plain.map(|field| Named::new(format!("{prefix}{}", field.written()), field.cell.clone()));
         let is_wanted = |field: &Named<'_>| reader.mapping().is_none_or(|mapping| mapping.paths.contains(&*field.name));
-        renamed.filter(is_wanted).take(MOST_OUTER).collect()
+        renamed.filter(is_wanted).take(MAX_OUTER).collect()
     }
 
     /// Searches a cell, whose records get the `added` fields. Loggers may repeat a record in another field, so a copy of

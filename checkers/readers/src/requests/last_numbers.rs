@@ -14,9 +14,9 @@ pub(super) const NO_DURATIONS: &str = "an access log in this format has no durat
 /// The minimum number of entries for which equal numbers count as a constant, such as a port.
 const FEW: usize = 3;
 /// The minimum duration of a request in microseconds.
-const LEAST_MICROSECONDS: u64 = 10;
+const MIN_MICROSECONDS: u64 = 10;
 /// The maximum duration of a request in seconds.
-const MOST_SECONDS: u64 = 3_600;
+const MAX_SECONDS: u64 = 3_600;
 
 /// Adds the durations to the requests if the numbers are durations. Returns a note on the guess.
 pub(super) fn resolve(numbers: &[(usize, u64)], requests: &mut [Request]) -> Option<&'static str> {
@@ -29,7 +29,7 @@ pub(super) fn resolve(numbers: &[(usize, u64)], requests: &mut [Request]) -> Opt
     if have_status || least == most && least > 0 && sorted.len() >= FEW {
         return Some(NO_DURATIONS);
     }
-    let are_seconds = most <= MOST_SECONDS && (least == 0 || sorted[sorted.len() / 2] < LEAST_MICROSECONDS);
+    let are_seconds = most <= MAX_SECONDS && (least == 0 || sorted[sorted.len() / 2] < MIN_MICROSECONDS);
     let (unit, note) = match are_seconds {
         true => (
             1_000_000_000,

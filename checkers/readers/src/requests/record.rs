@@ -43,7 +43,7 @@ const OUTCOMES: &str = "ok, failed, timed-out or refused, to which --rename tran
 /// The two classes that the rule `isolated` compares, and the default class `normal`.
 const CLASSES: [&str; 3] = ["critical", "normal", "batch"];
 /// The maximum number of attempts that one line may stand for.
-const MOST_ATTEMPTS: u64 = 1_000;
+const MAX_ATTEMPTS: u64 = 1_000;
 /// A deadline of this many nanoseconds, 30 years, is a date.
 const DATE: u64 = 1_000_000_000_000_000_000;
 
@@ -131,7 +131,7 @@ impl Requests {
             };
             fields.get(field).map(count).transpose()
         };
-        let [attempts, retries] = [count(Field::Attempts, MOST_ATTEMPTS)?, count(Field::Retries, MOST_ATTEMPTS)?];
+        let [attempts, retries] = [count(Field::Attempts, MAX_ATTEMPTS)?, count(Field::Retries, MAX_ATTEMPTS)?];
         let [attempt, retry] = [count(Field::Attempt, 1 << 31)?, count(Field::Retry, 1 << 31)?];
         request.total = attempts.or(retries.map(|retries| retries + 1));
         request.number = attempt.or(retry.map(|retry| retry + 1));

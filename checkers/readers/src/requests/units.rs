@@ -20,7 +20,7 @@ struct Evidence {
 }
 
 /// The minimum number of requests from which the rate is estimated.
-const LEAST_FOR_RATE: usize = 20;
+const MIN_FOR_RATE: usize = 20;
 /// Two units count as equally likely if their distances differ by less than this.
 const CLEAR: f64 = 1.5;
 
@@ -30,7 +30,7 @@ impl Evidence {
         let took: Vec<f64> = all.iter().filter_map(took).filter(|took| *took > 0.0).collect();
         let times = || all.iter().filter_map(|record| record.start.or(record.end)?.plain());
         let (first, last) = times().fold((f64::INFINITY, 0.0_f64), |(first, last), at| (first.min(at), last.max(at)));
-        let is_long = times().count() >= LEAST_FOR_RATE && last > first;
+        let is_long = times().count() >= MIN_FOR_RATE && last > first;
         Evidence { took: median(took), lasted: is_long.then(|| (last - first, times().count())) }
     }
 

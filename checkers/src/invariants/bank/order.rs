@@ -34,16 +34,16 @@ use crate::history::{EventPosition, NEVER, Operation, Outcome, Value};
 use crate::sorting::SharedSort;
 use crate::verdict::Anomaly;
 
-use super::selection::{MOST_AMOUNTS, all, small, with_one_of};
+use super::selection::{MAX_AMOUNTS, all, small, with_one_of};
 use super::{Account, balances};
 use crate::invariants::objects::{Object, anomaly};
 
 /// Limits of the search: the number of configurations visited and the number of sums listed.
-const MOST_CONFIGURATIONS: usize = 200_000;
-const MOST_SUMS: u64 = 1 << 27;
+const MAX_CONFIGURATIONS: usize = 200_000;
+const MAX_SUMS: u64 = 1 << 27;
 
 /// With more pending transfers, the full search may spend its whole budget on their subsets.
-const MANY_PENDING: usize = MOST_AMOUNTS / 2;
+const MANY_PENDING: usize = MAX_AMOUNTS / 2;
 
 /// The numbers of transfers of unknown outcome that may take effect in the first narrow searches. Among many, there is one
 /// for almost any difference of two reads, so a search that may use all of them follows many wrong leads.
@@ -385,7 +385,7 @@ impl<'a> Search<'a> {
             Breadth::Sample(_) => SAMPLES,
             Breadth::All | Breadth::NewestUnknown => 1,
         };
-        configurations > MOST_CONFIGURATIONS / shares || self.listed > MOST_SUMS / shares as u64
+        configurations > MAX_CONFIGURATIONS / shares || self.listed > MAX_SUMS / shares as u64
     }
 
     /// Advances to the next completion that requires a decision. Returns `false` if there is none.
@@ -458,13 +458,13 @@ impl<'a> Search<'a> {
             (Breadth::FewUnknown(_), true) => {
                 let (unknown, certain): (Vec<usize>, Vec<usize>) =
                     (0..transfers.len()).partition(|at| transfers[*at].completed == NEVER);
-                self.listed += (unknown.len() as u64) << (certain.len().min(MOST_AMOUNTS) / 2);
+                self.listed += (unknown.len() as u64) << (certain.len().min(MAX_AMOUNTS) / 2);
                 with_one_of(&unknown, &certain, &amounts, wanted)
             }
             _ => {
                 let selections = all(&amounts, wanted);
                 self.is_complete &= selections.is_complete;
-                self.listed += 1 << (amounts.len().min(MOST_AMOUNTS) / 2);
+                self.listed += 1 << (amounts.len().min(MAX_AMOUNTS) / 2);
                 selections.found
             }
         }
@@ -479,7 +479,7 @@ impl<'a> Search<'a> {
             _ => at as u64,
         };
         open.shared_sort_by_key(|at| (is_unknown(at), std::cmp::Reverse(rank(*at))));
-        open.truncate(MOST_AMOUNTS);
+        open.truncate(MAX_AMOUNTS);
         open.sort_unstable();
     }
 

@@ -7,10 +7,10 @@
 use rustc_hash::FxHashMap;
 
 /// With more amounts, there are too many subsets to list.
-pub(super) const MOST_AMOUNTS: usize = 36;
+pub(super) const MAX_AMOUNTS: usize = 36;
 
 /// Maximum number of subsets returned.
-const MOST_SELECTIONS: usize = 256;
+const MAX_SELECTIONS: usize = 256;
 
 /// Subsets of amounts as ascending indices, the smallest subset first.
 pub(super) struct Selections {
@@ -29,7 +29,7 @@ pub(super) fn small(amounts: &[u128], wanted: u128) -> Vec<Vec<usize>> {
         found.extend(others.map(|other| vec![*other, at]));
         before.entry(*amount).or_default().push(at);
     }
-    found.truncate(MOST_SELECTIONS);
+    found.truncate(MAX_SELECTIONS);
     found
 }
 
@@ -50,7 +50,7 @@ pub(super) fn with_one_of(single: &[usize], others: &[usize], amounts: &[u128], 
 
 /// Returns the minimal subsets with this sum: those without a proper subset of the same sum.
 pub(super) fn all(amounts: &[u128], wanted: u128) -> Selections {
-    if amounts.len() > MOST_AMOUNTS {
+    if amounts.len() > MAX_AMOUNTS {
         return Selections { found: Vec::new(), is_complete: false };
     }
     let (left, right) = amounts.split_at(amounts.len() / 2);
@@ -65,15 +65,15 @@ pub(super) fn all(amounts: &[u128], wanted: u128) -> Selections {
     });
     let mut masks: Vec<u64> = Vec::new();
     for_each_subset(left, |sum, mask| {
-        if masks.len() <= 16 * MOST_SELECTIONS {
+        if masks.len() <= 16 * MAX_SELECTIONS {
             masks.extend(of_right.get(&sum).into_iter().flatten().map(|other| other | mask));
         }
     });
-    let mut is_complete = masks.len() <= 16 * MOST_SELECTIONS;
+    let mut is_complete = masks.len() <= 16 * MAX_SELECTIONS;
     masks.sort_unstable_by_key(|mask| (mask.count_ones(), *mask));
     let mut least: Vec<u64> = Vec::new();
     for mask in masks {
-        if least.len() == MOST_SELECTIONS {
+        if least.len() == MAX_SELECTIONS {
             is_complete = false;
             break;
         }

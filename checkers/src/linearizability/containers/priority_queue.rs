@@ -40,7 +40,7 @@ use super::empties::{self, Takers, cover, was_in};
 use super::phrases::place;
 use super::{Decision, Violation, reduce};
 
-const LEAST_FIRST: Words = Words {
+const MIN_FIRST: Words = Words {
     container: "priority queue",
     put: "insert",
     take: "delete-min",
@@ -50,7 +50,7 @@ const LEAST_FIRST: Words = Words {
     taken_before_put: "deleted-before-inserted",
 };
 
-const GREATEST_FIRST: Words = Words { take: "delete-max", ..LEAST_FIRST };
+const GREATEST_FIRST: Words = Words { take: "delete-max", ..MIN_FIRST };
 
 /// Decides a priority queue. Returns `None` if an element may have been put in twice, if both ends are used, or if the
 /// result depends on deletions of unknown outcome.
@@ -58,7 +58,7 @@ pub(super) fn decide(history: &History, operations: &[OperationId]) -> Option<De
     let greatest_first = history.id_of(&Value::text(GREATEST_FIRST.take));
     let is_greatest = |id: &OperationId| Some(history.operation(*id).function_id()) == greatest_first;
     let asks = |id: &&OperationId| history.operation(**id).outcome() != Outcome::Fail;
-    let words = if operations.iter().filter(asks).any(is_greatest) { &GREATEST_FIRST } else { &LEAST_FIRST };
+    let words = if operations.iter().filter(asks).any(is_greatest) { &GREATEST_FIRST } else { &MIN_FIRST };
     let mut elements = match collect(history, operations, words)? {
         Ok(elements) => elements,
         Err(violation) => return Some(reduce(violation, &[], |fewer| certain_violation(history, fewer, words))),
@@ -89,7 +89,7 @@ fn violation(history: &History, elements: &mut Elements, words: &Words) -> Optio
             _ => 0,
         };
         // Reverses the order, so that the greatest number comes first.
-        if words.take == LEAST_FIRST.take { priority } else { !priority }
+        if words.take == MIN_FIRST.take { priority } else { !priority }
     });
     let mut smaller = Covered::default();
     for (at, element) in elements.elements.iter().enumerate() {
@@ -146,7 +146,7 @@ fn out_of_order(history: &History, smaller: &[Element], element: &Element, words
         history.value(element.value),
         place(words.container, take),
         take.ended(),
-        if words.take == LEAST_FIRST.take { "smaller" } else { "greater" },
+        if words.take == MIN_FIRST.take { "smaller" } else { "greater" },
         reasons.join("; ")
     );
     let units = std::iter::once(element).chain(before).map(Element::operations).collect();

@@ -23,7 +23,7 @@ use super::super::automaton::{Call, Class, State};
 /// The number of orders of one partition in a question. With more, the steps cost more than the waits save.
 const AT_ONCE: usize = 4;
 /// The number of orders that a scout may try without progress, and the number that each placed call adds to it.
-const MOST_CREDIT: usize = 2_048;
+const MAX_CREDIT: usize = 2_048;
 const CREDIT_PER_CALL: usize = 32;
 /// An order can take a call only within this distance of the first that it lacks.
 const WINDOW: usize = u64::BITS as usize;
@@ -69,7 +69,7 @@ struct Ranked {
 impl Scout<'_> {
     fn of(calls: &[Call]) -> Scout<'_> {
         let queue = BinaryHeap::from([Ranked::default()]);
-        Scout { calls, queue, chosen: Vec::new(), seen: FxHashSet::default(), longest: 0, credit: MOST_CREDIT }
+        Scout { calls, queue, chosen: Vec::new(), seen: FxHashSet::default(), longest: 0, credit: MAX_CREDIT }
     }
 
     /// Takes the best orders, and adds the steps that they need.
@@ -102,7 +102,7 @@ impl Scout<'_> {
 
     fn enqueue(&mut self, order: Order, inversions: usize) {
         let length = order.first + order.taken.count_ones() as usize;
-        self.credit = MOST_CREDIT.min(self.credit + CREDIT_PER_CALL * length.saturating_sub(self.longest));
+        self.credit = MAX_CREDIT.min(self.credit + CREDIT_PER_CALL * length.saturating_sub(self.longest));
         self.longest = self.longest.max(length);
 
         if self.seen.insert(order) {

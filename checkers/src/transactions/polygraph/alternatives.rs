@@ -29,7 +29,7 @@ const DEEPEST: usize = 4;
 const TRIED: usize = 20_000;
 
 /// The most contradictions in an explanation.
-const MOST: usize = 8;
+const MAX_ALTERNATIVES: usize = 8;
 
 /// Describes the contradictions of a problem without an order. `original` are the rows of its transactions in the whole
 /// history.
@@ -115,7 +115,7 @@ impl<'a> Alternatives<'a, '_> {
             let mut all: Vec<Vec<Choice>> = Vec::new();
             for alternative in alternatives {
                 all.extend(self.contradictory(&[choices, &[alternative]].concat(), depth - 1)?);
-                if all.len() > MOST {
+                if all.len() > MAX_ALTERNATIVES {
                     return None;
                 }
             }

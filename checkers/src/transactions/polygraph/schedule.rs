@@ -34,7 +34,7 @@ use crate::transactions::allowance::{Allowance, Late};
 
 use super::shape::Time;
 use super::versions::{INITIAL, Versions};
-use guesses::{MOST_TURNS, Turn};
+use guesses::{MAX_TURNS, Turn};
 use times::in_order_of_ends;
 
 /// Serial transactions begin and commit at once. Others read from a snapshot.
@@ -370,7 +370,7 @@ impl<'a> Schedule<'a> {
         });
         // Only real time can rule out a guess, see `guesses.rs`.
         let waits =
-            if self.time == Time::Real { &self.stack[self.stack.len().saturating_sub(MOST_TURNS)..] } else { &[] };
+            if self.time == Time::Real { &self.stack[self.stack.len().saturating_sub(MAX_TURNS)..] } else { &[] };
         self.alternatives.extend(waits.iter().filter_map(|wait| match wait.reason {
             Reason::Overwrites(turn) if turn.then != INITIAL => Some(turn),
             _ => None,

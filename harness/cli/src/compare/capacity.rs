@@ -8,7 +8,7 @@ use super::{Stop, runs};
 
 /// A failure leaves a backlog, so the machine must carry this many times the rate.
 const HEADROOM: f64 = 2.0;
-const LEAST_RATE: f64 = 10.0;
+const MIN_RATE: f64 = 10.0;
 /// The share of requests that must be answered in time. Transactions lose a few to conflicts.
 const ANSWERED: f64 = 0.95;
 
@@ -57,7 +57,7 @@ impl Probe<'_> {
         let name = &self.contestant.pairing.system().name;
         let mut rate = usual;
         while !self.carries(rate * HEADROOM)? {
-            if rate <= LEAST_RATE {
+            if rate <= MIN_RATE {
                 notes.push(format!("{name} missed deadlines at any rate, even without a failure"));
                 break;
             }

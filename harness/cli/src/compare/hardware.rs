@@ -8,9 +8,9 @@ use crate::options::regions::regions;
 use crate::output::CliError;
 
 /// A message takes at least one step of the simulation.
-const LEAST_RTT_STEPS: f64 = 2.0;
-const MOST_RTT_STEPS: f64 = 2_000.0;
-const MOST_SYNC_STEPS: f64 = 1_000.0;
+const MIN_RTT_STEPS: f64 = 2.0;
+const MAX_RTT_STEPS: f64 = 2_000.0;
+const MAX_SYNC_STEPS: f64 = 1_000.0;
 
 /// A time counts as exact if rounding changes it by less than this share. Finer steps would cost more than they tell.
 const NEGLIGIBLE: f64 = 0.02;
@@ -77,7 +77,7 @@ pub(super) fn read(options: &Options, nodes: Option<u32>, rounding: &mut Roundin
 /// Half a step is the mean of syncs that take the whole numbers around it.
 fn sync(text: &str, rounding: &mut Rounding) -> Result<[u64; 2], CliError> {
     let wanted = if text == "0" { Some(0.0) } else { rounding.steps(text) };
-    let Some(wanted) = wanted.filter(|steps| *steps <= MOST_SYNC_STEPS) else {
+    let Some(wanted) = wanted.filter(|steps| *steps <= MAX_SYNC_STEPS) else {
         return Err(CliError(format!("--sync {text}: expected a time up to 1s with its unit, such as 2ms or 0.5ms")));
     };
 
@@ -86,10 +86,10 @@ fn sync(text: &str, rounding: &mut Rounding) -> Result<[u64; 2], CliError> {
 }
 
 fn round_trip_of_all(text: &str, rounding: &mut Rounding) -> Result<u64, CliError> {
-    let Some(wanted) = rounding.steps(text).filter(|steps| *steps <= MOST_RTT_STEPS) else {
+    let Some(wanted) = rounding.steps(text).filter(|steps| *steps <= MAX_RTT_STEPS) else {
         return Err(CliError(format!("--rtt {text}: expected a time up to 2s with its unit, such as 10ms")));
     };
-    Ok(rounding.note("a round trip", wanted, ((wanted / 2.0).round() * 2.0).max(LEAST_RTT_STEPS)) as u64)
+    Ok(rounding.note("a round trip", wanted, ((wanted / 2.0).round() * 2.0).max(MIN_RTT_STEPS)) as u64)
 }
 
 /// Returns the value of `--rtt` in whole steps. Malformed items stay as they are, for the error message.
@@ -107,8 +107,8 @@ fn round_trips_of_pairs(options: &Options, rounding: &mut Rounding) -> String {
         let Some((pair, steps)) = split(item, rounding) else { return item.clone() };
         // A scaled time was not typed, so its fraction needs no note.
         let scaled = steps * scale;
-        let wanted = if scale != 1.0 && scaled > LEAST_RTT_STEPS { scaled.round() } else { scaled };
-        format!("{pair}={}ms", rounding.note("a round trip", wanted, wanted.round().max(LEAST_RTT_STEPS)))
+        let wanted = if scale != 1.0 && scaled > MIN_RTT_STEPS { scaled.round() } else { scaled };
+        format!("{pair}={}ms", rounding.note("a round trip", wanted, wanted.round().max(MIN_RTT_STEPS)))
     });
     rounded.collect::<Vec<_>>().join(",")
 }

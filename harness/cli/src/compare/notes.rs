@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::comparison::contestant::Contestant;
-use shakedown_results::comparison::{LEAST_REQUESTS, MeasuredMode};
+use shakedown_results::comparison::{MIN_REQUESTS, MeasuredMode};
 use shakedown_results::plural;
 use shakedown_system::Mechanism;
 
@@ -35,7 +35,7 @@ pub(super) fn collect(question: &Question, contestants: &[Contestant<'_>], outco
         .filter_map(|outcome| outcome.mode.load.as_ref());
     if let Some(rate) = short.map(|load| load.rate).reduce(f64::min) {
         let enough = ((question.sufficient_rate(1) / rate).ceil() as usize).max(plans + 1).next_multiple_of(nodes);
-        notes.push(format!("Figures of fewer than {LEAST_REQUESTS} requests are left out: use --seeds {enough}"));
+        notes.push(format!("Figures of fewer than {MIN_REQUESTS} requests are left out: use --seeds {enough}"));
     }
     let failover_ms = question.setting.failover_ms();
     let may_be_too_short = nodes > 2 && question.setting.failure_ms < failover_ms;
@@ -100,5 +100,5 @@ fn lacks_requests(mode: &MeasuredMode) -> bool {
     let reads = mode.load.as_ref().map_or(0.0, |load| load.reads);
     let groups = mode.situations.iter().flat_map(|one| [&one.all].into_iter().chain(&one.regions).chain(&one.sides));
     let mut services = groups.flat_map(|group| [(group.reads, reads), (group.writes, 1.0 - reads)]);
-    services.any(|(service, share)| share > 0.0 && service.requests < LEAST_REQUESTS)
+    services.any(|(service, share)| share > 0.0 && service.requests < MIN_REQUESTS)
 }

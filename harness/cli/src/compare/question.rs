@@ -5,10 +5,10 @@ use std::ops::{Range, RangeInclusive};
 use std::str::FromStr;
 
 use crate::comparison::failure::Failure;
-use crate::comparison::load::{Load, MOST_RATE, Requests};
+use crate::comparison::load::{Load, MAX_RATE, Requests};
 use crate::comparison::setting::Setting;
-use shakedown_results::comparison::{LEAST_REQUESTS, LoadRecord, ScenarioRecord, Times};
-use shakedown_simulator::plan::{MOST_NODES, MOST_RETRIES, NextNode, Policy, Regions, offered};
+use shakedown_results::comparison::{LoadRecord, MIN_REQUESTS, ScenarioRecord, Times};
+use shakedown_simulator::plan::{MAX_NODES, MAX_RETRIES, NextNode, Policy, Regions, offered};
 
 use super::hardware::{self, Rounding};
 use super::options::Options;
@@ -22,7 +22,7 @@ const PLANS: usize = 5;
 /// The default rate before the timeout factor applies. The number of requests is thus independent of the latency.
 const RATE: f64 = 200.0;
 /// A long run lowers the default rate. Below this rate it is refused, unless the figures get enough requests.
-const LEAST_RATE: f64 = 50.0;
+const MIN_RATE: f64 = 50.0;
 /// The least default of `--timeout` and `--detect` with real servers, which wait for cores and disks.
 const REAL_TIMEOUT_MS: u64 = 300;
 /// A run with more requests gets shorter default times.
@@ -57,7 +57,7 @@ impl Question {
         let clients = number("--clients", &options.clients, 2..=1_000, "10")?.unwrap_or(CLIENTS);
         let time_ms = options.time.as_deref().map(simulated_time).transpose()?;
         let (mut setting, rounding) = finest_setting(options, clients, time_ms)?;
-        let rate = number("--rate", &options.rate, 1.0..=MOST_RATE, "500")?;
+        let rate = number("--rate", &options.rate, 1.0..=MAX_RATE, "500")?;
         if let Some(rate) = rate.filter(|rate| rate * setting.longest_ms(true) as f64 / 1e3 > MANY_REQUESTS) {
             shorten(&mut setting, options, rate);
         }
@@ -106,7 +106,7 @@ impl Question {
                  use --rate {most}, or shorten --time and --lose-for"
             )));
         }
-        if self.rate.is_none() && is_main && most < LEAST_RATE.min(self.sufficient_rate(PLANS)) {
+        if self.rate.is_none() && is_main && most < MIN_RATE.min(self.sufficient_rate(PLANS)) {
             let seconds = longest_ms.div_ceil(1_000);
             return Err(CliError(format!(
                 "--time, --lose-for: in a run of {seconds} s the default rate would be only {most} requests a second; \
@@ -124,7 +124,7 @@ impl Question {
         let shares = [self.reads, 1.0 - self.reads].into_iter().filter(|share| *share > 0.0);
         let during = self.setting.during_failure();
         let seconds = (during.end - during.start).min(self.setting.time_ms) as f64 / 1e3;
-        (1.5 * LEAST_REQUESTS as f64 * groups / shares.fold(1.0, f64::min) / seconds / plans as f64).ceil()
+        (1.5 * MIN_REQUESTS as f64 * groups / shares.fold(1.0, f64::min) / seconds / plans as f64).ceil()
     }
 
     pub(crate) fn plans(&self) -> usize {
@@ -190,7 +190,7 @@ fn setting(
     time_ms: Option<u64>,
     rounding: &mut Rounding,
 ) -> Result<Setting, CliError> {
-    let nodes = number("--nodes", &options.nodes, 1..=MOST_NODES as u32, "5")?;
+    let nodes = number("--nodes", &options.nodes, 1..=MAX_NODES as u32, "5")?;
     let hardware = hardware::read(options, nodes, rounding)?;
     let nodes = hardware.regions.as_ref().map_or(nodes.map_or(NODES, |nodes| nodes as usize), Regions::nodes);
 
@@ -255,7 +255,7 @@ fn policy(options: &Options, setting: &Setting) -> Result<Policy, CliError> {
     Ok(Policy {
         timeout_ms: time("--timeout", &options.timeout, usual.timeout_ms, setting.least_timeout_ms())?,
         // The test of a winner doubles them.
-        retries: number("--retries", &options.retries, 0..=MOST_RETRIES / 2, "3")?.unwrap_or(usual.retries),
+        retries: number("--retries", &options.retries, 0..=MAX_RETRIES / 2, "3")?.unwrap_or(usual.retries),
         next_node,
         detect_ms: time("--detect", &options.detect, usual.detect_ms, setting.least_detect_ms())?,
     })

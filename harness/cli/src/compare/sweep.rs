@@ -9,7 +9,7 @@ use crate::options::durations::exact_milliseconds;
 use crate::options::regions::sizes;
 use crate::output::CliError;
 
-const MOST_POINTS: usize = 12;
+const MAX_POINTS: usize = 12;
 
 /// An option that can be swept.
 struct Swept {
@@ -91,8 +91,8 @@ pub(super) fn points(options: &Options, flags: &Options) -> Result<Option<Points
     let mut values: Vec<(&str, f64)> = list.split(',').map(str::trim).map(read).collect::<Result<_, _>>()?;
     values.sort_by(|one, other| one.1.total_cmp(&other.1));
     values.dedup_by_key(|(_, number)| *number);
-    if !(2..=MOST_POINTS).contains(&values.len()) {
-        return Err(invalid(format!("expected 2 to {MOST_POINTS} different values of one option")));
+    if !(2..=MAX_POINTS).contains(&values.len()) {
+        return Err(invalid(format!("expected 2 to {MAX_POINTS} different values of one option")));
     }
 
     let point = |(value, number): (&str, f64)| {

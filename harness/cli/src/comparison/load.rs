@@ -17,7 +17,7 @@ use shakedown_workloads::{RegistersOperation, SetOperation};
 use orders::Orders;
 
 /// The most requests in a second.
-pub(crate) const MOST_RATE: f64 = 50_000.0;
+pub(crate) const MAX_RATE: f64 = 50_000.0;
 /// A read asks for one of the orders of this many [exchanges](Timing::exchange_steps), so that some are still under way.
 const RECENT_EXCHANGES: f64 = 8.0;
 /// The exchanges in which a new connection finds the leader, opens its session and writes, and then reads.
@@ -25,9 +25,9 @@ const OPENING_EXCHANGES: [u64; 2] = [8, 12];
 /// A larger burst of new connections could overflow the port of a node.
 const OPENED_PER_STEP: usize = 200;
 /// The most requests in one run, whose history and trace stay in memory. Each takes about 6 KB.
-pub(crate) const MOST_REQUESTS: f64 = 400_000.0;
+pub(crate) const MAX_REQUESTS: f64 = 400_000.0;
 /// The most elements that the reads of one run may return, where values are growing lists.
-const MOST_ELEMENTS: f64 = 8_000_000.0;
+const MAX_ELEMENTS: f64 = 8_000_000.0;
 /// The most registers that the final reads visit even if nobody used them.
 const FINAL_REGISTERS: u32 = 2_000;
 /// The most lists that one final read visits, and that the probes write.
@@ -125,8 +125,8 @@ impl Load {
             Requests::Transactions => 2.0 * writes * self.collision(),
             Requests::Registers | Requests::Orders => 0.0,
         };
-        let requests = (MOST_ELEMENTS / elements_per_pair).sqrt().min(MOST_REQUESTS);
-        (requests * 1e3 / milliseconds as f64).min(MOST_RATE)
+        let requests = (MAX_ELEMENTS / elements_per_pair).sqrt().min(MAX_REQUESTS);
+        (requests * 1e3 / milliseconds as f64).min(MAX_RATE)
     }
 
     /// The probability that two requests have the same key.

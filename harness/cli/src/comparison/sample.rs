@@ -18,9 +18,9 @@ use super::plans::LoadTest;
 use super::{copies, orders, risk};
 
 /// Fewer writes in a row may all have gone to the one dead node.
-const LEAST_WAITING: usize = 5;
+const MIN_WAITING: usize = 5;
 /// With one log, all writes take the same way.
-const LEAST_WAITING_FOR_LOG: usize = 2;
+const MIN_WAITING_FOR_LOG: usize = 2;
 
 /// Durations are kept in microseconds, since a fast network answers within a millisecond.
 pub(crate) const MICROSECONDS: u64 = 1_000;
@@ -170,7 +170,7 @@ impl Sample {
     /// A wait below `least_ms` is latency. Only the waits of the region that is served next prove an outage: otherwise
     /// it may just have sent nothing, while the clients of another region waited for a dead node.
     pub(crate) fn write_outage(&self, time: &Range<u64>, least_ms: u64, has_one_log: bool) -> u64 {
-        let least_waiting = if has_one_log { LEAST_WAITING_FOR_LOG } else { LEAST_WAITING };
+        let least_waiting = if has_one_log { MIN_WAITING_FOR_LOG } else { MIN_WAITING };
         let writes: Vec<&Request> = self.requests.iter().filter(|request| !request.is_read).collect();
         let acknowledged = writes.iter().filter_map(|write| Some((write.answered_at()?, Some(write.region))));
         let mut ends: Vec<_> = acknowledged.filter(|(at, _)| *at >= time.start).chain([(u64::MAX, None)]).collect();

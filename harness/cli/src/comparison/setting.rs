@@ -51,7 +51,7 @@ const ROUND_TRIPS: u64 = 5;
 /// The default round trip within a region.
 const LOCAL_RTT_MS: u64 = 2;
 /// The longest time to detect a failure that a plan allows, in steps.
-const MOST_DETECT_STEPS: u64 = 150_000;
+const MAX_DETECT_STEPS: u64 = 150_000;
 
 /// The network and the disks. Times are in steps of the simulation.
 #[derive(Clone, Debug)]
@@ -150,7 +150,7 @@ impl Setting {
     pub(crate) fn fits_into_plans(&self) -> bool {
         self.steps(self.calm().end.max(self.after_failure())) <= LASTING_MS
             && self.steps(2 * self.policy.timeout_ms) <= LASTING_MS
-            && self.steps(2 * self.policy.detect_ms) <= MOST_DETECT_STEPS
+            && self.steps(2 * self.policy.detect_ms) <= MAX_DETECT_STEPS
     }
 
     /// The steps of the longest round trip with a sync.

@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use shakedown_results::comparison::{
-    Course, Figure, Group, Interval, LEAST_REQUESTS, PathRecord, PathRecords, Service, ServiceRecord, Situation,
+    Course, Figure, Group, Interval, MIN_REQUESTS, PathRecord, PathRecords, Service, ServiceRecord, Situation,
 };
 pub(crate) use shakedown_results::percentile;
 use shakedown_system::paths::Paths;
@@ -73,7 +73,7 @@ impl Selection {
     /// Summarises the sorted values of each plan. Returns `None` if there are too few.
     fn figure(&self, value: impl Fn(&Request) -> Option<u64>, summary: impl Fn(&[u64]) -> f64) -> Option<Figure> {
         let plans: Vec<Vec<u64>> = self.plans.iter().map(|plan| sorted(plan.iter().filter_map(&value))).collect();
-        let is_enough = plans.iter().map(Vec::len).sum::<usize>() >= LEAST_REQUESTS;
+        let is_enough = plans.iter().map(Vec::len).sum::<usize>() >= MIN_REQUESTS;
         Figure::of(plans.iter().filter(|values| is_enough && !values.is_empty()).map(|values| summary(values)))
     }
 
@@ -105,7 +105,7 @@ impl Selection {
     /// With few answers in a plan, its p99 would be its slowest answer. The spread is then that of all plans as one.
     fn p99(&self) -> Option<Figure> {
         let latency = |request: &Request| request.latency_us;
-        if self.all().filter_map(latency).count() >= LEAST_REQUESTS * self.plans.len() {
+        if self.all().filter_map(latency).count() >= MIN_REQUESTS * self.plans.len() {
             return self.percentile(latency, 99);
         }
         Selection::new(vec![self.plans.concat()], self.deadline_ms).percentile(latency, 99)
@@ -178,7 +178,7 @@ impl Selection {
         let count = answered().count();
         let mean = |part: fn((f64, [f64; 2])) -> f64| answered().map(part).sum::<f64>() / count as f64;
 
-        (count >= LEAST_REQUESTS).then(|| PathRecord {
+        (count >= MIN_REQUESTS).then(|| PathRecord {
             words,
             computed_ms: [mean(|(_, [least, _])| least), mean(|(_, [_, most])| most)],
             measured_ms: mean(|(measured, _)| measured),
@@ -187,7 +187,7 @@ impl Selection {
 
     fn distribution(&self) -> Vec<f64> {
         let latencies = self.latencies();
-        let percents = (1..100).filter(|_| latencies.len() >= LEAST_REQUESTS);
+        let percents = (1..100).filter(|_| latencies.len() >= MIN_REQUESTS);
         percents.filter_map(|percent| percentile(&latencies, percent)).map(milliseconds).collect()
     }
 }
@@ -212,7 +212,7 @@ pub(crate) fn situation(samples: &[Sample], test: &LoadTest<'_>) -> Situation {
     let of_plans =
         |count: &dyn Fn(&Sample) -> Option<u64>| Figure::of(samples.iter().filter_map(count).map(|count| count as f64));
     let [reads, writes] = all.reads_and_writes();
-    let has_outage = *failure != Failure::None && writes.all().count() >= LEAST_REQUESTS;
+    let has_outage = *failure != Failure::None && writes.all().count() >= MIN_REQUESTS;
     let outage = |sample: &Sample| {
         sample.write_outage(&setting.failure(), setting.least_outage_ms(), test.design.consensus.is_some())
     };

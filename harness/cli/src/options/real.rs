@@ -338,17 +338,17 @@ fn by_message(
 
 /// Real runs are few, and each may have another reason.
 fn reasons_for_undecided(runs: &[(&RunRecord, usize)]) -> Vec<String> {
-    const MOST: usize = 10;
+    const MAX_LISTED_RUNS: usize = 10;
 
     let undecided = runs.iter().filter(|(run, _)| run.verdict == VerdictWord::Unknown && run.abort_reason().is_none());
     let mut lines = Vec::new();
-    for (run, _) in undecided.clone().take(MOST) {
+    for (run, _) in undecided.clone().take(MAX_LISTED_RUNS) {
         lines.push(format!("UNDECIDED  {}", visible(&run.run)));
         for part in run.undecided.as_deref().unwrap_or_default().lines() {
             lines.extend(wrapped(&visible(part)).lines().map(|line| format!("    {line}")));
         }
     }
-    let more = undecided.count().saturating_sub(MOST);
+    let more = undecided.count().saturating_sub(MAX_LISTED_RUNS);
     lines
         .extend((more > 0).then(|| format!("The report has the reasons of {}", plural(more, "further undecided run"))));
     lines

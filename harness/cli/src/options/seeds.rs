@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use shakedown_results::store::journal::MOST_SEEDS;
+use shakedown_results::store::journal::MAX_SEEDS;
 
 use crate::output::CliError;
 
@@ -10,7 +10,7 @@ use crate::output::CliError;
 pub(crate) fn range(text: &str) -> Result<Range<u64>, CliError> {
     let (from, to) = text.split_once("..").unwrap_or(("0", text));
     match (from.parse(), to.parse()) {
-        (Ok(from), Ok(to)) if from < to && to - from <= MOST_SEEDS => Ok(from..to),
+        (Ok(from), Ok(to)) if from < to && to - from <= MAX_SEEDS => Ok(from..to),
         _ => Err(CliError(format!(
             "--seeds {text:?}: expected N, or A..B with A below B, for one to a million seeds; for example 100 or 100..200"
         ))),

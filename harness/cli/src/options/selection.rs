@@ -10,7 +10,7 @@ use shakedown_engine::catalogue::{Deployed, Network, Pairing};
 use shakedown_processes::{ComposeName, Definition, INCLUDED, Origin};
 use shakedown_results::plural;
 use shakedown_simulator::faults::{Group, Injector, Kind};
-use shakedown_simulator::plan::MOST_NODES;
+use shakedown_simulator::plan::MAX_NODES;
 use shakedown_simulator::search::{Rollout, Scenario, USUAL_CLIENTS, is_damaging, programs};
 use shakedown_system::{DefectInfo, ModeInfo, SystemInfo};
 
@@ -43,7 +43,7 @@ pub(crate) struct ScenarioArguments {
     #[arg(long, visible_alias = "nemesis", default_value = "all", value_name = "LIST")]
     pub(crate) faults: String,
     /// Number of nodes [default: mostly 3, sometimes more]
-    #[arg(long, visible_alias = "node-count", value_name = "N", value_parser = clap::value_parser!(u32).range(1..=MOST_NODES as i64))]
+    #[arg(long, visible_alias = "node-count", value_name = "N", value_parser = clap::value_parser!(u32).range(1..=MAX_NODES as i64))]
     pub(crate) nodes: Option<u32>,
     /// Regions with their numbers of nodes: eu=2,us=2,asia=1. Each region has clients. The timeouts of a simulated system grow
     /// with the longest round trip, and --time and all faults are stretched alike

@@ -22,7 +22,7 @@ pub(crate) struct Progress {
 /// Log files get a line after this time, and then each time the duration has doubled.
 const FIRST_LINE: Duration = Duration::from_secs(15);
 /// Some CI systems end jobs that are silent for ten minutes.
-const MOST_SILENT: Duration = Duration::from_secs(300);
+const MAX_SILENT: Duration = Duration::from_secs(300);
 
 fn speed(runs: usize, time: Duration) -> String {
     let rate = runs as f64 / time.as_secs_f64().max(0.1);
@@ -53,7 +53,7 @@ impl Progress {
         self.bar.set_message(format!("{} failing", self.failing));
         let elapsed = self.begun.elapsed();
         if self.plain && elapsed >= self.next && self.finished < self.planned {
-            self.next = elapsed + elapsed.min(MOST_SILENT);
+            self.next = elapsed + elapsed.min(MAX_SILENT);
             let speed = speed(self.finished, elapsed);
             let left = HumanDuration(
                 elapsed.mul_f64(self.planned.saturating_sub(self.finished) as f64 / self.finished as f64),
@@ -107,7 +107,7 @@ impl Activity {
         self.bar.set_message(self.text(operations));
         let elapsed = self.begun.elapsed();
         if !std::io::stderr().is_terminal() && elapsed >= self.next.get() {
-            self.next.set(elapsed + elapsed.min(MOST_SILENT));
+            self.next.set(elapsed + elapsed.min(MAX_SILENT));
             anstream::eprintln!("{}", self.text(operations));
         }
     }

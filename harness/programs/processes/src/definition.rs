@@ -48,7 +48,7 @@ pub(crate) const HANG_MS: u64 = 500;
 
 const USUAL_PROBE_BUDGET: Duration = Duration::from_secs(60);
 const USUAL_NODES: usize = 3;
-const MOST_NODES: usize = 50;
+const MAX_NODES: usize = 50;
 const DETECT: &str = "detect_ms";
 
 /// A real system, as its file describes it.
@@ -135,7 +135,7 @@ impl Default for Definition {
             install: None,
             nodes: None,
             least_nodes: 1,
-            most_nodes: MOST_NODES,
+            most_nodes: MAX_NODES,
             workloads: Vec::new(),
             faults: None,
             fault_ms: None,
@@ -480,8 +480,8 @@ impl Definition {
             }
         }
 
-        if self.most_nodes > MOST_NODES || self.least_nodes > self.most_nodes {
-            let expected = format!("least_nodes to {MOST_NODES}");
+        if self.most_nodes > MAX_NODES || self.least_nodes > self.most_nodes {
+            let expected = format!("least_nodes to {MAX_NODES}");
             return Err(DefinitionError::out_of_range("most_nodes", self.most_nodes, expected));
         }
         for (name, mode) in self.modes() {

@@ -200,7 +200,7 @@ impl Maelstrom {
         if record.verdict == VerdictWord::Invalid {
             ran.traffic.messages = messages.collect();
         } else {
-            first_messages.extend(messages.skip_while(|message| message.operation.is_none()).take(Diagram::MOST_ROWS));
+            first_messages.extend(messages.skip_while(|message| message.operation.is_none()).take(Diagram::MAX_ROWS));
         }
 
         let mut run = conclude(plan, record, ran);

@@ -126,11 +126,11 @@ pub(crate) fn conclude(plan: Plan, mut record: RunRecord, mut ran: Ran) -> Judge
 
 /// A sentence for each fault that began before a call for a file, unless the run has too many for a reader.
 fn strikes(JudgedRun { record, execution, .. }: &JudgedRun) -> Vec<String> {
-    const MOST: usize = 3;
+    const MAX_SENTENCES: usize = 3;
 
     let struck = execution.trace.iter().filter(|event| event.event == STRUCK);
     let sentences = Vec::from_iter(struck.filter_map(|event| {
         Some(format!("A fault began when {} was about to call {}", record.nodes[event.host], event.text("call")?))
     }));
-    if sentences.len() <= MOST { sentences } else { Vec::new() }
+    if sentences.len() <= MAX_SENTENCES { sentences } else { Vec::new() }
 }

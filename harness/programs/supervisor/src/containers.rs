@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub const NAME_SERVER: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(127, 0, 0, 11), 53);
 
 /// Linux has the same limit for one path.
-const MOST_LINKS: usize = 40;
+const MAX_LINKS: usize = 40;
 
 /// The files of a host, where they differ from the real machine's.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -92,7 +92,7 @@ pub fn resolve(root: &Path, path: &Path) -> io::Result<PathBuf> {
             Component::CurDir => {}
             Component::ParentDir => _ = resolved.pop(),
             Component::Normal(name) => match fs::read_link(below(root, &resolved).join(name)) {
-                Ok(_) if links == MOST_LINKS => {
+                Ok(_) if links == MAX_LINKS => {
                     return Err(io::Error::other(format!("{} has a loop of symbolic links", path.display())));
                 }
                 Ok(target) => {

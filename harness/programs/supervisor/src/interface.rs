@@ -18,8 +18,8 @@ pub const DIRECTORY: &str = "/run/shakedown";
 pub const REPORTS: &str = "/run/shakedown-reports";
 
 /// The most processes and threads that the programs of a run may have at a time.
-pub const MOST_PROCESSES: usize = 2_000;
-pub const MOST_THREADS: usize = 20_000;
+pub const MAX_PROCESSES: usize = 2_000;
+pub const MAX_THREADS: usize = 20_000;
 
 /// The settings of one run.
 #[derive(Clone, Debug, Serialize, Deserialize)]

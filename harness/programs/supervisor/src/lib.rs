@@ -22,7 +22,7 @@ use linux as platform;
 mod platform;
 
 pub use interface::{
-    Boot, Crash, FileNote, FileUse, Gap, GapKind, Limit, MOST_PROCESSES, MOST_THREADS, Machines, Released, SwitchNote,
+    Boot, Crash, FileNote, FileUse, Gap, GapKind, Limit, MAX_PROCESSES, MAX_THREADS, Machines, Released, SwitchNote,
     Switches, split_point,
 };
 pub use interface::{Clocks, Command, DIRECTORY, Error, Event, ProgramId, REPORTS, Setup, Stream, Turn, World};

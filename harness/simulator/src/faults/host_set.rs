@@ -1,11 +1,11 @@
 //! Fixed-size bit sets of hosts, for the rules that apply to links.
 
-use crate::simulation::host::{Host, MOST_NODES, MOST_REGIONS};
+use crate::simulation::host::{Host, MAX_NODES, MAX_REGIONS};
 
 const WORDS: usize = 8;
 
 // Clients have a host in each region.
-const _: () = assert!(MOST_NODES + MOST_REGIONS <= 64 * WORDS);
+const _: () = assert!(MAX_NODES + MAX_REGIONS <= 64 * WORDS);
 
 /// A set of hosts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -8,7 +8,7 @@ use strsim::normalized_damerau_levenshtein as likeness;
 /// A message lists up to this many names in full.
 pub const FEW_NAMES: usize = 16;
 const SUGGESTIONS: usize = 4;
-const LEAST_LIKENESS: f64 = 0.4;
+const MIN_LIKENESS: f64 = 0.4;
 
 /// Returns the end of a message about an unknown name: the nearest known ones, and all if they are few or none is near.
 pub fn offered(name: &str, known: &[&str]) -> String {
@@ -30,7 +30,7 @@ pub fn nearest_names<'a, 'm>(typed: &str, known: &[&'a str], meaning: &dyn Fn(&s
     for name in known {
         let spelling = likeness(&typed, name);
         let sense = shared_words(&typed, name, &meaning(name).to_lowercase());
-        if spelling.max(sense) > LEAST_LIKENESS {
+        if spelling.max(sense) > MIN_LIKENESS {
             // Unrelated names have a few letters in common too, so a weak likeness counts little.
             let points = 1_000.0 * (2.0 * spelling * spelling + sense);
             ranked.insert((Reverse(points as u32), *name));

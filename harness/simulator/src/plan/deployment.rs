@@ -4,11 +4,11 @@ use serde::{Deserialize, Serialize};
 
 use super::{PlanError, RegionsError, invalid_at, offered};
 use crate::faults::CLIENTS;
-use crate::simulation::host::MOST_REGIONS;
+use crate::simulation::host::MAX_REGIONS;
 
 /// The longest round trip between regions, in milliseconds.
-const MOST_RTT_MS: u64 = 2_000;
-const MOST_TIMEOUT_FACTOR: u32 = 1_000;
+const MAX_RTT_MS: u64 = 2_000;
+const MAX_TIMEOUT_FACTOR: u32 = 1_000;
 
 /// The deployment of a run. By default, all hosts are in one place and each client waits for its answers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,8 +84,8 @@ impl Deployment {
             RegionsError::RoundTrips(problem) => invalid_at("deployment.rtt_ms", problem),
         })?;
 
-        if !(1..=MOST_TIMEOUT_FACTOR).contains(&self.timeout_factor) {
-            let problem = format!("found {}, expected 1 to {MOST_TIMEOUT_FACTOR}", self.timeout_factor);
+        if !(1..=MAX_TIMEOUT_FACTOR).contains(&self.timeout_factor) {
+            let problem = format!("found {}, expected 1 to {MAX_TIMEOUT_FACTOR}", self.timeout_factor);
             return Err(invalid_at("deployment.timeout_factor", problem));
         }
 
@@ -107,9 +107,9 @@ impl Deployment {
     /// Checks that names are usable, and that each pair of regions has one round-trip time.
     pub(super) fn check_regions(&self) -> Result<(), RegionsError> {
         let names: Vec<&str> = self.regions.iter().map(|region| &*region.name).collect();
-        if names.len() > MOST_REGIONS {
+        if names.len() > MAX_REGIONS {
             return Err(RegionsError::Regions(format!(
-                "found {} regions, expected at most {MOST_REGIONS}",
+                "found {} regions, expected at most {MAX_REGIONS}",
                 names.len()
             )));
         }
@@ -135,9 +135,9 @@ impl Deployment {
                     offered(unknown, names)
                 )));
             }
-            if !(2..=MOST_RTT_MS).contains(rtt) {
+            if !(2..=MAX_RTT_MS).contains(rtt) {
                 return Err(RegionsError::RoundTrips(format!(
-                    "{one}-{other}: found {rtt}ms, expected 2ms to {MOST_RTT_MS}ms"
+                    "{one}-{other}: found {rtt}ms, expected 2ms to {MAX_RTT_MS}ms"
                 )));
             }
             if self.rtt_ms[..at].iter().any(|(a, b, _)| (a, b) == (one, other) || (a, b) == (other, one)) {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use super::{Deployment, MOST_NODES, Region};
+use super::{Deployment, MAX_NODES, Region};
 
 /// The built-in systems elect a leader after 150 ms. etcd's tuning guide asks for ten round trips, so their timeouts
 /// suit round trips of up to a tenth of that.
@@ -77,8 +77,8 @@ impl Regions {
     /// # Errors
     /// The first problem, with a value that works.
     pub fn check(&self) -> Result<(), RegionsError> {
-        if !(1..=MOST_NODES).contains(&self.nodes()) {
-            let problem = format!("found {} nodes, expected 1 to {MOST_NODES}, such as eu=2,us=1", self.nodes());
+        if !(1..=MAX_NODES).contains(&self.nodes()) {
+            let problem = format!("found {} nodes, expected 1 to {MAX_NODES}, such as eu=2,us=1", self.nodes());
             return Err(RegionsError::Regions(problem));
         }
         self.place(&[]).check_regions()

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::{LASTING_MS, Plan, PlanError, invalid_at};
 
 /// The largest number of retries.
-pub const MOST_RETRIES: u32 = 200;
+pub const MAX_RETRIES: u32 = 200;
 
 /// A size limit that no run reaches.
 const UNREACHED: usize = 1 << 30;
@@ -71,7 +71,7 @@ impl EqualTerms {
     pub(crate) fn validate(&self) -> Result<(), PlanError> {
         let limited = [
             ("policy.timeout_ms", self.policy.timeout_ms, 1..=LASTING_MS),
-            ("policy.retries", self.policy.retries.into(), 0..=MOST_RETRIES.into()),
+            ("policy.retries", self.policy.retries.into(), 0..=MAX_RETRIES.into()),
             ("policy.detect_ms", self.policy.detect_ms, 10..=150_000),
             ("own_detect_ms", self.own_detect_ms, 100..=1_000),
         ];

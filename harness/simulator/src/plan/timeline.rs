@@ -15,7 +15,7 @@ use super::Plan;
 use crate::plan::{Moment, PlanError, Step, invalid_at};
 
 /// The budget ends no run before this number of [`Until::Write`]. A pass needs as many reads and writes.
-pub(crate) const LEAST_ROUNDS: u32 = 5;
+pub(crate) const MIN_ROUNDS: u32 = 5;
 /// The longest plan with windows. Its run is far shorter.
 pub(crate) const LONGEST_TIMELINE_MS: u64 = 1_000 * 3_600_000;
 

@@ -8,7 +8,7 @@ use shakedown_workloads::OpenLoad;
 use super::{EqualTerms, Moment, PlanError, invalid_at};
 use crate::faults::{Kind, THERE, is_of_clients};
 use crate::plan::{Fault, Plan};
-use crate::simulation::host::MOST_NODES;
+use crate::simulation::host::MAX_NODES;
 
 impl Plan {
     /// Checks the values that do not depend on the system, and returns the first invalid one.
@@ -58,8 +58,8 @@ impl Plan {
     }
 
     fn validate_nodes(&self) -> Result<(), PlanError> {
-        if self.nodes.is_empty() || self.nodes.len() > MOST_NODES {
-            return Err(invalid_at("nodes", format!("found {} nodes, expected 1 to {MOST_NODES}", self.nodes.len())));
+        if self.nodes.is_empty() || self.nodes.len() > MAX_NODES {
+            return Err(invalid_at("nodes", format!("found {} nodes, expected 1 to {MAX_NODES}", self.nodes.len())));
         }
         for (at, name) in self.nodes.iter().enumerate() {
             let reserved = is_of_clients(name) || name == THERE || name == "nemesis";

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::plan::{PlanError, invalid_at};
 
 /// A request has up to two values, and must fit into a line of the clients' protocol.
-const MOST_BYTES: u32 = 4 << 20;
+const MAX_BYTES: u32 = 4 << 20;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -42,8 +42,8 @@ impl Values {
     }
 
     pub(crate) fn validate(&self) -> Result<(), PlanError> {
-        if self.size_limit() > MOST_BYTES {
-            return Err(invalid_at("workload.values.most_bytes", format!("expected at most {MOST_BYTES}")));
+        if self.size_limit() > MAX_BYTES {
+            return Err(invalid_at("workload.values.most_bytes", format!("expected at most {MAX_BYTES}")));
         }
         Ok(())
     }

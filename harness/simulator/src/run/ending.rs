@@ -27,7 +27,7 @@ pub use progress::Deadline;
 pub const NO_RECOVERY: &str = "no-recovery";
 
 /// The shortest pause between two rounds.
-const LEAST_PAUSE_MS: u64 = 100;
+const MIN_PAUSE_MS: u64 = 100;
 
 /// The steps of an ending that each runner performs in its own way.
 #[allow(async_fn_in_trait, reason = "a run stays on its thread")]
@@ -168,7 +168,7 @@ impl Ending {
         }
 
         let mut progress = Progress::new(steps.now_ms());
-        let mut pause_ms = LEAST_PAUSE_MS.max(2 * self.quiet_ms);
+        let mut pause_ms = MIN_PAUSE_MS.max(2 * self.quiet_ms);
         loop {
             let assessment = self.state.assess(steps.shared().history.borrow_mut().for_checking());
             let is_open = steps.has_open_work();
@@ -177,7 +177,7 @@ impl Ending {
                 streak.observe(assessment.broken.is_empty());
             }
             if !waits && streak.is_short() {
-                if !steps.pause(LEAST_PAUSE_MS).await {
+                if !steps.pause(MIN_PAUSE_MS).await {
                     return Reading { assessment, deadline: None };
                 }
                 steps.read_round().await;

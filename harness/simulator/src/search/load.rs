@@ -10,7 +10,7 @@ use super::{Generator, operations_stream};
 use crate::plan::{ClientPlan, Plan, Step};
 
 /// A hold is too short for more distinct reads.
-const MOST_READS: usize = 64;
+const MAX_READS: usize = 64;
 
 /// The part of a plan that its workload draws.
 pub(super) struct DrawnLoad {
@@ -48,7 +48,7 @@ impl Generator<'_> {
             workload: workload.name(),
             parameters: workload.parameters(),
             clients: (0..scenario.clients).map(|client| self.client(workload, intensity, client)).collect(),
-            final_reads: final_reads.take(MOST_READS).collect(),
+            final_reads: final_reads.take(MAX_READS).collect(),
         }
     }
 

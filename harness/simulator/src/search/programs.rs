@@ -24,7 +24,7 @@ use operations::Supply;
 use style::Style;
 pub use style::THEME_COUNT;
 
-const MOST_PERCENT: u8 = 10;
+const MAX_PERCENT: u8 = 10;
 const LONGEST_WAIT_MS: u16 = 8;
 /// Runtimes start a worker for each CPU, and more workers make a run dearer.
 const CPUS: [u8; 4] = [1, 2, 2, 4];
@@ -172,7 +172,7 @@ fn draw_machines(plan: &mut Plan, disk: DiskSpec) {
 fn draw_preemptions(plan: &mut Plan, share: f64) {
     let random = &mut Seed(plan.seed).stream("programs");
     if random.random_bool(share) {
-        let percent = pick(&[1, 3, MOST_PERCENT], random);
+        let percent = pick(&[1, 3, MAX_PERCENT], random);
         let wait_ms = [0, pick(&[0, 2, LONGEST_WAIT_MS], random)];
         plan.edit_machines(|machines| {
             machines.chances.push(Chance { kind: ChoiceKind::Preemption, percent, after: None, wait_ms })
@@ -183,7 +183,7 @@ fn draw_preemptions(plan: &mut Plan, share: f64) {
 /// A program makes many calls for each request, so more or longer preemptions would make it miss its deadlines.
 pub fn limit_preemptions(machines: &mut Machines) {
     for chance in &mut machines.chances {
-        chance.percent = chance.percent.min(MOST_PERCENT);
+        chance.percent = chance.percent.min(MAX_PERCENT);
         chance.wait_ms = [0, chance.wait_ms[1].min(LONGEST_WAIT_MS)];
     }
 }

@@ -16,12 +16,12 @@ const KINDS: [Kind; 5] = [Kind::Partition, Kind::Kill, Kind::PowerLoss, Kind::Pa
 /// The faults that lose the answer to a commit.
 const AFTER_COMMITS: [Kind; 3] = [Kind::Reset, Kind::Crash, Kind::Kill];
 /// The largest number of faults of one stand-in.
-const MOST: u32 = 4;
+const MAX_FAULTS: u32 = 4;
 
 type DrawKind<'a> = dyn Fn(&mut Xoshiro256PlusPlus) -> Option<Kind> + 'a;
 
 impl Generator<'_> {
-    /// Draws up to [`MOST`] faults for each stand-in. Under an open load, each stand-in gets one fault, which ends
+    /// Draws up to [`MAX_FAULTS`] faults for each stand-in. Under an open load, each stand-in gets one fault, which ends
     /// together with the system's faults.
     pub(crate) fn add_faults_of_stand_ins(&self, plan: &mut Plan) {
         let Generator { mode, profile, .. } = self;
@@ -68,7 +68,7 @@ impl Generator<'_> {
     fn outages_of(&self, plan: &Plan, name: &String, stream: &str, kind: &DrawKind) -> Vec<Fault> {
         let stop_ms = plan.stop_ms;
         let mut chance = Seed(plan.seed).stream(&format!("{stream}/{name}"));
-        let count = if self.has_open_load { 1 } else { chance.random_range(0..=MOST) };
+        let count = if self.has_open_load { 1 } else { chance.random_range(0..=MAX_FAULTS) };
         let mut faults = Vec::new();
         for nth in 0..count {
             let Some(kind) = kind(&mut chance) else { break };

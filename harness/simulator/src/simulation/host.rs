@@ -24,9 +24,9 @@ pub mod time;
 pub type Host = usize;
 
 /// The largest number of nodes in a plan.
-pub const MOST_NODES: usize = 500;
+pub const MAX_NODES: usize = 500;
 /// The largest number of regions.
-pub(crate) const MOST_REGIONS: usize = 12;
+pub(crate) const MAX_REGIONS: usize = 12;
 
 /// A process of a host. A node can have a second one that sends and receives under the same name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

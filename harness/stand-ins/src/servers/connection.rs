@@ -8,7 +8,7 @@ use std::path::Path;
 use super::gate::Pid;
 
 /// The most bytes that a server may send on one connection. It ends a query with endless output before memory does.
-pub(crate) const MOST_OUTPUT: usize = 512 << 20;
+pub(crate) const MAX_OUTPUT: usize = 512 << 20;
 
 pub(crate) struct Connection {
     stream: UnixStream,

@@ -15,7 +15,7 @@ use shakedown_engine::failure::capture::unanswered_requests;
 use shakedown_machine::unix::with_file_rights_of;
 use shakedown_system::SeededRng;
 
-use super::connection::{Connection, MOST_OUTPUT};
+use super::connection::{Connection, MAX_OUTPUT};
 use super::directory::Directory;
 use super::gate::{self, Channel, Pid, Reply, Request, Time};
 use super::installation::Installation;
@@ -296,8 +296,8 @@ impl Scheduler {
 
             continues |= has_output && waits_to_write;
             continues |= connection.write();
-            if connection.output.len() > MOST_OUTPUT {
-                return Err(self.stuck(pid, &format!("{} MiB of output on one connection", MOST_OUTPUT >> 20)));
+            if connection.output.len() > MAX_OUTPUT {
+                return Err(self.stuck(pid, &format!("{} MiB of output on one connection", MAX_OUTPUT >> 20)));
             }
         }
         Ok(continues)

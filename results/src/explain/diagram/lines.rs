@@ -11,7 +11,7 @@ use super::{Diagram, Kind, Listing, Moment, Outline, Row};
 use crate::text::{seconds, visible};
 
 const LINES: usize = 12;
-const MOST_ESSENTIAL: usize = 48;
+const MAX_ESSENTIAL: usize = 48;
 const MAIN_STEPS: usize = 3;
 const WIDTH: usize = 78;
 /// The most columns for the sender and the receivers. A longer route gets a line of its own.
@@ -22,7 +22,7 @@ const QUOTED: &str = "  | ";
 
 pub(crate) fn lines(diagram: &Diagram) -> Vec<String> {
     let view = match diagram.essential {
-        Some(essential) => View::of(diagram, essential.clamp(LINES, MOST_ESSENTIAL)),
+        Some(essential) => View::of(diagram, essential.clamp(LINES, MAX_ESSENTIAL)),
         None if View::of(diagram, LINES).left_out().is_some() => View::of(diagram, LINES - 1),
         None => View::of(diagram, LINES),
     };

@@ -36,7 +36,7 @@ use selection::{Aspect, Choice};
 use variables::{States, Variables};
 
 /// No output shows more moments. `outline.css` has a rule for each number.
-const MOST_MOMENTS: usize = 8;
+const MAX_MOMENTS: usize = 8;
 /// The number of a node's last steps beside a moment, for a system that shows no state.
 const LEAD_UP: usize = 5;
 
@@ -180,7 +180,7 @@ impl Outline {
     }
 
     pub(crate) fn moments(&self) -> &[Moment] {
-        &self.moments[..self.moments.len().min(MOST_MOMENTS)]
+        &self.moments[..self.moments.len().min(MAX_MOMENTS)]
     }
 
     /// The position of the moment that a page selects at first: the earliest wrong one.

@@ -10,7 +10,7 @@ use crate::record::traffic::{LOCK_WAIT, Message, Part};
 use crate::text::{seconds, visible};
 
 /// The number of cells that are kept.
-const MOST: usize = 80;
+const MAX_CELLS: usize = 80;
 
 /// A statement, or its later result.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -48,7 +48,7 @@ pub(crate) fn collect(scene: &Scene<'_>) -> (Vec<Cell>, usize) {
     };
     transactions.shared_sort_by_key(priority);
     let mut cells: Vec<Cell> = transactions.into_iter().flat_map(|transaction| transaction.cells).collect();
-    cells.drain(..cells.len().saturating_sub(MOST));
+    cells.drain(..cells.len().saturating_sub(MAX_CELLS));
     // A statement that has waited continues after the one that released the lock.
     cells.shared_sort_by_key(|cell| (cell.at, cell.statement.is_empty()));
     let left_out = total - cells.len();
@@ -132,7 +132,7 @@ impl Cell {
 /// Gives each connection the first column that is free from its first cell to its last one. Only that first cell keeps
 /// the name of the connection.
 pub(crate) fn table(cells: &[Cell], left_out: usize) -> Table {
-    let cells = &cells[..cells.len().min(MOST)];
+    let cells = &cells[..cells.len().min(MAX_CELLS)];
     let mut occupants: Vec<&str> = Vec::new();
     let mut rows: Vec<Vec<Option<Cell>>> = Vec::new();
     for (position, cell) in cells.iter().enumerate() {

@@ -13,7 +13,7 @@ use crate::record::traffic::{Instant, Message, Origin, Subject};
 use crate::text::{counted, seconds, visible};
 
 /// The number of steps that a page has. Of a longer run, it has those up to shortly after the failure.
-const MOST: usize = 20_000;
+const MAX_STEPS: usize = 20_000;
 const AFTER_FAILURE: usize = 1_000;
 
 #[derive(Default, Serialize)]
@@ -77,8 +77,8 @@ enum Part<'a> {
 pub(super) fn of(scene: &Scene<'_>, items: &[Item<'_>]) -> (String, Vec<Option<usize>>) {
     let all = parts(scene, items);
     let failure = all.partition_point(|(instant, _)| instant.at <= scene.end);
-    let end = all.len().min(MOST.max(failure + AFTER_FAILURE));
-    let parts = &all[end.saturating_sub(MOST)..end];
+    let end = all.len().min(MAX_STEPS.max(failure + AFTER_FAILURE));
+    let parts = &all[end.saturating_sub(MAX_STEPS)..end];
 
     let shown = |text: &str| Vec::from_iter(scene.names.apply(text).lines().map(visible)).join("\n");
     let mut steps = Steps { total: all.len(), ..Steps::default() };
@@ -236,11 +236,12 @@ fn words(scene: &Scene<'_>, items: &[Item<'_>], part: Part<'_>) -> Step {
 
 /// The steps of a run whose messages are known only by their sizes. Of a long run, these are the last ones up to `until`.
 pub(crate) fn of_lines(messages: &[MessageLine], until: u64) -> String {
-    let end = messages.partition_point(|message| message.sent <= until).max(MOST).min(messages.len());
-    let steps = messages[end.saturating_sub(MOST)..end].iter().map(|MessageLine { sent, from, to, arrived, bytes }| {
-        let fate = arrived.map_or("did not arrive".to_owned(), |at| format!("arrived at {} s", seconds(at)));
-        let text = format!("{}, {fate}", counted(*bytes, "byte"));
-        Step { at: *sent, kind: Kind::Message, route: visible(&format!("{from} -> {to}")), text, ..Step::default() }
-    });
+    let end = messages.partition_point(|message| message.sent <= until).max(MAX_STEPS).min(messages.len());
+    let steps =
+        messages[end.saturating_sub(MAX_STEPS)..end].iter().map(|MessageLine { sent, from, to, arrived, bytes }| {
+            let fate = arrived.map_or("did not arrive".to_owned(), |at| format!("arrived at {} s", seconds(at)));
+            let text = format!("{}, {fate}", counted(*bytes, "byte"));
+            Step { at: *sent, kind: Kind::Message, route: visible(&format!("{from} -> {to}")), text, ..Step::default() }
+        });
     Steps { steps: steps.collect(), total: messages.len(), states: Vec::new() }.packed()
 }

@@ -13,9 +13,9 @@ use crate::record::trace::TraceLine;
 use crate::record::traffic::Message;
 use crate::text;
 
-const MOST_VALUES: usize = 4;
+const MAX_VALUES: usize = 4;
 /// A value that more operations pass, such as the amount for a counter, does not tell them apart.
-const MOST_WRITERS: usize = 3;
+const MAX_WRITERS: usize = 3;
 /// A word with this many characters is seldom something else by chance.
 const DISTINCTIVE: usize = 4;
 
@@ -105,7 +105,7 @@ fn to_follow(scene: &Scene<'_>) -> Vec<String> {
 
     let mut seen = HashSet::new();
     let values = operations.into_iter().flat_map(values_of).filter(|value| seen.insert(value.clone()));
-    values.filter(|value| writers.get(value).is_none_or(|count| *count <= MOST_WRITERS)).take(MOST_VALUES).collect()
+    values.filter(|value| writers.get(value).is_none_or(|count| *count <= MAX_WRITERS)).take(MAX_VALUES).collect()
 }
 
 impl Values {

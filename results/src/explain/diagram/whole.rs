@@ -10,7 +10,7 @@ use super::scene::Scene;
 use crate::record::traffic::{CHOICES, READ_FILE, TEST_ENDED, TEST_STARTED};
 
 pub(crate) const FEW_OPERATIONS: usize = 16;
-const MOST_ITEMS: usize = 80;
+const MAX_ITEMS: usize = 80;
 /// The items that stay of a class that does not fit.
 const FEW_ITEMS: usize = 10;
 
@@ -39,10 +39,10 @@ pub(crate) fn put_first(scene: &Scene<'_>, items: &[Item<'_>], story: &mut Vec<u
     for class in [Class::Proof, Class::Request, Class::Change, Class::Consequence, Class::Read, Class::Background] {
         let mut members = Vec::from_iter((0..items.len()).rev().filter(|item| classes[*item] == Some(class)));
         // A command of the user may make hundreds of requests.
-        if first.len() + members.len() > MOST_ITEMS {
+        if first.len() + members.len() > MAX_ITEMS {
             members.sort_by_key(|item| distance(&anchors, *item));
             let kept = if class < Class::Read { FEW_ITEMS } else { 0 };
-            members.truncate(kept.min(MOST_ITEMS.saturating_sub(first.len())));
+            members.truncate(kept.min(MAX_ITEMS.saturating_sub(first.len())));
         }
         first.extend(members);
     }

@@ -12,7 +12,7 @@ use crate::store::directory::{WriteError, find, reduction_of, write_file};
 /// The runs of earlier campaigns in the same directory, one line each.
 pub(super) const EARLIER: &str = "runs.earlier.jsonl";
 /// The maximum number of earlier runs to keep.
-const MOST_EARLIER: usize = 2_000;
+const MAX_EARLIER: usize = 2_000;
 
 /// Keeps the runs of the present campaign of a directory, so that the overview page of the next one lists them, too.
 /// The newest ones come last.
@@ -38,7 +38,7 @@ pub(super) fn keep_runs(folder: &Path, journal: &Path, earlier: &Path) -> Result
         if !std::mem::take(&mut is_first) {
             newest.push_back(run);
         }
-        if newest.len() > MOST_EARLIER {
+        if newest.len() > MAX_EARLIER {
             newest.pop_front();
         }
     }

@@ -3,7 +3,7 @@
 use super::tree::{Compound, Shape, Tree};
 
 /// A longer list of bytes is raw data, and a shorter one holds nodes.
-const MOST_NODES: usize = 8;
+const MAX_NODES: usize = 8;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Texts<'a> {
@@ -80,5 +80,5 @@ pub(crate) fn are_numbers(fields: &[(&str, Tree)]) -> bool {
 }
 
 pub(crate) fn is_data(list: &Compound) -> bool {
-    list.shape == Shape::List && list.fields.len() > MOST_NODES && matches!(list.fields[0].1, Tree::Byte(_))
+    list.shape == Shape::List && list.fields.len() > MAX_NODES && matches!(list.fields[0].1, Tree::Byte(_))
 }

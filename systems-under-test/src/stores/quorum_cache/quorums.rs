@@ -6,7 +6,7 @@ use std::fmt;
 
 use shakedown_checkers::Claim;
 
-use crate::runtime::process::MOST_NODES;
+use crate::runtime::process::MAX_NODES;
 use crate::system::SystemWithModes;
 use crate::system::paths::Quorum;
 
@@ -60,7 +60,7 @@ impl Quorums {
         let nearest = Quorums { copies, levels, is_atomic: asked.is_atomic };
 
         let problem = if copies != asked.copies {
-            format!("N must be from 1 to {MOST_NODES}, the limit of nodes")
+            format!("N must be from 1 to {MAX_NODES}, the limit of nodes")
         } else if levels.read != read {
             format!("R must be from 1 to N, which is {copies}")
         } else if levels.write != write {
@@ -181,7 +181,7 @@ fn parse_quorum(text: &str, copies: usize) -> Option<Quorum> {
 
 /// Clamps the number of replicas (N) to the limit of nodes. Zero becomes the default number.
 fn clamp_copies(asked: usize) -> usize {
-    if asked == 0 { super::COPIES } else { asked.min(MOST_NODES) }
+    if asked == 0 { super::COPIES } else { asked.min(MAX_NODES) }
 }
 
 /// Clamps a numeric quorum to `1..=copies`. A level that depends on zones stays unchanged.

@@ -16,8 +16,8 @@ use crate::mapping::{Decoded, Found, Mapping, NodeId, ROOT, Slot, Tool, Tree};
 use crate::proposal::{Watch, Watched};
 use crate::records::{Cell, Named, Record};
 
-const MOST_STENCILS: usize = 256;
-const MOST_HOLES: usize = 64;
+const MAX_STENCILS: usize = 256;
+const MAX_HOLES: usize = 64;
 /// An attempt costs as much as decoding a few records. After the first ones, this many matches must pay for each.
 const FREE_ATTEMPTS: usize = 48;
 const MATCHES_PER_ATTEMPT: usize = 16;
@@ -39,7 +39,7 @@ impl Stencils {
         let is_paid = self.attempts < FREE_ATTEMPTS + self.matches / MATCHES_PER_ATTEMPT;
         if record.source.is_empty()
             || !is_paid
-            || self.stencils.len() == MOST_STENCILS
+            || self.stencils.len() == MAX_STENCILS
             || decoder.proposer.needs_all_records()
         {
             return;
@@ -96,7 +96,7 @@ impl Sample<'_, '_> {
         // A renaming reorders fields, and a preset may copy them.
         self.holes.sort_by_key(|(range, _)| range.start);
         let are_apart = self.holes.windows(2).all(|pair| pair[0].0.end <= pair[1].0.start);
-        (are_apart && self.holes.len() <= MOST_HOLES).then_some(())
+        (are_apart && self.holes.len() <= MAX_HOLES).then_some(())
     }
 
     fn find_holes_in(&mut self, node: NodeId, depth: usize) -> Option<()> {

@@ -5,14 +5,14 @@ use super::super::versions::INITIAL;
 use super::{Because, End, Order, Path, Reach, Saturation, Update};
 
 /// The most implications about updates that are stored.
-const MOST_UPDATES: usize = 20_000_000;
+const MAX_UPDATES: usize = 20_000_000;
 
 impl Saturation<'_> {
     /// Finds the orders that would lose updates, for known sources.
     pub(super) fn find_updates(&mut self) -> Result<(), End> {
         for read in 0..self.sources.len() as u32 {
             self.find_updates_of(read);
-            if self.updates.len() > MOST_UPDATES {
+            if self.updates.len() > MAX_UPDATES {
                 return Err(End::GaveUp("there are too many possible lost updates to check them all".to_owned()));
             }
         }

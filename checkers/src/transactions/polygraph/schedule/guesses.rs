@@ -9,7 +9,7 @@ use crate::transactions::polygraph::versions::INITIAL;
 const UNDONE: usize = 4;
 
 /// The number of orders that are considered after a conflict.
-pub(super) const MOST_TURNS: usize = 64;
+pub(super) const MAX_TURNS: usize = 64;
 
 /// A transaction comes before another one that writes the same key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -70,7 +70,7 @@ impl Schedule<'_> {
             let step = &self.steps[started as usize];
             if self.time != Time::Real || self.begun(turn.first) <= step.now {
                 best = best.max(Some((started, turn)));
-            } else if turns.len() < MOST_TURNS {
+            } else if turns.len() < MAX_TURNS {
                 // It was needed before the other one began, but perhaps only because of another guess.
                 let end =
                     self.steps.get(started as usize + 1).map_or(self.alternatives.len(), |next| next.before.1 as usize);

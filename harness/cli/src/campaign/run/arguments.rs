@@ -10,7 +10,7 @@ use shakedown_checkers::file::internal::ITEM;
 use shakedown_engine::catalogue::Pairing;
 use shakedown_engine::parse_shard;
 use shakedown_processes::ComposeName;
-use shakedown_results::store::journal::MOST_SEEDS;
+use shakedown_results::store::journal::MAX_SEEDS;
 use shakedown_simulator::search::programs::THEME_COUNT;
 
 use crate::options::durations::probe_budget;
@@ -157,7 +157,7 @@ impl RunArguments {
             (Some(seed), _) => Ok(seed..seed.saturating_add(1)),
             (None, Some(text)) => seeds::range(text),
             // More seeds than fit into any time limit.
-            (None, None) if self.at_most.is_some() => Ok(0..MOST_SEEDS / wanted.len().max(1) as u64),
+            (None, None) if self.at_most.is_some() => Ok(0..MAX_SEEDS / wanted.len().max(1) as u64),
             (None, None) if self.what.defect.is_some() => Ok(0..200),
             (None, None) if self.what.origin().is_some() && wanted.iter().any(|(pairing, _)| pairing.repeats()) => {
                 Ok(0..THEME_COUNT as u64)

@@ -8,7 +8,7 @@ use shakedown_simulator::plan::Plan;
 
 use super::aimed::{Aimed, Counts};
 use super::lessons;
-use super::search::MOST_OPERATIONS;
+use super::search::MAX_OPERATIONS;
 use super::trial::Trial;
 use crate::comparison::guarantees::breach;
 
@@ -24,7 +24,7 @@ pub(crate) enum Depth {
 /// The name of the run that shows how a plan's mode breaks a guarantee.
 pub(crate) fn name(plan: &Plan, guarantee: &str) -> String {
     let name = format!("{}-{}-example-{guarantee}", plan.system.name, plan.system.mode);
-    if plan.operations() <= MOST_OPERATIONS { reduced_name(&name) } else { name }
+    if plan.operations() <= MAX_OPERATIONS { reduced_name(&name) } else { name }
 }
 
 /// Runs a plan, and explains how it breaks a guarantee. The verdict stays that on the mode's own promises.

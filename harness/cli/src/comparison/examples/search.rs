@@ -47,10 +47,10 @@ pub(crate) const FAULTS: &[&[&str]] = &[
 const CONDITIONS: [&str; 2] = [Kind::Partition.name(), Kind::PowerLoss.name()];
 
 /// The largest number of operations that a kept plan lists.
-pub(crate) const MOST_OPERATIONS: usize = 60;
+pub(crate) const MAX_OPERATIONS: usize = 60;
 
 /// The number of operations above which a plan is kept as it was drawn. It shows an overload, which needs them all.
-const MOST_REDUCED: usize = 1_000;
+const MAX_REDUCED: usize = 1_000;
 
 /// The [`size`] of an example that ends the search for a smaller one.
 const SMALL: usize = 11;
@@ -95,7 +95,7 @@ pub(crate) fn search(trial: &Trial<'_>, examples: &mut Examples, effort: Effort)
                 let Some(reduced) = gains.then(|| reduce(trial, &run, &name, effort.reductions)).flatten() else {
                     continue;
                 };
-                let is_drawn = reduced.operations() > MOST_OPERATIONS;
+                let is_drawn = reduced.operations() > MAX_OPERATIONS;
                 let kept = Kept::of(if is_drawn { &run.plan } else { &reduced }, is_drawn);
                 if size(&reduced) <= SMALL || trial.pairings().all(Pairing::has_open_load) {
                     examples.replay(trial, [&kept].into_iter());
@@ -120,7 +120,7 @@ fn size(plan: &Plan) -> usize {
 /// Reduces the plan of a run to the parts that it needs to break a guarantee. The run keeps its grade.
 pub(crate) fn reduce(trial: &Trial<'_>, run: &JudgedRun, guarantee: &str, runs: usize) -> Option<Plan> {
     let plan = &run.plan;
-    if plan.operations() > MOST_REDUCED {
+    if plan.operations() > MAX_REDUCED {
         return Some(plan.clone());
     }
     let base = trial.pairing(&plan.workload.name)?;
@@ -128,5 +128,5 @@ pub(crate) fn reduce(trial: &Trial<'_>, run: &JudgedRun, guarantee: &str, runs: 
     let aimed = Aimed { trial, base, guarantee: [guarantee.to_owned()], counts };
     let effort = shrink::Effort { runs, threads: 1, interrupted: None };
     let reduced = shrink(&aimed, aimed.run(plan.clone()).ok()?, effort)?.plan;
-    (base.has_open_load() || reduced.operations() <= MOST_OPERATIONS).then_some(reduced)
+    (base.has_open_load() || reduced.operations() <= MAX_OPERATIONS).then_some(reduced)
 }

@@ -15,7 +15,7 @@ use crate::failure::shrink::{Failure, until, work_of};
 const ORDINARY_RUNS: u64 = 4;
 /// The number of seeds that show what an ordinary run costs.
 const SAMPLED_SEEDS: usize = 8;
-const MOST_RUNS: u64 = 200;
+const MAX_RUNS: u64 = 200;
 /// The time for which the original plan continues after its failure.
 const SLACK_MS: u64 = 100;
 
@@ -71,5 +71,5 @@ impl Keeper<'_> {
 
 /// Even a costly plan gets its own run.
 fn affordable(run: &JudgedRun, budget: u64) -> u16 {
-    (budget / work_of(run)).clamp(1, MOST_RUNS) as u16
+    (budget / work_of(run)).clamp(1, MAX_RUNS) as u16
 }

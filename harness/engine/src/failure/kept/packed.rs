@@ -11,12 +11,12 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use serde_json::Value as Json;
 use shakedown_simulator::plan::Plan;
 
-const MOST_BYTES: u64 = 64 << 20;
+const MAX_BYTES: u64 = 64 << 20;
 /// A plan with more operations and faults is packed.
-const MOST_READABLE: usize = 60;
+const MAX_READABLE: usize = 60;
 
 pub(crate) fn serialize<S: Serializer>(plan: &Plan, serializer: S) -> Result<S::Ok, S::Error> {
-    if plan.operations() + plan.faults.len() <= MOST_READABLE {
+    if plan.operations() + plan.faults.len() <= MAX_READABLE {
         return plan.serialize(serializer);
     }
 
@@ -37,6 +37,6 @@ pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<
 
 fn unpack(line: &str) -> Option<Json> {
     let packed = STANDARD.decode(line).ok()?;
-    let text = std::io::read_to_string(GzDecoder::new(&*packed).take(MOST_BYTES)).ok()?;
+    let text = std::io::read_to_string(GzDecoder::new(&*packed).take(MAX_BYTES)).ok()?;
     serde_json::from_str(&text).ok()
 }

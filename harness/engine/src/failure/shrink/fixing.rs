@@ -75,13 +75,13 @@ impl Search<'_> {
 
     /// Replaces the rates of faults by the messages that they have hit, if the failure needs only a few of these.
     pub(crate) fn list_hits(&mut self) {
-        const MOST_TRIED: usize = 100;
+        const MAX_TRIED: usize = 100;
         const FEW: usize = 4;
 
         let Ok(run) = capture::record(self.pairing, self.best.plan.clone(), Depth::Messages) else { return };
         let hits = run.execution.hits;
         let with_rates = self.best.clone();
-        if hits.len() > MOST_TRIED || !self.try_edit(|plan| plan.search.hits = hits) {
+        if hits.len() > MAX_TRIED || !self.try_edit(|plan| plan.search.hits = hits) {
             return;
         }
 

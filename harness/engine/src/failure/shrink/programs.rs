@@ -22,7 +22,7 @@ const STEPS_PER_RUN: u64 = 1_000;
 /// The time that stays of a calm phase. It is enough for a restart, and for the command `leader`.
 const GAP_MS: u64 = 500;
 /// The most faults that are tied to their steps, and the occurrences of a step that are tried for each.
-const MOST_TIED: usize = 3;
+const MAX_TIED: usize = 3;
 const TRIED_STEPS: u32 = 3;
 
 impl Budget {
@@ -116,7 +116,7 @@ impl Search<'_> {
     /// comes at another time once operations are gone, and the fault then follows it.
     fn tie_faults_to_steps(&mut self) {
         let count = self.plan.search.triggers.len();
-        if count > MOST_TIED {
+        if count > MAX_TIED {
             return;
         }
 

@@ -19,7 +19,7 @@ const APPEND: &str = "INSERT INTO lists VALUES ($1, ARRAY[$2]) ON CONFLICT (key)
 const READ_SET: &str = "SELECT ARRAY(SELECT element FROM elements ORDER BY element)";
 const READ_LISTS: &str = "SELECT key, list FROM lists";
 /// Longer read-only transactions use one statement. With a round trip for each key, a final read would time out.
-const MOST_STATEMENTS: usize = 32;
+const MAX_STATEMENTS: usize = 32;
 const ADD: &str = "INSERT INTO elements VALUES ($1)";
 
 fn main() -> ExitCode {
@@ -119,7 +119,7 @@ fn is_conflict(error: &tokio_postgres::Error) -> bool {
 async fn transact(client: &Client, request: Request, attempt: &mut Attempt) -> Result<Reply, tokio_postgres::Error> {
     client.batch_execute("BEGIN").await?;
     let reply = match request {
-        Request::Txn { mut txn } if txn.len() > MOST_STATEMENTS && txn.iter().all(Step::is_read) => {
+        Request::Txn { mut txn } if txn.len() > MAX_STATEMENTS && txn.iter().all(Step::is_read) => {
             let mut lists = BTreeMap::new();
             for row in client.query_typed(READ_LISTS, &[]).await? {
                 lists.insert(row.try_get::<_, i64>(0)?, row.try_get::<_, Vec<i64>>(1)?);

@@ -40,7 +40,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// The limit for `init`, which may include compiling the program.
 const START_LIMIT: Duration = Duration::from_secs(30);
 /// The number of open requests of all clients under an open load. Each needs a process and three open files.
-const MOST_OPEN: usize = 200;
+const MAX_OPEN: usize = 200;
 /// The least time between two starts of a program, so that one which fails at once does not occupy the machine.
 const RESTART_INTERVAL: Duration = Duration::from_millis(500);
 /// Fifty of these pauses outlast the longest silence of TCP.
@@ -336,7 +336,7 @@ impl Transport for ClientPool {
             if self.recorder.error.get().is_some() {
                 return std::future::pending().await;
             }
-            if self.fails_over && self.open.get() >= MOST_OPEN {
+            if self.fails_over && self.open.get() >= MAX_OPEN {
                 return Err(NoReply::NotSent("too many requests are open"));
             }
             let named = self.programs.keys().copied().find(|at| Some(self.recorder.nodes[*at].as_str()) == node);

@@ -15,7 +15,7 @@ use crate::definition::Definition;
 use crate::secrets::Secrets;
 
 /// A server that floods its output must not fill the disk.
-const MOST_LOG_BYTES: usize = 256 << 20;
+const MAX_LOG_BYTES: usize = 256 << 20;
 
 pub(crate) struct Evidence {
     pub folder: Arc<Scratch>,
@@ -142,12 +142,12 @@ pub(crate) struct Log {
 
 impl Log {
     pub(crate) fn push(&mut self, line: &str) {
-        if self.bytes > MOST_LOG_BYTES {
+        if self.bytes > MAX_LOG_BYTES {
             return;
         }
 
         self.bytes += line.len() + 1;
-        let line = if self.bytes > MOST_LOG_BYTES { "[shakedown] further lines are left out" } else { line };
+        let line = if self.bytes > MAX_LOG_BYTES { "[shakedown] further lines are left out" } else { line };
         // The verdict does not depend on the log.
         _ = self.file.write_all(format!("{line}\n").as_bytes());
     }

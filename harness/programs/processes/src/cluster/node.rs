@@ -35,7 +35,7 @@ pub(crate) use steps::Step;
 use steps::Steps;
 
 /// The number of lines of a node's output that the trace keeps.
-const MOST_LINES: usize = 20_000;
+const MAX_LINES: usize = 20_000;
 const PROBE_LIMIT: Duration = Duration::from_secs(10);
 const LEADER_INTERVAL: Duration = Duration::from_millis(300);
 
@@ -386,8 +386,8 @@ impl Node {
         state.symptoms.push(line, Instant::now());
         state.lines += 1;
         match state.lines {
-            ..MOST_LINES => self.recorder.emit_text(self.position, "log", "message", state.tail.last()),
-            MOST_LINES => self.recorder.emit_text(self.position, "log", "message", "(further lines are left out)"),
+            ..MAX_LINES => self.recorder.emit_text(self.position, "log", "message", state.tail.last()),
+            MAX_LINES => self.recorder.emit_text(self.position, "log", "message", "(further lines are left out)"),
             _ => {}
         }
     }

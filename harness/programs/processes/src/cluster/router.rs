@@ -19,7 +19,7 @@ use crate::driver::Recorder;
 /// Each packet costs two system calls, so they are larger than on Ethernet.
 pub(crate) const MTU: usize = 9_000;
 /// Like a real queue, that of the delayed packets drops what exceeds it.
-const MOST_DELAYED: usize = 50_000;
+const MAX_DELAYED: usize = 50_000;
 
 pub(crate) struct Router {
     recorder: Rc<Recorder>,
@@ -75,8 +75,7 @@ impl Router {
         let (packets, mut nemesis) = (&self.recorder.packets, self.recorder.nemesis.borrow_mut());
         packets.update(|all| Messages { sent: all.sent + 1, bytes: all.bytes + packet.len() as u64, ..all });
         let (number, mut delayed) = (packets.get().sent, self.delayed.borrow_mut());
-        let (Delivery::Late(late_ms), ..MOST_DELAYED) = (nemesis.delivery(from, to, number, None), delayed.len())
-        else {
+        let (Delivery::Late(late_ms), ..MAX_DELAYED) = (nemesis.delivery(from, to, number, None), delayed.len()) else {
             return packets.update(|all| Messages { lost: all.lost + 1, ..all });
         };
         packets.update(|all| Messages { delivered: all.delivered + 1, ..all });

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::Deserialize;
 use shakedown_simulator::stand_ins::migrations::{self, Script};
 
-use super::{Definition, List, MOST_NODES, Table, Words, position};
+use super::{Definition, List, MAX_NODES, Table, Words, position};
 use crate::definition::Origin;
 use crate::definition::compose::{Service, role_name};
 use crate::definition::included::INCLUDED;
@@ -329,8 +329,8 @@ impl Definition {
         }
         let service = self.services.all.iter().find(|service| service.role == name);
         let count = table.count.or(service.map(|service| service.replicas)).unwrap_or(1);
-        if !(1..=MOST_NODES - first).contains(&count) {
-            let expected = format!("at least 1, and at most {MOST_NODES} nodes in all");
+        if !(1..=MAX_NODES - first).contains(&count) {
+            let expected = format!("at least 1, and at most {MAX_NODES} nodes in all");
             return Err(DefinitionError::out_of_range("count", count, expected));
         }
 

@@ -13,7 +13,7 @@ use super::downtimes::Downtimes;
 /// This many successes are enough even if they are less than a tenth, as when most transactions conflict.
 const ENOUGH: usize = 50;
 /// No downtime excuses fewer successes than these.
-const LEAST: usize = 5;
+const MIN_READS: usize = 5;
 const FOR_FEW: &str =
     "Try --faults none: if that passes, give the run more --time, or the client a longer `timeout_ms`";
 
@@ -61,7 +61,7 @@ fn few_succeeded(execution: &Execution, downtimes: &Downtimes) -> Option<String>
     let is_in_outage = |read: &Operation<'_>| {
         [read.invoked_at(), read.completed_at()].into_iter().flatten().any(|at| downtimes.contain(at))
     };
-    if reads.len() < LEAST && !writes.is_empty() && reads.iter().all(is_in_outage) {
+    if reads.len() < MIN_READS && !writes.is_empty() && reads.iter().all(is_in_outage) {
         reads.clear();
     }
     [("reads", reads), ("writes", writes)].into_iter().find_map(|(kind, all)| {
@@ -76,7 +76,7 @@ fn are_few(answered: usize, all: &[Operation<'_>], downtimes: &Downtimes) -> boo
     let counts = |one: &&Operation<'_>| {
         one.outcome() == Outcome::Ok || !one.invoked_at().is_some_and(|at| downtimes.contain(at))
     };
-    let expected = all.iter().filter(counts).count().max(all.len().min(10 * LEAST));
+    let expected = all.iter().filter(counts).count().max(all.len().min(10 * MIN_READS));
     answered < ENOUGH && 10 * answered < expected
 }
 

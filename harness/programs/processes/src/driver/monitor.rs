@@ -10,7 +10,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use shakedown_supervisor::{MOST_PROCESSES, MOST_THREADS};
+use shakedown_supervisor::{MAX_PROCESSES, MAX_THREADS};
 
 use crate::verdict::overload::{Demand, Sample, Worker};
 
@@ -70,8 +70,7 @@ fn sample(
         let late_ns = due.elapsed().as_nanos() as u64;
 
         let now = driver.map(Snapshot::below).unwrap_or_default();
-        is_crowded
-            .fetch_or(now.workers.len() > MOST_PROCESSES || now.threads as usize > MOST_THREADS, Ordering::Relaxed);
+        is_crowded.fetch_or(now.workers.len() > MAX_PROCESSES || now.threads as usize > MAX_THREADS, Ordering::Relaxed);
 
         let to = launched.elapsed().as_nanos() as u64;
         samples.push(Sample { period: from..to, late_ns, demands: now.demands_since(&before) });

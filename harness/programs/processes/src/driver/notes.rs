@@ -11,7 +11,7 @@ use shakedown_simulator::plan::Plan;
 const PATIENCE: Duration = Duration::from_secs(15);
 const LONGEST_SILENCE: Duration = Duration::from_secs(120);
 /// A smaller share of the load allows no estimate.
-const LEAST_SHARE: f64 = 0.1;
+const MIN_SHARE: f64 = 0.1;
 /// A simulated run has about this number of starts of a costly test, if its plan has as many.
 const USUAL_STARTS: usize = 20;
 /// The starts of a test after the healing.
@@ -66,7 +66,7 @@ impl Notes {
         let state = match stage() {
             _ if self.is_of_probe => "is in one of the runs of its probes".to_owned(),
             Stage::Start => format!("still waits for {}", self.awaited),
-            Stage::Load(share) if share >= LEAST_SHARE => {
+            Stage::Load(share) if share >= MIN_SHARE => {
                 let left = (waited - self.began.unwrap_or_default()).as_secs_f64() * (1.0 - share) / share;
                 format!("is through {:.0}% of its load; about {left:.0} s of it are left", 100.0 * share)
             }

@@ -23,7 +23,7 @@ use shakedown_simulator::run::ending::Ended;
 use shakedown_simulator::run::nemesis::{Action, Nemesis};
 use shakedown_simulator::run::runner::{Exchanges, Execution, Finding, MILLISECOND, TraceEvent};
 use shakedown_simulator::simulation::host::host_context::{self, FieldValue, Recording};
-use shakedown_supervisor::{MOST_PROCESSES, MOST_THREADS};
+use shakedown_supervisor::{MAX_PROCESSES, MAX_THREADS};
 use tokio::task::LocalSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
@@ -38,7 +38,7 @@ use crate::verdict::Ran;
 use crate::verdict::overload::{AssumedLoad, Load};
 
 /// Later failures mostly follow from the first ones.
-const MOST_LISTINGS: usize = 2;
+const MAX_LISTINGS: usize = 2;
 /// The different messages of one kind that a run counts.
 const MAX_MESSAGES: usize = 20;
 
@@ -279,7 +279,7 @@ impl Recorder {
 
     pub(crate) fn add_listing(&self, listing: Listing) {
         let mut listings = self.listings.borrow_mut();
-        if listings.len() < MOST_LISTINGS && !listing.lines.is_empty() {
+        if listings.len() < MAX_LISTINGS && !listing.lines.is_empty() {
             listings.push(listing);
         }
     }
@@ -420,9 +420,7 @@ impl Recorder {
 
             self.notes.borrow_mut().remind(|| self.time.remark_on_progress(self.since_launch()), || self.stage());
             if self.monitor.borrow().as_ref().is_some_and(Monitor::is_crowded) {
-                self.give_up(format!(
-                    "the programs have more than {MOST_PROCESSES} processes or {MOST_THREADS} threads"
-                ));
+                self.give_up(format!("the programs have more than {MAX_PROCESSES} processes or {MAX_THREADS} threads"));
             }
             each_tick();
             ticks.tick().await;

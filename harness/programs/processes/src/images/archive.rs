@@ -11,9 +11,9 @@ use shakedown_results::visible;
 use shakedown_supervisor::containers::inside;
 
 use super::at;
-use super::layers::{MOST_BYTES, too_large};
+use super::layers::{MAX_BYTES, too_large};
 
-const MOST_JSON_BYTES: u64 = 16 << 20;
+const MAX_JSON_BYTES: u64 = 16 << 20;
 /// An index lists the index of an image, which lists a manifest for each platform.
 const DEEPEST_INDEX: usize = 3;
 /// The annotations that may have the name of an image.
@@ -147,7 +147,7 @@ impl Archive {
     /// Reads a member that has JSON.
     pub(crate) fn read(&self, name: &Path) -> io::Result<Vec<u8>> {
         let mut text = Vec::new();
-        self.member(name)?.take(MOST_JSON_BYTES).read_to_end(&mut text)?;
+        self.member(name)?.take(MAX_JSON_BYTES).read_to_end(&mut text)?;
         Ok(text)
     }
 }
@@ -163,7 +163,7 @@ impl Tar {
         let mut file = File::open(path)?;
         if !is_tar(&mut file)? {
             let mut plain = tempfile::tempfile_in(scratch)?;
-            if io::copy(&mut decompressed(file)?.take(MOST_BYTES + 1), &mut plain)? > MOST_BYTES {
+            if io::copy(&mut decompressed(file)?.take(MAX_BYTES + 1), &mut plain)? > MAX_BYTES {
                 return Err(too_large());
             }
             file = plain;

@@ -18,8 +18,8 @@ use tar::EntryType;
 use super::{at, written_out};
 
 /// The limits of all layers of one image together, without their compression.
-pub(crate) const MOST_BYTES: u64 = 20 << 30;
-const MOST_ENTRIES: u64 = 2_000_000;
+pub(crate) const MAX_BYTES: u64 = 20 << 30;
+const MAX_ENTRIES: u64 = 2_000_000;
 
 const WHITEOUT: &str = ".wh.";
 const OPAQUE: &str = ".wh..wh..opq";
@@ -29,7 +29,7 @@ const ENTRIES: &str = "entries.json";
 const SIZE: &str = "size.json";
 
 pub(crate) fn too_large() -> io::Error {
-    io::Error::other(format!("an image may have at most {} GiB and {MOST_ENTRIES} files", MOST_BYTES >> 30))
+    io::Error::other(format!("an image may have at most {} GiB and {MAX_ENTRIES} files", MAX_BYTES >> 30))
 }
 
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
@@ -42,7 +42,7 @@ impl Size {
     /// The sum, unless that is too large for an image.
     pub(crate) fn with(self, other: Size) -> io::Result<Size> {
         let sum = Size { bytes: self.bytes.saturating_add(other.bytes), entries: self.entries + other.entries };
-        if sum.bytes > MOST_BYTES || sum.entries > MOST_ENTRIES { Err(too_large()) } else { Ok(sum) }
+        if sum.bytes > MAX_BYTES || sum.entries > MAX_ENTRIES { Err(too_large()) } else { Ok(sum) }
     }
 }
 
@@ -68,7 +68,7 @@ enum Kind {
 impl Layer {
     /// `digest` is that of the layer without its compression, and `before` the size of the layers below it.
     pub(crate) fn unpack(layer: impl Read + Send, digest: &str, folder: &Path, before: Size) -> io::Result<()> {
-        let hashing = Hashing { source: decompressed(layer)?.take(MOST_BYTES), hash: hmac_sha256::Hash::new() };
+        let hashing = Hashing { source: decompressed(layer)?.take(MAX_BYTES), hash: hmac_sha256::Hash::new() };
         let mut archive = tar::Archive::new(BufReader::with_capacity(BUFFER, hashing));
 
         let mut entries = Vec::new();

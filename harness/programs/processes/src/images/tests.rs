@@ -155,7 +155,7 @@ fn no_entry_reaches_beyond_the_root() {
 fn an_image_that_cannot_run_is_refused_and_leaves_nothing() {
     let layers = [layer(&["file"])];
     let mut huge = Header::new_gnu();
-    huge.set_size(layers::MOST_BYTES + 1);
+    huge.set_size(layers::MAX_BYTES + 1);
     huge.set_cksum();
     let huge = [huge.as_bytes().to_vec()];
 

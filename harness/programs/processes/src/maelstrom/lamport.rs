@@ -6,7 +6,7 @@ use std::fmt::Write;
 use super::network::{Envelope, Peer};
 use crate::output::shortened;
 
-const MOST_MESSAGES: usize = 1_000;
+const MAX_MESSAGES: usize = 1_000;
 /// The number of characters of a label. Its tooltip has more.
 const LABEL: usize = 48;
 const COLUMN: usize = 240;
@@ -14,7 +14,7 @@ const ROW: usize = 16;
 
 /// Time runs downwards, by one row for each sending and each arrival. A lost message is red, and ends halfway.
 pub(crate) fn svg(journal: &[Envelope], nodes: &[String]) -> String {
-    let shown = &journal[..journal.len().min(MOST_MESSAGES)];
+    let shown = &journal[..journal.len().min(MAX_MESSAGES)];
     let peers = Vec::from_iter(shown.iter().flat_map(|one| [one.sender, one.to]).collect::<BTreeSet<Peer>>());
     let moments = Vec::from_iter(shown.iter().flat_map(moments_of).collect::<BTreeSet<Moment>>());
 

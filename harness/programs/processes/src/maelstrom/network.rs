@@ -29,11 +29,11 @@ use crate::driver::Recorder;
 use crate::output::shortened;
 
 /// The number of bytes that may wait for one node, and that may be under way.
-const MOST_WAITING: usize = 64 << 20;
+const MAX_WAITING: usize = 64 << 20;
 /// The number of bytes of messages that are kept for the diagram.
-const MOST_KEPT: usize = 128 << 20;
+const MAX_KEPT: usize = 128 << 20;
 /// The number of different warnings about replies that are kept.
-const MOST_WARNINGS: usize = 8;
+const MAX_WARNINGS: usize = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Peer {
@@ -239,7 +239,7 @@ impl Network {
 
         let Ok(Ok(reply)) = tokio::time::timeout(limit, replied).await else { return Err(self.give_up(client)) };
         let warnings = &mut self.state.borrow_mut().warnings;
-        if warnings.len() < MOST_WARNINGS {
+        if warnings.len() < MAX_WARNINGS {
             warnings.extend(schema::rejection(self.options.workload, &reply.body));
         }
         Ok(reply)
@@ -326,9 +326,9 @@ impl Network {
             return self.deliver(envelope);
         }
         state.bytes_under_way += envelope.body.len();
-        if state.bytes_under_way > MOST_WAITING {
+        if state.bytes_under_way > MAX_WAITING {
             self.recorder
-                .abort(format!("the nodes flood the network: more than {} MiB are under way", MOST_WAITING >> 20));
+                .abort(format!("the nodes flood the network: more than {} MiB are under way", MAX_WAITING >> 20));
         }
         state.under_way.insert((due, envelope.id), envelope);
     }
@@ -373,10 +373,10 @@ impl Network {
         let (mut held, mut lines) = (inbox.held.borrow_mut(), inbox.lines.borrow_mut());
         let waiting = held.as_mut().filter(|_| matches!(envelope.sender, Peer::Node(_))).unwrap_or(&mut lines);
         *waiting += &envelope.line(&self.recorder.nodes);
-        if waiting.len() > MOST_WAITING {
+        if waiting.len() > MAX_WAITING {
             self.blame(
                 node,
-                &format!("is flooded, or does not read its input: more than {} MiB wait for it", MOST_WAITING >> 20),
+                &format!("is flooded, or does not read its input: more than {} MiB wait for it", MAX_WAITING >> 20),
             );
         }
         inbox.has_lines.notify_one();
@@ -420,7 +420,7 @@ impl Network {
     fn keep(&self, envelope: Envelope) {
         let mut state = self.state.borrow_mut();
         // Of the clients' messages, the diagram shows only those of operations.
-        if state.kept < MOST_KEPT && (envelope.operation.is_some() || envelope.is_between_servers()) {
+        if state.kept < MAX_KEPT && (envelope.operation.is_some() || envelope.is_between_servers()) {
             state.kept += envelope.body.len() + size_of::<Envelope>();
             state.journal.push(envelope);
         }

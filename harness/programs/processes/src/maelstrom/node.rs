@@ -30,7 +30,7 @@ pub(crate) const INIT_LIMIT: Duration = Duration::from_secs(10);
 /// first message, or shortly before [`INIT_LIMIT`].
 const HOLD_LIMIT: Duration = Duration::from_secs(1);
 /// The number of messages that a node may send in a second.
-const MOST_MESSAGES: u32 = 100_000;
+const MAX_MESSAGES: u32 = 100_000;
 /// The number of bytes of a node's log that are kept.
 const LONGEST_LOG: usize = 32 << 20;
 /// The number of lines of all logs that the page shows.
@@ -203,10 +203,10 @@ impl Node {
             self.route(&line).map_err(|problem| {
                 WrongOutput(format!("printed `{}` to standard output: {problem}", shortened(&line)))
             })?;
-            count = (count + 1) % MOST_MESSAGES;
+            count = (count + 1) % MAX_MESSAGES;
             if count == 0 && std::mem::replace(&mut since, Instant::now()).elapsed() < Duration::from_secs(1) {
                 return Err(WrongOutput(format!(
-                    "floods the network with more than {MOST_MESSAGES} messages a second, such as {}",
+                    "floods the network with more than {MAX_MESSAGES} messages a second, such as {}",
                     shortened(&line)
                 )));
             }

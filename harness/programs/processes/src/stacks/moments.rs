@@ -16,8 +16,8 @@ use crate::StopAt;
 use crate::definition::test_commands::HANGING;
 
 /// The most switches and kills. A plan with more of them has not been shrunk far enough.
-const MOST: usize = 4;
-const MOST_HANGING_NODES: usize = 9;
+const MAX_STOPS: usize = 4;
+const MAX_HANGING_NODES: usize = 9;
 
 pub(crate) struct Moment {
     pub at: StopAt,
@@ -66,7 +66,7 @@ fn switches(run: &JudgedRun) -> Vec<Moment> {
         let is_new_place = places.insert(place);
         operation_at(event.time).map_or(is_new_place, |operation| occasions.insert((place, operation)))
     });
-    events.truncate(MOST);
+    events.truncate(MAX_STOPS);
     events.sort_by_key(|event| number(event, POSITION));
 
     let moment = |event: &TraceEvent| {
@@ -88,20 +88,20 @@ fn kills(run: &JudgedRun) -> Vec<Moment> {
     let moments = Vec::from_iter(kills.filter_map(|fault| {
         let mut nodes = fault.targets.clone();
         nodes.retain(|node| run.record.nodes.contains(node));
-        nodes.truncate(MOST);
+        nodes.truncate(MAX_STOPS);
 
         // A fault strikes at the end of its millisecond.
         let words = format!("just before the {} {}", fault_noun(&fault.kind), at(fault.began?));
         Some(Moment { at: StopAt::Time(fault.began? + MILLISECOND), nodes, threads: Threads::Last, words })
     }));
-    if moments.len() <= MOST { moments } else { Vec::new() }
+    if moments.len() <= MAX_STOPS { moments } else { Vec::new() }
 }
 
 fn hang(run: &JudgedRun) -> Option<Moment> {
     let mut anomalies = run.record.anomalies.iter();
     let hang = anomalies.find(|anomaly| anomaly.name == NO_RECOVERY || anomaly.name.starts_with(HANGING))?;
 
-    let nodes = run.record.nodes.iter().take(MOST_HANGING_NODES).cloned().collect();
+    let nodes = run.record.nodes.iter().take(MAX_HANGING_NODES).cloned().collect();
     Some(Moment {
         at: StopAt::Time(hang.at?),
         nodes,

@@ -14,9 +14,9 @@ use crate::Stopped;
 use crate::error::{Error, MachineError};
 use crate::output::shortened;
 
-const MOST_LINES: usize = 400;
-const MOST_CHOSEN: usize = 8;
-const MOST_PROCESSES: usize = 8;
+const MAX_LINES: usize = 400;
+const MAX_CHOSEN: usize = 8;
+const MAX_PROCESSES: usize = 8;
 /// Parts of the paths of code that the user has not written.
 const LIBRARIES: [&str; 12] = [
     "/usr/lib/",
@@ -92,7 +92,7 @@ fn tools_for(executable: &Path) -> &'static [Tool] {
 pub(crate) fn stack(stopped: &Stopped<'_>, threads: Threads, moment: &str) -> Option<Listing> {
     let last = stopped.processes().first()?;
     let is_one = threads == Threads::Last && last.thread.is_some();
-    let count = if threads == Threads::All { MOST_PROCESSES.min(stopped.processes().len()) } else { 1 };
+    let count = if threads == Threads::All { MAX_PROCESSES.min(stopped.processes().len()) } else { 1 };
 
     let mut lines = Vec::new();
     for process in &stopped.processes()[..count] {
@@ -131,7 +131,7 @@ pub(crate) fn of_held_thread(stopped: &Stopped<'_>) -> Vec<String> {
     for tools in kinds {
         let frames =
             dump(stopped, process, tools, true).map_or_else(|advice| vec![advice.to_string()], |text| frames(&text));
-        lines.extend(frames.iter().take(MOST_CHOSEN).map(|line| shortened(line)));
+        lines.extend(frames.iter().take(MAX_CHOSEN).map(|line| shortened(line)));
     }
     lines
 }
@@ -146,7 +146,7 @@ fn own_frames(lines: &[String]) -> Vec<usize> {
 
     let mut seen = BTreeSet::new();
     chosen.retain(|at| seen.insert(lines[*at].trim_start_matches(|first: char| !first.is_alphabetic())));
-    chosen.truncate(MOST_CHOSEN);
+    chosen.truncate(MAX_CHOSEN);
 
     let headings = chosen.iter().filter_map(|at| lines[..*at].iter().rposition(|line| !is_frame(line)));
     let mut all = BTreeSet::from_iter(headings);
@@ -216,6 +216,6 @@ fn frames(text: &str) -> Vec<String> {
             _ => {}
         }
     }
-    lines.truncate(MOST_LINES);
+    lines.truncate(MAX_LINES);
     lines
 }

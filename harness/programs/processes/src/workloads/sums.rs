@@ -8,8 +8,8 @@ use super::checks::possible_sums;
 use super::number;
 
 /// Each doubles the number of possible sums.
-const MOST_UNCERTAIN: usize = 12;
-const MOST_LISTED: usize = 4;
+const MAX_UNCERTAIN: usize = 12;
+const MAX_LISTED: usize = 4;
 
 /// Returns `None` unless the read is wrong by itself, whatever other reads have returned.
 pub(crate) fn sentence(anomaly: &AnomalyRecord, history: &History) -> Option<String> {
@@ -25,7 +25,7 @@ pub(crate) fn sentence(anomaly: &AnomalyRecord, history: &History) -> Option<Str
     let adds = Vec::from_iter(history.operations().filter(may_count));
     let (certain, uncertain): (Vec<_>, Vec<_>) =
         adds.iter().partition(|add| add.outcome() == Outcome::Ok && add.completed() < read.invoked());
-    if uncertain.len() > MOST_UNCERTAIN {
+    if uncertain.len() > MAX_UNCERTAIN {
         return None;
     }
 
@@ -36,7 +36,7 @@ pub(crate) fn sentence(anomaly: &AnomalyRecord, history: &History) -> Option<Str
     }
 
     let expected = match sums.len() {
-        ..=MOST_LISTED => Vec::from_iter(sums.iter().map(i64::to_string)).join(" or "),
+        ..=MAX_LISTED => Vec::from_iter(sums.iter().map(i64::to_string)).join(" or "),
         count => format!("one of {count} other values from {} to {}", sums.first()?, sums.last()?),
     };
     let twice =

@@ -16,7 +16,7 @@ use super::sandbox::views::slow_points;
 
 /// This reaches `/var/lib/NAME`. Searching all of `/usr` takes seconds.
 const DEPTH: usize = 3;
-const MOST_VISITED: usize = 1_000;
+const MAX_VISITED: usize = 1_000;
 const OF_KERNEL: [&str; 3] = ["/dev", "/proc", "/sys"];
 
 /// The directories that each layer has from the start: the shared ones, the home, and those near them or the root
@@ -52,7 +52,7 @@ fn search_branch(branch: PathBuf, skipped: &[PathBuf]) -> Vec<PathBuf> {
 
     let mut found = Vec::new();
     let mut queue = VecDeque::from([Visit { directory: branch, depth: 1, is_below_foreign: false }]);
-    for _ in 0..MOST_VISITED {
+    for _ in 0..MAX_VISITED {
         let Some(Visit { directory, depth, is_below_foreign }) = queue.pop_front() else { break };
 
         let is_foreign = is_below_foreign || has_other_owner(&directory);

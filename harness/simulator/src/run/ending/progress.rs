@@ -8,7 +8,7 @@ use super::Ending;
 
 /// Changes extend the wait by at most this multiple of the time to converge, and by at most this time. A read may also
 /// change because it contains the time.
-const MOST_EXTENSIONS: u64 = 60;
+const MAX_EXTENSIONS: u64 = 60;
 const LONGEST_EXTENSION_MS: u64 = 600_000;
 /// The numbers of right rounds that a [`Streak`] may need.
 const SHORTEST_STREAK: u32 = 3;
@@ -74,7 +74,7 @@ impl Progress {
 
     /// The end of the wait, if the answers may stay the same for `patience_ms`.
     pub(crate) fn deadline_ms(&self, patience_ms: u64) -> u64 {
-        let extension_ms = LONGEST_EXTENSION_MS.min(MOST_EXTENSIONS * patience_ms);
+        let extension_ms = LONGEST_EXTENSION_MS.min(MAX_EXTENSIONS * patience_ms);
         self.changed_ms.min(self.began_ms + extension_ms) + patience_ms
     }
 

@@ -13,7 +13,7 @@ const USUAL_START: u32 = 16;
 /// The guess for the calls of a node during a command, until those have been counted.
 const USUAL_COMMAND: u64 = 24;
 /// In a protocol that seems to have more kinds, most never occur again.
-const MOST_KINDS: usize = 32;
+const MAX_KINDS: usize = 32;
 
 /// The class of a call, and the hash of its kind.
 pub(super) type Call = (Boundary, u64);
@@ -107,7 +107,7 @@ impl Calls {
 
         let is_usual = node.usual.contains(&call);
         match until {
-            Some(Until::Write | Until::Answers) if !is_usual && node.usual.len() < MOST_KINDS => {
+            Some(Until::Write | Until::Answers) if !is_usual && node.usual.len() < MAX_KINDS => {
                 node.usual.push(call);
                 false
             }

@@ -14,7 +14,7 @@ use crate::plan::change::{Change, Verb};
 use crate::plan::{Aim, Until};
 
 /// A node whose files have random names would otherwise fill the table.
-const MOST_CHANGES: usize = 256;
+const MAX_CHANGES: usize = 256;
 /// After the last lap, the first one begins again.
 const LAPS: u32 = 3;
 
@@ -60,7 +60,7 @@ impl Changes {
 
     /// Observes a change. Returns true if a window with this aim waits for it.
     pub(crate) fn observe(&mut self, change: &Change, aim: Option<Aim>) -> bool {
-        if !self.known.contains_key(change) && self.known.len() < MOST_CHANGES {
+        if !self.known.contains_key(change) && self.known.len() < MAX_CHANGES {
             self.known.insert(change.clone(), Known::default());
         }
         let Some(known) = self.known.get_mut(change) else { return false };

@@ -12,7 +12,7 @@ use crate::simulation::host::{Host, Ticket};
 /// After this pause, a kind of message begins a new round. A fault also keeps only one copy for a link in this time.
 const ROUND_MS: u64 = 80;
 /// The copies that a fault keeps for a link. Those of a rare kind thus get old, and those of a frequent one cost little.
-const MOST_COPIES: usize = 3;
+const MAX_COPIES: usize = 3;
 
 #[derive(Default)]
 pub(super) struct HeldMessages {
@@ -92,7 +92,7 @@ impl HeldMessages {
         if alike.next().is_some_and(|(_, (_, latest))| new.since < latest.since + self.round_ms) {
             return false;
         }
-        if let Some((oldest, _)) = alike.nth(MOST_COPIES - 2) {
+        if let Some((oldest, _)) = alike.nth(MAX_COPIES - 2) {
             self.waiting.remove(oldest);
         }
         true

@@ -11,7 +11,7 @@ use super::timetable::LEADER;
 use super::{ActiveFault, Nemesis};
 use crate::faults::{Effect, Kind, LinkRule};
 use crate::plan::change::Change;
-use crate::plan::{Aim, CallKind, ExactCall, Fault, LEAST_ROUNDS, Moment, Timeline, Trigger, Until, Window};
+use crate::plan::{Aim, CallKind, ExactCall, Fault, MIN_ROUNDS, Moment, Timeline, Trigger, Until, Window};
 use crate::simulation::host::Host;
 use crate::simulation::network::boundaries::Boundary;
 
@@ -127,7 +127,7 @@ impl Windows {
 
     /// The most steps of one load. A dearer one would leave none for the faults.
     fn share_of_round(&self) -> u64 {
-        self.timeline.budget.map_or(u64::MAX, |all| all / u64::from(LEAST_ROUNDS))
+        self.timeline.budget.map_or(u64::MAX, |all| all / u64::from(MIN_ROUNDS))
     }
 
     fn awaited(&self) -> Option<&Until> {
@@ -149,7 +149,7 @@ impl Windows {
         self.open = None;
         self.rounds += u32::from(*until == Until::Write);
 
-        let is_spent = self.rounds >= LEAST_ROUNDS && self.timeline.budget.is_some_and(|all| self.progress.steps > all);
+        let is_spent = self.rounds >= MIN_ROUNDS && self.timeline.budget.is_some_and(|all| self.progress.steps > all);
         self.waited.missed_leader |= !is_met && matches!(until, Until::Leader | Until::Failover);
         self.waited.missed_service |=
             !is_met && matches!(until, Until::Ready | Until::Read | Until::Write | Until::Command);
@@ -208,7 +208,7 @@ impl Nemesis {
         let windows = self.windows.as_ref()?;
         let of_time = windows.planned(self.now) as f64 / windows.stop_ms.max(1) as f64;
         let of_budget = windows.timeline.budget.map_or(0.0, |all| windows.progress.steps as f64 / all.max(1) as f64);
-        let of_rounds = f64::from(windows.rounds) / f64::from(LEAST_ROUNDS);
+        let of_rounds = f64::from(windows.rounds) / f64::from(MIN_ROUNDS);
         Some(of_time.max(of_budget.min(of_rounds)).min(1.0))
     }
 

@@ -40,7 +40,7 @@ const UPTIME_AFTER_REBOOT: Duration = Duration::from_secs(100);
 /// A [`Clock`] reads no less than zero, so each begins this far ahead, and can be set back.
 const HEADROOM: Duration = Duration::from_secs(365 * 86_400);
 /// Repeated changes of a file in one turn are told apart up to this number. Later ones share one kind.
-const MOST_EARLIER_CALLS: u64 = 7;
+const MAX_EARLIER_CALLS: u64 = 7;
 
 /// The hosts of the run on this thread.
 pub struct ProgramHosts {
@@ -361,7 +361,7 @@ impl ProgramHosts {
     /// such calls on this descriptor in the program's current turn to run. `path` is the file's, below the node's directory.
     pub fn announce_change(&self, host: Host, call: &'static str, descriptor: i32, earlier: u64, path: Option<&str>) {
         // Each repetition is a kind of its own, so that a fault can also come between two writes.
-        let repetition = earlier.min(MOST_EARLIER_CALLS);
+        let repetition = earlier.min(MAX_EARLIER_CALLS);
         let number = mix(&[descriptor as u64, repetition]);
         let change = path.map(|path| Change::of_call(call, path));
         boundaries::cross(host, Boundary::Disk, || Detail::OfFile(call, number, change));

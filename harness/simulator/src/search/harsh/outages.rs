@@ -39,7 +39,7 @@ const OPERATIONS: usize = BURST + SPARSE;
 
 const SHORTEST_MS: f64 = 6_000.0;
 const LONGEST_MS: f64 = 120_000.0;
-const MOST_OUTAGES: usize = 12;
+const MAX_OUTAGES: usize = 12;
 /// Longer than the usual lifetimes of tokens, leases and entries of caches.
 pub(crate) const VERY_LONG_MS: u64 = 600_000;
 /// No further outage is added once the timers of the idle processes would fire this often. That costs about as much as
@@ -55,7 +55,7 @@ pub(crate) fn insert(generator: &Generator, plan: &mut Plan, not_before_ms: &mut
     };
 
     // Some operations come before the first outage, and some after the last.
-    let most = MOST_OUTAGES.min((not_before_ms.len() / OPERATIONS).saturating_sub(2));
+    let most = MAX_OUTAGES.min((not_before_ms.len() / OPERATIONS).saturating_sub(2));
     if most == 0 || kinds.is_empty() || plan.stop_ms > LASTING_MS / 2 {
         return;
     }

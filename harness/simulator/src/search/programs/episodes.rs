@@ -21,7 +21,7 @@ use super::script::{Script, Want};
 use super::style::{Density, Style};
 use super::{Candidate, Load, Programs};
 use crate::faults::{CLIENTS, Draw, FaultKind, Focus, Group, Kind, Partition, SlowSync, Tag, largest_minority};
-use crate::plan::{Aim, LEAST_ROUNDS, LONGEST_TIMELINE_MS, Plan, Until};
+use crate::plan::{Aim, LONGEST_TIMELINE_MS, MIN_ROUNDS, Plan, Until};
 use crate::search::Scenario;
 use crate::search::swarm::{pick, spread};
 use crate::simulation::chance::Seed;
@@ -47,9 +47,9 @@ const GAP_MS: RangeInclusive<u64> = 1..=3_000;
 /// A command that only shows that the system serves costs as much as one that meets a fault.
 const EPISODES_PER_CHECK: u64 = 3;
 /// The most faults that are active together.
-const MOST_AT_ONCE: usize = 3;
+const MAX_AT_ONCE: usize = 3;
 /// Each one adds dozens of retries to the plan.
-const MOST_EPISODES: u64 = 1_200;
+const MAX_EPISODES: u64 = 1_200;
 
 pub(super) struct Episodes<'a> {
     programs: &'a Programs,
@@ -151,7 +151,7 @@ impl<'a> Episodes<'a> {
             }
         }
 
-        for _ in episodes..LEAST_ROUNDS.into() {
+        for _ in episodes..MIN_ROUNDS.into() {
             self.await_service();
         }
         self.script
@@ -159,7 +159,7 @@ impl<'a> Episodes<'a> {
 
     fn count_episodes(&self, scenario: &Scenario) -> u64 {
         match self.style.density {
-            Density::PerSecond(episodes) => (scenario.stop_ms * episodes).div_ceil(1_000).min(MOST_EPISODES),
+            Density::PerSecond(episodes) => (scenario.stop_ms * episodes).div_ceil(1_000).min(MAX_EPISODES),
             Density::Few(episodes) => episodes,
         }
     }
@@ -502,7 +502,7 @@ impl<'a> Episodes<'a> {
         let has_free_node =
             other.role.as_deref().unwrap_or(self.nodes).iter().any(|node| !self.subjects.contains(node));
         let adds = has_free_node || !active.stops() && active.kind != other.kind;
-        adds && !active.kind.has(Tag::Instant) && self.subjects.len() < MOST_AT_ONCE
+        adds && !active.kind.has(Tag::Instant) && self.subjects.len() < MAX_AT_ONCE
     }
 
     /// Strikes a node again while it starts, or soon after. A command, such as an upgrade, is followed in the same way.

@@ -14,7 +14,7 @@ use crate::search::operations_stream;
 use crate::simulation::chance::Seed;
 
 /// A client that mostly reads may need this many draws for each write.
-const MOST_DRAWS_PER_SLOT: usize = 32;
+const MAX_DRAWS_PER_SLOT: usize = 32;
 
 /// A slot takes one of this many reads around the last change, since they may share their objects.
 const NEAR_READS: usize = 6;
@@ -52,7 +52,7 @@ fn want_of(Invocation { function, value, .. }: &Invocation) -> Want {
 
 /// False for a workload such as `lock`.
 pub(super) fn has_reads(supply: &dyn Supply, seed: Seed, clients: u32) -> bool {
-    let mut drawn = (0..clients).flat_map(|client| supply.draw(seed, client, clients, MOST_DRAWS_PER_SLOT));
+    let mut drawn = (0..clients).flat_map(|client| supply.draw(seed, client, clients, MAX_DRAWS_PER_SLOT));
     drawn.any(|(want, _)| want == Want::Read)
 }
 
@@ -75,7 +75,7 @@ struct Change {
 
 impl Stock {
     fn draw(supply: &dyn Supply, seed: Seed, client: u32, clients: u32, needed: usize) -> Stock {
-        let most = MOST_DRAWS_PER_SLOT * needed;
+        let most = MAX_DRAWS_PER_SLOT * needed;
         let mut count = needed;
         loop {
             let drawn = supply.draw(seed, client, clients, count);

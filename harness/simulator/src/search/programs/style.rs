@@ -15,7 +15,7 @@ use crate::simulation::chance::Seed;
 const CROWD: u32 = 8;
 /// Large values take several writes, fill logs and pages, and so bring compactions about. In the first round of the
 /// themes, the stops get values that they can tear, and the sparse run the largest. Each further round shifts the sizes by one.
-const MOST_BYTES: [u32; THEME_COUNT] = [1 << 16, 0, 1 << 13, 1 << 9, 1 << 18];
+const MAX_BYTES: [u32; THEME_COUNT] = [1 << 16, 0, 1 << 13, 1 << 9, 1 << 18];
 
 #[derive(Clone, Copy, PartialEq)]
 enum Theme {
@@ -129,7 +129,7 @@ impl Style {
             objects: pick(&[1, 1, 2, 4], chance),
             load: 0..=pick(&[3, 8], chance),
             density: Density::PerSecond(12),
-            most_bytes: MOST_BYTES[(turn + round) % MOST_BYTES.len()],
+            most_bytes: MAX_BYTES[(turn + round) % MAX_BYTES.len()],
             in_steps: 0.0,
             long: 0.0,
             overlapped: 0.4,

@@ -16,12 +16,12 @@ use crate::simulation::host::{Host, current};
 /// The target of the `tracing` events with which a node shows its state.
 pub(crate) const STATE: &str = "shakedown::state";
 
-const MOST_MARKS: usize = 2_000_000;
+const MAX_MARKS: usize = 2_000_000;
 /// The number of bytes by which a message is recognised.
 const HEAD: usize = 128;
 /// The limits for one field of a state and for all states, in bytes.
 const LONGEST_FIELD: usize = 4_000;
-const MOST_STATE: usize = 16 << 20;
+const MAX_STATE: usize = 16 << 20;
 
 #[derive(Clone, Debug)]
 pub struct Mark {
@@ -102,7 +102,7 @@ impl Chronicle {
     }
 
     pub(super) fn add(&mut self, host: Host, act: Act) {
-        if self.marks.len() < MOST_MARKS {
+        if self.marks.len() < MAX_MARKS {
             self.marks.push(Mark { order: next_order(), time: current::now(), host, act });
         } else {
             self.has_overflowed = true;
@@ -158,7 +158,7 @@ fn head(bytes: &[u8]) -> Vec<u8> {
 pub(crate) fn note_state(host: Host, mut fields: Fields) {
     with(|chronicle| {
         // Room must be left for saying so.
-        if chronicle.state_bytes > MOST_STATE || chronicle.marks.len() > MOST_MARKS / 2 {
+        if chronicle.state_bytes > MAX_STATE || chronicle.marks.len() > MAX_MARKS / 2 {
             return chronicle.forget_state(host);
         }
 

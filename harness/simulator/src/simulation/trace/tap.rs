@@ -20,7 +20,7 @@ use crate::simulation::network::fabric::Due;
 /// The number of bytes of content that a run keeps. Later messages are known by their size only.
 const CAPACITY: usize = 64 << 20;
 /// The number of changes of files that a run keeps.
-const MOST_CHANGES: usize = 50_000;
+const MAX_CHANGES: usize = 50_000;
 
 /// The content that a run records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,7 +111,7 @@ impl Tap {
         self.syncs.extend(disk.take_syncs().into_iter().map(|sync| (step, node, sync)));
 
         let changes = disk.with_files(FileSystem::take_log).into_iter();
-        self.files.extend(changes.take(MOST_CHANGES - self.files.len()).map(|change| (step, node, change)));
+        self.files.extend(changes.take(MAX_CHANGES - self.files.len()).map(|change| (step, node, change)));
     }
 
     /// Sets the content of the latest message.

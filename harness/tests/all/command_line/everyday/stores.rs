@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::{seeds, verdicts};
 
-const MOST_CALLS: usize = 7;
+const MAX_CALLS: usize = 7;
 
 #[derive(Clone, Default)]
 struct Store {
@@ -103,10 +103,10 @@ fn has_order(store: &Store, left: &[&Call], has_etags: bool) -> bool {
     (0..left.len()).filter(|at| left[*at].start <= deadline).any(|at| {
         let call = left[at];
         let others = [&left[..at], &left[at + 1..]].concat();
-        let unseen = etag(MOST_CALLS + left.len());
+        let unseen = etag(MAX_CALLS + left.len());
         let etags = match &call.output {
             Some(output) => vec![output.get("etag").cloned().unwrap_or(unseen)],
-            None => (0..MOST_CALLS).filter(|_| has_etags).map(etag).chain([unseen]).collect(),
+            None => (0..MAX_CALLS).filter(|_| has_etags).map(etag).chain([unseen]).collect(),
         };
         etags.iter().filter_map(|etag| store.clone().after(call, etag)).any(|next| has_order(&next, &others, has_etags))
     })
@@ -141,8 +141,8 @@ fn draw_calls(has_etags: bool, rng: &mut Rng) -> Vec<Call> {
     let mut store = Store { revision: 1, ..Store::default() };
     let mut calls = Vec::new();
 
-    for nth in 0..MOST_CALLS {
-        let is_last = nth + 1 == MOST_CALLS;
+    for nth in 0..MAX_CALLS {
+        let is_last = nth + 1 == MAX_CALLS;
         let input = if is_last { json!({"op": "get", "key": "a"}) } else { draw_input(has_etags, rng) };
 
         let mut next = store.clone();

@@ -21,7 +21,7 @@ const ALL_NODES: usize = 5;
 /// A reduced run needs each of its operations. They are drawn if there are at most this many.
 const FEW_OPERATIONS: usize = 3;
 /// The number of a node's last states that are kept.
-const MOST_STATES: usize = 60;
+const MAX_STATES: usize = 60;
 /// The lanes follow a variable if `outline.css` has a colour for each of its values, and if they are this short.
 const COLOURS: usize = 5;
 const SHORT_VALUE: usize = 40;
@@ -191,7 +191,7 @@ fn node_lanes(outline: &mut Outline, scene: &Scene<'_>, last: u64) -> Vec<Lane> 
 
         states.retain(|state| state.from <= last);
         states.dedup_by(|next, known| (next.condition, &next.words) == (known.condition, &known.words));
-        states.drain(..states.len().saturating_sub(MOST_STATES));
+        states.drain(..states.len().saturating_sub(MAX_STATES));
         lanes.push(Lane { name: node.to_owned(), is_client: false, states });
     }
     lanes

@@ -15,7 +15,7 @@ const LANE: i32 = 42;
 const BAR: i32 = 22;
 const BAR_TOP: i32 = 16;
 const AXIS: i32 = 22;
-const MOST_LANES: usize = 16;
+const MAX_LANES: usize = 16;
 /// The width of a character of a label: in pixels, and in percent of the picture on a usual screen.
 const CHARACTER: usize = 8;
 const CHARACTER_SHARE: f64 = 0.66;
@@ -181,7 +181,7 @@ struct Layout<'a> {
 
 impl Picture {
     pub(crate) fn of(outline: &Outline) -> Picture {
-        let lanes = &outline.lanes[..outline.lanes.len().min(MOST_LANES)];
+        let lanes = &outline.lanes[..outline.lanes.len().min(MAX_LANES)];
         let axis = Axis::of(outline);
         let mut layout = Layout { outline, lanes, axis, caption_ends: BTreeMap::new(), picture: Picture::default() };
 

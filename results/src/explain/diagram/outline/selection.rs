@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use shakedown_checkers::Outcome;
 
-use super::{MOST_MOMENTS, notable};
+use super::{MAX_MOMENTS, notable};
 use crate::explain::diagram::Kind;
 use crate::explain::diagram::items::{Item, Source, is_takeover};
 use crate::explain::diagram::scene::Scene;
@@ -61,7 +61,7 @@ pub(crate) fn choose<'a>(scene: &Scene<'a>, items: &[Item<'a>], story: &[usize])
     if scene.record.marks.is_probe {
         // An experiment knows its own steps.
         selection.add(selection.faults(), 1);
-        selection.add(selection.latest(|item| item.name() == PROBE_STEP), MOST_MOMENTS);
+        selection.add(selection.latest(|item| item.name() == PROBE_STEP), MAX_MOMENTS);
     } else {
         selection.add_causes(story);
     }
@@ -105,7 +105,7 @@ impl<'a> Selection<'_, 'a> {
     }
 
     fn add(&mut self, candidates: impl IntoIterator<Item = impl Into<Choice<'a>>>, quota: usize) {
-        self.add_up_to(candidates, (self.chosen.len() + quota).min(MOST_MOMENTS));
+        self.add_up_to(candidates, (self.chosen.len() + quota).min(MAX_MOMENTS));
     }
 
     fn fill(&mut self, candidates: impl IntoIterator<Item = impl Into<Choice<'a>>>) {
@@ -196,7 +196,7 @@ impl<'a> Selection<'_, 'a> {
             _ => false,
         };
         faults.sort_by_key(|item| !is_needed(item));
-        faults.truncate(if scene.record.is_reduced() { MOST_MOMENTS } else { 2 });
+        faults.truncate(if scene.record.is_reduced() { MAX_MOMENTS } else { 2 });
         faults
     }
 

@@ -10,7 +10,7 @@ use crate::record::step::{Change, Step, variable};
 use crate::record::traffic::{Instant, StateChange};
 use crate::text::visible;
 
-const MOST_ROWS: usize = 4;
+const MAX_ROWS: usize = 4;
 /// The rows for what the moment itself has changed.
 const CHANGED_ROWS: usize = 2;
 const LONGEST_VALUE: usize = 48;
@@ -109,7 +109,7 @@ impl<'a> States<'a> {
                 values.insert(name, value);
                 self.recent.retain(|known| *known != name);
                 self.recent.insert(0, name);
-                self.recent.truncate(MOST_ROWS);
+                self.recent.truncate(MAX_ROWS);
             }
         }
     }
@@ -142,7 +142,7 @@ impl<'a> States<'a> {
             self.nodes.values().any(|values| values.get(*name).is_some_and(|value| !value.is_empty()))
         };
         let mut names = Vec::from_iter(usual.iter().filter(is_set).filter(|name| !changed.contains(name)).copied());
-        names.truncate(MOST_ROWS - changed.len().min(1));
+        names.truncate(MAX_ROWS - changed.len().min(1));
         names.extend(changed);
         names.sort_by_key(|name| self.headlines.iter().position(|headline| headline == name).unwrap_or(usize::MAX));
         names

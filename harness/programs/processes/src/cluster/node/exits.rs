@@ -34,7 +34,7 @@ const DEAD_THREADS: [&str; 5] = [
 ];
 /// The message of an exit is in the last errors of this time.
 const LAST_WORDS: Duration = Duration::from_secs(1);
-const MOST_ERRORS: usize = 2;
+const MAX_ERRORS: usize = 2;
 
 pub(crate) struct Exit {
     pub description: String,
@@ -91,7 +91,7 @@ impl Symptoms {
         let lower = start.to_lowercase();
         if follows_panic || ERRORS.iter().any(|error| lower.contains(error)) {
             self.last_errors.push_back((now, start.clone()));
-            self.last_errors.drain(..self.last_errors.len().saturating_sub(MOST_ERRORS));
+            self.last_errors.drain(..self.last_errors.len().saturating_sub(MAX_ERRORS));
         }
         self.last_line = Some((now, start));
 

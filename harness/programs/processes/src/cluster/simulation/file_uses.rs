@@ -8,7 +8,7 @@ use shakedown_supervisor::{FileNote, FileUse};
 use crate::secrets::Secrets;
 
 /// The number of uses that a run keeps.
-pub(crate) const MOST: usize = 50_000;
+pub(crate) const MAX_FILES: usize = 50_000;
 
 /// Describes the uses, each with its node and its time.
 pub(crate) fn describe_all(mut uses: Vec<(String, u64, FileNote)>, secrets: &Secrets) -> Vec<FileChange> {

@@ -13,7 +13,7 @@ use crate::cluster::host::Ended;
 use crate::output::{LONGEST_LINE, Lines};
 
 /// Further unread output is dropped. Only a client that floods its output between two requests has that much.
-const MOST_UNREAD: usize = 16 * LONGEST_LINE;
+const MAX_UNREAD: usize = 16 * LONGEST_LINE;
 
 #[derive(Default)]
 pub(crate) struct Pipes(BTreeMap<ProgramId, Senders>);
@@ -35,8 +35,8 @@ pub(crate) struct Receivers {
 
 impl Pipes {
     pub(crate) fn open(&mut self, host: usize, program: ProgramId) -> Receivers {
-        let (its_output, output) = duplex(MOST_UNREAD);
-        let (its_errors, errors) = duplex(MOST_UNREAD);
+        let (its_output, output) = duplex(MAX_UNREAD);
+        let (its_errors, errors) = duplex(MAX_UNREAD);
         let (its_exit, exit) = oneshot::channel();
         let (its_crashes, crashes) = mpsc::unbounded_channel();
 

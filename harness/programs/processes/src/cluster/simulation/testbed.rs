@@ -25,7 +25,7 @@ use crate::probes::wire::Wire;
 use crate::verdict::{Observations, Ran};
 
 /// The number of files that a record names as out of reach.
-const MOST_NAMED: usize = 8;
+const MAX_NAMED: usize = 8;
 
 pub(crate) fn start_hosts(run: ServerRun<'_>) -> Result<Hosts, Error> {
     Ok(Hosts::simulated(run.plan, &start_for_servers(run, None)?)?)
@@ -134,7 +134,7 @@ impl Testbed for Simulation {
         let gaps: String =
             self.slots.iter().map(|slot| String::from_iter(slot.gaps.borrow().lines(&slot.name))).collect();
 
-        for file in self.disks.borrow().out_of_reach(&self.containers.built).iter().take(MOST_NAMED) {
+        for file in self.disks.borrow().out_of_reach(&self.containers.built).iter().take(MAX_NAMED) {
             ran.facts.out_of_reach.insert(self.recorder.secrets.mask(&file.to_string_lossy()).to_string());
         }
 

@@ -145,7 +145,7 @@ impl World for OfHost<'_> {
         let Simulation { recorder, files, .. } = self.simulation;
         let mut files = files.borrow_mut();
         if let Some(node) = recorder.nodes.get(self.host)
-            && files.len() < file_uses::MOST
+            && files.len() < file_uses::MAX_FILES
         {
             files.push((node.clone(), recorder.now(), note));
         }

@@ -13,7 +13,7 @@ use crate::definition::test_commands::When;
 
 /// The time after which the next companion joins.
 const LONELY: Duration = Duration::from_secs(1);
-const MOST_COMPANIONS: usize = 4;
+const MAX_COMPANIONS: usize = 4;
 
 impl Test {
     /// The time that a start may take without waiting for anyone.
@@ -60,7 +60,7 @@ impl Tester {
     /// Other parallel commands take turns with the test itself.
     fn companions_of<'a>(&'a self, test: &'a Test) -> impl Iterator<Item = &'a Test> {
         let others = self.chosen(|when| when == When::Parallel).filter(|other| other.command.name != test.command.name);
-        let all = Vec::from_iter(others.take(MOST_COMPANIONS - 1).chain([test]));
-        all.into_iter().cycle().take(MOST_COMPANIONS)
+        let all = Vec::from_iter(others.take(MAX_COMPANIONS - 1).chain([test]));
+        all.into_iter().cycle().take(MAX_COMPANIONS)
     }
 }

@@ -7,7 +7,7 @@ use crate::output::gist;
 
 /// An output with at most this many different lines counts as a whole. A longer one also has logs that vary.
 const SHORT: usize = 12;
-const MOST_ERRORS: usize = 1_000;
+const MAX_ERRORS: usize = 1_000;
 /// The characters that a message shows. A hash stands for the rest.
 const SHOWN: usize = 500;
 /// The parts of a line about an error, in lower case.
@@ -35,7 +35,7 @@ impl Message {
         }
 
         let lower = line.to_lowercase();
-        if self.errors.len() < MOST_ERRORS && (line.starts_with("E ") || ERRORS.iter().any(|part| lower.contains(part)))
+        if self.errors.len() < MAX_ERRORS && (line.starts_with("E ") || ERRORS.iter().any(|part| lower.contains(part)))
         {
             self.errors.insert(words.clone());
         }

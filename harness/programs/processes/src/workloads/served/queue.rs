@@ -20,7 +20,7 @@ pub(crate) const EXACTLY_ONCE: Rule =
     Rule { name: "exactly-once", summary: "every enqueued element is dequeued exactly once" };
 
 /// A queue that returns each element this often at each node may never become empty.
-const MOST_COPIES: usize = 10;
+const MAX_COPIES: usize = 10;
 
 #[derive(Clone, Default)]
 pub(crate) struct Queue {
@@ -71,7 +71,7 @@ impl Workload for Queue {
         }
 
         let enqueues = reader.history.operations().filter(|operation| operation.function() == "enqueue").count();
-        self.allowance.store(1 + MOST_COPIES * enqueues * reader.nodes.len(), Ordering::Relaxed);
+        self.allowance.store(1 + MAX_COPIES * enqueues * reader.nodes.len(), Ordering::Relaxed);
         reader.nodes.iter().map(|node| FinalRead { operation: Operation::Dequeue, at: Some(node.clone()) }).collect()
     }
 

@@ -15,7 +15,7 @@ use crate::linux::tracer::thread::Wait;
 const SLACK: Nanos = 50 * MICROSECOND;
 
 /// A thread that only sleeps briefly, again and again, is polling memory. Its slack doubles up to this many times.
-const MOST_DOUBLINGS: u32 = 4;
+const MAX_DOUBLINGS: u32 = 4;
 
 /// A thread that yields is usually waiting in a loop, which this pause makes cheaper.
 const YIELD_PAUSE: Nanos = 20 * MICROSECOND;
@@ -78,7 +78,7 @@ pub(crate) fn sleep(tracer: &mut Tracer, call: &mut Call) -> Handled {
         None => {
             let time = call.thread.read_time(request, NANOSECOND)?;
             let doublings = if time < MILLISECOND { tracer.thread(call.thread).repetitions_of(call.number) } else { 0 };
-            let slack = SLACK << doublings.min(MOST_DOUBLINGS);
+            let slack = SLACK << doublings.min(MAX_DOUBLINGS);
             call.clock.deadline(ClockKind::of(clock as i32)?, time + slack, is_absolute)
         }
     };

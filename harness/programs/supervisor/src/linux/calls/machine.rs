@@ -18,7 +18,7 @@ pub(crate) const TOTAL_MEMORY: i64 = 4 << 30;
 const FREE_MEMORY: i64 = 3 << 30;
 
 /// The most random bytes that one call returns.
-pub(crate) const MOST_RANDOM_BYTES: usize = 32 << 20;
+pub(crate) const MAX_RANDOM_BYTES: usize = 32 << 20;
 
 /// The unit of `times`.
 const TICK: Nanos = 10 * MILLISECOND;
@@ -26,7 +26,7 @@ const TICK: Nanos = 10 * MILLISECOND;
 const CALLS_PER_TICK: u32 = 100;
 
 pub(crate) fn getrandom(tracer: &mut Tracer, call: &mut Call) -> Handled {
-    let length = MOST_RANDOM_BYTES.min(call.arguments[1] as usize);
+    let length = MAX_RANDOM_BYTES.min(call.arguments[1] as usize);
 
     call.thread.write(call.arguments[0], &tracer.hosts[call.host].random_bytes(length))?;
     Ok(Outcome::Return(length as i64))

@@ -12,7 +12,7 @@ use crate::linux::tracer::Tracer;
 use crate::linux::tracer::clock::{MICROSECOND, MILLISECOND, NANOSECOND, Nanos};
 use crate::linux::tracer::thread::Wait;
 
-const MOST_DESCRIPTORS: usize = 1 << 20;
+const MAX_DESCRIPTORS: usize = 1 << 20;
 
 /// The format of the timeout among the arguments of a call.
 #[derive(Clone, Copy)]
@@ -121,7 +121,7 @@ fn watched_files(tracer: &Tracer, call: &Call) -> Result<Vec<(OwnedFd, i16)>, Er
 }
 
 fn count(call: &Call, position: usize) -> Result<usize, Errno> {
-    usize::try_from(call.int(position)).ok().filter(|count| *count <= MOST_DESCRIPTORS).ok_or(Errno::INVAL)
+    usize::try_from(call.int(position)).ok().filter(|count| *count <= MAX_DESCRIPTORS).ok_or(Errno::INVAL)
 }
 
 fn poll_array(call: &Call) -> Result<Vec<u8>, Errno> {

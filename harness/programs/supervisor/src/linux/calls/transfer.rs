@@ -7,7 +7,7 @@ use rustix::fs::{FileType, SeekFrom};
 use rustix::io::{Errno, retry_on_intr};
 
 use super::disks::Source;
-use super::machine::{MOST_RANDOM_BYTES, proc_files};
+use super::machine::{MAX_RANDOM_BYTES, proc_files};
 use super::network::{traffic, unix};
 use super::{Call, Descriptor, Failure, Handled, Outcome, Restart, blocking, disks, timers};
 use crate::linux::protocol::Notice;
@@ -63,7 +63,7 @@ fn receive_real(tracer: &mut Tracer, call: &mut Call, descriptor: Descriptor, me
     tracer.hosts[call.host].has_used_terminal |= is_terminal(&descriptor);
     match descriptor.kind() {
         FileType::CharacterDevice if RANDOM_DEVICES.contains(&descriptor.status.st_rdev) => {
-            let bytes = tracer.hosts[call.host].random_bytes(message.length().min(MOST_RANDOM_BYTES));
+            let bytes = tracer.hosts[call.host].random_bytes(message.length().min(MAX_RANDOM_BYTES));
             Ok(Outcome::Return(message.scatter(0, &bytes)? as i64))
         }
         FileType::RegularFile | FileType::Directory => Ok(Outcome::Pass),

@@ -51,7 +51,7 @@ pub(crate) const SHARED: &str = "/sys/shared";
 pub(crate) const SHARED_VOLUMES: &str = "/sys/volumes";
 
 /// The most bytes in [`DIRECTORY`], and the most in all other changed files.
-pub(crate) const MOST_BYTES: u64 = 4 << 30;
+pub(crate) const MAX_BYTES: u64 = 4 << 30;
 
 const OF_BOOT: [&str; 4] = ["/dev", "/proc", "/run", "/sys"];
 const MEMORY: [&str; 2] = ["/run", "/dev/shm"];
@@ -374,10 +374,10 @@ impl Views {
         }
     }
 
-    /// True if either file system holds more than [`MOST_BYTES`].
+    /// True if either file system holds more than [`MAX_BYTES`].
     pub(crate) fn are_overfull(&self) -> bool {
         let sizes = self.file_systems.iter().filter_map(|root| rustix::fs::fstatvfs(root).ok());
-        sizes.into_iter().any(|size| (size.f_blocks - size.f_bfree) * size.f_frsize > MOST_BYTES)
+        sizes.into_iter().any(|size| (size.f_blocks - size.f_bfree) * size.f_frsize > MAX_BYTES)
     }
 
     /// See [`Supervisor::keep`](crate::Supervisor::keep).
@@ -401,9 +401,9 @@ fn part(name: &str) -> PathBuf {
     Path::new(PARTS).join(name)
 }
 
-/// Each has more room than [`MOST_BYTES`], so that the run ends before a program finds it full.
+/// Each has more room than [`MAX_BYTES`], so that the run ends before a program finds it full.
 fn create_file_systems(mounts: &Mounts) -> io::Result<[OwnedFd; 2]> {
-    let options = format!("mode=755,size={}", MOST_BYTES + MOST_BYTES / 4);
+    let options = format!("mode=755,size={}", MAX_BYTES + MAX_BYTES / 4);
     for directory in [PARTS, DISKS, REPORTED] {
         mounts.create("tmpfs", Path::new(directory), &options)?;
     }

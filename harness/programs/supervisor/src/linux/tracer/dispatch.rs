@@ -21,9 +21,9 @@ use crate::linux::table::{self, Class};
 use crate::{Error, FileNote};
 
 /// Further calls of [`Class::Free`] in one turn of a host count like others, so that time passes in an endless loop of them.
-const MOST_FREE_CALLS: u64 = 100_000;
+const MAX_FREE_CALLS: u64 = 100_000;
 /// Further writes of a host to its logs in one turn count as calls, so that time passes in a loop of prints.
-const MOST_FREE_WRITES: u64 = 1_000;
+const MAX_FREE_WRITES: u64 = 1_000;
 /// A longer write counts as several.
 const USUAL_LINE: u64 = 1_024;
 
@@ -56,7 +56,7 @@ impl Tracer {
                 continue;
             }
 
-            if self.hosts[host].free_writes >= MOST_FREE_WRITES
+            if self.hosts[host].free_writes >= MAX_FREE_WRITES
                 || self.is_at_stop()
                 || !self.take_log_write(&mut call)?
             {
@@ -68,7 +68,7 @@ impl Tracer {
     /// Completes a call of [`Class::Free`] at once. Returns false for any other call.
     fn take_free_call(&mut self, call: &mut Call) -> Result<bool, Failure> {
         let Class::Free(handler) = table::class(call.number) else { return Ok(false) };
-        if self.hosts[call.host].free_calls >= MOST_FREE_CALLS {
+        if self.hosts[call.host].free_calls >= MAX_FREE_CALLS {
             return Ok(false);
         }
 

@@ -11,7 +11,7 @@ use crate::linux::table;
 use crate::{Gap, GapKind};
 
 /// A program that tries ever new options must not fill the memory.
-const MOST_OF_A_KIND: usize = 200;
+const MAX_OF_A_KIND: usize = 200;
 
 /// The gaps that the programs of one host have met.
 #[derive(Default)]
@@ -29,7 +29,7 @@ impl Gaps {
     /// `example` is the first file that has met the gap.
     fn note(&mut self, gap: Gap, example: Option<&Path>) {
         let is_new = !self.known.contains(&gap)
-            && self.known.iter().filter(|known| known.kind == gap.kind).count() < MOST_OF_A_KIND;
+            && self.known.iter().filter(|known| known.kind == gap.kind).count() < MAX_OF_A_KIND;
         if is_new {
             let what = example.map_or_else(|| gap.what.clone(), |file| format!("{} at {}", gap.what, file.display()));
             self.new.push(Gap { what, ..gap.clone() });

@@ -28,7 +28,7 @@ use crate::linux::table;
 use crate::{SwitchNote, Switches};
 
 /// A younger process is probably a probe that ends soon.
-const LEAST_AGE: Nanos = 100 * MILLISECOND;
+const MIN_AGE: Nanos = 100 * MILLISECOND;
 /// While no thread is parked, one more site becomes a target this often.
 const TARGET_INTERVAL: Nanos = MILLISECOND;
 /// One in this many calls that change a mapping parks its thread.
@@ -106,7 +106,7 @@ impl Tracer {
         let now = self.hosts[process.host].clock.now();
 
         let age = now - *process.first_ran.get_or_insert(now);
-        if !self.preempts || !process.has_threads || age < LEAST_AGE || process.host >= switcher.settings.hosts {
+        if !self.preempts || !process.has_threads || age < MIN_AGE || process.host >= switcher.settings.hosts {
             return;
         }
 

@@ -16,11 +16,11 @@ use rustix::process::{Resource, getrlimit};
 use super::Tracer;
 use super::clock::{MILLISECOND, Nanos};
 use crate::linux::calls::machine::TOTAL_MEMORY;
-use crate::linux::sandbox::views::MOST_BYTES;
+use crate::linux::sandbox::views::MAX_BYTES;
 use crate::linux::sys::descriptors::is_ready;
 use crate::linux::sys::tracee::{self, Tid};
 use crate::linux::table;
-use crate::{Error, Limit, MOST_PROCESSES, MOST_THREADS};
+use crate::{Error, Limit, MAX_PROCESSES, MAX_THREADS};
 
 pub(crate) const TICK_MICROS: u64 = 10_000;
 /// The checks that read several files of `/proc` are made only at one in this many ticks.
@@ -36,7 +36,7 @@ const POLLS: [i64; 16] = [
     SYS_waitid, SYS_poll, SYS_ppoll, SYS_select, SYS_pselect6, SYS_epoll_wait, SYS_epoll_pwait, SYS_getrusage,
 ];
 /// A host with this many signals or retried calls, and no completed call, is in an endless loop.
-const MOST_FRUITLESS_STOPS: u32 = 100_000;
+const MAX_FRUITLESS_STOPS: u32 = 100_000;
 
 /// A thread that has others beside it is first interrupted after this CPU time. Go's sweeper spins while one is preempted.
 const EARLY_INTERRUPT: Nanos = 8 * MILLISECOND;
@@ -107,7 +107,7 @@ impl Tracer {
     pub(super) fn count_fruitless_stop(&mut self, thread: Tid, stop: Fruitless) -> Result<(), Error> {
         let period = &mut self.hosts[self.threads[&thread].host].busy_period;
         period.fruitless_stops += 1;
-        if period.fruitless_stops < MOST_FRUITLESS_STOPS {
+        if period.fruitless_stops < MAX_FRUITLESS_STOPS {
             return Ok(());
         }
 
@@ -154,15 +154,15 @@ impl Tracer {
 
     pub(super) fn check_files(&mut self) -> Result<(), Error> {
         if self.views.are_overfull() {
-            return Err(self.too_large(format!("more than {} GiB of files", MOST_BYTES >> 30)));
+            return Err(self.too_large(format!("more than {} GiB of files", MAX_BYTES >> 30)));
         }
         Ok(())
     }
 
     /// Called before a thread is added.
     pub(super) fn check_count(&mut self) -> Result<(), Error> {
-        if self.processes.len() >= MOST_PROCESSES || self.threads.len() >= MOST_THREADS {
-            return Err(self.too_large(format!("more than {MOST_PROCESSES} processes or {MOST_THREADS} threads")));
+        if self.processes.len() >= MAX_PROCESSES || self.threads.len() >= MAX_THREADS {
+            return Err(self.too_large(format!("more than {MAX_PROCESSES} processes or {MAX_THREADS} threads")));
         }
 
         // A `fork` that the real machine refuses would look like a bug. The user's other programs need a share too.

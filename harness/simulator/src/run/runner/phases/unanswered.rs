@@ -9,7 +9,7 @@ use shakedown_record::text::plural;
 use crate::run::runner::{Passage, host_name};
 
 /// The maximum number of pairs of hosts in a description.
-const MOST_PAIRS: usize = 4;
+const MAX_PAIRS: usize = 4;
 
 /// One direction between two hosts, by their names.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,12 +34,12 @@ pub(crate) fn describe(passages: &[Passage], since: u64, nodes: &[String]) -> Op
     // Only the links with the most messages are named.
     unanswered.shared_sort_by_key(|link| Reverse(sent[link]));
     let mut parts = Vec::new();
-    for link in unanswered.iter().take(MOST_PAIRS) {
+    for link in unanswered.iter().take(MAX_PAIRS) {
         let messages = plural(sent[link], "message");
         parts.push(format!("{} sent {} {messages} and got none back", link.from, link.to));
     }
-    if unanswered.len() > MOST_PAIRS {
-        parts.push(format!("{} more", unanswered.len() - MOST_PAIRS));
+    if unanswered.len() > MAX_PAIRS {
+        parts.push(format!("{} more", unanswered.len() - MAX_PAIRS));
     }
     Some(parts.join(", "))
 }

@@ -18,7 +18,7 @@ use crate::simulation::host::Host;
 use crate::simulation::network::boundaries::{self, Boundary, Crossing, Detail, hash_of_kind};
 
 /// Further kinds of messages are ignored. In a protocol that seems to have more, most never occur again.
-const MOST_KINDS: usize = 32;
+const MAX_KINDS: usize = 32;
 
 pub(crate) struct Triggers {
     /// Sorted by `after_ms`.
@@ -106,7 +106,7 @@ impl Triggers {
         if boundary == Boundary::Disk {
             return false;
         }
-        self.seen.iter().filter(|seen| seen.boundary == boundary).count() == MOST_KINDS
+        self.seen.iter().filter(|seen| seen.boundary == boundary).count() == MAX_KINDS
     }
 
     /// Removes the first trigger whose time has come and that waits for this kind, and returns its name.

@@ -17,7 +17,7 @@ pub(crate) const FILE: &str = file!();
 /// The work that fits into a millisecond. The rest continues in the next one.
 const ROUNDS_PER_STEP: u32 = 2_000;
 /// A process that is never idle during this number of rounds is in an endless loop.
-const MOST_BUSY_ROUNDS: u32 = 1_000_000;
+const MAX_BUSY_ROUNDS: u32 = 1_000_000;
 /// The rounds of each step that do not count as such, because tasks that wait after a yield use some.
 const FREE_ROUNDS: u32 = 30;
 
@@ -76,7 +76,7 @@ impl Running {
         let is_idle = matches!(halt, Halt::Idle(_)) && rounds_left > 0;
         self.busy_rounds =
             if is_idle { 0 } else { self.busy_rounds + (ROUNDS_PER_STEP - FREE_ROUNDS).saturating_sub(rounds_left) };
-        assert!(self.busy_rounds < MOST_BUSY_ROUNDS, "{}: its tasks never wait", host_context::ENDLESS_LOOP);
+        assert!(self.busy_rounds < MAX_BUSY_ROUNDS, "{}: its tasks never wait", host_context::ENDLESS_LOOP);
 
         let tasks_due_in = match halt {
             Halt::Idle(timer) => timer.unwrap_or(Duration::MAX),

@@ -10,7 +10,7 @@ use crate::simulation::network::kernel::packet::{Ack, Kind, Link, Packet};
 const LARGEST_BUFFER: usize = 4 << 20;
 /// `TCP_TIMEOUT_INIT`, `TCP_RTO_MIN` and `TCP_RTO_MAX` of Linux.
 const FIRST_TIMEOUT_MS: u64 = 1_000;
-const LEAST_TIMEOUT_MS: u64 = 200;
+const MIN_TIMEOUT_MS: u64 = 200;
 pub(crate) const LONGEST_TIMEOUT_MS: u64 = 120_000;
 
 #[derive(Default)]
@@ -109,7 +109,7 @@ impl Outgoing {
 
         if self.timer.is_none() && !self.is_empty() {
             let timeout_ms =
-                if self.is_syn_acknowledged() { LEAST_TIMEOUT_MS + self.round_trip_ms } else { FIRST_TIMEOUT_MS };
+                if self.is_syn_acknowledged() { MIN_TIMEOUT_MS + self.round_trip_ms } else { FIRST_TIMEOUT_MS };
             self.timer = Some(Timer { since: now, expires: now + timeout_ms, timeout_ms, retries: 0 });
         }
         self.sent_segments > before
